@@ -7,6 +7,7 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "core/types_replaced.h"
+#include "core/types_standing.h"
 #include "base/trace.h"
 #include "store/store_marks.h"
 #include "store/store_room.h"
@@ -62,27 +63,89 @@ commit_bind_text(sqlite3_stmt *q, const struct msg *m, const struct topic *topic
     sql_bind_blob(q, 10, m->body.p, m->body.n);
 }
 
-/* Everything but what all messages of a batch share. */
+/* Rows that are counted, and wait to be inserted by one statement: that halves what SQLite takes
+ * for each.  They are messages of one batch in a row, and have no flag of their own. */
+struct waiting {
+    const struct batch *batch;
+    uint64_t            flags; /* of all of them */
+    uint32_t            first, count;
+    uint64_t            lsn; /* of the first */
+    const struct topic *topic[SQL_MESSAGES_ROWS];
+};
+
 static enum err
-append_message(struct store *s, const struct batch *b, uint32_t i, bool late)
+insert_one(struct store *s, const struct waiting *w, uint32_t row)
 {
-    const struct msg *m     = &b->msg[i];
-    bool              gone  = m->flags & MSG_DIGEST_ONLY;
-    uint64_t          flags = (gone ? ROW_DIGEST_ONLY : 0) | (late ? ROW_LATE : 0) |
-                     (m->flags & MSG_REPLACED ? ROW_REPLACED : 0);
-    struct mark   mark  = {b->stream, b->first + i};
-    struct entry  e     = {.lsn = s->lsn + 1, .mark = mark, .lamport = b->lamport_first + i};
-    struct topic *topic = NULL;
-    enum err      err   = gone ? ERR_OK : topics_of(s, m->topic, &topic);
+    const struct batch *b = w->batch;
+    const struct msg   *m = &b->msg[w->first + row];
+    sqlite3_stmt       *q = s->sql[SQL_MESSAGE];
+    sql_bind_u64(q, 1, w->lsn + row);
+    sql_bind_u64(q, 3, b->first + w->first + row);
+    sql_bind_u64(q, 4, b->lamport_first + w->first + row);
+    sql_bind_u64(q, 7,
+                 w->flags | (m->flags & MSG_DIGEST_ONLY ? ROW_DIGEST_ONLY : 0) |
+                     (m->flags & MSG_REPLACED ? ROW_REPLACED : 0));
+    commit_bind_text(q, m, w->topic[row]);
+    return sql_run(s->db, q);
+}
+
+static enum err
+insert_all(struct store *s, const struct waiting *w)
+{
+    const struct batch *b  = w->batch;
+    sqlite3_stmt       *q  = s->sql[SQL_MESSAGES];
+    int                 at = 1;
+    sql_bind_u64(q, at++, w->lsn);
+    sql_bind_u64(q, at++, b->stream);
+    sql_bind_u64(q, at++, b->first + w->first);
+    sql_bind_u64(q, at++, b->lamport_first + w->first);
+    sql_bind_u64(q, at++, (uint64_t)b->wall.ms);
+    sql_bind_u64(q, at++, w->flags);
+    for (uint32_t row = 0; row < w->count; row++) {
+        const struct msg *m = &b->msg[w->first + row];
+        sql_bind_u64(q, at++, w->topic[row]->id);
+        sql_bind_blob(q, at++, m->digest.b, sizeof m->digest.b);
+        if (m->headers.n > 0)
+            sql_bind_text(q, at++, m->headers);
+        else
+            sqlite3_bind_null(q, at++);
+        sql_bind_blob(q, at++, m->body.p, m->body.n);
+    }
+    return sql_run(s->db, q);
+}
+
+static enum err
+insert_waiting(struct store *s, struct waiting *w, bool are_alike)
+{
+    enum err e = ERR_OK;
+    if (are_alike && w->count == SQL_MESSAGES_ROWS)
+        e = insert_all(s, w);
+    else
+        for (uint32_t row = 0; row < w->count && e == ERR_OK; row++)
+            e = insert_one(s, w, row);
+    w->first += w->count;
+    w->lsn += w->count;
+    w->count = 0;
+    return e;
+}
+
+/* Its row may wait unless another statement follows that is about the message. */
+static enum err
+append_message(struct store *s, struct waiting *w, uint32_t i)
+{
+    const struct batch *b     = w->batch;
+    const struct msg   *m     = &b->msg[i];
+    struct mark         mark  = {b->stream, b->first + i};
+    struct entry        e     = {.lsn = s->lsn + 1, .mark = mark, .lamport = b->lamport_first + i};
+    struct topic       *topic = NULL;
+    enum err            err = m->flags & MSG_DIGEST_ONLY ? ERR_OK : topics_of(s, m->topic, &topic);
     if (err != ERR_OK)
         return err;
-    sqlite3_stmt *q = s->sql[SQL_MESSAGE];
-    sql_bind_u64(q, 1, e.lsn);
-    sql_bind_u64(q, 3, e.mark.seq);
-    sql_bind_u64(q, 4, e.lamport);
-    sql_bind_u64(q, 7, flags);
-    commit_bind_text(q, m, topic);
-    err = sql_run(s->db, q);
+    bool is_plain = topic && !(m->flags & MSG_REPLACED) && !topic->keeps_newest &&
+                    !topic->is_internal && !(m->headers.n > 0 && headers_stand(m->headers));
+    w->topic[w->count++] = topic;
+    if (!is_plain || w->count == SQL_MESSAGES_ROWS || i + 1 == b->count)
+        err = insert_waiting(s, w, is_plain);
     if (err != ERR_OK)
         return err;
     s->lsn = e.lsn;
@@ -92,13 +155,15 @@ append_message(struct store *s, const struct batch *b, uint32_t i, bool late)
         topics_count(topic, &e);
     else
         promised_miss(s, mark.stream, mark.seq, mark.seq);
-    if (topic && topic->keeps_newest)
+    if (is_plain || !topic)
+        return ERR_OK;
+    if (topic->keeps_newest)
         err = replace_older(s, topic, before, e.lsn);
     if (err != ERR_OK)
         return err;
-    if (topic && topic->is_internal)
+    if (topic->is_internal)
         return promises_take(s, b, i, e.lsn);
-    return topic && m->headers.n > 0 ? standing_put(s, topic, b, i, e.lsn) : ERR_OK;
+    return m->headers.n > 0 ? standing_put(s, topic, b, i, e.lsn) : ERR_OK;
 }
 
 void
@@ -140,8 +205,9 @@ append_batch(struct store *s, const struct commit *c, struct wall received)
     sql_bind_u64(s->sql[SQL_MESSAGE], 6, (uint64_t)b->wall.ms);
     if (e == ERR_OK && batch_is_gap(b))
         e = append_gap(s, b);
+    struct waiting rows = {.batch = b, .flags = c->late ? ROW_LATE : 0, .lsn = s->lsn + 1};
     for (uint32_t i = 0; i < b->count && e == ERR_OK; i++)
-        e = append_message(s, b, i, c->late);
+        e = append_message(s, &rows, i);
     if (e != ERR_OK)
         return e;
     streams_append(s, st, b, received);
@@ -239,7 +305,10 @@ write_one(struct store *s, const struct commit *c, struct wall received)
 enum err
 commit_begin(struct store *s)
 {
-    return sql_run(s->db, s->sql[SQL_BEGIN]);
+    enum err e = sql_run(s->db, s->sql[SQL_BEGIN]);
+    if (e == ERR_OK)
+        gather_begin(&s->gather, s->db);
+    return e;
 }
 
 enum err
@@ -249,6 +318,7 @@ commit_end(struct store *s, enum err e)
         e = room_hold(s);
     if (e == ERR_OK)
         e = sql_run(s->db, s->sql[SQL_COMMIT]);
+    gather_end(&s->gather);
     if (e == ERR_OK)
         return ERR_OK;
     if (e == ERR_CORRUPT)

@@ -2,23 +2,29 @@
  *
  * To copy some MiB takes tens of milliseconds, mostly until the disk has the file, and no publish
  * should wait for that.  But a WAL begins anew only when all of it was copied, and while commits go
- * on there is always a bit more.  So the store's thread copies the rest, between two commits: see
- * checkpoint() in store_tend.c.
+ * on there is always a bit more.  So the thread copies in rounds, each shorter than the one before,
+ * and the store's thread copies the rest between two commits: see tend_under_load().
  *
  *     RESTS -> COPIES    the store's thread asks
  *     COPIES -> COPIED   all that was committed before is in the file, or a reader was in the way
+ *     COPIED -> COPIES   much was committed meanwhile: another round
  *     COPIED -> RESTS    the store's thread is about to copy the rest
  *
  * The thread must never begin while all of the WAL is copied already: if a commit begins the WAL
  * anew at that moment, SQLite before 3.51.3 may lose commits (sqlite.org/wal.html#walresetbug).  So
- * it is asked only when much was committed since the store's thread copied last, and after a start
- * that thread is the first. */
+ * it is asked only when much was committed since either thread began to copy last, beyond what that
+ * copied, and after a start the store's thread is the first. */
 #include "store/store_room.h"
 
 #include "base/check.h"
 #include "base/mem.h"
 
 #include <signal.h>
+
+enum {
+    ROUNDS_MAX = 4,
+    PAGES_FEW  = 64, /* beside those of one commit: so many take the store's thread no time */
+};
 
 enum copier_state { COPIER_RESTS, COPIER_COPIES, COPIER_COPIED, COPIER_ENDS };
 
@@ -28,6 +34,8 @@ struct copier {
     pthread_cond_t  changed;
     _Atomic int     state; /* enum copier_state; changed under the lock */
     sqlite3        *db;
+    uint32_t        rounds; /* since it rested */
+    uint32_t        seen;   /* COPIED: frames that the WAL had in the last round */
 };
 
 static void
@@ -60,13 +68,27 @@ wait_for_request(struct copier *c)
     return asked;
 }
 
+/* SQLite syncs the file only if nothing was committed meanwhile.  Without this, the store's thread
+ * would wait for the disk to take all that was copied here. */
+static int
+sync_file(sqlite3 *db)
+{
+    sqlite3_file *file = NULL;
+    int           rc   = sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &file);
+    return rc == SQLITE_OK ? file->pMethods->xSync(file, SQLITE_SYNC_NORMAL) : rc;
+}
+
 /* A failure costs nothing: the store's thread copies more.  A failed sync ends the process. */
 static void *
 copy(void *arg)
 {
     struct copier *c = arg;
     while (wait_for_request(c) == COPIER_COPIES) {
-        int rc = sqlite3_wal_checkpoint_v2(c->db, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
+        int seen = -1;
+        int rc   = sqlite3_wal_checkpoint_v2(c->db, NULL, SQLITE_CHECKPOINT_PASSIVE, &seen, NULL);
+        if (rc == SQLITE_OK)
+            rc = sync_file(c->db);
+        c->seen = rc == SQLITE_OK && seen >= 0 ? (uint32_t)seen : UINT32_MAX;
         if (rc != SQLITE_OK && rc != SQLITE_BUSY) {
             enum err e = sql_failed(c->db, rc, "checkpoint");
             (void)e;
@@ -109,6 +131,7 @@ store_copy_beside(struct store *s)
     pthread_mutex_init(&c->lock, NULL);
     pthread_cond_init(&c->changed, NULL);
     c->state = COPIER_COPIED;
+    c->seen  = UINT32_MAX;
     start_thread(c);
     s->copier = c;
 }
@@ -134,8 +157,23 @@ copier_begin(struct store *s)
 {
     if (!s->copier)
         return false;
-    if (s->copier->state == COPIER_RESTS)
-        enter(s->copier, COPIER_COPIES);
+    if (s->copier->state != COPIER_RESTS)
+        return true;
+    s->copier->rounds = 1;
+    enter(s->copier, COPIER_COPIES);
+    return true;
+}
+
+bool
+copier_go_on(struct store *s)
+{
+    struct copier *c = s->copier;
+    CHECK(copier_has_copied(s));
+    if (c->rounds >= ROUNDS_MAX || s->wal_pages < c->seen ||
+        s->wal_pages - c->seen <= PAGES_FEW + s->wal_last)
+        return false;
+    c->rounds++;
+    enter(c, COPIER_COPIES);
     return true;
 }
 

@@ -196,6 +196,7 @@ free_store(struct store *s)
     mem_free(s->turns);
     load_forget(s);
     load_recovered_fini(s);
+    gather_trim(&s->gather);
     buf_fini(&s->scratch);
     buf_fini(&s->texts);
     free(s->dir);

@@ -15,6 +15,7 @@
 #include "base/map.h"
 #include "store/ages.h"
 #include "store/store.h"
+#include "store/store_gather.h"
 #include "store/store_page.h"
 #include "store/store_topics.h"
 
@@ -46,6 +47,7 @@ enum statement {
     SQL_SAVE_UNDO,
     SQL_SAVE_END,
     SQL_MESSAGE,
+    SQL_MESSAGES, /* SQL_MESSAGES_ROWS at once */
     SQL_BATCH,
     SQL_STREAM,
     SQL_FLOOR,
@@ -89,6 +91,8 @@ enum statement {
     SQL_REPLACE,
     SQL_COUNT
 };
+
+enum { SQL_MESSAGES_ROWS = 16 };
 
 #define SLOT_NONE UINT32_MAX
 struct segment_topic {
@@ -162,8 +166,9 @@ struct store {
     uint64_t          wal_warned;             /* it was said that a reader holds so much of it */
     uint32_t          wal_next, wal_patience; /* frames when it is to begin anew; after a failure */
     bool              wal_is_short;           /* it is cut after it was copied */
-    struct copier    *copier;                 /* store_copier.c; NULL: none */
-    pthread_rwlock_t *turns; /* a reader's while it reads; ours while the WAL begins anew */
+    struct gather     gather;
+    struct copier    *copier; /* store_copier.c; NULL: none */
+    pthread_rwlock_t *turns;  /* a reader's while it reads; ours while the WAL begins anew */
     uint32_t          commits, tends_waited; /* since the last store_tend(), since the snapshot */
     struct promises  *promises;              /* store_promises.c */
 

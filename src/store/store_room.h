@@ -26,6 +26,8 @@ MUST_USE enum err room_hold(struct store *s);
 bool copier_begin(struct store *s);
 /* Only what was committed meanwhile is left. */
 bool copier_has_copied(const struct store *s);
+/* ... and that is much, so the thread copies it, too.  False: the store's thread has to. */
+bool copier_go_on(struct store *s);
 /* Waits for what the thread is doing. */
 void copier_wait(const struct store *s);
 /* The same, before the store's own connection copies: it has to. */

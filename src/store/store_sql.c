@@ -8,6 +8,16 @@
 #include <string.h>
 #include <unistd.h>
 
+/* Each row has four parameters of its own, behind the six that all share.  OR FAIL spares SQLite a
+ * journal for the statement: after any failure the whole transaction is rolled back. */
+#define ROW(n) "(?1 + " #n ", ?2, ?3 + " #n ", ?4 + " #n ", ?5, ?6, ?, ?, ?, ?)"
+#define ROWS(a, b, c, d) ROW(a) "," ROW(b) "," ROW(c) "," ROW(d)
+static const char messages_text[] = "INSERT OR FAIL INTO messages(lsn, stream, seq, lamport, "
+                                    "wall_ms, flags, topic, digest, headers,"
+                                    " body) VALUES " ROWS(0, 1, 2, 3) "," ROWS(4, 5, 6, 7) "," ROWS(
+                                        8, 9, 10, 11) "," ROWS(12, 13, 14, 15);
+_Static_assert(SQL_MESSAGES_ROWS == 16, "the statement has so many");
+
 static const char *const text_of[SQL_COUNT] = {
     [SQL_BEGIN]     = "BEGIN IMMEDIATE",
     [SQL_COMMIT]    = "COMMIT",
@@ -17,16 +27,17 @@ static const char *const text_of[SQL_COUNT] = {
     [SQL_SAVE_END]  = "RELEASE step",
     [SQL_MESSAGE] = "INSERT INTO messages(lsn, stream, seq, lamport, topic, wall_ms, flags, digest,"
                     " headers, body) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)",
-    [SQL_BATCH]   = "INSERT INTO batches(stream, first, last, lsn, lamport_first, wall_ms,"
-                    " received_ms, flags, prev, chain, deps)"
-                    " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)",
-    [SQL_STREAM]  = "INSERT INTO streams(stream, origin, head, head_chain, head_stamp, head_lsn,"
-                    " head_ms, floor, flags) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, 0, 0)"
-                    " ON CONFLICT(stream) DO UPDATE SET head = ?3, head_chain = ?4,"
-                    " head_stamp = ?5, head_lsn = ?6, head_ms = ?7,"
-                    " origin = CASE WHEN ?2 = '' THEN origin ELSE ?2 END",
-    [SQL_FLOOR]   = "UPDATE streams SET floor = ?2, floor_chain = ?3, floor_stamp = ?4,"
-                    " floor_deps = ?5 WHERE stream = ?1",
+    [SQL_MESSAGES] = messages_text,
+    [SQL_BATCH]    = "INSERT INTO batches(stream, first, last, lsn, lamport_first, wall_ms,"
+                     " received_ms, flags, prev, chain, deps)"
+                     " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)",
+    [SQL_STREAM]   = "INSERT INTO streams(stream, origin, head, head_chain, head_stamp, head_lsn,"
+                     " head_ms, floor, flags) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, 0, 0)"
+                     " ON CONFLICT(stream) DO UPDATE SET head = ?3, head_chain = ?4,"
+                     " head_stamp = ?5, head_lsn = ?6, head_ms = ?7,"
+                     " origin = CASE WHEN ?2 = '' THEN origin ELSE ?2 END",
+    [SQL_FLOOR]    = "UPDATE streams SET floor = ?2, floor_chain = ?3, floor_stamp = ?4,"
+                     " floor_deps = ?5 WHERE stream = ?1",
     [SQL_STREAM_FLAGS] = "UPDATE streams SET flags = (flags | ?2) & ~?3 WHERE stream = ?1",
     [SQL_STREAM_DROP]  = "DELETE FROM streams WHERE stream = ?1",
     [SQL_WAIVED] = "INSERT INTO streams(stream, origin, head, head_chain, head_stamp, head_lsn,"

@@ -9,6 +9,7 @@
 
 enum {
     PAGES_QUIET       = 1024, /* 4 MiB of WAL: copied by store_tend() */
+    PAGES_BESIDE      = 4096, /* 16 MiB: copied beside commits, without waiting for that */
     PAGES_BUSY        = 8192, /* 32 MiB: copied between two commits, whatever waits */
     TENDS_TO_SNAPSHOT = 5,
     LSNS_TO_SNAPSHOT  = 100000,
@@ -194,9 +195,12 @@ tend_under_load(struct store *s)
     bool is_scarce = s->disk.is_scarce;
     if (is_scarce != s->wal_is_short)
         shorten_wal(s, is_scarce);
-    if (s->wal_pages >= s->wal_next || copier_has_copied(s) ||
-        (is_scarce && s->wal_pages - s->wal_copied >= PAGES_QUIET))
+    uint32_t uncopied = s->wal_pages - s->wal_copied;
+    if (s->wal_pages >= s->wal_next || (is_scarce && uncopied >= PAGES_QUIET) ||
+        (copier_has_copied(s) && (is_scarce || !copier_go_on(s))))
         checkpoint(s, mode_of(s));
+    else if (uncopied >= PAGES_BESIDE)
+        copier_begin(s);
     if (!is_scarce)
         grow_wal(s);
 }
@@ -235,6 +239,7 @@ store_tend(struct store *s, bool idle)
             checkpoint(s, SQLITE_CHECKPOINT_TRUNCATE);
         sqlite3_db_release_memory(s->db);
         buf_clear_free(&s->scratch);
+        gather_trim(&s->gather);
     } else if (copier_has_copied(s)) {
         checkpoint(s, mode_of(s));
     } else if (s->wal_pages - s->wal_copied >= PAGES_QUIET) {
