@@ -21,7 +21,8 @@
     X(REFUSED, "refused by the other side")                                                        \
     X(DENIED, "not allowed")                                                                       \
     X(IO, "input/output error") /* errno says which */                                             \
-    X(CORRUPT, "stored data fails its checksum")
+    X(CORRUPT, "stored data fails its checksum")                                                   \
+    X(UNAVAILABLE, "the engine cannot be reached")
 
 enum err {
 #define X(name, text) ERR_##name,

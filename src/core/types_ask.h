@@ -37,6 +37,7 @@ enum readiness_kind {
     READINESS_FULL,  /* its disk is; another member takes publishes, or it lacks messages */
     READINESS_DISK,  /* it fails */
     READINESS_STOPS,
+    READINESS_ENGINE, /* the servers that keep its messages cannot be used */
 };
 struct readiness {
     enum readiness_kind kind;

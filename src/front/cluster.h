@@ -31,7 +31,8 @@ struct cluster_view { /* texts are borrowed until the next turn */
     struct cluster_member        coordinator; /* of it addr, host and nonce */
     uint32_t                     member_count;
     struct cluster_member        member[MEMBERS_MAX];
-    const struct cluster_member *self; /* one of them */
+    const struct cluster_member *self;   /* one of them */
+    struct str                   engine; /* a JSON object of what it says of itself; may be empty */
 };
 
 struct server;

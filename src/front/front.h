@@ -23,6 +23,7 @@
 #include "core/types_ask.h"
 #include "core/types_store.h"
 #include "front/cluster.h"
+#include "front/feature.h"
 #include "front/limit.h"
 #include "front/long_body.h"
 #include "front/mqtt_home.h"
@@ -159,7 +160,7 @@ struct subscribe_args {
     uint64_t            stamp;  /* the client's Lamport time; 0: none */
     uint64_t            parked; /* by server_park(): it ends; 0: none */
 };
-/* LIMIT: SUBSCRIPTIONS_PER_CONN or SESSIONS_MAX. */
+/* LIMIT: SUBSCRIPTIONS_PER_CONN or SESSIONS_MAX.  UNAVAILABLE: see feature.h. */
 MUST_USE enum err server_subscribe(struct conn *c, const struct subscribe_args *args, uint64_t ref,
                                    struct sub **sub);
 void              server_unsubscribe(struct conn *c, struct sub *sub);
@@ -189,6 +190,10 @@ bool sub_is_late(const struct sub *sub);
  * FROM_SINCE, and where that is was not read from disk yet. */
 MUST_USE bool server_cursor(struct conn *c, struct sub *sub, struct vector *cursor,
                             uint64_t *stamp);
+
+/* After a pull that found nothing.  OK: it has seen all that is stored.  MORE: ready() follows.
+ * UNAVAILABLE: the rest cannot be read now.  *scratch by vector_init(). */
+MUST_USE enum err server_caught_up(struct conn *c, struct sub *sub, struct vector *scratch);
 
 /* ---- what is here ---- */
 
@@ -235,7 +240,7 @@ struct topics_ask {
  * a name. */
 MUST_USE enum err server_topics_part(struct conn *c, const struct topics_ask *ask,
                                      uint64_t *number);
-void              server_topics_found(uint64_t number, struct topic_list *list);
+void              server_topics_found(struct conn *c, uint64_t number, struct topic_list *list);
 MUST_USE enum err server_topics(struct conn *c, uint64_t ref);
 /* latest(ref) follows, of a valid topic.  BUSY: too many questions wait. */
 MUST_USE enum err server_latest(struct conn *c, struct str topic, uint64_t ref);
@@ -253,15 +258,16 @@ MUST_USE bool server_find_member(const struct server *s, struct str text, struct
 /* OK, NOTFOUND, INVALID (self). */
 MUST_USE enum err server_forget(struct server *s, const struct addr *addr);
 
-struct server_facts { /* what does not change while the server runs, but the last five */
-    struct str         cluster, host, version;
-    struct addr        self;
-    struct mono        started;
-    struct mqtt_limits mqtt;
-    struct str         cors, allowed_hosts; /* comma lists; see options() of a front */
-    const char        *disk_full;           /* why publishes get FULL, for people */
-    size_t             message_bytes;       /* a longer message is refused, */
-    const char        *message_long;        /* ... and why */
+struct server_facts { /* what does not change while the server runs, but the last six */
+    struct str          cluster, host, version;
+    struct addr         self;
+    struct mono         started;
+    struct mqtt_limits  mqtt;
+    struct str          cors, allowed_hosts; /* comma lists; see options() of a front */
+    const char         *disk_full;           /* why publishes get FULL, for people */
+    size_t              message_bytes;       /* a longer message is refused, */
+    const char         *message_long;        /* ... and why */
+    struct engine_facts engine;
 };
 
 struct mono                server_now(const struct server *s);

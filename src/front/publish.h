@@ -31,7 +31,8 @@ struct publish_args {
 enum { PUBLISH_KEY_BYTES_MAX = 255 };
 /* OK: answer(ref) follows.  BUSY: see front.h.  FULL: 507.  REFUSED: we are stopping.
  * LIMIT: it would not fit a batch (headers).  STALE: the same was published with this key before,
- * and no answer follows.  INVALID: the key was used for another message. */
+ * and no answer follows.  INVALID: the key was used for another message.  UNAVAILABLE: it is not
+ * stored; see feature.h. */
 MUST_USE enum err server_publish(struct conn *c, const struct publish_args *args, uint64_t ref);
 /* "host:port" of the broker that took a message, borrowed for the turn. */
 struct str server_origin_of(const struct server *s, struct mark m);

@@ -121,8 +121,7 @@ resume_again(struct server *s)
 static void
 resume_busy(struct server *s)
 {
-    if (list_is_empty(&s->busy) || s->live_is_late ||
-        !(s->answered || broker_can_publish(s->broker)))
+    if (list_is_empty(&s->busy) || s->live_is_late || !(s->answered || s->engine->can_publish(s)))
         return;
     struct list taken;
     s->answered = false;
@@ -155,8 +154,8 @@ static bool
 waits_for_live(const struct conn *c)
 {
     return !list_is_empty(&c->stalled) &&
-           broker_has_live(c->server->broker,
-                           LIST_OF(c->stalled.next, struct sub, stalled)->session);
+           c->server->engine->has_live(c->server,
+                                       LIST_OF(c->stalled.next, struct sub, stalled)->session);
 }
 
 /* Who has no room still is told so by `drained` later: nothing of this turn has left yet, and
@@ -204,7 +203,7 @@ static void
 deliver(struct server *s)
 {
     uint64_t session, ref;
-    while (has_time(s, PULL_US) && broker_ready(s->broker, &session, &ref)) {
+    while (has_time(s, PULL_US) && s->engine->next_ready(s, &session, &ref)) {
         struct sub *sub = pool_find(&s->subs, ref);
         if (!sub)
             server_group_ready(s, ref);
@@ -212,7 +211,7 @@ deliver(struct server *s)
             list_is_empty(&sub->parked))
             deliver_to(sub);
     }
-    if (!has_time(s, 0) && broker_has_live(s->broker, 0))
+    if (!has_time(s, 0) && s->engine->has_live(s, 0))
         s->live_is_late = true;
 }
 
@@ -222,7 +221,7 @@ static void stop_if_drained(struct server *s);
 static bool
 is_unfinished(const struct server *s)
 {
-    return s->dirty || server_groups_wait(s) || !list_is_empty(&s->again) ||
+    return s->dirty || (s->groups && server_groups_wait(s)) || !list_is_empty(&s->again) ||
            (s->answered && !list_is_empty(&s->busy));
 }
 
@@ -257,11 +256,11 @@ on_turn(void *ctx)
         peer_dials_failed(s);
         resume_again(s);
         resume_busy(s);
-        server_groups_turn(s);
+        if (s->groups)
+            server_groups_turn(s);
         if (s->dirty && !is_put_off(s)) {
-            struct fact fact = {.kind = FACT_TURN};
-            s->dirty         = false;
-            server_step(s, &fact);
+            s->dirty = false;
+            s->engine->turn(s);
         }
         server_answer_asked(s);
         deliver(s);
@@ -275,7 +274,7 @@ on_turn(void *ctx)
     push_cache_clear(&s->cache);
     if (life_is_ending(s->life) && !is_late)
         stop_if_drained(s);
-    loop_timer_set(s->loop, &s->deadline, broker_deadline(s->broker));
+    loop_timer_set(s->loop, &s->deadline, s->engine->deadline(s));
     s->share = (struct share){.limit_us = SHARE_US}; /* of what is delivered meanwhile */
 }
 
@@ -295,11 +294,8 @@ on_stop_late(void *ctx)
 static void
 stop_if_drained(struct server *s)
 {
-    bool patient = mono_since(server_now(s), s->stop_began) < STOP_PATIENCE_MS;
-    if (!broker_is_drained(s->broker) || (s->copies_waiting > 0 && patient) ||
-        (server_waits_for_others(s) && patient))
+    if (!s->engine->is_drained(s))
         return;
-    server_condemn(s);
     if (s->counters.conns_open == 0)
         loop_stop(s->loop);
     uint32_t at = 0;
@@ -310,14 +306,13 @@ stop_if_drained(struct server *s)
 void
 server_begin_stop(struct server *s, enum life why)
 {
-    struct fact fact = {.kind = FACT_STOP, .stop = {STOP_COPIES_MS}};
     notify_supervisor(NOTICE_STOPPING);
     mqtt_home_stop(s->mqtt);
     life_enter(&s->life, why);
     s->stop_began = server_now(s);
     server_close_listeners(s);
     loop_timer_set(s->loop, &s->stop, mono_after(server_now(s), STOP_MS));
-    server_step(s, &fact);
+    s->engine->stop(s);
 }
 
 void
@@ -376,19 +371,25 @@ take_facts(struct server *s)
     };
 }
 
+void
+embedded_options(struct server *s)
+{
+    struct broker_options core = core_options(s->config);
+    server_step(s, &(struct fact){.kind = FACT_OPTIONS, .options = &core});
+    server_watch(s); /* --accept-empty may end what it waits for */
+}
+
 static void
 take_options(struct server *s)
 {
-    struct broker_options core = core_options(s->config);
-    uint32_t              at   = 0;
+    uint32_t at = 0;
     trace_as(s->config);
     server_store_options(s);
     take_facts(s);
     for (struct conn *c; (c = pool_next(&s->conns, &at));)
         if (c->front && c->front->options)
             c->front->options(c);
-    server_step(s, &(struct fact){.kind = FACT_OPTIONS, .options = &core});
-    server_watch(s); /* --accept-empty may end what it waits for */
+    s->engine->options(s);
 }
 
 /* What can change while we run does; with any fault in it nothing does. */
@@ -400,7 +401,8 @@ read_options(struct server *s)
     buf_init(&later, 0);
     buf_init(&problem, 0);
     enum err e = config_reload(s->config, &was, &later, &problem);
-    if (e == ERR_OK && server_load_tls(s, &problem) != ERR_OK) {
+    if (e == ERR_OK &&
+        (s->engine->check(s, &problem) != ERR_OK || server_load_tls(s, &problem) != ERR_OK)) {
         config_restore(s->config, &was);
         e = ERR_INVALID;
     }
@@ -422,15 +424,7 @@ reload(struct server *s)
 {
     notify_supervisor(NOTICE_RELOADING);
     read_options(s);
-    struct buf problem;
-    buf_init(&problem, 0);
-    if (server_load_seeds(s, &problem) == ERR_OK) {
-        server_tell_peers_file(s);
-        server_resolve_seeds(s);
-    } else {
-        tracef(TRACE_ERROR, "%.*s; the peers known so far stay", STR_ARG(buf_str(&problem)));
-    }
-    buf_fini(&problem);
+    s->engine->look_around(s, true);
     notify_supervisor(NOTICE_READY);
 }
 
@@ -446,7 +440,7 @@ on_signal(void *ctx, int signum)
 void
 server_run(struct server *s)
 {
-    server_tell_peers_file(s);
+    s->engine->look_around(s, false);
     server_notify_ready(s);
     loop_run(s->loop);
 }
@@ -589,11 +583,28 @@ recover(struct server *s, struct buf *problem)
     return ERR_OK;
 }
 
+enum err
+embedded_open(struct server *s, struct buf *problem)
+{
+    enum err e = take_data_dir(s, problem);
+    if (e == ERR_OK)
+        e = recover(s, problem);
+    if (e != ERR_OK)
+        return e;
+    struct store_disk seen = *store_disk(s->store); /* from here on it is the store's thread's */
+    server_start_workers(s);
+    server_looked(s, &seen);
+    server_rebuild_begins(s);
+    server_resolve_seeds(s);
+    return ERR_OK;
+}
+
 static struct server *
 make(struct config *config)
 {
     struct server *s = mem_new(sizeof *s);
     s->config        = config;
+    s->engine        = &engine_embedded;
     s->disk.has_room = true;
     s->lock_fd       = -1;
     s->loop          = loop_new();
@@ -650,7 +661,7 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
     }
     notify_supervisor(NOTICE_OPENING);
     struct server *s = make(config);
-    enum err       e = server_load_seeds(s, problem);
+    enum err       e = s->engine->check(s, problem);
     if (e == ERR_OK)
         e = server_load_tls(s, problem);
     if (e == ERR_OK)
@@ -659,21 +670,14 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
     if (e == ERR_OK)
         e = server_listen(s, files, problem);
     if (e == ERR_OK)
-        e = take_data_dir(s, problem);
-    if (e == ERR_OK)
-        e = recover(s, problem);
+        e = s->engine->open(s, problem);
     if (e != ERR_OK) {
         server_free(s);
         return e;
     }
-    struct store_disk seen = *store_disk(s->store); /* from here on it is the store's thread's */
-    server_start_workers(s);
-    server_looked(s, &seen);
-    server_rebuild_begins(s);
     life_enter(&s->life, LIFE_SERVING);
     loop_set_turn(s->loop, on_turn, s);
     loop_on_signals(s->loop, on_signal, s);
-    server_resolve_seeds(s);
     *out = s;
     return ERR_OK;
 }
@@ -682,7 +686,7 @@ enum err
 server_check(struct config *config, struct buf *problem)
 {
     struct server *s = make(config);
-    enum err       e = server_load_seeds(s, problem);
+    enum err       e = s->engine->check(s, problem);
     if (e == ERR_OK)
         e = find_self(s, NULL, problem);
     if (e == ERR_OK)
@@ -697,11 +701,11 @@ void
 server_free(struct server *s)
 {
     uint32_t at = 0;
-    server_stop_workers(s);
+    s->engine->rest(s);
     access_rest(s->access);
     loop_set_turn(s->loop, NULL, NULL);
     server_close_listeners(s);
-    if (s->broker) {
+    if (s->read_worker) { /* it was open */
         for (struct conn *c; (c = pool_next(&s->conns, &at));)
             conn_close(c);
     }
@@ -710,14 +714,7 @@ server_free(struct server *s)
     buf_fini(&s->cache.bytes);
     runs_clear(&s->runs);
     keys_free(s->keys);
-    server_delays_close(s);
-    server_groups_close(s);
-    if (s->broker)
-        broker_free(s->broker);
-    if (s->reader)
-        store_reader_close(s->reader);
-    if (s->store)
-        store_close(s->store);
+    s->engine->free(s);
     if (s->lock_fd >= 0)
         lockdir_release(s->lock_fd);
     wire_scratch_fini(&s->scratch);

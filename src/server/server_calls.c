@@ -71,26 +71,41 @@ server_wait_busy(struct conn *c)
 }
 
 enum err
-server_publish(struct conn *c, const struct publish_args *args, uint64_t ref)
+embedded_publish(struct server *s, struct conn *c, const struct publish_args *args,
+                 const struct asker *who)
 {
-    struct server     *s       = c->server;
-    bool               is_long = args->body.n > BATCH_BODY_BYTES_MAX; /* it may be taken over */
-    uint32_t           came    = (uint32_t)loop_turns(s->loop)->woke_us;
-    struct fact_answer a       = {.err = ERR_BUSY};
-    if (!topic_is_internal(args->topic) && !conn_may_publish(c, args->topic))
-        return ERR_DENIED;
+    struct fact_answer a = {.err = ERR_BUSY};
+    if (!c) {
+        a = publish(s, args, *who);
+        s->counters.own_taken += a.err == ERR_OK && !a.live;
+        return a.err;
+    }
     struct publish_args keyed = *args;
     struct key          key;
     enum err            e = args->key.n > 0 ? use_key(c, &keyed, &key) : ERR_OK;
     if (e == ERR_OK && !is_too_early(s, args))
-        a = publish(s, &keyed, (struct asker){pool_handle(c), ref, c->serial, is_long, came});
+        a = publish(s, &keyed, *who);
     if (e == ERR_OK)
         e = a.err;
     if (e == ERR_OK && args->key.n > 0 && !a.live)
         keys_begin(s->keys, &key, a.id);
+    if (e == ERR_OK)
+        c->serial = a.live ? c->serial : a.id;
+    return e;
+}
+
+enum err
+server_publish(struct conn *c, const struct publish_args *args, uint64_t ref)
+{
+    struct server *s       = c->server;
+    bool           is_long = args->body.n > BATCH_BODY_BYTES_MAX; /* it may be taken over */
+    uint32_t       came    = (uint32_t)loop_turns(s->loop)->woke_us;
+    if (!topic_is_internal(args->topic) && !conn_may_publish(c, args->topic))
+        return ERR_DENIED;
+    const struct asker who = {pool_handle(c), ref, c->serial, is_long, came};
+    enum err           e   = s->engine->publish(s, c, args, &who);
     if (e == ERR_OK) {
         s->counters.publishes++;
-        c->serial = a.live ? c->serial : a.id;
     } else if (e == ERR_BUSY) {
         s->counters.publishes_busy++;
         server_wait_busy(c);
@@ -101,7 +116,7 @@ server_publish(struct conn *c, const struct publish_args *args, uint64_t ref)
 }
 
 struct str
-server_origin_of(const struct server *s, struct mark m)
+embedded_origin_of(const struct server *s, struct mark m)
 {
     const struct stream *st = journal_find(broker_journal(s->broker), m.stream);
     return st ? st->origin : broker_origin(s->broker);
@@ -111,10 +126,9 @@ enum err
 server_publish_own(struct server *s, const struct publish_args *args)
 {
     const struct asker nobody = {.came_us = (uint32_t)loop_turns(s->loop)->woke_us};
-    struct fact_answer a      = publish(s, args, nobody);
-    s->counters.publishes += a.err == ERR_OK;
-    s->counters.own_taken += a.err == ERR_OK && !a.live;
-    return a.err;
+    enum err           e      = s->engine->publish(s, NULL, args, &nobody);
+    s->counters.publishes += e == ERR_OK;
+    return e;
 }
 
 struct own_publishes
@@ -166,35 +180,17 @@ server_subscribe(struct conn *c, const struct subscribe_args *args, uint64_t ref
     struct sub *sub    = take_sub(s, parked);
     if (!sub)
         return ERR_LIMIT;
-    struct fact fact = {
-        .kind = FACT_SUBSCRIBE,
-        .subscribe =
-            {
-                .filter       = args->filter,
-                .filter_count = args->filter_count,
-                .from         = args->from,
-                .cursor       = args->cursor,
-                .cursor_stamp = args->cursor_stamp,
-                .since        = args->since,
-                .lsn          = args->lsn,
-                .stamp        = args->stamp,
-                .ref          = pool_handle(sub),
-                .before       = parked ? parked->session : 0,
-            },
-    };
-    struct fact_answer a = server_step(s, &fact);
-    if (a.err == ERR_LIMIT && drop_parked(s, parked)) /* its session may be what is missing */
-        a = server_step(s, &fact);
-    if (a.err != ERR_OK) {
+    enum err e = s->engine->subscribe(c, sub, args, parked);
+    if (e == ERR_LIMIT && drop_parked(s, parked)) /* its session may be what is missing */
+        e = s->engine->subscribe(c, sub, args, parked);
+    if (e != ERR_OK) {
         pool_give(&s->subs, sub);
-        return a.err;
+        return e;
     }
     if (parked)
         server_unsubscribe(c, parked);
-    sub->conn    = c;
-    sub->session = a.id;
-    sub->ref     = ref;
-    sub->since   = broker_journal(s->broker)->lsn;
+    sub->conn = c;
+    sub->ref  = ref;
     list_init(&sub->stalled);
     list_init(&sub->parked);
     list_init(&sub->in_conn);
@@ -208,31 +204,31 @@ server_subscribe(struct conn *c, const struct subscribe_args *args, uint64_t ref
 void
 server_unsubscribe(struct conn *c, struct sub *sub)
 {
-    struct server *s    = c->server;
-    struct fact    fact = {.kind = FACT_UNSUBSCRIBE, .unsubscribe = {sub->session}};
+    struct server *s       = c->server;
+    uint64_t       session = sub->session;
     list_remove(&sub->in_conn);
     list_remove(&sub->stalled);
     list_remove(&sub->parked);
     c->sub_count--;
     pool_give(&s->subs, sub);
-    server_step(s, &fact);
+    s->engine->unsubscribe(s, session);
 }
 
 enum err
 server_change_filters(struct conn *c, struct sub *sub, const struct filter_change *change)
 {
     look_at_rights(c, sub, change->add, change->add_count);
-    return broker_change_filters(c->server->broker, sub->session, change);
+    return c->server->engine->change_filters(c->server, sub->session, change);
 }
 
 uint64_t
 sub_lsn(const struct sub *sub)
 {
-    return broker_lsn(sub->conn->server->broker, sub->session);
+    return sub->conn->server->engine->session_lsn(sub->conn->server, sub->session);
 }
 
 uint64_t
-server_lsn(const struct server *s)
+embedded_lsn(const struct server *s)
 {
     return broker_journal(s->broker)->lsn + 1;
 }
@@ -287,19 +283,19 @@ pull(struct conn *c, struct sub *sub, struct entry *entry)
     if (!conn_has_room(c) || is_late) {
         if (sub->stalled.next == &sub->stalled)
             list_push_back(&c->stalled, &sub->stalled);
-        broker_stall(s->broker, sub->session);
+        s->engine->stall(s, sub->session);
         /* The coming flush may make room without anything having to wait, of
          * which no event tells. */
         conn_recheck(c);
         loop_again(s->loop);
         sub->is_late = is_late;
         /* Nor may they publish more in each turn than there is room for until its end. */
-        if ((is_late || !c->is_slow) && broker_has_live(s->broker, sub->session))
+        if ((is_late || !c->is_slow) && s->engine->has_live(s, sub->session))
             s->live_is_late = true;
         c->is_slow = false;
         return false;
     }
-    enum err e      = broker_pull(s->broker, sub->session, entry);
+    enum err e      = s->engine->pull(s, sub->session, entry);
     sub->is_late    = false;
     sub->is_reading = e == ERR_BUSY;
     if (e == ERR_BUSY) {
@@ -409,13 +405,14 @@ deliver_run(struct conn *c, struct sub *sub, struct run *run,
     return more;
 }
 
+/* Runs begin and end at places of core: with another engine each subscriber has its own bytes. */
 uint64_t
 server_deliver(struct conn *c, struct sub *sub, enum face face,
                uint64_t (*render)(struct conn *c, const struct entry *e))
 {
     struct server *s     = c->server;
     uint64_t       note  = 0;
-    bool           alone = broker_sessions(s->broker) == 1 || sub->is_checked;
+    bool           alone = !s->broker || broker_sessions(s->broker) == 1 || sub->is_checked;
     struct entry   e;
     for (;;) {
         struct run *run = NULL;
@@ -438,7 +435,7 @@ server_deliver(struct conn *c, struct sub *sub, enum face face,
 }
 
 bool
-server_cursor(struct conn *c, struct sub *sub, struct vector *cursor, uint64_t *stamp)
+embedded_cursor(struct conn *c, struct sub *sub, struct vector *cursor, uint64_t *stamp)
 {
     return broker_cursor(c->server->broker, sub->session, cursor, stamp);
 }
@@ -454,7 +451,7 @@ server_wait_over(struct server *s, struct wait *w)
 }
 
 enum err
-server_await(struct conn *c, const struct await_args *args, uint64_t ref)
+embedded_await(struct conn *c, const struct await_args *args, uint64_t ref)
 {
     struct server *s = c->server;
     struct wait   *w = pool_take(&s->waits);
@@ -493,6 +490,12 @@ server_await(struct conn *c, const struct await_args *args, uint64_t ref)
 /* ---- the rest ---- */
 
 enum err
+server_latest(struct conn *c, struct str topic, uint64_t ref)
+{
+    return conn_may_read(c, topic) ? c->server->engine->latest(c, topic, ref) : ERR_DENIED;
+}
+
+enum err
 server_forget(struct server *s, const struct addr *addr)
 {
     struct fact fact = {.kind = FACT_FORGET, .forget = {*addr}};
@@ -513,38 +516,38 @@ server_wall(const struct server *s)
 }
 
 const struct vector *
-server_vector(const struct server *s)
+embedded_vector(const struct server *s)
 {
     return broker_vector(s->broker);
 }
 
 uint64_t
-server_stamp(const struct server *s)
+embedded_stamp(const struct server *s)
 {
     return broker_stamp(s->broker);
 }
 
 bool
-server_has(const struct server *s, struct mark m)
+embedded_has(const struct server *s, struct mark m)
 {
     return vector_has(broker_vector(s->broker), m) ||
            journal_retired(broker_journal(s->broker), m.stream);
 }
 
 void
-server_drop_retired(const struct server *s, struct vector *cursor, uint64_t stamp)
+embedded_drop_retired(const struct server *s, struct vector *cursor, uint64_t stamp)
 {
     journal_drop_retired(broker_journal(s->broker), cursor, stamp);
 }
 
 bool
-server_stores(const struct server *s, struct str topic)
+embedded_stores(const struct server *s, struct str topic)
 {
     return broker_stores(s->broker, topic);
 }
 
 bool
-server_has_copies(const struct server *s, const struct outcome *of, int wanted, uint32_t *copies)
+embedded_has_copies(const struct server *s, const struct outcome *of, int wanted, uint32_t *copies)
 {
     return broker_has_copies(s->broker, &(struct copies_ask){of->mark, wanted, of->is_long},
                              copies);
@@ -568,7 +571,7 @@ server_facts(const struct server *s)
 }
 
 struct server_totals
-server_totals(const struct server *s)
+embedded_totals(const struct server *s)
 {
     const struct journal *j = broker_journal(s->broker);
     return (struct server_totals){
@@ -605,7 +608,7 @@ server_is_rebuilding(const struct server *s)
 }
 
 struct readiness
-server_readiness(const struct server *s)
+embedded_readiness(const struct server *s)
 {
     return broker_readiness(s->broker, server_now(s));
 }

@@ -82,7 +82,7 @@ places_of(const struct roster *r, uint32_t slots)
 }
 
 void
-server_cluster(const struct server *s, struct cluster_view *v)
+embedded_cluster(const struct server *s, struct cluster_view *v)
 {
     const struct broker *b     = s->broker;
     const struct roster *r     = broker_roster(b);
@@ -116,13 +116,13 @@ server_cluster(const struct server *s, struct cluster_view *v)
 }
 
 bool
-server_may_promise(const struct server *s)
+embedded_may_promise(const struct server *s)
 {
     return broker_may_record(s->broker, server_now(s));
 }
 
 bool
-server_is_member(const struct server *s, struct str text)
+embedded_is_member(const struct server *s, struct str text)
 {
     const struct roster *r = broker_roster(s->broker);
     struct addr          addr;
@@ -166,7 +166,7 @@ is_origin_of(const struct roster_member *m, struct str origin)
 
 /* Who is no member any more, or was never heard, counts from our start on. */
 bool
-server_is_lost(const struct server *s, struct str origin, uint64_t ms)
+embedded_is_lost(const struct server *s, struct str origin, uint64_t ms)
 {
     const struct roster *r         = broker_roster(s->broker);
     struct mono          now       = server_now(s);

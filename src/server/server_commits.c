@@ -81,7 +81,7 @@ server_persist(struct server *s, const struct commit *commit)
 }
 
 void
-server_note(struct server *s, struct note_list *list)
+embedded_note(struct server *s, struct note_list *list)
 {
     server_persist(s, &(struct commit){.kind = COMMIT_NOTES, .notes = list});
 }

@@ -93,6 +93,13 @@ answer_one(struct server *s, struct asker who, uint64_t serial, const struct out
         sock_overtake(c->sock);
 }
 
+void
+server_answer(struct server *s, const struct asker *who, const struct outcome *o)
+{
+    answer_one(s, *who, 0, o);
+    s->answered = true;
+}
+
 static void
 answer(struct server *s, const struct effect *e)
 {

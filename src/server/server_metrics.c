@@ -44,6 +44,10 @@ server_render_metrics(const struct server *s, struct buf *out)
     render(out, STR("hearsay_" #name " "));                                                        \
     render_u64(out, (uint64_t)(value));                                                            \
     render(out, STR("\n"));
+#define EMBEDDED(name, type, value, help)                                                          \
+    if (b) {                                                                                       \
+        METRIC(name, type, value, help)                                                            \
+    }
 #define SECONDS(name, value, help)                                                                 \
     HEAD(name, gauge, help);                                                                       \
     render(out, STR("hearsay_" #name " "));                                                        \
@@ -54,6 +58,9 @@ server_render_metrics(const struct server *s, struct buf *out)
 #include "server/metrics.def"
 #undef HISTOGRAM
 #undef SECONDS
+#undef EMBEDDED
 #undef METRIC
 #undef HEAD
+    if (s->engine->render_metrics)
+        s->engine->render_metrics(s, out);
 }

@@ -13,6 +13,7 @@
 #include "io/tls.h"
 #include "io/worker.h"
 #include "server/conn.h"
+#include "server/engine.h"
 #include "front/front.h"
 #include "front/http/hosts.h"
 #include "server/life.h"
@@ -114,6 +115,8 @@ struct server {
     uint32_t               listener_count;
     struct buf             refusal;  /* to who comes when all connections are taken */
     struct listener_counts listened; /* of those that were closed */
+    const struct engine   *engine;
+    struct jetstream      *jetstream; /* of that engine; the next three are of the embedded one */
     struct broker         *broker;
     struct store          *store;
     struct store_reader   *reader;
@@ -187,14 +190,12 @@ struct server {
 };
 
 /* ---- server.c ---- */
-/* Tell core, carry out what it wants.  The answer to the fact itself is returned. */
-struct fact_answer {
+struct fact_answer { /* to the fact itself; what core wants besides is carried out */
     enum err err;
     uint64_t id, stamp; /* serial, session, await or take; of a take */
     bool     live;      /* of a serial */
 };
 struct fact_answer server_step(struct server *s, const struct fact *fact);
-
 /* Stop taking clients, answer what is under way, then end.  `why`: STOPPING or FAILING. */
 void server_begin_stop(struct server *s, enum life why);
 
@@ -224,7 +225,6 @@ void server_carry_out(struct server *s, const struct effects *fx);
 /* What was published without being stored, and is delivered now. */
 void server_answer_live(struct server *s);
 /* ---- server_input.c ---- */
-
 void input_init(struct server *s);
 /* So many bytes of what a client sent are kept for it. */
 void input_count(struct conn *c, size_t bytes);

@@ -129,11 +129,9 @@ on_latest_done(struct server *s, struct store_job *of)
 }
 
 enum err
-server_latest(struct conn *c, struct str topic, uint64_t ref)
+embedded_latest(struct conn *c, struct str topic, uint64_t ref)
 {
     struct server *s = c->server;
-    if (!conn_may_read(c, topic))
-        return ERR_DENIED;
     if (s->latest_waiting >= LATEST_JOBS_MAX || s->unsent > UNSENT_BYTES_MAX)
         return ERR_BUSY;
     struct store_job *j = store_job_new(JOB_LATEST);

@@ -53,7 +53,7 @@ on_standing_done(struct server *s, struct read_job *j)
 }
 
 enum err
-server_standing(struct conn *c, struct str filter, struct str from, size_t bytes, uint64_t ref)
+embedded_standing(struct conn *c, struct str filter, struct str from, size_t bytes, uint64_t ref)
 {
     struct server *s = c->server;
     if (s->standing_waiting >= STANDING_JOBS_MAX || s->unsent > UNSENT_BYTES_MAX)

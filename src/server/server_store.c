@@ -256,6 +256,17 @@ server_on_tend(void *ctx)
 /* ---- threads ---- */
 
 void
+server_start_reader(struct server *s)
+{
+    s->read_worker = worker_start(&(struct worker_config){.loop     = s->loop,
+                                                          .name     = "reader",
+                                                          .jobs_max = READ_JOBS_MAX,
+                                                          .run      = run_reads,
+                                                          .done     = on_read_job_done,
+                                                          .ctx      = s});
+}
+
+void
 server_start_workers(struct server *s)
 {
     struct worker_config config = {
@@ -271,13 +282,7 @@ server_start_workers(struct server *s)
     s->store_worker = worker_start(&config);
     loop_timer_set(s->loop, &s->tend, mono_after(server_now(s), TEND_MS));
     server_on_retain(s);
-    config.name      = "reader";
-    config.linger_us = 0;
-    config.is_slow   = NULL;
-    config.jobs_max  = READ_JOBS_MAX;
-    config.run       = run_reads;
-    config.done      = on_read_job_done;
-    s->read_worker   = worker_start(&config);
+    server_start_reader(s);
 }
 
 /* What they still hold is finished, but core is told nothing more: it would ask for more.  Pages of

@@ -22,7 +22,7 @@
 /* ---- a client came ---- */
 
 enum err
-server_take(struct conn *c, const struct take_args *args, uint64_t *stamp)
+embedded_take(struct conn *c, const struct take_args *args, uint64_t *stamp)
 {
     const struct fact fact = {
         .kind = FACT_TAKE,
@@ -93,19 +93,19 @@ server_answer_asked(struct server *s)
 /* ---- where clients go on if a broker dies ---- */
 
 struct str
-server_origin(const struct server *s)
+embedded_origin(const struct server *s)
 {
     return broker_origin(s->broker);
 }
 
 uint64_t
-server_nonce(const struct server *s)
+embedded_nonce(const struct server *s)
 {
     return roster_member(broker_roster(s->broker), ROSTER_SELF)->nonce;
 }
 
 bool
-server_has_others(const struct server *s)
+embedded_has_others(const struct server *s)
 {
     return roster_count(broker_roster(s->broker)) > 1;
 }
@@ -127,7 +127,7 @@ read_vector(struct server *s, uint64_t lsn, struct vector *seen)
 }
 
 bool
-server_vector_at(struct server *s, uint64_t lsn, struct vector *seen, uint64_t *stamp)
+embedded_vector_at(struct server *s, uint64_t lsn, struct vector *seen, uint64_t *stamp)
 {
     const struct journal *j = broker_journal(s->broker);
     *stamp                  = j->stamp;
@@ -150,7 +150,7 @@ server_spare(struct server *s, const struct client_spare *spare)
 }
 
 uint64_t
-server_link_ups(const struct server *s)
+embedded_link_ups(const struct server *s)
 {
     return broker_gossip(s->broker)->link_ups;
 }
@@ -273,7 +273,7 @@ server_read_records(struct server *s, struct str prefixes, records_found *found,
 }
 
 bool
-server_leads(const struct server *s)
+embedded_leads(const struct server *s)
 {
     struct token token = bully_token(broker_bully(s->broker));
     return token.epoch > 0 && addr_cmp(&token.addr, &s->facts.self) == 0;

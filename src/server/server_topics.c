@@ -6,7 +6,7 @@
 #include <string.h>
 
 enum err
-server_topics_part(struct conn *c, const struct topics_ask *ask, uint64_t *number)
+embedded_topics_part(struct conn *c, const struct topics_ask *ask, uint64_t *number)
 {
     struct topics_part part = {.prefix_bytes = (uint32_t)ask->prefix.n,
                                .after_bytes  = (uint32_t)ask->after.n,
@@ -28,8 +28,9 @@ server_topics_part(struct conn *c, const struct topics_ask *ask, uint64_t *numbe
 }
 
 void
-server_topics_found(uint64_t number, struct topic_list *list)
+embedded_topics_found(struct conn *c, uint64_t number, struct topic_list *list)
 {
+    (void)c;
     const struct topics_part *part = store_part(number);
     list->err                      = part->err;
     list->next                     = part->at;

@@ -179,6 +179,10 @@ http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     number(out, "lack", v.lack);
     number(out, "retained", server_totals(s).retained);
     mqtt(out, s);
+    if (v.engine.n > 0) {
+        field(out, "engine");
+        render(out, v.engine);
+    }
     render(out, STR("}\n"));
     http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(out)});
     return ERR_OK;
@@ -250,6 +254,8 @@ detail_of(const struct server *s, const struct readiness *r, char *text, size_t 
     case READINESS_FULL:
     case READINESS_DISK:
         return "the disk is full or refuses writes; reading continues";
+    case READINESS_ENGINE:
+        return server_facts(s)->engine.unavailable;
     case READINESS_READY:
     case READINESS_STOPS:
         break;

@@ -5,6 +5,7 @@
 #include "front/http/http.h"
 
 #include "core/types_text.h"
+#include "front/http/http_feature.h"
 #include "front/render.h"
 
 /* The entity tags in all headers of this name, which may be none. */
@@ -39,6 +40,8 @@ http_latest(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     struct http_problem denied = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
     if (e == ERR_DENIED)
         http_reply_problem_with(c, h, &denied, NULL);
+    else if (e == ERR_UNAVAILABLE)
+        http_reply_unavailable(c, h);
     else if (e != ERR_OK)
         http_reply_problem(c, h, 503, "too_many", server_limit_text(c, LIMIT_LATEST));
     return ERR_OK;
@@ -167,7 +170,9 @@ http_latest_answer(struct conn *c, struct http_conn *h, enum err err, const stru
             &(struct http_problem){404, "no_message",
                                    "this topic has no message yet, or the newest has expired"},
             cursor.value.n <= HTTP_CURSOR_HEADER_MAX ? &cursor : NULL);
-    } else if (err == ERR_BUSY)
+    } else if (err == ERR_UNAVAILABLE)
+        http_reply_unavailable(c, h);
+    else if (err == ERR_BUSY)
         http_reply_problem(c, h, 503, "too_many", server_limit_text(c, LIMIT_LATEST));
     else
         http_reply_problem(c, h, 503, "unreadable",

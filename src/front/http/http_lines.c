@@ -15,6 +15,7 @@
 #include "core/types_expiry.h"
 #include "core/vector.h"
 #include "front/http/http_delay.h"
+#include "front/http/http_feature.h"
 #include "front/render.h"
 #include "front/work.h"
 
@@ -107,6 +108,8 @@ read_head(struct server *s, struct http_lines *l, const struct http_request *r)
         p = (struct http_problem){400, "bad_parameter",
                                   "Hearsay-Delay and Hearsay-At are for one message: POST it to "
                                   "/topics/TOPIC without Content-Type: application/x-ndjson"};
+    if (!p.status)
+        p = http_wish_feature_problem(s, &l->wish);
     l->objects = str_eq(r->path, STR("/topics"));
     if (p.status)
         return p;
@@ -593,6 +596,8 @@ one_line(struct conn *c, struct http_conn *h, struct str line)
         struct http_wish    w = {.copies = l->wish.copies, .key = read.args.key};
         struct http_problem p = http_copies_problem(conn_server(c), read.args.topic, &w,
                                                     headers_stand(read.args.headers));
+        if (!p.status && read.after.n > 0)
+            p = http_feature_problem(conn_server(c), FEATURE_AFTER);
         if (p.status)
             return refuse(c, h, p);
     }

@@ -6,6 +6,7 @@
 #include "codec/http_url.h"
 #include "front/access.h"
 #include "front/http/http.h"
+#include "front/http/http_feature.h"
 
 #include <string.h>
 
@@ -93,12 +94,22 @@ http_denied(const struct conn *c, enum http_need need)
     return (struct http_problem){403, "forbidden", why[need]};
 }
 
+static enum err
+admit_feature(const struct conn *c, const struct http_request *r, struct http_problem *problem)
+{
+    const struct http_problem lacking = http_call_feature_problem(conn_server(c), r);
+    if (lacking.status == 0)
+        return ERR_OK;
+    *problem = lacking;
+    return ERR_DENIED;
+}
+
 enum err
 http_admit(struct conn *c, const struct http_request *r, enum http_need need,
            struct http_problem *problem)
 {
     if (need == HTTP_NEEDS_NOTHING)
-        return ERR_OK;
+        return admit_feature(c, r, problem);
     enum err e = log_in(c, r);
     if (e == ERR_INVALID)
         *problem = bad_header();
@@ -113,5 +124,5 @@ http_admit(struct conn *c, const struct http_request *r, enum http_need need,
         *problem = http_denied(c, need);
         return ERR_DENIED;
     }
-    return ERR_OK;
+    return admit_feature(c, r, problem);
 }

@@ -10,6 +10,7 @@
 #include "core/filter.h"
 #include "core/vector.h"
 #include "front/access.h"
+#include "front/http/http_feature.h"
 #include "front/http/http_groups.h"
 #include "front/render.h"
 
@@ -284,13 +285,17 @@ answer(struct conn *c, struct http_conn *h)
     buf_fini(&page);
 }
 
-/* Has all been scanned that is here? */
-static bool
-is_caught_up(struct conn *c, struct http_conn *h)
+/* It does not wait, and has found nothing so far. */
+static void
+answer_if_caught_up(struct conn *c, struct http_conn *h)
 {
-    uint64_t stamp;
-    return server_cursor(c, h->poll->sub, &h->after_vector, &stamp) &&
-           vector_covers(&h->after_vector, server_vector(conn_server(c)));
+    enum err e = server_caught_up(c, h->poll->sub, &h->after_vector);
+    if (e == ERR_OK) {
+        answer(c, h);
+    } else if (e == ERR_UNAVAILABLE) {
+        end(c, h);
+        http_reply_unavailable(c, h);
+    }
 }
 
 static bool
@@ -350,8 +355,10 @@ pull(struct conn *c, struct http_conn *h)
     bool found = p->count > 0 || p->gaps.n > 0;
     if (found && !is_full(p) && sub_is_reading(p->sub))
         hurry(c, h);
-    else if (found || (!p->patient && is_caught_up(c, h)))
+    else if (found)
         answer(c, h);
+    else if (!p->patient)
+        answer_if_caught_up(c, h);
 }
 
 /* What was asked for may be read from now on. */
@@ -381,14 +388,22 @@ start(struct conn *c, struct http_conn *h, struct wish *w)
             http_reply_problem_with(c, h, &denied, NULL);
             return;
         }
+    struct http_problem lacking = http_feature_problem(conn_server(c), FEATURE_COVERED);
+    if (w->covered && lacking.status) {
+        http_reply_problem_with(c, h, &lacking, NULL);
+        return;
+    }
     if (!h->as.head) {
         w->from.parked = h->parked;
         h->parked      = 0;
     }
-    if (server_subscribe(c, &w->from, HTTP_REF_POLL, &sub) != ERR_OK) {
+    enum err e = server_subscribe(c, &w->from, HTTP_REF_POLL, &sub);
+    if (e == ERR_UNAVAILABLE)
+        http_reply_unavailable(c, h);
+    else if (e != ERR_OK)
         http_reply_problem(c, h, 503, "too_many", server_limit_text(c, LIMIT_SUBSCRIPTIONS));
+    if (e != ERR_OK)
         return;
-    }
     struct http_poll *p = mem_new(sizeof *p);
     buf_init(&p->body, 0);
     buf_init(&p->gaps, 0);

@@ -11,6 +11,7 @@
 #include "core/vector.h"
 #include "front/delays.h"
 #include "front/http/http_delay.h"
+#include "front/http/http_feature.h"
 #include "front/render.h"
 
 enum {
@@ -239,6 +240,8 @@ read_request(const struct conn *c, const struct http_ask *ask, uint8_t *room, st
     p = http_read_wish(ask->request, w);
     if (!p.status)
         p = http_read_due(conn_server(c), ask->request, &w->due);
+    if (!p.status)
+        p = http_wish_feature_problem(conn_server(c), w);
     if (!p.status && w->due.ms != 0)
         p = http_due_problem(c, *topic, w, stands);
     return p.status ? p : http_copies_problem(conn_server(c), *topic, w, stands);
@@ -341,8 +344,14 @@ refuse(struct conn *c, struct http_conn *h, const struct http_ask *ask, struct h
 struct http_problem
 http_publish_problem(const struct conn *c, enum err e)
 {
+    const struct server_facts *facts = server_facts(conn_server(c));
     if (e == ERR_FULL)
-        return (struct http_problem){507, "disk_full", server_facts(conn_server(c))->disk_full};
+        return (struct http_problem){507, "disk_full",
+                                     facts->engine.full ? facts->engine.full : facts->disk_full};
+    if (e == ERR_UNAVAILABLE)
+        return http_unavailable(c);
+    if (e == ERR_UNKNOWN && facts->engine.unknown)
+        return (struct http_problem){503, "outcome_unknown", facts->engine.unknown};
     if (e == ERR_DENIED)
         return http_denied(c, HTTP_NEEDS_PUBLISH);
     if (e == ERR_UNKNOWN)

@@ -10,6 +10,7 @@
 #include "core/filter.h"
 #include "core/types_expiry.h"
 #include "front/access.h"
+#include "front/http/http_feature.h"
 #include "front/render.h"
 
 enum { RETAINED_BYTES = 1 << 20 }; /* no further message after this */
@@ -55,7 +56,10 @@ http_retained(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     }
     buf_reset(&h->text);
     render(&h->text, http_cursor_text(h, server_vector(s), server_stamp(s)));
-    if (server_standing(c, filter, from, RETAINED_BYTES, 0) != ERR_OK)
+    enum err e = server_standing(c, filter, from, RETAINED_BYTES, 0);
+    if (e == ERR_UNAVAILABLE)
+        http_reply_unavailable(c, h);
+    else if (e != ERR_OK)
         http_reply_problem(c, h, 503, "too_many", server_limit_text(c, LIMIT_LATEST));
     return ERR_OK;
 }
@@ -65,6 +69,10 @@ http_retained_answer(struct conn *c, struct http_conn *h, enum err err, const st
                      struct str next)
 {
     struct buf body;
+    if (err == ERR_UNAVAILABLE) {
+        http_reply_unavailable(c, h);
+        return;
+    }
     if (err != ERR_OK) {
         http_reply_problem(c, h, 503, "unreadable",
                            "the messages cannot be read from disk: use another broker");

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "codec/http_url.h"
 #include "front/access.h"
+#include "front/http/http_feature.h"
 #include "front/render.h"
 
 enum {
@@ -94,7 +95,9 @@ ask(struct conn *c, struct http_conn *h)
     if (e == ERR_OK || e == ERR_BUSY)
         return;
     http_topics_close(h);
-    if (e == ERR_INVALID)
+    if (e == ERR_UNAVAILABLE)
+        http_reply_unavailable(c, h);
+    else if (e == ERR_INVALID)
         http_reply_problem(c, h, 400, "bad_parameter",
                            "prefix and after may have at most 512 bytes, like topics");
     else
@@ -189,7 +192,12 @@ http_topics_answer(struct conn *c, struct http_conn *h, const struct topic_list 
 {
     struct http_topics *t    = h->topics;
     struct topic_list   part = *found, *list = &part;
-    server_topics_found(t->number, list);
+    server_topics_found(c, t->number, list);
+    if (list->err == ERR_UNAVAILABLE) {
+        http_topics_close(h);
+        http_reply_unavailable(c, h);
+        return;
+    }
     if (list->err != ERR_OK) {
         refuse_after(c, h);
         return;

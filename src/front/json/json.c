@@ -101,6 +101,18 @@ publish_problem(enum err e)
     return "the message does not fit: make it smaller";
 }
 
+/* The engine may have words of its own. */
+static const char *
+explain(const struct conn *c, enum err e)
+{
+    const struct engine_facts *f   = &server_facts(conn_server(c))->engine;
+    const char                *own = e == ERR_UNAVAILABLE ? f->unavailable
+                                     : e == ERR_UNKNOWN   ? f->unknown
+                                     : e == ERR_FULL      ? f->full
+                                                          : NULL;
+    return own ? own : json_failure(e);
+}
+
 /* Where a long message may be taken over; NULL: it has to be copied. */
 static struct buf *
 memory_of(struct json_conn *j, struct str message)
@@ -117,7 +129,8 @@ publish(struct conn *c, struct json_conn *j, const struct json_request *r)
     const char *why    = NULL;
     uint8_t     causal = CAUSAL_UNASKED;
     if (r->has_cursor) {
-        enum err e = settle_after(c, j, r->cursor, &why);
+        why        = server_facts(conn_server(c))->engine.lacks[FEATURE_AFTER];
+        enum err e = why ? ERR_INVALID : settle_after(c, j, r->cursor, &why);
         if (e == ERR_BUSY)
             return e;
         if (e != ERR_OK) {
@@ -152,7 +165,7 @@ publish(struct conn *c, struct json_conn *j, const struct json_request *r)
                 .kind = DUE_PUBLISH, .request = j->requests + 1, .ack = r->ack, .causal = causal},
             r->ref);
     else
-        json_say_error(c, j, publish_problem(e), r->ref);
+        json_say_error(c, j, explain(c, e), r->ref);
     return ERR_OK;
 }
 
@@ -187,8 +200,8 @@ front_answer(struct conn *c, uint64_t ref, const struct outcome *o)
     if (d->kind == DUE_GROUP) {
         json_group_answer(c, j, o);
     } else if (o->err != ERR_OK) {
-        json_trace_refusal(c, d->request, json_failure(o->err));
-        render_error(conn_out(c), str_of(json_failure(o->err)), o->mark, json_due_text(j));
+        json_trace_refusal(c, d->request, explain(c, o->err));
+        render_error(conn_out(c), str_of(explain(c, o->err)), o->mark, json_due_text(j));
     } else if (d->ack)
         render_ack(conn_out(c), o->mark, o->lamport, (enum causal)d->causal, json_due_text(j));
     json_answered(c, j);
@@ -249,8 +262,9 @@ subscribe(struct conn *c, struct json_conn *j, const struct json_request *r)
 
     if (!why)
         why = where_from(j, r, &args);
-    if (!why && server_subscribe(c, &args, j->sub_count, &sub) != ERR_OK)
-        why = server_limit_text(c, LIMIT_SUBSCRIPTIONS);
+    enum err e = why ? ERR_INVALID : server_subscribe(c, &args, j->sub_count, &sub);
+    if (!why && e != ERR_OK)
+        why = e == ERR_UNAVAILABLE ? explain(c, e) : server_limit_text(c, LIMIT_SUBSCRIPTIONS);
     if (why) {
         json_say_error(c, j, why, r->ref);
         return;
@@ -446,7 +460,11 @@ carry_out(struct conn *c, struct json_conn *j, struct str object)
     } else if (r.verb == JSON_VERB_LOGIN) {
         e = log_in(c, j, &r);
     } else if (r.verb == JSON_VERB_GROUP) {
-        e = json_group_call(c, j, &r);
+        why = server_facts(conn_server(c))->engine.lacks[FEATURE_GROUPS];
+        if (why)
+            json_say_error(c, j, why, r.ref);
+        else
+            e = json_group_call(c, j, &r);
     } else {
         subscribe(c, j, &r);
     }

@@ -11,8 +11,9 @@ enum { NAME_BYTES = 8 + DIGITS_HEX64 };
 
 /* ---- the answer ---- */
 
-void
-mqtt_refuse_connect(struct conn *c, uint8_t version, uint8_t reason)
+/* `why`: for people, where MQTT has no code that says it; or NULL. */
+static void
+refuse_connect(struct conn *c, uint8_t version, uint8_t reason, const char *why)
 {
     struct mqtt_writer w;
     mqtt_home_of(c)->counts.refused++;
@@ -23,8 +24,16 @@ mqtt_refuse_connect(struct conn *c, uint8_t version, uint8_t reason)
     mqtt_put_u8(&w, 0);
     mqtt_put_u8(&w, version == MQTT_5 ? reason : mqtt_return_code(reason));
     mqtt_properties_begin(&w);
+    if (why)
+        mqtt_put_string(&w, MQTT_REASON_STRING, str_of(why));
     mqtt_properties_end(&w);
     mqtt_end(&w);
+}
+
+void
+mqtt_refuse_connect(struct conn *c, uint8_t version, uint8_t reason)
+{
+    refuse_connect(c, version, reason, NULL);
 }
 
 /* False: it is longer than the client takes. */
@@ -40,6 +49,8 @@ accept_connect(struct conn *c, const struct mqtt_conn *m, bool is_present, bool 
     mqtt_put_number(&w, MQTT_RECEIVE_MAXIMUM, mqtt_limits_of(c)->in_flight);
     mqtt_put_number(&w, MQTT_MAXIMUM_PACKET_SIZE, (uint32_t)mqtt_limits_of(c)->packet_bytes);
     mqtt_put_number(&w, MQTT_TOPIC_ALIAS_MAXIMUM, MQTT_ALIASES_MAX);
+    if (server_facts(conn_server(c))->engine.lacks[FEATURE_SHARES])
+        mqtt_put_number(&w, MQTT_SHARED_AVAILABLE, 0);
     if (is_named)
         mqtt_put_string(&w, MQTT_ASSIGNED_CLIENT_ID, m->session->client);
     mqtt_properties_end(&w);
@@ -102,6 +113,26 @@ expiry_of(const struct conn *c, const struct mqtt_connect *k)
     if (k->version == MQTT_5)
         return number_of(k->properties, MQTT_SESSION_EXPIRY, 0);
     return k->clean ? 0 : mqtt_limits_of(c)->session_s;
+}
+
+/* True: the engine cannot serve it.  Before 5.0, only the log can say why. */
+static bool
+refuse_for_engine(struct conn *c, const struct mqtt_connect *k)
+{
+    enum { CONNACK_BYTES = 16 }; /* beside the text */
+    const struct engine_facts *f      = &server_facts(conn_server(c))->engine;
+    const char                *why    = expiry_of(c, k) > 0 ? f->lacks[FEATURE_SESSIONS] : NULL;
+    uint8_t                    reason = why ? MQTT_NOT_ACCEPTED : MQTT_SERVER_UNAVAILABLE;
+    if (why)
+        tracef(TRACE_INFO, "mqtt: client '%.*s' is refused: %s", STR_ARG(k->client), why);
+    else if (f->unavailable && server_readiness(conn_server(c)).kind == READINESS_ENGINE)
+        why = f->unavailable;
+    else
+        return false;
+    bool fits = strlen(why) + CONNACK_BYTES <=
+                number_of(k->properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
+    refuse_connect(c, k->version, reason, fits ? why : NULL);
+    return true;
 }
 
 /* NULL where it has none, or one that could not be published. */
@@ -234,10 +265,10 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     struct mqtt_session       *s;
     if (log_in(c, k, &reason) == ERR_BUSY)
         return ERR_BUSY;
-    if (reason != 0) {
+    if (reason != 0)
         mqtt_refuse_connect(c, k->version, reason);
+    if (reason != 0 || refuse_for_engine(c, k))
         return ERR_REFUSED;
-    }
     if (client.n == 0)
         client = make_name(h, room);
     enum err e = k->client.n > 0 ? mqtt_arrive(c, m, client, k->clean) : ERR_OK;

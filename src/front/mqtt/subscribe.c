@@ -109,6 +109,8 @@ filter_refusal(const struct conn *c, struct str text, bool *is_shared)
     *is_shared = mqtt_share_split(text, &name, &filter);
     if (filter_problem(filter) || (*is_shared && topic_problem(name)))
         return MQTT_FILTER_INVALID;
+    if (*is_shared && server_facts(conn_server(c))->engine.lacks[FEATURE_SHARES])
+        return MQTT_SHARED_NOT_SUPPORTED;
     /* What one member of a share may not read would be lost for all. */
     bool may = *is_shared ? conn_may_read_all(c, filter) : conn_may_subscribe(c, filter);
     return may && !str_starts(filter, STR("$hearsay/")) ? 0 : MQTT_NOT_AUTHORIZED;

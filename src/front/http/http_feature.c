@@ -1,0 +1,52 @@
+#include "front/http/http_feature.h"
+
+#define FINE ((struct http_problem){0})
+
+struct http_problem
+http_feature_problem(const struct server *s, enum feature f)
+{
+    const char *why = server_facts(s)->engine.lacks[f];
+    return why ? (struct http_problem){501, "unsupported", why} : FINE;
+}
+
+struct http_problem
+http_call_feature_problem(const struct server *s, const struct http_request *r)
+{
+    if (str_starts(r->path, STR("/topics")))
+        return FINE;
+    if (str_starts(r->path, STR("/groups")))
+        return http_feature_problem(s, FEATURE_GROUPS);
+    if (str_starts(r->path, STR("/users/")))
+        return http_feature_problem(s, FEATURE_USERS);
+    if (str_starts(r->path, STR("/cluster/")) || str_eq(r->path, STR("/peer")))
+        return http_feature_problem(s, FEATURE_PEERS);
+    return FINE;
+}
+
+struct http_problem
+http_wish_feature_problem(const struct server *s, const struct http_wish *w)
+{
+    struct http_problem p = FINE;
+    if (w->copies != 1 &&
+        (w->copies == COPIES_ALL || w->copies > server_facts(s)->engine.copies_max))
+        p = http_feature_problem(s, FEATURE_COPIES);
+    if (!p.status && w->has_after)
+        p = http_feature_problem(s, FEATURE_AFTER);
+    if (!p.status && w->due.ms != 0)
+        p = http_feature_problem(s, FEATURE_DELAYS);
+    return p;
+}
+
+struct http_problem
+http_unavailable(const struct conn *c)
+{
+    return (struct http_problem){503, "not_ready",
+                                 server_facts(conn_server(c))->engine.unavailable};
+}
+
+void
+http_reply_unavailable(struct conn *c, struct http_conn *h)
+{
+    const struct http_problem p = http_unavailable(c);
+    http_reply_problem_with(c, h, &p, NULL);
+}

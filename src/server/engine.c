@@ -1,0 +1,16 @@
+/* engine.c - the calls of the fronts that go straight to the engine. */
+#include "server/engine.h"
+
+#include "server/server_private.h"
+
+#define CALL(result, name, parameters, arguments, server)                                          \
+    result server_##name parameters                                                                \
+    {                                                                                              \
+        return (server)->engine->name arguments;                                                   \
+    }
+#define DO(name, parameters, arguments, server)                                                    \
+    void server_##name parameters                                                                  \
+    {                                                                                              \
+        (server)->engine->name arguments;                                                          \
+    }
+#include "server/engine.def"
