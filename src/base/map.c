@@ -144,6 +144,30 @@ map_find(const struct map *m, uint64_t hash, map_same *same, const void *key)
 }
 
 void
+map_prefetch_slot(const struct map *m, uint64_t hash)
+{
+    if (m->table.cap > 0)
+        __builtin_prefetch(&m->table.slot[hash & (m->table.cap - 1)]);
+}
+
+static bool
+is_any(const void *value, const void *key)
+{
+    (void)value;
+    (void)key;
+    return true;
+}
+
+void
+map_prefetch_value(const struct map *m, uint64_t hash, size_t bytes)
+{
+    enum { LINE_BYTES = 64 };
+    const char *value = m->table.cap > 0 ? find(&m->table, hash, is_any, NULL) : NULL;
+    for (size_t at = 0; value && at < bytes + LINE_BYTES; at += LINE_BYTES)
+        __builtin_prefetch(value + (at < bytes ? at : bytes - 1));
+}
+
+void
 map_add(struct map *m, uint64_t hash, void *value)
 {
     CHECK(value);

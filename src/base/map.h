@@ -29,6 +29,10 @@ void map_init(struct map *m);
 void map_fini(struct map *m);
 /* NULL: no such value. */
 void *map_find(const struct map *m, uint64_t hash, map_same *same, const void *key);
+/* These two ask the processor's cache for what map_find() will read: for the slot, and some time
+ * later for so many bytes of the value.  In a large table, to wait for them is most of a lookup. */
+void map_prefetch_slot(const struct map *m, uint64_t hash);
+void map_prefetch_value(const struct map *m, uint64_t hash, size_t bytes);
 /* The caller made sure that the key is not in it. */
 void map_add(struct map *m, uint64_t hash, void *value);
 /* Removes exactly this pointer; it must be there. */

@@ -111,7 +111,10 @@ insert_all(struct store *s, const struct waiting *w)
             sqlite3_bind_null(q, at++);
         sql_bind_blob(q, at++, m->body.p, m->body.n);
     }
-    return sql_run(s->db, q);
+    enum err e = sql_run(s->db, q);
+    if (e == ERR_OK && (uint64_t)sqlite3_last_insert_rowid(s->db) != w->lsn + w->count - 1)
+        return ERR_CORRUPT; /* the table has rows beyond the end of the log */
+    return e;
 }
 
 static enum err
@@ -206,8 +209,11 @@ append_batch(struct store *s, const struct commit *c, struct wall received)
     if (e == ERR_OK && batch_is_gap(b))
         e = append_gap(s, b);
     struct waiting rows = {.batch = b, .flags = c->late ? ROW_LATE : 0, .lsn = s->lsn + 1};
-    for (uint32_t i = 0; i < b->count && e == ERR_OK; i++)
+    for (uint32_t i = 0; i < b->count && e == ERR_OK; i++) {
+        if (i % TOPICS_PREFETCHED == 0)
+            topics_prefetch(&s->topics, b, i);
         e = append_message(s, &rows, i);
+    }
     if (e != ERR_OK)
         return e;
     streams_append(s, st, b, received);

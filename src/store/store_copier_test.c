@@ -44,6 +44,25 @@ commits_go_on_while_the_wal_is_copied(void **state)
 }
 
 static void
+the_copier_begins_without_being_tended(void **state)
+{
+    /* Broken if, under heavy load, the store's thread copies 32 MiB itself while publishes wait. */
+    (void)state;
+    struct disk   d;
+    struct writer a = kit_writer(5);
+    disk_open(&d, false);
+    store_copy_beside(d.s);
+    put_one(&d, &a);
+    while (!copier_has_copied(d.s)) {
+        assert_true(d.s->wal_pages < 20 * MIB / STORE_PAGE_BYTES);
+        disk_put(&d, kit_batch_with(&a, 120, "t", 1000, NULL, 0), 1);
+        copier_wait(d.s);
+    }
+    assert_true(disk_bytes(&d, "") > 14 * MIB);
+    disk_close(&d);
+}
+
+static void
 the_copier_makes_way(void **state)
 {
     /* Broken if a broker that stops, or is idle, trips over its own copier. */
@@ -90,6 +109,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(commits_go_on_while_the_wal_is_copied),
+        cmocka_unit_test(the_copier_begins_without_being_tended),
         cmocka_unit_test(the_copier_makes_way),
         cmocka_unit_test(no_request_to_copy_is_lost),
     };

@@ -286,7 +286,7 @@ failing_at(int k)
     struct writer a = kit_writer(5), b = kit_writer(6);
     disk_open(&d, false);
     disk_put(&d, kit_batch(&a, 3, "told/"), 1);
-    struct batch        *lost = kit_batch_with(&b, 50, "tlost/", 300, NULL, 0);
+    struct batch        *lost = kit_batch_with(&b, 50, "tlost/", 15000, NULL, 0);
     struct commit        c[]  = {{.kind = COMMIT_BATCH, .batch = lost}, {.kind = COMMIT_PROBE}};
     struct commit_result r[2];
     kit_writes_left = k;

@@ -8,14 +8,16 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Each row has four parameters of its own, behind the six that all share.  OR FAIL spares SQLite a
- * journal for the statement: after any failure the whole transaction is rolled back. */
-#define ROW(n) "(?1 + " #n ", ?2, ?3 + " #n ", ?4 + " #n ", ?5, ?6, ?, ?, ?, ?)"
-#define ROWS(a, b, c, d) ROW(a) "," ROW(b) "," ROW(c) "," ROW(d)
-static const char messages_text[] = "INSERT OR FAIL INTO messages(lsn, stream, seq, lamport, "
-                                    "wall_ms, flags, topic, digest, headers,"
-                                    " body) VALUES " ROWS(0, 1, 2, 3) "," ROWS(4, 5, 6, 7) "," ROWS(
-                                        8, 9, 10, 11) "," ROWS(12, 13, 14, 15);
+/* Each row has four parameters of its own, behind the six that all share.  Only the first names its
+ * lsn: SQLite appends the others without a search.  OR FAIL spares it a journal for the statement;
+ * after any failure the whole transaction is rolled back. */
+#define ROW_AT(lsn, n) "(" lsn ", ?2, ?3 + " #n ", ?4 + " #n ", ?5, ?6, ?, ?, ?, ?)"
+#define ROW(n) "," ROW_AT("NULL", n)
+#define ROWS(a, b, c, d, e) ROW(a) ROW(b) ROW(c) ROW(d) ROW(e)
+static const char messages_text[] =
+    "INSERT OR FAIL INTO messages(lsn, stream, seq, lamport, wall_ms, flags, topic, digest,"
+    " headers, body) VALUES " ROW_AT("?1", 0) ROWS(1, 2, 3, 4, 5) ROWS(6, 7, 8, 9, 10)
+        ROWS(11, 12, 13, 14, 15);
 _Static_assert(SQL_MESSAGES_ROWS == 16, "the statement has so many");
 
 static const char *const text_of[SQL_COUNT] = {

@@ -169,6 +169,7 @@ failing_at(int k)
     disk_open(&d, false);
     fill(&d, &l, 2);
     l.group         = 1;
+    l.body          = 60000; /* several writes */
     kit_writes_left = k;
     enum err e      = put(&d, &l, &past, &went, &r);
     kit_writes_left = -1;

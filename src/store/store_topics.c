@@ -9,6 +9,8 @@
 
 #include <string.h>
 
+enum { CACHED_TOPICS = 4096 }; /* fewer stay in the processor's cache anyway */
+
 static bool
 has_name(const void *value, const void *key)
 {
@@ -21,6 +23,19 @@ struct topic *
 topics_find(const struct topics *t, struct str name)
 {
     return map_find(&t->by_name, hash64(name), has_name, &name);
+}
+
+void
+topics_prefetch(const struct topics *t, const struct batch *b, uint32_t first)
+{
+    uint64_t hash[TOPICS_PREFETCHED];
+    uint32_t count = b->count - first < TOPICS_PREFETCHED ? b->count - first : TOPICS_PREFETCHED;
+    if (t->count < CACHED_TOPICS)
+        return;
+    for (uint32_t i = 0; i < count; i++)
+        map_prefetch_slot(&t->by_name, hash[i] = hash64(b->msg[first + i].topic));
+    for (uint32_t i = 0; i < count; i++)
+        map_prefetch_value(&t->by_name, hash[i], sizeof(struct topic) + b->msg[first + i].topic.n);
 }
 
 struct topic *
@@ -122,7 +137,7 @@ topics_write_newest(struct store *s, const struct topic *t)
 bool
 topics_are_due(const struct store *s, uint64_t least)
 {
-    enum { MESSAGES_PER_TOPIC = 8, MOST = 1000000 };
+    enum { MESSAGES_PER_TOPIC = 16, MOST = 2000000 };
     uint64_t wanted = (uint64_t)(s->topics.count - s->topics.free_count) * MESSAGES_PER_TOPIC;
     wanted          = wanted < MOST ? wanted : MOST;
     return s->lsn - s->topics.lsn >= (wanted > least ? wanted : least);
