@@ -20,6 +20,7 @@
 #include "core/subs.h"
 #include "core/vector.h"
 #include "front/json/json_request.h"
+#include "front/json/json_simple.h"
 #include "front/render.h"
 #include "store/store.h"
 
@@ -142,6 +143,21 @@ run_json(struct work *w)
         buf_reset(&w->out);
         render_ack(&w->out, (struct mark){STREAM, ++seq}, r.stamp, CAUSAL_UNASKED, r.ref);
     }
+}
+
+static void
+run_json_simple(struct work *w)
+{
+    struct str         rest = buf_str(&w->in);
+    struct json_simple publish;
+    uint64_t           seq = 0;
+    for (size_t used; (used = json_simple_read(rest, &publish)) > 0;) {
+        rest = str_cut(rest, used, rest.n);
+        buf_reset(&w->out);
+        render_ack(&w->out, (struct mark){STREAM, ++seq}, publish.stamp, CAUSAL_UNASKED,
+                   publish.ref);
+    }
+    CHECK(seq == MESSAGES);
 }
 
 /* ---- between peers ---- */
@@ -420,6 +436,7 @@ run_rare(struct work *w)
 static const struct path path[] = {
     {"http", prepare_http, run_http, 1, MESSAGES},
     {"json", prepare_json, run_json, 1, MESSAGES},
+    {"json_simple", prepare_json, run_json_simple, 1, MESSAGES},
     {"push", make_batches, run_push, 1, MESSAGES},
     {"cursor", prepare_cursor, run_cursor, 1, MESSAGES},
     {"match", prepare_match, run_match, 1, MESSAGES},

@@ -629,6 +629,27 @@ conn_write_long(struct conn *c, const struct long_body *body)
     conn_write(c, body->bytes);
 }
 
+struct parsed *
+conn_parsed(const struct conn *c)
+{
+    (void)c;
+    return NULL;
+}
+
+bool
+conn_may_write_slice(const struct conn *c, struct str bytes, const void *blob)
+{
+    (void)c, (void)bytes, (void)blob;
+    return false;
+}
+
+void
+conn_write_slice(struct conn *c, struct str bytes, void *blob)
+{
+    (void)blob;
+    conn_write(c, bytes);
+}
+
 void
 conn_hold(struct conn *c, size_t bytes)
 {

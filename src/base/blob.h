@@ -1,7 +1,6 @@
 /* blob.h - an immutable run of memory shared by reference counts.
  *
- * The only refcounts in Hearsay.  A blob is filled by its maker before anyone
- * else sees it; then the loop, the store and the reader thread may hold it.  What
+ * A blob is filled by its maker before anyone else sees it; then any thread may hold it.  What
  * all blobs of a process take is counted in blob_bytes_used(), which is held
  * against a budget where bodies come in. */
 #ifndef BASE_BLOB_H

@@ -45,6 +45,17 @@ buf_make_room(struct buf *b, size_t bytes, uint8_t **room)
     return ERR_OK;
 }
 
+void
+buf_reserve(struct buf *b, size_t bytes)
+{
+    CHECK(!b->p);
+    if (bytes == 0)
+        return;
+    b->p = malloc(bytes);
+    CHECK(b->p);
+    b->cap = bytes;
+}
+
 void *
 buf_take(struct buf *b)
 {

@@ -68,6 +68,9 @@ buf_add(struct buf *b, struct str s)
     return ERR_OK;
 }
 
+/* Of a buffer without memory: exactly so much. */
+void buf_reserve(struct buf *b, size_t bytes);
+
 /* For people: what does not fit is left out. */
 void buf_sayf(struct buf *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
 MUST_USE enum err buf_addf(struct buf *b, const char *format, ...)

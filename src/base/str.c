@@ -8,12 +8,6 @@ str_of(const char *zero_terminated)
     return (struct str){(const uint8_t *)zero_terminated, strlen(zero_terminated)};
 }
 
-bool
-str_eq(struct str a, struct str b)
-{
-    return a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
-}
-
 int
 str_compare(struct str a, struct str b)
 {
@@ -40,12 +34,6 @@ str_eq_nocase(struct str a, struct str b)
 }
 
 bool
-str_starts(struct str s, struct str prefix)
-{
-    return s.n >= prefix.n && str_eq((struct str){s.p, prefix.n}, prefix);
-}
-
-bool
 str_holds(struct str s, struct str part)
 {
     for (size_t i = 0; i + part.n <= s.n; i++)
@@ -59,16 +47,6 @@ str_index(struct str s, uint8_t c)
 {
     const uint8_t *hit = s.n > 0 ? memchr(s.p, c, s.n) : NULL;
     return hit ? (size_t)(hit - s.p) : s.n;
-}
-
-struct str
-str_cut(struct str s, size_t from, size_t to)
-{
-    if (to > s.n)
-        to = s.n;
-    if (from > to)
-        from = to;
-    return (struct str){s.p + from, to - from};
 }
 
 struct str

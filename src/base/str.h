@@ -29,18 +29,39 @@ str_copy(uint8_t **at, struct str s)
     return copy;
 }
 
+/* These three are here in full: against a literal, a comparison becomes one or two instructions. */
+
+static inline bool
+str_eq(struct str a, struct str b)
+{
+    return a.n == b.n && (b.n == 0 || memcmp(a.p, b.p, b.n) == 0);
+}
+
+static inline bool
+str_starts(struct str s, struct str prefix)
+{
+    return s.n >= prefix.n && str_eq((struct str){s.p, prefix.n}, prefix);
+}
+
+/* s[from, to), clamped to s. */
+static inline struct str
+str_cut(struct str s, size_t from, size_t to)
+{
+    if (to > s.n)
+        to = s.n;
+    if (from > to)
+        from = to;
+    return (struct str){s.p + from, to - from};
+}
+
 struct str str_of(const char *zero_terminated);
-bool       str_eq(struct str a, struct str b);
 /* By their bytes, as memcmp(): below 0, 0 or above 0. */
 int str_compare(struct str a, struct str b);
 /* ASCII only, as HTTP field names want it. */
 bool str_eq_nocase(struct str a, struct str b);
-bool str_starts(struct str s, struct str prefix);
 bool str_holds(struct str s, struct str part);
 /* Index of the first `c`, or s.n. */
 size_t str_index(struct str s, uint8_t c);
-/* s[from, to), clamped to s. */
-struct str str_cut(struct str s, size_t from, size_t to);
 /* Without blanks and tabs at both ends. */
 struct str str_trim(struct str s);
 /* Takes the next item off the front of a list with commas, trimmed; skips empty ones.  False: there

@@ -72,6 +72,13 @@ cursor_encode(struct buf *out, uint32_t tag, uint64_t stamp, const struct vector
     return ERR_OK;
 }
 
+uint64_t
+cursor_note(const struct vector *v, uint64_t stamp)
+{
+    uint64_t hash = hash64((struct str){(const uint8_t *)v->at, v->count * sizeof *v->at});
+    return ((hash + stamp) << 2) | 1;
+}
+
 static const char *
 read_marks(struct str in, uint64_t count, struct vector *v)
 {

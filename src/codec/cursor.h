@@ -26,4 +26,7 @@ MUST_USE enum err cursor_encode(struct buf *out, uint32_t tag, uint64_t stamp,
 MUST_USE enum err cursor_decode(struct str text, uint32_t tag, struct vector *v, uint64_t *stamp,
                                 const char **problem);
 
+/* A hash that tells cursors apart without encoding them; never 0 or UINT64_MAX. */
+uint64_t cursor_note(const struct vector *v, uint64_t stamp);
+
 #endif

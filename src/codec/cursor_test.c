@@ -285,6 +285,19 @@ the_tag_is_that_of_the_name(void **state)
     assert_int_not_equal(cursor_cluster_tag(STR("hearsay")), cursor_cluster_tag(STR("other")));
 }
 
+/* Broken if a stream is not told that its cursor moved. */
+static void
+notes_tell_cursors_apart(void **state)
+{
+    (void)state;
+    struct mark         marks[] = {{3, 10}, {3, 11}, {3, 10}};
+    const struct vector a = {marks, 1, 1}, b = {marks + 1, 1, 1}, like_a = {marks + 2, 1, 1};
+    assert_int_equal(cursor_note(&a, 5), cursor_note(&like_a, 5));
+    assert_int_not_equal(cursor_note(&a, 5), cursor_note(&a, 6));
+    assert_int_not_equal(cursor_note(&a, 5), cursor_note(&b, 5));
+    assert_int_not_equal(cursor_note(&(struct vector){0}, 0), 0);
+}
+
 int
 main(void)
 {
@@ -296,6 +309,7 @@ main(void)
         cmocka_unit_test(each_fault_has_its_reason),
         cmocka_unit_test(too_long_is_refused_at_once),
         cmocka_unit_test(the_tag_is_that_of_the_name),
+        cmocka_unit_test(notes_tell_cursors_apart),
     };
     return cmocka_run_group_tests_name("cursor", test, NULL, NULL);
 }

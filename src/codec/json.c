@@ -219,3 +219,9 @@ json_scan_is_idle(const struct json_scan *s)
 {
     return s->state == SCAN_BETWEEN || s->state == SCAN_SKIP || s->state == SCAN_LINE;
 }
+
+bool
+json_scan_is_fresh(const struct json_scan *s)
+{
+    return s->state == SCAN_BETWEEN && s->last == 0;
+}

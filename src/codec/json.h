@@ -52,6 +52,8 @@ MUST_USE enum err json_find(struct json_scan *s, struct str in, struct str *obje
 
 /* Nothing of an object has come since the last one: a good place to close. */
 bool json_scan_is_idle(const struct json_scan *s);
+/* ... and no bad input is being skipped: blanks or an object are next. */
+bool json_scan_is_fresh(const struct json_scan *s);
 
 /* ---- one object ---- */
 

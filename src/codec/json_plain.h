@@ -9,6 +9,9 @@
 #include "base/str.h"
 
 #include <string.h>
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
 
 #define JSON_ONES UINT64_C(0x0101010101010101)
 #define JSON_TOPS UINT64_C(0x8080808080808080)
@@ -41,6 +44,18 @@ json_load(const uint8_t *p)
 static inline size_t
 json_run(struct str s, size_t at, uint64_t also)
 {
+#ifdef __SSE2__ /* sixteen at once, which every x86-64 can */
+    for (; s.n - at >= sizeof(__m128i); at += sizeof(__m128i)) {
+        __m128i  v       = _mm_loadu_si128((const __m128i *)(const void *)(s.p + at));
+        __m128i  signs   = _mm_or_si128(_mm_cmpeq_epi8(v, _mm_set1_epi8('"')),
+                                        _mm_cmpeq_epi8(v, _mm_set1_epi8('\\')));
+        __m128i  control = _mm_cmpeq_epi8(_mm_min_epu8(v, _mm_set1_epi8(0x1f)), v);
+        __m128i  stops   = _mm_or_si128(signs, control);
+        unsigned hit     = (unsigned)_mm_movemask_epi8(also != 0 ? _mm_or_si128(stops, v) : stops);
+        if (hit != 0)
+            return at + (size_t)__builtin_ctz(hit);
+    }
+#endif
     while (s.n - at >= sizeof(uint64_t)) {
         uint64_t w   = json_load(s.p + at);
         uint64_t hit = json_special(w) | (w & also);

@@ -29,9 +29,22 @@ level_count(struct str s)
     return n;
 }
 
+/* Printable ASCII without wildcards, and too short for too many levels: one pass for most topics.
+ */
+static bool
+is_simple(struct str topic)
+{
+    size_t n = 0;
+    while (n < topic.n && topic.p[n] > '+' && topic.p[n] < 0x7f)
+        n++;
+    return n == topic.n && n > 0 && n < TOPIC_LEVELS_MAX;
+}
+
 const char *
 topic_problem(struct str topic)
 {
+    if (is_simple(topic))
+        return NULL;
     if (topic.n == 0)
         return "a topic must have at least one character";
     if (topic.n > TOPIC_BYTES_MAX)

@@ -407,6 +407,8 @@ sessions_wake(struct sessions *all, const struct journal *j, const struct batch 
             wake_all(all, j, b, lsn, i);
             continue;
         }
+        if (i > 0 && str_eq(b->msg[i].topic, b->msg[i - 1].topic))
+            continue; /* the one before has woken them */
         subs_match(&all->subs, b->msg[i].topic, &all->hits);
         for (uint32_t k = 0; k < all->hits.count; k++)
             wake(all, all->hits.at[k], j, b, lsn, i);

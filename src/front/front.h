@@ -19,6 +19,7 @@
 #include "base/trace.h"
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/parsed.h"
 #include "core/types.h"
 #include "core/types_ask.h"
 #include "core/types_store.h"
@@ -29,6 +30,7 @@
 #include "front/mqtt_home.h"
 #include "front/publish.h"
 #include "front/runs.h"
+#include "front/shared.h"
 #include "io/loop.h"
 
 struct server;
@@ -58,6 +60,8 @@ struct front {
     /* All of `s` was taken (or kept).  Anything but OK: the conn is finished, after
      * what was written left. */
     enum err (*bytes)(struct conn *c, struct str s);
+    /* How a connection thread is to parse what it reads next: see conn_parsed().  May be NULL. */
+    struct parser (*parser)(const struct conn *c);
     /* So many bytes that came are kept, since a request is not whole or has to wait.  NULL: few. */
     size_t (*kept)(const struct conn *c);
     /* The client sends no more.  What it sent is still to be answered: the front
@@ -98,6 +102,8 @@ struct front {
     /* All that is in conn_out() leaves now, and may be written anew in there; the next time there
      * is none of it.  For a protocol within another.  May be NULL. */
     void (*leaving)(struct conn *c, struct buf *out);
+    /* May the run leave now, unseen by leaving()?  Else it is copied to conn_out().  NULL: yes. */
+    bool (*may_share)(struct conn *c, struct run *run);
     /* By conn_finish(): the last that can be written.  May be NULL. */
     void (*finishing)(struct conn *c);
     /* ... Free the state.  Subscriptions and awaits have ended by themselves. */
@@ -115,8 +121,9 @@ void              *conn_state(const struct conn *c);
 void               conn_set_state(struct conn *c, void *state);
 struct server     *conn_server(const struct conn *c);
 /* Append to it; it leaves in one send at the end of the turn. */
-struct buf *conn_out(struct conn *c);
-void        conn_write(struct conn *c, struct str s);
+struct buf    *conn_out(struct conn *c);
+void           conn_write(struct conn *c, struct str s);
+struct parsed *conn_parsed(const struct conn *c); /* of what bytes() is given; may be NULL */
 /* One byte of `next`, with which whatever is written next will begin, leaves now; see sock.h. */
 void conn_send_ahead(struct conn *c, struct str next);
 /* Is there room for more of what a client did not ask for just now?  (256 KiB) */
@@ -177,9 +184,9 @@ uint64_t sub_ref(const struct sub *sub);
 /* The next message or gap, borrowed until the next call.  False: nothing now, or the conn
  * has no room; ready() will be called again. */
 bool server_pull(struct conn *c, struct sub *sub, struct entry *entry);
-/* Pull all that there is, in the bytes of a face.  `render` writes one entry to conn_out() and
- * answers with a note; but what it wrote for another who stood in the same place is written
- * again without it.  The note of the last entry; 0: there was none. */
+/* Pull all that there is, in the bytes of a face.  `render` writes one entry to conn_out(), unless
+ * faces.h does, and answers with a note; but what it wrote for another who stood in the same place
+ * is written again without it.  The last note that is not 0; of SSE and NDJSON, a cursor_note(). */
 uint64_t server_deliver(struct conn *c, struct sub *sub, enum face face,
                         uint64_t (*render)(struct conn *c, const struct entry *e));
 /* The last pull ended because more has to be read from disk. */

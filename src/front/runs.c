@@ -9,7 +9,6 @@ runs_init(struct runs *r)
     for (uint32_t i = 0; i < RUNS_MAX; i++) {
         place_init(&r->at[i].from);
         place_init(&r->at[i].to);
-        buf_init(&r->at[i].bytes, 0);
     }
 }
 
@@ -19,71 +18,58 @@ runs_clear(struct runs *r)
     for (uint32_t i = 0; i < RUNS_MAX; i++) {
         place_fini(&r->at[i].from);
         place_fini(&r->at[i].to);
-        buf_fini(&r->at[i].bytes);
+        parcel_drop(r->at[i].bytes);
     }
     runs_init(r);
 }
 
-static bool
-fits(const struct run *run, size_t room)
-{
-    return run->bytes.n <= room || run->messages + run->gaps == 1;
-}
-
 /* The newest first. */
-const struct run *
-runs_find(const struct runs *r, const struct broker *b, uint64_t session, enum face face,
-          size_t room)
+struct run *
+runs_find(struct runs *r, const struct broker *b, uint64_t session, enum face face)
 {
     uint64_t number = broker_place_number(b, session);
     for (uint32_t i = 1; number != 0 && i <= RUNS_MAX; i++) {
-        uint32_t          at  = (r->next + RUNS_MAX - i) % RUNS_MAX;
-        const struct run *run = &r->at[at];
-        if (r->number[at] == number && run->face == face && fits(run, room) &&
-            broker_is_at(b, session, &run->from))
+        uint32_t    at  = (r->next + RUNS_MAX - i) % RUNS_MAX;
+        struct run *run = &r->at[at];
+        if (r->number[at] == number && run->face == face && broker_is_at(b, session, &run->from))
             return run;
     }
     return NULL;
-}
-
-struct run *
-run_begin(struct runs *r, struct broker *b, uint64_t session, enum face face)
-{
-    struct run *run    = &r->at[r->next];
-    r->number[r->next] = 0;
-    buf_reset(&run->bytes);
-    run->messages = run->gaps = 0;
-    run->note                 = 0;
-    run->face                 = face;
-    run->expires              = (struct wall){INT64_MAX};
-    return broker_place(b, session, &run->from) ? run : NULL;
 }
 
 static void
 drop_bytes(struct runs *r, struct run *run)
 {
     r->number[run - r->at] = 0;
-    r->held -= run->bytes.cap;
-    buf_clear_free(&run->bytes);
+    r->held -= run->held_bytes;
+    parcel_drop(run->bytes);
+    run->bytes      = NULL;
+    run->held_bytes = 0;
 }
 
-static void
-keep_bytes(struct runs *r, struct run *run, struct str bytes)
+struct run *
+run_begin(struct runs *r, struct broker *b, uint64_t session, enum face face)
 {
+    struct run *run = &r->at[r->next];
     drop_bytes(r, run);
-    CHECK(buf_add(&run->bytes, bytes) == ERR_OK);
-    buf_fit(&run->bytes);
-    r->held += run->bytes.cap;
-    r->number[run - r->at] = place_number(&run->from);
-    for (uint32_t i = 1; r->held > RUNS_BYTES_MAX && i < RUNS_MAX; i++)
-        drop_bytes(r, &r->at[(r->next + i) % RUNS_MAX]);
+    run->messages = run->gaps = 0;
+    run->note = run->packets = run->payload_bytes = 0;
+    run->face                                     = face;
+    run->expires                                  = (struct wall){INT64_MAX};
+    return broker_place(b, session, &run->from) ? run : NULL;
 }
 
 void
-run_end(struct runs *r, struct run *run, struct broker *b, uint64_t session, struct str bytes)
+run_end(struct runs *r, struct run *run, struct broker *b, uint64_t session, struct parcel *bytes)
 {
-    if (bytes.n == 0 || bytes.n > RUNS_BYTES_MAX || !broker_place(b, session, &run->to))
+    if (parcel_size(bytes) > RUNS_BYTES_MAX || !broker_place(b, session, &run->to))
         return;
-    keep_bytes(r, run, bytes);
+    parcel_keep(bytes);
+    run->bytes      = bytes;
+    run->held_bytes = parcel_size(bytes);
+    r->held += run->held_bytes;
+    r->number[run - r->at] = place_number(&run->from);
+    for (uint32_t i = 1; r->held > RUNS_BYTES_MAX && i < RUNS_MAX; i++)
+        drop_bytes(r, &r->at[(r->next + i) % RUNS_MAX]);
     r->next = (r->next + 1) % RUNS_MAX;
 }

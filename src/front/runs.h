@@ -8,9 +8,9 @@
 #ifndef FRONT_RUNS_H
 #define FRONT_RUNS_H
 
-#include "base/buf.h"
 #include "core/broker.h"
 #include "core/place.h"
+#include "front/faces.h"
 
 enum {
     RUNS_MAX       = 128,
@@ -19,31 +19,20 @@ enum {
     RUNS_BYTES_MAX = 4 << 20,  /* that is a lot only where messages are large */
 };
 
-/* What bytes look like, besides what they say.  Who shares a face shares its runs. */
-enum face {
-    FACE_JSON,
-    FACE_SSE,
-    FACE_SSE_CHUNKED,
-    FACE_NDJSON,
-    FACE_NDJSON_CHUNKED,
-    FACE_MQTT_3, /* these four: QoS 0, and neither aliases nor identifiers */
-    FACE_MQTT_3_AS_PUBLISHED,
-    FACE_MQTT_5,
-    FACE_MQTT_5_AS_PUBLISHED,
-};
-
 /* The note of an entry whose bytes are for this subscriber alone, and with them its run. */
 #define RUN_ALONE UINT64_MAX
 
 struct run {
-    enum face    face;
-    struct place from, to;
-    struct buf   bytes;
-    uint64_t     note; /* the face's own, of its last entry; and when that was published: */
-    uint64_t     lsn;  /* UINT64_MAX: it is live */
-    struct wall  wall;
-    struct wall  expires; /* the first message that does; INT64_MAX: none */
-    uint32_t     messages, gaps;
+    enum face      face;
+    struct place   from, to;
+    struct parcel *bytes;      /* NULL: none */
+    size_t         held_bytes; /* what they count for in runs.held */
+    uint64_t       note;       /* the face's own, of its last entry; and when that was published: */
+    uint64_t       lsn;        /* UINT64_MAX: it is live */
+    struct wall    wall;
+    struct wall    expires; /* the first message that does; INT64_MAX: none */
+    uint32_t       messages, gaps;
+    uint64_t       packets, payload_bytes; /* of MQTT; 0: not counted yet */
 };
 
 struct runs {
@@ -56,14 +45,13 @@ struct runs {
 void runs_init(struct runs *r);
 /* Gives all memory back; it may be used again. */
 void runs_clear(struct runs *r);
-/* One that begins where the session stands and is no longer than `room`, but for a single
- * entry; or NULL. */
-const struct run *runs_find(const struct runs *r, const struct broker *b, uint64_t session,
-                            enum face face, size_t room);
+/* One that begins where the session stands, or NULL. */
+struct run *runs_find(struct runs *r, const struct broker *b, uint64_t session, enum face face);
 /* Begin one where the session stands; NULL: that cannot be told.  It is found once run_end() was
- * called, which takes what was written, `note` and the counts.  In between runs_find() and
+ * called, which keeps what was written, `note` and the counts.  In between runs_find() and
  * run_begin() are not called. */
 struct run *run_begin(struct runs *r, struct broker *b, uint64_t session, enum face face);
-void run_end(struct runs *r, struct run *run, struct broker *b, uint64_t session, struct str bytes);
+void        run_end(struct runs *r, struct run *run, struct broker *b, uint64_t session,
+                    struct parcel *bytes);
 
 #endif

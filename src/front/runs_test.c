@@ -54,18 +54,19 @@ deliver(struct lab *l, uint64_t session, enum face face, uint32_t messages, size
         assert_int_equal(broker_pull(l->d.b, session, &e), ERR_OK);
         run->messages++;
     }
-    run_end(&l->runs, run, l->d.b, session, (struct str){text, bytes});
+    struct parcel *parcel = parcel_of((struct str){text, bytes});
+    run_end(&l->runs, run, l->d.b, session, parcel);
+    parcel_drop(parcel);
     mem_free(text);
 }
 
 static const struct run *
-find(const struct lab *l, uint64_t session, enum face face, size_t room)
+find(struct lab *l, uint64_t session, enum face face)
 {
-    return runs_find(&l->runs, l->d.b, session, face, room);
+    return runs_find(&l->runs, l->d.b, session, face);
 }
 
-/* Broken when somebody gets bytes of another face, more than there is room for, or none at
- * all because the next message alone is longer than its room ever is. */
+/* Broken when somebody gets bytes of another face or place, or none because a message is large. */
 static void
 found_by_who_can_take_it(void **state)
 {
@@ -73,21 +74,20 @@ found_by_who_can_take_it(void **state)
     struct lab l;
     open_lab(&l);
     publish_some(&l, 3);
-    assert_null(find(&l, l.who[1], FACE_SSE, LARGE));
+    assert_null(find(&l, l.who[1], FACE_SSE));
     deliver(&l, l.who[0], FACE_SSE, 2, 1000);
-    assert_null(find(&l, l.who[0], FACE_SSE, LARGE)); /* it is further on */
-    assert_null(find(&l, l.who[1], FACE_JSON, LARGE));
-    assert_null(find(&l, l.who[1], FACE_SSE, 999));
-    const struct run *run = find(&l, l.who[1], FACE_SSE, 1000);
+    assert_null(find(&l, l.who[0], FACE_SSE)); /* it is further on */
+    assert_null(find(&l, l.who[1], FACE_JSON));
+    const struct run *run = find(&l, l.who[1], FACE_SSE);
     assert_non_null(run);
-    assert_int_equal(run->bytes.n, 1000);
+    assert_int_equal(parcel_size(run->bytes), 1000);
     assert_int_equal(run->messages, 2);
 
     broker_move(l.d.b, l.who[1], &run->to, run->messages);
     deliver(&l, l.who[0], FACE_SSE, 1, LARGE);
-    run = find(&l, l.who[1], FACE_SSE, 0);
+    run = find(&l, l.who[1], FACE_SSE);
     assert_non_null(run);
-    assert_int_equal(run->bytes.n, LARGE);
+    assert_int_equal(parcel_size(run->bytes), LARGE);
     close_lab(&l);
 }
 
@@ -105,19 +105,19 @@ memory_is_bounded(void **state)
         size_t held = 0;
         deliver(&l, l.who[0], FACE_JSON, 1, LARGE);
         for (uint32_t k = 0; k < RUNS_MAX; k++)
-            held += l.runs.at[k].bytes.cap;
+            held += l.runs.at[k].bytes ? parcel_size(l.runs.at[k].bytes) : 0;
         assert_int_equal(held, l.runs.held);
         assert_true(held <= RUNS_BYTES_MAX);
     }
     assert_true(l.runs.held > RUNS_BYTES_MAX / 2);
-    assert_null(find(&l, l.who[2], FACE_JSON, LARGE));
+    assert_null(find(&l, l.who[2], FACE_JSON));
     for (uint32_t i = 0; i + 1 < COUNT; i++) {
         struct entry e;
         assert_int_equal(broker_pull(l.d.b, l.who[1], &e), ERR_OK);
     }
-    assert_non_null(find(&l, l.who[1], FACE_JSON, LARGE));
+    assert_non_null(find(&l, l.who[1], FACE_JSON));
     runs_clear(&l.runs);
-    assert_null(find(&l, l.who[1], FACE_JSON, LARGE));
+    assert_null(find(&l, l.who[1], FACE_JSON));
     assert_int_equal(l.runs.held, 0);
     close_lab(&l);
 }
@@ -131,7 +131,7 @@ too_long_for_all_of_it(void **state)
     open_lab(&l);
     publish_some(&l, 1);
     deliver(&l, l.who[0], FACE_JSON, 1, RUNS_BYTES_MAX + 1);
-    assert_null(find(&l, l.who[1], FACE_JSON, LARGE));
+    assert_null(find(&l, l.who[1], FACE_JSON));
     assert_int_equal(l.runs.held, 0);
     close_lab(&l);
 }

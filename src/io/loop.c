@@ -163,6 +163,9 @@ end_turn(struct loop *l)
 {
     poller_go_on(&l->poller);
     poller_go_on(&l->newcomers);
+    threads_flush(l);
+    sock_take_tasks(l);
+    threads_flush(l);
     if (l->turn)
         l->turn(l->turn_ctx);
     if (leaves_it(l))
@@ -171,7 +174,7 @@ end_turn(struct loop *l)
     sock_flush_all(l);
     sock_reap_all(l);
     if (sock_has_unsent(l) || !list_is_empty(&l->doomed) || poller_has_more(&l->poller) ||
-        poller_has_more(&l->newcomers))
+        poller_has_more(&l->newcomers) || threads_have_returned(l))
         loop_again(l);
     l->in_tail = false;
 }
@@ -185,6 +188,8 @@ on_prepare(uv_prepare_t *handle)
     l->has_left = l->leaves;
     if (!leaves_it(l))
         end_turn(l);
+    threads_flush(l);
+    threads_judge_load(l);
     if (l->fired)
         loop_again(l);
     l->fired = false;
@@ -204,6 +209,7 @@ void
 loop_trim(struct loop *l)
 {
     sock_trim_all(l);
+    threads_trim(l);
 }
 
 void
@@ -362,8 +368,12 @@ leave_at_once(int status, void *ctx)
 void
 loop_free(struct loop *l)
 {
+    threads_stop(l);
+    while (threads_have_returned(l))
+        sock_take_tasks(l);
     while (!list_is_empty(&l->doomed))
         sock_reap_all(l);
+    threads_free(l);
     uv_walk(&l->uv, close_handle, NULL);
     for (int i = 0; i < 4; i++)
         uv_run(&l->uv, UV_RUN_NOWAIT);

@@ -8,6 +8,7 @@
 #include "io/loop.h"
 #include "io/poller.h"
 #include "io/resolve.h"
+#include "io/threads.h"
 #include "io/tls.h"
 
 #include <sys/socket.h>
@@ -21,6 +22,7 @@ enum {
     ACCEPTING_SHARE_US = 400,
     READING_SHARE_US   = 600,
     MEETING_SHARE_US   = 400, /* newcomers */
+    RETURNING_SHARE_US = 600, /* tasks */
     SENDING_SHARE_US   = 500,
     CLOSING_SHARE_US   = 200
 };
@@ -41,6 +43,8 @@ struct loop {
     void             *turn_ctx;
     struct turn_times turns;
     struct poller     poller, newcomers;
+    struct threads   *threads; /* NULL: there are none */
+    struct parsed    *parsed;  /* of the bytes that a sock is being given; or NULL */
 
     struct loop_timer **heap;
     uint32_t            heap_count, heap_cap;
@@ -67,6 +71,8 @@ bool sock_has_unsent(const struct loop *l);
 void sock_reap_all(struct loop *l);
 void sock_trim_all(struct loop *l);
 void sock_free_spares(struct loop *l);
+/* By sock_task.c: those that have returned, as far as the turn goes. */
+void sock_take_tasks(struct loop *l);
 
 struct sock;
 /* By poller.c: it may be read or written, or has failed. */

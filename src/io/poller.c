@@ -40,9 +40,12 @@ on_ready(uv_poll_t *handle, int status, int events)
     (void)status;
     (void)events;
     turns_wake(&p->loop->turns);
-    do {
+    poller_go_on(p);
+    while (!poller_has_more(p) && fetch(p)) {
         poller_go_on(p);
-    } while (!poller_has_more(p) && fetch(p));
+        if (p->count < POLLED_MAX) /* that was all; whatever came since wakes libuv again */
+            break;
+    }
 }
 
 void

@@ -43,8 +43,6 @@ static const uint8_t allowed[SOCK_STATE_COUNT] = {
     [SOCK_DOOMED]    = 0,
 };
 
-static void pump(struct sock *s);
-
 static void
 enter(struct sock *s, enum sock_state next)
 {
@@ -61,7 +59,8 @@ sock_doom(struct sock *s, enum err why)
     s->why = why;
     loop_timer_stop(s->loop, &s->timer);
     list_remove(&s->dirty);
-    list_push_back(&s->loop->doomed, &s->doomed);
+    if (!s->task) /* else once that has returned */
+        list_push_back(&s->loop->doomed, &s->doomed);
     loop_again(s->loop);
 }
 
@@ -105,8 +104,8 @@ take_spare(struct loop *l, struct buf *b)
         *b = l->spare[--l->spares];
 }
 
-static void
-drop_empty(struct loop *l, struct buf *b)
+void
+sock_drop_empty(struct loop *l, struct buf *b)
 {
     if (b->n > 0 || b->cap <= KEPT_BYTES_MAX)
         return;
@@ -155,7 +154,15 @@ sock_bulk_bytes(const struct sock *s)
 size_t
 sock_pending_bytes(const struct sock *s)
 {
-    return s->out.n + s->bulk.n + s->flight.n + s->sourced_bytes;
+    return s->out.n + s->bulk.n + s->flight.n + s->sourced_bytes + s->lent_bytes +
+           (s->outbox ? s->outbox->bytes : 0);
+}
+
+size_t
+sock_unshared_bytes(const struct sock *s)
+{
+    return s->out.n + s->sourced_bytes + (s->flight_bulk > 0 ? 0 : s->flight.n) + s->lent_unshared +
+           outbox_unshared_bytes(s->outbox);
 }
 
 static void
@@ -168,13 +175,13 @@ set_counted(struct sock *s, size_t bytes)
 void
 sock_count(struct sock *s)
 {
-    set_counted(s, s->out.n + s->sourced_bytes + (s->flight_bulk > 0 ? 0 : s->flight.n));
+    set_counted(s, sock_unshared_bytes(s));
 }
 
 size_t
 sock_unsent_bytes(const struct loop *l)
 {
-    return l->unsent;
+    return l->unsent + parcel_bytes_used();
 }
 
 /* Whole frames from the front of the bulk queue, one at least, with so many bytes at most. */
@@ -257,17 +264,17 @@ end_crowd(struct sock *s)
     else if (took > SLOW_MS)
         set_room(s, s->room / 2);
     s->events->bulk_sent(s->ctx, s->bulk.n);
-    pump(s);
+    sock_pump(s);
 }
 
 bool
 sock_send_flight(struct sock *s)
 {
-    size_t taken;
-    if (!try_write(s, buf_str(&s->flight), &taken))
+    size_t taken = 0;
+    if (s->flight.n > 0 && !try_write(s, buf_str(&s->flight), &taken))
         return false;
     buf_consume(&s->flight, taken);
-    drop_empty(s->loop, &s->flight);
+    sock_drop_empty(s->loop, &s->flight);
     return true;
 }
 
@@ -289,7 +296,7 @@ sock_go_on_writing(struct sock *s)
     s->flight_bulk = 0;
     if (bulk > 0 && s->events->bulk_sent)
         s->events->bulk_sent(s->ctx, s->bulk.n);
-    pump(s);
+    sock_pump(s);
 }
 
 void
@@ -316,7 +323,7 @@ sock_send_buf(struct sock *s, struct buf *b)
         return;
     buf_consume(b, taken);
     if (b->n == 0)
-        drop_empty(s->loop, b);
+        sock_drop_empty(s->loop, b);
     if (s->tls && s->flight.n > 0)
         sock_begin_flight(s);
     if (s->tls || b->n == 0)
@@ -353,7 +360,7 @@ send_bulk(struct sock *s)
         CHECK(buf_add(&s->flight, str_cut(chunk, taken, end)) == ERR_OK);
     buf_consume(&s->bulk_sizes, count * sizeof(uint32_t));
     buf_consume(&s->bulk, end);
-    drop_empty(s->loop, &s->bulk);
+    sock_drop_empty(s->loop, &s->bulk);
     if (s->flight.n > 0) {
         s->flight_bulk = s->flight.n;
         sock_begin_flight(s);
@@ -389,18 +396,25 @@ on_flushed(struct sock *s)
     is_taken(s);
     loop_timer_set(s->loop, &s->timer, mono_after(loop_now(s->loop), LINGER_MS));
     s->paused = false;
+    threads_free_task(s->loop, s->unread);
+    s->unread = NULL;
     sock_read_start(s);
 }
 
 static void
 send_pending(struct sock *s)
 {
-    while (!s->writing && (s->state == SOCK_OPEN || s->state == SOCK_FLUSHING)) {
+    s->is_passed_over = s->task != NULL;
+    while (!s->task && !s->writing && (s->state == SOCK_OPEN || s->state == SOCK_FLUSHING)) {
         bool is_ready = !s->tls || tls_is_ready(s->tls);
-        if (sock_has_source(s) && is_ready) {
+        if (s->outbox && is_ready) {
+            if (!sock_lend_send(s))
+                sock_send_outbox(s);
+        } else if (sock_has_source(s) && is_ready) {
             sock_send_source(s);
         } else if (s->out.n > 0 && is_ready) {
-            send_urgent(s);
+            if (!sock_lend_send(s))
+                send_urgent(s);
         } else if (s->bulk.n > 0 && s->is_crowded) {
             return;
         } else if (s->bulk.n > 0 && is_ready) {
@@ -421,8 +435,8 @@ send_pending(struct sock *s)
     }
 }
 
-static void
-pump(struct sock *s)
+void
+sock_pump(struct sock *s)
 {
     send_pending(s);
     sock_count(s);
@@ -432,7 +446,7 @@ void
 sock_send_ahead(struct sock *s, struct str next)
 {
     size_t taken;
-    if (s->state != SOCK_OPEN || sock_pending_bytes(s) > 0 || s->ahead >= next.n)
+    if (s->state != SOCK_OPEN || s->task || sock_pending_bytes(s) > 0 || s->ahead >= next.n)
         return;
     struct str one = str_cut(next, s->ahead, s->ahead + 1);
     if (s->tls ? sock_seal(s, one, &taken) : try_write(s, one, &taken))
@@ -444,8 +458,9 @@ sock_send_ahead(struct sock *s, struct str next)
 bool
 sock_tell_drained(struct sock *s)
 {
-    s->waited = true;
-    return !list_is_empty(&s->dirty);
+    s->waited         = true;
+    s->is_passed_over = s->task != NULL;
+    return !list_is_empty(&s->dirty) || s->task;
 }
 
 bool
@@ -473,7 +488,7 @@ sock_flush_all(struct loop *l)
     while (sock_has_unsent(l) && !share_is_over(&share, SEND_US)) {
         struct sock *s = next_unsent(l);
         list_remove(&s->dirty);
-        pump(s);
+        sock_pump(s);
     }
     l->is_behind = sock_has_unsent(l);
 }
@@ -564,6 +579,7 @@ on_closed(uv_handle_t *handle)
     buf_fini(&s->bulk);
     buf_fini(&s->bulk_sizes);
     buf_fini(&s->flight);
+    outbox_free(s->outbox);
     tls_free(s->tls);
     pool_give(&s->loop->socks, s);
 }
@@ -579,6 +595,8 @@ sock_reap_all(struct loop *l)
         set_counted(s, 0);
         poller_forget(s->poller, s);
         sock_drop_sources(s);
+        threads_free_task(l, s->unread);
+        s->unread = NULL;
         if (s->events)
             s->events->closed(s->ctx, s->why);
         uv_close((uv_handle_t *)&s->tcp, on_closed);

@@ -10,12 +10,16 @@
  * LINGERING: our half is closed, theirs is read and thrown away for a moment, since
  * a close with bytes unread would reset the connection and lose the last answer.
  *
+ * A busy loop has connection threads read and send (threads.h); all events still come on its own.
+ *
  * The other side may end its half (`ended`); ours stays open until it is closed. */
 #ifndef IO_SOCK_H
 #define IO_SOCK_H
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/parcel.h"
+#include "base/parsed.h"
 #include "io/loop.h"
 #include "io/resolve.h"
 
@@ -27,6 +31,8 @@ struct sock_events {
     void (*opened)(void *ctx);
     /* Borrowed for the call. */
     void (*bytes)(void *ctx, struct str s);
+    /* A connection thread is about to read: how it is to parse.  May be NULL. */
+    struct parser (*parser)(void *ctx);
     /* The other side sends no more. */
     void (*ended)(void *ctx);
     /* All that is in sock_out() leaves now, and may be written anew in there.  May be NULL. */
@@ -53,6 +59,15 @@ void         sock_set_ctx(struct sock *s, const struct sock_events *events, void
 
 /* Write by appending to this; it is sent at the turn's end.  Do not consume from it. */
 struct buf *sock_out(struct sock *s);
+/* Sends memory that other socks send as well, behind what was written to sock_out() and before what
+ * will be; leaving() never sees it.  Takes a reference, or copies it to sock_out() if it is short.
+ */
+void sock_write_parcel(struct sock *s, struct parcel *p);
+/* The same with a part of a blob, if sock_takes_slice(); else a copy is better. */
+bool sock_takes_slice(const struct sock *s, struct str bytes, const void *blob);
+void sock_write_slice(struct sock *s, struct str bytes, void *blob);
+/* Within bytes(): what a connection thread made of them; NULL: nothing. */
+struct parsed *sock_parsed(const struct sock *s);
 /* What was written leaves before what others wrote, unless some have waited since an earlier turn:
  * for what is delivered to a few. */
 void sock_hasten(struct sock *s);
@@ -75,7 +90,8 @@ bool sock_has_source(const struct sock *s);
 void   sock_write_bulk(struct sock *s, struct str frame);
 size_t sock_bulk_bytes(const struct sock *s); /* such that the system did not take yet */
 size_t sock_pending_bytes(const struct sock *s);
-/* What all socks of the loop have pending, but for bulk.  A turn's end counts it anew; in
+size_t sock_unshared_bytes(const struct sock *s); /* of them: neither bulk nor parcels */
+/* Those of all socks of the loop, and each parcel once.  A turn's end counts it anew; in
  * between what was written counts once sock_count() was called for its sock. */
 void   sock_count(struct sock *s);
 size_t sock_unsent_bytes(const struct loop *l);

@@ -26,6 +26,7 @@ struct sock {
     struct list               dirty, doomed; /* dirty: in loop.dirty or loop.hastened */
     struct loop_timer         timer;         /* of a dial, a look, a flush, a linger */
     struct buf                out;
+    struct outbox            *outbox;        /* leaves before `sourced`: sock_shared.c; or NULL */
     struct list               sourced;       /* leaves before `out`: sock_source.c */
     size_t                    sourced_bytes; /* of it, but for what sources will make */
     struct buf                bulk;          /* frames one after another */
@@ -45,10 +46,22 @@ struct sock {
     uint32_t                  flush_ms;
     size_t                    left;  /* FLUSHING, LINGERING: to be taken by the other side */
     size_t                    ahead; /* of what is written next, so many bytes have left */
+
+    /* sock_task.c */
+    struct task *task;           /* NULL: none is away */
+    struct task *unread;         /* one that has read, and waits until the sock is resumed */
+    size_t       lent_bytes;     /* that the task is to send */
+    size_t       lent_unshared;  /* of them, by outbox_unshared_bytes() */
+    uint32_t     missed;         /* events of the poller, while it was away */
+    bool         is_passed_over; /* likewise: it was this sock's turn to send */
 };
 
 void sock_doom(struct sock *s, enum err why);
 void sock_mark_dirty(struct sock *s);
+/* Sends what waits, as far as the socket takes it. */
+void sock_pump(struct sock *s);
+/* The memory of an empty buffer, if it is large, is kept for whoever writes next. */
+void sock_drop_empty(struct loop *l, struct buf *b);
 /* The other side says no more. */
 void sock_on_end(struct sock *s);
 /* As much of `flight` leaves as the socket takes at once.  False: it is broken. */
@@ -71,8 +84,25 @@ void sock_go_on_writing(struct sock *s);
 void sock_watch(struct sock *s, uint32_t events);
 /* What comes is read, if anybody wants it. */
 void sock_read_start(struct sock *s);
+/* It was read for these events.  `is_full`: more may be there. */
+void sock_after_read(struct sock *s, uint32_t events, bool is_full);
 /* Is somebody who is not read still there?  sock.c looks now and then. */
 void sock_look_later(struct sock *s);
+
+/* ---- sock_shared.c ---- */
+/* Its outbox, with all that is in `out` unless a source comes first. */
+struct outbox *sock_fill_outbox(struct sock *s);
+void           sock_send_outbox(struct sock *s);
+/* With what outbox_send() returned. */
+void sock_on_outbox_sent(struct sock *s, enum err e);
+
+/* ---- sock_task.c ---- */
+/* True: a connection thread does it. */
+bool sock_lend_read(struct sock *s, uint32_t events);
+bool sock_lend_handshake(struct sock *s, struct str first);
+bool sock_lend_send(struct sock *s);
+/* Before the loop looks at the TLS state outside of a read or a send. */
+void sock_wait_for_tls(const struct sock *s);
 
 /* ---- sock_source.c ---- */
 void   sock_send_source(struct sock *s);
@@ -81,6 +111,10 @@ size_t sock_sources_left(const struct sock *s);
 
 /* ---- sock_tls.c ---- */
 void sock_take_tls(struct sock *s, struct str bytes);
+/* What TLS has put into `flight` by itself. */
+void sock_send_sealed(struct sock *s);
+/* tls_take() said PROTO. */
+void sock_refuse_tls(struct sock *s);
 /* Sends `bytes`, or as many as are sealed at once; what the socket does not take is in `flight`.
  * False: it is broken. */
 bool sock_seal(struct sock *s, struct str bytes, size_t *taken);

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <sys/socket.h>
 
+#define FAILED (EPOLLERR | EPOLLHUP)
 enum { LOOK_MS = 1000 }; /* between two looks at who is not read */
 
 /* Whoever is paused often is looked at no more often than others. */
@@ -19,7 +20,8 @@ sock_look_later(struct sock *s)
 static uint32_t
 wanted_events(const struct sock *s)
 {
-    bool is_read = (s->state == SOCK_OPEN || s->state == SOCK_LINGERING) && !s->ended && !s->paused;
+    bool is_read = (s->state == SOCK_OPEN || s->state == SOCK_LINGERING) && !s->ended &&
+                   !s->paused && !s->unread;
     bool is_written = (s->writing || s->is_crowded) && s->state != SOCK_DOOMED;
     return (is_read ? EPOLLIN : 0u) | (is_written ? EPOLLOUT : 0u);
 }
@@ -79,20 +81,28 @@ meet(struct sock *s)
 
 /* What is wanted no more is found here: a socket that is paused for a moment costs no call. */
 void
-sock_on_ready(struct sock *s, uint32_t events)
+sock_after_read(struct sock *s, uint32_t events, bool is_full)
 {
-    const uint32_t failed = EPOLLERR | EPOLLHUP;
-    if (events & (EPOLLOUT | failed) && wanted_events(s) & EPOLLOUT)
-        sock_go_on_writing(s);
-    bool is_left = events & (EPOLLRDHUP | failed);
-    if (events & (EPOLLIN | failed) && wanted_events(s) & EPOLLIN)
-        is_left |= !read_some(s);
     if (s->watched & ~wanted_events(s))
         sock_watch(s, wanted_events(s));
-    else if (is_left && s->watched == EPOLLIN)
+    else if ((is_full || events & (EPOLLRDHUP | FAILED)) && s->watched == EPOLLIN)
         poller_look_again(s->poller, s->fd, s, EPOLLIN);
     if (events & EPOLLIN && s->poller == &s->loop->newcomers)
         meet(s);
+}
+
+void
+sock_on_ready(struct sock *s, uint32_t events)
+{
+    if (events & (EPOLLOUT | FAILED) && wanted_events(s) & EPOLLOUT)
+        sock_go_on_writing(s);
+    if (s->task) {
+        s->missed |= events;
+        return;
+    }
+    bool is_read = events & (EPOLLIN | FAILED) && wanted_events(s) & EPOLLIN;
+    if (!is_read || !sock_lend_read(s, events))
+        sock_after_read(s, events, is_read && !read_some(s));
 }
 
 void
@@ -113,6 +123,8 @@ void
 sock_resume(struct sock *s)
 {
     s->paused = false;
-    if (s->state == SOCK_OPEN)
+    if (s->unread)
+        threads_return_again(s->loop, s->unread);
+    else if (s->state == SOCK_OPEN)
         sock_read_start(s);
 }

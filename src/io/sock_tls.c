@@ -6,8 +6,8 @@
 
 enum { SEALED_BYTES = 64 << 10, REFUSAL_MS = 1000, TOLD_MS = 60000, CERT_TOLD_MS = 1000 };
 
-static void
-send_sealed(struct sock *s)
+void
+sock_send_sealed(struct sock *s)
 {
     if (s->flight.n > 0 && !s->writing && sock_send_flight(s) && s->flight.n > 0)
         sock_begin_flight(s);
@@ -56,6 +56,15 @@ complain(const struct sock *s)
         l->tls_told_again = mono_after(loop_now(l), TOLD_MS);
 }
 
+void
+sock_refuse_tls(struct sock *s)
+{
+    sock_wait_for_tls(s);
+    complain(s);
+    s->tls_ended = true; /* the other side was told why */
+    sock_finish(s, REFUSAL_MS);
+}
+
 /* What it says comes in one piece, as it does without TLS. */
 void
 sock_take_tls(struct sock *s, struct str bytes)
@@ -65,17 +74,14 @@ sock_take_tls(struct sock *s, struct str bytes)
     enum err    e         = tls_take(s->tls, bytes, text, &s->flight);
     if (!was_ready && tls_is_ready(s->tls))
         sock_mark_dirty(s); /* what waited for this */
-    send_sealed(s);
+    sock_send_sealed(s);
     if (text->n > 0 && s->state == SOCK_OPEN)
         s->events->bytes(s->ctx, buf_str(text));
     buf_reset(text);
     if (e == ERR_REFUSED && s->state == SOCK_OPEN && !s->ended)
         sock_on_end(s);
-    if (e != ERR_PROTO)
-        return;
-    complain(s);
-    s->tls_ended = true; /* the other side was told why */
-    sock_finish(s, REFUSAL_MS);
+    if (e == ERR_PROTO)
+        sock_refuse_tls(s);
 }
 
 void
@@ -83,7 +89,8 @@ sock_begin_tls(struct sock *s, const struct tls_keys *keys, struct str first)
 {
     CHECK(!s->tls);
     s->tls = tls_new(keys);
-    sock_take_tls(s, first);
+    if (!sock_lend_handshake(s, first))
+        sock_take_tls(s, first);
 }
 
 void
@@ -96,12 +103,16 @@ sock_dial_tls(struct sock *s, const struct tls_keys *keys)
 bool
 sock_is_of_cluster(const struct sock *s)
 {
+    if (s->tls)
+        sock_wait_for_tls(s);
     return s->tls && tls_is_of_cluster(s->tls);
 }
 
 bool
 sock_client_name(const struct sock *s, uint32_t i, struct buf *name)
 {
+    if (s->tls)
+        sock_wait_for_tls(s);
     return s->tls && tls_client_name(s->tls, i, name);
 }
 
@@ -126,5 +137,5 @@ sock_end_tls(struct sock *s)
 {
     s->tls_ended = true;
     tls_end(s->tls, &s->flight);
-    send_sealed(s);
+    sock_send_sealed(s);
 }

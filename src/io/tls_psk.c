@@ -184,6 +184,7 @@ keep(SSL_CTX *ctx, const struct tls_secrets *s)
 {
     struct tls_secrets *copy = mem_new(sizeof *copy);
     *copy                    = *s;
+    (void)index_of_mark(); /* now: handshakes may run on several threads */
     CHECK(SSL_CTX_set_ex_data(ctx, index_of_secrets(), copy) == 1);
 }
 

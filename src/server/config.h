@@ -20,6 +20,9 @@ typedef uint64_t            config_TIME; /* milliseconds */
 typedef bool                config_FLAG;
 typedef uint64_t            config_COUNT;
 
+/* Of a COUNT whose default is "auto". */
+#define CONFIG_AUTO UINT64_MAX
+
 struct config {
 #define OPTION(field, kind, name, fallback, least, most, when, shape, help) config_##kind field;
 #include "server/config.def"

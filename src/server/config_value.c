@@ -205,8 +205,13 @@ set_number(const struct config_row *r, const char *text, uint64_t *n, struct con
     bool     has_least = parse_number(r->kind, r->least, &least);
     bool     has_most  = parse_number(r->kind, r->most, &most);
     CHECK(has_least && has_most); /* ours */
+    bool has_auto = strcmp(r->fallback, "auto") == 0;
+    if (has_auto && strcmp(text, "auto") == 0) {
+        *n = CONFIG_AUTO;
+        return NULL;
+    }
     if (!parse_number(r->kind, text, n))
-        snprintf(why->text, sizeof why->text, "%s", form[r->kind]);
+        snprintf(why->text, sizeof why->text, "%s%s", form[r->kind], has_auto ? ", or auto" : "");
     else if (*n < least || *n > most)
         snprintf(why->text, sizeof why->text, "it must be from %s to %s", r->least, r->most);
     else

@@ -14,18 +14,20 @@ static void on_deadline(void *ctx);
 
 /* ---- begin and end ---- */
 
-static void on_opened(void *ctx);
-static void on_bytes(void *ctx, struct str s);
-static void on_ended(void *ctx);
-static void on_leaving(void *ctx, struct buf *out);
-static void on_drained(void *ctx);
-static void on_bulk_sent(void *ctx, size_t bytes_waiting);
-static void on_doubted(void *ctx);
-static void on_closed(void *ctx, enum err why);
+static void          on_opened(void *ctx);
+static void          on_bytes(void *ctx, struct str s);
+static struct parser choose_parser(void *ctx);
+static void          on_ended(void *ctx);
+static void          on_leaving(void *ctx, struct buf *out);
+static void          on_drained(void *ctx);
+static void          on_bulk_sent(void *ctx, size_t bytes_waiting);
+static void          on_doubted(void *ctx);
+static void          on_closed(void *ctx, enum err why);
 
 static const struct sock_events conn_events = {
     .opened    = on_opened,
     .bytes     = on_bytes,
+    .parser    = choose_parser,
     .ended     = on_ended,
     .leaving   = on_leaving,
     .drained   = on_drained,
@@ -166,7 +168,8 @@ pending(const struct conn *c)
 void
 conn_count_unsent(struct conn *c)
 {
-    size_t now = pending(c) < CONN_ROOM_BYTES || c->front == &front_peer ? 0 : pending(c);
+    size_t own = sock_unshared_bytes(c->sock);
+    size_t now = own < CONN_ROOM_BYTES || c->front == &front_peer ? 0 : own;
     c->server->unsent += now - c->unsent;
     c->unsent = now;
     sock_count(c->sock);
@@ -347,6 +350,19 @@ on_bytes(void *ctx, struct str s)
             feed(c, s);
     }
     trace_about(before);
+}
+
+static struct parser
+choose_parser(void *ctx)
+{
+    const struct conn *c = ctx;
+    return c->front && c->front->parser ? c->front->parser(c) : (struct parser){0};
+}
+
+struct parsed *
+conn_parsed(const struct conn *c)
+{
+    return sock_parsed(c->sock);
 }
 
 static void
@@ -536,12 +552,20 @@ conn_send_ahead(struct conn *c, struct str next)
     sock_send_ahead(c->sock, next);
 }
 
+/* Runs that are kept for others have a limit of their own. */
+static size_t
+waiting_bytes(const struct server *s)
+{
+    size_t all = sock_unsent_bytes(s->loop), kept = s->out.runs.held;
+    return all > kept ? all - kept : 0;
+}
+
 /* Each may take a share of what all of them have left; so they never take much more than
  * all, and who reads gets on beside thousands that do not. */
 size_t
 conn_room(const struct conn *c)
 {
-    size_t taken = sock_unsent_bytes(c->server->loop), room = 0;
+    size_t taken = waiting_bytes(c->server), room = 0;
     if (taken < DELIVERY_BYTES_MAX)
         room = (DELIVERY_BYTES_MAX - taken) / CONN_ROOM_SHARE;
     if (room > CONN_ROOM_BYTES)
@@ -566,7 +590,7 @@ conn_hold(struct conn *c, size_t bytes)
 size_t
 conn_answer_room(const struct conn *c)
 {
-    size_t taken = sock_unsent_bytes(c->server->loop) + c->server->held;
+    size_t taken = waiting_bytes(c->server) + c->server->held;
     return taken < ANSWERS_BYTES_MAX ? (ANSWERS_BYTES_MAX - taken) / CONN_ANSWER_SHARE : 0;
 }
 

@@ -24,7 +24,8 @@ enum {
     ROUNDS_MAX   = 8,   /* of a turn; then sockets get their chance first */
     SHARE_US     = 700, /* of a turn, for all that its end does; see io/turns.h */
     HASTENED_MAX = 16,  /* deliveries that leave before receipts: each takes the time of a send */
-    LARGE_BLOCK_BYTES = 128 << 10,
+    LARGE_BLOCK_BYTES = 320 << 10,
+    FREE_HEAP_BYTES   = 8 << 20,
     LATE_TURNS_MAX = 500, /* without a break, that publishers of live topics wait for deliveries */
 };
 
@@ -633,7 +634,7 @@ make(struct config *config)
     list_init(&s->longs);
     wire_scratch_init(&s->scratch);
     buf_init(&s->cache.bytes, 0);
-    runs_init(&s->runs);
+    delivering_init(&s->out, s->facts.cluster);
     s->keys = keys_new();
     s->wall = wall_now();
     buf_init(&s->live_answers, 0);
@@ -642,14 +643,24 @@ make(struct config *config)
     return s;
 }
 
+/* More arenas would only hold memory back.  So would large blocks that are freed, once glibc raises
+ * its threshold to their size.  But fresh pages cost more than to fill them, so batches and buffers
+ * come from a heap that shrinks only when the broker is idle, or by much. */
+static void
+tune_allocator(uint32_t threads)
+{
+    mallopt(M_ARENA_MAX, 2 + (int)threads / 2);
+    mallopt(M_MMAP_THRESHOLD, LARGE_BLOCK_BYTES);
+    mallopt(M_TRIM_THRESHOLD, FREE_HEAP_BYTES);
+}
+
 enum err
 server_open(struct server **out, struct config *config, const struct endpoint *self,
             struct buf *problem)
 {
-    /* Three threads share one allocator: more arenas would only hold memory back.  So would
-     * batches and pages that are freed, once glibc raises its threshold to their size. */
-    mallopt(M_ARENA_MAX, 2);
-    mallopt(M_MMAP_THRESHOLD, LARGE_BLOCK_BYTES);
+    uint32_t threads =
+        config->threads == CONFIG_AUTO ? threads_default_count() : (uint32_t)config->threads;
+    tune_allocator(threads);
     trace_as(config);
     uint64_t files = loop_raise_file_limit();
     if (files < FILES_MIN) {
@@ -675,6 +686,7 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
         server_free(s);
         return e;
     }
+    threads_open(s->loop, threads, config->threads_always);
     life_enter(&s->life, LIFE_SERVING);
     loop_set_turn(s->loop, on_turn, s);
     loop_on_signals(s->loop, on_signal, s);
@@ -712,7 +724,7 @@ server_free(struct server *s)
     loop_free(s->loop);
     push_cache_clear(&s->cache);
     buf_fini(&s->cache.bytes);
-    runs_clear(&s->runs);
+    delivering_clear(&s->out);
     keys_free(s->keys);
     s->engine->free(s);
     if (s->lock_fd >= 0)

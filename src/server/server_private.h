@@ -7,18 +7,18 @@
 #include "base/pool.h"
 #include "codec/wire.h"
 #include "core/broker.h"
-#include "io/loop.h"
 #include "io/resolve.h"
 #include "io/sock.h"
+#include "io/threads.h"
 #include "io/tls.h"
 #include "io/worker.h"
 #include "server/conn.h"
 #include "server/engine.h"
-#include "front/front.h"
 #include "front/http/hosts.h"
 #include "server/life.h"
 #include "server/peers_file.h"
 #include "server/server.h"
+#include "server/server_deliver.h"
 #include "store/store.h"
 
 enum {
@@ -150,7 +150,7 @@ struct server {
     struct conn        *link[LINKS_MAX];
     struct wire_scratch scratch;
     struct push_cache   cache;
-    struct runs         runs;
+    struct delivering   out;
     struct addr         dial_failed[LINKS_MAX]; /* at once: told to core in the next turn */
     uint32_t            dial_failed_count;
 

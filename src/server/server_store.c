@@ -129,15 +129,18 @@ static void
 on_tend_done(struct server *s, struct tend_job *j)
 {
     blob_drop(j->rules);
-    if (j->idle && !s->is_tidy && s->life != LIFE_CLOSED) {
+    /* Subscribers that are still catching up would have to read from the disk, each for itself. */
+    bool is_read           = s->out.from_log != s->out.from_log_tended;
+    s->out.from_log_tended = s->out.from_log;
+    if (j->idle && !s->is_tidy && !is_read && s->life != LIFE_CLOSED) {
         server_step(s, &(struct fact){.kind = FACT_IDLE});
-        runs_clear(&s->runs);
+        delivering_clear(&s->out);
         loop_trim(s->loop);
         if (!s->heap_is_trimmed)
             give_reader(s, READS_HEAP);
         s->heap_is_trimmed = true;
     }
-    s->is_tidy = j->is_tidy && s->counters.commits == s->commits_tended;
+    s->is_tidy = j->is_tidy && !is_read && s->counters.commits == s->commits_tended;
     server_looked(s, &j->disk);
     if (s->life != LIFE_CLOSED)
         server_watch(s);

@@ -23,6 +23,8 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 BIN = os.path.abspath(os.environ.get("BROKER_BIN", os.path.join(ROOT, "build", "hearsay")))
 # The sanitized binary is several times slower: limits on time are for the plain one.
 SLOW = "asan" in BIN or "tsan" in BIN
+# With E2E_THREADS=1, connection threads do all that they can, as they would under load.
+THREADS = {"HEARSAY_THREADS": "2", "HEARSAY_THREADS_ALWAYS": "yes"} if os.environ.get("E2E_THREADS") == "1" else {}
 SANITIZER = re.compile(
     r"(ERROR|WARNING|SUMMARY): \w+Sanitizer|runtime error:|CHECK failed|Assertion", re.I
 )
@@ -176,7 +178,7 @@ class Broker:
             self.process = subprocess.Popen(
                 self.command(),
                 cwd=self.folder,
-                env=clean_env(self.env),
+                env=clean_env({**(THREADS if BIN in self.command() else {}), **(self.env or {})}),
                 stdin=subprocess.DEVNULL,
                 stdout=err,
                 stderr=err,

@@ -6,6 +6,7 @@
 #include "base/utf8.h"
 #include "codec/base64.h"
 #include "codec/json.h"
+#include "codec/json_flat.h"
 #include "codec/json_write.h"
 #include "tests/fuzz/cuts.h"
 
@@ -93,6 +94,26 @@ check_members(const struct json_members *m)
     buf_fini(&out);
 }
 
+/* What the quick reader takes, the strict one reads in the same way. */
+static void
+check_flat(struct str in)
+{
+    struct json_members flat, strict;
+    const char         *why;
+    size_t              used = json_flat(in, &flat);
+    if (used == 0)
+        return;
+    if (json_parse(str_cut(in, 0, used), &strict, &why) != ERR_OK) {
+        CHECK(strstr(why, "same key twice"));
+        return;
+    }
+    CHECK(flat.count == strict.count);
+    for (uint32_t i = 0; i < flat.count; i++)
+        CHECK(str_eq(flat.at[i].key, strict.at[i].key) &&
+              flat.at[i].value.kind == strict.at[i].value.kind &&
+              str_eq(flat.at[i].value.raw, strict.at[i].value.raw));
+}
+
 /* All that json_find() says about the stream. */
 static void
 sweep(struct str in, uint32_t how, struct buf *said)
@@ -149,5 +170,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     CHECK((json_add_text(&out, in) == ERR_OK) == utf8_is_valid(in));
     buf_fini(&out);
     check_base64(in);
+    check_flat(in);
     return 0;
 }

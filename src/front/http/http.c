@@ -5,6 +5,7 @@
 #include "codec/cursor.h"
 #include "core/vector.h"
 #include "front/http/hosts.h"
+#include "front/http/http_ahead.h"
 #include "front/http/http_groups.h"
 #include "front/access.h"
 #include "front/render.h"
@@ -420,7 +421,7 @@ take_head(struct conn *c, struct http_conn *h, struct str in, size_t *taken)
 
     if (in.n == 0)
         return ERR_MORE;
-    enum err e = http_request_decode(in, &h->seen, &r, &used, &problem);
+    enum err e = http_next_head(c, in, &r, &used, &problem);
     if ((e == ERR_OK ? used : e == ERR_MORE ? in.n : 0) > LOGIN_BYTES_MAX && conn_is_stranger(c))
         return refuse_stranger(h, in);
     bool known = e == ERR_OK, lines = known && http_is_lines(&r);
@@ -777,6 +778,7 @@ const struct front front_http = {
     .name     = "http",
     .open     = front_open,
     .bytes    = front_bytes,
+    .parser   = http_parser,
     .kept     = front_kept,
     .end      = front_end,
     .resume   = front_resume,

@@ -76,7 +76,8 @@ enum http_poll_kind { HTTP_POLL_ONCE, HTTP_POLL_SSE, HTTP_POLL_NDJSON };
 struct http_poll {
     enum http_poll_kind kind;
     struct sub         *sub;
-    struct buf          body;           /* ONCE: the answer's, up to its last message */
+    struct parcel      *start;          /* ONCE: the answer's first message, if that is shared */
+    struct buf          body;           /* ONCE: the rest, up to its last message */
     struct buf          gaps;           /* ONCE: JSON, comma separated */
     size_t              room;           /* ONCE: for both */
     struct long_place   longer;         /* ONCE: of the last message, in `body` */
@@ -160,6 +161,7 @@ enum { HTTP_EXTRA_MAX = 4 };
 struct http_said {
     uint16_t                  status;
     struct str                type, body;
+    struct parcel            *start; /* of the body, before `body`; or NULL */
     const struct http_header *extra; /* HTTP_EXTRA_MAX at most */
     size_t                    extra_count;
     struct str                lines;  /* as in struct http_answer */
@@ -258,7 +260,7 @@ bool   http_lines_are_due(const struct http_conn *h);
 size_t http_lines_kept(const struct http_conn *h);
 void   http_lines_close(struct http_conn *h);
 
-/* ---- poll ---- */
+/* ---- poll, and the list of topics ---- */
 
 void http_poll_ready(struct conn *c, struct http_conn *h);
 void http_poll_awaited(struct conn *c, struct http_conn *h, bool reached);
@@ -268,8 +270,6 @@ void http_poll_close(struct http_conn *h);
 /* Where a client goes on that has all that was pulled; borrowed as http_cursor_text(). */
 bool http_poll_place(struct conn *c, struct http_conn *h, struct str *cursor);
 void http_poll_doubted(struct conn *c, struct http_conn *h); /* the client may be gone */
-
-/* ---- the list of topics ---- */
 
 void http_topics_begin(struct conn *c, struct http_conn *h, struct str query, struct str form);
 void http_topics_answer(struct conn *c, struct http_conn *h, const struct topic_list *found);

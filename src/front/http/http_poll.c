@@ -278,10 +278,13 @@ answer(struct conn *c, struct http_conn *h)
         said.body = buf_str(&page);
     }
     said.longer         = p->longer;
+    said.start          = p->start;
     p->longer.body.blob = NULL;
+    p->start            = NULL;
     end(c, h);
     http_reply(c, h, &said);
     blob_drop(said.longer.body.blob);
+    parcel_drop(said.start);
     buf_fini(&page);
 }
 
@@ -298,10 +301,16 @@ answer_if_caught_up(struct conn *c, struct http_conn *h)
     }
 }
 
+static size_t
+page_bytes(const struct http_poll *p)
+{
+    return (p->start ? parcel_size(p->start) : 0) + p->body.n + p->gaps.n;
+}
+
 static bool
 is_full(const struct http_poll *p)
 {
-    size_t bytes = p->body.n + p->gaps.n;
+    size_t bytes = page_bytes(p);
     return (p->count >= p->limit && !p->skips) || p->longer.body.blob ||
            (bytes > 0 && bytes >= p->room);
 }
@@ -337,6 +346,11 @@ pull(struct conn *c, struct http_conn *h)
             p->skipped++;
             continue;
         }
+        if (p->count == 0 && e.body.n >= SHARED_BODY_BYTES && !entry_is_long(&e)) {
+            p->start = conn_page_start(c, &e);
+            p->count++;
+            continue;
+        }
         render(&p->body, p->count > 0 ? STR(",") : STR("{\"messages\":["));
         if (entry_is_long(&e)) {
             render_message_around(&p->body, &e, STR(""), &p->longer.at);
@@ -348,7 +362,7 @@ pull(struct conn *c, struct http_conn *h)
         p->count++;
     }
     /* Its room is kept for a page that goes on in the next turn, whatever others ask for. */
-    size_t bytes = p->body.n + p->gaps.n;
+    size_t bytes = page_bytes(p);
     conn_hold(c, bytes > 0 && bytes < p->room ? p->room : bytes);
     if (!is_full(p) && sub_is_late(p->sub))
         return;
@@ -588,6 +602,7 @@ http_poll_close(struct http_conn *h)
     if (!h->poll)
         return;
     blob_drop(h->poll->longer.body.blob);
+    parcel_drop(h->poll->start);
     buf_fini(&h->poll->body);
     buf_fini(&h->poll->gaps);
     mem_free(h->poll);

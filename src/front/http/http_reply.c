@@ -52,16 +52,30 @@ write_long(struct conn *c, struct http_answer *a, const struct http_said *said)
     a->framing              = !longer.name           ? FRAMING_LENGTH
                               : a->version_minor > 0 ? FRAMING_CHUNKED
                                                      : FRAMING_UNTIL_CLOSE;
-    a->content_length       = said->body.n + longer.bytes.n;
+    struct str start        = said->start ? parcel_bytes(said->start) : STR("");
+    a->content_length       = start.n + said->body.n + longer.bytes.n;
     longer.is_chunked       = a->framing == FRAMING_CHUNKED;
     CHECK(http_head_write(conn_out(c), a) == ERR_OK);
     if (a->head)
         return;
+    write_part(c, a, start);
     write_part(c, a, str_cut(said->body, 0, said->longer.at));
     conn_write_long(c, &longer);
     write_part(c, a, str_cut(said->body, said->longer.at, said->body.n));
     if (longer.is_chunked)
         CHECK(http_chunk_end(conn_out(c)) == ERR_OK);
+}
+
+static void
+write_shared(struct conn *c, struct http_answer *a, const struct http_said *said)
+{
+    a->framing        = FRAMING_LENGTH;
+    a->content_length = parcel_size(said->start) + said->body.n;
+    CHECK(http_head_write(conn_out(c), a) == ERR_OK);
+    if (a->head)
+        return;
+    conn_write_parcel(c, said->start);
+    conn_write(c, said->body);
 }
 
 void
@@ -91,6 +105,8 @@ http_write(struct conn *c, const struct http_reply_as *as, const struct http_sai
     };
     if (said->longer.body.blob)
         write_long(c, &a, said);
+    else if (said->start)
+        write_shared(c, &a, said);
     else
         CHECK(http_answer_write(conn_out(c), &a, said->body) == ERR_OK);
     if (!as->keep_alive || a.framing == FRAMING_UNTIL_CLOSE)

@@ -7,7 +7,7 @@
 #include "front/http/http.h"
 
 #include "base/check.h"
-#include "base/hash.h"
+#include "codec/cursor.h"
 #include "front/render.h"
 
 enum { PING_MS = 15000 };
@@ -51,7 +51,7 @@ place(struct conn *c, struct http_conn *h, struct str *cursor)
 {
     if (!http_poll_place(c, h, cursor))
         return false;
-    h->poll->placed = hash64(*cursor);
+    h->poll->placed = cursor_note(&h->cursor_of, h->cursor_stamp);
     return true;
 }
 
@@ -107,62 +107,24 @@ say_long(struct conn *c, struct http_conn *h, const struct entry *e, struct str 
     say_around(c, h, e, at);
 }
 
-/* It moves no cursor, and has none. */
-static void
-say_live(struct conn *c, struct http_conn *h, const struct entry *e)
-{
-    bool sse = h->poll->kind == HTTP_POLL_SSE;
-    if (entry_is_long(e)) {
-        say_long(c, h, e, STR(""));
-        return;
-    }
-    buf_reset(&h->text);
-    render(&h->text, sse ? STR("data: ") : STR(""));
-    render_message(&h->text, e, STR(""));
-    render(&h->text, sse ? STR("\n\n") : STR("\n"));
-    say(c, h);
-}
-
-static void
-say_message(struct conn *c, struct http_conn *h, const struct entry *e)
-{
-    struct str cursor;
-    CHECK(place(c, h, &cursor)); /* as in say_gap() */
-    if (entry_is_long(e)) {
-        say_long(c, h, e, cursor);
-        return;
-    }
-    buf_reset(&h->text);
-    if (h->poll->kind == HTTP_POLL_SSE) {
-        render(&h->text, STR("id: "));
-        render(&h->text, cursor);
-        render(&h->text, STR("\ndata: "));
-        render_message(&h->text, e, STR(""));
-        render(&h->text, STR("\n\n"));
-    } else {
-        render_message(&h->text, e, cursor);
-        render(&h->text, STR("\n"));
-    }
-    say(c, h);
-}
-
 static void
 ping_later(struct conn *c, struct http_conn *h)
 {
     http_set_timer(c, h, HTTP_TIMER_POLL, mono_after(server_now(conn_server(c)), PING_MS));
 }
 
-/* Notes its place; what is live has none. */
+/* A gap or a long message.  Notes its place; what is live has none. */
 static uint64_t
 say_entry(struct conn *c, const struct entry *e)
 {
-    struct http_conn *h = conn_state(c);
-    if (e->gap_to != 0)
+    struct http_conn *h      = conn_state(c);
+    struct str        cursor = STR("");
+    if (e->gap_to != 0) {
         say_gap(c, h, e);
-    else if (e->live != 0)
-        say_live(c, h, e);
-    else
-        say_message(c, h, e);
+    } else {
+        CHECK(e->live != 0 || place(c, h, &cursor)); /* as in say_gap() */
+        say_long(c, h, e, cursor);
+    }
     return e->live != 0 ? 0 : h->poll->placed;
 }
 
@@ -207,7 +169,8 @@ http_stream_ping(struct conn *c, struct http_conn *h)
         render(&h->text, STR(":\n\n"));
         say(c, h);
     }
-    if (!sse || (http_poll_place(c, h, &cursor) && hash64(cursor) != said))
+    if (!sse ||
+        (http_poll_place(c, h, &cursor) && cursor_note(&h->cursor_of, h->cursor_stamp) != said))
         say_place(c, h);
     http_cursor_forget(h);
 }

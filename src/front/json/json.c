@@ -16,6 +16,7 @@
 #include "core/types_standing.h"
 #include "core/vector.h"
 #include "front/access.h"
+#include "front/json/json_simple.h"
 #include "front/render.h"
 
 #include <string.h>
@@ -24,6 +25,7 @@ enum {
     DUE_MAX         = 16384, /* unanswered requests: then reading pauses */
     AFTER_WAIT_MS   = 1000,
     AFTER_TEXT_KEPT = 512,
+    SIMPLE_AT_ONCE  = 8, /* publishes between two questions for the time */
 };
 
 /* ---- stopping and going on ---- */
@@ -302,6 +304,7 @@ deliver_long(struct conn *c, const struct entry *e, struct str cursor)
     buf_fini(&text);
 }
 
+/* A gap or a long message. */
 static uint64_t
 render_entry(struct conn *c, const struct entry *e)
 {
@@ -310,10 +313,8 @@ render_entry(struct conn *c, const struct entry *e)
         encode_cursor(c, j, j->delivered);
     if (e->gap_to != 0)
         render_gap_delivery(conn_out(c), e, buf_str(&j->cursor));
-    else if (entry_is_long(e))
-        deliver_long(c, e, buf_str(&j->cursor));
     else
-        render_delivery(conn_out(c), e, buf_str(&j->cursor));
+        deliver_long(c, e, buf_str(&j->cursor));
     return 0;
 }
 
@@ -486,17 +487,51 @@ take_bytes(struct json_conn *j, size_t bytes)
     return bytes;
 }
 
+/* Simple publishes at the front of `in`; returns their bytes.  *has_to_wait: what follows does. */
+static size_t
+take_simple(struct conn *c, struct json_conn *j, struct str in, bool *has_to_wait)
+{
+    struct json_request r;
+    size_t              taken = 0;
+    *has_to_wait              = false;
+    if (j->take || j->object_n > 0 || !json_scan_is_fresh(&j->scan))
+        return 0;
+    for (uint32_t count = 1; !*has_to_wait && json_due_count(j) < DUE_MAX; count++) {
+        struct json_simple simple;
+        struct str         rest = str_cut(in, taken, in.n);
+        size_t             used = parsed_take(conn_parsed(c), json_simple_parse, rest, &simple);
+        if (used == 0 && (used = json_simple_read(rest, &simple)) == 0)
+            break;
+        if (count == 1)
+            r = (struct json_request){.verb = JSON_VERB_PUBLISH, .topic_count = 1};
+        r.topic[0]   = simple.topic;
+        r.message    = simple.message;
+        r.ref        = simple.ref;
+        r.stamp      = simple.stamp;
+        r.ack        = simple.ack;
+        *has_to_wait = publish(c, j, &r) == ERR_BUSY;
+        if (*has_to_wait)
+            break;
+        j->requests++;
+        taken += take_bytes(j, used);
+        *has_to_wait = count % SIMPLE_AT_ONCE == 0 && taken < in.n && conn_is_late(c);
+    }
+    return taken;
+}
+
 /* Take what can be taken from the front of `in`; returns how many bytes. */
 static size_t
 take(struct conn *c, struct json_conn *j, struct str in)
 {
     size_t taken = 0;
     for (;;) {
+        bool has_to_wait;
+        taken += take_simple(c, j, str_cut(in, taken, in.n), &has_to_wait);
+
         struct str  rest = str_cut(in, taken, in.n), object;
         const char *why;
         size_t      used;
-
-        if (json_due_count(j) >= DUE_MAX) { /* maybe of mistakes alone */
+        if (has_to_wait || json_due_count(j) >= DUE_MAX) { /* maybe of mistakes alone */
             park(c, j);
             return taken;
         }
@@ -539,10 +574,30 @@ take_kept(struct conn *c, struct json_conn *j)
         buf_clear_free(&j->in);
 }
 
+/* Mostly the object that has begun ends with its line; then the rest need not be copied. */
+static struct str
+finish_line(struct conn *c, struct json_conn *j, struct str s)
+{
+    size_t end = str_index(s, '\n');
+    if (j->in.n == 0 || j->paused || end == s.n || buf_add(&j->in, str_cut(s, 0, end)) != ERR_OK)
+        return s;
+    take_kept(c, j);
+    return str_cut(s, end, s.n);
+}
+
+static struct parser
+front_parser(const struct conn *c)
+{
+    (void)c;
+    return (struct parser){.parse = json_simple_parse};
+}
+
 static enum err
 front_bytes(struct conn *c, struct str s)
 {
     struct json_conn *j = conn_state(c);
+    if (j->in.n < JSON_KEEP_BYTES) /* a long object goes to another thread, with all the input */
+        s = finish_line(c, j, s);
     if (j->in.n == 0 && !j->paused)
         s = str_cut(s, take(c, j, s), s.n);
     if (s.n == 0)
@@ -680,6 +735,7 @@ const struct front front_json = {
     .name     = "json",
     .open     = front_open,
     .bytes    = front_bytes,
+    .parser   = front_parser,
     .kept     = front_kept,
     .end      = front_end,
     .resume   = front_resume,

@@ -94,11 +94,17 @@ write_publish(struct conn *c, struct mqtt_conn *m, const struct sending *s)
         sent.properties = s->said->properties;
         sent.more       = write_own_properties(&h->own_properties, s, alias);
     }
+    /* With QoS 2, the packet is held back until its identifier is on disk. */
+    bool is_shared = !sent.is_long && sent.payload.n >= SHARED_BODY_BYTES && s->qos < 2 &&
+                     mqtt_may_share(m) && conn_may_write_slice(c, sent.payload, s->entry->blob);
     if (mqtt_publish_bytes(m->version, &sent) <= m->bytes_max) {
+        sent.is_long |= is_shared; /* its payload is written by itself */
         mqtt_put_publish(conn_out(c), m->version, &sent);
         if (sent.is_long && s->qos == 2 && !s->is_again)
             mqtt_note_now(m->session); /* it waits for that, as a short one does */
-        if (sent.is_long)
+        if (is_shared)
+            conn_write_slice(c, sent.payload, s->entry->blob);
+        else if (sent.is_long)
             mqtt_write_long(
                 c, m, &(struct long_body){sent.payload, s->entry->blob, .mark = s->entry->mark});
         h->sys.traffic.bytes_sent += sent.is_long ? sent.payload.n : 0;

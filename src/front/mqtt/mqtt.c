@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "front/mqtt/ahead.h"
 #include "front/mqtt/arrive.h"
 #include "front/websocket.h"
 
@@ -140,7 +141,7 @@ take(struct conn *c, struct mqtt_conn *m, struct str in, size_t *taken)
         if (!m->session && conn_is_stranger(c) && bytes_max > LOGIN_BYTES_MAX)
             bytes_max = LOGIN_BYTES_MAX;
         struct str rest = str_cut(in, *taken, in.n);
-        enum err   e    = mqtt_asked_get(m, rest, &p, &used)
+        enum err   e    = mqtt_asked_get(m, rest, &p, &used) || mqtt_parsed_get(c, rest, &p, &used)
                               ? ERR_OK
                               : mqtt_get(rest, m->version, bytes_max, &p, &used);
         if (e == ERR_MORE)
@@ -216,6 +217,14 @@ mqtt_take(struct conn *c, struct str s)
 {
     struct mqtt_conn *m = conn_state(c);
     m->heard            = server_now(conn_server(c));
+    size_t missing      = mqtt_missing_bytes(c);
+    if (missing > 0 && missing < s.n) { /* then what follows need not be copied */
+        CHECK(buf_add(&m->in, str_cut(s, 0, missing)) == ERR_OK);
+        enum err e = take_kept(c, m);
+        if (e != ERR_OK)
+            return e;
+        s = str_cut(s, missing, s.n);
+    }
     if (m->in.n == 0 && !m->is_paused) {
         size_t   taken;
         enum err e = settle(c, m, take(c, m, s, &taken));
@@ -376,6 +385,16 @@ front_leaving(struct conn *c, struct buf *out)
     mqtt_sys_count_sent(mqtt_home_of(c), m->version, buf_str(out));
 }
 
+static bool
+front_may_share(struct conn *c, struct run *run)
+{
+    const struct mqtt_conn *m = conn_state(c);
+    if (parcel_size(run->bytes) < SHARED_BODY_BYTES || !mqtt_may_share(m))
+        return false;
+    mqtt_sys_count_run(mqtt_home_of(c), m->version, run);
+    return true;
+}
+
 #define WHAT_BOTH_DO                                                                               \
     .kept = front_kept, .end = front_end, .resume = front_resume, .answer = mqtt_answer,           \
     .ready = front_ready, .deadline = front_deadline, .standing = mqtt_retained_page,              \
@@ -386,6 +405,8 @@ const struct front front_mqtt = {
     .name      = "mqtt",
     .open      = front_open,
     .bytes     = mqtt_take,
+    .parser    = mqtt_parser,
+    .may_share = front_may_share,
     .leaving   = front_leaving,
     .finishing = mqtt_finishing,
     WHAT_BOTH_DO,
@@ -394,6 +415,7 @@ const struct front front_mqtt_web = {
     .name      = "mqtt over WebSocket",
     .open      = front_open_web,
     .bytes     = mqtt_web_bytes,
+    .may_share = front_may_share,
     .leaving   = mqtt_web_leaving,
     .finishing = mqtt_web_finishing,
     WHAT_BOTH_DO,

@@ -501,6 +501,12 @@ is_holding(const struct mqtt_conn *m)
     return m->session && (m->held.n > 0 || m->joining || is_waiting(m->session));
 }
 
+bool
+mqtt_may_share(const struct mqtt_conn *m)
+{
+    return !m->web && !is_holding(m);
+}
+
 void
 mqtt_hold(struct conn *c, struct mqtt_conn *m)
 {

@@ -254,6 +254,23 @@ mqtt_sys_count_sent(struct mqtt_home *h, uint8_t version, struct str packets)
 }
 
 void
+mqtt_sys_count_run(struct mqtt_home *h, uint8_t version, struct run *run)
+{
+    struct mqtt_traffic *t = &h->sys.traffic;
+    if (run->packets == 0) {
+        uint64_t packets = t->publishes_sent, payload = t->publish_bytes_sent;
+        mqtt_sys_count_sent(h, version, parcel_bytes(run->bytes));
+        run->packets       = t->publishes_sent - packets;
+        run->payload_bytes = t->publish_bytes_sent - payload;
+        return;
+    }
+    t->bytes_sent += parcel_size(run->bytes);
+    t->messages_sent += run->packets;
+    t->publishes_sent += run->packets;
+    t->publish_bytes_sent += run->payload_bytes;
+}
+
+void
 mqtt_sys_init(struct mqtt_home *h)
 {
     list_init(&h->sys.readers);

@@ -40,5 +40,7 @@ void mqtt_sys_init(struct mqtt_home *h);
 void mqtt_sys_subscribe(struct mqtt_session *s, struct str filter, bool wants_retained);
 /* Packets that are about to leave. */
 void mqtt_sys_count_sent(struct mqtt_home *h, uint8_t version, struct str packets);
+/* The same of a run, whose packets are counted only for the first client. */
+void mqtt_sys_count_run(struct mqtt_home *h, uint8_t version, struct run *run);
 
 #endif

@@ -1,0 +1,13 @@
+/* http_ahead.h - heads of requests, which a connection thread may have parsed ahead. */
+#ifndef FRONT_HTTP_HTTP_AHEAD_H
+#define FRONT_HTTP_HTTP_AHEAD_H
+
+#include "front/http/http.h"
+
+/* For struct front. */
+struct parser http_parser(const struct conn *c);
+/* As http_request_decode(). */
+MUST_USE enum err http_next_head(struct conn *c, struct str in, struct http_request *r,
+                                 size_t *used, struct http_problem *problem);
+
+#endif

@@ -1,0 +1,23 @@
+/* json_simple.h - the publishes that nearly all clients send, read in one pass and on any thread.
+ *
+ * A simple publish is a flat object (codec/json_flat.h) that is right in every way, and has no
+ * members but "type", "topic", "message", "lamport_timestamp", "ack" and "ref".  It means exactly
+ * what json_request_decode() makes of it. */
+#ifndef FRONT_JSON_JSON_SIMPLE_H
+#define FRONT_JSON_JSON_SIMPLE_H
+
+#include "base/parsed.h"
+
+/* Slices of the input, as in struct json_request. */
+struct json_simple {
+    struct str topic, message, ref;
+    uint64_t   stamp;
+    bool       ack;
+};
+
+/* Its length, with the blanks before it; 0: something else is at the front of `in`. */
+size_t json_simple_read(struct str in, struct json_simple *publish);
+/* Finds those that begin a line or follow one another. */
+parse_ahead json_simple_parse;
+
+#endif

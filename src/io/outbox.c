@@ -1,0 +1,240 @@
+#include "io/outbox.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "io/tls.h"
+
+#include <errno.h>
+#include <sys/socket.h>
+#include <sys/uio.h>
+
+enum {
+    VECTORS_MAX  = 64,        /* of one call, */
+    CALL_BYTES   = 256 << 10, /* ... which gets no further piece behind so many bytes */
+    SEALED_BYTES = 64 << 10,  /* encrypted at once: that cannot be taken back */
+    SLACK_BYTES  = 16 << 10,
+};
+
+/* With neither a parcel nor a blob, it stands for the next bytes.n of `own`. */
+struct piece {
+    struct str     bytes; /* of a parcel that was not opened yet: only its size */
+    struct parcel *parcel;
+    void          *blob;
+};
+
+static size_t
+piece_count(const struct outbox *o)
+{
+    return o->pieces.n / sizeof(struct piece);
+}
+
+static struct piece *
+piece_at(const struct outbox *o, size_t index)
+{
+    return (struct piece *)(void *)(o->pieces.p + o->pieces.start) + index;
+}
+
+static bool
+is_own(const struct piece *p)
+{
+    return !p->parcel && !p->blob;
+}
+
+static void
+add_piece(struct outbox *o, struct piece p)
+{
+    o->bytes += p.bytes.n;
+    o->slice_bytes += p.blob ? p.bytes.n : 0;
+    if (is_own(&p) && piece_count(o) > 0 && is_own(piece_at(o, piece_count(o) - 1)))
+        piece_at(o, piece_count(o) - 1)->bytes.n += p.bytes.n;
+    else
+        CHECK(buf_add(&o->pieces, (struct str){(const uint8_t *)&p, sizeof p}) == ERR_OK);
+}
+
+struct outbox *
+outbox_new(void)
+{
+    struct outbox *o = mem_new(sizeof *o);
+    buf_init(&o->own, 0);
+    buf_init(&o->pieces, 0);
+    return o;
+}
+
+void
+outbox_free(struct outbox *o)
+{
+    if (!o)
+        return;
+    for (size_t i = 0; i < piece_count(o); i++) {
+        parcel_drop(piece_at(o, i)->parcel);
+        blob_drop(piece_at(o, i)->blob);
+    }
+    buf_fini(&o->own);
+    buf_fini(&o->pieces);
+    mem_free(o);
+}
+
+static void
+move_bytes(struct buf *to, struct buf *from)
+{
+    if (to->n > 0) {
+        CHECK(buf_add(to, buf_str(from)) == ERR_OK);
+        buf_reset(from);
+        return;
+    }
+    struct buf empty = *to;
+    *to              = *from;
+    *from            = empty;
+}
+
+void
+outbox_add_own(struct outbox *o, struct buf *bytes)
+{
+    if (bytes->n == 0)
+        return;
+    add_piece(o, (struct piece){.bytes = {NULL, bytes->n}});
+    move_bytes(&o->own, bytes);
+}
+
+void
+outbox_add_parcel(struct outbox *o, struct parcel *p)
+{
+    parcel_keep(p);
+    add_piece(o, (struct piece){.bytes = {NULL, parcel_size(p)}, .parcel = p});
+}
+
+void
+outbox_add_slice(struct outbox *o, struct str bytes, void *blob)
+{
+    blob_keep(blob);
+    add_piece(o, (struct piece){.bytes = bytes, .blob = blob});
+}
+
+void
+outbox_join(struct outbox *o, struct outbox *later)
+{
+    for (size_t i = 0; i < piece_count(later); i++)
+        add_piece(o, *piece_at(later, i));
+    buf_reset(&later->pieces);
+    move_bytes(&o->own, &later->own);
+    outbox_free(later);
+}
+
+/* ---- sending ---- */
+
+/* The first pieces, until they have `bytes_max`; returns how many. */
+static size_t
+list_front(struct outbox *o, struct iovec vector[VECTORS_MAX], size_t bytes_max, size_t *bytes)
+{
+    size_t count = 0, own_at = 0;
+    for (*bytes = 0; count < piece_count(o) && count < VECTORS_MAX && *bytes < bytes_max; count++) {
+        struct piece *p = piece_at(o, count);
+        if (p->parcel && !p->bytes.p) {
+            o->bytes -= p->bytes.n;
+            p->bytes = parcel_bytes(p->parcel);
+            o->bytes += p->bytes.n;
+        }
+        const uint8_t *at = is_own(p) ? buf_str(&o->own).p + own_at : p->bytes.p;
+        own_at += is_own(p) ? p->bytes.n : 0;
+        vector[count] = (struct iovec){(void *)(uintptr_t)at, p->bytes.n};
+        *bytes += p->bytes.n;
+    }
+    return count;
+}
+
+static void
+consume(struct outbox *o, size_t bytes)
+{
+    o->bytes -= bytes;
+    while (bytes > 0) {
+        struct piece *p    = piece_at(o, 0);
+        size_t        gone = bytes < p->bytes.n ? bytes : p->bytes.n;
+        if (is_own(p))
+            buf_consume(&o->own, gone);
+        else
+            p->bytes.p += gone;
+        o->slice_bytes -= p->blob ? gone : 0;
+        p->bytes.n -= gone;
+        bytes -= gone;
+        if (p->bytes.n > 0)
+            return;
+        parcel_drop(p->parcel);
+        blob_drop(p->blob);
+        buf_consume(&o->pieces, sizeof *p);
+    }
+}
+
+/* OK: all of the `bytes`.  MORE: only *taken. */
+static enum err
+send_vector(int fd, struct iovec *vector, size_t count, size_t bytes, size_t *taken)
+{
+    ssize_t n;
+    do {
+        n = writev(fd, vector, (int)count);
+    } while (n < 0 && errno == EINTR);
+    *taken = n > 0 ? (size_t)n : 0;
+    if (n < 0 && errno != EAGAIN && errno != ENOBUFS)
+        return ERR_IO;
+    return *taken == bytes ? ERR_OK : ERR_MORE;
+}
+
+static enum err
+send_plain(struct outbox *o, int fd)
+{
+    struct iovec vector[VECTORS_MAX];
+    size_t       bytes, taken;
+    size_t       count = list_front(o, vector, CALL_BYTES, &bytes);
+    enum err     e     = send_vector(fd, vector, count, bytes, &taken);
+    consume(o, taken);
+    return e;
+}
+
+static enum err
+send_sealed(struct outbox *o, int fd, struct tls *tls, struct buf *sealed)
+{
+    struct iovec vector[VECTORS_MAX];
+    size_t       bytes, taken, left = SEALED_BYTES;
+    size_t       count = list_front(o, vector, SEALED_BYTES, &bytes);
+    for (size_t i = 0; i < count; i++) {
+        struct str text = str_cut((struct str){vector[i].iov_base, vector[i].iov_len}, 0, left);
+        if (tls_put(tls, text, sealed) != ERR_OK)
+            return ERR_PROTO;
+        left -= text.n;
+    }
+    consume(o, SEALED_BYTES - left);
+    vector[0]  = (struct iovec){sealed->p + sealed->start, sealed->n};
+    enum err e = send_vector(fd, vector, 1, sealed->n, &taken);
+    buf_consume(sealed, taken);
+    return e;
+}
+
+enum err
+outbox_send(struct outbox *o, int fd, struct tls *tls, struct buf *sealed)
+{
+    enum err e = ERR_OK;
+    while (e == ERR_OK && o->bytes > 0)
+        e = tls ? send_sealed(o, fd, tls, sealed) : send_plain(o, fd);
+    return e;
+}
+
+bool
+outbox_slice_is_wasteful(struct str bytes, const void *blob)
+{
+    return blob_bytes(blob) > 2 * bytes.n + SLACK_BYTES;
+}
+
+void
+outbox_shrink(struct outbox *o)
+{
+    if (o->own.cap - o->own.n > SLACK_BYTES)
+        buf_fit(&o->own);
+    for (size_t i = 0; i < piece_count(o); i++) {
+        struct piece *p = piece_at(o, i);
+        if (!p->blob || !outbox_slice_is_wasteful(p->bytes, p->blob))
+            continue;
+        struct parcel *copy = parcel_of(p->bytes);
+        blob_drop(p->blob);
+        o->slice_bytes -= p->bytes.n;
+        *p = (struct piece){.bytes = parcel_bytes(copy), .parcel = copy};
+    }
+}

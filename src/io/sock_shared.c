@@ -1,0 +1,77 @@
+/* A sock that sends memory which it shares with others.  What was written before such a piece moves
+ * into the outbox with it; what is written later stays in `out` until the outbox is sent. */
+#include "io/sock_private.h"
+
+enum { SHARED_BYTES_MIN = 512 }; /* less is copied faster than its references are counted */
+
+struct outbox *
+sock_fill_outbox(struct sock *s)
+{
+    if (!s->outbox)
+        s->outbox = outbox_new();
+    if (s->out.n > 0 && !sock_has_source(s)) {
+        sock_settle_out(s);
+        outbox_add_own(s->outbox, &s->out);
+    }
+    return s->outbox;
+}
+
+/* Sources leave behind the outbox, and what was sent ahead is taken off the front of `out`. */
+static bool
+can_share(const struct sock *s, size_t bytes)
+{
+    return bytes >= SHARED_BYTES_MIN && !sock_has_source(s) && s->ahead == 0;
+}
+
+void
+sock_write_parcel(struct sock *s, struct parcel *p)
+{
+    if (!can_share(s, parcel_size(p))) {
+        CHECK(buf_add(sock_out(s), parcel_bytes(p)) == ERR_OK);
+        return;
+    }
+    outbox_add_parcel(sock_fill_outbox(s), p);
+    sock_mark_dirty(s);
+}
+
+bool
+sock_takes_slice(const struct sock *s, struct str bytes, const void *blob)
+{
+    return can_share(s, bytes.n) && !(s->writing && outbox_slice_is_wasteful(bytes, blob));
+}
+
+void
+sock_write_slice(struct sock *s, struct str bytes, void *blob)
+{
+    CHECK(sock_takes_slice(s, bytes, blob));
+    outbox_add_slice(sock_fill_outbox(s), bytes, blob);
+    sock_mark_dirty(s);
+}
+
+void
+sock_on_outbox_sent(struct sock *s, enum err e)
+{
+    struct outbox *o = s->outbox;
+    if (e == ERR_MORE) {
+        outbox_shrink(o);
+        sock_begin_flight(s); /* perhaps of nothing: it goes on when the socket has room */
+    } else if (e != ERR_OK) {
+        sock_doom(s, e);
+    }
+    sock_drop_empty(s->loop, &s->flight);
+    if (o->bytes > 0)
+        return;
+    sock_drop_empty(s->loop, &o->own);
+    if (s->out.cap == 0) {
+        s->out = o->own;
+        buf_init(&o->own, 0);
+    }
+    outbox_free(o);
+    s->outbox = NULL;
+}
+
+void
+sock_send_outbox(struct sock *s)
+{
+    sock_on_outbox_sent(s, outbox_send(sock_fill_outbox(s), s->fd, s->tls, &s->flight));
+}

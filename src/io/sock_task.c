@@ -1,0 +1,167 @@
+/* A sock whose connection thread reads or sends for it (threads.h).
+ *
+ * While its task is away, the loop neither reads nor sends, does not touch the TLS state, and does
+ * not close the descriptor.  It only notes what the poller reports and what it would have sent, and
+ * catches up when the task has returned: after a read it sends first, and after a send it reads
+ * first, so that neither direction starves the other. */
+#include "io/sock_private.h"
+
+enum {
+    URGENT_BYTES_MAX = 2048, /* of a hastened sock: the loop sends so much without the detour */
+    RETURN_US        = 5,    /* roughly, for share_is_over() */
+};
+
+/* Links between brokers are few, and their frames overtake each other until the last moment. */
+static struct task *
+new_task(struct sock *s)
+{
+    if (s->state != SOCK_OPEN || s->writing || s->room != 0 || s->bulk.n > 0)
+        return NULL;
+    return threads_new_task(s->loop, s->fd);
+}
+
+static void
+send_away(struct sock *s, struct task *e)
+{
+    e->sock = s;
+    e->tls  = s->tls;
+    s->task = e;
+    threads_add(s->loop, e);
+    sock_watch(s, s->watched & ~(uint32_t)EPOLLOUT); /* that would be reported without end */
+}
+
+bool
+sock_lend_read(struct sock *s, uint32_t events)
+{
+    struct task *e = new_task(s);
+    if (!e)
+        return false;
+    e->events = events;
+    if (s->events->parser)
+        e->parsed.by = s->events->parser(s->ctx);
+    send_away(s, e);
+    return true;
+}
+
+bool
+sock_lend_handshake(struct sock *s, struct str first)
+{
+    struct task *e = first.n <= READ_BYTES ? new_task(s) : NULL;
+    if (!e)
+        return false;
+    e->is_given = true;
+    CHECK(buf_add(&e->text, first) == ERR_OK);
+    send_away(s, e);
+    return true;
+}
+
+bool
+sock_lend_send(struct sock *s)
+{
+    if (!threads_are_in_use(s->loop) || (s->is_hastened && !threads_are_eager(s->loop) &&
+                                         sock_pending_bytes(s) <= URGENT_BYTES_MAX))
+        return false;
+    struct task *e = new_task(s);
+    if (!e)
+        return false;
+    e->outbox        = sock_fill_outbox(s);
+    s->outbox        = NULL;
+    s->lent_bytes    = e->outbox->bytes;
+    s->lent_unshared = outbox_unshared_bytes(e->outbox);
+    send_away(s, e);
+    return true;
+}
+
+void
+sock_wait_for_tls(const struct sock *s)
+{
+    if (s->task)
+        threads_wait(s->loop, s->task);
+}
+
+struct parsed *
+sock_parsed(const struct sock *s)
+{
+    return s->loop->parsed;
+}
+
+/* ---- when it has returned ---- */
+
+static void
+finish_send(struct sock *s, struct task *e)
+{
+    if (s->outbox)
+        outbox_join(e->outbox, s->outbox);
+    s->outbox     = e->outbox;
+    s->lent_bytes = s->lent_unshared = 0;
+    sock_on_outbox_sent(s, e->err);
+    threads_free_task(s->loop, e);
+}
+
+/* What was read before the sock was paused waits, as it would have in the kernel. */
+static void
+finish_read(struct sock *s, struct task *e)
+{
+    struct loop *l = s->loop;
+    s->unread      = s->paused && s->state == SOCK_OPEN ? e : NULL;
+    if (s->unread)
+        return;
+    l->parsed = &e->parsed;
+    if (e->text.n > 0 && s->state == SOCK_OPEN)
+        s->events->bytes(s->ctx, buf_str(&e->text));
+    l->parsed = NULL;
+    if (e->err == ERR_IO)
+        sock_doom(s, ERR_IO);
+    else if (e->err == ERR_PROTO)
+        sock_refuse_tls(s);
+    else if (e->err == ERR_REFUSED && s->state == SOCK_OPEN && !s->ended)
+        sock_on_end(s);
+    sock_read_start(s);
+    sock_after_read(s, e->events, e->is_full);
+    threads_free_task(l, e);
+}
+
+static void
+on_return(struct sock *s, struct task *e)
+{
+    bool has_sent = e->outbox != NULL, was_passed_over = s->is_passed_over;
+    s->task           = NULL;
+    s->is_passed_over = false;
+    CHECK(buf_add(&s->flight, buf_str(&e->sealed)) == ERR_OK);
+    if (s->state == SOCK_DOOMED) {
+        outbox_free(e->outbox);
+        threads_free_task(s->loop, e);
+        list_push_back(&s->loop->doomed, &s->doomed);
+        return;
+    }
+    if (has_sent) {
+        finish_send(s, e);
+    } else {
+        sock_send_sealed(s);
+        finish_read(s, e);
+    }
+    if (!has_sent && was_passed_over)
+        sock_pump(s);
+    uint32_t missed = s->missed;
+    s->missed       = 0;
+    if (missed != 0)
+        sock_on_ready(s, missed);
+    if (has_sent || s->tls) /* `drained` may be due, or the handshake is over */
+        sock_mark_dirty(s);
+    sock_count(s);
+}
+
+void
+sock_take_tasks(struct loop *l)
+{
+    if (!threads_have_returned(l))
+        return;
+    struct share share = turns_share(&l->turns, RETURNING_SHARE_US);
+    while (threads_have_returned(l) && !share_is_over(&share, RETURN_US)) {
+        struct task *e = threads_take(l);
+        if (e == e->sock->unread)
+            finish_read(e->sock, e);
+        else
+            on_return(e->sock, e);
+    }
+}

@@ -1,0 +1,407 @@
+#include "io/threads.h"
+
+#include "base/mem.h"
+#include "io/loop_private.h"
+#include "io/worker.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <sched.h>
+#include <stdio.h>
+#include <time.h>
+
+enum {
+    BATCH_TASKS = 16,
+    TASKS_MAX   = 128,  /* of one thread, on their way */
+    ALIVE_MAX   = 1024, /* of all, with those that wait for the loop: each may hold READ_BYTES */
+    SPARE_MAX   = 32,
+    /* The load is the processor time of the loop and the threads together, over a window. */
+    WINDOW_MS    = 20,
+    BUSY_PERCENT = 90, /* of one core: from here on the threads help ... */
+    CALM_PERCENT = 75, /* ... until it falls below this */
+    /* Handing work over adds about a quarter to it.  With two cores, which the disk and other
+     * programs use as well, that pays only if the threads really get so much.  If not, they rest.
+     */
+    PAYING_PERCENT = 135,
+    REST_MS_MIN    = 200,
+    REST_MS_MAX    = 3200,
+};
+
+struct batch_of_tasks {
+    struct list tasks;
+    uint32_t    count;
+    uint64_t    busy_us;
+};
+
+struct thread {
+    struct threads        *all;
+    struct worker         *worker;    /* NULL: it has not started */
+    struct batch_of_tasks *gathering; /* NULL: nothing waits for threads_flush() */
+    uint32_t               tasks;     /* given, and not returned */
+};
+
+struct threads {
+    struct loop          *loop;
+    bool                  is_eager, is_busy, has_gathered, has_few_cores;
+    uint32_t              rest_ms; /* the last one */
+    struct mono           rest_ends;
+    struct list           returned, spare;
+    uint32_t              alive, spare_count;
+    struct threads_counts counts;
+    struct mono           window_began;
+    uint64_t              window_busy_us; /* of the loop and the threads, when it began */
+    pthread_mutex_t       lock;           /* for threads_wait() */
+    pthread_cond_t        done;
+    uint32_t              count;
+    struct thread         at[];
+};
+
+#define TASK_OF(node) LIST_OF(node, struct task, in_list)
+
+static uint64_t
+own_busy_us(void)
+{
+    struct timespec t = {0};
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+}
+
+/* ---- on a connection thread ---- */
+
+static void
+run_read(struct task *e)
+{
+    uint8_t    bytes[READ_BYTES];
+    struct str came = {bytes, e->text.n};
+    if (e->is_given) {
+        memcpy(bytes, buf_str(&e->text).p, came.n);
+        buf_reset(&e->text);
+    } else {
+        ssize_t n = recv(e->fd, bytes, sizeof bytes, 0);
+        if (n <= 0) {
+            e->err = n == 0 ? ERR_REFUSED : errno == EAGAIN || errno == EINTR ? ERR_OK : ERR_IO;
+            return;
+        }
+        came.n     = (size_t)n;
+        e->is_full = came.n == sizeof bytes;
+    }
+    e->err = e->tls ? tls_take(e->tls, came, &e->text, &e->sealed) : buf_add(&e->text, came);
+    if (e->parsed.by.parse && e->text.n > e->parsed.by.skip_bytes)
+        e->parsed.by.parse(str_cut(buf_str(&e->text), e->parsed.by.skip_bytes, e->text.n),
+                           &e->parsed);
+}
+
+static void
+run_task(struct threads *all, struct task *e)
+{
+    if (e->outbox)
+        e->err = outbox_send(e->outbox, e->fd, e->tls, &e->sealed);
+    else
+        run_read(e);
+    if (!e->tls) /* nobody waits for others */
+        return;
+    pthread_mutex_lock(&all->lock);
+    e->is_done = true;
+    pthread_cond_signal(&all->done);
+    pthread_mutex_unlock(&all->lock);
+}
+
+static void
+run_batches(void *ctx, void *const *job, uint32_t count)
+{
+    struct thread *t     = ctx;
+    uint64_t       began = own_busy_us();
+    for (uint32_t i = 0; i < count; i++) {
+        struct batch_of_tasks *b = job[i];
+        LIST_EACH(at, &b->tasks)
+        {
+            run_task(t->all, TASK_OF(at));
+        }
+    }
+    ((struct batch_of_tasks *)job[0])->busy_us = own_busy_us() - began;
+}
+
+/* ---- on the loop's thread ---- */
+
+static void
+on_batch_done(void *ctx, void *job)
+{
+    struct thread         *t = ctx;
+    struct batch_of_tasks *b = job;
+    LIST_EACH(at, &b->tasks)
+    {
+        list_remove(at);
+        list_push_back(&t->all->returned, at);
+    }
+    t->tasks -= b->count;
+    t->all->counts.busy_us += b->busy_us;
+    mem_free(b);
+}
+
+/* The loop works on one batch while the thread works on the next. */
+static bool
+returns_alone(const void *job)
+{
+    (void)job;
+    return true;
+}
+
+static void
+give_batch(struct thread *t)
+{
+    if (!t->worker) {
+        char name[16];
+        snprintf(name, sizeof name, "conn-%u", (unsigned)(uint8_t)(t - t->all->at));
+        t->worker = worker_start(&(struct worker_config){.loop     = t->all->loop,
+                                                         .name     = name,
+                                                         .jobs_max = TASKS_MAX,
+                                                         .run      = run_batches,
+                                                         .done     = on_batch_done,
+                                                         .is_slow  = returns_alone,
+                                                         .ctx      = t});
+    }
+    CHECK(worker_give(t->worker, t->gathering) == ERR_OK);
+    t->gathering = NULL;
+}
+
+static struct thread *
+thread_of(struct threads *all, int fd)
+{
+    return &all->at[(uint32_t)fd % all->count];
+}
+
+bool
+threads_are_in_use(const struct loop *l)
+{
+    return l->threads && (l->threads->is_busy || l->threads->is_eager);
+}
+
+bool
+threads_are_eager(const struct loop *l)
+{
+    return l->threads && l->threads->is_eager;
+}
+
+struct task *
+threads_new_task(struct loop *l, int fd)
+{
+    struct threads *all = l->threads;
+    if (!threads_are_in_use(l) || thread_of(all, fd)->tasks == TASKS_MAX || all->alive == ALIVE_MAX)
+        return NULL;
+    struct task *e;
+    if (all->spare_count > 0) {
+        e = TASK_OF(all->spare.prev);
+        list_remove(&e->in_list);
+        all->spare_count--;
+    } else {
+        e = mem_new(sizeof *e);
+        buf_init(&e->sealed, 0);
+        buf_init(&e->text, 0);
+        buf_init(&e->parsed.results, 0);
+    }
+    *e = (struct task){.fd     = fd,
+                       .sealed = e->sealed,
+                       .text   = e->text,
+                       .parsed = {.input = &e->text, .results = e->parsed.results}};
+    list_init(&e->in_list);
+    all->alive++;
+    return e;
+}
+
+static void
+free_task(struct task *e)
+{
+    buf_fini(&e->sealed);
+    buf_fini(&e->text);
+    buf_fini(&e->parsed.results);
+    mem_free(e);
+}
+
+void
+threads_free_task(struct loop *l, struct task *e)
+{
+    struct threads *all = l->threads;
+    if (!e)
+        return;
+    list_remove(&e->in_list);
+    all->alive--;
+    if (all->spare_count == SPARE_MAX) {
+        free_task(e);
+        return;
+    }
+    buf_reset(&e->sealed);
+    buf_reset(&e->text);
+    buf_reset(&e->parsed.results);
+    list_push_back(&all->spare, &e->in_list);
+    all->spare_count++;
+}
+
+void
+threads_add(struct loop *l, struct task *e)
+{
+    struct threads *all = l->threads;
+    struct thread  *t   = thread_of(all, e->fd);
+    if (!t->gathering) {
+        t->gathering = mem_new(sizeof *t->gathering);
+        list_init(&t->gathering->tasks);
+    }
+    list_push_back(&t->gathering->tasks, &e->in_list);
+    all->counts.sends += e->outbox != NULL;
+    all->counts.reads += e->outbox == NULL;
+    all->has_gathered = true;
+    t->tasks++;
+    if (++t->gathering->count == BATCH_TASKS)
+        give_batch(t);
+}
+
+void
+threads_flush(struct loop *l)
+{
+    struct threads *all = l->threads;
+    if (!all || !all->has_gathered)
+        return;
+    for (uint32_t i = 0; i < all->count; i++)
+        if (all->at[i].gathering)
+            give_batch(&all->at[i]);
+    all->has_gathered = false;
+}
+
+void
+threads_wait(struct loop *l, const struct task *e)
+{
+    struct threads *all = l->threads;
+    CHECK(e->tls);
+    threads_flush(l);
+    pthread_mutex_lock(&all->lock);
+    while (!e->is_done)
+        pthread_cond_wait(&all->done, &all->lock);
+    pthread_mutex_unlock(&all->lock);
+}
+
+bool
+threads_have_returned(const struct loop *l)
+{
+    return l->threads && !list_is_empty(&l->threads->returned);
+}
+
+struct task *
+threads_take(struct loop *l)
+{
+    if (!threads_have_returned(l))
+        return NULL;
+    struct task *e = TASK_OF(l->threads->returned.next);
+    list_remove(&e->in_list);
+    return e;
+}
+
+void
+threads_return_again(struct loop *l, struct task *e)
+{
+    if (list_is_empty(&e->in_list))
+        list_push_back(&l->threads->returned, &e->in_list);
+    loop_again(l);
+}
+
+/* A loop that shares its core with other programs does not get that much of it, and then one more
+ * thread would only be in the way. */
+void
+threads_judge_load(struct loop *l)
+{
+    struct threads *all = l->threads;
+    if (!all || all->count == 0)
+        return;
+    uint64_t window_ms = mono_since(loop_now(l), all->window_began);
+    if (window_ms < WINDOW_MS)
+        return;
+    uint64_t busy_us = own_busy_us() + all->counts.busy_us;
+    uint64_t percent = (busy_us - all->window_busy_us) / 10 / window_ms;
+    if (!all->is_busy) {
+        all->is_busy = percent >= BUSY_PERCENT && mono_reached(loop_now(l), all->rest_ends);
+    } else if (!all->has_few_cores || percent >= PAYING_PERCENT) {
+        all->is_busy = percent >= CALM_PERCENT;
+        all->rest_ms = 0;
+    } else {
+        all->is_busy   = false;
+        all->rest_ms   = all->rest_ms == 0 ? REST_MS_MIN : 2 * all->rest_ms;
+        all->rest_ms   = all->rest_ms < REST_MS_MAX ? all->rest_ms : REST_MS_MAX;
+        all->rest_ends = mono_after(loop_now(l), all->rest_ms);
+    }
+    all->window_began   = loop_now(l);
+    all->window_busy_us = busy_us;
+}
+
+struct threads_counts
+threads_counts(const struct loop *l)
+{
+    return l->threads ? l->threads->counts : (struct threads_counts){0};
+}
+
+/* ---- begin and end ---- */
+
+uint32_t
+threads_default_count(void)
+{
+    cpu_set_t cores;
+    int       count = sched_getaffinity(0, sizeof cores, &cores) == 0 ? CPU_COUNT(&cores) : 1;
+    return count > THREADS_MAX ? THREADS_MAX : (uint32_t)count - 1;
+}
+
+void
+threads_open(struct loop *l, uint32_t count, bool is_eager)
+{
+    CHECK(!l->threads && count <= THREADS_MAX);
+    if (count == 0)
+        return;
+    struct threads *all = mem_new(sizeof *all + count * sizeof *all->at);
+    all->loop           = l;
+    all->count          = count;
+    all->is_eager       = is_eager;
+    all->has_few_cores  = threads_default_count() < 2;
+    list_init(&all->returned);
+    list_init(&all->spare);
+    pthread_mutex_init(&all->lock, NULL);
+    pthread_cond_init(&all->done, NULL);
+    for (uint32_t i = 0; i < count; i++)
+        all->at[i].all = all;
+    l->threads = all;
+}
+
+void
+threads_trim(struct loop *l)
+{
+    struct threads *all = l->threads;
+    if (!all)
+        return;
+    LIST_EACH(at, &all->spare)
+    {
+        free_task(TASK_OF(at));
+    }
+    list_init(&all->spare);
+    all->spare_count = 0;
+}
+
+void
+threads_stop(struct loop *l)
+{
+    struct threads *all = l->threads;
+    if (!all)
+        return;
+    threads_flush(l);
+    for (uint32_t i = 0; i < all->count; i++)
+        if (all->at[i].worker)
+            worker_stop(all->at[i].worker);
+    all->count    = 0;
+    all->is_eager = all->is_busy = false;
+}
+
+void
+threads_free(struct loop *l)
+{
+    if (!l->threads)
+        return;
+    threads_trim(l);
+    pthread_mutex_destroy(&l->threads->lock);
+    pthread_cond_destroy(&l->threads->done);
+    mem_free(l->threads);
+    l->threads = NULL;
+}
