@@ -122,6 +122,16 @@ outbox_join(struct outbox *o, struct outbox *later)
 
 /* ---- sending ---- */
 
+static void
+open_parcel(struct outbox *o, struct piece *p)
+{
+    if (!p->parcel || p->bytes.p)
+        return;
+    o->bytes -= p->bytes.n;
+    p->bytes = parcel_bytes(p->parcel);
+    o->bytes += p->bytes.n;
+}
+
 /* The first pieces, until they have `bytes_max`; returns how many. */
 static size_t
 list_front(struct outbox *o, struct iovec vector[VECTORS_MAX], size_t bytes_max, size_t *bytes)
@@ -129,11 +139,7 @@ list_front(struct outbox *o, struct iovec vector[VECTORS_MAX], size_t bytes_max,
     size_t count = 0, own_at = 0;
     for (*bytes = 0; count < piece_count(o) && count < VECTORS_MAX && *bytes < bytes_max; count++) {
         struct piece *p = piece_at(o, count);
-        if (p->parcel && !p->bytes.p) {
-            o->bytes -= p->bytes.n;
-            p->bytes = parcel_bytes(p->parcel);
-            o->bytes += p->bytes.n;
-        }
+        open_parcel(o, p);
         const uint8_t *at = is_own(p) ? buf_str(&o->own).p + own_at : p->bytes.p;
         own_at += is_own(p) ? p->bytes.n : 0;
         vector[count] = (struct iovec){(void *)(uintptr_t)at, p->bytes.n};
@@ -168,12 +174,10 @@ consume(struct outbox *o, size_t bytes)
 static enum err
 send_vector(int fd, struct iovec *vector, size_t count, size_t bytes, size_t *taken)
 {
-    ssize_t n;
-    do {
-        n = writev(fd, vector, (int)count);
-    } while (n < 0 && errno == EINTR);
-    *taken = n > 0 ? (size_t)n : 0;
-    if (n < 0 && errno != EAGAIN && errno != ENOBUFS)
+    const struct msghdr message = {.msg_iov = vector, .msg_iovlen = count};
+    ssize_t             n       = sendmsg(fd, &message, MSG_NOSIGNAL);
+    *taken                      = n > 0 ? (size_t)n : 0;
+    if (n < 0 && errno != EAGAIN && errno != EINTR && errno != ENOBUFS)
         return ERR_IO;
     return *taken == bytes ? ERR_OK : ERR_MORE;
 }
@@ -230,6 +234,7 @@ outbox_shrink(struct outbox *o)
         buf_fit(&o->own);
     for (size_t i = 0; i < piece_count(o); i++) {
         struct piece *p = piece_at(o, i);
+        open_parcel(o, p); /* a draft keeps whole batches */
         if (!p->blob || !outbox_slice_is_wasteful(p->bytes, p->blob))
             continue;
         struct parcel *copy = parcel_of(p->bytes);

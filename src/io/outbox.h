@@ -1,6 +1,6 @@
 /* outbox.h - what a socket has to send, in order: bytes of its own, and memory that it shares with
- * other sockets.  All of it leaves by one writev, so shared bytes are copied only by the kernel, or
- * by TLS.  One thread at a time uses an outbox. */
+ * other sockets.  All of it leaves by one gathering write (sendmsg), so shared bytes are copied
+ * only by the kernel, or by TLS.  One thread at a time uses an outbox. */
 #ifndef IO_OUTBOX_H
 #define IO_OUTBOX_H
 

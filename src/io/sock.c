@@ -214,12 +214,9 @@ sock_begin_flight(struct sock *s)
 static bool
 try_write(struct sock *s, struct str bytes, size_t *taken)
 {
-    enum { PIECE = 1 << 30 };
-    uv_buf_t buf = uv_buf_init((char *)(uintptr_t)bytes.p,
-                               bytes.n > PIECE ? (unsigned)PIECE : (unsigned)bytes.n);
-    int      n   = uv_try_write((uv_stream_t *)&s->tcp, &buf, 1);
-    *taken       = n > 0 ? (size_t)n : 0;
-    if (n < 0 && n != UV_EAGAIN && n != UV_ENOBUFS) {
+    ssize_t n = send(s->fd, bytes.p, bytes.n, MSG_NOSIGNAL);
+    *taken    = n > 0 ? (size_t)n : 0;
+    if (n < 0 && errno != EAGAIN && errno != EINTR && errno != ENOBUFS) {
         sock_doom(s, ERR_IO);
         return false;
     }

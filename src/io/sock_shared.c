@@ -26,6 +26,8 @@ can_share(const struct sock *s, size_t bytes)
 void
 sock_write_parcel(struct sock *s, struct parcel *p)
 {
+    if (s->writing) /* it may wait for long, and a draft keeps whole batches */
+        (void)parcel_bytes(p);
     if (!can_share(s, parcel_size(p))) {
         CHECK(buf_add(sock_out(s), parcel_bytes(p)) == ERR_OK);
         return;

@@ -8,6 +8,7 @@
 #include <pthread.h>
 #include <sched.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
 
 enum {
@@ -338,12 +339,29 @@ threads_counts(const struct loop *l)
 
 /* ---- begin and end ---- */
 
+/* A container sees all cores of its host, but may have the time of only a few: "QUOTA PERIOD", or
+ * "max PERIOD" (docs.kernel.org/admin-guide/cgroup-v2.html). */
+static uint64_t
+cores_of_quota(void)
+{
+    char  line[64] = "", *end;
+    FILE *file     = fopen("/sys/fs/cgroup/cpu.max", "re");
+    if (!file)
+        return UINT64_MAX;
+    bool is_read = fgets(line, sizeof line, file) != NULL;
+    fclose(file);
+    uint64_t quota = strtoull(line, &end, 10), period = strtoull(end, NULL, 10);
+    return is_read && quota > 0 && period > 0 ? (quota + period - 1) / period : UINT64_MAX;
+}
+
 uint32_t
 threads_default_count(void)
 {
-    cpu_set_t cores;
-    int       count = sched_getaffinity(0, sizeof cores, &cores) == 0 ? CPU_COUNT(&cores) : 1;
-    return count > THREADS_MAX ? THREADS_MAX : (uint32_t)count - 1;
+    cpu_set_t set;
+    uint64_t  cores = sched_getaffinity(0, sizeof set, &set) == 0 ? (uint64_t)CPU_COUNT(&set) : 1;
+    uint64_t  quota = cores_of_quota();
+    cores           = quota < cores ? quota : cores;
+    return cores > THREADS_MAX ? THREADS_MAX : (uint32_t)cores - 1;
 }
 
 void

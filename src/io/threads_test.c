@@ -9,7 +9,6 @@
 
 #include <arpa/inet.h>
 #include <pthread.h>
-#include <signal.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -227,6 +226,31 @@ a_draft_is_encoded_once_by_a_thread(void **state)
     close_lab();
 }
 
+/* Broken if a client that reads nothing keeps the batches of its messages in memory. */
+static void
+a_full_socket_keeps_no_batches(void **state)
+{
+    (void)state;
+    static const uint8_t large[8 << 20]; /* more than a socket takes */
+    open_lab(2, true);
+    struct sock *s = lab.client[0].sock;
+    assert_int_equal(buf_add(sock_out(s), (struct str){large, sizeof large}), ERR_OK);
+    for (int round = 0; round < 2; round++) { /* before it is found full, and afterwards */
+        uint8_t         *batch = blob_new(1 << 20);
+        const struct str body  = {batch, 1000};
+        struct parcel   *p     = parcel_draft(encode_as_noted);
+        memcpy(parcel_note(p, body.n, body.n, batch), body.p, body.n);
+        sock_write_parcel(s, p);
+        parcel_drop(p);
+        assert_int_equal(sock_takes_slice(s, body, batch), round == 0);
+        if (round == 0)
+            sock_write_slice(s, body, batch);
+        blob_drop(batch);
+        UNTIL(blob_bytes_used() == 0, )
+    }
+    close_lab();
+}
+
 static void
 set_paused(struct client *c, bool is_paused)
 {
@@ -303,10 +327,10 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_bytes_leave_in_order),
         cmocka_unit_test(a_draft_is_encoded_once_by_a_thread),
+        cmocka_unit_test(a_full_socket_keeps_no_batches),
         cmocka_unit_test(reads_keep_their_order_across_pauses),
         cmocka_unit_test(what_is_away_leaves_before_the_end),
         cmocka_unit_test(a_calm_loop_works_alone),
     };
-    signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -552,11 +552,11 @@ conn_send_ahead(struct conn *c, struct str next)
     sock_send_ahead(c->sock, next);
 }
 
-/* Runs that are kept for others have a limit of their own. */
+/* What is kept for subscribers yet to come has a limit of their own. */
 static size_t
 waiting_bytes(const struct server *s)
 {
-    size_t all = sock_unsent_bytes(s->loop), kept = s->out.runs.held;
+    size_t all = sock_unsent_bytes(s->loop), kept = delivering_kept_bytes(&s->out);
     return all > kept ? all - kept : 0;
 }
 

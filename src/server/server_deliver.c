@@ -30,6 +30,12 @@ delivering_clear(struct delivering *d)
     d->page.parcel = NULL;
 }
 
+size_t
+delivering_kept_bytes(const struct delivering *d)
+{
+    return d->runs.held + (d->page.parcel ? parcel_size(d->page.parcel) : 0);
+}
+
 /* ---- one entry ---- */
 
 static bool
@@ -135,12 +141,13 @@ conn_page_start(struct conn *c, const struct entry *e)
 {
     struct delivering *d = &c->server->out;
     if (!d->page.parcel || !is_same_entry(&d->page.of, e)) {
-        struct buf *text = &d->scratch[1];
-        buf_reset(text);
-        render(text, STR("{\"messages\":["));
-        render_message(text, e, STR(""));
+        struct buf text;
+        buf_init(&text, 0);
+        render(&text, STR("{\"messages\":["));
+        render_message(&text, e, STR(""));
         parcel_drop(d->page.parcel);
-        d->page.parcel = parcel_of(buf_str(text));
+        d->page.parcel = parcel_of(buf_str(&text));
+        buf_fini(&text);
         d->page.of =
             (struct entry){.mark = e->mark, .live = e->live, .lost = e->lost, .late = e->late};
     }

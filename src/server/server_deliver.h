@@ -21,5 +21,7 @@ struct delivering {
 void delivering_init(struct delivering *d, struct str cluster);
 /* Gives all memory back; it may be used again. */
 void delivering_clear(struct delivering *d);
+/* Of the parcels that it keeps for subscribers yet to come. */
+size_t delivering_kept_bytes(const struct delivering *d);
 
 #endif
