@@ -3,7 +3,7 @@
  * A reader is a session without a conn.  For each group that this broker hands out, one reads the
  * messages that workers can take now, and another counts what lies behind.  Others read what this
  * broker's workers were given, since a grant only names the messages. */
-#include "server/server_groups.h"
+#include "server/server_readers.h"
 
 #include "base/check.h"
 #include "base/mem.h"
@@ -24,60 +24,12 @@
 enum {
     READERS_MAX = 4096,
     TICK_MS     = 200,
-    RUN_MAX     = 256,  /* messages of one reader */
-    RUN_SPAN    = 1000, /* ... and so far apart at the most */
     ROUNDS      = 8,
     PULLS_MAX   = 2000, /* in a turn, of one reader */
     READ_MS     = 60000,
     AGAIN_BYTES = GROUP_NAME_BYTES_MAX + 12,
 };
 #define READER_REF (UINT64_C(1) << 63) /* no handle has this bit */
-
-enum reader_kind { READS_GROUP, COUNTS_GROUP, READS_RUN, READS_DEAD };
-
-struct wanted {
-    struct mark mark;
-    uint32_t    attempt;
-    bool        is_found;
-};
-
-struct reader {
-    struct list      in, awake; /* all; those that may have something */
-    enum reader_kind kind;
-    uint64_t         session, group;
-    uint64_t         worker; /* RUN; GROUP: who counts */
-    uint64_t         shift;  /* RUN: its serial */
-    bool             is_at_end;
-    const char      *reason; /* DEAD */
-    struct wanted   *wanted;
-    uint64_t         lsn; /* RUN: of the first that is wanted; 0: not known */
-    uint32_t         count, left;
-    struct mono      until;
-};
-
-/* A conn that waits for messages of a group. */
-struct shift {
-    struct shift *next; /* of the conn: another group */
-    struct conn  *conn;
-    uint64_t      group, serial;
-    uint32_t      want;
-    uint32_t      left;      /* given, and still to be read */
-    bool          has_given; /* ... of which one came */
-    bool          is_full;   /* the rest goes to others */
-    bool          is_whole;  /* the client sees none before all are there */
-    struct mono   since;
-    group_given  *given;
-};
-
-struct group_home {
-    struct groups    *groups;
-    struct pool       readers;
-    struct list       all, awake;
-    struct loop_timer tick;
-    bool              has_news;
-    uint64_t          shifts; /* so many there were */
-    struct crew       crew;
-};
 
 struct crew *
 server_groups_crew(const struct server *s)
@@ -153,8 +105,8 @@ server_groups_open(struct server *s, uint64_t nonce)
 
 /* ---- readers ---- */
 
-static void
-end_reader(struct server *s, struct reader *r)
+void
+reader_end(struct server *s, struct reader *r)
 {
     struct fact fact = {.kind = FACT_UNSUBSCRIBE, .unsubscribe = {r->session}};
     list_remove(&r->in);
@@ -188,9 +140,8 @@ again_topic(const struct group *g, char text[AGAIN_BYTES])
     return str_of(text);
 }
 
-/* To workers it has the topic that it had at first. */
-static void
-restore_topic(const struct group *g, struct entry *e)
+void
+reader_restore_topic(const struct group *g, struct entry *e)
 {
     char       text[AGAIN_BYTES];
     struct str again = again_topic(g, text);
@@ -199,9 +150,8 @@ restore_topic(const struct group *g, struct entry *e)
         e->topic = str_cut(e->topic, again.n, e->topic.n);
 }
 
-/* NULL: there are too many, or sessions. */
-static struct reader *
-open_reader(struct server *s, const struct group *g, enum reader_kind kind,
+struct reader *
+reader_open(struct server *s, const struct group *g, enum reader_kind kind,
             const struct vector *from, struct wall since, uint64_t lsn)
 {
     char             text[AGAIN_BYTES];
@@ -260,9 +210,8 @@ go_on(struct server *s)
     loop_again(s->loop);
 }
 
-/* False: nothing now. */
-static bool
-pull(struct server *s, struct reader *r, struct entry *e)
+bool
+reader_pull(struct server *s, struct reader *r, struct entry *e)
 {
     enum err err = share_is_over(&s->share, 1) ? ERR_LIMIT : broker_pull(s->broker, r->session, e);
     if (err == ERR_OK)
@@ -294,7 +243,7 @@ reader_of(const struct server *s, struct group *g)
 static bool
 is_for(const struct group *g, struct entry *e)
 {
-    restore_topic(g, e);
+    reader_restore_topic(g, e);
     return e->gap_to == 0 && e->live == 0 && e->topic.n > 0 &&
            filter_match(group_filter(g), e->topic);
 }
@@ -306,7 +255,7 @@ read_group(struct server *s, struct reader *r, struct group *g)
     uint32_t     wanted = group_wanted(g);
     if (r->kind == COUNTS_GROUP)
         wanted = PULLS_MAX;
-    while (wanted > 0 && pull(s, r, &e)) {
+    while (wanted > 0 && reader_pull(s, r, &e)) {
         if (!is_for(g, &e))
             continue;
         wanted--;
@@ -336,244 +285,13 @@ open_office(struct server *s, struct group *g)
 {
     struct wall          since;
     const struct vector *from = group_start(g, &since);
-    struct reader       *r    = open_reader(s, g, READS_GROUP, from, since, 0);
+    struct reader       *r    = reader_open(s, g, READS_GROUP, from, since, 0);
     *group_ref(g)             = r ? pool_handle(r) : 0;
-    struct reader *counter    = r ? open_reader(s, g, COUNTS_GROUP, from, since, 0) : NULL;
+    struct reader *counter    = r ? reader_open(s, g, COUNTS_GROUP, from, since, 0) : NULL;
     if (counter)
         r->worker = pool_handle(counter);
     else if (r)
-        end_reader(s, r); /* it is tried again */
-}
-
-/* ---- what workers get ---- */
-
-static void
-settle(struct server *s, const struct reader *r, struct mark m, enum group_end end)
-{
-    const struct group_ending how = {end, 0, NULL};
-    struct group             *g   = groups_by_id(server_groups(s), r->group);
-    (void)!group_settle(g, m, &how, server_now(s)); /* its lease may have ended */
-    s->groups->has_news = true;
-}
-
-/* NULL: it does not wait for any of them.  group 0: of the only one for which it does. */
-static struct shift *
-find_shift(const struct conn *c, uint64_t group)
-{
-    struct shift *at = c ? c->shift : NULL;
-    while (at && group != 0 && at->group != group)
-        at = at->next;
-    return at;
-}
-
-/* It waits no more, and is the caller's. */
-static void
-take_shift(struct shift *shift)
-{
-    struct conn   *c  = shift->conn;
-    struct shift **at = &c->shift;
-    while (*at != shift)
-        at = &(*at)->next;
-    *at = shift->next;
-    group_wait_over(groups_by_id(server_groups(c->server), shift->group), pool_handle(c));
-    c->server->groups->has_news = true;
-}
-
-static void
-end_shift(struct shift *shift)
-{
-    take_shift(shift);
-    shift->given(shift->conn, shift->group, NULL, 0);
-    mem_free(shift);
-}
-
-/* For whom it reads; NULL: the conn has ended, or waits anew. */
-static struct shift *
-shift_of(const struct server *s, const struct reader *r)
-{
-    const struct conn *c  = pool_find(&s->conns, r->worker);
-    struct shift      *at = find_shift(c, r->group);
-    return at && at->serial == r->shift && !conn_is_closing(c) ? at : NULL;
-}
-
-static bool
-is_full(const struct server *s, const struct reader *r)
-{
-    const struct shift *shift = shift_of(s, r);
-    return shift && shift->is_full;
-}
-
-/* So many fewer are to be read for it. */
-static void
-shorten_shift(struct shift *shift, uint32_t count)
-{
-    CHECK(shift->left >= count);
-    shift->left -= count;
-    if (shift->left == 0)
-        end_shift(shift);
-}
-
-/* What it has not found goes to others. */
-static void
-give_back(struct server *s, struct reader *r)
-{
-    struct shift *shift = shift_of(s, r);
-    for (uint32_t i = 0; i < r->count; i++) {
-        if (!r->wanted[i].is_found)
-            settle(s, r, r->wanted[i].mark, GROUP_BACK);
-        r->wanted[i].is_found = true;
-    }
-    if (shift && r->left > 0)
-        shorten_shift(shift, r->left);
-    r->left = 0;
-}
-
-static void
-give(struct server *s, struct reader *r, struct wanted *w, const struct entry *e)
-{
-    struct shift *shift = shift_of(s, r);
-    w->is_found         = true;
-    r->left--;
-    if (entry_is_gone(e, s->wall)) {
-        settle(s, r, w->mark, GROUP_GONE);
-        if (shift && shift->left == 1 && !shift->has_given) { /* it waits for another one */
-            shift->left = 0;
-            group_wait(groups_by_id(server_groups(s), r->group), r->worker, shift->want);
-            return;
-        }
-    } else if (!shift || shift->is_full) {
-        settle(s, r, w->mark, GROUP_BACK);
-    } else {
-        shift->has_given = true;
-        shift->is_full   = !shift->given(shift->conn, shift->group, e, w->attempt);
-    }
-    if (shift)
-        shorten_shift(shift, 1);
-}
-
-/* The dead letter, and what says that the message is done, are published in one turn: they go into
- * one batch, or that of the letter is the first. */
-static void
-bury(struct server *s, const struct reader *r, const struct wanted *w, const struct entry *e)
-{
-    const struct group *g = groups_by_id(server_groups(s), r->group);
-    if (entry_is_gone(e, s->wall)) {
-        settle(s, r, w->mark, GROUP_GONE);
-        return;
-    }
-    enum err err = server_publish_dead(s, g, e, r->reason, w->attempt);
-    if (err == ERR_OK || err == ERR_FULL) /* brokers with room may bury it */
-        settle(s, r, w->mark, err == ERR_OK ? GROUP_DONE : GROUP_BACK);
-}
-
-static struct wanted *
-find_wanted(const struct reader *r, const struct entry *e)
-{
-    for (uint32_t i = 0; i < r->count; i++) {
-        struct wanted *w = &r->wanted[i];
-        if (!w->is_found && w->mark.stream == e->mark.stream && w->mark.seq >= e->mark.seq &&
-            w->mark.seq <= (e->gap_to != 0 ? e->gap_to : e->mark.seq))
-            return w;
-    }
-    return NULL;
-}
-
-/* What could not be buried is tried again when its lease ends once more. */
-static void
-read_run(struct server *s, struct reader *r)
-{
-    struct entry   e;
-    struct wanted *w;
-    while (r->left > 0 && !is_full(s, r) && pull(s, r, &e)) {
-        restore_topic(groups_by_id(server_groups(s), r->group), &e);
-        while ((w = find_wanted(r, &e))) {
-            if (r->kind == READS_RUN) {
-                give(s, r, w, &e);
-                continue;
-            }
-            w->is_found = true;
-            r->left--;
-            bury(s, r, w, &e);
-        }
-    }
-    if (is_full(s, r))
-        give_back(s, r);
-    if (r->left == 0)
-        end_reader(s, r);
-}
-
-/* ---- what core wants ---- */
-
-/* Where a session has to begin that wants these messages, and no others that are here. */
-static bool
-place_of(const struct server *s, const struct reader *like, struct vector *from)
-{
-    bool fits = vector_copy(from, server_vector(s)) == ERR_OK;
-    for (uint32_t i = 0; fits && i < like->count; i++) {
-        struct mark m = like->wanted[i].mark;
-        if (vector_seq(from, m.stream) >= m.seq || i == 0)
-            fits = vector_set(from, (struct mark){m.stream, m.seq - 1}) == ERR_OK;
-    }
-    return fits;
-}
-
-static void
-start_run(struct server *s, struct reader *like)
-{
-    struct group  *g = groups_by_id(server_groups(s), like->group);
-    struct vector  from;
-    struct reader *r = NULL;
-    if (like->count == 0)
-        return;
-    vector_init(&from);
-    if (place_of(s, like, &from))
-        r = open_reader(s, g, like->kind, &from, (struct wall){0}, like->lsn);
-    vector_fini(&from);
-    if (r) {
-        r->worker = like->worker;
-        r->shift  = like->shift;
-        r->reason = like->reason;
-        r->wanted = like->wanted;
-        r->count = r->left = like->count;
-    } else { /* others may have room for it */
-        give_back(s, like);
-        mem_free(like->wanted);
-    }
-    *like = (struct reader){0};
-}
-
-static bool
-goes_along(const struct reader *r, const struct group_act *act)
-{
-    const struct mark *first = r->count > 0 ? &r->wanted[0].mark : NULL;
-    return first && r->count < RUN_MAX && r->kind == READS_RUN && act->kind == GROUP_GIVE &&
-           r->worker == act->worker && r->group == act->group &&
-           first->stream == act->mark.stream && act->mark.seq >= first->seq &&
-           act->mark.seq - first->seq < RUN_SPAN;
-}
-
-static void
-add_wanted(struct server *s, struct reader *next, const struct group_act *act)
-{
-    if (!goes_along(next, act))
-        start_run(s, next);
-    const struct shift *shift = find_shift(pool_find(&s->conns, act->worker), act->group);
-    if (next->count == 0 && shift)
-        next->shift = shift->serial;
-    next->kind          = act->kind == GROUP_GIVE ? READS_RUN : READS_DEAD;
-    next->group         = act->group;
-    next->worker        = act->worker;
-    next->reason        = act->reason;
-    struct shift *waits = shift_of(s, next);
-    if (waits) {
-        waits->left++;
-        next->left++;
-    }
-    if (next->count == 0 || act->lsn < next->lsn)
-        next->lsn = act->lsn;
-    if (!next->wanted)
-        next->wanted = mem_new(RUN_MAX * sizeof *next->wanted);
-    next->wanted[next->count++] = (struct wanted){act->mark, act->attempt, false};
+        reader_end(s, r); /* it is tried again */
 }
 
 static void
@@ -588,16 +306,6 @@ send(struct server *s, struct group_act *act)
         server_step(s, &fact); /* if there is no way, it is said again */
 }
 
-/* What is on its way to it still comes. */
-static void
-end_wait(const struct server *s, const struct group_act *act)
-{
-    const struct conn *c     = pool_find(&s->conns, act->worker);
-    struct shift      *shift = find_shift(c, act->group);
-    if (shift && shift->left == 0 && !conn_is_closing(c))
-        end_shift(shift);
-}
-
 /* False: nothing was to be done. */
 static bool
 act(struct server *s)
@@ -609,12 +317,12 @@ act(struct server *s)
         if (one.kind == GROUP_SEND)
             send(s, &one);
         else if (one.kind == GROUP_OVER)
-            end_wait(s, &one);
+            shift_over(s, &one);
         else
-            add_wanted(s, &next, &one);
+            shift_add(s, &next, &one);
         buf_fini(&one.text);
     }
-    start_run(s, &next);
+    shift_start_run(s, &next);
     return any;
 }
 
@@ -638,7 +346,7 @@ read_all(struct server *s, bool counts)
         if ((r->kind == COUNTS_GROUP) != counts)
             continue;
         if (r->kind == READS_RUN || r->kind == READS_DEAD)
-            read_run(s, r);
+            shift_read_run(s, r);
         else
             read_group(s, r, g);
     }
@@ -662,10 +370,10 @@ tidy(struct server *s)
         struct reader *r = LIST_OF(at, struct reader, in);
         if (r->kind == READS_GROUP || r->kind == COUNTS_GROUP) {
             if (!is_office(s, r, groups_by_id(server_groups(s), r->group)))
-                end_reader(s, r);
+                reader_end(s, r);
         } else if (mono_reached(server_now(s), r->until)) {
-            give_back(s, r);
-            end_reader(s, r);
+            shift_give_back(s, r);
+            reader_end(s, r);
         }
     }
 }
@@ -712,85 +420,4 @@ server_groups_turn(struct server *s)
     read_all(s, true); /* workers come first */
     h->has_news = h->has_news || round == ROUNDS;
     server_delays_turn(s, groups_rule(h->groups) && broker_has_caught_up(s->broker));
-}
-
-/* ---- conns ---- */
-
-void
-server_group_wait(struct conn *c, struct group *g, uint32_t want, bool is_bound, group_given *given)
-{
-    struct shift *shift = mem_new(sizeof *shift);
-    CHECK(!server_group_awaits(c, g));
-    *shift   = (struct shift){.next     = c->shift,
-                              .conn     = c,
-                              .group    = group_id(g),
-                              .serial   = ++c->server->groups->shifts,
-                              .want     = want,
-                              .is_whole = true,
-                              .since    = server_now(c->server),
-                              .given    = given};
-    c->shift = shift;
-    c->works = c->works || is_bound;
-    group_wait(g, pool_handle(c), want);
-    server_name_worker(c);
-    c->server->groups->has_news = true;
-}
-
-void
-server_group_sees_each(struct conn *c)
-{
-    c->shift->is_whole = false;
-}
-
-bool
-server_group_awaits(const struct conn *c, const struct group *g)
-{
-    return find_shift(c, group_id(g)) != NULL;
-}
-
-bool
-server_group_leave(struct conn *c, uint64_t group)
-{
-    struct shift *shift = find_shift(c, group);
-    if (shift && shift->left > 0)
-        return false;
-    if (shift)
-        take_shift(shift);
-    mem_free(shift);
-    return true;
-}
-
-/* Of a worker that is gone. */
-static void
-take_unread(struct server *s, uint64_t worker)
-{
-    LIST_EACH(at, &s->groups->all)
-    {
-        struct reader *r = LIST_OF(at, struct reader, in);
-        if (r->kind == READS_RUN && r->worker == worker)
-            give_back(s, r);
-    }
-}
-
-/* It has failed at none of the messages that it never saw. */
-void
-server_group_drop(struct conn *c)
-{
-    struct server *s     = c->server;
-    bool           reads = c->shift != NULL;
-    while (c->shift) {
-        struct shift *shift = c->shift;
-        take_shift(shift);
-        if (shift->is_whole)
-            group_take_back(groups_by_id(server_groups(s), shift->group), pool_handle(c),
-                            shift->since);
-        mem_free(shift);
-    }
-    if (reads)
-        take_unread(s, pool_handle(c));
-    if (c->works)
-        groups_worker_left(server_groups(s), pool_handle(c), server_now(s));
-    c->works = false;
-    if (s->groups)
-        s->groups->has_news = true;
 }
