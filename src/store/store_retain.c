@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/trace.h"
+#include "store/store_expired.h"
 #include "store/store_latest.h"
 #include "store/store_marks.h"
 #include "store/store_promises.h"
@@ -319,8 +320,11 @@ static enum err
 drop_messages(struct step *t)
 {
     sqlite3_stmt *q = t->s->sql[SQL_MESSAGES_DROP];
+    enum err      e = ERR_OK;
+    for (uint32_t i = 0; i < t->floors && e == ERR_OK && !t->is_careful; i++)
+        e = expired_note(t->s, t->floor[i].of, t->floor[i].to.floor, t->next, t->now);
     sql_bind_u64(q, 1, t->next);
-    return sql_run(t->s->db, q);
+    return e == ERR_OK ? sql_run(t->s->db, q) : e;
 }
 
 static uint64_t
@@ -448,7 +452,8 @@ forget(struct step *t, const struct stream *st)
     t->forgotten[t->forgotten_count++] = st->stream;
     t->stamp                           = st->stamp > t->stamp ? st->stamp : t->stamp;
     sql_bind_u64(t->s->sql[SQL_STREAM_DROP], 1, st->stream);
-    return sql_run(t->s->db, t->s->sql[SQL_STREAM_DROP]);
+    enum err e = sql_run(t->s->db, t->s->sql[SQL_STREAM_DROP]);
+    return e == ERR_OK ? expired_forget(t->s, st->stream) : e;
 }
 
 static enum err

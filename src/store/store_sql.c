@@ -86,29 +86,32 @@ static const char *const text_of[SQL_COUNT] = {
     [SQL_FRONT_DEPS]  = "SELECT deps FROM batches WHERE stream = ?1 AND first = ?2",
     [SQL_FRONT_ROWS] = "SELECT lsn, stream, seq, topic, length(headers), length(body) FROM messages"
                        " WHERE lsn >= ?1 AND lsn <= ?2",
-    [SQL_FRONT_DROP] = "DELETE FROM batches WHERE stream = ?1 AND first <= ?2",
-    [SQL_MESSAGES_DROP] = "DELETE FROM messages WHERE lsn < ?1",
-    [SQL_SEGMENT]       = "INSERT INTO segments(lsn_first, lsn_last, stamp, buckets, hash, marks)"
-                          " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
-    [SQL_POSTINGS]      = "INSERT INTO postings(id, hash, topics) VALUES (?1, ?2, ?3)",
-    [SQL_SEGMENTS_DROP] = "DELETE FROM segments WHERE lsn_first < ?1 AND lsn_last < ?1",
-    [SQL_POSTINGS_DROP] = "DELETE FROM postings"
-                          " WHERE id < 16 * ifnull((SELECT min(lsn_first) FROM segments), ?1)",
-    [SQL_META]          = "INSERT INTO meta(name, value) VALUES (?1, ?2)"
-                          " ON CONFLICT(name) DO UPDATE SET value = ?2",
-    [SQL_PEER]          = "INSERT INTO peers(addr, family, ip, port, host, version, nonce, flags)"
-                          " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
-    [SQL_PEERS_CLEAR]   = "DELETE FROM peers",
-    [SQL_PAGES]         = "PRAGMA page_count",
-    [SQL_PAGES_FREE]    = "PRAGMA freelist_count",
-    [SQL_KNOWN]         = "SELECT stream, seq FROM vectors WHERE addr = ?1 ORDER BY stream",
-    [SQL_KNOWN_PUT]     = "INSERT INTO vectors(addr, stream, seq) VALUES (?1, ?2, ?3)"
-                          " ON CONFLICT(addr, stream) DO UPDATE SET seq = ?3",
-    [SQL_KNOWN_DROP]    = "DELETE FROM vectors WHERE addr = ?1 AND stream = ?2",
-    [SQL_STANDING]      = standing_put_text,
-    [SQL_STANDS]        = "SELECT length(body) > 0 FROM standing WHERE topic = ?1",
-    [SQL_REPLACE]       = "UPDATE messages SET flags = flags | 9, headers = NULL, body = NULL"
-                          " WHERE lsn = ?1 AND flags & 1 = 0",
+    [SQL_FRONT_BACKWARDS] = "SELECT seq, topic, wall_ms, headers FROM messages"
+                            " WHERE lsn < ?1 AND stream = ?2 ORDER BY lsn DESC",
+    [SQL_FRONT_DROP]      = "DELETE FROM batches WHERE stream = ?1 AND first <= ?2",
+    [SQL_MESSAGES_DROP]   = "DELETE FROM messages WHERE lsn < ?1",
+    [SQL_SEGMENT]         = "INSERT INTO segments(lsn_first, lsn_last, stamp, buckets, hash, marks)"
+                            " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+    [SQL_POSTINGS]        = "INSERT INTO postings(id, hash, topics) VALUES (?1, ?2, ?3)",
+    [SQL_SEGMENTS_DROP]   = "DELETE FROM segments WHERE lsn_first < ?1 AND lsn_last < ?1",
+    [SQL_POSTINGS_DROP]   = "DELETE FROM postings"
+                            " WHERE id < 16 * ifnull((SELECT min(lsn_first) FROM segments), ?1)",
+    [SQL_META]            = "INSERT INTO meta(name, value) VALUES (?1, ?2)"
+                            " ON CONFLICT(name) DO UPDATE SET value = ?2",
+    [SQL_META_DROP]       = "DELETE FROM meta WHERE name = ?1",
+    [SQL_PEER]            = "INSERT INTO peers(addr, family, ip, port, host, version, nonce, flags)"
+                            " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
+    [SQL_PEERS_CLEAR]     = "DELETE FROM peers",
+    [SQL_PAGES]           = "PRAGMA page_count",
+    [SQL_PAGES_FREE]      = "PRAGMA freelist_count",
+    [SQL_KNOWN]           = "SELECT stream, seq FROM vectors WHERE addr = ?1 ORDER BY stream",
+    [SQL_KNOWN_PUT]       = "INSERT INTO vectors(addr, stream, seq) VALUES (?1, ?2, ?3)"
+                            " ON CONFLICT(addr, stream) DO UPDATE SET seq = ?3",
+    [SQL_KNOWN_DROP]      = "DELETE FROM vectors WHERE addr = ?1 AND stream = ?2",
+    [SQL_STANDING]        = standing_put_text,
+    [SQL_STANDS]          = "SELECT length(body) > 0 FROM standing WHERE topic = ?1",
+    [SQL_REPLACE]         = "UPDATE messages SET flags = flags | 9, headers = NULL, body = NULL"
+                            " WHERE lsn = ?1 AND flags & 1 = 0",
 };
 
 /* Of a COMMIT that fails sqlite3_system_errno() says what an older failure was, or nothing; so

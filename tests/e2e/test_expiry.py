@@ -1,7 +1,9 @@
 """Messages that expire: from then on nobody gets them, and nobody is told that they are missing."""
 import json
+import signal
 
 import mqtt
+from clocks import LOOKS_OFTEN
 from cluster import free_ports, wait_for
 from raw import Raw, Stream, request
 from test_groups import call, done, make, show, take
@@ -115,6 +117,43 @@ def test_a_work_group_is_done_with_it(broker):
     done(broker, *fresh)
     wait_for(lambda: show(broker)["backlog"] == 0 and show(broker)["removed"] == 6, what="an empty backlog")
     assert show(broker)["dead"] == 0 and broker.poll("$dead/#")[0] == []
+
+
+def test_no_gap_for_what_expired_before_retention_came(cluster):
+    # Broken if a reader were told that it missed messages that it would not have got, or not of one that it would
+    # have; or if a group waited for ever for such a message.
+    path = f"{cluster.folder}/options"
+    with open(path, "w") as f:
+        f.write("retention = 1h\n")
+    b, = cluster.make(1, args=["--config", path, *LOOKS_OFTEN])
+    make(b)
+    cluster.wait_coordinator(b)
+    b.publish("t/1", "first")
+    held, = take(b)
+    cursor = b.poll("t/#")[1]
+    seqs = [int(b.publish("t/1", "x", headers=h)["id"].split("-")[1]) for h in ({}, SOON, SOON, SOON)]
+    wait_for(lambda: show(b).get("backlog") == 5, what="the backlog")
+    wait_expired(b, "t/1")
+    with open(path, "w") as f:
+        f.write("retention = 1s\n")
+    b.signal(signal.SIGHUP)
+    wait_for(lambda: int(b.sqlite("SELECT max(floor) FROM streams")[0]) >= seqs[-1], what="retention")
+    gap, = b.http("GET", f"/topics/t/%23?cursor={cursor}&wait=0").json()["gaps"]
+    assert gap["from"] <= seqs[0] <= gap["to"] < seqs[1]
+    done(b, held)
+    assert take(b, wait=1) == []
+    wait_for(lambda: (show(b)["removed"], show(b)["backlog"]) == (4, 0), what="the count")
+
+
+def test_no_gap_at_all_if_everything_expired(cluster):
+    # Broken if a reader that missed only expired messages were told of a gap, also after a restart.
+    b, = cluster.make(1, args=["--retention", "2s"])
+    cursor = b.publish("t/1", "first")["cursor"]
+    for _ in range(2):  # in two steps of retention
+        seq = b.publish("t/1", "soon", headers=SOON)["id"].split("-")[1]
+        wait_for(lambda: b.sqlite("SELECT max(floor) FROM streams") == [seq], what="retention")
+    assert b.poll("t/#", cursor)[0] == []  # and no gaps
+    assert b.restart().poll("t/#", cursor)[0] == []
 
 
 def test_a_dead_letter_stays(broker):
