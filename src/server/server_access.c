@@ -354,6 +354,18 @@ conn_is_anonymous(const struct conn *c)
            strcmp(c->user->name, USER_ANONYMOUS) == 0;
 }
 
+uint64_t
+access_user_id(const struct conn *c)
+{
+    return conn_is_anonymous(c) ? 0 : c->user->id;
+}
+
+bool
+access_has_user(const struct server *s, uint64_t id)
+{
+    return users_find_id(&s->access->users, id) != NULL;
+}
+
 bool
 conn_is_stranger(const struct conn *c)
 {

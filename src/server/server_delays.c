@@ -12,6 +12,7 @@
 #include "server/server_delays.h"
 
 #include "base/check.h"
+#include "base/digits.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "core/types_text.h"
@@ -19,18 +20,25 @@
 #include "front/take.h"
 #include "io/entropy.h"
 #include "server/keys.h"
+#include "server/server_access.h"
 #include "server/server_groups.h"
 
 #include <stdio.h>
+#include <string.h>
+
+/* The first header line of a waiting message that a user has sent, with the user's id.  It is not
+ * published; an earlier release does publish it, but shows it to no client. */
+#define USER_LINE "delayed-by: "
 
 enum {
-    READ_MAX      = 100,     /* records at a time, */
-    READ_BYTES    = 1 << 20, /* ... which ends behind the one that reaches so many */
-    SURE_MS       = 10000,   /* a record that is answered and not told by then is not stored */
-    STILL_MS      = 2000,    /* between two turns: others may have a new coordinator, */
-    HEAR_MS       = 2000,    /* ... and this broker hears of it by then */
-    KEY_BYTES     = sizeof DELAY_RECORDS + 16,
-    ID_LINE_BYTES = sizeof "meta-delayed-id: \n" + MARK_TEXT_BYTES,
+    READ_MAX        = 100,     /* records at a time, */
+    READ_BYTES      = 1 << 20, /* ... which ends behind the one that reaches so many */
+    SURE_MS         = 10000,   /* a record that is answered and not told by then is not stored */
+    STILL_MS        = 2000,    /* between two turns: others may have a new coordinator, */
+    HEAR_MS         = 2000,    /* ... and this broker hears of it by then */
+    KEY_BYTES       = sizeof DELAY_RECORDS + 16,
+    USER_LINE_BYTES = sizeof USER_LINE "\n" + DIGITS_U64_MAX,
+    ID_LINE_BYTES   = sizeof "meta-delayed-id: \n" + MARK_TEXT_BYTES,
 };
 
 /* AHEAD is in the heap; the others are in the list of those that are due. */
@@ -259,19 +267,22 @@ say_key(uint64_t id, char key[KEY_BYTES])
 enum err
 server_publish_later(struct conn *c, const struct publish_args *args, struct wall due, uint64_t ref)
 {
-    char       key[KEY_BYTES];
+    char       key[KEY_BYTES], user[USER_LINE_BYTES] = "";
     struct buf line, body;
     if (!conn_may_publish(c, args->topic))
         return ERR_DENIED;
-    if (args->headers.n + KEY_LINE_BYTES + ID_LINE_BYTES > HEADERS_BYTES_MAX)
+    if (access_user_id(c) != 0)
+        snprintf(user, sizeof user, USER_LINE "%llu\n", (unsigned long long)access_user_id(c));
+    if (args->headers.n + strlen(user) + KEY_LINE_BYTES + ID_LINE_BYTES > HEADERS_BYTES_MAX)
         return ERR_LIMIT;
     buf_init(&line, 0);
     buf_init(&body, 0);
     say_key(entropy_u64(), key);
     buf_sayf(&line, RECORD_LINE "%s\n", key);
-    buf_sayf(&body, "%lld %zu %zu ", (long long)due.ms, args->topic.n, args->headers.n);
-    CHECK(buf_add(&body, args->topic) == ERR_OK && buf_add(&body, args->headers) == ERR_OK &&
-          buf_add(&body, args->body) == ERR_OK);
+    buf_sayf(&body, "%lld %zu %zu ", (long long)due.ms, args->topic.n,
+             strlen(user) + args->headers.n);
+    CHECK(buf_add(&body, args->topic) == ERR_OK && buf_add(&body, str_of(user)) == ERR_OK &&
+          buf_add(&body, args->headers) == ERR_OK && buf_add(&body, args->body) == ERR_OK);
     const struct publish_args record = {.topic   = STR(RECORD_TOPIC),
                                         .headers = buf_str(&line),
                                         .body    = buf_str(&body),
@@ -304,6 +315,19 @@ end_record(struct delays *all, struct delay *d)
     buf_fini(&line);
 }
 
+/* Takes USER_LINE off the headers.  False: that user was removed. */
+static bool
+take_user(const struct server *s, struct str *headers)
+{
+    size_t   end = str_index(*headers, '\n');
+    uint64_t id;
+    if (!str_starts(*headers, STR(USER_LINE)) ||
+        !str_to_u64(str_cut(*headers, sizeof USER_LINE - 1, end), &id))
+        return true;
+    *headers = str_cut(*headers, end + 1, headers->n);
+    return access_has_user(s, id);
+}
+
 /* The id that its publisher was given is its key (server/keys.h): a broker that has the message
  * already, but not that its record was deleted, does not publish it again.  Readers get the id,
  * too, since another broker may.  False: there is no room for it now. */
@@ -318,8 +342,11 @@ publish(struct delays *all, struct delay *d, const struct record *r)
     if (!read_message(r->body, &due_ms, &args))
         return true;
     mark_text(r->mark, id);
-    const struct key key = key_of(STR(""), str_of(id), args.topic, args.body);
-    if (keys_find(all->server->keys, &key, server_wall(all->server), &row) == ERR_OK) {
+    const struct key key       = key_of(STR(""), str_of(id), args.topic, args.body);
+    bool             is_orphan = !take_user(all->server, &args.headers);
+    if (is_orphan)
+        tracef(TRACE_INFO, "the delayed message %s is dropped: its user was removed", id);
+    if (is_orphan || keys_find(all->server->keys, &key, server_wall(all->server), &row) == ERR_OK) {
         enter(all, d, DELAY_PUBLISHED);
         end_record(all, d);
         return true;

@@ -6,6 +6,7 @@
 #include "front/delays.h"
 #include "front/take.h"
 #include "server/keys.h"
+#include "server/server_access.h"
 #include "server/server_delays.h"
 #include "server/server_groups.h"
 #include "tests/unit.h"
@@ -35,6 +36,18 @@ bool
 conn_may_publish(UNUSED const struct conn *c, UNUSED struct str topic)
 {
     return true;
+}
+
+uint64_t
+access_user_id(UNUSED const struct conn *c)
+{
+    return 7;
+}
+
+bool
+access_has_user(UNUSED const struct server *s, uint64_t id)
+{
+    return id == 7;
 }
 
 void

@@ -3,6 +3,7 @@ import datetime
 import time
 
 import cluster as harness
+from test_access import SECRET, add, basic, change, digest
 
 
 def later(broker, topic, body, **headers):
@@ -102,3 +103,19 @@ def test_wrong_times_are_explained(broker):
         assert answer.status == 400 and why in answer.json()["detail"], (headers, answer)
     assert later(broker, "t/a", "x" * 300_000, Hearsay_Delay="5s").status == 413
     assert bodies(broker, "#") == []
+
+
+def test_messages_of_a_removed_user_are_dropped(broker):
+    # Broken if a user could publish after being removed, also through a namesake; or if others lost their messages.
+    for name in ("all", "writer"):
+        add(broker, name, hash=digest(SECRET[name]), publish=["t/#"])
+    assert later(broker, "t/a", "all", Hearsay_Delay="3s", **basic("all")).status == 201
+    assert later(broker, "t/a", "writer", Hearsay_Delay="3s", **basic("writer")).status == 201
+    assert later(broker, "t/a", "nobody", Hearsay_Delay="3s").status == 201
+    assert change(broker, "writer", "DELETE").status == 200
+    add(broker, "writer", hash=digest(SECRET["writer"]), publish=["t/#"])
+    harness.wait_for(lambda: "nobody" in bodies(broker, "t/a"), what="the last message")
+    wait_end([broker], ["all", "nobody"])
+    assert broker.sqlite("SELECT count(*) FROM messages WHERE headers LIKE '%delayed-by%'") == ["0"]
+    harness.wait_for(lambda: broker.sqlite("SELECT key FROM promises WHERE key LIKE 'delay/%' AND length(body) > 0") == [],
+                     what="the end of the records")
