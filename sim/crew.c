@@ -110,6 +110,13 @@ is_whole(void)
     return w->now >= w->fault_at + WHOLE_MS;
 }
 
+/* ... or at least no link is cut, whoever dies meanwhile. */
+static bool
+is_uncut(void)
+{
+    return w->now >= w->cut_at + WHOLE_MS;
+}
+
 static struct group *
 group_at(const struct node *n)
 {
@@ -197,8 +204,8 @@ commit(struct node *n)
         group_take(&body, &number);
         while (group_take_mark(&body, &m) && group_take(&body, &state) &&
                group_take(&body, &number) && group_take(&body, &number))
-            if (state == 1)
-                acknowledge(&w->stream[m.stream].at[m.seq - 1], l->mark);
+            for (uint64_t k = 0; state == 1 && k <= number; k++) /* a run */
+                acknowledge(&w->stream[m.stream].at[m.seq - 1 + k], l->mark);
     }
 }
 
@@ -371,15 +378,16 @@ given(struct node *n, uint32_t i, const struct group_act *act)
     const struct line *l = &w->stream[act->mark.stream].at[act->mark.seq - 1];
     must(!l->acknowledged || !node_has(n, l->by), 24,
          "S24: a broker gives out what it knows is done", i);
-    if (is_whole()) {
+    if (is_whole())
         must(!l->acknowledged, 24, "S24: an acknowledged message is given again", i);
+    if (is_uncut()) {
         for (uint32_t j = 0; j < NODES; j++) {
             const struct group      *g  = w->node[j].is_up && j != i ? group_at(&w->node[j]) : NULL;
             const struct group_item *it = g ? group_item(g, act->mark) : NULL;
             must(!it || it->lease.next == &it->lease, 25, "S25: two workers have a message", i);
         }
     }
-    if (w->is_ordered && w->now >= w->cut_at + WHOLE_MS) /* whoever dies meanwhile */
+    if (w->is_ordered && is_uncut())
         must(!comes_too_early(act->mark), 27, "S27: a message is given before its turn", i);
     w->idle_since = w->given_at = w->now;
     for (uint32_t k = 0; k < WORKERS; k++)
@@ -525,7 +533,8 @@ turn(uint32_t i)
     copy(n, i);
     elect(n, i, reach);
     take_parcels(n);
-    view.token = n->token.nonce != 0 ? n->token : (struct token){0};
+    view.has_older = w->now / 5000 % 3 == 0; /* records are written in both forms */
+    view.token     = n->token.nonce != 0 ? n->token : (struct token){0};
     groups_turn(n->groups, &view);
     struct group *g = group_at(n);
     act(n, i);

@@ -710,8 +710,10 @@ server_group_work(struct conn *c, struct str group, struct str worker, uint32_t 
 }
 
 void
-server_group_settle(struct conn *c, uint64_t group, struct mark m, const struct group_ending *how)
+server_group_settle(struct conn *c, uint64_t group, struct mark m, uint32_t attempt,
+                    const struct group_ending *how)
 {
+    (void)attempt;
     (void)c;
     (void)group;
     (void)m;

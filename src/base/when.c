@@ -104,3 +104,12 @@ when_read(struct str s, struct wall now, struct wall *when)
     *when   = (struct wall){(int64_t)seconds * MS + ms};
     return true;
 }
+
+bool
+when_is_moment(struct str text)
+{
+    bool has_zone = text.n > 0 && (text.p[text.n - 1] | 0x20) == 'z';
+    for (size_t i = sizeof "2026-01-02T"; i < text.n; i++)
+        has_zone = has_zone || text.p[i] == '+' || text.p[i] == '-';
+    return has_zone && text.n > 10 && text.p[4] == '-';
+}

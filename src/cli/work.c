@@ -141,15 +141,13 @@ extend_every_ms(const struct worker *w)
 }
 
 static void
-wait_for(const struct worker *w, pid_t pid, const char *id, int *status)
+wait_for(const struct worker *w, pid_t pid, const char *form, int *status)
 {
-    char       form[64];
     struct str answer;
     sigset_t   child;
     long       every = 0;
     sigemptyset(&child);
     sigaddset(&child, SIGCHLD);
-    snprintf(form, sizeof form, "id=%s", id);
     while (waitpid(pid, status, WNOHANG) == 0) {
         long                  ms   = every > 0 ? every : FIRST_MS;
         const struct timespec next = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000};
@@ -161,14 +159,16 @@ wait_for(const struct worker *w, pid_t pid, const char *id, int *status)
     }
 }
 
+/* After a lost connection, another worker may have the message: only "done" concerns it then. */
 static void
 work_on(const struct worker *w, const struct hearsay_message *m, const char *attempt)
 {
-    char       why[EXECUTE_WHY_BYTES], form[64], id[40];
+    char       why[EXECUTE_WHY_BYTES], form[80], done[48], id[40];
     struct str answer;
     int        status = -1;
     snprintf(id, sizeof id, "%s", m->id);
-    snprintf(form, sizeof form, "id=%s", id);
+    snprintf(done, sizeof done, "id=%s", id);
+    snprintf(form, sizeof form, "%s&attempt=%s", done, attempt);
     setenv("MESSAGE_ATTEMPT", attempt, 1);
     pid_t pid = execute_start(w->words, m, why);
     if (pid == 0) { /* a misspelt command is no fault of the messages: they keep their attempts */
@@ -176,13 +176,13 @@ work_on(const struct worker *w, const struct hearsay_message *m, const char *att
         say_line("%s: %s", w->words[0], why);
         _exit(EXIT_ERROR);
     }
-    wait_for(w, pid, id, &status);
+    wait_for(w, pid, form, &status);
     execute_ended(status, why);
     bool        is_late = WIFEXITED(status) && WEXITSTATUS(status) == EX_TEMP_FAIL;
     const char *verb    = status == 0 ? "/done" : is_late ? "/later" : "/fail";
     if (status != 0 && !is_late && !options_flag(w->options, "quiet"))
         say_line("%s has failed (attempt %s): %s", id, attempt, why);
-    if (call(w, verb, form, &answer) != HEARSAY_OK)
+    if (call(w, verb, status == 0 ? done : form, &answer) != HEARSAY_OK)
         say_line("%s comes again: %s", id, hearsay_text(w->h));
 }
 

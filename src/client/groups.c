@@ -55,6 +55,9 @@ read_given(struct hearsay *h, struct hearsay_message *m)
         page_message(&h->given, m, &why) != ERR_OK)
         return handle_say(h, HEARSAY_BROKEN, "%s does not answer like a Hearsay broker: %s",
                           brokers_now(&h->pub.brokers)->text, why);
+    snprintf(h->given_id, sizeof h->given_id, "%s", m->id);
+    snprintf(h->given_attempt, sizeof h->given_attempt, "%llu",
+             (unsigned long long)h->given.attempt);
     return HEARSAY_OK;
 }
 
@@ -101,18 +104,17 @@ enum hearsay_status
 hearsay_settle(struct hearsay *h, const char *group, const char *id, enum hearsay_ending how,
                int ms)
 {
-    static const char *const  verb[] = {"/done", "/fail", "/later", "/extend"};
-    char                      path[PATH_BYTES], time[24];
-    const struct hearsay_pair param[] = {{"id", id},
-                                         {how == HEARSAY_EXTEND ? "lease" : "delay", time}};
+    static const char *const verb[] = {"/done", "/fail", "/later", "/extend"};
+    char                     path[PATH_BYTES], time[24];
+    struct hearsay_pair      param[3] = {{"id", id}};
     /* With a type it is sent once: elsewhere nobody knows this lease. */
-    const struct request_call what = {.method      = "POST",
-                                      .path        = path,
-                                      .param       = param,
-                                      .param_count = ms > 0 && how != HEARSAY_DONE ? 2 : 1,
-                                      .type        = "application/x-www-form-urlencoded"};
-    const char               *body;
-    size_t                    n;
+    struct request_call what = {.method      = "POST",
+                                .path        = path,
+                                .param       = param,
+                                .param_count = 1,
+                                .type        = "application/x-www-form-urlencoded"};
+    const char         *body;
+    size_t              n;
     if ((unsigned)how > HEARSAY_EXTEND || !id || ms < 0) {
         h->http_status = 0;
         return handle_say(h, HEARSAY_INVALID, "expected the id of a message, and a time from 0 ms");
@@ -120,6 +122,12 @@ hearsay_settle(struct hearsay *h, const char *group, const char *id, enum hearsa
     if (!make_path(h, path, group, verb[how]))
         return HEARSAY_INVALID;
     snprintf(time, sizeof time, "%dms", ms);
+    if (ms > 0 && how != HEARSAY_DONE)
+        param[what.param_count++] =
+            (struct hearsay_pair){how == HEARSAY_EXTEND ? "lease" : "delay", time};
+    /* After a lost connection, another worker may have it: only "done" concerns it then. */
+    if (how != HEARSAY_DONE && strcmp(id, h->given_id) == 0)
+        param[what.param_count++] = (struct hearsay_pair){"attempt", h->given_attempt};
     enum hearsay_status status = handle_call(h, &what, &body, &n);
     handle_arm(h);
     return status;

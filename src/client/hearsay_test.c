@@ -737,7 +737,8 @@ works_for_a_group(void **state)
     const char *const first[] = {
         "200 {\"group\":\"g\",\"new\":true}",
         "204 ",
-        "200 {\"messages\":[{\"topic\":\"t\",\"lamport\":1,\"body\":\"x\",\"attempt\":2}]}",
+        "200 {\"messages\":[{\"id\":\"s-1\",\"topic\":\"t\",\"lamport\":1,\"body\":\"x\","
+        "\"attempt\":2}]}",
         "200 {\"settled\":1}",
         "409 {\"code\":\"not_leased\",\"detail\":\"it has expired\"}",
         "200 {\"messages\":[]}",
@@ -751,8 +752,7 @@ works_for_a_group(void **state)
     struct hearsay *h = open_two(&a, &b);
     assert_int_equal(hearsay_group(h, "g", &topic, 1), HEARSAY_OK);
     assert_int_equal(hearsay_take(h, "g", 0, &m, &attempt), HEARSAY_TIMEOUT);
-    assert_int_equal(hearsay_take(h, "g", 7, &m, &attempt), HEARSAY_OK);
-    assert_int_equal(attempt, 2);
+    assert_true(hearsay_take(h, "g", 7, &m, &attempt) == HEARSAY_OK && attempt == 2);
     assert_int_equal(hearsay_settle(h, "g", "s-1", HEARSAY_EXTEND, 1500), HEARSAY_OK);
     assert_string_equal(m.body, "x");
     assert_int_equal(hearsay_settle(h, "g", "s-1", HEARSAY_DONE, 0), HEARSAY_REFUSED);
@@ -768,7 +768,7 @@ works_for_a_group(void **state)
     pthread_join(b.thread, NULL);
     assert_non_null(strstr(a.heard[0], "POST /groups/g?topic=a%2F%23 HTTP/1.1\r\n"));
     assert_non_null(strstr(a.heard[2], "POST /groups/g/take?wait=7&hold=1 HTTP/1.1\r\n"));
-    assert_non_null(strstr(a.heard[3], "POST /groups/g/extend?id=s-1&lease=1500ms HTTP/1.1\r\n"));
+    assert_non_null(strstr(a.heard[3], "POST /groups/g/extend?id=s-1&lease=1500ms&attempt=2 "));
     assert_non_null(strstr(b.heard[0], "POST /groups/g/later?id=s-2 HTTP/1.1\r\n"));
 }
 

@@ -87,6 +87,7 @@ struct fact {
             uint64_t            lsn;          /* FROM_LSN */
             uint64_t            stamp;        /* the client's Lamport time; 0: none */
             uint64_t            ref;          /* given back by broker_ready() */
+            bool                counts;       /* as in struct read */
             uint64_t            before; /* a session of the same client and filters: what is live
                                            and waits for it comes to this one; 0: none */
         } subscribe;
@@ -244,7 +245,6 @@ MUST_USE enum err broker_pull(struct broker *b, uint64_t session, struct entry *
 void broker_stall(struct broker *b, uint64_t session);
 /* Do live messages wait for it?  0: for the one that broker_ready() would give next. */
 bool broker_has_live(const struct broker *b, uint64_t session);
-
 /* Where a client goes on that saw all that was pulled: fills `cursor`.  False: FROM_SINCE,
  * and where that is was not read from disk yet; pull first. */
 MUST_USE bool broker_cursor(struct broker *b, uint64_t session, struct vector *cursor,
@@ -284,9 +284,10 @@ bool broker_knows_records(const struct broker *b, uint8_t slot);
 bool broker_takes_long(const struct broker *b, uint8_t slot); /* the same of long messages */
 /* May records be written?  Not while a member is reachable that would show them to its clients. */
 bool broker_may_record(const struct broker *b, struct mono now);
-bool broker_may_restrict(const struct broker *b, struct mono now); /* the same of users */
-bool broker_may_group(const struct broker *b, struct mono now);    /* ... of work groups */
-bool broker_can_publish(const struct broker *b);                   /* else BUSY, FULL or REFUSED */
+bool broker_may_restrict(const struct broker *b, struct mono now);  /* the same of users */
+bool broker_may_group(const struct broker *b, struct mono now);     /* ... of work groups */
+bool broker_all_know_runs(const struct broker *b, struct mono now); /* ... of CAN_RUNS */
+bool broker_can_publish(const struct broker *b);                    /* else BUSY, FULL or REFUSED */
 /* It takes writes and there is room: else publishes are refused and nothing is pulled. */
 bool broker_disk_works(const struct broker *b);
 bool broker_is_drained(const struct broker *b); /* nothing of ours waits for the store */

@@ -49,7 +49,8 @@ broker_subscribe(struct broker *b, const struct fact *f)
         return e;
     stamp_client(&b->clock, f->subscribe.stamp);
     stamp_tick(&b->clock);
-    e = start(b, s, f);
+    s->counts = f->subscribe.counts;
+    e         = start(b, s, f);
     if (e != ERR_OK) {
         session_close(&b->sessions, s);
         return e;

@@ -41,6 +41,9 @@ it_finds_its_way(void **state)
     assert_int_equal(count_seen(&d, EFFECT_GROUP), 1);
     get(&d, 1, &for_other);
     assert_non_null(sent(&d, 2, FRAME_GROUP));
+    assert_true(broker_all_know_runs(d.b, d.now));
+    link_that_can(&d, 4, 3005, CAPABILITIES & ~(uint32_t)CAN_RUNS);
+    assert_true(broker_may_group(d.b, d.now) && !broker_all_know_runs(d.b, d.now));
     link_that_can(&d, 3, 3004, CAPABILITIES & ~(uint32_t)CAN_GROUP);
     assert_false(broker_may_group(d.b, d.now));
     assert_int_equal(step(&d, &to_older), ERR_NOTFOUND);

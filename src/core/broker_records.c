@@ -118,6 +118,12 @@ broker_may_group(const struct broker *b, struct mono now)
 }
 
 bool
+broker_all_know_runs(const struct broker *b, struct mono now)
+{
+    return all_near_can(b, now, CAN_RUNS);
+}
+
+bool
 broker_may_restrict(const struct broker *b, struct mono now)
 {
     return all_near_can(b, now, CAN_RECORDS | CAN_USERS);

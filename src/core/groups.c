@@ -19,8 +19,8 @@ groups_new(const struct addr *self, uint64_t nonce, uint64_t writer, groups_has 
     map_init(&gs->past);
     list_init(&gs->gone);
     vector_init(&gs->heads);
-    list_init(&gs->todo);
     map_init(&gs->workers);
+    pool_init(&gs->items, sizeof(struct group_item), INT32_MAX);
     return gs;
 }
 
@@ -59,6 +59,8 @@ groups_free(struct groups *gs)
         buf_fini(&gs->seat[i].reports);
     map_fini(&gs->by_id);
     map_fini(&gs->workers);
+    mem_free(gs->todo);
+    pool_fini(&gs->items);
     vector_fini(&gs->heads);
     mem_free(gs);
 }
@@ -161,6 +163,7 @@ groups_by_id(struct groups *gs, uint64_t id)
     list_init(&g->ends);
     list_init(&g->leases);
     list_init(&g->waiters);
+    list_init(&g->sated);
     for (int i = 0; i < PLACES; i++)
         list_init(&g->place[i].items);
     map_add(&gs->by_id, id, g);
@@ -259,23 +262,30 @@ group_status(const struct group *g)
 struct group_act *
 groups_do(struct groups *gs, enum group_act_kind kind)
 {
-    struct group_todo *t = mem_new(sizeof *t);
-    t->act.kind          = kind;
-    buf_init(&t->act.text, 0);
-    list_push_back(&gs->todo, &t->in);
-    return &t->act;
+    if (gs->todo_count == gs->todo_cap) {
+        gs->todo_cap = gs->todo_cap > 0 ? 2 * gs->todo_cap : 16;
+        gs->todo     = mem_resize(gs->todo, gs->todo_cap * sizeof *gs->todo);
+    }
+    struct group_act *act = &gs->todo[gs->todo_count++];
+    *act                  = (struct group_act){.kind = kind};
+    buf_init(&act->text, 0);
+    return act;
 }
 
 bool
 groups_act(struct groups *gs, struct group_act *act)
 {
-    if (list_is_empty(&gs->todo))
-        return false;
-    struct group_todo *t = LIST_OF(gs->todo.next, struct group_todo, in);
-    *act                 = t->act;
-    list_remove(&t->in);
-    mem_free(t);
-    return true;
+    if (gs->todo_next < gs->todo_count) {
+        *act = gs->todo[gs->todo_next++];
+        return true;
+    }
+    gs->todo_next = gs->todo_count = 0;
+    if (gs->todo_cap > GROUP_TODO_KEPT) {
+        mem_free(gs->todo);
+        gs->todo     = NULL;
+        gs->todo_cap = 0;
+    }
+    return false;
 }
 
 /* ---- frames ---- */
@@ -283,7 +293,8 @@ groups_act(struct groups *gs, struct group_act *act)
 static void
 put_leases(const struct group *g, struct buf *b)
 {
-    uint64_t count = 0;
+    uint64_t         count = 0;
+    struct group_pen pen   = {0};
     LIST_EACH(in, &g->leases)
     {
         (void)in;
@@ -292,7 +303,7 @@ put_leases(const struct group *g, struct buf *b)
     group_put(b, count);
     LIST_EACH(in, &g->leases)
     {
-        group_put_mark(b, LIST_OF(in, struct group_item, lease)->mark);
+        group_put_mark(b, &pen, LIST_OF(in, struct group_item, lease)->mark);
     }
 }
 
@@ -300,15 +311,17 @@ put_leases(const struct group *g, struct buf *b)
 static void
 put_ended(const struct group *g, struct buf *b)
 {
-    uint64_t    count = 0;
-    struct mark m;
-    struct buf  marks;
+    uint64_t         count = 0;
+    struct mark      m;
+    struct buf       marks;
+    struct group_pen pen = {0};
     buf_init(&marks, 0);
-    for (struct str rest = buf_str(&g->ended); group_take_mark(&rest, &m);) {
+    for (size_t at = 0; at < g->ended.n; at += sizeof m) {
+        memcpy(&m, buf_str(&g->ended).p + at, sizeof m);
         const struct group_item *it = group_item(g, m);
         if (it && it->by)
             continue;
-        group_put_mark(&marks, m);
+        group_put_mark(&marks, &pen, m);
         count++;
     }
     group_put(b, count);
@@ -417,15 +430,31 @@ groups_owe(const struct groups *gs)
     return gs->owes_all;
 }
 
+/* A coordinator of an older release would take what is not reported any more for free. */
+static bool
+waits_for_sum(const struct groups *gs)
+{
+    size_t at = 0;
+    if (!gs->has_older || gs->leads || gs->is_full)
+        return false;
+    for (const struct group *g; (g = groups_next(gs, &at));)
+        if (group_hides_runs(g))
+            return true;
+    return false;
+}
+
 void
 groups_turn(struct groups *gs, const struct groups_view *view)
 {
-    gs->now     = view->now;
-    gs->is_full = view->is_full;
+    gs->now       = view->now;
+    gs->is_full   = view->is_full;
+    gs->has_older = view->has_older;
+    if (gs->items.used == 0) /* memory goes back after a busy time */
+        pool_fini(&gs->items);
     office_view(gs, view);
     leases_tick(gs);
     if (gs->token.epoch > 0 && (gs->count > 0 || view->is_asked) &&
-        (gs->leads || !view->holds_back) &&
+        (gs->leads || !view->holds_back) && !waits_for_sum(gs) &&
         (gs->has_news || mono_since(gs->now, gs->reported_at) >= GROUP_REPORT_MS))
         report(gs);
     office_tick(gs);

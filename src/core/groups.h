@@ -4,7 +4,7 @@
  *
  *     group/ID             name, filter, options, and what lay before its start
  *     group/ID/WRITER      what the writer knew: a vector `seen`, and the messages that are open
- *     group/ID/WRITER/N    what it has learned since: messages that are done, or have failed
+ *     group/ID/WRITER/N    what it has learned since: runs of messages that are done, and failures
  *
  * A message that `seen` has is done unless it is listed as open.  So a group costs as much as it
  * has open messages, however many are done.  All of it only grows, and readers take the union:
@@ -46,6 +46,7 @@ struct group_options {
     /* Of messages whose topics share so many first levels, one goes at a time, in order; 0: in any
      * order.  It is for good. */
     uint64_t ordered_by;
+    uint64_t per_worker; /* messages that one worker has at a time; 0: as many as it wants */
 };
 
 /* ---- the groups of a broker ---- */
@@ -60,6 +61,8 @@ void groups_told(struct groups *gs, const struct record *r, struct mono now);
 /* The writer of a record, to go on in its name after a start; 0: it has none. */
 uint64_t groups_writer(struct str key);
 void     groups_go_on(struct groups *gs, uint64_t writer);
+/* The id of a group that has ended, if the record ended it or is left over from it; else 0. */
+uint64_t groups_ended(struct groups *gs, const struct record *r);
 
 /* NULL: there is none of this name. */
 struct group *groups_find(const struct groups *gs, struct str name);
@@ -110,6 +113,8 @@ struct groups_view {
     bool               holds_back; /* a record is on its way to the disk that a new coordinator has
                                     * to know: it gets no report before */
     bool is_full; /* or the disk fails: what workers finish could not be recorded */
+    bool
+        has_older; /* a broker is in reach that reads only the first message of a run in a record */
 };
 /* Once in each turn, and every 200 ms. */
 void groups_turn(struct groups *gs, const struct groups_view *view);
@@ -147,7 +152,8 @@ struct group *groups_by_id(struct groups *gs, uint64_t id);
 
 /* ---- workers of this broker ---- */
 
-/* One that waits for up to `want` messages: GIVE follows for each, all in one turn. */
+/* One that waits for up to `want` messages: GIVE follows for each, all in one turn.  If it has as
+ * many as `per_worker` allows, it waits until one of those ends. */
 void group_wait(struct group *g, uint64_t worker, uint32_t want);
 /* It waits no more. */
 void group_wait_over(struct group *g, uint64_t worker);
@@ -170,6 +176,9 @@ MUST_USE enum err group_settle(struct group *g, struct mark m, const struct grou
                                struct mono now);
 /* From now on; errors as above.  ms 0: as its options say. */
 MUST_USE enum err group_extend(struct group *g, struct mark m, uint64_t ms, struct mono now);
+/* Does a worker of this broker have it in another attempt than `attempt`; or, after the first
+ * attempt, another worker than `worker`?  0: any. */
+bool group_is_taken_over(const struct group *g, struct mark m, uint64_t attempt, uint64_t worker);
 /* It never saw what it got since then. */
 void group_take_back(struct group *g, uint64_t worker, struct mono since);
 /* What a worker had has failed, since it is gone. */
@@ -214,8 +223,8 @@ uint32_t group_wanted(const struct group *g);
 /* `lsn`: here; 0: that does not matter. */
 void group_read(struct group *g, struct mark m, struct wall published, struct str topic,
                 uint64_t lsn);
-/* One was found that lies there, by who reads ahead to know how many there are. */
-void group_count(struct group *g);
+/* The reader that counts the backlog has found so many more. */
+void group_count(struct group *g, uint64_t messages);
 /* Both have come to the end: what was counted and never read was removed by retention. */
 void group_is_read(struct group *g);
 

@@ -8,11 +8,13 @@ is_leased(const struct group_item *it)
     return it->lease.next != &it->lease;
 }
 
+static void make_room(struct group *g, uint64_t worker);
+
 /* The coordinator hears that nobody here has it. */
 static void
 tell_ended(struct group *g, struct mark m)
 {
-    group_put_mark(&g->ended, m);
+    CHECK(buf_add(&g->ended, (struct str){(const uint8_t *)&m, sizeof m}) == ERR_OK);
     g->is_changed    = true;
     g->all->has_news = true;
 }
@@ -24,6 +26,7 @@ lease_end(struct group *g, struct group_item *it)
         return;
     list_remove(&it->lease);
     g->all->leased--;
+    make_room(g, it->worker);
     it->is_ending = false;
     it->worker    = 0;
     worker_drop(g->all, it->by);
@@ -58,15 +61,49 @@ leases_over(struct group *g)
 }
 
 static struct group_waiter *
-find_waiter(const struct group *g, uint64_t worker)
+find_in(const struct list *waiters, uint64_t worker)
 {
-    LIST_EACH(at, &g->waiters)
+    LIST_EACH(at, waiters)
     {
         struct group_waiter *w = LIST_OF(at, struct group_waiter, in);
         if (w->worker == worker)
             return w;
     }
     return NULL;
+}
+
+static struct group_waiter *
+find_waiter(const struct group *g, uint64_t worker)
+{
+    struct group_waiter *w = find_in(&g->waiters, worker);
+    return w ? w : find_in(&g->sated, worker);
+}
+
+/* What a worker has settled does not count, even before that is on disk. */
+static void
+queue_waiter(struct group *g, struct group_waiter *w)
+{
+    uint64_t room = g->options.per_worker > 0 ? g->options.per_worker : w->asked;
+    for (struct list *at                                               = g->leases.next;
+         g->options.per_worker > 0 && room > 0 && at != &g->leases; at = at->next) {
+        const struct group_item *it = LIST_OF(at, struct group_item, lease);
+        room -= it->worker == w->worker && !it->is_ending;
+    }
+    w->want = room < w->asked ? (uint32_t)room : w->asked;
+    list_remove(&w->in);
+    list_push_back(w->want > 0 ? &g->waiters : &g->sated, &w->in);
+    g->free += w->want;
+    g->is_changed    = true;
+    g->all->has_news = true;
+}
+
+/* The worker has one message fewer. */
+static void
+make_room(struct group *g, uint64_t worker)
+{
+    struct group_waiter *w = find_in(&g->sated, worker);
+    if (w)
+        queue_waiter(g, w);
 }
 
 void
@@ -76,11 +113,9 @@ group_wait(struct group *g, uint64_t worker, uint32_t want)
     w->worker              = worker;
     w->by                  = worker_keep(g->all, worker);
     w->since               = g->all->now;
-    w->want                = want;
-    list_push_back(&g->waiters, &w->in);
-    g->free += want;
-    g->is_changed    = true;
-    g->all->has_news = true;
+    w->asked               = want;
+    list_init(&w->in);
+    queue_waiter(g, w);
     if (!g->exists) /* it has ended while what the worker was given last was read */
         say_over(g, worker);
 }
@@ -115,12 +150,13 @@ end_at(struct group *g, struct group_item *it, struct mono until)
 }
 
 static void
-lease(struct group *g, struct group_item *it, uint64_t worker, uint64_t failed)
+lease(struct group *g, struct group_item *it, struct group_worker *by, uint64_t failed)
 {
     if (failed > it->attempts)
         it->attempts = failed;
-    it->worker  = worker;
-    it->by      = worker_keep(g->all, worker);
+    by->uses++;
+    it->worker  = by->id;
+    it->by      = by;
     it->since   = g->all->now;
     it->attempt = it->attempts + 1;
     end_at(g, it, mono_after(g->all->now, g->options.lease_ms));
@@ -128,7 +164,7 @@ lease(struct group *g, struct group_item *it, uint64_t worker, uint64_t failed)
     g->all->leased++;
     struct group_act *act = groups_do(g->all, GROUP_GIVE);
     act->group            = g->id;
-    act->worker           = worker;
+    act->worker           = by->id;
     act->mark             = it->mark;
     act->lsn              = it->lsn;
     act->attempt          = (uint32_t)it->attempt;
@@ -141,17 +177,19 @@ give(struct group *g, struct mark m, uint64_t failed, uint32_t *given)
 {
     if (!g->exists) /* it has ended meanwhile */
         return;
-    if (!group_item(g, m) && vector_has(&g->seen, m))
+    struct group_item *it      = group_item(g, m);
+    bool               is_done = it ? it->done : vector_has(&g->seen, m);
+    if (!it && is_done)
         g->is_doubted = true;
-    if (list_is_empty(&g->waiters) || group_is_done(g, m)) {
+    if (list_is_empty(&g->waiters) || is_done) {
         tell_ended(g, m);
         return;
     }
-    struct group_waiter *w  = LIST_OF(g->waiters.next, struct group_waiter, in);
-    struct group_item   *it = group_item_add(g, m);
+    struct group_waiter *w = LIST_OF(g->waiters.next, struct group_waiter, in);
+    it                     = it ? it : group_item_add(g, m);
     if (is_leased(it))
         return;
-    lease(g, it, w->worker, failed);
+    lease(g, it, w->by, failed);
     if (++*given < w->want)
         return;
     group_wait_over(g, w->worker);
@@ -198,6 +236,7 @@ static void
 put_down(struct group *g, struct group_item *it)
 {
     it->is_ending = true;
+    make_room(g, it->worker);
     end_at(g, it, mono_after(g->all->now, GROUP_SURE_MS));
     list_remove(&it->end);
     if (is_last(g, it))
@@ -238,6 +277,15 @@ group_extend(struct group *g, struct mark m, uint64_t ms, struct mono now)
         return group_is_done(g, m) ? ERR_STALE : ERR_NOTFOUND;
     end_at(g, it, mono_after(now, ms > 0 ? ms : g->options.lease_ms));
     return ERR_OK;
+}
+
+bool
+group_is_taken_over(const struct group *g, struct mark m, uint64_t attempt, uint64_t worker)
+{
+    const struct group_item *it = group_item(g, m);
+    return it && is_leased(it) && !it->done &&
+           ((attempt != 0 && attempt != it->attempt) ||
+            (worker != 0 && worker != it->worker && it->attempt > 1));
 }
 
 static void

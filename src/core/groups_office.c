@@ -398,12 +398,13 @@ grant(struct groups *gs, struct group *g)
     if (n > (uint64_t)g->share[seat].may)
         n = (uint64_t)g->share[seat].may;
     g->share[seat].may -= (int64_t)n;
-    struct buf *text = begin_grant(gs, seat, false);
+    struct buf      *text = begin_grant(gs, seat, false);
+    struct group_pen pen  = {0};
     group_put(text, g->id);
     group_put(text, n);
     for (; n > 0; n--) {
         struct group_item *it = LIST_OF(g->place[PLACE_READY].items.next, struct group_item, in);
-        group_put_mark(text, it->mark);
+        group_put_mark(text, &pen, it->mark);
         group_put(text, it->attempts);
         it->seat   = seat;
         it->serial = gs->seat[seat].sent;
@@ -530,8 +531,9 @@ group_start(const struct group *g, struct wall *since)
     return &g->seen;
 }
 
-/* One more than can be taken, so that the oldest is known.  Those that are behind others do not
- * count, up to GROUP_OPEN_MAX. */
+/* One more than can be taken, so that the oldest is known; and as many as workers have, so that the
+ * next ones have come from the disk when they ask.  Those that are behind others do not count, up
+ * to GROUP_OPEN_MAX. */
 uint32_t
 group_wanted(const struct group *g)
 {
@@ -544,7 +546,9 @@ group_wanted(const struct group *g)
         wanted = g->options.in_flight;
     if (has_strangers(g))
         return 1;
-    return wanted > ready ? (uint32_t)(wanted - ready) : 0;
+    wanted += g->place[PLACE_HELD].count;
+    wanted = wanted > ready ? wanted - ready : 0;
+    return (uint32_t)(wanted < GROUP_OPEN_MAX - g->open ? wanted : GROUP_OPEN_MAX - g->open);
 }
 
 void
@@ -559,13 +563,13 @@ group_read(struct group *g, struct mark m, struct wall published, struct str top
     if (g->options.ordered_by > 0 && it->lane == &g->unread)
         lane_enter(g, it, lane_of_topic(topic, g->options.ordered_by));
     office_sort(g, it);
-    g->news++;
+    g->news += g->options.ordered_by > 0; /* only then a sum says something of it */
 }
 
 void
-group_count(struct group *g)
+group_count(struct group *g, uint64_t messages)
 {
-    g->behind++;
+    g->behind += (int64_t)messages;
 }
 
 void

@@ -16,6 +16,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "base/pool.h"
 #include "core/vector.h"
 
 enum {
@@ -27,6 +28,7 @@ enum {
     GROUP_SURE_MS      = 10000, /* a record that was not stored by then never will be */
     GROUP_REPORT_MS    = 1000,
     GROUP_FEW_LEASES   = 100, /* a report may as well name them all */
+    GROUP_TODO_KEPT    = 512, /* a longer list of acts is freed when it is done */
     GROUP_UNREAD_BYTES = 4 << 20,
     GROUP_RETRY_MS_MAX = 3600000,
 };
@@ -88,7 +90,7 @@ struct group_waiter {
     uint64_t             worker;
     struct group_worker *by;
     struct mono          since;
-    uint32_t             want;
+    uint32_t             asked, want; /* the latter is what it may have; 0: it is in group.sated */
 };
 
 /* What a broker says of its part in a group. */
@@ -129,10 +131,12 @@ struct group {
     uint32_t    slot, region;
     bool        is_new;     /* nothing was written since the start */
     bool        sums;       /* what is being written does */
+    bool        has_runs;   /* records since the last sum named runs of messages, */
+    bool        sums_runs;  /* ... or those before it did */
     bool        is_doubted; /* the coordinator offered what `seen` has */
 
-    struct list leases, waiters;
-    struct buf  ended; /* marks of messages that no worker has any more, since the last report */
+    struct list leases, waiters, sated;
+    struct buf  ended;      /* struct marks that no worker has any more, since the last report */
     bool        is_changed; /* ... and the coordinator is to know more */
     uint32_t    free;       /* what the waiters want, together */
 
@@ -163,11 +167,6 @@ struct group_seat {
     struct buf  reports; /* "BYTES " and so many; the first counts on records that are not here */
 };
 
-struct group_todo {
-    struct list      in;
-    struct group_act act;
-};
-
 struct groups {
     struct addr self;
     uint64_t    nonce, writer;
@@ -176,7 +175,13 @@ struct groups {
     struct map  by_id, past;
     struct list gone; /* the first has been so for the longest time */
     uint32_t    count;
-    struct list todo;
+
+    struct pool         items; /* of all groups */
+    struct group_item  *found; /* by group_item(), last; or NULL */
+    const struct group *found_in;
+
+    struct group_act *todo; /* [todo_next, todo_count) is still to be done */
+    size_t            todo_next, todo_count, todo_cap;
 
     struct mono   now;
     struct token  token;
@@ -186,7 +191,7 @@ struct groups {
     uint64_t    received; /* grants by this token */
     uint32_t    leased;
     struct mono lease_ends; /* no lease does before */
-    bool        is_full;
+    bool        is_full, has_older;
     bool        has_news;
     struct mono reported_at; /* all */
     bool        owes_all;
@@ -207,19 +212,30 @@ group_put(struct buf *b, uint64_t n)
 {
     uint8_t *to; /* without a format: a report may have ten thousand leases */
     CHECK(buf_room(b, DIGITS_U64_MAX + 1, &to) == ERR_OK);
-    size_t digits = digits_u64((char *)to, n);
-    to[digits]    = ' ';
+    size_t digits = 1;
+    if (n < 10)
+        *to = (uint8_t)('0' + n);
+    else
+        digits = digits_u64((char *)to, n);
+    to[digits] = ' ';
     buf_grew(b, digits + 1);
 }
 /* False, and 0: there is none. */
 bool group_take(struct str *s, uint64_t *n);
-void group_put_mark(struct buf *b, struct mark m);
+/* The last stream that was written, as text: most marks in a list have the same.  Begins zeroed. */
+struct group_pen {
+    uint64_t stream;
+    size_t   bytes;
+    char     text[DIGITS_U64_MAX + 4];
+};
+void group_put_mark(struct buf *b, struct group_pen *pen, struct mark m);
 bool group_take_mark(struct str *s, struct mark *m);
 void group_put_vector(struct buf *b, const struct vector *v);
 bool group_take_vector(struct str *s, struct vector *v); /* merged into it */
 
 /* ---- groups.c ---- */
 
+/* Borrowed until the next call. */
 struct group_act *groups_do(struct groups *gs, enum group_act_kind kind);
 
 /* It exists no more, or not yet. */
@@ -232,6 +248,8 @@ struct group_item *group_item_add(struct group *g, struct mark m);
 /* It may be forgotten now. */
 void group_item_tidy(struct group *g, struct group_item *it);
 void group_clear(struct group *g);
+/* Is something done that only a run says, and no sum on disk? */
+bool group_hides_runs(const struct group *g);
 
 /* ---- groups_lane.c ---- */
 

@@ -5,8 +5,26 @@ enum { DONE = 1, OPEN = 0 };
 
 /* ---- text ---- */
 
-bool
-group_take(struct str *s, uint64_t *n)
+/* Eight digits at once.  False: they are not all digits. */
+static bool
+read_eight(const uint8_t *p, uint64_t *n)
+{
+    const uint64_t ones = 0x0101010101010101;
+    uint64_t       x    = (uint64_t)p[0] | (uint64_t)p[1] << 8 | (uint64_t)p[2] << 16 |
+                 (uint64_t)p[3] << 24 | (uint64_t)p[4] << 32 | (uint64_t)p[5] << 40 |
+                 (uint64_t)p[6] << 48 | (uint64_t)p[7] << 56;
+    x ^= '0' * ones;
+    if ((x | (x + 6 * ones)) & 0xf0 * ones)
+        return false;
+    x  = (x * 10 + (x >> 8)) & 0x00ff00ff00ff00ff;
+    x  = (x * 100 + (x >> 16)) & 0x0000ffff0000ffff;
+    *n = (x * 10000 + (x >> 32)) & 0xffffffff;
+    return true;
+}
+
+/* Any text, also one that is no number or too large a one. */
+static bool
+take_word(struct str *s, uint64_t *n)
 {
     size_t end = str_index(*s, ' ');
     bool   is  = str_to_u64(str_cut(*s, 0, end), n);
@@ -16,10 +34,36 @@ group_take(struct str *s, uint64_t *n)
     return is;
 }
 
-void
-group_put_mark(struct buf *b, struct mark m)
+/* Each message is named in a grant, a report and a record: with take_word() alone, a fifth of the
+ * instructions of a busy group went into reading those numbers. */
+bool
+group_take(struct str *s, uint64_t *n)
 {
-    group_put(b, m.stream);
+    size_t   at = 0, most = s->n < DIGITS_U64_MAX ? s->n : DIGITS_U64_MAX; /* with the blank */
+    uint64_t value = 0, eight;
+    for (; at + 8 < most && read_eight(s->p + at, &eight); at += 8)
+        value = value * 100000000 + eight;
+    for (; at < most && (uint8_t)(s->p[at] - '0') <= 9; at++)
+        value = value * 10 + (uint8_t)(s->p[at] - '0');
+    if (at == 0 || at == most || s->p[at] != ' ')
+        return take_word(s, n);
+    *s = (struct str){s->p + at + 1, s->n - at - 1};
+    *n = value;
+    return true;
+}
+
+void
+group_put_mark(struct buf *b, struct group_pen *pen, struct mark m)
+{
+    uint8_t *to;
+    if (pen->bytes == 0 || pen->stream != m.stream) {
+        pen->stream             = m.stream;
+        pen->bytes              = digits_u64(pen->text, m.stream);
+        pen->text[pen->bytes++] = ' ';
+    }
+    CHECK(buf_room(b, sizeof pen->text, &to) == ERR_OK);
+    memcpy(to, pen->text, sizeof pen->text);
+    buf_grew(b, pen->bytes);
     group_put(b, m.seq);
 }
 
@@ -33,9 +77,10 @@ group_take_mark(struct str *s, struct mark *m)
 void
 group_put_vector(struct buf *b, const struct vector *v)
 {
+    struct group_pen pen = {0};
     group_put(b, v->count);
     for (uint32_t i = 0; i < v->count; i++)
-        group_put_mark(b, v->at[i]);
+        group_put_mark(b, &pen, v->at[i]);
 }
 
 bool
@@ -53,10 +98,12 @@ group_take_vector(struct str *s, struct vector *v)
 
 /* ---- items ---- */
 
+/* Streams are random numbers, and the factor spreads the messages of one over the table. */
 static uint64_t
 hash_of(struct mark m)
 {
-    return hash64((struct str){(const uint8_t *)&m, sizeof m});
+    uint64_t h = (m.stream + m.seq) * UINT64_C(0x9e3779b97f4a7c15);
+    return h ^ h >> 32;
 }
 
 static bool
@@ -67,10 +114,18 @@ has_mark(const void *item, const void *mark)
     return it->mark.stream == m->stream && it->mark.seq == m->seq;
 }
 
+/* Lists name messages in the order in which they were read, so most are right behind the last. */
 struct group_item *
 group_item(const struct group *g, struct mark m)
 {
-    return map_find(&g->items, hash_of(m), has_mark, &m);
+    struct group_item *it = g->all->found_in == g ? g->all->found : NULL;
+    if (it && !has_mark(it, &m))
+        it = it->all.next != &g->item ? LIST_OF(it->all.next, struct group_item, all) : NULL;
+    if (!it || !has_mark(it, &m))
+        it = map_find(&g->items, hash_of(m), has_mark, &m);
+    g->all->found    = it;
+    g->all->found_in = g;
+    return it;
 }
 
 struct group_item *
@@ -79,7 +134,8 @@ group_item_add(struct group *g, struct mark m)
     struct group_item *it = group_item(g, m);
     if (it)
         return it;
-    it       = mem_new(sizeof *it);
+    it = pool_take(&g->all->items);
+    CHECK(it); /* memory ends first */
     it->mark = m;
     list_init(&it->in);
     list_init(&it->lease);
@@ -105,7 +161,8 @@ drop(struct group *g, struct group_item *it)
     list_remove(&it->end);
     list_remove(&it->all);
     map_remove(&g->items, hash_of(it->mark), it);
-    mem_free(it);
+    g->all->found = NULL;
+    pool_give(&g->all->items, it);
 }
 
 void
@@ -165,9 +222,10 @@ take_said(struct str *body, struct said *s)
 }
 
 static void
-put_said(struct buf *b, const struct group_item *it, uint64_t state, uint64_t attempts)
+put_said(struct buf *b, struct group_pen *pen, const struct group_item *it, uint64_t state,
+         uint64_t attempts)
 {
-    group_put_mark(b, it->mark);
+    group_put_mark(b, pen, it->mark);
     group_put(b, state);
     group_put(b, attempts);
 }
@@ -214,7 +272,8 @@ take_sum(struct group *g, struct str body)
                 finish(g, it);
         }
         (void)!vector_merge(&g->seen, &seen); /* without a stream, more is known to be open */
-        lanes_complete(g);
+        if (g->options.ordered_by > 0)
+            lanes_complete(g);
         LIST_EACH(at, &g->item)
         {
             group_item_tidy(g, LIST_OF(at, struct group_item, all));
@@ -224,32 +283,47 @@ take_sum(struct group *g, struct str body)
 }
 
 static void
+take_one(struct group *g, const struct said *s, uint64_t delay, bool is_own)
+{
+    struct group_item *it       = learn(g, s);
+    struct mono        earliest = mono_after(g->all->now, delay);
+    if (!it)
+        return;
+    if (s->state == DONE) {
+        finish(g, it);
+    } else if (it->attempts == s->attempts && it->not_before.ms < earliest.ms) {
+        it->not_before = earliest;
+        g->news++;
+        office_sort(g, it);
+    }
+    if (is_own)
+        lease_told(g, it);
+    group_item_tidy(g, it);
+}
+
+/* "(STREAM SEQ STATE ATTEMPTS NUMBER)... ".  Of a message that is open, the number is the delay
+ * before its next attempt.  Of one that is done, it says how many behind it are done as well. */
+static void
 take_news(struct group *g, struct str body, bool is_own)
 {
     struct said s;
-    uint64_t    delay;
-    while (take_said(&body, &s) && group_take(&body, &delay)) {
-        struct group_item *it       = learn(g, &s);
-        struct mono        earliest = mono_after(g->all->now, delay);
-        if (!it)
+    uint64_t    number, room = 2 * (uint64_t)GROUP_LEASES_MAX; /* no broker has so many */
+    while (take_said(&body, &s) && group_take(&body, &number)) {
+        take_one(g, &s, number, is_own);
+        if (s.state != DONE || number == 0 || number > room)
             continue;
-        if (s.state == DONE) {
-            finish(g, it);
-        } else if (it->attempts == s.attempts && it->not_before.ms < earliest.ms) {
-            it->not_before = earliest;
-            g->news++;
-            office_sort(g, it);
+        g->has_runs = true;
+        for (room -= number; number > 0; number--) {
+            s.mark.seq++;
+            take_one(g, &s, 0, is_own);
         }
-        if (is_own)
-            lease_told(g, it);
-        group_item_tidy(g, it);
     }
 }
 
 /* ---- its definition ---- */
 
 /* "GENERATION EXISTS LEASE RETRY ATTEMPTS IN_FLIGHT SINCE START NAME FILTER".  EXISTS is 0, or one
- * more than `ordered_by`. */
+ * more than `ordered_by`.  IN_FLIGHT has `per_worker` in its upper 32 bits. */
 static void
 take_definition(struct group *g, const struct record *r, struct str body)
 {
@@ -266,6 +340,8 @@ take_definition(struct group *g, const struct record *r, struct str body)
     struct str name = str_cut(body, 0, end), filter = str_cut(body, end + 1, body.n);
     if (!group_name_is_valid(name) || filter.n == 0)
         return;
+    o.per_worker = o.in_flight >> 32;
+    o.in_flight &= UINT32_MAX;
     o.ordered_by = exists > 0 ? exists - 1 : 0;
     if (o.ordered_by != g->options.ordered_by || !str_eq(buf_str(&g->filter), filter)) {
         g->ref    = 0;
@@ -307,7 +383,7 @@ groups_define(struct groups *gs, const struct group_made *made, struct buf *head
     group_put(body, made->options.lease_ms);
     group_put(body, made->options.retry_ms);
     group_put(body, made->options.attempts);
-    group_put(body, made->options.in_flight);
+    group_put(body, made->options.in_flight | made->options.per_worker << 32);
     group_put(body, (uint64_t)(made->start || !g->exists ? made->since.ms : g->since.ms));
     group_put_vector(body, made->start ? made->start : made->ends ? &none : &g->start);
     buf_sayf(body, "%.*s %.*s", STR_ARG(made->name), STR_ARG(made->filter));
@@ -342,6 +418,18 @@ groups_writer(struct str key)
     uint64_t part[3];
     int      parts;
     return read_key(key, part, &parts) && parts > 1 ? part[1] : 0;
+}
+
+uint64_t
+groups_ended(struct groups *gs, const struct record *r)
+{
+    uint64_t   part[3], generation;
+    int        parts;
+    struct str body = r->body;
+    if (!read_key(r->key, part, &parts) || !group_take(&body, &generation))
+        return 0;
+    const struct group *g = groups_by_id(gs, part[0]);
+    return !g->exists && (parts == 1 || generation < g->generation) ? g->id : 0;
 }
 
 void
@@ -388,12 +476,22 @@ wants_sum(const struct group *g, struct mono now)
     bool is_long = group_is_led(g) && g->news > 0 &&
                    (g->news >= GROUP_SUM_UP_ITEMS + g->open ||
                     mono_since(now, g->changed_at) >= GROUP_SUM_UP_MS);
+    /* Soon after a busy time, too: the broker may be started with an older release next. */
+    bool is_calm = group_is_led(g) && mono_since(now, g->written_at) >= GROUP_REPORT_MS;
+    if (g->has_runs && (g->all->has_older || is_calm))
+        return may_sum_up(g, now);
     if (g->is_doubted && mono_since(now, g->written_at) >= GROUP_REPORT_MS)
         return may_sum_up(g, now);
     bool is_large = g->bytes > GROUP_SUM_UP_BYTES + 2 * g->sum_bytes;
     return (is_long || is_large || g->slot >= GROUP_SLOTS ||
             (g->is_new && !list_is_empty(&g->ends))) &&
            may_sum_up(g, now);
+}
+
+bool
+group_hides_runs(const struct group *g)
+{
+    return g->has_runs || (g->sums_runs && !may_sum_up(g, g->all->now));
 }
 
 bool
@@ -406,8 +504,6 @@ static uint64_t
 delay_of(const struct group *g, const struct group_item *it)
 {
     uint64_t ms = g->options.retry_ms;
-    if (it->how.end != GROUP_FAILED && it->how.end != GROUP_LATER)
-        return 0;
     if (it->how.delay_ms != UINT64_MAX)
         return it->how.delay_ms;
     for (uint64_t n = 1; it->how.end == GROUP_FAILED && n < it->attempt && ms < GROUP_RETRY_MS_MAX;
@@ -416,33 +512,78 @@ delay_of(const struct group *g, const struct group_item *it)
     return ms < GROUP_RETRY_MS_MAX ? ms : GROUP_RETRY_MS_MAX;
 }
 
+static bool
+ends_done(const struct group_item *it)
+{
+    return it->how.end == GROUP_DONE || it->how.end == GROUP_GONE;
+}
+
+/* Is the next to be written the next of its stream, and done? */
+static bool
+run_goes_on(const struct group *g, struct list *at)
+{
+    const struct group_item *it = LIST_OF(at, struct group_item, end);
+    if (at->next == &g->ends)
+        return false;
+    const struct group_item *next = LIST_OF(at->next, struct group_item, end);
+    return !g->all->has_older && ends_done(next) && next->mark.stream == it->mark.stream &&
+           next->mark.seq == it->mark.seq + 1;
+}
+
 static void
 write_news(const struct group *g, struct buf *body)
 {
-    LIST_EACH(at, &g->ends)
-    {
-        const struct group_item *it  = LIST_OF(at, struct group_item, end);
-        enum group_end           end = it->how.end;
-        put_said(body, it, end == GROUP_DONE || end == GROUP_GONE ? DONE : OPEN,
-                 end == GROUP_FAILED ? it->attempt : it->attempts);
-        group_put(body, delay_of(g, it));
+    struct group_pen pen = {0};
+    for (struct list *at = g->ends.next; at != &g->ends; at = at->next) {
+        const struct group_item *it   = LIST_OF(at, struct group_item, end);
+        uint64_t                 more = 0;
+        put_said(body, &pen, it, ends_done(it) ? DONE : OPEN,
+                 it->how.end == GROUP_FAILED ? it->attempt : it->attempts);
+        for (; ends_done(it) && run_goes_on(g, at); more++)
+            at = at->next;
+        group_put(body, ends_done(it) ? more : delay_of(g, it));
+    }
+}
+
+/* Nothing has to be said of it, unless `seen` of a sum reaches it. */
+static bool
+is_untouched(const struct group_item *it)
+{
+    return !it->done && it->attempts == 0;
+}
+
+/* Under load, hundreds of messages were read behind the last one that was settled.  The sum ends
+ * before them, and so need not list them: the next coordinator reads them again. */
+static void
+end_before_untouched(const struct group *g, struct vector *all)
+{
+    for (struct list *at = g->item.prev; at != &g->item; at = at->prev) {
+        const struct group_item *it = LIST_OF(at, struct group_item, all);
+        if (!is_untouched(it) || vector_has(&g->seen, it->mark))
+            return;
+        if (vector_has(all, it->mark))
+            CHECK(vector_set(all, (struct mark){it->mark.stream, it->mark.seq - 1}) == ERR_OK);
     }
 }
 
 static void
 write_sum(const struct group *g, const struct vector *seen, struct buf *body)
 {
-    struct vector all;
+    struct group_pen pen = {0};
+    struct vector    all;
+    bool is_ordered = g->options.ordered_by > 0; /* the list keeps the order for a successor */
     vector_init(&all);
     CHECK(vector_copy(&all, &g->seen) == ERR_OK);
     if (seen)
         (void)!vector_merge(&all, seen);
+    if (!is_ordered)
+        end_before_untouched(g, &all);
     group_put_vector(body, &all);
     LIST_EACH(at, &g->item)
     {
         const struct group_item *it = LIST_OF(at, struct group_item, all);
-        if (!it->done || !vector_has(&all, it->mark))
-            put_said(body, it, it->done ? DONE : it->lane->id, it->attempts);
+        if (vector_has(&all, it->mark) ? !it->done : is_ordered || !is_untouched(it))
+            put_said(body, &pen, it, it->done ? DONE : it->lane->id, it->attempts);
     }
     vector_fini(&all);
 }
@@ -481,6 +622,8 @@ group_wrote(struct group *g, struct mono now)
         g->sum_bytes  = g->writing_bytes;
         g->changed_at = now;
         g->is_doubted = false;
+        g->sums_runs  = g->has_runs;
+        g->has_runs   = false;
         return;
     }
     g->slot++;

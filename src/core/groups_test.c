@@ -206,7 +206,7 @@ each_worker_gets_what_it_wants(void **state)
     for (uint32_t i = 0; i < 5; i++)
         for (uint32_t j = 0; j < i; j++)
             assert_int_not_equal(d->given[i].mark.seq, d->given[j].mark.seq);
-    group_count(group(0));
+    group_count(group(0), 1);
     run(1000 - 1);
     run(1);
     const struct group_status *s = group_status(group(2));
@@ -434,7 +434,7 @@ a_worker_gets_what_there_is(void **state)
     assert_false(group_waits(group(1), 11));
     group_wait(group(1), 11, 50);
     run(0);
-    assert_int_equal(group_wanted(group(0)), 10);
+    assert_int_equal(group_wanted(group(0)), 10 + 3); /* and as many as workers have */
     read_messages(4, 23);
     assert_int_equal(group_wanted(group(0)), 0);
     run(0);
@@ -524,7 +524,7 @@ what_is_gone_is_counted(void **state)
     assert_int_equal(group_status(group(2))->removed, 1);
     assert_int_equal(group_status(group(2))->backlog, 0);
     group_is_read(group(0));
-    group_count(group(0));
+    group_count(group(0), 1);
     group_is_read(group(0)); /* it was gone before it was read */
     run(1000);
     run(1000);
@@ -645,7 +645,7 @@ a_namesake_begins_with_nothing(void **state)
     read_messages(1, 1);
     assert_int_equal(next_for(1, 11), 1);
     group_wait(group(1), 12, 1);
-    group_count(group(0));
+    group_count(group(0), 1);
     *group_ref(group(0)) = 5;
     made.ends            = true;
     define(&made);

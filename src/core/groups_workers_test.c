@@ -59,7 +59,7 @@ grant(struct group *g, uint64_t from, uint64_t count)
     group_put(&text, g->id);
     group_put(&text, count);
     for (; count > 0; count--) {
-        group_put_mark(&text, (struct mark){8, from++});
+        group_put_mark(&text, &(struct group_pen){0}, (struct mark){8, from++});
         group_put(&text, 0);
     }
     lease_granted(g->all, buf_str(&text));
@@ -230,6 +230,7 @@ large_records_are_summed_up(void **state)
     size_t         bytes = 0;
     uint32_t       sums  = 0;
     (void)state;
+    gs->has_older = true; /* records name each message */
     for (uint64_t i = 0; i < 100; i++) {
         finish(g, 1 + 1000 * i, 1000);
         while (group_is_due(g, gs->now)) {

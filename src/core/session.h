@@ -140,6 +140,7 @@ struct session {
     struct page  *page;
     uint32_t      page_at;
     uint32_t      missed;        /* scanned since the last that its filters want */
+    bool          counts;        /* as in struct read */
     bool          is_alone;      /* sweeps cannot help it now */
     struct catch *catch;         /* READING, as a member of a sweep */
     bool              live_next; /* live messages and those of the log take turns */

@@ -68,11 +68,12 @@ enum capability {
     CAN_TAKE     = 512,  /* hands the sessions of its clients to other brokers */
     CAN_SPARE    = 1024, /* keeps what such a session is in the middle of */
     CAN_GROUP    = 2048, /* has work groups (groups.h) */
+    CAN_RUNS     = 4096, /* reads runs of messages, and `per_worker`, in their records */
 };
 /* Ours. */
 enum {
     CAPABILITIES = CAN_PART | CAN_HOLD_OFF | CAN_RECORDS | CAN_LONG | CAN_USERS | CAN_COMPLETE |
-                   CAN_LATER | CAN_TAKE | CAN_SPARE | CAN_GROUP
+                   CAN_LATER | CAN_TAKE | CAN_SPARE | CAN_GROUP | CAN_RUNS
 };
 
 struct frame_hello {

@@ -204,6 +204,9 @@ struct read {
     uint32_t          literal_count;
     size_t            bytes_max; /* stop after the entry that reaches it */
     uint32_t          count_max;
+    /* Messages: only their number matters.  The last entry of the page may then stand for a run of
+     * them: it has no topic, one of the marks that were scanned, and their number in `lost`. */
+    bool counts;
 };
 
 /* A stored batch that cannot be read as it was sealed. */

@@ -1,5 +1,8 @@
 #include "front/group_ask.h"
 
+#include "base/digits.h"
+#include "base/mem.h"
+#include "base/when.h"
 #include "core/filter.h"
 #include "core/types_text.h"
 #include "front/access.h"
@@ -21,19 +24,23 @@ enum {
     ATTEMPTS_MAX = 1000000,
     IN_FLIGHT    = 1000,
     DAY_MS       = 86400000,
+    ID_BYTES_MIN = DIGITS_HEX64 + 2,
 };
 
 const char *const group_parameter_name[GROUP_PARAMETERS] = {
-    [GROUP_TOPIC]      = "topic",
-    [GROUP_START]      = "start",
-    [GROUP_LEASE]      = "lease",
-    [GROUP_RETRY]      = "retry",
-    [GROUP_ATTEMPTS]   = "attempts",
-    [GROUP_IN_FLIGHT]  = "in_flight",
-    [GROUP_ORDERED_BY] = "ordered_by",
-    [GROUP_LIMIT]      = "limit",
-    [GROUP_WAIT]       = "wait",
-    [GROUP_DELAY]      = "delay",
+    [GROUP_TOPIC]       = "topic",
+    [GROUP_START]       = "start",
+    [GROUP_LEASE]       = "lease",
+    [GROUP_RETRY]       = "retry",
+    [GROUP_ATTEMPTS]    = "attempts",
+    [GROUP_IN_FLIGHT]   = "in_flight",
+    [GROUP_MAX_DELIVER] = "max-deliver",
+    [GROUP_PER_WORKER]  = "per_worker",
+    [GROUP_ORDERED_BY]  = "ordered_by",
+    [GROUP_LIMIT]       = "limit",
+    [GROUP_WAIT]        = "wait",
+    [GROUP_DELAY]       = "delay",
+    [GROUP_ATTEMPT]     = "attempt",
 };
 
 /* ---- parameters ---- */
@@ -124,6 +131,7 @@ group_ask_show(const struct group *g, struct buf *out)
     number(out, "retry_ms", o->retry_ms);
     number(out, "attempts", o->attempts);
     number(out, "in_flight", o->in_flight);
+    number(out, "per_worker", o->per_worker);
     number(out, "ordered_by", o->ordered_by);
     if (!s->known)
         return;
@@ -171,10 +179,16 @@ read_options(const struct group_ask *ask, struct group_options *o, struct group_
         return refuse_parameter(w, "lease must be a time from 100ms to 1d");
     if (!read_ms(ask, GROUP_RETRY, &o->retry_ms))
         return refuse_parameter(w, "retry must be a time up to 1d");
-    if (!read_number(ask, GROUP_ATTEMPTS, ATTEMPTS_MAX, &o->attempts))
+    if (!read_number(ask, GROUP_MAX_DELIVER, ATTEMPTS_MAX, &o->attempts) ||
+        !read_number(ask, GROUP_ATTEMPTS, ATTEMPTS_MAX, &o->attempts))
         return refuse_parameter(w, "attempts must be a number from 1 to 1000000");
     if (!read_number(ask, GROUP_IN_FLIGHT, GROUP_OPEN_MAX, &o->in_flight))
         return refuse_parameter(w, "in_flight must be a number from 1 to 10000");
+    if (is_given(ask, GROUP_PER_WORKER) &&
+        (!str_to_u64(ask->given[GROUP_PER_WORKER], &o->per_worker) ||
+         o->per_worker > GROUP_OPEN_MAX))
+        return refuse_parameter(w,
+                                "per_worker must be a number from 1 to 10000, or 0 for no limit");
     return true;
 }
 
@@ -204,9 +218,12 @@ read_start(const struct server *s, const struct group_ask *ask, struct group_mad
         made->start = server_vector(s);
     else if (str_to_ms(start, &ms) && ms <= UINT64_C(100000) * DAY_MS)
         made->since.ms = server_wall(s).ms - (int64_t)ms;
-    else if (!str_eq(start, STR("earliest")))
-        return refuse_parameter(w, "start must be latest, earliest, or a time such as 10m");
-    return true;
+    else if (!str_eq(start, STR("earliest")) &&
+             !(when_is_moment(start) && when_read(start, server_wall(s), &made->since)))
+        return refuse_parameter(
+            w, "start must be latest, earliest, or a time such as 10m or 2026-01-02T15:04:05Z");
+    return made->since.ms <= server_wall(s).ms ||
+           refuse_parameter(w, "start lies ahead by this broker's clock: use latest to begin now");
 }
 
 static bool
@@ -231,7 +248,8 @@ static bool
 is_same(const struct group_options *a, const struct group_options *b)
 {
     return a->lease_ms == b->lease_ms && a->retry_ms == b->retry_ms && a->attempts == b->attempts &&
-           a->in_flight == b->in_flight && a->ordered_by == b->ordered_by;
+           a->in_flight == b->in_flight && a->ordered_by == b->ordered_by &&
+           a->per_worker == b->per_worker;
 }
 
 static bool
@@ -247,6 +265,11 @@ read_definition(const struct conn *c, const struct group_ask *ask, const struct 
     if (!read_filter(c, ask, g, made, w) || !read_options(ask, &made->options, w) ||
         !read_order(ask, g, &made->options, w) || (!g && !read_start(s, ask, made, w)))
         return false;
+    if (is_given(ask, GROUP_PER_WORKER) && made->options.per_worker > 0 &&
+        !server_may_limit_workers(s))
+        return refuse(w, 409, "older_broker",
+                      "a broker of an older release is reachable, which does not know per_worker: "
+                      "upgrade it first");
     return g || groups_count(server_groups(s)) < GROUPS_MAX ||
            refuse(w, 507, "too_many", "there are 1000 groups: remove some first");
 }
@@ -285,30 +308,37 @@ group_ask_take(const struct group_ask *ask, struct group_take *take, struct grou
 
 /* ---- what became of them ---- */
 
+/* `before` is the text of the id before it, which *m still holds: most have the same stream. */
 static bool
-read_id(struct str text, struct mark *m)
+read_id(struct str text, struct str before, struct mark *m)
 {
-    size_t dash = str_index(text, '-');
-    *m          = (struct mark){0};
-    for (size_t i = 0; i < dash; i++) {
+    enum { DASH = DIGITS_HEX64 };
+    if (text.n <= DASH || text.p[DASH] != '-')
+        return false;
+    bool is_known = before.n > 0 && memcmp(text.p, before.p, DASH) == 0;
+    for (size_t i = 0; i < DASH && !is_known; i++) {
         uint8_t c = text.p[i];
-        if (i == 16 || !((c >= '0' && c <= '9') || (c >= 'a' && c <= 'f')))
+        if (!((c >= '0' && c <= '9') || (c >= 'a' && c <= 'f')))
             return false;
         m->stream = m->stream << 4 | (uint64_t)(c <= '9' ? c - '0' : c - 'a' + 10);
     }
-    return dash == 16 && str_to_u64(str_cut(text, dash + 1, text.n), &m->seq);
+    return str_to_u64((struct str){text.p + DASH + 1, text.n - DASH - 1}, &m->seq);
 }
 
-static bool
-are_ids(struct str ids)
+/* *marks by mem_free(), in any case.  How many there are; 0: one of them is no id. */
+static size_t
+read_ids(struct str ids, struct mark **marks)
 {
-    struct str  one;
-    struct mark m;
-    bool        any = false;
-    for (; str_next_item(&ids, &one); any = true)
-        if (!read_id(one, &m))
-            return false;
-    return any;
+    struct str  one, before = {0};
+    struct mark m     = {0};
+    size_t      count = 0;
+    *marks            = mem_new((ids.n / ID_BYTES_MIN + 1) * sizeof **marks);
+    for (; str_next_item(&ids, &one); before = one) {
+        if (!read_id(one, before, &m))
+            return 0;
+        (*marks)[count++] = m;
+    }
+    return count;
 }
 
 bool
@@ -321,26 +351,32 @@ group_ask_settles(struct str verb)
 bool
 group_ask_strays(const struct group *g, const struct group_ask *ask)
 {
-    struct str        ids = ask->ids, one;
-    struct mark       m;
+    struct mark      *marks;
     struct group_hand hand;
-    while (str_next_item(&ids, &one))
-        if (read_id(one, &m) && !group_is_done(g, m) && !group_holder(g, m, &hand))
-            return true;
-    return false;
+    size_t            count  = read_ids(ask->ids, &marks);
+    bool              strays = false;
+    for (size_t i = 0; i < count && !strays; i++)
+        strays = !group_holder(g, marks[i], &hand) && !group_is_done(g, marks[i]);
+    mem_free(marks);
+    return strays;
 }
 
 static void
-say_not_leased(struct group_settled *s, uint32_t count, struct mark first)
+say_not_leased(const struct group *g, struct group_settled *s, uint32_t count, struct mark first)
 {
-    char id[MARK_TEXT_BYTES], more[32] = "";
+    char              id[MARK_TEXT_BYTES], more[32] = "";
+    struct group_hand hand;
     mark_text(first, id);
     if (count > 1)
         snprintf(more, sizeof more, " (and %u more)", count - 1);
     s->first = first;
     refuse(&s->not_leased, 409, "not_leased", "");
-    snprintf(s->not_leased.why, sizeof s->not_leased.why,
-             "no worker of this broker has the message %s%s", id, more);
+    if (group_holder(g, first, &hand))
+        snprintf(s->not_leased.why, sizeof s->not_leased.why,
+                 "your lease of the message %s%s has ended", id, more);
+    else
+        snprintf(s->not_leased.why, sizeof s->not_leased.why,
+                 "no worker of this broker has the message %s%s", id, more);
 }
 
 void
@@ -363,26 +399,32 @@ group_ask_settle(const struct conn *c, struct group *g, struct str verb,
     struct mono         now     = server_now(conn_server(c));
     bool                extends = str_eq(verb, STR("extend"));
     struct group_ending how     = {GROUP_DONE, UINT64_MAX, "its worker refused it"};
-    uint64_t            lease   = 0;
-    uint32_t            unknown = 0;
-    struct str          ids     = ask->ids, one;
-    struct mark         m, first = {0};
+    uint64_t            lease = 0, attempt = 0;
+    uint64_t worker = str_eq(verb, STR("done")) ? 0 : server_group_worker(c); /* late work counts */
+    uint32_t unknown = 0;
+    struct mark *marks, first = {0};
     if (str_eq(verb, STR("fail")) || str_eq(verb, STR("later")))
         how.end = str_eq(verb, STR("fail")) ? GROUP_FAILED : GROUP_LATER;
     *s = (struct group_settled){0};
     if (!read_ms(ask, GROUP_DELAY, &how.delay_ms) || !read_ms(ask, GROUP_LEASE, &lease))
         return refuse_parameter(wrong, "delay and lease must be times up to 1d");
-    if (!are_ids(ids))
-        return refuse_parameter(wrong, "id must be the ids of messages, with commas between them");
-    while (str_next_item(&ids, &one)) {
-        read_id(one, &m);
-        enum err e = extends ? group_extend(g, m, lease, now) : group_settle(g, m, &how, now);
+    if (!read_number(ask, GROUP_ATTEMPT, UINT32_MAX, &attempt))
+        return refuse_parameter(wrong, "attempt must be the number that came with the messages");
+    size_t count = read_ids(ask->ids, &marks);
+    for (size_t i = 0; i < count; i++) {
+        struct mark m = marks[i];
+        enum err    e = group_is_taken_over(g, m, attempt, worker) ? ERR_NOTFOUND
+                        : extends                                  ? group_extend(g, m, lease, now)
+                                                                   : group_settle(g, m, &how, now);
         s->done += e == ERR_OK;
         s->already += e == ERR_STALE;
         if (e == ERR_NOTFOUND && unknown++ == 0)
             first = m;
     }
+    mem_free(marks);
+    if (count == 0)
+        return refuse_parameter(wrong, "id must be the ids of messages, with commas between them");
     if (unknown > 0)
-        say_not_leased(s, unknown, first);
+        say_not_leased(g, s, unknown, first);
     return true;
 }

@@ -12,11 +12,14 @@ enum group_parameter {
     GROUP_LEASE,
     GROUP_RETRY,
     GROUP_ATTEMPTS,
+    GROUP_MAX_DELIVER, /* as other brokers call the attempts */
     GROUP_IN_FLIGHT,
+    GROUP_PER_WORKER,
     GROUP_ORDERED_BY,
     GROUP_LIMIT,
     GROUP_WAIT,
     GROUP_DELAY,
+    GROUP_ATTEMPT,
     GROUP_PARAMETERS
 };
 extern const char *const group_parameter_name[GROUP_PARAMETERS];

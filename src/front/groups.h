@@ -10,6 +10,8 @@ struct server;
 struct groups *server_groups(const struct server *s);
 /* Not while a broker of an older release is in reach. */
 bool server_may_group(const struct server *s);
+/* A broker of an earlier release would misread `per_worker`. */
+bool server_may_limit_workers(const struct server *s);
 #define GROUP_OLDER_BROKER                                                                         \
     "a broker of an older release is reachable, which knows no work groups: 'hearsay status' "     \
     "names it; upgrade it first"
@@ -47,6 +49,9 @@ typedef void group_crew_found(struct conn *c, const struct group_crew *crew);
 /* found() follows, unless the conn ends.  `of`: only who has this message; or NULL. */
 void server_find_workers(struct conn *c, const struct group *g, const struct mark *of,
                          group_crew_found *found);
+/* For group_is_taken_over(); 0: the conn does not keep what it takes, so it may speak for anybody.
+ */
+uint64_t server_group_worker(const struct conn *c);
 /* Can be stored what will be settled?  False: BUSY, before anything is: see front.h. */
 bool server_group_has_room(struct conn *c);
 /* What was settled is stored: answer(ref) follows.  NOTFOUND: there is nothing to store. */
@@ -59,8 +64,8 @@ bool server_has_group(const struct server *s, struct str name, struct str filter
  * people. */
 void server_group_work(struct conn *c, struct str group, struct str worker, uint32_t want,
                        group_given *given);
-/* If it is leased still. */
-void server_group_settle(struct conn *c, uint64_t group, struct mark m,
+/* If it is leased still; and, unless it is done, in this attempt and to this conn. */
+void server_group_settle(struct conn *c, uint64_t group, struct mark m, uint32_t attempt,
                          const struct group_ending *how);
 
 #endif

@@ -1,6 +1,6 @@
 /* What is written of work groups: core/groups.h makes the records. */
 #include "core/vector.h"
-#include "server/server_groups.h"
+#include "server/server_readers.h"
 
 bool
 server_may_group(const struct server *s)
@@ -8,10 +8,17 @@ server_may_group(const struct server *s)
     return broker_may_group(s->broker, server_now(s));
 }
 
+bool
+server_may_limit_workers(const struct server *s)
+{
+    return broker_all_know_runs(s->broker, server_now(s));
+}
+
 void
 server_group_told(struct server *s, const struct record *r)
 {
     groups_told(server_groups(s), r, server_now(s));
+    leftovers_told(&s->groups->leftovers, r);
     server_groups_wake(s);
 }
 

@@ -1,9 +1,8 @@
 /* server_groups.c - work groups: core/groups.h decides, this file reads and writes the log for it.
  *
- * A reader is a session without a conn.  For each group that this broker hands out, one reads the
- * messages that workers can take now, and another counts what lies behind.  Others read what this
- * broker's workers were given, since a grant only names the messages. */
-#include "server/server_readers.h"
+ * For each group that this broker hands out, one reader reads the messages that workers can take
+ * now, and another counts what lies behind.  server_shifts.c brings messages to the workers. */
+#include "server/server_groups.h"
 
 #include "base/check.h"
 #include "base/mem.h"
@@ -16,6 +15,7 @@
 #include "core/vector.h"
 #include "io/entropy.h"
 #include "server/server_delays.h"
+#include "server/server_readers.h"
 #include "server/server_workers.h"
 
 #include <stdio.h>
@@ -59,7 +59,12 @@ server_groups_wake(struct server *s)
 static void
 on_tick(void *ctx)
 {
-    server_groups_wake(ctx);
+    struct server *s = ctx;
+    LIST_EACH(at, &s->groups->all)
+    {
+        recent_tend(&LIST_OF(at, struct reader, in)->recent);
+    }
+    server_groups_wake(s);
 }
 
 /* ---- at a start ---- */
@@ -82,6 +87,8 @@ recall(void *ctx, const struct record *r)
     if (str_eq(r->origin, broker_origin(own->server->broker)) && groups_writer(r->key) != 0)
         own->writer = groups_writer(r->key);
     groups_told(server_groups(own->server), r, server_now(own->server));
+    if (groups_writer(r->key) != 0)
+        leftovers_told(&own->server->groups->leftovers, r);
 }
 
 void
@@ -96,6 +103,7 @@ server_groups_open(struct server *s, uint64_t nonce)
     list_init(&h->all);
     list_init(&h->awake);
     server_workers_open(s);
+    leftovers_init(&h->leftovers, s);
     if (store_promises_each(s->store, STR(GROUP_RECORDS), recall, &own) != ERR_OK)
         tracef(TRACE_WARN, "the work groups could not be read from the disk: check it. Messages "
                            "that were finished may be handed out again");
@@ -112,8 +120,10 @@ reader_end(struct server *s, struct reader *r)
     list_remove(&r->in);
     list_remove(&r->awake);
     mem_free(r->wanted);
+    recent_clear(&r->recent);
     pool_give(&s->groups->readers, r);
-    server_step(s, &fact);
+    if (fact.unsubscribe.session != 0)
+        server_step(s, &fact);
 }
 
 void
@@ -122,10 +132,12 @@ server_groups_close(struct server *s)
     if (!s->groups)
         return;
     server_workers_close(s);
+    leftovers_fini(&s->groups->leftovers);
     groups_free(s->groups->groups);
     LIST_EACH(at, &s->groups->all)
     {
         mem_free(LIST_OF(at, struct reader, in)->wanted);
+        recent_clear(&LIST_OF(at, struct reader, in)->recent);
     }
     pool_fini(&s->groups->readers);
     mem_free(s->groups);
@@ -143,7 +155,9 @@ again_topic(const struct group *g, char text[AGAIN_BYTES])
 void
 reader_restore_topic(const struct group *g, struct entry *e)
 {
-    char       text[AGAIN_BYTES];
+    char text[AGAIN_BYTES];
+    if (e->topic.n == 0 || e->topic.p[0] != '$')
+        return;
     struct str again = again_topic(g, text);
     again.n--;
     if (str_starts(e->topic, again))
@@ -151,21 +165,37 @@ reader_restore_topic(const struct group *g, struct entry *e)
 }
 
 struct reader *
-reader_open(struct server *s, const struct group *g, enum reader_kind kind,
-            const struct vector *from, struct wall since, uint64_t lsn)
+reader_new(struct server *s, uint64_t group, enum reader_kind kind)
 {
-    char             text[AGAIN_BYTES];
-    struct reader   *r        = pool_take(&s->groups->readers);
-    const struct str filter[] = {group_filter(g), again_topic(g, text)};
-    struct fact      fact     = {.kind = FACT_SUBSCRIBE};
+    struct reader *r = pool_take(&s->groups->readers);
     if (!r)
         return NULL;
-    fact.subscribe.filter       = filter;
-    fact.subscribe.filter_count = 2;
-    fact.subscribe.ref          = READER_REF | pool_handle(r);
-    fact.subscribe.from         = FROM_CURSOR;
-    fact.subscribe.cursor       = *from;
-    fact.subscribe.cursor_stamp = server_stamp(s);
+    r->kind         = kind;
+    r->group        = group;
+    r->until        = mono_after(server_now(s), READ_MS);
+    r->recent.bytes = &s->groups->recent_bytes;
+    list_init(&r->in);
+    list_init(&r->awake);
+    list_push_back(&s->groups->all, &r->in);
+    list_push_back(&s->groups->awake, &r->awake);
+    return r;
+}
+
+bool
+reader_begin(struct server *s, struct reader *r, const struct vector *from, struct wall since,
+             uint64_t lsn)
+{
+    char                text[AGAIN_BYTES];
+    const struct group *g        = groups_by_id(server_groups(s), r->group);
+    const struct str    filter[] = {group_filter(g), again_topic(g, text)};
+    struct fact         fact     = {.kind = FACT_SUBSCRIBE};
+    fact.subscribe.filter        = filter;
+    fact.subscribe.filter_count  = 2;
+    fact.subscribe.ref           = READER_REF | pool_handle(r);
+    fact.subscribe.from          = FROM_CURSOR;
+    fact.subscribe.counts        = r->kind == COUNTS_GROUP;
+    fact.subscribe.cursor        = *from;
+    fact.subscribe.cursor_stamp  = server_stamp(s);
     if (from->count == 0) {
         fact.subscribe.from  = since.ms != 0 ? FROM_SINCE : FROM_EARLIEST;
         fact.subscribe.since = since;
@@ -175,19 +205,8 @@ reader_open(struct server *s, const struct group *g, enum reader_kind kind,
         fact.subscribe.lsn  = lsn;
     }
     struct fact_answer a = server_step(s, &fact);
-    if (a.err != ERR_OK) {
-        pool_give(&s->groups->readers, r);
-        return NULL;
-    }
-    r->kind    = kind;
-    r->session = a.id;
-    r->group   = group_id(g);
-    r->until   = mono_after(server_now(s), READ_MS);
-    list_init(&r->in);
-    list_init(&r->awake);
-    list_push_back(&s->groups->all, &r->in);
-    list_push_back(&s->groups->awake, &r->awake);
-    return r;
+    r->session           = a.err == ERR_OK ? a.id : 0;
+    return a.err == ERR_OK;
 }
 
 void
@@ -232,8 +251,7 @@ reader_pull(struct server *s, struct reader *r, struct entry *e)
 
 /* ---- the coordinator ---- */
 
-/* Of who reads what can be handed out; NULL: this broker does not. */
-static struct reader *
+struct reader *
 reader_of(const struct server *s, struct group *g)
 {
     return pool_find(&s->groups->readers, *group_ref(g));
@@ -243,9 +261,10 @@ reader_of(const struct server *s, struct group *g)
 static bool
 is_for(const struct group *g, struct entry *e)
 {
+    bool is_plain = e->topic.n > 0 && e->topic.p[0] != '$'; /* the session has matched it */
     reader_restore_topic(g, e);
     return e->gap_to == 0 && e->live == 0 && e->topic.n > 0 &&
-           filter_match(group_filter(g), e->topic);
+           (is_plain || filter_match(group_filter(g), e->topic));
 }
 
 static void
@@ -256,15 +275,19 @@ read_group(struct server *s, struct reader *r, struct group *g)
     if (r->kind == COUNTS_GROUP)
         wanted = PULLS_MAX;
     while (wanted > 0 && reader_pull(s, r, &e)) {
+        if (r->kind == COUNTS_GROUP && e.live == 0 && e.lost > 0) /* it stands for so many */
+            group_count(g, e.lost);
         if (!is_for(g, &e))
             continue;
         wanted--;
         if (r->kind == COUNTS_GROUP) {
-            group_count(g);
+            group_count(g, 1);
             continue;
         }
-        if (!entry_is_expired(&e, s->wall)) /* else it counts as removed */
+        if (!entry_is_expired(&e, s->wall)) { /* else it counts as removed */
             group_read(g, e.mark, e.wall, e.topic, e.lsn);
+            recent_add(&r->recent, &e);
+        }
         if (wanted == 0) /* some may have to wait for others */
             wanted = group_wanted(g);
     }
@@ -279,20 +302,33 @@ read_group(struct server *s, struct reader *r, struct group *g)
         group_is_read(g);
 }
 
+/* NULL: there are too many readers, or sessions. */
+static struct reader *
+open_at_start(struct server *s, const struct group *g, enum reader_kind kind)
+{
+    struct wall          since;
+    const struct vector *from = group_start(g, &since);
+    struct reader       *r    = reader_new(s, group_id(g), kind);
+    if (!r || reader_begin(s, r, from, since, 0))
+        return r;
+    reader_end(s, r);
+    return NULL;
+}
+
 /* Both begin at one place, so that the difference between them counts. */
 static void
 open_office(struct server *s, struct group *g)
 {
-    struct wall          since;
-    const struct vector *from = group_start(g, &since);
-    struct reader       *r    = reader_open(s, g, READS_GROUP, from, since, 0);
-    *group_ref(g)             = r ? pool_handle(r) : 0;
-    struct reader *counter    = r ? reader_open(s, g, COUNTS_GROUP, from, since, 0) : NULL;
+    struct reader *r       = open_at_start(s, g, READS_GROUP);
+    *group_ref(g)          = r ? pool_handle(r) : 0;
+    struct reader *counter = r ? open_at_start(s, g, COUNTS_GROUP) : NULL;
     if (counter)
         r->worker = pool_handle(counter);
     else if (r)
         reader_end(s, r); /* it is tried again */
 }
+
+/* ---- what core wants ---- */
 
 static void
 send(struct server *s, struct group_act *act)
@@ -385,6 +421,10 @@ server_groups_turn(struct server *s)
     struct addr        members[MEMBERS_MAX];
     if (!h->has_news)
         return;
+    /* What workers have settled goes to the disk first: their next messages are read meanwhile. */
+    h->has_yielded = s->dirty && !h->has_yielded;
+    if (h->has_yielded)
+        return;
     h->has_news = false;
     server_workers_turn(s);
     bool is_asked = server_has_delays(s) || groups_owe(h->groups);
@@ -400,6 +440,7 @@ server_groups_turn(struct server *s)
                                   .token      = bully_token(broker_bully(s->broker)),
                                   .count      = server_groups_near(s, members),
                                   .at         = members,
+                                  .has_older  = !broker_all_know_runs(s->broker, server_now(s)),
                                   .is_full    = !broker_disk_works(s->broker)};
     if (!server_may_group(s))
         return;

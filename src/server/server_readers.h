@@ -4,13 +4,16 @@
 #ifndef SERVER_SERVER_READERS_H
 #define SERVER_SERVER_READERS_H
 
+#include "server/recent.h"
 #include "server/server_groups.h"
+#include "server/server_leftovers.h"
 #include "server/server_workers.h"
 
 enum reader_kind { READS_GROUP, COUNTS_GROUP, READS_RUN, READS_DEAD };
 
 struct wanted {
     struct mark mark;
+    uint64_t    lsn; /* 0: not known */
     uint32_t    attempt;
     bool        is_found;
 };
@@ -18,15 +21,17 @@ struct wanted {
 struct reader {
     struct list      in, awake; /* all; those that may have something */
     enum reader_kind kind;
-    uint64_t         session, group;
+    uint64_t         session; /* 0: a run that has not needed one yet */
+    uint64_t         group;
     uint64_t         worker; /* RUN; GROUP: who counts */
     uint64_t         shift;  /* RUN: its serial */
     bool             is_at_end;
     const char      *reason; /* DEAD */
     struct wanted   *wanted;
-    uint64_t         lsn; /* RUN: of the first that is wanted; 0: not known */
     uint32_t         count, left;
+    uint32_t         next; /* all that are wanted before it were found */
     struct mono      until;
+    struct recent    recent; /* GROUP */
 };
 
 struct group_home {
@@ -35,16 +40,24 @@ struct group_home {
     struct list       all, awake;
     struct loop_timer tick;
     bool              has_news;
-    uint64_t          shifts; /* so many there were */
+    bool              has_yielded; /* the last turn did nothing, so that a batch was sealed first */
+    uint64_t          shifts;      /* so many there were */
     struct crew       crew;
+    struct leftovers  leftovers;
+    size_t            recent_bytes;
 };
 
 /* ---- server_groups.c ---- */
 
-/* NULL: there are too many readers, or sessions. */
-struct reader *reader_open(struct server *s, const struct group *g, enum reader_kind kind,
-                           const struct vector *from, struct wall since, uint64_t lsn);
-void           reader_end(struct server *s, struct reader *r);
+/* It has no session yet.  NULL: there are too many readers. */
+struct reader *reader_new(struct server *s, uint64_t group, enum reader_kind kind);
+/* Opens its session at `lsn` if that is in memory, else behind `from`, or at `since` if `from` is
+ * empty.  False: there are too many sessions. */
+bool reader_begin(struct server *s, struct reader *r, const struct vector *from, struct wall since,
+                  uint64_t lsn);
+void reader_end(struct server *s, struct reader *r);
+/* The reader that hands out the messages of the group; NULL: another broker does. */
+struct reader *reader_of(const struct server *s, struct group *g);
 /* False: nothing now. */
 bool reader_pull(struct server *s, struct reader *r, struct entry *e);
 /* A dead letter that was sent back gets the topic that it had at first. */

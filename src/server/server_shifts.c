@@ -1,11 +1,13 @@
 /* server_shifts.c - the messages that a work group gives to the workers of this broker.
  *
  * A shift is one wait of a conn for messages.  A run is a part of what it was granted: messages of
- * one stream that lie close together.  A reader finds them, since a grant only names them. */
+ * one stream that lie close together.  A grant only names them: the coordinator has just read
+ * them (recent.h), and any other broker reads them from its log. */
 #include "server/server_readers.h"
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "core/journal.h"
 #include "core/types_expiry.h"
 #include "core/vector.h"
 
@@ -148,16 +150,60 @@ bury(struct server *s, const struct reader *r, const struct wanted *w, const str
         settle(s, r, w->mark, err == ERR_OK ? GROUP_DONE : GROUP_BACK);
 }
 
+/* The first that is not found yet; NULL: all are. */
 static struct wanted *
-find_wanted(const struct reader *r, const struct entry *e)
+next_wanted(struct reader *r)
 {
-    for (uint32_t i = 0; i < r->count; i++) {
-        struct wanted *w = &r->wanted[i];
+    while (r->next < r->count && r->wanted[r->next].is_found)
+        r->next++;
+    return r->next < r->count ? &r->wanted[r->next] : NULL;
+}
+
+static struct wanted *
+find_wanted(struct reader *r, const struct entry *e)
+{
+    for (struct wanted *w = next_wanted(r); w && w < r->wanted + r->count; w++)
         if (!w->is_found && w->mark.stream == e->mark.stream && w->mark.seq >= e->mark.seq &&
             w->mark.seq <= (e->gap_to != 0 ? e->gap_to : e->mark.seq))
             return w;
-    }
     return NULL;
+}
+
+/* Gives what the coordinator has just read, up to the first message that is not among it. */
+static void
+give_recent(struct server *s, struct reader *r)
+{
+    struct reader       *office = reader_of(s, groups_by_id(server_groups(s), r->group));
+    const struct stream *stream = journal_find(broker_journal(s->broker), r->wanted->mark.stream);
+    for (struct wanted *w; office && stream && (w = next_wanted(r)) && !is_full(s, r);) {
+        const struct entry *found = recent_find(&office->recent, w->lsn);
+        if (!found)
+            return;
+        struct entry e = *found;
+        e.origin       = stream->origin;
+        give(s, r, w, &e);
+    }
+}
+
+/* Opens a session right before the first message that is still wanted.  False: there is no room. */
+static bool
+begin_run(struct server *s, struct reader *r)
+{
+    struct mark   before = {r->wanted->mark.stream, UINT64_MAX};
+    uint64_t      lsn    = UINT64_MAX;
+    struct vector from;
+    for (const struct wanted *w = r->wanted; w < r->wanted + r->count; w++) {
+        if (!w->is_found && w->mark.seq <= before.seq)
+            before.seq = w->mark.seq - 1;
+        if (!w->is_found && w->lsn < lsn)
+            lsn = w->lsn;
+    }
+    vector_init(&from);
+    bool has_begun = vector_copy(&from, server_vector(s)) == ERR_OK &&
+                     vector_set(&from, before) == ERR_OK &&
+                     reader_begin(s, r, &from, (struct wall){0}, lsn);
+    vector_fini(&from);
+    return has_begun;
 }
 
 /* What could not be buried is tried again when its lease ends once more. */
@@ -166,6 +212,10 @@ shift_read_run(struct server *s, struct reader *r)
 {
     struct entry   e;
     struct wanted *w;
+    if (r->session == 0)
+        give_recent(s, r);
+    if (r->session == 0 && r->left > 0 && !is_full(s, r) && !begin_run(s, r))
+        shift_give_back(s, r); /* others may have room for it */
     while (r->left > 0 && !is_full(s, r) && reader_pull(s, r, &e)) {
         reader_restore_topic(groups_by_id(server_groups(s), r->group), &e);
         while ((w = find_wanted(r, &e))) {
@@ -186,31 +236,12 @@ shift_read_run(struct server *s, struct reader *r)
 
 /* ---- what core wants ---- */
 
-/* Where a session has to begin that wants these messages, and no others that are here. */
-static bool
-place_of(const struct server *s, const struct reader *like, struct vector *from)
-{
-    bool fits = vector_copy(from, server_vector(s)) == ERR_OK;
-    for (uint32_t i = 0; fits && i < like->count; i++) {
-        struct mark m = like->wanted[i].mark;
-        if (vector_seq(from, m.stream) >= m.seq || i == 0)
-            fits = vector_set(from, (struct mark){m.stream, m.seq - 1}) == ERR_OK;
-    }
-    return fits;
-}
-
 void
 shift_start_run(struct server *s, struct reader *like)
 {
-    struct group  *g = groups_by_id(server_groups(s), like->group);
-    struct vector  from;
-    struct reader *r = NULL;
     if (like->count == 0)
         return;
-    vector_init(&from);
-    if (place_of(s, like, &from))
-        r = reader_open(s, g, like->kind, &from, (struct wall){0}, like->lsn);
-    vector_fini(&from);
+    struct reader *r = reader_new(s, like->group, like->kind);
     if (r) {
         r->worker = like->worker;
         r->shift  = like->shift;
@@ -239,23 +270,21 @@ shift_add(struct server *s, struct reader *next, const struct group_act *act)
 {
     if (!goes_along(next, act))
         shift_start_run(s, next);
-    const struct shift *shift = find_shift(pool_find(&s->conns, act->worker), act->group);
-    if (next->count == 0 && shift)
-        next->shift = shift->serial;
-    next->kind          = act->kind == GROUP_GIVE ? READS_RUN : READS_DEAD;
-    next->group         = act->group;
-    next->worker        = act->worker;
-    next->reason        = act->reason;
+    if (next->count == 0) {
+        const struct shift *shift = find_shift(pool_find(&s->conns, act->worker), act->group);
+        next->shift               = shift ? shift->serial : 0;
+        next->kind                = act->kind == GROUP_GIVE ? READS_RUN : READS_DEAD;
+        next->group               = act->group;
+        next->worker              = act->worker;
+        next->reason              = act->reason;
+        next->wanted              = mem_resize(NULL, RUN_MAX * sizeof *next->wanted);
+    }
     struct shift *waits = shift_of(s, next);
     if (waits) {
         waits->left++;
         next->left++;
     }
-    if (next->count == 0 || act->lsn < next->lsn)
-        next->lsn = act->lsn;
-    if (!next->wanted)
-        next->wanted = mem_new(RUN_MAX * sizeof *next->wanted);
-    next->wanted[next->count++] = (struct wanted){act->mark, act->attempt, false};
+    next->wanted[next->count++] = (struct wanted){act->mark, act->lsn, act->attempt, false};
 }
 
 void

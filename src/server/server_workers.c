@@ -146,11 +146,20 @@ server_group_unseen(struct conn *c, uint64_t group, struct mono since)
     group_take_back(groups_by_id(server_groups(c->server), group), pool_handle(c), since);
 }
 
+uint64_t
+server_group_worker(const struct conn *c)
+{
+    return c->works ? pool_handle(c) : 0;
+}
+
 void
-server_group_settle(struct conn *c, uint64_t group, struct mark m, const struct group_ending *how)
+server_group_settle(struct conn *c, uint64_t group, struct mark m, uint32_t attempt,
+                    const struct group_ending *how)
 {
     struct server *s = c->server;
-    (void)!group_settle(groups_by_id(server_groups(s), group), m, how, server_now(s));
+    struct group  *g = groups_by_id(server_groups(s), group);
+    if (how->end == GROUP_DONE || !group_is_taken_over(g, m, attempt, pool_handle(c)))
+        (void)!group_settle(g, m, how, server_now(s));
     server_groups_wake(s);
 }
 

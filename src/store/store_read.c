@@ -38,14 +38,15 @@ static const char *const text_of[READING_COUNT] = {
     [READ_BATCH] =
         "SELECT first, last, lsn, lamport_first, wall_ms, received_ms, flags, prev,"
         " chain, deps FROM batches WHERE stream = ?1 AND first <= ?2 ORDER BY first DESC LIMIT 1",
-    [READ_BATCH_UP] = "SELECT lsn, CASE WHEN flags & 4 THEN last ELSE first END"
-                      " FROM batches WHERE stream = ?1 AND first >= ?2"
-                      " ORDER BY first LIMIT 1",
-    [READ_AT]       = "SELECT lsn, stream, seq FROM messages WHERE lsn >= ?1 ORDER BY lsn LIMIT 1",
-    [READ_MESSAGES] = MESSAGE_COLUMNS " WHERE lsn >= ?1 AND lsn <= ?2 ORDER BY lsn",
-    [READ_MESSAGE]  = MESSAGE_COLUMNS " WHERE lsn = ?1",
-    [READ_DIGESTS]  = "SELECT lsn, stream, seq FROM messages WHERE lsn >= ?1 AND lsn <= ?2"
-                      " AND " ROW_IS_BARE " ORDER BY lsn LIMIT ?3",
+    [READ_BATCH_UP]  = "SELECT lsn, CASE WHEN flags & 4 THEN last ELSE first END"
+                       " FROM batches WHERE stream = ?1 AND first >= ?2"
+                       " ORDER BY first LIMIT 1",
+    [READ_AT]        = "SELECT lsn, stream, seq FROM messages WHERE lsn >= ?1 ORDER BY lsn LIMIT 1",
+    [READ_MESSAGES]  = MESSAGE_COLUMNS " WHERE lsn >= ?1 AND lsn <= ?2 ORDER BY lsn",
+    [READ_TOPICS_OF] = "SELECT topic FROM messages WHERE lsn >= ?1 AND lsn <= ?2",
+    [READ_MESSAGE]   = MESSAGE_COLUMNS " WHERE lsn = ?1",
+    [READ_DIGESTS]   = "SELECT lsn, stream, seq FROM messages WHERE lsn >= ?1 AND lsn <= ?2"
+                       " AND " ROW_IS_BARE " ORDER BY lsn LIMIT ?3",
     [READ_BEFORE] = "SELECT stream, seq, lamport, lsn, wall_ms, flags FROM messages WHERE lsn < ?1 "
                     "AND lsn >= ?2"
                     " ORDER BY lsn DESC",

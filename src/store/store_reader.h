@@ -28,6 +28,7 @@ enum reading {
     READ_BATCH_UP,      /* the first batch at or above a seq */
     READ_AT,            /* stream and seq at an lsn, or the next in use */
     READ_MESSAGES,
+    READ_TOPICS_OF,
     READ_MESSAGE, /* one, by its lsn */
     READ_DIGESTS, /* of which only the digest came */
     READ_BEFORE,  /* what lies before an lsn, backwards */

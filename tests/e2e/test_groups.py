@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import cluster as harness
 from client import Client
+from clocks import HOUR, Machine
 
 
 def call(broker, path, **wanted):
@@ -439,3 +440,92 @@ def test_only_topics_of_the_group_are_sent_back_to_it(broker):
     done(broker, again)
     assert take(broker, wait=0) == []
     harness.wait_for(lambda: show(broker).get("backlog") == 0, what="an empty group")
+
+
+def test_a_late_refusal_leaves_the_next_attempt_alone(broker):
+    # Broken if a worker whose lease had ended could end, or prolong, that of the worker after it.
+    make(broker, lease="100ms", retry="0s")
+    sent = broker.publish("t/a", "x")["id"]
+    assert take(broker)[0]["attempt"] == 1
+    make(broker, lease="1h")
+    assert take(broker)[0]["attempt"] == 2
+    for verb in ("fail", "later", "extend", "done"):
+        answer = call(broker, f"g/{verb}", id=sent, attempt=1)
+        assert (answer.status, answer.json().get("code")) == (409, "not_leased"), answer
+        assert f"your lease of the message {sent} has ended: 127.0.0.1:" in answer.json()["detail"]
+    for wrong in ("0", "x", ""):
+        assert "attempt must be" in call(broker, "g/fail", id=sent, attempt=wrong).json()["detail"]
+    assert call(broker, "g/done", id=sent, attempt=2).json() == {"settled": 1, "already_done": 0}
+    assert call(broker, "g/fail", id=sent, attempt=1).json() == {"settled": 0, "already_done": 1}
+
+
+def records_of(broker):
+    return broker.sqlite("SELECT key FROM promises WHERE key LIKE 'group/%/%' AND length(body) > 0")
+
+
+def test_a_removed_group_leaves_no_records(cluster):
+    # Broken if what workers had finished stayed on disk after the end of its group, at a broker that was away, too;
+    # or if the records of another group went with it.
+    away, here = cluster.make(2)
+    cluster.wait_coordinator(here)
+    make(here, "other", topic="u")
+    here.publish("u", "x")
+    done(here, *take(here, "other"), name="other")
+    others = records_of(here)
+    make(here)
+    wait_group(away)
+    for broker in (away, here) * 3:
+        broker.publish("t/a", "x")
+        done(broker, *take(broker))
+    assert len(records_of(away)) > len(others) + 3
+    assert away.stop() == 0
+    assert here.http("DELETE", "/groups/g").status == 200
+    away.start()
+    group = others[0].split("/")[1]
+    harness.wait_for(lambda: all({key.split("/")[1] for key in records_of(b)} == {group} for b in (away, here)),
+                     what="the end of the records")
+    assert set(others) <= set(records_of(here))
+    make(here, start="earliest")  # its namesake begins anew
+    assert len(take(here, limit=10)) > 0
+
+
+def test_records_of_a_broker_that_never_returns_go_too(cluster):
+    # Broken if another broker deleted them at once, while their writer may still use them; or never.
+    machine = Machine(cluster.folder)
+    gone, here = cluster.make(2, env=machine.env)
+    make(here)
+    wait_group(gone)
+    here.publish("t/a", "x")
+    done(gone, *take(gone))
+    harness.wait_for(lambda: records_of(here), what="the records")
+    assert gone.stop() == 0
+    assert here.http("DELETE", "/groups/g").status == 200
+    assert here.stop() == 0 and records_of(here) != []
+    machine.set_clock(2 * HOUR)
+    here.start()
+    harness.wait_for(lambda: records_of(here) == [], what="the end of the records")
+
+
+def test_a_backlog_on_disk_is_counted(cluster):
+    # Broken if the backlog were wrong when it is counted with the index of the log: for a frequent topic, for rare
+    # ones, or for a group that begins in the middle.
+    broker, = cluster.make(1, args=["--tail-bytes", "0"])
+
+    def fill(count):
+        rows = [{"topic": f"t/{i % 7}" if i % 10 == 0 else "u", "body": "x"} for i in range(count)]
+        answer = broker.http("POST", "/topics", "\n".join(map(json.dumps, rows)),
+                             {"Content-Type": "application/x-ndjson"})
+        assert answer.body.count(b'"id"') == count
+
+    fill(10000)
+    make(broker, "late", topic="%23")
+    fill(10000)
+    broker.restart()
+    make(broker, "rare", start="earliest")
+    make(broker, "frequent", topic="u", start="earliest")
+    wanted = {"rare": 2000, "frequent": 18000, "late": 10000}
+    harness.wait_for(lambda: {name: show(broker, name).get("backlog") for name in wanted} == wanted, what="the backlogs")
+    while wanted["rare"] > 0:
+        wanted["rare"] -= done(broker, *take(broker, "rare", limit=1000), name="rare")["settled"]
+    harness.wait_for(lambda: show(broker, "rare")["backlog"] == 0, what="an empty group")
+    assert show(broker, "rare")["removed"] == 0

@@ -194,3 +194,37 @@ def test_who_leaves_has_failed_at_nothing_that_it_never_saw(broker):
             for m in w.take(limit=25):
                 seen, lost = seen + 1, lost + m["attempt"] - 1
     assert lost <= 25 * (answered + 10)
+
+
+def test_a_late_refusal_is_known_by_its_connection(broker, worker):
+    # Broken if a worker whose lease had ended failed the attempt of the next one, or if a connection that takes
+    # nothing could not settle for others.
+    worker.ask("group", lease="100ms")
+    sent = broker.publish("t/a", "x")["id"]
+    assert worker.take()[0]["attempt"] == 1
+    with Worker(broker) as second, Worker(broker) as clerk:
+        second.ask("group", lease="1h")
+        assert second.take()[0]["attempt"] == 2
+        for verb in ("fail", "later", "extend"):
+            assert worker.ask(verb, id=sent).get("code") == "not_leased"
+        assert clerk.ask("extend", id=sent)["settled"] == second.ask("extend", id=sent, attempt=2)["settled"] == 1
+        assert worker.ask("done", id=sent)["settled"] == 1  # the work is done, however late
+
+
+def test_options_for_each_worker_and_for_the_start(broker, worker):
+    # Broken if a connection got more messages than per_worker, or if a group did not begin at the given moment.
+    for _ in range(5):
+        broker.publish("t/a", "x")
+    for wrong in (-1, 10001, "many"):
+        assert "per_worker must be" in worker.ask("group", per_worker=wrong)["error"]
+    worker.ask("group", per_worker=2, **{"max-deliver": 3})
+    assert [worker.ask("group")[name] for name in ("per_worker", "attempts")] == [2, 3]
+    first = worker.take(limit=10)
+    assert len(first) == 2 and worker.take(wait=0) == []
+    worker.tell("take", limit=10)  # it waits for room
+    assert call(broker, "g/done", id=first[0]["id"]).status == 200
+    assert len(worker.json_line()["messages"]) == 1
+    assert "start must be" in worker.ask("group", group="local", topic="t/#", start="2020-01-01T00:00")["error"]
+    assert "lies ahead" in worker.ask("group", group="future", topic="t/#", start="2200-01-01T00:00:00Z")["error"]
+    assert worker.ask("group", group="past", topic="t/#", start="2020-01-01T01:00:00+01:00")["new"]
+    assert len(worker.take(group="past", limit=10)) == 5

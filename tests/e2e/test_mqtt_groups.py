@@ -131,3 +131,20 @@ def test_other_shares_are_as_before(broker):
         broker.publish("t/a", "x")
         assert older.next().payload == other.next().payload == b"x"
         harness.wait_for(lambda: show(broker).get("backlog") == 1, what="the message of the group")
+
+
+def test_a_late_refusal_fails_no_other_attempt(broker):
+    # Broken if the PUBACK of a client whose lease had ended took the message from the next worker.
+    make(broker, lease="100ms", retry="0s")
+    slow = worker(broker, b"slow")
+    broker.publish("t/a", "1")
+    _, attempt, late = take(slow)
+    make(broker, lease="1h")
+    second = worker(broker, b"second")
+    assert (attempt, take(second)[1]) == (1, 2)
+    slow.send(packet(PUBACK, late + REFUSED))
+    broker.publish("t/a", "2")
+    assert take(slow)[:2] == (b"2", 1)
+    assert {w["worker"]: w["messages"] for w in show(broker)["workers"]} == {"slow": 1, "second": 1}
+    slow.close()
+    second.close()

@@ -13,16 +13,6 @@ refuse(const char *why)
     return (struct http_problem){400, "bad_parameter", why};
 }
 
-/* A moment by itself, wherever the broker is: a date, a time, and Z or an offset. */
-static bool
-read_moment(struct str text, struct wall now, struct wall *due)
-{
-    bool has_zone = text.n > 0 && (text.p[text.n - 1] | 0x20) == 'z';
-    for (size_t i = sizeof "2026-01-02T"; i < text.n; i++)
-        has_zone = has_zone || text.p[i] == '+' || text.p[i] == '-';
-    return has_zone && text.n > 10 && text.p[4] == '-' && when_read(text, now, due);
-}
-
 struct http_problem
 http_read_due(const struct server *s, const struct http_request *r, struct wall *due)
 {
@@ -40,7 +30,7 @@ http_read_due(const struct server *s, const struct http_request *r, struct wall 
         due->ms = now.ms + (int64_t)ms;
     if (!has_at)
         return FINE;
-    if (!read_moment(at, now, due))
+    if (!when_is_moment(at) || !when_read(at, now, due))
         return refuse("Hearsay-At must be a time such as 2026-01-02T15:04:05Z or "
                       "2026-01-02T15:04:05+01:00");
     if (due->ms < now.ms)

@@ -76,8 +76,8 @@ NOTHING(server_find_workers, UNUSED struct conn *c, UNUSED const struct group *g
 /* ---- work groups: one that has whatever name is asked for ---- */
 
 const char *const group_parameter_name[GROUP_PARAMETERS] = {
-    "topic",     "start",      "lease", "retry", "attempts",
-    "in_flight", "ordered_by", "limit", "wait",  "delay",
+    "topic",      "start",      "lease", "retry", "attempts", "max-deliver", "in_flight",
+    "per_worker", "ordered_by", "limit", "wait",  "delay",    "attempt",
 };
 
 static max_align_t some_group;

@@ -237,6 +237,7 @@ send_new(struct conn *c, struct mqtt_conn *m, struct sending *s)
         flight->mark        = s->entry->mark;
         flight->share       = s->share;
         flight->group       = s->group;
+        flight->attempt     = s->attempt;
         flight->is_retained = s->is_retained;
         flight->is_past     = s->is_past;
         f->past_count += s->is_past;

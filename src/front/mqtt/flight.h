@@ -18,6 +18,7 @@ struct flight {
     struct mark mark;         /* stream 0: not known since a restart */
     uint64_t    order;        /* in which they were sent */
     uint32_t    share;        /* number of the share that it came by; 0: by none */
+    uint32_t    attempt;      /* as its work group counts */
     uint64_t    group;        /* id of the work group that it is of; 0: of none */
     uint16_t    id;           /* 0: this place is free */
     bool        is_received;  /* PUBREC came: PUBREL is owed, and the message over */

@@ -87,7 +87,7 @@ on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt
     if (sent == ERR_LIMIT)
         how = (struct group_ending){GROUP_FAILED, UINT64_MAX,
                                     "it is longer than its MQTT client takes"};
-    server_group_settle(c, group, e->mark, &how);
+    server_group_settle(c, group, e->mark, attempt, &how);
     return sent != ERR_BUSY;
 }
 
@@ -110,5 +110,5 @@ mqtt_work_acknowledged(struct conn *c, const struct flight *f, uint8_t reason)
 {
     const struct group_ending how = {reason < MQTT_UNSPECIFIED ? GROUP_DONE : GROUP_FAILED,
                                      UINT64_MAX, "its MQTT client refused it"};
-    server_group_settle(c, f->group, f->mark, &how);
+    server_group_settle(c, f->group, f->mark, f->attempt, &how);
 }
