@@ -45,11 +45,15 @@ bench-access: $(BUILD)/hearsay
 bench-sessions: $(BUILD)/hearsay
 	bench/sessions --build $(BUILD) $(BENCH)
 
+#   make bench-groups          the memory that a long backlog and a stuck message take
+bench-groups: $(BUILD)/hearsay $(BUILD)/src/core/groups_busy_test
+	bench/groups --build $(BUILD)
+
 soak-load: $(BUILD)/hearsay
 	bench/soak --build $(BUILD) $(SOAK)
 soak:
 	tools/soak --build $(BUILD) --time $(SOAK_T) $(PARTS)
-.PHONY: soak bench-peers bench-access bench-sessions soak-load
+.PHONY: soak bench-peers bench-access bench-sessions bench-groups soak-load
 
 #   make bench-check           instructions of fixed work beside bench/counts.tsv; 5 % more fails
 #   make bench-check-record    takes those of now as the ones to come; commit bench/counts.tsv
@@ -62,6 +66,7 @@ bench-check bench-check-record: $(BUILD)/bench/paths
 #: make bench-peers         measures it beside other brokers
 #: make bench-access        what TLS, logins and rules cost
 #: make bench-sessions      MQTT clients that return at once
+#: make bench-groups        the memory that work groups take
 #: make bench-check         instructions of the hot paths against bench/counts.tsv
 #: make soak T=8h           everything for a long time, with new random seeds
 #: make soak-load           half an hour of load, in which nothing may grow

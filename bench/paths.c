@@ -23,6 +23,7 @@
 #include "front/json/json_simple.h"
 #include "front/render.h"
 #include "store/store.h"
+#include "tests/group_kit.h"
 
 #include <ftw.h>
 #include <stdio.h>
@@ -62,6 +63,7 @@ struct work {
     char                 dir[FOLDER];
     struct store        *store;
     struct store_reader *reader;
+    struct office        office;
 };
 
 struct path {
@@ -431,6 +433,21 @@ run_rare(struct work *w)
     blob_drop(rare);
 }
 
+/* ---- a work group: read, granted, leased, settled, recorded, reported ---- */
+
+static void
+prepare_group(struct work *w)
+{
+    office_open(&w->office, 1);
+    w->office.published = MESSAGES;
+}
+
+static void
+run_group(struct work *w)
+{
+    office_work(&w->office, 0, 1, COUNT);
+}
+
 /* ---- */
 
 static const struct path path[] = {
@@ -445,6 +462,7 @@ static const struct path path[] = {
     {"commit", prepare_store, commit_all, 1, MESSAGES},
     {"read", prepare_read, run_read, 1, MESSAGES},
     {"rare", prepare_read, run_rare, 1, MESSAGES},
+    {"group", prepare_group, run_group, BATCHES, COUNT},
 };
 enum { PATHS = sizeof path / sizeof *path };
 

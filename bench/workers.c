@@ -17,7 +17,14 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { BATCH = 100, BODY = 100, OUT_BYTES = 32 << 10, FILL = 1000, WORKERS_MAX = 64 };
+enum {
+    BATCH       = 100,
+    BODY        = 100,
+    OUT_BYTES   = 32 << 10,
+    IN_BYTES    = 64 << 10,
+    FILL        = 1000,
+    WORKERS_MAX = 64
+};
 
 struct worker {
     FILE    *in;
@@ -26,7 +33,7 @@ struct worker {
     int      fd;
     unsigned number;
     bool     is_size_next, has_asked;
-    char     out[OUT_BYTES];
+    char     out[OUT_BYTES], read[IN_BYTES];
 };
 
 struct kind {
@@ -83,7 +90,7 @@ join(struct worker *w, unsigned number)
     w->number = number;
     w->fd     = load_connect(host, port);
     w->in     = fcntl(w->fd, F_SETFL, 0) == 0 ? fdopen(w->fd, "r") : NULL;
-    if (!w->in)
+    if (!w->in || setvbuf(w->in, w->read, _IOFBF, sizeof w->read) != 0)
         load_die("fdopen");
 }
 
@@ -104,10 +111,10 @@ hearsay_take(struct worker *w)
 static long
 hearsay_read(struct worker *w, const char *line)
 {
-    static const char id[] = "\"id\":\"", settled[] = "\"settled\":";
-    const char       *at = strstr(line, settled);
-    if (at)
-        return strtol(at + sizeof settled - 1, NULL, 10);
+    static const char id[] = "\"id\":\"", settled[] = "{\"type\":\"settled\",\"settled\":";
+    const char       *at;
+    if (strncmp(line, settled, sizeof settled - 1) == 0)
+        return strtol(line + sizeof settled - 1, NULL, 10);
     if (!strstr(line, "\"type\":\"taken\""))
         load_die(line);
     const char *begin = "{\"type\":\"done\",\"group\":\"work\",\"id\":[\"";
