@@ -10,8 +10,10 @@
 #include "cli/place.h"
 #include "cli/progress.h"
 #include "cli/source.h"
+#include "cli/stop.h"
 #include "cli/target.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,6 +32,7 @@ static const struct option_row rows[] = {
     {"to-credentials", OPTION_TEXT, NULL, "FILE", "the same for --to"},
     {"cafile", OPTION_TEXT, NULL, "FILE",
      "trust brokers at https:// with a certificate that this one signed"},
+    {"follow", OPTION_FLAG, NULL, "", "then copy each new message, until Ctrl-C"},
     {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
 };
 static const struct command_line usage = {
@@ -40,6 +43,9 @@ static const struct command_line usage = {
         "reads them there and compares their number and contents. If it was interrupted, or to\n"
         "copy what was published since, run it again: it continues where it stopped. Run one at a\n"
         "time.\n\n"
+        "With --follow it goes on with new messages until it is stopped, and begins again by "
+        "itself\n"
+        "when a broker fails. So clients can move while both clusters run.\n\n"
         "Copies get new ids and times; the old ones are in their meta: " OF " and " TIME ".",
     .examples = "  hearsay copy --from http://old:3000 --to http://new:3000\n",
     CLI_ROWS(rows),
@@ -66,6 +72,7 @@ struct copy {
     uint64_t   twice;        /* copies of a message that was copied before */
     uint64_t   number;       /* of the message that is sent */
     struct buf line, text;
+    bool       has_begun, is_interrupted; /* both brokers answered; then one failed */
 };
 
 /* ---- what a message says ---- */
@@ -266,6 +273,35 @@ copy_all(struct copy *c)
     return sent != EXIT_OK ? sent : code;
 }
 
+/* Until a signal comes.  What an earlier run copied beyond the heads is among `lone`. */
+static int
+copy_new(struct copy *c)
+{
+    struct source_message m;
+    uint64_t              before = c->out.published, missing = c->from.missing;
+    int                   code = EXIT_OK, sent = EXIT_OK;
+    stop_catch();
+    if (!options_flag(c->o, "quiet"))
+        fprintf(stderr, "copying new messages, until Ctrl-C\n");
+    while (code == EXIT_OK && stop_signal() == 0) {
+        code = source_follow(&c->from);
+        while (code == EXIT_OK && sent == EXIT_OK && source_next(&c->from, &m, &code))
+            if (!is_copied(c, (struct id){m.stream, m.seq}))
+                sent = target_put(&c->out, ++c->number, write_line(c, &m));
+        code = sent != EXIT_OK ? sent : code != EXIT_OK ? code : target_flush(&c->out);
+        if (c->from.missing > missing)
+            fprintf(stderr,
+                    "hearsay " NAME
+                    ": messages that were removed or lost before they could be read: %llu\n",
+                    (unsigned long long)(c->from.missing - missing));
+        missing = c->from.missing;
+    }
+    if (!options_flag(c->o, "quiet"))
+        fprintf(stderr, "%llu new messages copied\n",
+                (unsigned long long)(c->out.published - before));
+    return code;
+}
+
 /* ---- both brokers ---- */
 
 /* NULL: the reason was said. */
@@ -339,7 +375,8 @@ run(struct copy *c, struct hearsay *from, struct hearsay *to)
                         "has all messages\n");
         return EXIT_USAGE;
     }
-    c->is_there = mem_new((c->from.stream_count + 1) * sizeof *c->is_there);
+    c->has_begun = code == EXIT_OK;
+    c->is_there  = mem_new((c->from.stream_count + 1) * sizeof *c->is_there);
     if (code == EXIT_OK)
         code = read_copies(c, "reading what was copied");
     if (code == EXIT_OK)
@@ -348,17 +385,55 @@ run(struct copy *c, struct hearsay *from, struct hearsay *to)
         code = source_again(&c->to);
     if (code == EXIT_OK)
         code = read_copies(c, "comparing");
-    if (code == EXIT_OK)
-        return compare(c);
-    fprintf(stderr, "hearsay " NAME ": stopped; run it again to continue\n");
-    return code;
+    int verdict = code == EXIT_OK ? compare(c) : code;
+    if (code == EXIT_OK && options_flag(c->o, "follow"))
+        code = copy_new(c);
+    c->is_interrupted = code != EXIT_OK;
+    return code != EXIT_OK ? code : c->out.failed > 0 ? EXIT_ERROR : verdict;
+}
+
+static void
+free_copy(struct copy *c)
+{
+    size_t streams = c->from.stream_count;
+    source_close(&c->from);
+    source_close(&c->to);
+    target_fini(&c->out);
+    buf_fini(&c->line);
+    buf_fini(&c->text);
+    for (size_t i = 0; c->is_there && i < streams; i++)
+        mem_free(c->is_there[i]);
+    mem_free(c->is_there);
+    mem_free(c->lone);
+}
+
+/* After a failure only the new cluster knows what it has, so the next run reads that again. */
+static int
+run_until_done(const struct options *o, struct hearsay *from, struct hearsay *to)
+{
+    enum { AGAIN_MS = 2000 };
+    for (bool has_begun = false;; poll(NULL, 0, AGAIN_MS)) {
+        struct copy c = {.o = o};
+        target_init(&c.out, NAME, to, "message");
+        buf_init(&c.line, 0);
+        buf_init(&c.text, 0);
+        int code  = run(&c, from, to);
+        has_begun = has_begun || c.has_begun;
+        free_copy(&c);
+        if (!c.is_interrupted)
+            return code;
+        bool goes_on = has_begun && options_flag(o, "follow") && stop_signal() == 0;
+        fprintf(stderr, "hearsay " NAME ": %s\n",
+                goes_on ? "trying again in 2 s" : "stopped; run it again to continue");
+        if (!goes_on)
+            return code;
+    }
 }
 
 int
 cli_copy(int argc, char **argv)
 {
     struct options  o;
-    struct copy     c    = {.o = &o};
     struct hearsay *to   = NULL;
     int             code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
@@ -366,23 +441,7 @@ cli_copy(int argc, char **argv)
     struct hearsay *from = open_broker(&o, "from", "from-credentials");
     if (from)
         to = open_broker(&o, "to", "to-credentials");
-    code = EXIT_USAGE;
-    if (to) {
-        target_init(&c.out, NAME, to, "message");
-        buf_init(&c.line, 0);
-        buf_init(&c.text, 0);
-        code           = run(&c, from, to);
-        size_t streams = c.from.stream_count;
-        source_close(&c.from);
-        source_close(&c.to);
-        target_fini(&c.out);
-        buf_fini(&c.line);
-        buf_fini(&c.text);
-        for (size_t i = 0; c.is_there && i < streams; i++)
-            mem_free(c.is_there[i]);
-        mem_free(c.is_there);
-        mem_free(c.lone);
-    }
+    code = to ? run_until_done(&o, from, to) : EXIT_USAGE;
     hearsay_close(to);
     hearsay_close(from);
     return code;

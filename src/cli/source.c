@@ -105,6 +105,7 @@ ask_cluster(struct source *s, struct buf *name)
     if (code >= 0)
         return code;
     take_heads(s, &cluster);
+    s->is_unordered = view_get(&cluster, "engine") != NULL;
     snprintf(s->at, sizeof s->at, "%s", hearsay_broker(s->h));
     if (name)
         view_show(view_get(&cluster, "cluster"), name);
@@ -199,6 +200,23 @@ take_gaps(struct source *s, const struct view *all)
     }
 }
 
+/* Is the cursor at the head of each stream, or behind it? */
+static bool
+has_passed_heads(const struct source *s)
+{
+    struct vector seen = {0};
+    uint64_t      stamp;
+    const char   *why;
+    size_t        passed = 0;
+    if (cursor_decode(str_of(text_of(&s->cursor)), s->tag, &seen, &stamp, &why) == ERR_OK)
+        for (uint32_t i = 0; i < seen.count; i++) {
+            const struct source_stream *at = source_stream(s, seen.at[i].stream);
+            passed += at && seen.at[i].seq >= at->head;
+        }
+    mem_free(seen.at);
+    return passed == s->stream_count;
+}
+
 /* The next page of the log; an empty one is its end. */
 static int
 read_page(struct source *s)
@@ -209,7 +227,7 @@ read_page(struct source *s)
     for (unsigned i = 0; i < s->filter_count; i++)
         param[count++] = (struct hearsay_pair){"filter", s->filter[i]};
     param[count++] = (struct hearsay_pair){"cursor", text_of(&s->cursor)};
-    param[count++] = (struct hearsay_pair){"wait", "0"};
+    param[count++] = (struct hearsay_pair){"wait", s->follows ? "1" : "0"};
     int code       = ask(s, "/topics", param, count, &all);
     s->rest        = (struct str){0};
     if (code != EXIT_OK || s->page.n == 0)
@@ -251,14 +269,19 @@ read_retained(struct source *s, bool *more)
 
 /* ---- from the first to the last ---- */
 
-/* A cursor that has seen nothing: other than `earliest` it is told what retention has removed. */
+/* A cursor that has seen the first `count` streams up to their heads.  One that has seen nothing,
+ * other than `earliest`, is told what retention has removed. */
 static void
-begin_cursor(struct source *s, const struct buf *cluster)
+begin_cursor(struct source *s, size_t count)
 {
-    const struct vector nothing = {0};
+    struct vector seen = {.at = mem_new((count + 1) * sizeof *seen.at)};
+    for (; seen.count < count; seen.count++)
+        seen.at[seen.count] = (struct mark){s->stream[seen.count].id, s->stream[seen.count].head};
     buf_reset(&s->cursor);
-    CHECK(cursor_encode(&s->cursor, cursor_cluster_tag(buf_str(cluster)), 0, &nothing) == ERR_OK);
+    CHECK(cursor_encode(&s->cursor, s->tag, 0, &seen) == ERR_OK);
     CHECK(buf_add(&s->cursor, STR("\0")) == ERR_OK);
+    s->rest = (struct str){0};
+    mem_free(seen.at);
 }
 
 int
@@ -284,11 +307,13 @@ source_open(struct source *s, const char *command, struct hearsay *h,
     if (code == EXIT_OK && filter->count == 0)
         code = add_hidden(s);
     if (code == EXIT_OK) {
-        begin_cursor(s, &cluster);
+        s->tag = cursor_cluster_tag(buf_str(&cluster));
+        begin_cursor(s, 0);
         code = read_page(s); /* for what it says of the floors */
-        begin_cursor(s, &cluster);
-        s->rest = (struct str){0};
+        begin_cursor(s, 0);
     }
+    if (code == EXIT_OK && s->is_unordered) /* such a broker knows the heads once it has read */
+        code = ask_cluster(s, NULL);
     for (size_t i = 0; i < s->stream_count; i++)
         s->expected += s->stream[i].head - s->stream[i].floor;
     buf_fini(&cluster);
@@ -309,8 +334,21 @@ source_close(struct source *s)
 int
 source_again(struct source *s)
 {
-    s->state = SOURCE_LOG;
+    s->state        = SOURCE_LOG;
+    s->is_last_page = false;
     return ask_cluster(s, NULL);
+}
+
+int
+source_follow(struct source *s)
+{
+    struct str        rest = s->rest;
+    struct json_value item;
+    if (!s->follows && s->is_unordered)
+        begin_cursor(s, s->stream_count); /* back to what was passed over */
+    s->follows = true;
+    s->state   = SOURCE_LOG;
+    return s->rest.n > 0 && view_next(&rest, &item) ? EXIT_OK : read_page(s);
 }
 
 /* The next page, if there is one. */
@@ -318,8 +356,14 @@ static int
 turn_page(struct source *s)
 {
     bool more = false;
-    int  code = s->state == SOURCE_LOG ? read_page(s) : read_retained(s, &more);
-    if (s->state == SOURCE_LOG && s->rest.n == 0)
+    if (s->follows || s->is_last_page) {
+        s->state = SOURCE_ENDED;
+        return EXIT_OK;
+    }
+    int code = s->state == SOURCE_LOG ? read_page(s) : read_retained(s, &more);
+    if (s->state == SOURCE_LOG && s->is_unordered)
+        s->is_last_page = s->page.n == 0 || has_passed_heads(s);
+    else if (s->state == SOURCE_LOG && s->rest.n == 0)
         s->state = SOURCE_ENDED;
     if (s->state == SOURCE_RETAINED && !more) {
         buf_reset(&s->next);
@@ -335,8 +379,10 @@ is_due(struct source *s, const struct source_message *m)
     if (s->state == SOURCE_RETAINED)
         return !source_has(s, m->stream, m->seq);
     const struct source_stream *at = source_stream(s, m->stream);
-    if ((at && m->seq <= at->head) || strcmp(s->at, hearsay_broker(s->h)) != 0)
+    if (s->follows || (at && m->seq <= at->head) || strcmp(s->at, hearsay_broker(s->h)) != 0)
         return true;
+    if (s->is_unordered)
+        return false;
     s->state = SOURCE_ENDED; /* it came after the start, and so did all behind it */
     return false;
 }

@@ -1,7 +1,8 @@
 /* source.h - all messages of a broker, from the oldest on, as JSON objects (docs/HTTP.md).
  *
  * First come the retained messages that its log has no more, then the log in its order, up to where
- * it was at the start: a busy broker has no other end. */
+ * it was at the start: a busy broker has no other end.  With engine = jetstream the streams have no
+ * common order, so newer messages are passed over until every stream has reached that place. */
 #ifndef CLI_SOURCE_H
 #define CLI_SOURCE_H
 
@@ -34,6 +35,8 @@ struct source {
     struct str            rest;        /* of the page */
     unsigned              retained_of; /* the filter whose retained messages are read */
     char                  at[300];     /* the broker whose streams these are */
+    uint32_t              tag;         /* of its cursors */
+    bool                  is_unordered, is_last_page, follows;
     uint64_t              expected, missing; /* messages; gone before they could be read */
     enum source_state { SOURCE_RETAINED, SOURCE_LOG, SOURCE_ENDED } state;
 };
@@ -45,6 +48,9 @@ int source_open(struct source *s, const char *command, struct hearsay *h,
 void source_close(struct source *s);
 /* After the end: the log goes on, up to where it is now. */
 int source_again(struct source *s);
+/* After the end: the next page of new messages, for which it waits up to a second.  source_next()
+ * ends with that page.  The streams stay as they were known. */
+int source_follow(struct source *s);
 /* True: the next message, until the next call.  False: the end, or *code is another than EXIT_OK,
  * and the reason was said. */
 bool source_next(struct source *s, struct source_message *m, int *code);
