@@ -3,6 +3,7 @@
 #
 # SAN=1    under AddressSanitizer and UBSan, in build/asan      TSAN=1  ThreadSanitizer, in build/tsan
 # WERROR=1 warnings are errors, as in the project's own CI
+# NATS=0   without the engine jetstream, which is built where libnats-dev is installed
 # CC, CPPFLAGS, CFLAGS and LDFLAGS are honoured.
 CC      ?= gcc
 SAN     ?=
@@ -10,6 +11,9 @@ TSAN    ?=
 COVER   ?=
 BUILD   ?= build$(if $(SAN),/asan)$(if $(TSAN),/tsan)$(if $(COVER),/cover)
 LLHTTP  ?= /usr/share/llhttp
+ifndef NATS
+NATS    := $(shell $(CC) $(CPPFLAGS) -E -include nats/nats.h -x c /dev/null >/dev/null 2>&1 && echo 1 || echo 0)
+endif
 WARN     = -Wall -Wextra -Wshadow -Wconversion -Wswitch-enum -Wmissing-prototypes -Wcast-qual \
            -Wvla $(if $(WERROR),-Werror)
 CFLAGS  ?= -O2 -g
@@ -108,6 +112,13 @@ $(BUILD)/gen/page.inc: tools/embed $(wildcard src/page/*)
 	@mkdir -p $(@D)
 	tools/embed src/page > $@
 $(BUILD)/src/front/http/http_page.o: $(BUILD)/gen/page.inc
+
+# libnats is optional, and loaded at run time.  The stamp has the link compiled again when it comes.
+$(BUILD)/src/server/jetstream/nats_link.o: ALLFLAGS += -DHAS_LIBNATS=$(NATS)
+$(BUILD)/src/server/jetstream/nats_link.o: $(BUILD)/gen/nats-$(NATS).stamp
+$(BUILD)/gen/nats-%.stamp:
+	@mkdir -p $(@D)
+	rm -f $(@D)/nats-*.stamp && touch $@
 
 $(BUILD)/%.o: %.c
 	@mkdir -p $(@D)

@@ -82,6 +82,16 @@ print_config_page(void)
         "the newest message of each topic is kept. With \"expire = 1h\", nobody gets a message "
         "that\n"
         "is older, unless its publisher gave it another time.");
+    printf(".SH USERS\n");
+    manual_paragraphs(
+        "With \"engine = jetstream\", a section for each user takes the place of 'hearsay user'. "
+        "A\n"
+        "change takes effect at SIGHUP.\n\n"
+        "  [user \"lamp\"]\n  hash = sha256:HEX\n  role = monitor\n  publish = lamps/#\n"
+        "  subscribe = lamps/#\n\n"
+        "\"publish\" and \"subscribe\" may be repeated. Without a user \"anonymous\", clients that "
+        "do\n"
+        "not log in may do everything.");
     printf(".SH SEE ALSO\n.BR hearsay\\-broker (1)\n");
 }
 

@@ -126,10 +126,38 @@ put_older(const struct view *all, const char *what, const char *format)
     mem_free(member);
 }
 
+static const struct table_column stream_column[] = {
+    {.key = "name", .title = "STREAM"},
+    {.key = "up", .title = "UP", .bad = "no"},
+    {.key = "leader", .title = "LEADER"},
+    {.key = "servers", .title = "SERVERS", .right = true},
+    {.key = "messages", .title = "MESSAGES", .right = true},
+};
+
+/* False: it is the embedded one, which says nothing of itself. */
+static bool
+open_engine(const struct view *all, struct view *engine)
+{
+    const struct json_value *value = view_get(all, "engine");
+    return value && value->kind == JSON_KIND_OBJECT && view_open(engine, value->raw);
+}
+
+static void
+put_engine(const struct view *engine)
+{
+    put("engine       %.*s", view_get(engine, "name"));
+    if (view_get(engine, "server"))
+        put(", connected with %.*s", view_get(engine, "server"));
+    if (view_get(engine, "problem"))
+        put("\nproblem      %.*s", view_get(engine, "problem"));
+    put("\ndurability   %.*s\n", view_get(engine, "acknowledged"));
+}
+
 static void
 put_head(const struct view *all)
 {
-    bool ready = false;
+    bool        ready = false;
+    struct view engine;
     printf("broker       ");
     put_member(all, "self", "?");
     put(" in cluster '%.*s', ", view_get(all, "cluster"));
@@ -137,6 +165,12 @@ put_head(const struct view *all)
         printf("%s%s%s", ready ? "" : shade(SHADE_BAD), ready ? "ready" : "NOT READY",
                ready ? "" : shade(SHADE_END));
     put_missing(all);
+    if (open_engine(all, &engine)) {
+        putchar('\n');
+        put_engine(&engine);
+        put_mqtt(all);
+        return;
+    }
     put(", disk %.*s\n", view_get(all, "disk"));
     printf("coordinator  ");
     put_member(all, "coordinator", "none yet");
@@ -183,7 +217,7 @@ put_topics(const struct view *all)
 static int
 show(struct hearsay *h, bool json, bool clear)
 {
-    struct view all;
+    struct view all, engine;
     int         code = view_ask(&all, h, NAME, "/cluster", json);
     if (code >= 0 || json)
         return code;
@@ -192,6 +226,13 @@ show(struct hearsay *h, bool json, bool clear)
     putchar('\n');
     table_print(view_items(view_get(&all, "members")), column, sizeof column / sizeof *column);
     putchar('\n');
+    if (open_engine(&all, &engine)) {
+        table_print(view_items(view_get(&engine, "streams")), stream_column,
+                    sizeof stream_column / sizeof *stream_column);
+        if (view_get(&engine, "problem"))
+            return -1; /* it cannot list its topics either */
+        putchar('\n');
+    }
     code = view_ask_topics(&all, h, NAME, &(struct hearsay_pair){"limit", "10"}, 1, false);
     if (code < 0)
         put_topics(&all);

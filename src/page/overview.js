@@ -36,7 +36,10 @@ function judge(c) {
   const name = nameOf(c.members.find(m => m.self));
   const gone = c.members.filter(m => !m.reachable && !m.away);
   const silent = gone.filter(m => m.heard_ms !== null).map(m => m.heard_ms / 1000);
+  if (c.engine?.problem) return ["bad", `${name} refuses publishes: ${c.engine.problem}`];
   if (c.disk !== "ok") return ["bad", `The disk of ${name} is full: it refuses publishes`];
+  const down = c.engine?.streams.filter(stream => !stream.up) ?? [];
+  if (down.length > 0) return ["warn", `${count(down.length)} of ${many(c.engine.streams.length, "stream")} down: ${down[0].problem}`];
   if (gone.length > 0) {
     const time = silent.length > 0 ? ` for ${duration(Math.min(...silent))}` : "";
     return ["bad", `${count(gone.length)} of ${many(c.members.length, "broker")} out of reach${time}`];

@@ -108,7 +108,8 @@ export class Picture {
   }
 
   label([name, state, more], m, cluster, isCrowd) {
-    const [bad, words] = stateOf(m), clock = this.clocks.get(m.address), isWide = this.svg.clientWidth > WIDE;
+    const [bad, words] = stateOf(m), isWide = this.svg.clientWidth > WIDE;
+    const clock = cluster.engine ? undefined : this.clocks.get(m.address); // there it counts microseconds: too long to show
     const leads = m.coordinator ? isWide && !isCrowd ? `coordinator, term ${cluster.epoch}` : "coordinator" : "";
     name.textContent = this.isBare ? "" : nameOf(m);
     name.setAttribute("class", "name");

@@ -188,6 +188,15 @@ read_line(char *to, int room, void *ctx)
         r->said = r->said == 0 ? r->line : r->said;
         n       = 0;
     }
+    struct str text = {(const uint8_t *)line, n};
+    if (config_users_is_head(text)) {
+        const char *wrong = config_users_head(&r->source.config->users, text);
+        if (wrong)
+            say(r->source.problem, "%s", wrong);
+        r->said = wrong && r->said == 0 ? r->line : r->said;
+        line    = "[" CONFIG_USER_SECTION "]";
+        n       = strlen(line);
+    }
     memcpy(to, line, n);
     memcpy(to + n, "\n", 2);
     return to;
@@ -262,6 +271,12 @@ take_line(struct source *s, const char *section, const char *name, const char *v
     }
     if (config_topics_is(&s->config->topics, section, &number))
         return on_topic_line(s, number, name, value);
+    if (strcmp(section, CONFIG_USER_SECTION) == 0) {
+        const char *wrong = config_users_line(&s->config->users, str_of(name), str_of(value));
+        if (wrong)
+            say(s->problem, "%s: %s", name, wrong);
+        return !wrong;
+    }
     if (*section != '\0' && !str_eq_nocase(str_of(section), STR("broker"))) {
         say(s->problem, "section [%s] is unknown; use [broker], [topic \"FILTER\"] or none",
             section);
@@ -576,6 +591,7 @@ config_free(struct config *c)
     mem_free(c->literal_cluster);
     c->literal_data = c->literal_cluster = NULL;
     config_topics_free(&c->topics);
+    config_users_free(&c->users);
 }
 
 /* ---- names as they stand ---- */
@@ -670,11 +686,14 @@ take_over(struct config *c, struct config *fresh, const struct config_row *r)
 }
 
 static void
-swap_topics(struct config *a, struct config *b)
+swap_sections(struct config *a, struct config *b)
 {
     struct config_topics topics = a->topics;
     a->topics                   = b->topics;
     b->topics                   = topics;
+    struct config_users users   = a->users;
+    a->users                    = b->users;
+    b->users                    = users;
 }
 
 enum err
@@ -690,7 +709,7 @@ config_reload(struct config *c, struct config *was, struct buf *later, struct bu
             buf_sayf(later, "%s--%s", later->n > 0 ? ", " : "", row[i].name);
         }
     }
-    swap_topics(c, was);
+    swap_sections(c, was);
     return ERR_OK;
 }
 
@@ -700,5 +719,5 @@ config_restore(struct config *c, struct config *was)
     for (unsigned i = 0; i < CONFIG_ROWS; i++)
         if (row[i].when == AT_SIGHUP)
             take_over(c, was, &row[i]);
-    swap_topics(c, was);
+    swap_sections(c, was);
 }

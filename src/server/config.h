@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/trace.h"
 #include "server/config_topics.h"
+#include "server/config_users.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -36,6 +37,7 @@ struct config {
      * folder or a log may have that name. */
     char                *literal_data, *literal_cluster;
     struct config_topics topics; /* of the file alone */
+    struct config_users  users;  /* likewise */
     const char          *version;
     int                  argc; /* where it is from, to be read again; borrowed */
     char *const         *argv;

@@ -80,5 +80,9 @@ config_example(struct buf *out)
                           "# keep = 1: keep only the newest message of each topic\n"
                           "# expire = 1h: nobody gets a message that is older\n"
                           "#[topic \"ticks/#\"]\n"
-                          "#store = no\n")));
+                          "#store = no\n"
+                          "\n"
+                          "# With engine = jetstream, users come from this file: docs/ENGINES.md.\n"
+                          "#[user \"lamp\"]\n"
+                          "#publish = lamps/#\n")));
 }

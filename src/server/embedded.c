@@ -11,6 +11,16 @@
 static enum err
 check(struct server *s, struct buf *problem)
 {
+    const struct config *c = s->config;
+    if (strcmp(c->engine, engine_embedded.name) != 0) {
+        buf_sayf(problem, "engine '%.64s' is unknown: it must be embedded or jetstream", c->engine);
+        return ERR_INVALID;
+    }
+    if (c->users.count > 0) {
+        buf_sayf(problem, "sections [user] are for engine = jetstream: with the embedded engine, "
+                          "remove them and use 'hearsay user add'");
+        return ERR_INVALID;
+    }
     return s->life == LIFE_STARTING ? server_load_seeds(s, problem) : ERR_OK;
 }
 
@@ -19,6 +29,8 @@ look_around(struct server *s, bool is_reload)
 {
     struct buf problem;
     buf_init(&problem, 0);
+    if (!is_reload && *s->config->nats)
+        tracef(TRACE_WARN, "the option nats is ignored: add engine = jetstream to use it");
     if (!is_reload) {
         server_tell_peers_file(s);
     } else if (server_load_seeds(s, &problem) == ERR_OK) {

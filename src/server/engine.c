@@ -1,7 +1,14 @@
 /* engine.c - the calls of the fronts that go straight to the engine. */
 #include "server/engine.h"
 
+#include "server/jetstream/jetstream.h"
 #include "server/server_private.h"
+
+const struct engine *
+engine_of(const struct config *c)
+{
+    return strcmp(c->engine, engine_jetstream.name) == 0 ? &engine_jetstream : &engine_embedded;
+}
 
 #define CALL(result, name, parameters, arguments, server)                                          \
     result server_##name parameters                                                                \

@@ -14,6 +14,7 @@
 #include "front/take.h"
 
 struct asker;
+struct config;
 
 struct engine {
     const char *name;
@@ -76,6 +77,10 @@ struct engine {
 #undef DO
 #undef CALL
 };
+
+/* The one that the options name; for a name that is none, the embedded one, whose check() says so.
+ */
+const struct engine *engine_of(const struct config *c);
 
 /* ---- embedded.c, and the files of its parts ---- */
 

@@ -605,7 +605,7 @@ make(struct config *config)
 {
     struct server *s = mem_new(sizeof *s);
     s->config        = config;
-    s->engine        = &engine_embedded;
+    s->engine        = engine_of(config);
     s->disk.has_room = true;
     s->lock_fd       = -1;
     s->loop          = loop_new();

@@ -66,7 +66,8 @@ server_is_open(const struct server *s)
 const char *
 server_access_warning(const struct server *s)
 {
-    if (s->access->users.by_id.count == 0 || s->config->cluster_key[0] != '\0')
+    if (s->access->users.by_id.count == 0 || s->config->cluster_key[0] != '\0' ||
+        s->facts.engine.lacks[FEATURE_PEERS])
         return NULL;
     return "no cluster-key is set: whoever poses as a broker can read everything; make a key with "
            "'hearsay key'";

@@ -25,6 +25,7 @@ import textwrap
 
 import pytest
 
+import nats
 from cluster import BIN, ROOT, Http, clean_env, free_ports, wait_for
 
 COMMAND = re.compile(
@@ -349,6 +350,7 @@ def test_the_documents_know_what_there_is():
     for name in rows("src/cli/commands.def", r"^COMMAND\((\w+)"):
         assert f"hearsay {name}" in words, f"no document has hearsay {name}"
     known = set(rows("src/server/metrics.def", r"^[A-Z]+\((\w+)")) | set(rows("include/hearsay.h", r"\bhearsay_(\w+)"))
+    known |= set(rows("src/server/jetstream/metrics.def", r"^[A-Z]+\((\w+)"))
     told = set(re.findall(r"`hearsay_(\w+)", words))
     assert len(told) > 15 and not told - known, told - known
 
@@ -396,6 +398,16 @@ def test_links_lead_somewhere():
 def headings(name):
     return [re.sub(r"[^\w -]", "", h).strip().lower().replace(" ", "-")
             for h in re.findall(r"^#+ (.*)", source(name), re.M)]
+
+
+@pytest.mark.skipif(not nats.IS_INSTALLED, reason=nats.MISSING)
+def test_the_demonstration_on_jetstream(tmp_path):
+    # Broken if `./run --engine jetstream` does not start servers and brokers, and send a message across.
+    done = subprocess.run(["./run", "--engine", "jetstream", "--once"], cwd=ROOT, env=clean_env({"TMPDIR": str(tmp_path)}),
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.stdout.count("engine       jetstream") == 2 and done.stdout.count("demo (1)") == 2, done.stdout
+    assert not os.listdir(tmp_path), "it leaves files behind"
 
 
 def test_the_demonstration(tmp_path):

@@ -1,0 +1,298 @@
+/* brokers.c - the other brokers on the same streams, and what operators are shown.
+ *
+ * Brokers need nothing from each other to store or deliver messages.  They greet each other every
+ * second on a subject that no stream keeps, so that the page can go on at another one; and they
+ * tell each other which MQTT clients connect, so that a client has one connection.
+ *
+ *     {"broker":"9d2b...","lamport":16,"host":"a","ip":"10.0.0.1","port":3000,"ready":true,...}
+ *     {"broker":"9d2b...","lamport":17,"client":"71aa..."} */
+#include "server/jetstream/parts.h"
+
+#include "base/digits.h"
+#include "base/mem.h"
+#include "base/utf8.h"
+#include "codec/json_write.h"
+#include "core/batch.h"
+#include "core/types_text.h"
+#include "io/wall_us.h"
+
+#include <stdio.h>
+
+enum {
+    OTHERS_MAX = MEMBERS_MAX - 1, /* that are shown; any number works */
+    SILENT_MS  = 3500,
+    FORGET_MS  = 30000, /* brokers come and go at will */
+};
+
+struct other {
+    uint64_t    nonce; /* 0: the place is free */
+    struct addr addr;
+    char        host[HOST_BYTES_MAX + 1];
+    struct mono heard;
+    bool        is_ready;
+};
+
+struct js_brokers {
+    struct other other[OTHERS_MAX];
+    struct mono  lower_heard; /* one with a lower nonce */
+    struct buf   shown;
+};
+
+void
+js_brokers_init(struct jetstream *js)
+{
+    js->brokers = mem_new(sizeof *js->brokers);
+    buf_init(&js->brokers->shown, 0);
+}
+
+void
+js_brokers_fini(struct jetstream *js)
+{
+    buf_fini(&js->brokers->shown);
+    mem_free(js->brokers);
+}
+
+/* ---- telling ---- */
+
+static void
+put_text(struct buf *to, const char *before, struct str text)
+{
+    js_put(to, str_of(before));
+    if (json_add_text(to, text) != ERR_OK) /* cut in the middle of a character */
+        js_put(to, STR("\"?\""));
+}
+
+static struct buf *
+begin_message(struct jetstream *js)
+{
+    buf_reset(&js->text);
+    buf_sayf(&js->text, "{\"broker\":\"%016llx\",\"lamport\":%llu,", (unsigned long long)js->nonce,
+             (unsigned long long)js_next_stamp(js, wall_us_now()));
+    return &js->text;
+}
+
+static void
+send_message(struct jetstream *js)
+{
+    nats_link_send(js->link, &(struct nats_message){.subject = str_of(js->brokers_subject),
+                                                    .data    = buf_str(&js->text)});
+    js_touch(js);
+}
+
+void
+js_brokers_greet(struct jetstream *js, bool leaves)
+{
+    const struct server_facts *f = &js->server->facts;
+    struct buf                *t = begin_message(js);
+    char                       address[ADDR_TEXT_BYTES];
+    addr_text(&f->self, address);
+    *strrchr(address, ':') = '\0';
+    put_text(t, "\"host\":", f->host);
+    buf_sayf(t, ",\"ip\":\"%s\",\"port\":%u,\"ready\":%s,\"leaves\":%s}", address, f->self.port,
+             js->is_ready ? "true" : "false", leaves ? "true" : "false");
+    send_message(js);
+}
+
+/* No broker has a session to hand over, so the client need not wait for the others. */
+enum err
+js_take(struct conn *c, const struct take_args *args, uint64_t *stamp)
+{
+    struct jetstream *js = c->server->jetstream;
+    buf_sayf(begin_message(js), "\"client\":\"%016llx\"}", (unsigned long long)args->key);
+    *stamp = js->clock;
+    send_message(js);
+    return ERR_NOTFOUND;
+}
+
+/* ---- hearing ---- */
+
+/* 0: it is none. */
+static uint64_t
+read_hex(struct str text)
+{
+    uint64_t n = 0;
+    for (size_t i = 0; i < text.n; i++)
+        n = n << 4 | (uint64_t)(digits_hex_value(text.p[i]) & 15);
+    return text.n == DIGITS_HEX64 ? n : 0;
+}
+
+static bool
+is_known(const struct jetstream *js, const struct other *o)
+{
+    return o->nonce != 0 && !js_is_past(js, o->heard, FORGET_MS);
+}
+
+static void
+take_greeting(struct jetstream *js, uint64_t nonce, const struct json_members *m)
+{
+    struct js_brokers *b    = js->brokers;
+    struct str         host = api_text(m, "host");
+    uint64_t           port = api_number(m, "port");
+    struct other      *o    = NULL;
+    struct endpoint    at;
+    if (nonce < js->nonce)
+        b->lower_heard = api_flag(m, "leaves") ? (struct mono){0} : js_now(js);
+    if (port == 0 || port > UINT16_MAX || host.n > HOST_BYTES_MAX ||
+        endpoint_parse(api_text(m, "ip"), (uint16_t)port, &at) != ERR_OK)
+        return;
+    const struct addr addr = addr_of(&at);
+    for (int i = 0; i < OTHERS_MAX; i++) {
+        struct other *one = &b->other[i];
+        if (one->nonce != 0 && addr_cmp(&one->addr, &addr) == 0) {
+            o = one;
+            break;
+        }
+        o = !o && !is_known(js, one) ? one : o;
+    }
+    if (!o)
+        return;
+    bool is_new = o->nonce != nonce;
+    *o          = (struct other){api_flag(m, "leaves") ? 0 : nonce, addr, "", js_now(js),
+                        api_flag(m, "ready")};
+    snprintf(o->host, sizeof o->host, "%.*s", STR_ARG(host));
+    if (is_new && o->nonce != 0 && !life_is_ending(js->server->life))
+        js_brokers_greet(js, false);
+}
+
+void
+js_brokers_on_message(struct jetstream *js, struct str text)
+{
+    struct json_members m;
+    struct left_behind  left;
+    const char         *why;
+    if (json_parse(text, &m, &why) != ERR_OK)
+        return;
+    uint64_t nonce = read_hex(api_text(&m, "broker")), client = read_hex(api_text(&m, "client"));
+    if (nonce == 0 || nonce == js->nonce)
+        return;
+    js_observe(js, api_number(&m, "lamport"));
+    if (client == 0) {
+        take_greeting(js, nonce, &m);
+        return;
+    }
+    /* It is connected there by now, and may have said so: its old will would come behind that. */
+    const struct departure d = {client, api_number(&m, "lamport"), .is_clean = true,
+                                .is_late = true};
+    enum err               e = mqtt_home_depart(js->server->mqtt, &d, &left);
+    (void)e; /* BUSY: its connection is closed all the same, and its session ends by itself */
+}
+
+bool
+js_is_first_broker(const struct jetstream *js)
+{
+    const struct mono heard = js->brokers->lower_heard;
+    return heard.ms == 0 || js_is_past(js, heard, SILENT_MS);
+}
+
+/* ---- /cluster ---- */
+
+static void
+show_engine(struct jetstream *js, struct buf *t)
+{
+    buf_reset(t);
+    js_put(t, STR("{\"name\":\"jetstream\""));
+    if (js->is_linked)
+        put_text(t, ",\"server\":", str_of(js->linked_with));
+    if (server_readiness(js->server).kind == READINESS_ENGINE)
+        put_text(t, ",\"problem\":", str_of(js->why));
+    else if (js_is_full(js))
+        put_text(t, ",\"problem\":", str_of(js->server->facts.engine.full));
+    put_text(t, ",\"acknowledged\":", str_of(js_monitor_verdict(js)));
+    js_put(t, STR(",\"streams\":["));
+    for (uint32_t i = 0; i < js->streams; i++) {
+        const struct log *l = &js->log[i];
+        put_text(t, i > 0 ? ",{\"name\":" : "{\"name\":", str_of(l->name));
+        if (l->state == LOG_UP)
+            put_text(t, ",\"leader\":", str_of(l->leader));
+        else
+            put_text(t, ",\"problem\":", str_of(l->why));
+        buf_sayf(t, ",\"up\":%s,\"servers\":%u,\"messages\":%llu,\"bytes\":%llu}",
+                 l->state == LOG_UP ? "true" : "false", l->state == LOG_UP ? l->alive : 0,
+                 (unsigned long long)l->messages, (unsigned long long)l->bytes);
+    }
+    js_put(t, STR("]}"));
+}
+
+void
+js_cluster(const struct server *s, struct cluster_view *v)
+{
+    struct jetstream *js = s->jetstream;
+    show_engine(js, &js->brokers->shown);
+    *v           = (struct cluster_view){.ready        = server_readiness(s),
+                                         .disk_works   = !js_is_full(js),
+                                         .lamport      = js->clock,
+                                         .stamp        = js->clock,
+                                         .election     = "none",
+                                         .member_count = 1,
+                                         .self         = v->member,
+                                         .engine       = buf_str(&js->brokers->shown)};
+    v->member[0] = (struct cluster_member){.addr      = s->facts.self,
+                                           .host      = s->facts.host,
+                                           .nonce     = js->nonce,
+                                           .self      = true,
+                                           .reachable = true,
+                                           .able      = js->is_ready,
+                                           .records   = true,
+                                           .large     = true};
+    for (int i = 0; i < OTHERS_MAX; i++) {
+        const struct other *o        = &js->brokers->other[i];
+        bool                is_heard = !js_is_past(js, o->heard, SILENT_MS);
+        if (!is_known(js, o))
+            continue;
+        v->member[0].links |= (uint32_t)is_heard << v->member_count;
+        v->member[v->member_count++] =
+            (struct cluster_member){.addr      = o->addr,
+                                    .host      = str_of(o->host),
+                                    .nonce     = o->nonce,
+                                    .linked    = is_heard,
+                                    .reachable = is_heard,
+                                    .able      = is_heard && o->is_ready,
+                                    .records   = true,
+                                    .large     = true,
+                                    .links     = is_heard,
+                                    .lag       = is_heard ? 0 : CLUSTER_UNKNOWN,
+                                    .heard_ms  = mono_since(js_now(js), o->heard)};
+    }
+    for (uint32_t i = 1; i < v->member_count; i++) /* those that this one hears hear each other */
+        if (v->member[i].linked)
+            v->member[i].links |= v->member[0].links & ~(1u << i);
+}
+
+static bool
+names(struct str text, struct str host, const struct addr *addr)
+{
+    char named[HOST_BYTES_MAX + 8], numbered[ADDR_TEXT_BYTES];
+    snprintf(named, sizeof named, "%.*s:%u", STR_ARG(host), addr->port);
+    addr_text(addr, numbered);
+    return str_eq_nocase(text, str_of(named)) || str_eq_nocase(text, str_of(numbered));
+}
+
+bool
+js_is_member(const struct server *s, struct str text)
+{
+    for (int i = 0; i < OTHERS_MAX; i++) {
+        const struct other *o = &s->jetstream->brokers->other[i];
+        if (is_known(s->jetstream, o) && names(text, str_of(o->host), &o->addr))
+            return true;
+    }
+    return names(text, s->facts.host, &s->facts.self);
+}
+
+/* ---- /metrics ---- */
+
+void
+js_render_metrics(const struct server *s, struct buf *out)
+{
+    const struct jetstream *js = s->jetstream;
+    uint64_t                up = 0, feeds = 0, tail_bytes = 0;
+    for (uint32_t i = 0; i < js->streams; i++) {
+        up += js->log[i].state == LOG_UP;
+        feeds += js->log[i].feed.state == FEED_ON;
+        tail_bytes += js->log[i].feed.tail.bytes;
+    }
+#define METRIC(name, type, value, help)                                                            \
+    buf_sayf(out, "# HELP hearsay_%s %s\n# TYPE hearsay_%s %s\nhearsay_%s %llu\n", #name, help,    \
+             #name, #type, #name, (unsigned long long)(value));
+#include "server/jetstream/metrics.def"
+#undef METRIC
+}

@@ -1,0 +1,450 @@
+#include "server/jetstream/catalog.h"
+
+#include "base/mem.h"
+#include "core/filter.h"
+#include "front/work.h"
+#include "server/jetstream/subject.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    CATALOGS_MAX     = 32,
+    KEEP_MS          = 10000,
+    LIST_MS          = 5000, /* a server may have to read all of a stream's index */
+    PART_ROWS        = 1000,
+    SORTS_HERE       = 2000,      /* rows: more are sorted on another thread */
+    SOUGHT_BYTES_MAX = 128 << 20, /* of the names in all catalogs */
+};
+
+/* What one stream has said so far. */
+struct progress {
+    uint64_t offset;
+    bool     is_kept;
+};
+
+struct making {
+    struct catalog    catalog;
+    struct work       work;
+    struct jetstream *js;
+    struct list       in_all, requests;
+    struct buf        filter, names; /* names: a struct name_head and the name, for each row */
+    bool              is_retained, is_lent;
+    uint64_t          owner;
+    void (*found)(void *ctx, const struct catalog *c); /* NULL: nobody waits */
+    void           *ctx;
+    struct mono     used;
+    uint32_t        open; /* streams that have more to say */
+    struct progress progress[];
+};
+
+struct name_head {
+    uint64_t count;
+    size_t   bytes;
+};
+
+#define MAKING_OF(node) LIST_OF(node, struct making, in_all)
+
+static void
+free_making(struct making *k)
+{
+    js_drop_requests(k->js, &k->requests);
+    list_remove(&k->in_all);
+    k->js->catalog_count--;
+    buf_fini(&k->filter);
+    buf_fini(&k->names);
+    mem_free(k->catalog.row);
+    mem_free(k);
+}
+
+/* The one who is told may ask for the same catalog again at once. */
+static void
+tell(struct making *k)
+{
+    void (*found)(void *ctx, const struct catalog *c) = k->found;
+    k->used                                           = js_now(k->js);
+    k->found                                          = NULL;
+    k->is_lent                                        = true;
+    found(k->ctx, &k->catalog);
+    k->is_lent = false;
+    if (k->catalog.err != ERR_OK)
+        free_making(k);
+}
+
+/* ---- sorting ---- */
+
+static int
+compare_rows(const void *a, const void *b)
+{
+    return str_compare(((const struct topic_row *)a)->name, ((const struct topic_row *)b)->name);
+}
+
+/* A topic has two subjects, each in two streams.  The page takes `newest_lsn` as a sign of change,
+ * and the servers tell no position: so it is the count. */
+static void
+sort_rows(struct work *w)
+{
+    struct making  *k    = LIST_OF(w, struct making, work);
+    struct catalog *c    = &k->catalog;
+    struct str      rest = buf_str(&k->names);
+    uint32_t        n    = 0;
+    c->row               = mem_new((c->count + 1) * sizeof *c->row);
+    for (uint32_t i = 0; i < c->count; i++) {
+        struct name_head head;
+        memcpy(&head, rest.p, sizeof head);
+        c->row[i] =
+            (struct topic_row){str_cut(rest, sizeof head, sizeof head + head.bytes), head.count, 0};
+        rest = str_cut(rest, sizeof head + head.bytes, rest.n);
+    }
+    qsort(c->row, c->count, sizeof *c->row, compare_rows);
+    for (uint32_t i = 0; i < c->count; i++)
+        if (n > 0 && str_eq(c->row[n - 1].name, c->row[i].name))
+            c->row[n - 1].count += c->row[i].count;
+        else
+            c->row[n++] = c->row[i];
+    c->count = n;
+    for (uint32_t i = 0; i < n; i++)
+        c->row[i].newest_lsn = c->row[i].count = c->row[i].count > 0 ? c->row[i].count : 1;
+}
+
+static void
+on_sorted(struct work *w)
+{
+    struct making *k = LIST_OF(w, struct making, work);
+    if (k->js->server->life != LIFE_CLOSED)
+        tell(k);
+}
+
+uint32_t
+catalog_find(const struct catalog *c, struct str name)
+{
+    uint32_t low = 0, high = c->count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (str_compare(c->row[middle].name, name) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* ---- asking the streams ---- */
+
+static void
+fail(struct making *k, const char *why)
+{
+    js_drop_requests(k->js, &k->requests);
+    k->catalog = (struct catalog){.err = ERR_UNAVAILABLE};
+    snprintf(k->catalog.why, sizeof k->catalog.why, "%s", why);
+    tell(k);
+}
+
+/* Takes a member "SUBJECT":COUNT off the front. */
+static bool
+next_subject(struct str *rest, struct str *subject, uint64_t *count)
+{
+    size_t end = 1, digits;
+    if (!str_starts(*rest, STR("\"")))
+        return false;
+    while (end < rest->n && rest->p[end] != '"')
+        end += rest->p[end] == '\\' ? 2 : 1;
+    for (digits = end + 2; digits < rest->n && rest->p[digits] >= '0' && rest->p[digits] <= '9';)
+        digits++;
+    if (digits >= rest->n || !str_to_u64(str_cut(*rest, end + 2, digits), count))
+        return false;
+    *subject = str_cut(*rest, 1, end);
+    *rest    = str_cut(*rest, digits + (rest->p[digits] == ','), rest->n);
+    return true;
+}
+
+/* The object with the subjects has far more members than json_parse() takes: it is read here, and
+ * `without` gets the answer with that object empty.  How many subjects there were. */
+static uint64_t
+take_subjects(struct making *k, const struct log *l, struct str answer, struct buf *without)
+{
+    const struct str begin = STR("\"subjects\":{");
+    const uint8_t   *at    = answer.n > 0 ? memmem(answer.p, answer.n, begin.p, begin.n) : NULL;
+    size_t           from  = at ? (size_t)(at - answer.p) + begin.n : answer.n;
+    struct str       rest  = str_cut(answer, from, answer.n), subject, topic;
+    uint8_t          room[TOPIC_BYTES_MAX];
+    uint64_t         taken = 0, count;
+    for (; next_subject(&rest, &subject, &count); taken++) {
+        if (!message_topic(&l->place, subject, room, &topic))
+            continue;
+        struct name_head head = {k->progress[l->place.index].is_kept ? 0 : count, topic.n};
+        js_put(&k->names, (struct str){(const uint8_t *)&head, sizeof head});
+        js_put(&k->names, topic);
+        k->catalog.count++;
+    }
+    js_put(without, str_cut(answer, 0, from));
+    js_put(without, rest);
+    return taken;
+}
+
+static bool
+is_too_long(const struct making *k)
+{
+    size_t bytes = 0;
+    LIST_EACH(at, &k->js->catalogs)
+    {
+        bytes += MAKING_OF(at)->found ? MAKING_OF(at)->names.n : 0;
+    }
+    return k->catalog.count > 2 * CATALOG_ROWS_MAX || bytes > SOUGHT_BYTES_MAX;
+}
+
+static void ask(struct making *k, uint32_t index);
+
+static void
+on_rested(void *ctx, uint32_t index, const struct nats_message *reply)
+{
+    (void)reply;
+    ask(ctx, index);
+}
+
+static void
+try_again(struct making *k, const struct log *l)
+{
+    if (!k->js->is_ready || js_is_past(k->js, k->used, JS_PATIENCE_MS))
+        fail(k, l->state != LOG_UP ? l->why : "the servers do not list their topics: try again");
+    else
+        js_ask(k->js, &(struct js_request){.wait_ms = JS_TICK_MS,
+                                           .owner   = &k->requests,
+                                           .replied = on_rested,
+                                           .ctx     = k,
+                                           .tag     = l->place.index});
+}
+
+static void
+on_answer(void *ctx, uint32_t index, const struct nats_message *reply)
+{
+    struct making      *k    = ctx;
+    struct jetstream   *js   = k->js;
+    struct log         *l    = &js->log[index];
+    struct progress    *p    = &k->progress[index];
+    struct nats_message rest = reply ? *reply : (struct nats_message){0};
+    struct api_answer   a;
+    struct json_members state;
+    buf_reset(&js->text);
+    uint64_t taken = take_subjects(k, l, rest.data, &js->text);
+    rest.data      = buf_str(&js->text);
+    api_read(reply ? &rest : NULL, &a);
+    if (is_too_long(k)) {
+        fail(k, "too many topics match, more than 250,000 at once: ask with a longer prefix or "
+                "filter");
+        return;
+    }
+    if (p->is_kept && !log_has_kept(l, a.code == API_NO_STREAM)) {
+        state.count = a.all.count = 0;
+    } else if (a.code != API_OK || !api_open(json_member(&a.all, STR("state")), &state)) {
+        try_again(k, l);
+        return;
+    }
+    p->offset += taken;
+    bool has_more = taken > 0 && p->offset < api_number(&a.all, "total");
+    if (!has_more && !p->is_kept && log_has_kept(l, false) && api_number(&state, "first_seq") > 1) {
+        *p       = (struct progress){.is_kept = true};
+        has_more = true;
+    }
+    if (has_more) {
+        ask(k, index);
+    } else if (--k->open == 0 && k->catalog.count > SORTS_HERE) {
+        server_work(js->server, &k->work);
+    } else if (k->open == 0) {
+        sort_rows(&k->work);
+        tell(k);
+    }
+}
+
+static void
+ask(struct making *k, uint32_t index)
+{
+    struct jetstream *js = k->js;
+    struct buf       *t  = &js->text;
+    buf_reset(t);
+    buf_sayf(t, "{\"offset\":%llu,\"subjects_filter\":\"%s%s",
+             (unsigned long long)k->progress[index].offset, js->log[index].prefix,
+             k->is_retained ? KIND_RETAINED : "*.");
+    subject_put(t, buf_str(&k->filter));
+    js_put(t, STR("\"}"));
+    js_ask(js, &(struct js_request){.call    = "STREAM.INFO",
+                                    .stream  = js->log[index].name,
+                                    .is_kept = k->progress[index].is_kept,
+                                    .body    = buf_str(t),
+                                    .wait_ms =
+                                        js->log[index].state == LOG_UP ? LIST_MS : JS_ANSWER_MS / 2,
+                                    .owner   = &k->requests,
+                                    .replied = on_answer,
+                                    .ctx     = k,
+                                    .tag     = index});
+}
+
+/* ---- catalogs ---- */
+
+static void
+on_known(void *ctx, uint32_t tag, const struct nats_message *reply)
+{
+    (void)tag, (void)reply;
+    tell(ctx);
+}
+
+enum err
+catalog_get(struct jetstream *js, const struct catalog_ask *a)
+{
+    struct making *k = NULL, *oldest = NULL;
+    LIST_EACH(at, &js->catalogs)
+    {
+        struct making *one = MAKING_OF(at);
+        if (one->found || (one->is_lent && (!a->goes_on || one->catalog.err != ERR_OK)))
+            continue;
+        if (one->owner == a->owner && one->is_retained == a->is_retained &&
+            str_eq(buf_str(&one->filter), a->filter))
+            k = one;
+        if (!one->is_lent && (!oldest || one->used.ms < oldest->used.ms))
+            oldest = one;
+    }
+    if (k && a->goes_on) {
+        k->found = a->found;
+        k->ctx   = a->ctx;
+        js_ask(js, &(struct js_request){.owner = &k->requests, .replied = on_known, .ctx = k});
+        return ERR_OK;
+    }
+    if (k || (oldest && js->catalog_count == CATALOGS_MAX))
+        free_making(k ? k : oldest);
+    if (js->catalog_count == CATALOGS_MAX)
+        return ERR_BUSY;
+    k  = mem_new(sizeof *k + js->streams * sizeof *k->progress);
+    *k = (struct making){.work        = {sort_rows, on_sorted},
+                         .js          = js,
+                         .is_retained = a->is_retained,
+                         .owner       = a->owner,
+                         .found       = a->found,
+                         .ctx         = a->ctx,
+                         .used        = js_now(js),
+                         .open        = js->streams};
+    buf_init(&k->filter, 0);
+    buf_init(&k->names, 0);
+    js_put(&k->filter, a->filter);
+    list_init(&k->requests);
+    list_push_back(&js->catalogs, &k->in_all);
+    js->catalog_count++;
+    for (uint32_t i = 0; i < js->streams; i++)
+        ask(k, i);
+    return ERR_OK;
+}
+
+/* Those that nobody waits for go first when memory is short. */
+void
+catalogs_tick(struct jetstream *js)
+{
+    size_t bytes = 0;
+    LIST_EACH(at, &js->catalogs)
+    {
+        struct making *k = MAKING_OF(at);
+        bytes += k->names.n;
+        if (!k->found && (js_is_past(js, k->used, KEEP_MS) || bytes > SOUGHT_BYTES_MAX))
+            free_making(k);
+    }
+}
+
+/* ---- GET /topics ---- */
+
+struct listing {
+    struct jetstream *js;
+    uint64_t          conn;
+    struct topics_ask ask; /* its texts lie behind it */
+};
+
+static struct topic_list
+part_of(const struct catalog *c, const struct topics_ask *ask)
+{
+    struct topic_list list = {.err = c->err, .total = c->count};
+    uint32_t          from = ask->at < c->count ? ask->at : c->count;
+    if (ask->after.n > 0) {
+        from = catalog_find(c, ask->after);
+        if (list.err == ERR_OK && (from == c->count || !str_eq(c->row[from++].name, ask->after)))
+            list.err = ERR_NOTFOUND;
+    }
+    if (list.err != ERR_OK)
+        return list;
+    uint32_t first = catalog_find(c, ask->prefix), end = from = from > first ? from : first;
+    while (end < c->count && end - from < PART_ROWS && end - from < ask->limit &&
+           str_starts(c->row[end].name, ask->prefix))
+        end++;
+    list.at     = c->row + from;
+    list.count  = end - from;
+    list.places = c->count;
+    list.next   = end < c->count && str_starts(c->row[end].name, ask->prefix) ? end : c->count;
+    return list;
+}
+
+static void
+on_listed(void *ctx, const struct catalog *catalog)
+{
+    struct listing   *l  = ctx;
+    struct jetstream *js = l->js;
+    struct conn      *c  = pool_find(&js->server->conns, l->conn);
+    if (c && !conn_is_closing(c)) {
+        js->listed = part_of(catalog, &l->ask);
+        if (catalog->err != ERR_OK)
+            js_unavailable(js, catalog->why);
+        c->front->topics(c, 0, &js->listed);
+        conn_count_unsent(c);
+    }
+    mem_free(l);
+}
+
+void
+js_topics_found(struct conn *c, uint64_t number, struct topic_list *list)
+{
+    (void)number;
+    *list = c->server->jetstream->listed;
+}
+
+/* The servers look only at the whole levels of the prefix. */
+enum err
+js_topics_part(struct conn *c, const struct topics_ask *ask, uint64_t *number)
+{
+    struct jetstream *js = c->server->jetstream;
+    uint8_t           filter[TOPIC_BYTES_MAX + 1];
+    size_t            n = ask->prefix.n;
+    *number             = 0;
+    if (ask->prefix.n > TOPIC_BYTES_MAX || ask->after.n > TOPIC_BYTES_MAX)
+        return ERR_INVALID;
+    if (ask->at == 0 && c->server->unsent > UNSENT_BYTES_MAX)
+        return ERR_LIMIT;
+    if (ask->at == 0 && !js->was_ready)
+        return js_unavailable(js, js->log[0].why);
+    while (n > 0 && ask->prefix.p[n - 1] != '/')
+        n--;
+    if (n > 0 && topic_problem(str_cut(ask->prefix, 0, n)))
+        n = 0;
+    if (n > 0)
+        memcpy(filter, ask->prefix.p, n);
+    filter[n++] = '#';
+
+    struct listing *l  = mem_new(sizeof *l + ask->prefix.n + ask->after.n);
+    uint8_t        *at = (uint8_t *)(l + 1);
+    *l                 = (struct listing){js, pool_handle(c), *ask};
+    l->ask.prefix      = str_copy(&at, ask->prefix);
+    l->ask.after       = str_copy(&at, ask->after);
+    enum err e         = catalog_get(js, &(struct catalog_ask){.filter  = {filter, n},
+                                                               .goes_on = ask->at > 0,
+                                                               .owner   = l->conn,
+                                                               .found   = on_listed,
+                                                               .ctx     = l});
+    if (e != ERR_OK)
+        mem_free(l);
+    return e;
+}
+
+void
+catalogs_fini(struct jetstream *js)
+{
+    LIST_EACH(at, &js->catalogs)
+    {
+        if (MAKING_OF(at)->found == on_listed)
+            mem_free(MAKING_OF(at)->ctx);
+        free_making(MAKING_OF(at));
+    }
+}

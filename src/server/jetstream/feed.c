@@ -1,0 +1,255 @@
+/* feed.c - the newest messages of a stream, in memory, for all subscriptions of this broker.
+ *
+ * A stream republishes each message that it stores, with its sequence number.  The broker listens
+ * only while a subscription may match topics of that stream, so a broker that only publishes, or
+ * serves a few topics, receives little.
+ *
+ *     OFF --> STARTING --> ON --> OFF       STARTING: it listens, and asks where the stream stands
+ *
+ * What is republished may get lost.  The tail has no holes: messages behind one wait in `ahead`
+ * while a reader fills it.  If the hole is too large for that, the tail begins anew behind it, and
+ * each subscription reads by itself what it needs. */
+#include "server/jetstream/reader.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "io/wall_us.h"
+
+enum {
+    LINGER_MS       = 15000, /* without a subscription: long polls come and go */
+    HOLE_MAX        = 50000,
+    AHEAD_BYTES_MAX = 16 << 20,
+    RING_FIRST      = 8,
+};
+
+/* ---- rings ---- */
+
+struct message *
+ring_at(const struct message_ring *r, uint32_t index)
+{
+    return r->at[(r->first + index) & (r->cap - 1)];
+}
+
+void
+ring_push(struct message_ring *r, struct message *m)
+{
+    if (r->count == r->cap) {
+        uint32_t         cap = r->cap > 0 ? 2 * r->cap : RING_FIRST;
+        struct message **at  = mem_new(cap * sizeof(struct message *));
+        for (uint32_t i = 0; i < r->count; i++)
+            at[i] = ring_at(r, i);
+        mem_free(r->at);
+        r->at    = at;
+        r->cap   = cap;
+        r->first = 0;
+    }
+    r->at[(r->first + r->count++) & (r->cap - 1)] = m;
+    r->bytes += blob_bytes(m);
+}
+
+struct message *
+ring_take(struct message_ring *r)
+{
+    struct message *m = ring_at(r, 0);
+    r->first          = (r->first + 1) & (r->cap - 1);
+    r->count--;
+    r->bytes -= blob_bytes(m);
+    return m;
+}
+
+void
+ring_clear(struct message_ring *r)
+{
+    while (r->count > 0)
+        blob_drop(ring_take(r));
+    mem_free(r->at);
+    *r = (struct message_ring){0};
+}
+
+/* ---- the tail ---- */
+
+static void
+drop_oldest(struct feed *f)
+{
+    blob_drop(ring_take(&f->tail));
+    f->floor++;
+}
+
+/* Each stream has its share of the memory, and its newest message however large. */
+static void
+append(struct log *l, struct message *m)
+{
+    struct feed *f     = &l->feed;
+    size_t       share = l->js->server->config->tail_bytes / l->js->streams;
+    ring_push(&f->tail, m);
+    js_sessions_on_message(l, m);
+    f->fed++;
+    while (f->tail.bytes > share && f->tail.count > 1)
+        drop_oldest(f);
+}
+
+static void
+jump_to(struct log *l, uint64_t seq)
+{
+    struct feed *f = &l->feed;
+    js_sessions_on_jump(l);
+    ring_clear(&f->tail);
+    f->floor = f->fed = seq;
+}
+
+/* With its reference.  False: it lies behind a hole, and stays the caller's. */
+static bool
+take(struct log *l, struct message *m)
+{
+    struct feed *f = &l->feed;
+    if (m->seq > f->fed + 1)
+        return false;
+    if (m->gap_to > f->fed)
+        jump_to(l, m->gap_to);
+    if (m->seq == f->fed + 1)
+        append(l, m);
+    else
+        blob_drop(m);
+    return true;
+}
+
+/* ---- holes ---- */
+
+static void on_filled(void *ctx);
+
+/* `until`: so far the stream is known to go, if nothing is ahead. */
+static void
+fill(struct log *l, uint64_t until)
+{
+    struct feed *f = &l->feed;
+    if (f->ahead.count > 0)
+        until = ring_at(&f->ahead, 0)->seq - 1;
+    if (until > f->fed + HOLE_MAX || (until > f->fed && f->ahead.bytes > AHEAD_BYTES_MAX))
+        jump_to(l, until);
+    while (f->ahead.count > 0 && ring_at(&f->ahead, 0)->seq <= f->fed + 1)
+        take(l, ring_take(&f->ahead));
+    if (f->ahead.count > 0)
+        until = ring_at(&f->ahead, 0)->seq - 1;
+    if (until <= f->fed) {
+        js_reader_free(f->filler);
+        f->filler = NULL;
+        return;
+    }
+    if (!f->filler)
+        f->filler = js_reader_new(l, STR(">"), on_filled, l);
+    if (f->filler->state == READER_IDLE)
+        js_reader_read(f->filler, f->fed + 1, until);
+}
+
+static void
+on_filled(void *ctx)
+{
+    struct log    *l = ctx;
+    struct reader *r = l->feed.filler;
+    while (r->queue.count > 0) {
+        struct message *m = js_reader_take(r);
+        if (!take(l, m))
+            blob_drop(m);
+    }
+    fill(l, r->target);
+}
+
+/* ---- life ---- */
+
+static void
+begin(struct log *l, uint64_t seq)
+{
+    struct feed *f = &l->feed;
+    f->state       = FEED_ON;
+    f->start = f->floor = f->fed = f->head_before = seq;
+    js_sessions_wake(l->js, UINT64_C(1) << l->place.index);
+}
+
+void
+feed_on_link(struct log *l)
+{
+    struct jetstream *js = l->js;
+    buf_reset(&js->text);
+    if (l->feed.state != FEED_OFF)
+        buf_sayf(&js->text, "hearsay.%.*s.live.%u.>", STR_ARG(buf_str(&js->cluster)),
+                 l->place.index);
+    nats_link_listen(js->link, SLOT_FEEDS + l->place.index, buf_str(&js->text));
+    js_touch(js);
+}
+
+void
+feed_want(struct log *l)
+{
+    l->feed.wanted++;
+    if (l->feed.state != FEED_OFF)
+        return;
+    l->feed.state     = FEED_STARTING;
+    l->feed.wanted_at = js_now(l->js);
+    feed_on_link(l);
+    log_ask_soon(l);
+}
+
+void
+feed_on_message(struct log *l, const struct nats_message *in)
+{
+    struct feed    *f = &l->feed;
+    struct message *m = f->state == FEED_OFF ? NULL : message_of(&l->place, in, wall_us_now());
+    if (!m)
+        return;
+    js_observe(l->js, m->lamport);
+    if (f->state == FEED_STARTING)
+        begin(l, m->seq - 1);
+    log_raise_head(l, m->seq);
+    if (f->ahead.count == 0 && take(l, m))
+        return;
+    if (f->ahead.count == 0 || m->seq > ring_at(&f->ahead, f->ahead.count - 1)->seq)
+        ring_push(&f->ahead, m);
+    else
+        blob_drop(m);
+    fill(l, 0);
+}
+
+void
+feed_on_state(struct log *l)
+{
+    struct feed *f = &l->feed;
+    if (f->state == FEED_STARTING)
+        begin(l, l->head);
+    while (f->tail.count > 0 && f->floor + 1 < l->first)
+        drop_oldest(f);
+}
+
+void
+feed_fini(struct log *l)
+{
+    struct feed *f = &l->feed;
+    js_reader_free(f->filler);
+    f->filler = NULL;
+    ring_clear(&f->tail);
+    ring_clear(&f->ahead);
+}
+
+void
+feed_reset(struct log *l)
+{
+    feed_fini(l);
+    if (l->feed.state == FEED_ON)
+        begin(l, l->head);
+}
+
+/* The last message may be lost, too: then only the head tells of it. */
+void
+feed_tick(struct log *l)
+{
+    struct feed *f = &l->feed;
+    if (f->state == FEED_ON && f->head_before > f->fed)
+        fill(l, f->head_before);
+    f->head_before = l->head;
+    if (f->wanted > 0)
+        f->wanted_at = js_now(l->js);
+    if (f->state == FEED_OFF || !js_is_past(l->js, f->wanted_at, LINGER_MS))
+        return;
+    f->state = FEED_OFF;
+    feed_fini(l);
+    feed_on_link(l);
+}

@@ -1,0 +1,695 @@
+#include "server/jetstream/jetstream.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "core/vector.h"
+#include "front/work.h"
+#include "io/entropy.h"
+#include "io/wall_us.h"
+#include "server/jetstream/catalog.h"
+#include "server/jetstream/reader.h"
+#include "server/jetstream/subject.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <unistd.h>
+
+enum {
+    TICKS_PER_S    = 1000 / JS_TICK_MS,
+    TICKS_PER_WAKE = 5,
+    HEADER_BYTES   = 50 << 10, /* of max_payload: the longest headers, with every byte escaped */
+};
+_Static_assert(SLOT_FEEDS + JS_STREAMS_MAX <= NATS_SLOTS_MAX, "each feed has a slot");
+
+#define BUT " with engine = jetstream: "
+/* NOLINTBEGIN(bugprone-suspicious-missing-comma): BUT joins the two halves of each text */
+static const struct engine_facts facts = {
+    .lacks =
+        {
+            [FEATURE_GROUPS] = "there are no work groups" BUT "use the embedded engine for them",
+            [FEATURE_DELAYS] = "messages cannot be published later" BUT "leave out the delay",
+            [FEATURE_USERS]  = "clients cannot change users" BUT "write them into the "
+                               "configuration file of each broker, and send it SIGHUP",
+            [FEATURE_PEERS]  = "brokers have no links and need not be forgotten" BUT
+                              "start and stop them as you like",
+            [FEATURE_SESSIONS] = "MQTT sessions cannot outlive their connections" BUT
+                                 "connect with a clean session, without an expiry interval",
+            [FEATURE_SHARES] = "there are no shared subscriptions" BUT "leave out $share",
+            [FEATURE_AFTER]  = "messages are in order only within a topic" BUT
+                              "leave out Hearsay-After, or the cursor of the publish",
+            [FEATURE_COVERED] = "all brokers read the same streams" BUT "leave out covered=1",
+        },
+    .unknown = "outcome unknown: the NATS servers did not answer in time; the message may be "
+               "stored or not. Publish "
+               "it again, best with the same Idempotency-Key",
+    .full = "nothing was stored: the NATS servers are full, or have less room than disk-reserve. "
+            "Give JetStream more "
+            "storage, or lower the limits of the streams",
+};
+/* NOLINTEND(bugprone-suspicious-missing-comma) */
+
+/* ---- for the parts ---- */
+
+void
+js_touch(struct jetstream *js)
+{
+    js->server->dirty = true;
+    if (js->link)
+        loop_touch(js->server->loop);
+}
+
+enum err
+js_unavailable(struct jetstream *js, const char *why)
+{
+    snprintf(js->why, sizeof js->why, "%s",
+             !js->is_linked           ? js->link_why
+             : js->refusal[0] != '\0' ? js->refusal
+                                      : why);
+    return ERR_UNAVAILABLE;
+}
+
+/* Brokers keep no clock across restarts and tell each other little.  So the Lamport clock runs with
+ * the wall clock in microseconds, ahead of it by as much as any time that the broker has seen. */
+uint64_t
+js_next_stamp(struct jetstream *js, uint64_t now_us)
+{
+    uint64_t next    = now_us + js->ahead_us > js->clock ? now_us + js->ahead_us : js->clock + 1;
+    return js->clock = next < STAMP_MAX ? next : STAMP_MAX;
+}
+
+void
+js_observe(struct jetstream *js, uint64_t stamp)
+{
+    if (stamp <= js->clock)
+        return;
+    uint64_t now_us = wall_us_now(), most = js_next_stamp(js, now_us) + STAMP_AHEAD_MAX;
+    stamp = stamp < most ? stamp : most;
+    if (stamp <= js->clock || stamp > STAMP_MAX)
+        return;
+    js->clock    = stamp;
+    js->ahead_us = stamp - now_us;
+}
+
+/* ---- options ---- */
+
+static enum err
+check_servers(const struct config *c, struct buf *problem)
+{
+    struct str rest  = str_of(c->nats), item, shown;
+    uint32_t   count = 0;
+    for (; str_next_item(&rest, &item); count++) {
+        const char *wrong = nats_url_problem(item, &shown);
+        if (wrong) {
+            buf_sayf(problem, "nats '%.*s': %s", STR_ARG(shown), wrong);
+            return ERR_INVALID;
+        }
+    }
+    if (count == 0 || count > NATS_SERVERS_MAX)
+        buf_sayf(problem, "engine = jetstream needs 1 to 32 servers in the option nats, such as "
+                          "nats://localhost:4222");
+    else if (!*c->nats_user != !*c->nats_password)
+        buf_sayf(problem, "give both nats-user and nats-password, or neither");
+    else if (*c->nats_key && !*c->nats_cert)
+        buf_sayf(problem, "nats-key needs its certificate in nats-cert");
+    return problem->n == 0 ? ERR_OK : ERR_INVALID;
+}
+
+static enum err
+check_files(const struct config *c, struct buf *problem)
+{
+    const char *const file[][2] = {{"nats-credentials", c->nats_credentials},
+                                   {"nats-ca", c->nats_ca},
+                                   {"nats-cert", c->nats_cert},
+                                   {"nats-key", c->nats_key}};
+    for (size_t i = 0; i < sizeof file / sizeof *file; i++)
+        if (*file[i][1] && access(file[i][1], R_OK) != 0) {
+            buf_sayf(problem, "%s '%s' cannot be read (%s): check its path and its permissions",
+                     file[i][0], file[i][1], strerror(errno));
+            return ERR_INVALID;
+        }
+    return ERR_OK;
+}
+
+static enum err
+check(struct server *s, struct buf *problem)
+{
+    const struct config *c = s->config;
+    for (uint32_t i = 0; i < c->topics.count; i++)
+        if (!c->topics.rule[i].store || c->topics.keeps_newest[i]) {
+            buf_sayf(problem, "[topic \"%.*s\"]: every message is stored" BUT "remove '%s'",
+                     STR_ARG(c->topics.rule[i].filter),
+                     c->topics.rule[i].store ? "keep = 1" : "store = no");
+            return ERR_INVALID;
+        }
+    enum err e = nats_link_check(problem);
+    if (e == ERR_OK)
+        e = check_servers(c, problem);
+    if (e == ERR_OK)
+        e = check_files(c, problem);
+    return e == ERR_OK ? js_monitor_check(c, problem) : e;
+}
+
+/* A message has to fit into the servers' max_payload together with its headers. */
+static void
+take_payload_limit(struct jetstream *js)
+{
+    struct server_facts *f    = &js->server->facts;
+    size_t               all  = js->payload_bytes_max;
+    size_t               most = all > 2 * (size_t)HEADER_BYTES ? all - HEADER_BYTES : all / 2;
+    f->message_bytes          = js->server->config->max_message;
+    f->message_long           = js->server->message_long;
+    if (all == 0 || most >= f->message_bytes)
+        return;
+    snprintf(js->long_text, sizeof js->long_text,
+             "the message is longer than %zu bytes, the limit of the NATS servers (max_payload): "
+             "send less at a time",
+             most);
+    f->message_bytes = most;
+    f->message_long  = js->long_text;
+}
+
+static void
+take_options(struct server *s)
+{
+    struct jetstream *js = s->jetstream;
+    rules_fini(&js->rules);
+    rules_init(&js->rules, s->config->topics.rule, s->config->topics.count);
+    take_payload_limit(js);
+    js_take_users(s);
+}
+
+static void
+look_around(struct server *s, bool is_reload)
+{
+    const struct config *c = s->config;
+    if (!is_reload && (c->given.data || c->given.join || c->given.peers || c->given.cluster_key))
+        tracef(TRACE_INFO, "jetstream: this engine ignores the options data, join, peers and "
+                           "cluster-key; users of an earlier broker.db do not count");
+}
+
+/* ---- what the link says ---- */
+
+static void
+on_up(void *ctx, struct str server, size_t payload_bytes_max)
+{
+    struct jetstream *js = ctx;
+    char              inbox[sizeof js->inbox + 1];
+    snprintf(js->linked_with, sizeof js->linked_with, "%.*s", STR_ARG(server));
+    snprintf(inbox, sizeof inbox, "%s*", js->inbox);
+    tracef(TRACE_INFO, "jetstream: connected with %s", js->linked_with);
+    js->is_linked   = true;
+    js->link_why[0] = js->refusal[0] = '\0';
+    js->payload_bytes_max            = payload_bytes_max;
+    js->counts.connects++;
+    take_payload_limit(js);
+    nats_link_listen(js->link, SLOT_INBOX, str_of(inbox));
+    nats_link_listen(js->link, SLOT_BROKERS, str_of(js->brokers_subject));
+    js_brokers_greet(js, false);
+    for (uint32_t i = 0; i < js->streams; i++) {
+        js->log[i].missing_at.ms = 0;
+        feed_on_link(&js->log[i]);
+        log_ask_soon(&js->log[i]);
+    }
+}
+
+static void
+on_down(void *ctx, struct str why)
+{
+    struct jetstream *js = ctx;
+    if (!str_eq(why, str_of(js->link_why)))
+        tracef(TRACE_WARN, "jetstream: %.*s", STR_ARG(why));
+    snprintf(js->link_why, sizeof js->link_why, "%.*s", STR_ARG(why));
+    if (!js->is_linked)
+        return;
+    js->is_linked = false;
+    for (uint32_t i = 0; i < js->streams; i++)
+        log_doubt(&js->log[i], "the broker has lost its connection; try again soon");
+    js_expire_requests(js, true);
+}
+
+static void
+on_refused(void *ctx, struct str why)
+{
+    struct jetstream *js      = ctx;
+    bool              is_news = js->refusal[0] == '\0';
+    snprintf(js->refusal, sizeof js->refusal,
+             "%s refuses something (%.*s): give the broker's user the permissions that "
+             "docs/ENGINES.md lists",
+             js->linked_with, STR_ARG(str_cut(why, 0, 200)));
+    if (is_news)
+        tracef(TRACE_ERROR, "jetstream: %s", js->refusal);
+}
+
+static void
+on_message(void *ctx, uint32_t slot, const struct nats_message *m)
+{
+    struct jetstream *js = ctx;
+    if (slot == SLOT_INBOX)
+        js_on_reply(js, m);
+    else if (slot == SLOT_BROKERS)
+        js_brokers_on_message(js, m->data);
+    else
+        feed_on_message(&js->log[slot - SLOT_FEEDS], m);
+    loop_touch(js->server->loop);
+}
+
+/* ---- time ---- */
+
+/* NULL: it is ready.  One stream that elects a leader must not take all brokers out of a load
+ * balancer; but at its start a broker waits for all. */
+static const struct log *
+find_obstacle(const struct jetstream *js)
+{
+    const struct log *refusing = NULL;
+    bool              any      = false;
+    for (uint32_t i = 0; i < js->streams; i++) {
+        const struct log *l = &js->log[i];
+        if (l->state == LOG_UNKNOWN && (l->was_told || js->was_ready))
+            return l;
+        if (!refusing && (js->was_ready ? log_refuses(l) : l->state != LOG_UP))
+            refusing = l;
+        any = any || !log_refuses(l);
+    }
+    return any && js->was_ready ? NULL : refusing;
+}
+
+static struct readiness
+readiness(const struct server *s)
+{
+    struct jetstream *js       = s->jetstream;
+    const struct log *obstacle = find_obstacle(js);
+    js->is_ready               = !obstacle;
+    js->was_ready |= js->is_ready;
+    if (obstacle)
+        js_unavailable(js, obstacle->why);
+    return (struct readiness){.kind          = life_is_ending(s->life) ? READINESS_STOPS
+                                               : obstacle              ? READINESS_ENGINE
+                                                                       : READINESS_READY,
+                              .has_caught_up = js->was_ready};
+}
+
+static void
+trim_heap(struct work *w)
+{
+    (void)w;
+    loop_trim_heap();
+}
+
+static void
+on_trimmed(struct work *w)
+{
+    (void)w;
+}
+
+/* Once, after a second without messages, and again when the feeds have let go of theirs. */
+static void
+give_memory_back(struct jetstream *js)
+{
+    static struct work trimming = {trim_heap, on_trimmed};
+    struct server     *s        = js->server;
+    uint64_t activity = s->counters.publishes + s->counters.deliveries + blob_bytes_used();
+    if (activity == js->activity && !s->is_tidy) {
+        delivering_clear(&s->out);
+        loop_trim(s->loop);
+        server_work(s, &trimming);
+    }
+    s->is_tidy   = activity == js->activity;
+    js->activity = activity;
+}
+
+static void
+on_tick(void *ctx)
+{
+    struct jetstream *js = ctx;
+    struct server    *s  = js->server;
+    loop_timer_set(s->loop, &js->tick, mono_after(js_now(js), JS_TICK_MS));
+    js_expire_requests(js, false);
+    s->counters.file_bytes = 0;
+    for (uint32_t i = 0; i < js->streams; i++) {
+        sending_tick(&js->log[i]);
+        log_tick(&js->log[i]);
+        feed_tick(&js->log[i]);
+        s->counters.file_bytes += js->log[i].bytes;
+    }
+    readiness(s);
+    readers_tick(js);
+    catalogs_tick(js);
+    js_monitor_tick(js);
+    if (++js->ticks % TICKS_PER_WAKE == 0)
+        js_sessions_wake(js, UINT64_MAX); /* a stream that is down begins to refuse */
+    if (js->ticks % TICKS_PER_S != 0 || life_is_ending(s->life))
+        return;
+    js_brokers_greet(js, false);
+    server_tend_tls(s);
+    mqtt_home_tend(s->mqtt);
+    server_unpark(s);
+    give_memory_back(js);
+}
+
+static void
+turn(struct server *s)
+{
+    js_run_soon(s->jetstream);
+    nats_link_flush(s->jetstream->link, sending_gather_ms(s->jetstream));
+}
+
+static struct mono
+deadline(const struct server *s)
+{
+    (void)s;
+    return MONO_NEVER; /* it has a timer of its own */
+}
+
+/* ---- life ---- */
+
+static void
+name_subjects(struct jetstream *js)
+{
+    const struct server *s = js->server;
+    bool has_colon = str_index(s->facts.host, ':') < s->facts.host.n && s->facts.host.p[0] != '[';
+    subject_put_token(&js->cluster, s->facts.cluster);
+    snprintf(js->origin, sizeof js->origin, has_colon ? "[%.*s]:%u" : "%.*s:%u",
+             STR_ARG(str_cut(s->facts.host, 0, HOST_BYTES_MAX - 2)), s->facts.self.port);
+    snprintf(js->inbox, sizeof js->inbox, "_INBOX.%016llx.", (unsigned long long)js->nonce);
+    snprintf(js->brokers_subject, sizeof js->brokers_subject, "hearsay.%.*s.brokers",
+             STR_ARG(buf_str(&js->cluster)));
+    snprintf(js->nobody, sizeof js->nobody, "hearsay.%.*s.flush", STR_ARG(buf_str(&js->cluster)));
+}
+
+static void
+state_facts(struct jetstream *js)
+{
+    struct engine_facts *f   = &js->server->facts.engine;
+    *f                       = facts;
+    f->copies_max            = (int)js->replicas / 2 + 1;
+    f->unavailable           = js->why;
+    f->lacks[FEATURE_COPIES] = js->copies_text;
+    snprintf(js->copies_text, sizeof js->copies_text,
+             "every publish waits for %d of %u servers" BUT
+             "leave out acks, or ask for no more than a majority",
+             f->copies_max, js->replicas);
+    snprintf(js->link_why, sizeof js->link_why,
+             "the broker is connecting to the NATS servers: try again soon");
+    snprintf(js->server->data_dir, sizeof js->server->data_dir, "JetStream");
+}
+
+static enum err
+open_engine(struct server *s, struct buf *problem)
+{
+    const struct config *c  = s->config;
+    struct jetstream    *js = s->jetstream = mem_new(sizeof *js);
+    (void)problem; /* without servers it starts all the same */
+    js->server   = s;
+    js->streams  = (uint32_t)c->streams;
+    js->replicas = (uint32_t)c->nats_replicas;
+    js->nonce    = entropy_u64() | 1;
+    js->clock    = wall_us_now();
+    js->log      = mem_new(js->streams * sizeof *js->log);
+    js->tick     = (struct loop_timer){.fire = on_tick, .ctx = js};
+    buf_init(&js->cluster, 0);
+    buf_init(&js->subject, 0);
+    buf_init(&js->text, 0);
+    vector_init(&js->heads);
+    rules_init(&js->rules, NULL, 0);
+    list_init(&js->queries);
+    list_init(&js->catalogs);
+    name_subjects(js);
+    state_facts(js);
+    for (uint32_t i = 0; i < js->streams; i++)
+        log_init(js, i);
+    js_requests_init(js);
+    sending_init(js);
+    readers_init(js);
+    js_sessions_init(js);
+    js_brokers_init(js);
+    js_monitor_init(js);
+    take_options(s);
+    server_start_reader(s);
+    js->link = nats_link_new(s->loop, &(struct nats_link_config){.servers     = c->nats,
+                                                                 .user        = c->nats_user,
+                                                                 .password    = c->nats_password,
+                                                                 .credentials = c->nats_credentials,
+                                                                 .ca          = c->nats_ca,
+                                                                 .cert        = c->nats_cert,
+                                                                 .key         = c->nats_key,
+                                                                 .name        = js->origin,
+                                                                 .nobody      = js->nobody,
+                                                                 .up          = on_up,
+                                                                 .down        = on_down,
+                                                                 .refused     = on_refused,
+                                                                 .message     = on_message,
+                                                                 .ctx         = js});
+    loop_timer_set(s->loop, &js->tick, js_now(js));
+    mqtt_home_recalled(s->mqtt);
+    return ERR_OK;
+}
+
+static void
+stop(struct server *s)
+{
+    js_brokers_greet(s->jetstream, true);
+}
+
+static bool
+is_drained(struct server *s)
+{
+    return s->jetstream->publishes.used == 0;
+}
+
+static void
+rest(struct server *s)
+{
+    struct jetstream *js = s->jetstream;
+    server_stop_workers(s);
+    if (!js)
+        return;
+    js_monitor_fini(js);
+    nats_link_free(js->link);
+    js->link = NULL;
+    loop_timer_stop(s->loop, &js->tick);
+}
+
+static void
+free_engine(struct server *s)
+{
+    struct jetstream *js = s->jetstream;
+    if (!js)
+        return;
+    catalogs_fini(js);
+    js_queries_fini(js);
+    for (uint32_t i = 0; i < js->streams; i++)
+        feed_fini(&js->log[i]);
+    js_sessions_fini(js);
+    sending_fini(js);
+    js_brokers_fini(js);
+    pool_fini(&js->requests);
+    rules_fini(&js->rules);
+    vector_fini(&js->heads);
+    buf_fini(&js->cluster);
+    buf_fini(&js->subject);
+    buf_fini(&js->text);
+    mem_free(js->log);
+    mem_free(js);
+}
+
+/* ---- the small calls ---- */
+
+static const struct vector *
+vector(const struct server *s)
+{
+    return s->jetstream->shown ? s->jetstream->shown : &s->jetstream->heads;
+}
+
+static uint64_t
+stamp(const struct server *s)
+{
+    return s->jetstream->clock;
+}
+
+static uint64_t
+lsn(const struct server *s)
+{
+    return s->jetstream->lsn;
+}
+
+static uint64_t
+nonce(const struct server *s)
+{
+    return s->jetstream->nonce;
+}
+
+static bool
+has(const struct server *s, struct mark m)
+{
+    return vector_has(&s->jetstream->heads, m);
+}
+
+static bool
+stores(const struct server *s, struct str topic)
+{
+    (void)s, (void)topic;
+    return true;
+}
+
+/* Fronts refuse to wait for more than a majority, which every acknowledgement has. */
+static bool
+has_copies(const struct server *s, const struct outcome *of, int wanted, uint32_t *copies)
+{
+    (void)of, (void)wanted;
+    *copies = (uint32_t)s->facts.engine.copies_max;
+    return true;
+}
+
+static enum err
+await(struct conn *c, const struct await_args *args, uint64_t ref)
+{
+    CHECK(args->kind == AWAIT_COPIES);
+    c->front->awaited(c, ref, true, (uint32_t)c->server->facts.engine.copies_max);
+    return ERR_OK;
+}
+
+static struct str
+origin(const struct server *s)
+{
+    return str_of(s->jetstream->origin);
+}
+
+static struct str
+origin_of(const struct server *s, struct mark m)
+{
+    const struct jetstream *js       = s->jetstream;
+    bool                    is_known = m.stream == js->repeated.stream && m.seq == js->repeated.seq;
+    return is_known ? buf_str(&js->repeated_origin) : origin(s);
+}
+
+static struct server_totals
+totals(const struct server *s)
+{
+    struct server_totals t = {.bytes   = s->counters.file_bytes,
+                              .sockets = server_listened(s).accepted};
+    for (uint32_t i = 0; i < s->jetstream->streams; i++)
+        t.messages += s->jetstream->log[i].messages;
+    return t;
+}
+
+static void
+on_noted(void *ctx, uint32_t tag, const struct nats_message *reply)
+{
+    (void)tag, (void)reply;
+    mqtt_home_noted(((struct server *)ctx)->mqtt, ERR_OK);
+}
+
+/* Notes are for the next start, and this broker stores nothing. */
+static void
+note(struct server *s, struct note_list *list)
+{
+    blob_drop(list);
+    js_ask(s->jetstream, &(struct js_request){.owner   = &s->jetstream->log[0].requests,
+                                              .replied = on_noted,
+                                              .ctx     = s});
+}
+
+/* ---- what only lasting sessions, live topics and peers need: there are none ---- */
+
+static bool
+never(const struct server *s)
+{
+    (void)s;
+    return false;
+}
+
+static uint64_t
+link_ups(const struct server *s)
+{
+    (void)s;
+    return 0;
+}
+
+static bool
+is_lost(const struct server *s, struct str of, uint64_t ms)
+{
+    (void)s, (void)of, (void)ms;
+    return false;
+}
+
+static bool
+has_live(const struct server *s, uint64_t session)
+{
+    (void)s, (void)session;
+    return false;
+}
+
+static bool
+vector_at(struct server *s, uint64_t at, struct vector *seen, uint64_t *highest)
+{
+    (void)s, (void)at, (void)seen;
+    *highest = 0;
+    return false;
+}
+
+static void
+drop_retired(const struct server *s, struct vector *cursor, uint64_t highest)
+{
+    (void)s, (void)cursor, (void)highest;
+}
+
+/* Readers give up by themselves what nobody takes. */
+static void
+stall(struct server *s, uint64_t session)
+{
+    (void)s, (void)session;
+}
+
+const struct engine engine_jetstream = {
+    .name           = "jetstream",
+    .check          = check,
+    .open           = open_engine,
+    .look_around    = look_around,
+    .options        = take_options,
+    .turn           = turn,
+    .deadline       = deadline,
+    .stop           = stop,
+    .is_drained     = is_drained,
+    .rest           = rest,
+    .free           = free_engine,
+    .publish        = sending_publish,
+    .can_publish    = sending_has_room,
+    .subscribe      = js_subscribe,
+    .unsubscribe    = js_unsubscribe,
+    .change_filters = js_change_filters,
+    .session_lsn    = js_session_lsn,
+    .next_ready     = js_next_ready,
+    .pull           = js_pull,
+    .stall          = stall,
+    .has_live       = has_live,
+    .latest         = js_latest,
+    .render_metrics = js_render_metrics,
+    .vector         = vector,
+    .stamp          = stamp,
+    .lsn            = lsn,
+    .has            = has,
+    .drop_retired   = drop_retired,
+    .stores         = stores,
+    .has_copies     = has_copies,
+    .origin_of      = origin_of,
+    .cursor         = js_cursor,
+    .caught_up      = js_caught_up,
+    .await          = await,
+    .topics_part    = js_topics_part,
+    .topics_found   = js_topics_found,
+    .standing       = js_standing,
+    .readiness      = readiness,
+    .cluster        = js_cluster,
+    .is_member      = js_is_member,
+    .totals         = totals,
+    .origin         = origin,
+    .nonce          = nonce,
+    .take           = js_take,
+    .note           = note,
+    .vector_at      = vector_at,
+    .may_promise    = never,
+    .has_others     = never,
+    .leads          = never,
+    .is_lost        = is_lost,
+    .link_ups       = link_ups,
+};

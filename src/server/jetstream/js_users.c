@@ -1,0 +1,55 @@
+/* js_users.c - with this engine, users come from the configuration file (server/config_users.h). */
+#include "server/jetstream/parts.h"
+
+#include "base/mem.h"
+#include "server/access.h"
+
+static bool
+have_same_filters(const struct filters *a, const struct filters *b)
+{
+    return a && b ? filters_are_same(a, b) : a == b;
+}
+
+static bool
+are_same(const struct user *a, const struct user *b)
+{
+    return a->role == b->role && strcmp(a->hash, b->hash) == 0 &&
+           have_same_filters(a->may[MAY_PUBLISH], b->may[MAY_PUBLISH]) &&
+           have_same_filters(a->may[MAY_SUBSCRIBE], b->may[MAY_SUBSCRIBE]);
+}
+
+static bool
+is_in_file(const struct config_users *file, uint64_t id)
+{
+    for (uint32_t i = 0; i < file->count; i++)
+        if (file->at[i]->id == id)
+            return true;
+    return false;
+}
+
+/* Only the clients of users that changed have to log in again. */
+void
+js_take_users(struct server *s)
+{
+    const struct config_users *file = &s->config->users;
+    struct access             *a    = s->access;
+    uint64_t                  *gone = mem_new((a->users.by_id.count + 1) * sizeof *gone);
+    size_t                     at = 0, count = 0;
+    for (const struct user *u; (u = map_next(&a->users.by_id, &at));)
+        if (!is_in_file(file, u->id))
+            gone[count++] = u->id;
+    for (size_t i = 0; i < count; i++)
+        users_put(&a->users, gone[i], NULL);
+    mem_free(gone);
+    for (uint32_t i = 0; i < file->count; i++) {
+        const struct user *old = users_find_id(&a->users, file->at[i]->id);
+        if (old && are_same(old, file->at[i]))
+            continue;
+        users_put(&a->users, file->at[i]->id, user_copy(file->at[i]));
+        count++;
+    }
+    if (count == 0)
+        return;
+    a->has_changed = true;
+    loop_timer_set(s->loop, &a->sweep, server_now(s));
+}

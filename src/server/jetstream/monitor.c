@@ -1,0 +1,310 @@
+/* monitor.c - what an acknowledgement of the servers means, and whether they have room.
+ *
+ * A stream acknowledges a message when a majority of its servers has written it, but they sync
+ * their files only every sync_interval.  Only their monitoring port tells that setting.
+ *
+ * Servers must not run full: in nats-server 2.9 a replica that reaches its limit first leaves
+ * messages out, and differs from the others from then on.  So the broker refuses publishes while
+ * less than disk-reserve is left, at a server or in the account.  It asks about both each second.
+ */
+#include "server/jetstream/parts.h"
+
+#include "base/mem.h"
+#include "io/clock.h"
+#include "io/dial_blocking.h"
+
+#include <stdio.h>
+
+enum {
+    ASK_MS       = 1000,
+    ANSWER_MS    = 2000,
+    ANSWER_BYTES = 1 << 20,
+    NS_PER_MS    = 1000000,
+};
+
+/* The worst of all servers counts. */
+enum sync { SYNC_ALWAYS, SYNC_UNREAD, SYNC_INTERVAL, SYNC_UNTOLD };
+
+struct js_monitor {
+    struct jetstream *js;
+    struct worker    *worker; /* NULL: there is no port to ask */
+    struct mono       ask_at;
+    char              verdict[JS_WHY_BYTES];
+    _Atomic bool      stops;
+    uint64_t    server_free_bytes, account_free_bytes; /* UINT64_MAX: not known, or no limit */
+    struct list requests;
+    bool        is_full;
+    /* The thread's, while it runs: */
+    const char *urls, *ca;
+    enum sync   sync;
+    uint64_t    free_bytes; /* of the fullest */
+    char        found[JS_WHY_BYTES];
+};
+
+struct url {
+    char     host[HOST_BYTES_MAX + 1];
+    uint16_t port;
+    bool     has_tls;
+};
+
+static bool
+read_url(struct str text, struct url *u)
+{
+    struct str place;
+    uint64_t   port = 0;
+    u->has_tls      = str_starts(text, STR("https://"));
+    if (!u->has_tls && !str_starts(text, STR("http://")))
+        return false;
+    text            = str_cut(text, str_index(text, ':') + sizeof "//", text.n);
+    struct str path = str_cut(text, str_index(text, '/'), text.n);
+    text            = str_cut(text, 0, text.n - path.n);
+    if (nats_url_problem(text, &place) || place.n != text.n ||
+        (path.n > 1 && !str_eq(path, STR("/varz"))))
+        return false;
+    size_t colon = place.n;
+    while (colon > 0 && place.p[colon - 1] != ':' && place.p[colon - 1] != ']')
+        colon--;
+    bool has_port = colon > 0 && str_to_u64(str_cut(place, colon, place.n), &port);
+    place         = has_port ? str_cut(place, 0, colon - 1) : place;
+    place         = place.p[0] == '[' ? str_cut(place, 1, place.n - 1) : place;
+    u->port       = has_port ? (uint16_t)port : u->has_tls ? 443 : 80;
+    snprintf(u->host, sizeof u->host, "%.*s", STR_ARG(place));
+    return place.n <= HOST_BYTES_MAX;
+}
+
+enum err
+js_monitor_check(const struct config *c, struct buf *problem)
+{
+    struct str rest = str_of(c->nats_monitor), item;
+    struct url u;
+    while (str_next_item(&rest, &item))
+        if (!read_url(item, &u)) {
+            buf_sayf(problem,
+                     "nats-monitor: write http://HOST:PORT, such as http://localhost:8222");
+            return ERR_INVALID;
+        }
+    return ERR_OK;
+}
+
+/* ---- on the monitor's thread ---- */
+
+/* False: `why` says what went wrong. */
+static bool
+fetch(const struct js_monitor *m, const struct url *u, struct buf *in, struct buf *why)
+{
+    struct tls_trust *trust = NULL;
+    struct dial       d;
+    struct buf        out;
+    struct mono       end = mono_after(mono_now(), ANSWER_MS);
+    if (u->has_tls && tls_trust_load(&trust, *m->ca ? m->ca : NULL, why) != ERR_OK)
+        return false;
+    dial_init(&d);
+    buf_init(&out, 0);
+    buf_sayf(&out,
+             strchr(u->host, ':') ? "GET /varz HTTP/1.0\r\nHost: [%s]:%u\r\n\r\n"
+                                  : "GET /varz HTTP/1.0\r\nHost: %s:%u\r\n\r\n",
+             u->host, u->port);
+    enum err e = dial_start(&d, u->host, u->port, trust, ANSWER_MS);
+    if (e == ERR_OK)
+        e = dial_open(&d, end);
+    while (e == ERR_OK)
+        e = dial_move(&d, &out, in, false, end);
+    bool is_whole = e == ERR_STALE && str_holds(str_cut(buf_str(in), 0, 16), STR(" 200")) &&
+                    str_holds(buf_str(in), STR("\"server_id\""));
+    if (!is_whole)
+        buf_sayf(why, "%s",
+                 e == ERR_STALE || e == ERR_LIMIT
+                     ? "that is not the monitoring port of a NATS server"
+                 : d.text[0] != '\0' ? d.text
+                                     : "no answer in time");
+    dial_close(&d);
+    tls_trust_free(trust);
+    buf_fini(&out);
+    return is_whole;
+}
+
+/* The answer has more members than json_parse() takes.  Empty: it is not there. */
+static struct str
+find_value(struct str text, struct str key)
+{
+    const uint8_t *at = memmem(text.p, text.n, key.p, key.n);
+    if (!at)
+        return STR("");
+    struct str value = str_trim(str_cut(text, (size_t)(at - text.p) + key.n, text.n));
+    size_t     n     = 0;
+    while (n < value.n && value.p[n] >= '0' && value.p[n] <= 'z')
+        n++;
+    return str_cut(value, 0, n);
+}
+
+static uint64_t
+left_of(uint64_t most, uint64_t used)
+{
+    return most == 0 ? UINT64_MAX : most > used ? most - used : 0;
+}
+
+static void
+judge(struct js_monitor *m, const struct url *u)
+{
+    struct buf in, why;
+    uint64_t   ns = 0, most, used;
+    buf_init(&in, ANSWER_BYTES);
+    buf_init(&why, 0);
+    enum sync sync =
+        !fetch(m, u, &in, &why)                                                  ? SYNC_UNREAD
+        : str_eq(find_value(buf_str(&in), STR("\"sync_always\":")), STR("true")) ? SYNC_ALWAYS
+        : str_to_u64(find_value(buf_str(&in), STR("\"sync_interval\":")), &ns)   ? SYNC_INTERVAL
+                                                                                 : SYNC_UNTOLD;
+    if (sync > m->sync && sync == SYNC_UNREAD)
+        snprintf(m->found, sizeof m->found,
+                 "the broker cannot know when the servers sync to disk, since %s:%u does not say "
+                 "(%.*s): check the option nats-monitor",
+                 u->host, u->port, STR_ARG(str_cut(buf_str(&why), 0, 150)));
+    else if (sync > m->sync && sync == SYNC_INTERVAL)
+        snprintf(m->found, sizeof m->found,
+                 "%s:%u syncs to disk only every %llu ms (sync_interval): if a majority of the "
+                 "servers loses power, acknowledged messages of that time may be lost. Set "
+                 "sync_interval: always",
+                 u->host, u->port, (unsigned long long)ns / NS_PER_MS);
+    else if (sync > m->sync)
+        snprintf(m->found, sizeof m->found,
+                 "%s:%u has no sync_interval, and syncs to disk when it likes: if a majority of "
+                 "the servers loses power, acknowledged messages may be lost. Use nats-server 2.10 "
+                 "or later, with sync_interval: always",
+                 u->host, u->port);
+    m->sync = sync > m->sync ? sync : m->sync;
+    if (sync != SYNC_UNREAD &&
+        str_to_u64(find_value(buf_str(&in), STR("\"max_storage\":")), &most) &&
+        str_to_u64(find_value(buf_str(&in), STR("\"storage\":")), &used) &&
+        left_of(most, used) < m->free_bytes)
+        m->free_bytes = left_of(most, used);
+    buf_fini(&in);
+    buf_fini(&why);
+}
+
+static void
+run(void *ctx, void *const *job, uint32_t count)
+{
+    struct js_monitor *m    = ctx;
+    struct str         rest = str_of(m->urls), item;
+    struct url         u;
+    (void)job, (void)count;
+    m->sync       = SYNC_ALWAYS;
+    m->free_bytes = UINT64_MAX;
+    snprintf(m->found, sizeof m->found,
+             "acknowledged means on disk: the servers in nats-monitor have sync_interval: always");
+    while (!m->stops && str_next_item(&rest, &item) && read_url(item, &u))
+        judge(m, &u);
+}
+
+/* ---- on the loop's thread ---- */
+
+static void
+on_done(void *ctx, void *job)
+{
+    struct js_monitor *m = ctx;
+    (void)job;
+    m->ask_at            = mono_after(js_now(m->js), ASK_MS);
+    m->server_free_bytes = m->free_bytes;
+    if (m->stops || strcmp(m->found, m->verdict) == 0)
+        return;
+    memcpy(m->verdict, m->found, sizeof m->verdict);
+    if (m->sync == SYNC_ALWAYS)
+        tracef(TRACE_INFO, "jetstream: %s", m->verdict);
+    else
+        tracef(TRACE_WARN, "jetstream: %s", m->verdict);
+}
+
+static void
+on_account(void *ctx, uint32_t tag, const struct nats_message *reply)
+{
+    struct js_monitor  *m = ctx;
+    struct api_answer   a;
+    struct json_members limits;
+    (void)tag;
+    api_read(reply, &a);
+    if (a.code == API_OK && api_open(json_member(&a.all, STR("limits")), &limits))
+        m->account_free_bytes =
+            left_of(api_number(&limits, "max_storage"), api_number(&a.all, "storage"));
+}
+
+static void
+watch_room(struct js_monitor *m)
+{
+    uint64_t reserve = m->js->server->config->disk_reserve;
+    bool     is_full = m->server_free_bytes < reserve || m->account_free_bytes < reserve;
+    if (is_full && !m->is_full)
+        tracef(TRACE_ERROR,
+               "jetstream: publishes are refused, since %s has less room than disk-reserve. Give "
+               "JetStream more storage, or lower the limits of the streams",
+               m->server_free_bytes < reserve ? "a server" : "the account");
+    if (!is_full && m->is_full)
+        tracef(TRACE_INFO, "jetstream: there is room again");
+    m->is_full = is_full;
+}
+
+bool
+js_is_full(const struct jetstream *js)
+{
+    return js->monitor->is_full;
+}
+
+void
+js_monitor_tick(struct jetstream *js)
+{
+    struct js_monitor *m = js->monitor;
+    watch_room(m);
+    if (js->is_linked && js->ticks % (ASK_MS / JS_TICK_MS) == 0 && list_is_empty(&m->requests))
+        js_ask(js, &(struct js_request){.call    = "INFO",
+                                        .wait_ms = JS_ANSWER_MS,
+                                        .owner   = &m->requests,
+                                        .replied = on_account,
+                                        .ctx     = m});
+    if (!m->worker || !mono_reached(js_now(js), m->ask_at))
+        return;
+    m->ask_at = MONO_NEVER;
+    CHECK(worker_give(m->worker, m) == ERR_OK);
+}
+
+void
+js_monitor_init(struct jetstream *js)
+{
+    struct js_monitor *m = js->monitor = mem_new(sizeof *m);
+    m->js                              = js;
+    m->server_free_bytes = m->account_free_bytes = UINT64_MAX;
+    list_init(&m->requests);
+    m->urls = js->server->config->nats_monitor;
+    m->ca   = js->server->config->nats_ca;
+    snprintf(m->verdict, sizeof m->verdict, "%s",
+             *m->urls ? "the broker is asking the servers when they sync to disk"
+                      : "the broker cannot know when the servers sync acknowledged messages to "
+                        "disk (sync_interval), or are nearly full: give it their monitoring ports "
+                        "in nats-monitor");
+    if (!*m->urls) {
+        tracef(TRACE_WARN, "jetstream: %s", m->verdict);
+        return;
+    }
+    m->worker = worker_start(&(struct worker_config){.loop     = js->server->loop,
+                                                     .name     = "nats-monitor",
+                                                     .jobs_max = 1,
+                                                     .run      = run,
+                                                     .done     = on_done,
+                                                     .ctx      = m});
+}
+
+void
+js_monitor_fini(struct jetstream *js)
+{
+    js->monitor->stops = true;
+    if (js->monitor->worker)
+        worker_stop(js->monitor->worker);
+    js_drop_requests(js, &js->monitor->requests);
+    mem_free(js->monitor);
+    js->monitor = NULL;
+}
+
+const char *
+js_monitor_verdict(const struct jetstream *js)
+{
+    return js->monitor->verdict;
+}

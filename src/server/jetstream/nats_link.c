@@ -1,0 +1,660 @@
+/* Three threads meet here: the loop's; the link's own, which connects and sends; and the one on
+ * which libnats calls back.  They exchange records in two buffers under one lock, and each side
+ * takes all that waits at once, so a message costs no allocation and a batch one wake-up.
+ *
+ * Connections are numbered.  The loop says for which one it wrote a batch, so nothing that it gave
+ * up on can leave on the next connection, behind what it sends there. */
+#include "server/jetstream/nats_link.h"
+
+#ifndef HAS_LIBNATS /* the Makefile says it */
+#define HAS_LIBNATS __has_include(<nats/nats.h>)
+#endif
+
+#if !HAS_LIBNATS
+
+enum err
+nats_link_check(struct buf *problem)
+{
+    buf_sayf(problem, "engine = jetstream needs libnats, and this program was built without it: "
+                      "install the package libnats-dev (tools/setup --nats), then run make again");
+    return ERR_INVALID;
+}
+
+struct nats_link *
+nats_link_new(struct loop *loop, const struct nats_link_config *config)
+{
+    (void)loop, (void)config;
+    CHECK(!"nats: a link without libnats");
+    return NULL;
+}
+
+void
+nats_link_free(struct nats_link *l)
+{
+    (void)l;
+}
+
+void
+nats_link_send(struct nats_link *l, const struct nats_message *m)
+{
+    (void)l, (void)m;
+}
+
+void
+nats_link_listen(struct nats_link *l, uint32_t slot, struct str subject)
+{
+    (void)l, (void)slot, (void)subject;
+}
+
+void
+nats_link_flush(struct nats_link *l, uint32_t gather_ms)
+{
+    (void)l, (void)gather_ms;
+}
+
+#else
+
+#include "base/mem.h"
+#include "io/clock.h"
+#include "io/entropy.h"
+
+#include <dlfcn.h>
+#include <nats/nats.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define TEXT_OF(number) #number
+#define LIBRARY_OF(major, minor) "libnats.so." TEXT_OF(major) "." TEXT_OF(minor)
+#define LIBRARY LIBRARY_OF(NATS_VERSION_MAJOR, NATS_VERSION_MINOR)
+
+enum {
+    CONNECT_MS   = 2000,
+    RETRY_MS     = 250, /* after every server was tried; twice as long each time, up to ... */
+    RETRY_MS_MAX = 2000,
+    PING_MS      = 1000,
+    PINGS_MAX    = 3, /* without an answer: the server stands still, and the next one is tried */
+    WRITE_MS     = 3000,
+    CLOSE_MS     = 1000,
+    IN_BYTES_MAX = 64 << 20,
+    KEPT_BYTES   = 1 << 20, /* of a buffer that is empty */
+    TURN_RECORDS = 512,     /* then others have their turn */
+    WHY_BYTES    = 400,
+    LOCK_SPINS   = 50,
+};
+
+static struct {
+#define FUNCTION(name) __typeof__(&(name)) name; /* NOLINT(bugprone-macro-parentheses): a field */
+#include "server/jetstream/libnats.def"
+#undef FUNCTION
+} call;
+
+enum record_kind { RECORD_MESSAGE, RECORD_LISTEN, RECORD_UP, RECORD_DOWN, RECORD_REFUSED };
+enum { TEXTS = 3 + NATS_HEADER_COUNT };
+
+/* Its texts follow, each with a zero byte behind it. */
+struct record {
+    enum record_kind kind;
+    uint32_t         number; /* a slot; UP: of the connection */
+    uint32_t         payload_bytes_max;
+    uint32_t         bytes[TEXTS];
+};
+
+struct slot {
+    struct nats_link *link;
+    natsSubscription *sub;
+};
+
+struct nats_link {
+    struct nats_link_config config;
+    struct loop_waker      *waker;
+    pthread_t               thread;
+
+    /* The loop's. */
+    struct loop      *loop;
+    struct loop_timer gather;
+    uint32_t          gather_ms;
+    struct buf        writing, reading;
+    uint32_t          known; /* the connection that is up; 0: none */
+
+    /* The link's thread's. */
+    struct buf  sending;
+    struct slot slot[NATS_SLOTS_MAX];
+    struct str  server[NATS_SERVERS_MAX];
+    uint32_t    server_count, server_next;
+
+    /* Under the lock. */
+    pthread_mutex_t lock;
+    pthread_cond_t  changed;
+    struct buf      out, in;
+    natsConnection *conn;
+    uint32_t        number; /* of `conn` */
+    bool            has_ended, stops;
+    bool            gathers; /* the loop alone writes it, and so reads it without the lock */
+};
+
+/* ---- records ---- */
+
+static void
+put_record(struct buf *to, struct record r, const struct nats_message *m)
+{
+    struct str text[TEXTS] = {m->subject, m->reply, m->data};
+    size_t     bytes       = sizeof r;
+    uint8_t   *at;
+    memcpy(text + 3, m->header, sizeof m->header);
+    for (int i = 0; i < TEXTS; i++) {
+        r.bytes[i] = (uint32_t)text[i].n;
+        bytes += text[i].n + 1;
+    }
+    CHECK(buf_room(to, bytes, &at) == ERR_OK);
+    str_copy(&at, (struct str){(const uint8_t *)&r, sizeof r});
+    for (int i = 0; i < TEXTS; i++) {
+        str_copy(&at, text[i]);
+        *at++ = '\0';
+    }
+    buf_grew(to, bytes);
+}
+
+/* The one at the front; how many bytes it takes. */
+static size_t
+get_record(const struct buf *from, struct record *r, struct nats_message *m)
+{
+    const uint8_t *begin = buf_str(from).p, *at = begin + sizeof *r;
+    struct str     text[TEXTS];
+    memcpy(r, begin, sizeof *r);
+    for (int i = 0; i < TEXTS; i++) {
+        text[i] = (struct str){at, r->bytes[i]};
+        at += r->bytes[i] + 1;
+    }
+    *m = (struct nats_message){.subject = text[0], .reply = text[1], .data = text[2]};
+    memcpy(m->header, text + 3, sizeof m->header);
+    return (size_t)(at - begin);
+}
+
+static const char *
+text_of(struct str terminated)
+{
+    return terminated.n > 0 ? (const char *)terminated.p : NULL;
+}
+
+/* `empty` gets what `full` has. */
+static void
+swap(struct buf *empty, struct buf *full)
+{
+    if (empty->cap > KEPT_BYTES)
+        buf_clear_free(empty);
+    struct buf was = *empty;
+    *empty         = *full;
+    *full          = was;
+}
+
+static void
+tell_loop(struct nats_link *l, struct record r, const struct nats_message *m)
+{
+    pthread_mutex_lock(&l->lock);
+    bool wakes = l->in.n == 0 && !l->gathers;
+    if (l->in.n < IN_BYTES_MAX || r.kind == RECORD_UP || r.kind == RECORD_DOWN)
+        put_record(&l->in, r, m);
+    if (wakes && !l->stops)
+        loop_wake(l->waker);
+    pthread_mutex_unlock(&l->lock);
+}
+
+static void
+tell_why(struct nats_link *l, enum record_kind kind, const char *why)
+{
+    tell_loop(l, (struct record){.kind = kind}, &(struct nats_message){.data = str_of(why)});
+}
+
+/* ---- on the threads of libnats ---- */
+
+static void
+on_message(natsConnection *conn, natsSubscription *sub, natsMsg *msg, void *ctx)
+{
+    const struct slot  *slot = ctx;
+    struct nats_message m    = {.subject = str_of(call.natsMsg_GetSubject(msg)),
+                                .data    = {(const uint8_t *)call.natsMsg_GetData(msg),
+                                            (size_t)call.natsMsg_GetDataLength(msg)}};
+    (void)conn, (void)sub;
+    for (int i = NATS_HEADER_ID + 1; i < NATS_HEADER_COUNT; i++) {
+        const char **value = NULL;
+        int          count = 0;
+        /* The server adds its headers behind those of the publisher, who may use the same names. */
+        if (call.natsMsgHeader_Values(msg, nats_header_name[i], &value, &count) == NATS_OK &&
+            count > 0 && value[count - 1])
+            m.header[i] = str_of(value[count - 1]);
+        free((void *)value);
+    }
+    tell_loop(slot->link,
+              (struct record){RECORD_MESSAGE, .number = (uint32_t)(slot - slot->link->slot)}, &m);
+    call.natsMsg_Destroy(msg);
+}
+
+static void
+on_error(natsConnection *conn, natsSubscription *sub, natsStatus status, void *ctx)
+{
+    const char *why = NULL;
+    (void)sub;
+    if (status == NATS_SLOW_CONSUMER) /* what was dropped is read again from the streams */
+        return;
+    call.natsConnection_GetLastError(conn, &why);
+    tell_why(ctx, RECORD_REFUSED, why && *why ? why : call.natsStatus_GetText(status));
+}
+
+static void
+on_closed(natsConnection *conn, void *ctx)
+{
+    struct nats_link *l = ctx;
+    pthread_mutex_lock(&l->lock);
+    l->has_ended |= conn == l->conn;
+    pthread_cond_signal(&l->changed);
+    pthread_mutex_unlock(&l->lock);
+}
+
+/* ---- on the link's thread ---- */
+
+static natsStatus
+set_login(natsOptions *o, const struct nats_link_config *c, bool wants_tls)
+{
+    natsStatus s = NATS_OK;
+    if (*c->user)
+        s = call.natsOptions_SetUserInfo(o, c->user, c->password);
+    if (s == NATS_OK && *c->credentials)
+        s = call.natsOptions_SetUserCredentialsFromFiles(o, c->credentials, NULL);
+    if (s == NATS_OK && (wants_tls || *c->ca || *c->cert))
+        s = call.natsOptions_SetSecure(o, true);
+    if (s == NATS_OK && *c->ca)
+        s = call.natsOptions_LoadCATrustedCertificates(o, c->ca);
+    if (s == NATS_OK && *c->cert)
+        s = call.natsOptions_LoadCertificatesChain(o, c->cert, *c->key ? c->key : c->cert);
+    return s;
+}
+
+/* libnats begins its reasons with the place in its source. */
+static const char *
+last_reason(natsStatus status)
+{
+    const char *why = call.nats_GetLastError(NULL), *behind = why ? strstr(why, "): ") : NULL;
+    return behind ? behind + sizeof "):" : why && *why ? why : call.natsStatus_GetText(status);
+}
+
+/* Files are read anew each time, so renewed credentials and certificates need no restart. */
+static natsStatus
+dial(struct nats_link *l, struct str url, natsConnection **conn)
+{
+    natsOptions *o    = NULL;
+    char        *text = mem_new(url.n + 1);
+    memcpy(text, url.p, url.n);
+    natsStatus s = call.natsOptions_Create(&o);
+    if (s == NATS_OK) {
+        call.natsOptions_SetName(o, l->config.name);
+        call.natsOptions_SetAllowReconnect(o, false);
+        call.natsOptions_SetTimeout(o, CONNECT_MS);
+        call.natsOptions_SetPingInterval(o, PING_MS);
+        call.natsOptions_SetMaxPingsOut(o, PINGS_MAX);
+        call.natsOptions_SetWriteDeadline(o, WRITE_MS);
+        call.natsOptions_UseGlobalMessageDelivery(o, true); /* one thread: one order */
+        call.natsOptions_SetClosedCB(o, on_closed, l);
+        call.natsOptions_SetErrorHandler(o, on_error, l);
+        s = call.natsOptions_SetURL(o, text);
+    }
+    if (s == NATS_OK)
+        s = set_login(o, &l->config, str_starts(url, STR("tls://")));
+    if (s == NATS_OK)
+        s = call.natsConnection_Connect(conn, o);
+    call.natsOptions_Destroy(o);
+    mem_free(text);
+    return s;
+}
+
+static bool
+is_stopping(struct nats_link *l)
+{
+    pthread_mutex_lock(&l->lock);
+    bool stops = l->stops;
+    pthread_mutex_unlock(&l->lock);
+    return stops;
+}
+
+/* Each server once.  The reason of one that answered says more than that of one that is off. */
+static natsConnection *
+connect_to_any(struct nats_link *l, struct str *server)
+{
+    char why[WHY_BYTES] = "no server is reachable: start one, or check the option nats";
+    for (uint32_t i = 0; i < l->server_count && !is_stopping(l); i++) {
+        natsConnection *conn = NULL;
+        struct str      url  = l->server[l->server_next++ % l->server_count];
+        (void)nats_url_problem(url, server);
+        natsStatus s = dial(l, url, &conn);
+        if (s == NATS_OK)
+            return conn;
+        if (s == NATS_CONNECTION_AUTH_FAILED || s == NATS_NOT_PERMITTED)
+            snprintf(why, sizeof why,
+                     "%.*s refuses the login: check nats-user, nats-password and nats-credentials",
+                     STR_ARG(*server));
+        else if (s != NATS_NO_SERVER && s != NATS_TIMEOUT)
+            snprintf(why, sizeof why,
+                     "no connection with %.*s (%.200s): check the options nats, nats-ca, nats-cert "
+                     "and nats-credentials",
+                     STR_ARG(*server), last_reason(s));
+    }
+    tell_why(l, RECORD_DOWN, why);
+    return NULL;
+}
+
+static natsStatus
+publish(natsConnection *conn, const struct nats_message *m)
+{
+    natsMsg   *msg = NULL;
+    natsStatus s   = call.natsMsg_Create(&msg, text_of(m->subject), text_of(m->reply),
+                                         (const char *)m->data.p, (int)m->data.n);
+    for (int i = 0; i < NATS_HEADER_COUNT && s == NATS_OK; i++)
+        if (m->header[i].n > 0)
+            s = call.natsMsgHeader_Set(msg, nats_header_name[i], text_of(m->header[i]));
+    if (s == NATS_OK)
+        s = call.natsConnection_PublishMsg(conn, msg);
+    call.natsMsg_Destroy(msg);
+    return s;
+}
+
+static natsStatus
+subscribe(natsConnection *conn, struct slot *slot, struct str subject)
+{
+    call.natsSubscription_Destroy(slot->sub);
+    slot->sub = NULL;
+    if (subject.n == 0)
+        return NATS_OK;
+    return call.natsConnection_Subscribe(&slot->sub, conn, text_of(subject), on_message, slot);
+}
+
+/* libnats holds publishes back for a millisecond, to send more at once, but sends a request and all
+ * before it right away.  So each batch ends with a request to nobody, whose answer is not waited
+ * for.  False: the connection broke. */
+static bool
+send_batch(struct nats_link *l, natsConnection *conn)
+{
+    natsStatus s = NATS_OK;
+    while (l->sending.n > 0 && (s == NATS_OK || s == NATS_MAX_PAYLOAD)) {
+        struct record       r;
+        struct nats_message m;
+        size_t              bytes = get_record(&l->sending, &r, &m);
+        s = r.kind == RECORD_LISTEN ? subscribe(conn, &l->slot[r.number], m.subject)
+                                    : publish(conn, &m);
+        buf_consume(&l->sending, bytes);
+    }
+    buf_reset(&l->sending);
+    if (s != NATS_OK && s != NATS_MAX_PAYLOAD)
+        return false;
+    natsMsg *answer = NULL;
+    s               = call.natsConnection_Request(&answer, conn, l->config.nobody, "", 0, 0);
+    call.natsMsg_Destroy(answer);
+    return s == NATS_OK || s == NATS_TIMEOUT || s == NATS_NO_RESPONDERS;
+}
+
+/* Until the connection ends or the link stops. */
+static void
+serve(struct nats_link *l, natsConnection *conn, struct str server)
+{
+    char why[WHY_BYTES];
+    pthread_mutex_lock(&l->lock);
+    l->conn      = conn;
+    l->has_ended = false;
+    buf_reset(&l->out);
+    struct record up = {RECORD_UP, .number = ++l->number};
+    pthread_mutex_unlock(&l->lock);
+    up.payload_bytes_max = (uint32_t)call.natsConnection_GetMaxPayload(conn);
+    tell_loop(l, up, &(struct nats_message){.data = server});
+
+    for (bool goes_on = true; goes_on;) {
+        pthread_mutex_lock(&l->lock);
+        while (l->out.n == 0 && !l->has_ended && !l->stops)
+            pthread_cond_wait(&l->changed, &l->lock);
+        goes_on = l->out.n > 0 && !l->has_ended;
+        if (goes_on)
+            swap(&l->sending, &l->out);
+        pthread_mutex_unlock(&l->lock);
+        goes_on = goes_on && send_batch(l, conn);
+    }
+    if (is_stopping(l))
+        call.natsConnection_FlushTimeout(conn, CLOSE_MS);
+    snprintf(why, sizeof why, "the connection with %.*s ended; the broker tries the next server",
+             STR_ARG(server));
+    tell_why(l, RECORD_DOWN, why);
+
+    pthread_mutex_lock(&l->lock);
+    l->conn = NULL;
+    pthread_mutex_unlock(&l->lock);
+    call.natsConnection_Close(conn);
+    for (int i = 0; i < NATS_SLOTS_MAX; i++)
+        subscribe(conn, &l->slot[i], STR(""));
+    call.natsConnection_Destroy(conn);
+}
+
+static void
+rest(struct nats_link *l, uint64_t ms)
+{
+    uint64_t              end_us = mono_us_now() + ms * 1000;
+    const struct timespec end    = {(time_t)(end_us / 1000000), (long)(end_us % 1000000 * 1000)};
+    pthread_mutex_lock(&l->lock);
+    while (!l->stops && pthread_cond_clockwait(&l->changed, &l->lock, CLOCK_MONOTONIC, &end) == 0)
+        continue;
+    pthread_mutex_unlock(&l->lock);
+}
+
+/* libnats frees each message on a thread of its own, which it starts here and wakes for each one.
+ * As a batch thread, that one waits for its turn and then frees many. */
+static void
+open_library(void)
+{
+    struct sched_param before, none = {0};
+    int                policy;
+    bool               is_lowered = pthread_getschedparam(pthread_self(), &policy, &before) == 0 &&
+                      policy == SCHED_OTHER &&
+                      pthread_setschedparam(pthread_self(), SCHED_BATCH, &none) == 0;
+    call.nats_Open(LOCK_SPINS);
+    if (is_lowered)
+        pthread_setschedparam(pthread_self(), policy, &before);
+}
+
+static void *
+run(void *ctx)
+{
+    struct nats_link *l        = ctx;
+    uint64_t          retry_ms = RETRY_MS;
+    open_library();
+    while (!is_stopping(l)) {
+        struct str      server;
+        natsConnection *conn  = connect_to_any(l, &server);
+        struct mono     began = mono_now();
+        if (conn)
+            serve(l, conn, server);
+        if (mono_since(mono_now(), began) > RETRY_MS_MAX) {
+            retry_ms = RETRY_MS;
+            continue;
+        }
+        rest(l, retry_ms);
+        retry_ms = retry_ms < RETRY_MS_MAX ? 2 * retry_ms : retry_ms;
+    }
+    call.nats_ReleaseThreadMemory();
+    call.nats_CloseAndWait(0); /* nothing is called back from now on */
+    /* At the exit of the process, libnats 3.4 frees a list that OpenSSL frees again, unless it is
+     * open. */
+    call.nats_Open(LOCK_SPINS);
+    return NULL;
+}
+
+/* ---- on the loop's thread ---- */
+
+static void
+carry_out(struct nats_link *l, const struct record *r, const struct nats_message *m)
+{
+    const struct nats_link_config *c = &l->config;
+    switch (r->kind) {
+    case RECORD_MESSAGE:
+        c->message(c->ctx, r->number, m);
+        return;
+    case RECORD_UP:
+        l->known = r->number;
+        c->up(c->ctx, m->data, r->payload_bytes_max);
+        return;
+    case RECORD_DOWN:
+        l->known = 0;
+        buf_reset(&l->writing);
+        c->down(c->ctx, m->data);
+        return;
+    case RECORD_REFUSED:
+        c->refused(c->ctx, m->data);
+        return;
+    case RECORD_LISTEN:
+        return;
+    }
+}
+
+static void
+on_wake(void *ctx)
+{
+    struct nats_link *l        = ctx;
+    bool              has_more = l->reading.n > 0; /* `in` may have filled up meanwhile */
+    if (!has_more) {
+        pthread_mutex_lock(&l->lock);
+        swap(&l->reading, &l->in);
+        pthread_mutex_unlock(&l->lock);
+    }
+    for (int i = 0; i < TURN_RECORDS && l->reading.n > 0; i++) {
+        struct record       r;
+        struct nats_message m;
+        size_t              bytes = get_record(&l->reading, &r, &m);
+        carry_out(l, &r, &m);
+        buf_consume(&l->reading, bytes);
+    }
+    if (has_more || l->reading.n > 0)
+        loop_wake(l->waker);
+}
+
+void
+nats_link_send(struct nats_link *l, const struct nats_message *m)
+{
+    if (l->known != 0)
+        put_record(&l->writing, (struct record){.kind = RECORD_MESSAGE}, m);
+}
+
+void
+nats_link_listen(struct nats_link *l, uint32_t slot, struct str subject)
+{
+    CHECK(slot < NATS_SLOTS_MAX);
+    if (l->known != 0)
+        put_record(&l->writing, (struct record){RECORD_LISTEN, .number = slot},
+                   &(struct nats_message){.subject = subject});
+}
+
+static void
+hand_over(struct nats_link *l)
+{
+    if (l->writing.n == 0)
+        return;
+    pthread_mutex_lock(&l->lock);
+    if (l->conn && l->number == l->known && l->out.n == 0)
+        swap(&l->out, &l->writing);
+    else if (l->conn && l->number == l->known)
+        CHECK(buf_add(&l->out, buf_str(&l->writing)) == ERR_OK);
+    pthread_mutex_unlock(&l->lock);
+    pthread_cond_signal(&l->changed);
+    buf_reset(&l->writing);
+}
+
+static void
+on_gathered(void *ctx)
+{
+    struct nats_link *l = ctx;
+    hand_over(l);
+    loop_timer_set(l->loop, &l->gather, mono_after(loop_now(l->loop), l->gather_ms));
+    on_wake(l);
+}
+
+void
+nats_link_flush(struct nats_link *l, uint32_t gather_ms)
+{
+    bool gathers = gather_ms > 0;
+    l->gather_ms = gather_ms;
+    if (!gathers || l->writing.n > KEPT_BYTES / 2)
+        hand_over(l);
+    if (gathers == l->gathers)
+        return;
+    pthread_mutex_lock(&l->lock);
+    l->gathers = gathers;
+    if (l->in.n > 0)
+        loop_wake(l->waker);
+    pthread_mutex_unlock(&l->lock);
+    loop_timer_set(l->loop, &l->gather,
+                   gathers ? mono_after(loop_now(l->loop), gather_ms) : MONO_NEVER);
+}
+
+enum err
+nats_link_check(struct buf *problem)
+{
+    static void *library;
+    if (!library)
+        library = dlopen(LIBRARY, RTLD_NOW | RTLD_LOCAL);
+    bool is_whole = library;
+#define FUNCTION(name)                                                                             \
+    void *name##_at = library ? dlsym(library, #name) : NULL;                                      \
+    is_whole        = is_whole && name##_at;                                                       \
+    if (!call.name)                                                                                \
+        memcpy(&call.name, &name##_at, sizeof name##_at);
+#include "server/jetstream/libnats.def"
+#undef FUNCTION
+    if (!is_whole)
+        buf_sayf(problem, "engine = jetstream needs " LIBRARY ", which cannot be loaded: install "
+                          "the package libnats-dev (tools/setup --nats)");
+    return is_whole ? ERR_OK : ERR_INVALID;
+}
+
+struct nats_link *
+nats_link_new(struct loop *loop, const struct nats_link_config *config)
+{
+    struct nats_link *l     = mem_new(sizeof *l);
+    struct str        list  = str_of(config->servers);
+    struct buf *const all[] = {&l->writing, &l->reading, &l->sending, &l->out, &l->in, NULL};
+    sigset_t          every, before;
+    l->config = *config;
+    l->loop   = loop;
+    l->gather = (struct loop_timer){.fire = on_gathered, .ctx = l};
+    l->waker  = loop_waker_new(loop, on_wake, l);
+    for (int i = 0; all[i]; i++)
+        buf_init(all[i], 0);
+    for (int i = 0; i < NATS_SLOTS_MAX; i++)
+        l->slot[i].link = l;
+    while (l->server_count < NATS_SERVERS_MAX && str_next_item(&list, &l->server[l->server_count]))
+        l->server_count++;
+    l->server_next = (uint32_t)entropy_u64(); /* brokers spread over the servers */
+    pthread_mutex_init(&l->lock, NULL);
+    pthread_cond_init(&l->changed, NULL);
+
+    sigfillset(&every); /* the threads of libnats inherit it: no signal interrupts their calls */
+    pthread_sigmask(SIG_SETMASK, &every, &before);
+    CHECK(pthread_create(&l->thread, NULL, run, l) == 0);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    pthread_setname_np(l->thread, "nats");
+    return l;
+}
+
+void
+nats_link_free(struct nats_link *l)
+{
+    struct buf *const all[] = {&l->writing, &l->reading, &l->sending, &l->out, &l->in, NULL};
+    nats_link_flush(l, 0);
+    pthread_mutex_lock(&l->lock);
+    l->stops = true;
+    pthread_cond_signal(&l->changed);
+    pthread_mutex_unlock(&l->lock);
+    pthread_join(l->thread, NULL);
+    loop_waker_free(l->waker);
+    for (int i = 0; all[i]; i++)
+        buf_fini(all[i]);
+    pthread_cond_destroy(&l->changed);
+    pthread_mutex_destroy(&l->lock);
+    mem_free(l);
+}
+
+#endif

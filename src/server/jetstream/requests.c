@@ -1,0 +1,134 @@
+/* requests.c - questions to the servers.  The subject for the answer has the handle of the
+ * question, so an answer that comes too late finds nothing. */
+#include "server/jetstream/parts.h"
+
+#include "base/digits.h"
+
+/* Callers bound what they ask far below. */
+enum { REQUESTS_MAX = 1 << 20 };
+
+struct request {
+    struct list in_all, in_owner;
+    struct mono deadline;
+    js_replied *replied;
+    void       *ctx;
+    uint32_t    tag;
+    bool        was_sent;
+};
+
+void
+js_requests_init(struct jetstream *js)
+{
+    pool_init(&js->requests, sizeof(struct request), REQUESTS_MAX);
+    list_init(&js->asked);
+    list_init(&js->soon);
+}
+
+struct str
+js_reply_subject(const struct jetstream *js, char kind, uint64_t handle, uint8_t attempt,
+                 char room[JS_REPLY_BYTES])
+{
+    size_t n = strlen(js->inbox);
+    memcpy(room, js->inbox, n);
+    room[n++] = kind;
+    room[n++] = (char)('a' + attempt % 26);
+    n += digits_u64(room + n, handle);
+    return (struct str){(const uint8_t *)room, n};
+}
+
+void
+js_ask(struct jetstream *js, const struct js_request *ask)
+{
+    struct request *r = pool_take(&js->requests);
+    char            reply[JS_REPLY_BYTES];
+    CHECK(r);
+    r->replied  = ask->replied;
+    r->ctx      = ask->ctx;
+    r->tag      = ask->tag;
+    r->was_sent = ask->call;
+    r->deadline = mono_after(js_now(js), ask->call && !js->is_linked ? 0 : ask->wait_ms);
+    list_push_back(ask->call || ask->wait_ms > 0 ? &js->asked : &js->soon, &r->in_all);
+    list_push_back(ask->owner, &r->in_owner);
+    js_touch(js);
+    if (!ask->call)
+        return;
+    buf_reset(&js->subject);
+    js_put(&js->subject, STR("$JS.API."));
+    js_put(&js->subject, str_of(ask->call));
+    js_put(&js->subject, ask->stream ? STR(".") : STR(""));
+    js_put(&js->subject, str_of(ask->stream ? ask->stream : ""));
+    js_put(&js->subject, ask->is_kept ? STR(KEPT_SUFFIX) : STR(""));
+    nats_link_send(js->link, &(struct nats_message){
+                                 .subject = buf_str(&js->subject),
+                                 .reply   = js_reply_subject(js, 'r', pool_handle(r), 0, reply),
+                                 .data    = ask->body});
+}
+
+static void
+drop(struct jetstream *js, struct request *r)
+{
+    list_remove(&r->in_all);
+    list_remove(&r->in_owner);
+    pool_give(&js->requests, r);
+}
+
+void
+js_drop_requests(struct jetstream *js, struct list *owner)
+{
+    while (!list_is_empty(owner))
+        drop(js, LIST_OF(owner->next, struct request, in_owner));
+}
+
+static void
+answer(struct jetstream *js, struct request *r, const struct nats_message *reply)
+{
+    const struct request was = *r;
+    drop(js, r);
+    was.replied(was.ctx, was.tag, reply);
+}
+
+void
+js_on_reply(struct jetstream *js, const struct nats_message *m)
+{
+    struct str rest = str_cut(m->subject, strlen(js->inbox), m->subject.n);
+    uint64_t   handle;
+    if (rest.n < 3 || !str_to_u64(str_cut(rest, 2, rest.n), &handle))
+        return;
+    struct request *r = rest.p[0] == 'r' ? pool_find(&js->requests, handle) : NULL;
+    if (r && r->was_sent)
+        answer(js, r, m);
+    else if (rest.p[0] == 'p')
+        sending_on_ack(js, handle, (uint8_t)(rest.p[1] - 'a'), m);
+}
+
+/* An answer may drop any other request, and make new ones: those that are due get a list of their
+ * own first. */
+static void
+answer_due(struct jetstream *js, struct list *from, bool all_sent)
+{
+    struct list due;
+    list_init(&due);
+    LIST_EACH(at, from)
+    {
+        const struct request *r = LIST_OF(at, struct request, in_all);
+        if (!mono_reached(js_now(js), r->deadline) && !(all_sent && r->was_sent))
+            continue;
+        list_remove(at);
+        list_push_back(&due, at);
+    }
+    while (!list_is_empty(&due))
+        answer(js, LIST_OF(due.next, struct request, in_all), NULL);
+}
+
+void
+js_expire_requests(struct jetstream *js, bool all)
+{
+    answer_due(js, &js->asked, all);
+}
+
+void
+js_run_soon(struct jetstream *js)
+{
+    if (!list_is_empty(&js->soon))
+        answer_due(js, &js->soon, false);
+}

@@ -1,0 +1,658 @@
+/* sessions.c - subscriptions: where each stands in each stream, and its next message.
+ *
+ * A session has `seen`, the last seq that it has passed in each stream.  What follows comes from
+ * the tail of the feed, or from a reader of its own if it lies below that.  Of the next messages of
+ * all its streams it delivers the oldest.
+ *
+ * Invariant: a session sleeps in a stream only while nothing between `seen` and the end of the feed
+ * matches it.  So a message costs nothing for the sessions that do not want it.
+ *
+ * Pins.  MQTT asks whether a message is older than a filter, by comparing lsns; but several streams
+ * have no common order.  So each subscribe takes a pin, a numbered copy of the heads, and the lsn
+ * of a message is the number of the last pin that is not behind it.  While a feed is off, the
+ * broker knows the head only as it was up to a second ago: for what lies between that and the start
+ * of the feed, the time of the message decides. */
+#include "server/jetstream/reader.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "core/filter.h"
+#include "core/filters.h"
+#include "core/vector.h"
+#include "io/wall_us.h"
+#include "server/jetstream/subject.h"
+
+enum {
+    SCAN_MAX   = 4096, /* messages that one pull passes over: then others have their turn */
+    PINS_SPARE = 16,   /* beside one for each filter */
+};
+
+struct pin {
+    uint64_t lsn, time_us;
+    uint64_t loose; /* streams whose feed was not on */
+    uint64_t head[];
+};
+
+struct js_session {
+    struct jetstream *js;
+    struct conn      *conn;
+    uint64_t          ref, stamp;
+    struct filters   *filters;
+    /* A bit for each stream: */
+    uint64_t wanted;    /* it may have topics that the filters match */
+    uint64_t awake;     /* of these: there may be something to deliver */
+    uint64_t searching; /* `seen` is not known yet */
+    uint64_t quiet;     /* it began at the oldest message: what went before is no gap */
+    uint64_t awaited;   /* while it is in js.waiting */
+    uint64_t checked;   /* by js_caught_up() */
+    uint64_t question; /* js_caught_up() waits for the answers to this one or later ones; 0: none */
+    bool     is_new_only, has_lsns;
+    struct buf      pins;
+    struct list     ready, waiting;
+    struct reader **reader; /* for each stream, or NULL; NULL: none ever */
+    uint64_t        seen[];
+};
+
+#define BIT(i) (UINT64_C(1) << (i))
+/* `i` takes each bit of the mask as it is at the beginning. */
+#define EACH_STREAM(i, mask)                                                                       \
+    for (uint64_t rest_ = (mask), i; rest_ != 0 && ((i) = (uint64_t)__builtin_ctzll(rest_), true); \
+         rest_ &= rest_ - 1)
+
+static uint64_t
+higher(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static uint64_t
+all_streams(const struct jetstream *js)
+{
+    return UINT64_MAX >> (JS_STREAMS_MAX - js->streams);
+}
+
+static struct js_session *
+session_of(const struct server *s, uint64_t handle)
+{
+    struct js_session *session = pool_find(&s->jetstream->sessions, handle);
+    CHECK(session);
+    return session;
+}
+
+/* All up to here is delivered, or was not wanted. */
+static uint64_t
+position_of(const struct js_session *s, uint64_t i)
+{
+    const struct log *l = &s->js->log[i];
+    if (s->awake & BIT(i))
+        return s->seen[i];
+    return higher(s->seen[i], s->wanted & BIT(i) ? l->feed.fed : l->head);
+}
+
+/* ---- pins ---- */
+
+static size_t
+pin_bytes(const struct js_session *s)
+{
+    return sizeof(struct pin) + s->js->streams * sizeof(uint64_t);
+}
+
+static const struct pin *
+pin_at(const struct js_session *s, size_t index)
+{
+    return (const void *)(buf_str(&s->pins).p + index * pin_bytes(s));
+}
+
+static void
+add_pin(struct js_session *s)
+{
+    struct jetstream *js = s->js;
+    uint8_t          *room;
+    while (s->pins.n / pin_bytes(s) >= s->filters->count + PINS_SPARE)
+        buf_consume(&s->pins, pin_bytes(s));
+    CHECK(buf_room(&s->pins, pin_bytes(s), &room) == ERR_OK);
+    struct pin *p = (void *)room;
+    *p            = (struct pin){.lsn = js->lsn++, .time_us = wall_us_now()};
+    for (uint32_t i = 0; i < js->streams; i++) {
+        p->head[i] = js->log[i].head;
+        p->loose |= js->log[i].feed.state != FEED_ON ? BIT(i) : 0;
+    }
+    buf_grew(&s->pins, pin_bytes(s));
+}
+
+static bool
+is_before(const struct pin *p, const struct log *l, const struct message *m)
+{
+    return m->seq <= p->head[l->place.index] ||
+           (p->loose & BIT(l->place.index) && m->time_us < p->time_us &&
+            (l->feed.state != FEED_ON || m->seq <= l->feed.start));
+}
+
+static bool
+has_passed(const struct js_session *s, const struct pin *p)
+{
+    EACH_STREAM(i, s->awake)
+    {
+        const struct feed *f = &s->js->log[i].feed;
+        if (s->searching & BIT(i) || s->seen[i] < p->head[i] ||
+            (p->loose & BIT(i) && (f->state != FEED_ON || s->seen[i] < f->start)))
+            return false;
+    }
+    return true;
+}
+
+/* An MQTT client reads its history by a second session, which counts by the pins of its first. */
+static const struct js_session *
+find_pinned(const struct conn *c)
+{
+    LIST_EACH(at, &c->subs)
+    {
+        const struct js_session *s =
+            session_of(c->server, LIST_OF(at, struct sub, in_conn)->session);
+        if (s->has_lsns)
+            return s;
+    }
+    return NULL;
+}
+
+/* Of a message; without one, of where the session stands. */
+static uint64_t
+find_lsn(const struct js_session *s, const struct log *l, const struct message *m)
+{
+    const struct js_session *of =
+        s->has_lsns || s->conn->sub_count < 2 ? NULL : find_pinned(s->conn);
+    of         = of ? of : s;
+    size_t low = 0, high = of->pins.n / pin_bytes(of);
+    while (low < high) { /* the pins below `low` are passed */
+        size_t            middle = low + (high - low) / 2;
+        const struct pin *p      = pin_at(of, middle);
+        if (m ? !is_before(p, l, m) : has_passed(s, p))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low > 0 ? pin_at(of, low - 1)->lsn : pin_at(of, 0)->lsn - 1;
+}
+
+uint64_t
+js_session_lsn(const struct server *s, uint64_t session)
+{
+    return find_lsn(session_of(s, session), NULL, NULL);
+}
+
+uint64_t
+js_retained_lsn(const struct conn *c, const struct log *l, const struct message *m)
+{
+    const struct js_session *s = find_pinned(c);
+    if (!s || m->seq <= position_of(s, l->place.index) || is_before(pin_at(s, 0), l, m))
+        return 0;
+    return find_lsn(s, l, m);
+}
+
+/* ---- waking ---- */
+
+static void
+make_ready(struct js_session *s)
+{
+    if (list_is_empty(&s->ready))
+        list_push_back(&s->js->ready, &s->ready);
+    loop_touch(s->js->server->loop);
+}
+
+static void
+on_read(void *ctx)
+{
+    make_ready(ctx);
+}
+
+static void
+wake_in(struct js_session *s, uint64_t i)
+{
+    s->seen[i] = position_of(s, i);
+    s->awake |= BIT(i);
+    make_ready(s);
+}
+
+static void
+wait_for(struct js_session *s, uint64_t streams)
+{
+    s->awaited |= streams;
+    s->js->waiting_for |= streams;
+    if (list_is_empty(&s->waiting))
+        list_push_back(&s->js->waiting, &s->waiting);
+}
+
+void
+js_sessions_wake(struct jetstream *js, uint64_t streams)
+{
+    if (!(js->waiting_for & streams))
+        return;
+    js->waiting_for &= ~streams;
+    LIST_EACH(at, &js->waiting)
+    {
+        struct js_session *s = LIST_OF(at, struct js_session, waiting);
+        if (!(s->awaited & streams))
+            continue;
+        s->awaited = 0;
+        list_remove(at);
+        make_ready(s);
+    }
+}
+
+void
+js_sessions_on_message(struct log *l, const struct message *m)
+{
+    struct jetstream *js = l->js;
+    js_sessions_wake(js, BIT(l->place.index));
+    if (m->topic.n == 0)
+        return;
+    subs_match(&js->subs, m->topic, &js->hits);
+    for (uint32_t i = 0; i < js->hits.count; i++)
+        wake_in(js->hits.at[i], l->place.index);
+}
+
+void
+js_sessions_on_jump(struct log *l)
+{
+    uint32_t at = 0;
+    for (struct js_session *s; (s = pool_next(&l->js->sessions, &at));)
+        if (s->wanted & BIT(l->place.index))
+            wake_in(s, l->place.index);
+}
+
+static void
+drop_reader(struct js_session *s, uint64_t i)
+{
+    if (!s->reader)
+        return;
+    js_reader_free(s->reader[i]);
+    s->reader[i] = NULL;
+}
+
+void
+js_sessions_rewind(struct log *l, uint64_t seq)
+{
+    uint32_t at = 0, i = l->place.index;
+    js_sessions_on_jump(l);
+    for (struct js_session *s; (s = pool_next(&l->js->sessions, &at));) {
+        drop_reader(s, i);
+        s->searching &= ~BIT(i);
+        s->seen[i] = s->seen[i] < seq ? s->seen[i] : seq;
+        for (size_t k = 0; k < s->pins.n / pin_bytes(s); k++) {
+            struct pin *p = (struct pin *)(uintptr_t)pin_at(s, k);
+            p->head[i]    = p->head[i] < seq ? p->head[i] : seq;
+        }
+    }
+}
+
+bool
+js_next_ready(struct server *server, uint64_t *session, uint64_t *ref)
+{
+    struct jetstream *js = server->jetstream;
+    if (list_is_empty(&js->ready))
+        return false;
+    struct js_session *s = LIST_OF(js->ready.next, struct js_session, ready);
+    list_remove(&s->ready);
+    *session = pool_handle(s);
+    *ref     = s->ref;
+    return true;
+}
+
+/* ---- the next message ---- */
+
+static uint64_t
+streams_of(const struct jetstream *js, struct str filter)
+{
+    return filter_is_literal(filter) ? BIT(subject_stream(filter, js->streams)) : all_streams(js);
+}
+
+static struct reader *
+reader_for(struct js_session *s, uint64_t i)
+{
+    struct jetstream *js = s->js;
+    if (!s->reader)
+        s->reader = mem_new(js->streams * sizeof(struct reader *));
+    if (s->reader[i])
+        return s->reader[i];
+    struct str *filter = mem_new(s->filters->count * sizeof *filter);
+    uint32_t    count  = 0;
+    for (uint32_t k = 0; k < s->filters->count; k++)
+        if (streams_of(js, s->filters->at[k]) & BIT(i))
+            filter[count++] = s->filters->at[k];
+    buf_reset(&js->text);
+    subject_put_common(&js->text, filter, count);
+    mem_free(filter);
+    return s->reader[i] = js_reader_new(&js->log[i], buf_str(&js->text), on_read, s);
+}
+
+static bool
+wants(const struct js_session *s, const struct log *l, const struct message *m)
+{
+    if (m->gap_to != 0)
+        return !(s->quiet & BIT(l->place.index));
+    return m->topic.n > 0 && filters_match(s->filters, m->topic) &&
+           !(s->is_new_only && is_before(pin_at(s, 0), l, m));
+}
+
+static void
+pass(struct js_session *s, uint64_t i, const struct message *m)
+{
+    s->seen[i] = higher(s->seen[i], m->gap_to != 0 ? m->gap_to : m->seq);
+    s->quiet &= m->gap_to != 0 ? UINT64_MAX : ~BIT(i);
+}
+
+enum next {
+    NEXT_FOUND,
+    NEXT_NONE,
+    NEXT_COMING, /* soon, if there is any: others wait for it */
+    NEXT_STUCK,  /* the stream cannot be read now: others go on without it */
+};
+
+/* NONE: the rest is in the tail, or will be. */
+static enum next
+peek_history(struct js_session *s, uint64_t i, struct message **m)
+{
+    struct log    *l     = &s->js->log[i];
+    struct reader *r     = s->reader ? s->reader[i] : NULL;
+    uint64_t       limit = l->feed.state == FEED_ON ? l->feed.floor : l->head;
+    for (; r && r->queue.count > 0; blob_drop(js_reader_take(r))) {
+        *m = ring_at(&r->queue, 0);
+        if (wants(s, l, *m))
+            return NEXT_FOUND;
+        pass(s, i, *m);
+    }
+    if (r && r->state != READER_IDLE)
+        return r->failures > 0 && log_refuses(l) ? NEXT_STUCK : NEXT_COMING;
+    if (r && r->next - 1 > s->seen[i]) {
+        s->seen[i] = r->next - 1;
+        s->quiet &= s->searching & BIT(i) ? UINT64_MAX : ~BIT(i);
+    }
+    s->searching &= ~BIT(i);
+    if (s->seen[i] >= limit) {
+        drop_reader(s, i);
+        return NEXT_NONE;
+    }
+    js_reader_read(reader_for(s, i), s->seen[i] + 1, limit);
+    return NEXT_COMING;
+}
+
+static enum next
+peek(struct js_session *s, uint64_t i, struct message **m, uint32_t *scanned)
+{
+    const struct log  *l    = &s->js->log[i];
+    const struct feed *f    = &l->feed;
+    enum next          next = peek_history(s, i, m);
+    if (next != NEXT_NONE)
+        return next;
+    while (f->state == FEED_ON && s->seen[i] < f->fed) {
+        *m = ring_at(&f->tail, (uint32_t)(s->seen[i] - f->floor));
+        if (wants(s, l, *m))
+            return NEXT_FOUND;
+        pass(s, i, *m);
+        if (++*scanned >= SCAN_MAX) {
+            make_ready(s);
+            return NEXT_COMING;
+        }
+    }
+    if (f->state != FEED_ON || s->seen[i] < pin_at(s, 0)->head[i]) {
+        wait_for(s, BIT(i));
+        return l->state == LOG_UP ? NEXT_COMING : NEXT_STUCK;
+    }
+    s->awake &= ~BIT(i);
+    s->quiet &= ~BIT(i);
+    return NEXT_NONE;
+}
+
+enum err
+js_pull(struct server *server, uint64_t session, struct entry *entry)
+{
+    struct jetstream  *js     = server->jetstream;
+    struct js_session *s      = session_of(server, session);
+    struct message    *oldest = NULL;
+    uint64_t           from = 0, coming = 0;
+    uint32_t           scanned = 0;
+    EACH_STREAM(i, s->awake)
+    {
+        struct message *m    = NULL;
+        enum next       next = peek(s, i, &m, &scanned);
+        coming |= next == NEXT_COMING ? BIT(i) : 0;
+        if (next == NEXT_FOUND && (!oldest || m->time_us < oldest->time_us)) {
+            oldest = m;
+            from   = i;
+        }
+    }
+    /* To wait keeps messages in the order of their times, and their memory from other readers. */
+    if (s->searching != 0 || (coming != 0 && (!oldest || js->read_bytes < READ_BYTES_MAX / 2)))
+        return ERR_BUSY;
+    if (!oldest)
+        return ERR_MORE;
+    blob_drop(js->lent);
+    js->lent = oldest;
+    if (s->reader && s->reader[from])
+        CHECK(js_reader_take(s->reader[from]) == oldest);
+    else
+        blob_keep(oldest);
+    pass(s, from, oldest);
+    s->stamp   = higher(s->stamp, oldest->lamport);
+    *entry     = message_entry(oldest, js->log[from].id);
+    entry->lsn = find_lsn(s, &js->log[from], oldest);
+    return ERR_OK;
+}
+
+/* What another broker has just acknowledged may still be on its way here, so the streams are asked
+ * where they end.  Returns those of which the session may lack something. */
+static uint64_t
+check_heads(struct js_session *s)
+{
+    bool     asks    = s->question == 0;
+    uint64_t lacking = 0;
+    if (asks)
+        s->question = s->js->questions + 1;
+    EACH_STREAM(i, s->wanted)
+    {
+        struct log *l = &s->js->log[i];
+        if (asks)
+            log_ask_soon(l);
+        if (l->told_question >= s->question && position_of(s, i) >= l->told_head)
+            s->checked |= BIT(i);
+        lacking |= BIT(i) & ~s->checked;
+    }
+    return lacking;
+}
+
+enum err
+js_caught_up(struct conn *c, struct sub *sub, struct vector *scratch)
+{
+    struct js_session *s        = session_of(c->server, sub->session);
+    uint64_t           down     = 0;
+    const struct log  *refusing = NULL;
+    bool               reads    = false;
+    (void)scratch;
+    EACH_STREAM(i, s->wanted)
+    {
+        const struct log    *l = &s->js->log[i];
+        const struct reader *r = s->reader ? s->reader[i] : NULL;
+        down |= l->state != LOG_UP ? BIT(i) : 0;
+        refusing = log_refuses(l) ? l : refusing;
+        reads    = reads || (r && r->failures == 0);
+    }
+    if (refusing && !reads)
+        return js_unavailable(s->js, refusing->why);
+    uint64_t lacking = (s->awake | down) == 0 ? check_heads(s) : down;
+    if (lacking != 0)
+        wait_for(s, lacking);
+    return (s->awake | lacking) == 0 ? ERR_OK : ERR_MORE;
+}
+
+bool
+js_cursor(struct conn *c, struct sub *sub, struct vector *cursor, uint64_t *stamp)
+{
+    const struct js_session *s = session_of(c->server, sub->session);
+    if (s->searching != 0)
+        return false;
+    vector_reset(cursor);
+    for (uint32_t i = 0; i < s->js->streams; i++)
+        if (position_of(s, i) > 0)
+            CHECK(vector_raise(cursor, (struct mark){s->js->log[i].id, position_of(s, i)}) ==
+                  ERR_OK);
+    *stamp = s->stamp;
+    return true;
+}
+
+/* ---- filters ---- */
+
+static void
+remove_filters(struct js_session *s, const struct str *filter, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        CHECK(subs_remove(&s->js->subs, filter[i], s) == ERR_OK);
+}
+
+/* LIMIT: nothing changed.  Streams that are new to the session begin at their heads. */
+static enum err
+add_filters(struct js_session *s, const struct str *filter, uint32_t count)
+{
+    uint64_t wanted = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (subs_add(&s->js->subs, filter[i], s) != ERR_OK) {
+            remove_filters(s, filter, i);
+            return ERR_LIMIT;
+        }
+        wanted |= streams_of(s->js, filter[i]);
+    }
+    EACH_STREAM(i, wanted & ~s->wanted)
+    {
+        wake_in(s, i);
+        s->wanted |= BIT(i);
+        feed_want(&s->js->log[i]);
+    }
+    return ERR_OK;
+}
+
+enum err
+js_change_filters(struct server *server, uint64_t session, const struct filter_change *change)
+{
+    struct js_session *s   = session_of(server, session);
+    struct filters    *old = s->filters;
+    struct str        *add = mem_new((change->add_count + 1) * sizeof *add);
+    uint32_t           n   = 0;
+    for (uint32_t i = 0; i < change->add_count; i++)
+        if (!filters_have(old, change->add[i]))
+            add[n++] = change->add[i];
+    enum err e = old->count + n > CLIENT_FILTERS_MAX ? ERR_LIMIT : add_filters(s, add, n);
+    mem_free(add);
+    if (e != ERR_OK)
+        return e;
+    for (uint32_t i = 0; i < change->drop_count; i++)
+        if (filters_have(old, change->drop[i]))
+            remove_filters(s, &change->drop[i], 1);
+    s->filters = filters_changed(old, change);
+    blob_drop(old);
+    if (n == 0)
+        return ERR_OK;
+    add_pin(s);
+    EACH_STREAM(i, s->awake)
+    {
+        drop_reader(s, i); /* it looks for the old filters alone */
+        make_ready(s);
+    }
+    return ERR_OK;
+}
+
+/* ---- life ---- */
+
+static void
+place(struct js_session *s, const struct subscribe_args *args)
+{
+    struct jetstream *js = s->js;
+    s->stamp             = args->from == FROM_CURSOR ? args->cursor_stamp : 0;
+    s->has_lsns          = args->from == FROM_LSN;
+    s->is_new_only       = args->from == FROM_LATEST;
+    if (args->from == FROM_EARLIEST || args->from == FROM_SINCE)
+        s->quiet = s->wanted;
+    for (uint32_t i = 0; i < js->streams; i++) {
+        const struct log *l = &js->log[i];
+        if (args->from == FROM_CURSOR)
+            s->seen[i] = vector_seq(&args->cursor, l->id);
+        else if (s->quiet & BIT(i))
+            s->seen[i] = l->first - 1;
+        if (args->from != FROM_SINCE || !(s->wanted & BIT(i)) || l->head < l->first)
+            continue;
+        s->searching |= BIT(i);
+        js_reader_search(reader_for(s, i),
+                         args->since.ms > 0 ? (uint64_t)args->since.ms * 1000 : 0);
+    }
+}
+
+enum err
+js_subscribe(struct conn *c, struct sub *sub, const struct subscribe_args *args,
+             const struct sub *parked)
+{
+    struct jetstream *js = c->server->jetstream;
+    (void)parked; /* nothing is live */
+    for (uint32_t i = 0; i < js->streams; i++)
+        if (js->log[i].state == LOG_UNKNOWN)
+            return js_unavailable(js, js->log[i].why);
+    struct js_session *s = pool_take(&js->sessions);
+    if (!s)
+        return ERR_LIMIT;
+    s->js   = js;
+    s->conn = c;
+    s->ref  = pool_handle(sub);
+    list_init(&s->ready);
+    list_init(&s->waiting);
+    s->filters = filters_new(args->filter, args->filter_count);
+    if (add_filters(s, s->filters->at, s->filters->count) != ERR_OK) {
+        blob_drop(s->filters);
+        pool_give(&js->sessions, s);
+        return ERR_LIMIT;
+    }
+    js_observe(js, args->stamp);
+    buf_init(&s->pins, 0);
+    add_pin(s);
+    buf_fit(&s->pins);
+    place(s, args);
+    sub->session = pool_handle(s);
+    sub->since   = pin_at(s, 0)->lsn - 1;
+    return ERR_OK;
+}
+
+void
+js_unsubscribe(struct server *server, uint64_t session)
+{
+    struct js_session *s = session_of(server, session);
+    EACH_STREAM(i, s->wanted)
+    {
+        drop_reader(s, i);
+        s->js->log[i].feed.wanted--;
+        s->js->log[i].feed.wanted_at = js_now(s->js);
+    }
+    remove_filters(s, s->filters->at, s->filters->count);
+    list_remove(&s->ready);
+    list_remove(&s->waiting);
+    blob_drop(s->filters);
+    buf_fini(&s->pins);
+    mem_free(s->reader);
+    pool_give(&s->js->sessions, s);
+}
+
+void
+js_sessions_init(struct jetstream *js)
+{
+    pool_init(&js->sessions, sizeof(struct js_session) + js->streams * sizeof(uint64_t),
+              SESSIONS_MAX);
+    subs_init(&js->subs, SUBSCRIBED_FILTERS_MAX);
+    subs_hits_init(&js->hits);
+    list_init(&js->ready);
+    list_init(&js->waiting);
+    js->lsn = 2; /* what lies before the first pin has 1, since 0 means that there is none */
+}
+
+void
+js_sessions_fini(struct jetstream *js)
+{
+    blob_drop(js->lent);
+    subs_hits_fini(&js->hits);
+    subs_fini(&js->subs);
+    pool_fini(&js->sessions);
+}

@@ -1,0 +1,53 @@
+/* What NATS servers send, and other programs publish to the streams: a line for each
+ * header, and the rest as the body or as an answer in JSON. */
+#include "base/blob.h"
+#include "base/utf8.h"
+#include "core/filter.h"
+#include "server/jetstream/message.h"
+#include "server/jetstream/subject.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static struct str
+take_line(struct str *rest)
+{
+    struct str line = str_cut(*rest, 0, str_index(*rest, '\n'));
+    *rest           = str_cut(*rest, line.n + 1, rest->n);
+    return line;
+}
+
+/* Fronts put all of it into JSON as it is. */
+static void
+check_message(struct message *m)
+{
+    if (m)
+        CHECK(m->seq > 0 && (m->topic.n == 0 || !client_topic_problem(m->topic)) &&
+              utf8_is_valid(m->origin) && utf8_is_valid(m->headers));
+    blob_drop(m);
+}
+
+int
+LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct message_place place = {STR("p."), 0, 1, size % 2};
+    struct str           rest  = {data, size}, topic, shown;
+    struct nats_message  in    = {0};
+    struct api_answer    answer;
+    struct buf           again;
+    uint8_t              room[TOPIC_BYTES_MAX];
+    for (int i = 0; i < NATS_HEADER_COUNT; i++)
+        in.header[i] = take_line(&rest);
+    in.data = rest;
+    check_message(message_of(&place, &in, 1));
+    api_read(&in, &answer);
+    if (answer.code == API_OK)
+        check_message(message_of_json(&place, json_member(&answer.all, STR("message"))));
+    (void)nats_url_problem(in.header[NATS_HEADER_ID], &shown);
+    if (!subject_get(in.header[NATS_HEADER_SUBJECT], room, &topic))
+        return 0;
+    buf_init(&again, 0);
+    subject_put(&again, topic);
+    CHECK(str_eq(buf_str(&again), in.header[NATS_HEADER_SUBJECT]));
+    buf_fini(&again);
+    return 0;
+}
