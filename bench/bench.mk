@@ -49,6 +49,13 @@ bench-sessions: $(BUILD)/hearsay
 bench-groups: $(BUILD)/hearsay $(BUILD)/src/core/groups_busy_test
 	bench/groups --build $(BUILD)
 
+#   make bench-jetstream       brokers on NATS JetStream, beside clients of its own (tools/setup --nats)
+$(BUILD)/bench/jetstream_load: $(BUILD)/bench/jetstream_load.o $(call lib_of,server io core base)
+	$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)
+bench-jetstream: $(BUILD)/hearsay $(BUILD)/bench/jetstream_load
+	bench/jetstream --build $(BUILD) $(BENCH)
+.PHONY: bench-jetstream
+
 soak-load: $(BUILD)/hearsay
 	bench/soak --build $(BUILD) $(SOAK)
 soak:
@@ -67,6 +74,8 @@ bench-check bench-check-record: $(BUILD)/bench/paths
 #: make bench-access        what TLS, logins and rules cost
 #: make bench-sessions      MQTT clients that return at once
 #: make bench-groups        the memory that work groups take
+
+#: make bench-jetstream     brokers on NATS JetStream, beside clients of its own
 #: make bench-check         instructions of the hot paths against bench/counts.tsv
 #: make soak T=8h           everything for a long time, with new random seeds
 #: make soak-load           half an hour of load, in which nothing may grow
