@@ -295,6 +295,17 @@ mqtt_promise_now(struct mqtt_session *s)
 }
 
 void
+mqtt_promise_first(struct mqtt_session *s)
+{
+    struct mqtt_home *h    = server_mqtt(s->server);
+    uint32_t          left = AT_ONCE;
+    if (!list_is_empty(&s->promising) && s->wishes.count + s->shared.count < AT_ONCE &&
+        server_has_others(h->server) && server_may_promise(h->server) && publish_over(h, &left) &&
+        publish_filters(h, s, &left))
+        list_remove(&s->promising);
+}
+
+void
 mqtt_promises_soon(struct mqtt_home *h)
 {
     set_timer(h, 0);

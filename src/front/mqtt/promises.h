@@ -58,6 +58,9 @@ void mqtt_promise_drop(struct mqtt_home *h, struct str key);
 bool mqtt_promises_flush(struct mqtt_home *h);
 /* All records of the session are written now, for another broker.  False: try again soon. */
 bool mqtt_promise_now(struct mqtt_session *s);
+/* Before the SUBACK of a new filter: the session's records overtake those that wait, unless it has
+ * very many.  Otherwise other brokers would hear of it seconds later when thousands subscribe. */
+void mqtt_promise_first(struct mqtt_session *s);
 /* The session with this key is over, wherever it was. */
 void mqtt_promise_over(struct mqtt_home *h, struct str key);
 

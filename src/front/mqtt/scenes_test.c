@@ -1,5 +1,6 @@
 /* MQTT clients at one or several brokers, packet by packet. */
 #include "base/prng.h"
+#include "front/mqtt/mqtt.h"
 #include "tests/front_lab.h"
 
 static struct buf packet = {.limit = 1024};
@@ -641,6 +642,31 @@ a_senseless_will_is_not_sent(void **state)
     lab_shut();
 }
 
+/* Broken if SUBACK can run far ahead of the records, while thousands subscribe at once: should the
+ * broker die then, the next one would know nothing of sessions that their clients rely on. */
+static void
+a_new_filter_does_not_wait_behind_other_records(void **state)
+{
+    (void)state;
+    char client[16];
+    lab_open(2);
+    struct server *s = lab.broker[0];
+    for (int i = 0; i < 500; i++) {
+        snprintf(client, sizeof client, "c%d", i);
+        struct mqtt_session *session = mqtt_session_new(s->mqtt, str_of(client));
+        session->expiry_s            = 60;
+        mqtt_promise(session);
+    }
+    subscribe(connect(s, "last", false), "my/filter");
+    int sessions = 0, filters = 0;
+    for (uint32_t i = 0; i < s->count; i++) {
+        sessions += str_holds(s->log[i]->entry.body, STR("\"last\""));
+        filters += str_holds(s->log[i]->entry.body, STR("\"my/filter\""));
+    }
+    assert_true(sessions == 1 && filters == 1);
+    lab_shut();
+}
+
 int
 main(void)
 {
@@ -659,6 +685,7 @@ main(void)
         cmocka_unit_test(the_will_of_a_dead_broker_s_client),
         cmocka_unit_test(the_will_of_an_older_connection_is_corrected),
         cmocka_unit_test(a_senseless_will_is_not_sent),
+        cmocka_unit_test(a_new_filter_does_not_wait_behind_other_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

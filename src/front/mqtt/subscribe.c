@@ -272,6 +272,8 @@ mqtt_subscribe(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     for (uint32_t i = 0; i < a->code_count && m->version < MQTT_5; i++)
         if (a->code[i] >= MQTT_UNSPECIFIED)
             a->code[i] = MQTT_UNSPECIFIED;
+    if (a->count > 0 || m->session->shared.count > 0)
+        mqtt_promise_first(m->session);
     answer(c, m, MQTT_SUBACK, p->id, a);
     mqtt_asked_free(m);
     subscribe_sys(m, p);
