@@ -214,6 +214,7 @@ def test_ages_outlive_an_earlier_broker(cluster):
     broker.start()
     assert rows(broker)[:3] == before
     assert [m["body"] for m in broker.poll("x", cursor=cursor)[0]] == ["3"]
+    assert broker.http("GET", "/topics").status == 200  # by the store's thread, which has then read the clocks once
     machine.sleep(25 * DAY)
     assert kept_without(broker, "old") == ["1", "2", "3"]  # by its row, "1" is 35 days old
 
