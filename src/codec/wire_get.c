@@ -470,6 +470,7 @@ wire_get_gap(struct wire_in *in, struct frame *f)
     g->origin     = get_text(in, 1, WIRE_ORIGIN_BYTES_MAX);
     g->deps_count = get_marks(in);
     g->deps       = in->s->mark;
+    g->expired    = left(in) >= 8 ? get(in, 8) : 0;
 }
 
 void

@@ -263,6 +263,8 @@ wire_put_gap(struct wire_out *o, const struct frame *f)
     put(o, (uint64_t)g->came.ms, 8);
     put_text(o, g->origin, 1, WIRE_ORIGIN_BYTES_MAX);
     put_marks(o, g->deps, g->deps_count);
+    if (g->expired > 0)
+        put(o, g->expired, 8);
 }
 
 void

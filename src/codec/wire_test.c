@@ -246,7 +246,7 @@ sample_log(struct frame *f)
         break;
     case FRAME_GAP:
         f->gap = (struct frame_gap){stream1, 1, 300, hash_from(0), 77, {-2}, STR("localhost:3000"),
-                                    mark,    2};
+                                    mark,    2, 0};
         break;
     case FRAME_LATEST:
         f->latest = (struct frame_latest){
@@ -513,6 +513,23 @@ unknown_kinds_are_skipped(void **state)
     assert_string_equal(wire_name(FRAME_KIND_END), "?");
 }
 
+/* Broken when a peer does not learn how many messages of a gap had expired. */
+static void
+a_gap_says_how_many_had_expired(void **state)
+{
+    (void)state;
+    struct frame f = sample(FRAME_GAP), got;
+    struct buf   out;
+    size_t       used;
+    f.gap.expired = 7;
+    buf_init(&out, 0);
+    assert_int_equal(wire_encode(&out, &f), ERR_OK);
+    assert_int_equal(out.n, strlen(golden[FRAME_GAP]) / 2 + 8);
+    assert_int_equal(wire_decode(buf_str(&out), &scratch, &got, &used), ERR_OK);
+    assert_int_equal(got.gap.expired, 7);
+    buf_fini(&out);
+}
+
 /* Broken when a frame of a later release, with fields that we do not know, ends the link, means
  * something else, or is kept with them. */
 static void
@@ -579,6 +596,7 @@ main(void)
         cmocka_unit_test(every_cut_asks_for_more),
         cmocka_unit_test(every_flipped_bit_is_found),
         cmocka_unit_test(unknown_kinds_are_skipped),
+        cmocka_unit_test(a_gap_says_how_many_had_expired),
         cmocka_unit_test(unknown_fields_are_skipped),
         cmocka_unit_test(lengths_are_judged_at_once),
     };

@@ -172,6 +172,7 @@ batch_gap(const struct frame_gap *gap, uint64_t first, struct wall wall)
         .stream        = gap->stream,
         .first         = first,
         .gap_last      = gap->to,
+        .gap_expired   = gap->expired <= gap->to - first ? gap->expired : gap->to - first + 1,
         .chain         = gap->chain,
         .lamport_first = gap->stamp,
         .wall          = wall,

@@ -522,7 +522,8 @@ gap_from(const struct judgement *w, const struct taken *t)
                                   .stamp      = batch_stamp(gap),
                                   .origin     = gap->origin,
                                   .deps       = t->owed,
-                                  .deps_count = t->owed_count};
+                                  .deps_count = t->owed_count,
+                                  .expired    = gap->gap_expired};
     struct wall            at  = came(w, gap);
     struct batch          *b   = batch_gap(&f, t->s->held + 1, at);
     b->age_ms                  = (uint64_t)(w->side->wall.ms - at.ms);

@@ -237,13 +237,14 @@ static void
 send_floor(struct serving *v, const struct stream *s, uint64_t have)
 {
     const struct mark_list *owed = s->floor_owed;
-    struct frame_gap        f    = {.stream = s->id,
-                                    .from   = have + 1,
-                                    .to     = s->floor,
-                                    .chain  = s->floor_chain,
-                                    .stamp  = s->floor_stamp,
-                                    .came   = came(v->j, s),
-                                    .origin = s->origin};
+    struct frame_gap        f    = {.stream  = s->id,
+                                    .from    = have + 1,
+                                    .to      = s->floor,
+                                    .chain   = s->floor_chain,
+                                    .stamp   = s->floor_stamp,
+                                    .came    = came(v->j, s),
+                                    .origin  = s->origin,
+                                    .expired = s->floor_expired};
     send_gap(v, &f, owed ? owed->at : NULL, owed ? owed->count : 0);
 }
 
@@ -384,13 +385,14 @@ send_logged(struct serving *v, struct batch *b, uint64_t lsn)
     if (!floors_are_told(v) || (has_kept(v, b, lsn) && keep_have(v)))
         return false;
     const struct stream *s = journal_find(v->j, b->stream); /* or retired since it was read */
-    struct frame_gap     f = {.stream = b->stream,
-                              .from   = b->first,
-                              .to     = batch_last(b),
-                              .chain  = b->chain,
-                              .stamp  = batch_stamp(b),
-                              .came   = s ? came(v->j, s) : b->wall,
-                              .origin = b->origin};
+    struct frame_gap     f = {.stream  = b->stream,
+                              .from    = b->first,
+                              .to      = batch_last(b),
+                              .chain   = b->chain,
+                              .stamp   = batch_stamp(b),
+                              .came    = s ? came(v->j, s) : b->wall,
+                              .origin  = b->origin,
+                              .expired = b->gap_expired};
     send_gap(v, &f, b->deps, b->deps_count);
     send_complete(v);
     return true;

@@ -1,5 +1,6 @@
 #include "core/journal.h"
 
+#include "core/types_expiry.h"
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
@@ -128,15 +129,16 @@ journal_drop(struct journal *j, struct stream *s)
 
 /* False: there is no room. */
 static bool
-add_retired(struct journal *j, uint64_t id, uint64_t head, uint64_t stamp, bool is_told)
+add_retired(struct journal *j, struct retired fresh)
 {
-    uint32_t        same = is_told ? j->retired_told : j->retired.used - j->retired_told;
+    uint32_t        same = fresh.is_told ? j->retired_told : j->retired.used - j->retired_told;
     struct retired *r    = same < RETIRED_MAX ? pool_take(&j->retired) : NULL;
     if (!r)
         return false;
-    *r = (struct retired){id, head, stamp, ++j->retirements, is_told};
-    j->retired_told += is_told;
-    map_add(&j->retired_by_id, id, r);
+    *r        = fresh;
+    r->serial = ++j->retirements;
+    j->retired_told += r->is_told;
+    map_add(&j->retired_by_id, r->id, r);
     return true;
 }
 
@@ -170,7 +172,10 @@ static void
 recover_stream(struct journal *j, const struct stream_state *from)
 {
     if (from->retired) { /* more than there is room for are as good as forgotten */
-        (void)add_retired(j, from->stream, from->head, from->stamp, false);
+        (void)add_retired(j, (struct retired){.id      = from->stream,
+                                              .head    = from->head,
+                                              .stamp   = from->stamp,
+                                              .expired = from->floor_expired});
         return;
     }
     struct stream *s = journal_stream(j, from->stream);
@@ -181,6 +186,7 @@ recover_stream(struct journal *j, const struct stream_state *from)
     s->floor                         = from->floor;
     s->floor_chain                   = from->floor_chain;
     s->floor_stamp                   = from->floor_stamp;
+    s->floor_expired                 = from->floor_expired;
     s->gap                           = from->gap < from->head ? from->gap : from->head;
     s->came                          = from->came;
     s->waived = s->waived_durable = from->waived;
@@ -434,10 +440,11 @@ set_floor(struct stream *s, const struct stream_floor *f)
 {
     struct mark_list *owed = kept(f->owed);
     blob_drop(s->floor_owed);
-    s->floor       = f->floor;
-    s->floor_chain = f->chain;
-    s->floor_stamp = f->stamp;
-    s->floor_owed  = owed;
+    s->floor         = f->floor;
+    s->floor_chain   = f->chain;
+    s->floor_stamp   = f->stamp;
+    s->floor_owed    = owed;
+    s->floor_expired = f->expired;
 }
 
 /* What a gap asks for is on disk with it; what a batch's past asked for was held. */
@@ -461,7 +468,8 @@ journal_persist(struct journal *j, struct batch *b, uint64_t lsn, bool late)
     owe_above(s, b);
     if (jumps) {
         set_floor(s, &(struct stream_floor){b->stream, batch_last(b), b->chain, batch_stamp(b),
-                                            s->durable_owed});
+                                            s->durable_owed,
+                                            batch_expired_at_floor(b, s->floor_expired)});
         j->floor_moves++;
     }
     if (batch_is_gap(b))
@@ -604,10 +612,11 @@ retire(struct journal *j, uint64_t id)
     if (!s || s->live || s->held != s->durable || s->floor != s->durable ||
         j->retired.used - j->retired_told == RETIRED_MAX)
         return;
-    uint64_t head = s->durable, stamp = s->durable_stamp;
+    struct retired r = {
+        .id = id, .head = s->durable, .stamp = s->durable_stamp, .expired = s->floor_expired};
     if (!remove_stream(j, s))
         return;
-    (void)add_retired(j, id, head, stamp, false);
+    (void)add_retired(j, r);
     enum err e = vector_set(&j->durable, (struct mark){id, 0});
     CHECK(e == ERR_OK);
 }
@@ -640,7 +649,10 @@ journal_told_retired(struct journal *j, const struct retired *r, uint64_t shown)
 {
     struct stream *s = journal_find(j, r->id);
     if (!s)
-        return !journal_retired(j, r->id) && add_retired(j, r->id, r->head, r->stamp, true);
+        return !journal_retired(j, r->id) &&
+               add_retired(j,
+                           (struct retired){
+                               .id = r->id, .head = r->head, .stamp = r->stamp, .is_told = true});
     if (s->live || s->held > r->head || shown > r->head || s->over_at >= r->head)
         return false;
     s->over_at    = r->head;

@@ -52,7 +52,8 @@ struct stream {
     uint64_t          floor;
     struct hash128    floor_chain;
     uint64_t          floor_stamp;
-    uint64_t          waived; /* counts as held when others depend on it; 0: none */
+    uint64_t          floor_expired; /* so many before and at floor had expired */
+    uint64_t          waived;        /* counts as held when others depend on it; 0: none */
     uint64_t          waived_durable;
     uint64_t          owed_at;             /* `owed` is for what comes above this seq */
     uint64_t          next_at, next_stamp; /* what comes above next_at has at least this stamp */

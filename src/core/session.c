@@ -469,7 +469,8 @@ pull_retired(struct session *s, const struct journal *j, struct entry *entry)
             s->retired_at = SESSION_NAMED_ALL;
             break;
         }
-        *entry = (struct entry){.mark = {r->id, 1}, .gap_to = r->head, .lamport = r->stamp};
+        *entry = (struct entry){
+            .mark = {r->id, 1}, .gap_to = r->head, .gap_expired = r->expired, .lamport = r->stamp};
         if (take_gap(s, entry, 0))
             return true;
     }
@@ -477,7 +478,10 @@ pull_retired(struct session *s, const struct journal *j, struct entry *entry)
         struct mark           m     = s->gone.at[--s->gone.count];
         const struct retired *r     = journal_retired(j, m.stream);
         uint64_t              stamp = r ? r->stamp : s->stamp;
-        *entry = (struct entry){.mark = {m.stream, 1}, .gap_to = m.seq, .lamport = stamp};
+        *entry                      = (struct entry){.mark        = {m.stream, 1},
+                                                     .gap_to      = m.seq,
+                                                     .gap_expired = r && r->head == m.seq ? r->expired : 0,
+                                                     .lamport     = stamp};
         if (take_gap(s, entry, stamp))
             return true;
     }
@@ -503,12 +507,13 @@ pull_tail_gap(struct session *s, const struct journal *j, const struct tail_item
     uint64_t            i    = s->lsn - t->lsn;
     uint64_t            n    = batch_is_gap(b) ? 1 : digests_alone(b, i);
     uint64_t            last = batch_is_gap(b) ? b->gap_last : b->first + i + n - 1;
-    *entry                   = (struct entry){.lsn     = s->lsn,
-                                              .mark    = {b->stream, b->first + i},
-                                              .gap_to  = last,
-                                              .lamport = b->lamport_first + i + n - 1,
-                                              .wall    = b->wall,
-                                              .origin  = journal_find(j, b->stream)->origin};
+    *entry                   = (struct entry){.lsn         = s->lsn,
+                                              .mark        = {b->stream, b->first + i},
+                                              .gap_to      = last,
+                                              .gap_expired = b->gap_expired,
+                                              .lamport     = b->lamport_first + i + n - 1,
+                                              .wall        = b->wall,
+                                              .origin      = journal_find(j, b->stream)->origin};
     s->lsn += n;
     return take_gap(s, entry, entry->lamport);
 }

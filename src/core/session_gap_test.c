@@ -1,3 +1,4 @@
+#include "core/types_expiry.h"
 #include "core/session.h"
 
 #include "core/vector.h"
@@ -409,6 +410,34 @@ retired_streams_are_named_by_the_stamp(void **state)
     close_desk(&d);
 }
 
+/* Broken when a client is told that it missed expired messages, once their stream has retired. */
+static void
+a_retired_stream_keeps_its_count_of_expired_messages(void **state)
+{
+    (void)state;
+    struct desk  d;
+    struct entry e;
+    open_desk(&d, 1 << 20);
+    assert_non_null(journal_stream(&d.j, 7));
+    struct writer w = writer_of(7);
+    for (uint64_t last = 4; last <= 6; last += 2) { /* 3 and 4 had expired, then 5 and 6 */
+        struct batch *b = write_gap(&w, last);
+        b->gap_expired  = 2;
+        journal_hand_over(&d.j, b);
+        journal_persist(&d.j, b, d.j.lsn + 1, false);
+        blob_drop(b);
+    }
+    journal_retain(&d.j,
+                   &(struct retained){.lsn_first = 3, .retired = &w.stream, .retired_count = 1});
+    assert_int_equal(session_pull(&d.all, resume(&d, &VECTOR({7, 1}), 1), &d.j, &e), ERR_OK);
+    assert_true(entry_trim_gap(&e));
+    assert_int_equal(e.mark.seq, 2);
+    assert_int_equal(e.gap_to, 2);
+    assert_int_equal(session_pull(&d.all, resume(&d, &VECTOR({7, 2}), 2), &d.j, &e), ERR_OK);
+    assert_false(entry_trim_gap(&e));
+    close_desk(&d);
+}
+
 /* Broken when a client that leaves between two of these gaps loses one, or hears one twice. */
 static void
 one_may_leave_between_retired_streams(void **state)
@@ -618,6 +647,7 @@ main(void)
         cmocka_unit_test(a_damaged_message_is_a_gap_of_one),
         cmocka_unit_test(what_may_be_mended_is_waited_for),
         cmocka_unit_test(retired_streams_are_named_by_the_stamp),
+        cmocka_unit_test(a_retired_stream_keeps_its_count_of_expired_messages),
         cmocka_unit_test(one_may_leave_between_retired_streams),
         cmocka_unit_test(other_starts_lack_no_retired_stream),
         cmocka_unit_test(a_stream_is_retired_under_one_that_lags),

@@ -62,6 +62,7 @@ struct batch {
     uint64_t           stream, first;
     uint32_t           count;         /* messages; a gap has none */
     uint64_t           gap_last;      /* not 0: a gap, see below */
+    uint64_t           gap_expired;   /* so many messages at its end had expired */
     struct hash128     prev, chain;   /* chain of the batch before (zero for seq 1) and of this */
     uint64_t           lamport_first; /* message i has lamport_first + i */
     struct wall        wall;          /* the origin's clock at sealing */
@@ -115,11 +116,12 @@ struct entry {
     struct wall wall;
     struct str  origin; /* "host:port" of the stream's broker, or ORIGIN_UNKNOWN */
     struct str  topic, headers, body;
-    void       *blob;   /* who keeps it keeps these texts; NULL: nobody can */
-    bool        late;   /* stored before something it may depend on */
-    uint64_t    gap_to; /* not 0: mark.seq .. gap_to of mark.stream are gone */
-    uint64_t    live;   /* not 0: it is stored nowhere; a number of its own in this process */
-    uint64_t    lost;   /* live: so many before it did not wait for this subscription */
+    void       *blob;        /* who keeps it keeps these texts; NULL: nobody can */
+    bool        late;        /* stored before something it may depend on */
+    uint64_t    gap_to;      /* not 0: mark.seq .. gap_to of mark.stream are gone */
+    uint64_t    gap_expired; /* so many before and at gap_to had expired; may exceed the gap */
+    uint64_t    live;        /* not 0: it is stored nowhere; a number of its own in this process */
+    uint64_t    lost;        /* live: so many before it did not wait for this subscription */
 };
 
 /* What the operator says of some topics; of several rules that match a topic the last counts. */

@@ -38,4 +38,23 @@ entry_is_gone(const struct entry *e, struct wall now)
     return e->gap_to != 0 || entry_is_expired(e, now);
 }
 
+/* A gap as a client is told of it: without the expired messages at its end.  False: nothing is
+ * left. */
+static inline bool
+entry_trim_gap(struct entry *gap)
+{
+    if (gap->gap_expired > gap->gap_to - gap->mark.seq)
+        return false;
+    gap->gap_to -= gap->gap_expired;
+    return true;
+}
+
+/* How many messages had expired at the end of `gap` and of the floor right below it, at which
+ * `below` had. */
+static inline uint64_t
+batch_expired_at_floor(const struct batch *gap, uint64_t below)
+{
+    return gap->gap_expired + (gap->gap_expired > gap->gap_last - gap->first ? below : 0);
+}
+
 #endif

@@ -144,6 +144,7 @@ struct frame_gap {
     struct str         origin;
     const struct mark *deps;
     uint32_t           deps_count;
+    uint64_t           expired; /* so many before and at `to` had expired; may exceed the gap */
 };
 struct frame_latest {
     struct mark mark;

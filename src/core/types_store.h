@@ -14,6 +14,7 @@ struct stream_state {
     uint64_t       floor; /* highest seq that retention took, or a gap at the front stands for */
     struct hash128 chain, floor_chain; /* at head, at floor */
     uint64_t       stamp, floor_stamp; /* lamport of the message there */
+    uint64_t       floor_expired;      /* so many before and at floor had expired */
     uint64_t       gap;                /* end of the highest gap in the log; 0: none */
     struct wall    came;   /* when the newest of it came here, or to who told of a gap */
     uint64_t       waived; /* counts as held, for deps alone; 0: none */
@@ -30,6 +31,7 @@ struct retired {
     uint64_t id, head, stamp;
     uint64_t serial;  /* journal.retirements when it was added */
     bool     is_told; /* by a peer: nothing of it was ever here */
+    uint64_t expired; /* so many of its last messages had expired, as far as this broker knows */
 };
 
 /* The same as a peer told it, of a stream of which nothing is here, or not all. */
@@ -149,7 +151,8 @@ struct stream_floor {
     uint64_t          stream, floor;
     struct hash128    chain; /* at floor, as are the rest */
     uint64_t          stamp;
-    struct mark_list *owed; /* mostly NULL; one reference, of the struct retained */
+    struct mark_list *owed;    /* mostly NULL; one reference, of the struct retained */
+    uint64_t          expired; /* so many before and at floor had expired */
 };
 
 /* What a step of retention took, on disk by then; given back by retained_drop(). */

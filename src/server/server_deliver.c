@@ -94,7 +94,7 @@ server_pull(struct conn *c, struct sub *sub, struct entry *entry)
     struct server *s = c->server;
     while (pull(c, sub, entry)) {
         bool is_gap = entry->gap_to != 0;
-        if (sub->is_checked && !is_gap && !conn_may_read(c, entry->topic))
+        if (is_gap ? !entry_trim_gap(entry) : sub->is_checked && !conn_may_read(c, entry->topic))
             continue;
         if (!c->front->minds_expiry && entry_is_expired(entry, s->wall)) {
             s->counters.expired++;

@@ -1,4 +1,5 @@
 #include "store/store_ended.h"
+#include "store/store_expired.h"
 #include "store/store_latest.h"
 #include "store/store_promises.h"
 #include "store/store_notes.h"
@@ -20,7 +21,7 @@ enum { LSNS_TO_COUNT = 300000 }; /* by then whatever waits has to wait for the t
 
 /* ---- batches ---- */
 
-/* One row for all of it: seq is that of the last, there is no topic and no text. */
+/* One row for all of it: seq is that of the last, there is no topic and no body. */
 static enum err
 append_gap(struct store *s, const struct batch *b)
 {
@@ -34,7 +35,7 @@ append_gap(struct store *s, const struct batch *b)
     sqlite3_bind_null(q, 5);
     sql_bind_u64(q, 7, ROW_GAP);
     sql_bind_blob(q, 8, none.b, sizeof none.b);
-    sqlite3_bind_null(q, 9);
+    expired_bind_gap(q, 9, b->gap_expired);
     sqlite3_bind_null(q, 10);
     enum err err = sql_run(s->db, q);
     if (err != ERR_OK)

@@ -5,6 +5,8 @@
 
 #include <stdio.h>
 
+#define GAP_HEADER "expired: "
+
 enum { NAME_BYTES = sizeof "expired " + 16 };
 
 static struct str
@@ -15,12 +17,14 @@ name_of(uint64_t stream, char name[NAME_BYTES])
 }
 
 enum err
-expired_find(sqlite3 *db, struct mark floor, uint64_t *before)
+expired_find(sqlite3 *db, struct mark floor, uint64_t *count)
 {
     char          name[NAME_BYTES];
     sqlite3_stmt *q = NULL;
-    enum err      e = sql_prepare(db, "SELECT value FROM meta WHERE name = ?1", &q);
-    *before         = floor.seq;
+    *count          = 0;
+    if (floor.seq == 0)
+        return ERR_OK;
+    enum err e = sql_prepare(db, "SELECT value FROM meta WHERE name = ?1", &q);
     if (e != ERR_OK)
         return e;
     sql_bind_text(q, 1, name_of(floor.stream, name));
@@ -30,21 +34,21 @@ expired_find(sqlite3 *db, struct mark floor, uint64_t *before)
         size_t     n = varint_get(text, &from);
         if (n > 0 && varint_get(str_cut(text, n, text.n), &last) > 0 && last == floor.seq &&
             from < last)
-            *before = from;
+            *count = last - from;
     }
     sqlite3_finalize(q);
     return e;
 }
 
-static enum err
-write_run(struct store *s, struct mark floor, uint64_t before)
+enum err
+expired_write(struct store *s, const struct stream_floor *f)
 {
     char          name[NAME_BYTES];
     uint8_t       text[2 * VARINT_BYTES_MAX];
     sqlite3_stmt *q = s->sql[SQL_META];
-    size_t        n = varint_put(text, before);
-    n += varint_put(text + n, floor.seq);
-    sql_bind_text(q, 1, name_of(floor.stream, name));
+    size_t        n = varint_put(text, f->floor - f->expired);
+    n += varint_put(text + n, f->floor);
+    sql_bind_text(q, 1, name_of(f->stream, name));
     sql_bind_blob(q, 2, text, n);
     return sql_run(s->db, q);
 }
@@ -56,31 +60,54 @@ is_record(const struct store *s, uint64_t topic)
            s->topics.at[topic - 1]->is_internal;
 }
 
+void
+expired_bind_gap(sqlite3_stmt *q, int at, uint64_t count)
+{
+    char text[sizeof GAP_HEADER + 21];
+    snprintf(text, sizeof text, GAP_HEADER "%llu\n", (unsigned long long)count);
+    if (count > 0)
+        sqlite3_bind_text(q, at, text, -1, SQLITE_TRANSIENT);
+    else
+        sqlite3_bind_null(q, at);
+}
+
+uint64_t
+expired_in_gap(struct str headers)
+{
+    const struct str name = STR(GAP_HEADER);
+    uint64_t         count;
+    if (headers.n <= name.n || !str_starts(headers, name))
+        return 0;
+    return str_to_u64(str_cut(headers, name.n, headers.n - 1), &count) ? count : 0;
+}
+
 /* From the newest message that goes backwards; mostly that one is the end already. */
 enum err
-expired_note(struct store *s, const struct stream *st, uint64_t floor, uint64_t lsn_next,
-             struct wall now)
+expired_count(struct store *s, const struct stream *st, uint64_t lsn_next, struct wall now,
+              struct stream_floor *to)
 {
     sqlite3_stmt *q    = s->sql[SQL_FRONT_BACKWARDS];
-    uint64_t      next = floor, before = floor, earlier = st->floor;
-    enum err      e = ERR_OK;
+    uint64_t      next = to->floor;
+    enum err      e    = ERR_OK;
     sql_bind_u64(q, 1, lsn_next);
     sql_bind_u64(q, 2, st->stream);
-    for (; next > st->floor && sql_next(s->db, q, &e) && sql_u64(q, 0) == next; next--) {
+    while (next > st->floor && sql_next(s->db, q, &e) && sql_u64(q, 0) == next) {
         const struct entry m = {.wall = {sqlite3_column_int64(q, 2)}, .headers = sql_bytes(q, 3)};
-        if (is_record(s, sql_u64(q, 1)))
+        if (is_record(s, sql_u64(q, 1))) {
+            next--;
             continue;
-        if (!entry_is_expired(&m, now))
+        }
+        uint64_t count =
+            sql_u64(q, 4) & ROW_GAP ? expired_in_gap(m.headers) : entry_is_expired(&m, now);
+        if (count == 0 || count > next - st->floor)
             break;
-        before = next - 1;
+        next -= count;
+        to->expired = to->floor - next;
     }
     sqlite3_reset(q);
-    if (e == ERR_OK && next == st->floor) /* the run before may go on */
-        e = expired_find(s->db, (struct mark){st->stream, st->floor}, &earlier);
-    if (earlier < st->floor)
-        before = earlier;
-    return e == ERR_OK && before < floor ? write_run(s, (struct mark){st->stream, floor}, before)
-                                         : e;
+    if (next == st->floor && st->floor_expired > 0) /* the run before goes on */
+        to->expired = to->floor - next + st->floor_expired;
+    return e;
 }
 
 enum err

@@ -3,17 +3,23 @@
  * For each stream, the row "expired STREAM" of meta names the newest run of them, as two varints:
  * the seq before the first, and the last.  It counts only while the last is the stream's floor, so
  * a release that knows nothing of it can do no harm.  Records, which no reader gets, do not end a
- * run. */
+ * run.  A gap in the log has the length of such a run at its end in its headers: "expired: 12". */
 #ifndef STORE_STORE_EXPIRED_H
 #define STORE_STORE_EXPIRED_H
 
 #include "store/store_private.h"
 
-/* In a step of retention, before the messages below `lsn_next` go and the floor of `st` rises. */
-enum err expired_note(struct store *s, const struct stream *st, uint64_t floor, uint64_t lsn_next,
-                      struct wall now);
-/* All messages above *before, up to `floor`, had expired; it is floor.seq if none is known to. */
-enum err expired_find(sqlite3 *db, struct mark floor, uint64_t *before);
+/* Sets to->expired.  In a step of retention, before the messages below `lsn_next` go and the floor
+ * of `st` rises to to->floor. */
+enum err expired_count(struct store *s, const struct stream *st, uint64_t lsn_next, struct wall now,
+                       struct stream_floor *to);
+/* f->expired is above 0. */
+enum err expired_write(struct store *s, const struct stream_floor *f);
+/* How many messages before and at `floor` are known to have expired. */
+enum err expired_find(sqlite3 *db, struct mark floor, uint64_t *count);
+/* The headers of a gap's row, and the count that they say. */
+void     expired_bind_gap(sqlite3_stmt *q, int at, uint64_t count);
+uint64_t expired_in_gap(struct str headers);
 /* The stream is forgotten. */
 enum err expired_forget(struct store *s, uint64_t stream);
 

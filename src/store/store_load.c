@@ -7,6 +7,7 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
+#include "store/store_expired.h"
 #include "base/trace.h"
 #include "store/store_marks.h"
 
@@ -64,7 +65,8 @@ take_head(struct store *s, sqlite3_stmt *q)
     if (!sql_hash(q, 2, &st->chain) || st->floor > st->head ||
         (st->floor > 0 && !sql_hash(q, 7, &st->floor_chain)))
         return ERR_CORRUPT;
-    return marks_read(sql_bytes(q, 9), &st->floor_owed);
+    enum err e = expired_find(s->db, (struct mark){st->stream, st->floor}, &st->floor_expired);
+    return e == ERR_OK ? marks_read(sql_bytes(q, 9), &st->floor_owed) : e;
 }
 
 static enum err
@@ -246,18 +248,19 @@ take_stream(struct store *s, sqlite3_stmt *q)
     const struct stream *head = streams_find(&s->streams, sql_u64(q, 0));
     if (!head || head->stream == 0)
         return ERR_CORRUPT;
-    struct stream_state st = {.stream      = head->stream,
-                              .head        = head->head,
-                              .chain       = head->chain,
-                              .stamp       = head->stamp,
-                              .floor       = head->floor,
-                              .floor_chain = head->floor_chain,
-                              .floor_stamp = head->floor_stamp,
-                              .came        = head->received, /* see settle_stream() */
-                              .retired     = head->is_retired,
-                              .origin      = keep_text(s, sql_bytes(q, 1)),
-                              .frozen      = sql_u64(q, 2) & STREAM_FROZEN,
-                              .waived      = sql_u64(q, 3)};
+    struct stream_state st = {.stream        = head->stream,
+                              .head          = head->head,
+                              .chain         = head->chain,
+                              .stamp         = head->stamp,
+                              .floor         = head->floor,
+                              .floor_chain   = head->floor_chain,
+                              .floor_stamp   = head->floor_stamp,
+                              .floor_expired = head->floor_expired,
+                              .came          = head->received, /* see settle_stream() */
+                              .retired       = head->is_retired,
+                              .origin        = keep_text(s, sql_bytes(q, 1)),
+                              .frozen        = sql_u64(q, 2) & STREAM_FROZEN,
+                              .waived        = sql_u64(q, 3)};
     if (st.retired && s->retired_count == RETIRED_MAX)
         return ERR_OK;
     s->retired_count += st.retired;

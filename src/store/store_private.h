@@ -120,7 +120,7 @@ struct segment_row {
 };
 
 struct stream {
-    uint64_t          stream, head, stamp, lsn, floor, floor_stamp;
+    uint64_t          stream, head, stamp, lsn, floor, floor_stamp, floor_expired;
     struct hash128    chain, floor_chain;
     struct mark_list *floor_owed; /* one reference, or NULL */
     struct wall       received;

@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/trace.h"
-#include "core/types_expiry.h"
 #include "store/store_expired.h"
 #include "store/store_marks.h"
 
@@ -466,8 +465,7 @@ find_start(struct store_reader *r, const struct read *read, struct page_maker *p
 
 /* ---- what is gone ---- */
 
-/* A gap for each stream whose floor `have` is below.  Where its last messages had expired, they
- * have a gap of their own, which has expired as well: no client is told of that one. */
+/* A gap for each stream whose floor `have` is below. */
 static enum err
 put_floors(struct store_reader *r, const struct read *read, struct page_maker *page)
 {
@@ -482,18 +480,9 @@ put_floors(struct store_reader *r, const struct read *read, struct page_maker *p
                             .gap_to  = floor,
                             .lamport = sql_u64(q, 2),
                             .origin  = page_text(page, sql_bytes(q, 3))};
-        uint64_t     lasting;
-        e = expired_find(r->db, (struct mark){gap.mark.stream, floor}, &lasting);
+        e = expired_find(r->db, (struct mark){gap.mark.stream, floor}, &gap.gap_expired);
         if (e != ERR_OK)
             break;
-        gap.gap_to = lasting;
-        if (have < lasting)
-            page_entry(page, &gap);
-        if (lasting == floor)
-            continue;
-        gap.mark.seq = (have > lasting ? have : lasting) + 1;
-        gap.gap_to   = floor;
-        gap.headers  = page_text(page, STR(EXPIRY_HEADER "0\n"));
         page_entry(page, &gap);
     }
     sqlite3_reset(q);

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "core/types_replaced.h"
 #include "base/mem.h"
+#include "store/store_expired.h"
 #include "store/store_marks.h"
 
 #include <string.h>
@@ -64,7 +65,7 @@ read_rows(struct store_reader *r, const struct batch_row *row, struct parts *p)
 
 /* No digest covers a gap: both of its rows have to say the same. */
 static enum err
-check_gap(struct store_reader *r, const struct batch_row *row)
+check_gap(struct store_reader *r, const struct batch_row *row, uint64_t *expired)
 {
     sqlite3_stmt *q = r->sql[READ_ROWS];
     sql_bind_u64(q, 1, row->lsn);
@@ -74,6 +75,7 @@ check_gap(struct store_reader *r, const struct batch_row *row)
         return e == ERR_NOTFOUND ? ERR_CORRUPT : e;
     bool same = sql_u64(q, 1) & ROW_GAP && sql_u64(q, 7) == row->stream &&
                 sql_u64(q, 0) == row->last && sql_u64(q, 8) == row->lamport_first;
+    *expired = expired_in_gap(sql_bytes(q, 4));
     sqlite3_reset(q);
     return same ? ERR_OK : ERR_CORRUPT;
 }
@@ -169,6 +171,7 @@ rebuild_unsealed(struct store_reader *r, const struct batch_row *row, struct bat
 {
     struct parts  p = {.bytes = &r->bytes, .msg = mem_new(row_lsns(row) * sizeof(struct msg))};
     struct batch *b = NULL;
+    uint64_t      expired = 0;
     buf_reset(&r->bytes);
     /* r->deps holds the deps of the row. */
     enum err e = ERR_OK;
@@ -180,10 +183,12 @@ rebuild_unsealed(struct store_reader *r, const struct batch_row *row, struct bat
     if (e == ERR_OK && origin_n > UINT8_MAX)
         e = ERR_CORRUPT;
     if (e == ERR_OK)
-        e = row->is_gap ? check_gap(r, row) : read_rows(r, row, &p);
+        e = row->is_gap ? check_gap(r, row, &expired) : read_rows(r, row, &p);
     if (e == ERR_OK) {
         b = lay_out(row, &p, buf_str(&r->deps), origin_n);
-        if (!b)
+        if (b)
+            b->gap_expired = expired;
+        else
             e = ERR_CORRUPT;
     }
     mem_free(p.msg);

@@ -322,7 +322,7 @@ drop_messages(struct step *t)
     sqlite3_stmt *q = t->s->sql[SQL_MESSAGES_DROP];
     enum err      e = ERR_OK;
     for (uint32_t i = 0; i < t->floors && e == ERR_OK && !t->is_careful; i++)
-        e = expired_note(t->s, t->floor[i].of, t->floor[i].to.floor, t->next, t->now);
+        e = expired_count(t->s, t->floor[i].of, t->next, t->now, &t->floor[i].to);
     sql_bind_u64(q, 1, t->next);
     return e == ERR_OK ? sql_run(t->s->db, q) : e;
 }
@@ -589,10 +589,11 @@ follow(struct step *t)
         struct stream       *st = t->floor[i].of;
         struct stream_floor *to = &t->floor[i].to;
         blob_drop(st->floor_owed);
-        st->floor       = to->floor;
-        st->floor_chain = to->chain;
-        st->floor_stamp = to->stamp;
-        st->floor_owed  = to->owed;
+        st->floor         = to->floor;
+        st->floor_chain   = to->chain;
+        st->floor_stamp   = to->stamp;
+        st->floor_owed    = to->owed;
+        st->floor_expired = to->expired;
         if (to->owed)
             blob_keep(to->owed);
     }

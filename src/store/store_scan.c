@@ -1,4 +1,5 @@
 /* store_scan.c - the part of a read that goes through the log. */
+#include "store/store_expired.h"
 #include "store/store_reader.h"
 
 #include "base/blob.h"
@@ -218,8 +219,9 @@ take_row(struct scan *s, sqlite3_stmt *q, bool named)
         return err;
     note_row(s, &e);
     if (flags & ROW_GAP) {
-        e.gap_to = s->r->now.last;
-        err      = verify_gap_begin(s->r, &s->r->now, &e.mark.seq);
+        e.gap_to      = s->r->now.last;
+        e.gap_expired = expired_in_gap(sql_bytes(q, 7));
+        err           = verify_gap_begin(s->r, &s->r->now, &e.mark.seq);
         return err == ERR_OK ? put_gap(s, &e, false) : err;
     }
     if (page_seq(&s->read->have, e.mark.stream) >= e.mark.seq)

@@ -86,7 +86,7 @@ static const char *const text_of[SQL_COUNT] = {
     [SQL_FRONT_DEPS]  = "SELECT deps FROM batches WHERE stream = ?1 AND first = ?2",
     [SQL_FRONT_ROWS] = "SELECT lsn, stream, seq, topic, length(headers), length(body) FROM messages"
                        " WHERE lsn >= ?1 AND lsn <= ?2",
-    [SQL_FRONT_BACKWARDS] = "SELECT seq, topic, wall_ms, headers FROM messages"
+    [SQL_FRONT_BACKWARDS] = "SELECT seq, topic, wall_ms, headers, flags FROM messages"
                             " WHERE lsn < ?1 AND stream = ?2 ORDER BY lsn DESC",
     [SQL_FRONT_DROP]      = "DELETE FROM batches WHERE stream = ?1 AND first <= ?2",
     [SQL_MESSAGES_DROP]   = "DELETE FROM messages WHERE lsn < ?1",

@@ -4,6 +4,8 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
+#include "core/types_expiry.h"
+#include "store/store_expired.h"
 #include "core/types_marks.h"
 #include "store/store_marks.h"
 
@@ -107,6 +109,7 @@ jump_floor(struct stream *st, const struct batch *gap)
     st->floor_chain    = gap->chain;
     st->floor_stamp    = batch_stamp(gap);
     st->floor_owed     = marks_list(gap->deps, gap->deps_count);
+    st->floor_expired  = batch_expired_at_floor(gap, st->floor_expired);
     st->floor_is_dirty = true;
 }
 
@@ -156,7 +159,8 @@ streams_write_floor(struct store *s, const struct stream_floor *f)
         sql_bind_blob(q, 5, buf_str(&s->scratch).p, buf_str(&s->scratch).n);
     else
         sqlite3_bind_null(q, 5);
-    return sql_run(s->db, q);
+    enum err e = sql_run(s->db, q);
+    return e == ERR_OK && f->expired > 0 ? expired_write(s, f) : e;
 }
 
 enum err
@@ -168,9 +172,9 @@ streams_write(struct store *s)
 
         e = write_head(s, st);
         if (e == ERR_OK && st->floor_is_dirty)
-            e = streams_write_floor(s,
-                                    &(struct stream_floor){st->stream, st->floor, st->floor_chain,
-                                                           st->floor_stamp, st->floor_owed});
+            e = streams_write_floor(s, &(struct stream_floor){st->stream, st->floor,
+                                                              st->floor_chain, st->floor_stamp,
+                                                              st->floor_owed, st->floor_expired});
         if (e == ERR_OK && st->is_retired)
             e = streams_write_flags(s, st->stream, 0, STREAM_RETIRED);
         st->origin         = (struct str){0};

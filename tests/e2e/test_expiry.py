@@ -3,6 +3,7 @@ import json
 import signal
 
 import mqtt
+import pytest
 from clocks import LOOKS_OFTEN
 from cluster import free_ports, wait_for
 from raw import Raw, Stream, request
@@ -154,6 +155,34 @@ def test_no_gap_at_all_if_everything_expired(cluster):
         wait_for(lambda: b.sqlite("SELECT max(floor) FROM streams") == [seq], what="retention")
     assert b.poll("t/#", cursor)[0] == []  # and no gaps
     assert b.restart().poll("t/#", cursor)[0] == []
+
+
+@pytest.mark.parametrize("retention", ["2s", "1h"])  # the gap lies below the floor, or in the log
+def test_no_gap_for_what_expired_while_a_broker_was_away(cluster, retention):
+    # Broken if only the broker that removed the messages knew that they had expired: the broker that is told of the
+    # gap has to know it too, also after a restart, and has to tell the next one.
+    a, b, c = cluster.make(3, start=False)
+    for broker, time in (a, "2s"), (b, retention), (c, "1h"):
+        broker.args += ["--retention", time]
+        broker.start()
+    first = a.publish("t/1", "first", query="?acks=3")["cursor"]
+    b.stop()
+    c.stop()
+    missed = a.publish("t/1", "missed")
+    seq = [a.publish("t/1", "soon", headers=SOON)["id"].split("-")[1] for _ in range(3)][-1]
+    wait_for(lambda: a.sqlite("SELECT max(floor) FROM streams") == [seq], what="retention")
+    a.restart()
+
+    def assert_told(broker):
+        wait_for(lambda: broker.sqlite("SELECT max(head) FROM streams") == [seq], what="the gap")
+        gap, = broker.http("GET", f"/topics/t/%23?cursor={first}&wait=5").json()["gaps"]
+        assert f"{gap['stream']}-{gap['from']}" == f"{gap['stream']}-{gap['to']}" == missed["id"]
+        assert broker.poll("t/#", missed["cursor"])[0] == []  # and no gaps
+
+    assert_told(b.start())
+    a.stop()
+    assert_told(b.restart())
+    assert_told(c.start())
 
 
 def test_a_dead_letter_stays(broker):
