@@ -590,7 +590,8 @@ sock_reap_all(struct loop *l)
         list_remove(&s->doomed);
         list_remove(&s->dirty);
         set_counted(s, 0);
-        poller_forget(s->poller, s);
+        poller_forget(&l->newcomers, s); /* it may have left them with an event still there */
+        poller_forget(&l->poller, s);
         sock_drop_sources(s);
         threads_free_task(l, s->unread);
         s->unread = NULL;

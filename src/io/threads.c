@@ -1,6 +1,7 @@
 #include "io/threads.h"
 
 #include "base/mem.h"
+#include "base/trace.h"
 #include "io/loop_private.h"
 #include "io/worker.h"
 
@@ -14,8 +15,9 @@
 enum {
     BATCH_TASKS = 16,
     TASKS_MAX   = 128,  /* of one thread, on their way */
-    ALIVE_MAX   = 1024, /* of all, with those that wait for the loop: each may hold READ_BYTES */
-    SPARE_MAX   = 32,
+    ALIVE_MAX   = 1024, /* of all, with those that wait for the loop; with its results, a read holds
+                           256 KiB at most */
+    SPARE_MAX = 32,
     /* The load is the processor time of the loop and the threads together, over a window. */
     WINDOW_MS    = 20,
     BUSY_PERCENT = 90, /* of one core: from here on the threads help ... */
@@ -36,9 +38,10 @@ struct batch_of_tasks {
 
 struct thread {
     struct threads        *all;
-    struct worker         *worker;    /* NULL: it has not started */
-    struct batch_of_tasks *gathering; /* NULL: nothing waits for threads_flush() */
-    uint32_t               tasks;     /* given, and not returned */
+    struct worker         *worker;     /* NULL: it has not started */
+    struct batch_of_tasks *gathering;  /* NULL: nothing waits for threads_flush() */
+    uint32_t               tasks;      /* given, and not returned */
+    bool                   has_failed; /* to start */
 };
 
 struct threads {
@@ -147,20 +150,33 @@ returns_alone(const void *job)
     return true;
 }
 
+/* False: the process may have no more threads, so the loop does this one's work from now on. */
+static bool
+start_thread(struct thread *t)
+{
+    char name[16];
+    if (t->worker || t->has_failed)
+        return !t->has_failed;
+    snprintf(name, sizeof name, "conn-%u", (unsigned)(uint8_t)(t - t->all->at));
+    t->worker     = worker_try_start(&(struct worker_config){.loop     = t->all->loop,
+                                                             .name     = name,
+                                                             .jobs_max = TASKS_MAX,
+                                                             .run      = run_batches,
+                                                             .done     = on_batch_done,
+                                                             .is_slow  = returns_alone,
+                                                             .ctx      = t});
+    t->has_failed = !t->worker;
+    if (t->has_failed)
+        tracef(TRACE_WARN,
+               "the connection thread %s cannot start, so the main thread does its work: raise the "
+               "limit on tasks, or lower the option threads",
+               name);
+    return !t->has_failed;
+}
+
 static void
 give_batch(struct thread *t)
 {
-    if (!t->worker) {
-        char name[16];
-        snprintf(name, sizeof name, "conn-%u", (unsigned)(uint8_t)(t - t->all->at));
-        t->worker = worker_start(&(struct worker_config){.loop     = t->all->loop,
-                                                         .name     = name,
-                                                         .jobs_max = TASKS_MAX,
-                                                         .run      = run_batches,
-                                                         .done     = on_batch_done,
-                                                         .is_slow  = returns_alone,
-                                                         .ctx      = t});
-    }
     CHECK(worker_give(t->worker, t->gathering) == ERR_OK);
     t->gathering = NULL;
 }
@@ -187,7 +203,8 @@ struct task *
 threads_new_task(struct loop *l, int fd)
 {
     struct threads *all = l->threads;
-    if (!threads_are_in_use(l) || thread_of(all, fd)->tasks == TASKS_MAX || all->alive == ALIVE_MAX)
+    if (!threads_are_in_use(l) || thread_of(all, fd)->tasks == TASKS_MAX ||
+        all->alive == ALIVE_MAX || !start_thread(thread_of(all, fd)))
         return NULL;
     struct task *e;
     if (all->spare_count > 0) {

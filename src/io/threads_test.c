@@ -321,6 +321,27 @@ a_calm_loop_works_alone(void **state)
     close_lab();
 }
 
+/* Broken if a process that may start no more threads ends at its first peak of load. */
+static void
+without_threads_the_loop_does_the_work(void **state)
+{
+    (void)state;
+    pthread_attr_t usual, impossible;
+    assert_int_equal(pthread_getattr_default_np(&usual), 0);
+    pthread_attr_init(&impossible);
+    assert_int_equal(pthread_attr_setstacksize(&impossible, SIZE_MAX / 4), 0);
+    assert_int_equal(pthread_setattr_default_np(&impossible), 0);
+    open_lab(2, true);
+    struct client *c = &lab.client[0];
+    assert_int_equal(send(c->fd, "x", 1, 0), 1);
+    assert_int_equal(buf_add(sock_out(c->sock), STR("y")), ERR_OK);
+    UNTIL(c->came.n == 1 && c->got.n == 1, receive(c))
+    assert_int_equal(pthread_setattr_default_np(&usual), 0);
+    pthread_attr_destroy(&usual);
+    pthread_attr_destroy(&impossible);
+    close_lab();
+}
+
 int
 main(void)
 {
@@ -331,6 +352,7 @@ main(void)
         cmocka_unit_test(reads_keep_their_order_across_pauses),
         cmocka_unit_test(what_is_away_leaves_before_the_end),
         cmocka_unit_test(a_calm_loop_works_alone),
+        cmocka_unit_test(without_threads_the_loop_does_the_work),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -163,8 +163,20 @@ hand_back(void *ctx)
         loop_wake(w->waker); /* the rest, and what was finished since */
 }
 
+static void
+free_worker(struct worker *w)
+{
+    loop_waker_free(w->waker);
+    pthread_mutex_destroy(&w->lock);
+    pthread_cond_destroy(&w->given);
+    mem_free(w->waiting.at);
+    mem_free(w->finished.at);
+    mem_free(w->returning.at);
+    mem_free(w);
+}
+
 struct worker *
-worker_start(const struct worker_config *config)
+worker_try_start(const struct worker_config *config)
 {
     CHECK(strlen(config->name) < 16);
     struct worker *w = mem_new(sizeof *w);
@@ -177,9 +189,21 @@ worker_start(const struct worker_config *config)
     sigset_t all, before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    CHECK(pthread_create(&w->thread, NULL, work, w) == 0);
+    bool runs = pthread_create(&w->thread, NULL, work, w) == 0;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (!runs) {
+        free_worker(w);
+        return NULL;
+    }
     pthread_setname_np(w->thread, config->name);
+    return w;
+}
+
+struct worker *
+worker_start(const struct worker_config *config)
+{
+    struct worker *w = worker_try_start(config);
+    CHECK(w);
     return w;
 }
 
@@ -212,11 +236,5 @@ worker_stop(struct worker *w)
     /* No turn follows that could have more time. */
     for (take_finished(w); w->returned < w->returning.count; take_finished(w))
         w->config.done(w->config.ctx, w->returning.at[w->returned++]);
-    loop_waker_free(w->waker);
-    pthread_mutex_destroy(&w->lock);
-    pthread_cond_destroy(&w->given);
-    mem_free(w->waiting.at);
-    mem_free(w->finished.at);
-    mem_free(w->returning.at);
-    mem_free(w);
+    free_worker(w);
 }

@@ -28,6 +28,8 @@ struct worker_config {
 };
 
 struct worker *worker_start(const struct worker_config *config);
+/* NULL: the process may have no more threads. */
+struct worker *worker_try_start(const struct worker_config *config);
 /* BUSY: the queue is full, the job stays the caller's. */
 MUST_USE enum err worker_give(struct worker *w, void *job);
 /* Runs what was given, ends the thread, hands back what is finished, frees. */
