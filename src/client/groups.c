@@ -94,6 +94,8 @@ hearsay_take(struct hearsay *h, const char *group, int wait_s, struct hearsay_me
     if (wait_s < 0 || wait_s > WAIT_S_MAX)
         return handle_say(h, HEARSAY_INVALID, "a worker can wait for 0 to 60 seconds");
     enum hearsay_status status = take(h, path, wait_s, m);
+    if (status == HEARSAY_OK)
+        snprintf(h->given_group, sizeof h->given_group, "%s", group);
     if (status == HEARSAY_OK && attempt)
         *attempt = h->given.attempt < INT_MAX ? (int)h->given.attempt : INT_MAX;
     handle_arm(h);
@@ -126,7 +128,7 @@ hearsay_settle(struct hearsay *h, const char *group, const char *id, enum hearsa
         param[what.param_count++] =
             (struct hearsay_pair){how == HEARSAY_EXTEND ? "lease" : "delay", time};
     /* After a lost connection, another worker may have it: only "done" concerns it then. */
-    if (how != HEARSAY_DONE && strcmp(id, h->given_id) == 0)
+    if (how != HEARSAY_DONE && strcmp(id, h->given_id) == 0 && strcmp(group, h->given_group) == 0)
         param[what.param_count++] = (struct hearsay_pair){"attempt", h->given_attempt};
     enum hearsay_status status = handle_call(h, &what, &body, &n);
     handle_arm(h);

@@ -69,9 +69,9 @@ struct hearsay {
     unsigned            context_via; /* the broker of this connection has all of it; 0: none */
 
     /* ---- work groups ---- */
-    struct buf  given_body;                      /* the answer that `given` points into */
-    char        given_id[40], given_attempt[24]; /* of the last message that was taken */
-    struct page given;                           /* the last message that was taken */
+    struct buf given_body;                                 /* the answer that `given` points into */
+    char given_group[72], given_id[40], given_attempt[24]; /* of the last message that was taken */
+    struct page given;                                     /* the last message that was taken */
 
     /* ---- subscribe ---- */
     struct line sub;

@@ -113,8 +113,8 @@ struct groups_view {
     bool               holds_back; /* a record is on its way to the disk that a new coordinator has
                                     * to know: it gets no report before */
     bool is_full; /* or the disk fails: what workers finish could not be recorded */
-    bool
-        has_older; /* a broker is in reach that reads only the first message of a run in a record */
+    /* A broker is in reach that reads only the first message of a run in a record. */
+    bool has_older;
 };
 /* Once in each turn, and every 200 ms. */
 void groups_turn(struct groups *gs, const struct groups_view *view);

@@ -262,8 +262,8 @@ static void
 a_worker_has_so_many_at_most(void **state)
 {
     const struct group_ending done = {GROUP_DONE, 0, NULL}, back = {GROUP_BACK, 0, NULL};
-    const struct group_made   made = {
-          .name = STR("g"), .filter = STR("t"), .options = {30000, 0, 9, 100, .per_worker = 3}};
+    struct group_made         made = {
+                .name = STR("g"), .filter = STR("t"), .options = {30000, 0, 9, 100, .per_worker = 3}};
     struct buf headers, body;
     (void)state;
     office_open(&o, 2);
@@ -288,6 +288,13 @@ a_worker_has_so_many_at_most(void **state)
         assert_int_equal(o.gives, 5 + i);
         group_wait(g, 10, 2);
     }
+    made.options.per_worker = 4; /* the worker that waits gets one more at once */
+    buf_init(&headers, 0);
+    buf_init(&body, 0);
+    groups_define(o.at[0], &made, &headers, &body);
+    office_record(&o, &headers, &body);
+    office_run(&o);
+    assert_int_equal(o.gives, 7);
     office_close(&o);
 }
 

@@ -107,6 +107,16 @@ make_room(struct group *g, uint64_t worker)
 }
 
 void
+leases_requeue_sated(struct group *g)
+{
+    const struct list *last = g->sated.prev; /* those that stay at their limit go behind it */
+    for (bool is_done = list_is_empty(&g->sated); !is_done;) {
+        is_done = g->sated.next == last;
+        queue_waiter(g, LIST_OF(g->sated.next, struct group_waiter, in));
+    }
+}
+
+void
 group_wait(struct group *g, uint64_t worker, uint32_t want)
 {
     struct group_waiter *w = mem_new(sizeof *w);

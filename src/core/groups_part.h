@@ -272,6 +272,8 @@ void lease_told(struct group *g, struct group_item *it);
 void leases_tick(struct groups *gs);
 /* The group has ended: who waits is told. */
 void leases_over(struct group *g);
+/* The options have changed: workers that were at their limit may have room. */
+void leases_requeue_sated(struct group *g);
 void lease_granted(struct groups *gs, struct str text);
 
 /* ---- groups_workers.c ---- */

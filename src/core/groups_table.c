@@ -362,6 +362,7 @@ take_definition(struct group *g, const struct record *r, struct str body)
         list_remove(&g->gone);
         (void)!vector_merge(&g->seen, &g->start);
         lanes_complete(g);
+        leases_requeue_sated(g);
     } else { /* its namesake may begin earlier */
         vector_reset(&g->start);
         group_went(g);

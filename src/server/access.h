@@ -38,6 +38,7 @@ struct access {
     struct user        *local;  /* who can read the file local-admin */
     struct user        *nobody; /* may do nothing */
     bool                asks;   /* it waits to hear from other brokers whether there are users */
+    _Atomic bool        is_incomplete; /* a user could not be read from the disk */
     struct failures     failures;
     struct mono         refusals_told; /* until then, at the rate at which they may be for long */
     uint32_t            refusals_left; /* without a line since the last one */

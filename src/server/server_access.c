@@ -56,6 +56,7 @@ read_user(struct server *s, struct str key, struct user_news **news)
     enum err e = store_promises_each(s->store, str_of(prefix), read_record, &r);
     user_reader_end(&r);
     if (e != ERR_OK) { /* who there was stays */
+        s->access->is_incomplete = true;
         user_drop(n->user);
         mem_free(n);
         return;
@@ -363,7 +364,7 @@ access_user_id(const struct conn *c)
 bool
 access_has_user(const struct server *s, uint64_t id)
 {
-    return users_find_id(&s->access->users, id) != NULL;
+    return s->access->is_incomplete || users_find_id(&s->access->users, id) != NULL;
 }
 
 bool
@@ -488,6 +489,7 @@ access_open(struct server *s)
     struct user_reader r = {.found = recall, .ctx = s->access};
     enum err           e = store_promises_each(s->store, STR(USER_RECORDS), read_record, &r);
     user_reader_end(&r);
+    s->access->is_incomplete = e != ERR_OK;
     if (e != ERR_OK)
         tracef(TRACE_ERROR,
                "not all users could be read from the disk: %s. Check the disk and the permissions "

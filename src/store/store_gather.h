@@ -27,8 +27,8 @@ struct gather {
 
 /* Behind BEGIN IMMEDIATE, on a connection with synchronous = FULL. */
 void gather_begin(struct gather *g, sqlite3 *db);
-/* Behind COMMIT or ROLLBACK.  What is left belongs to no committed transaction and is dropped:
- * another program may be writing there by now. */
+/* Behind COMMIT, whether or not that worked.  What is left belongs to no committed transaction and
+ * is dropped: another program may be writing there by now. */
 void gather_end(struct gather *g);
 /* Gives its memory back, between transactions. */
 void gather_trim(struct gather *g);

@@ -42,7 +42,7 @@ static const char *const text_of[READING_COUNT] = {
                        " ORDER BY first LIMIT 1",
     [READ_AT]        = "SELECT lsn, stream, seq FROM messages WHERE lsn >= ?1 ORDER BY lsn LIMIT 1",
     [READ_MESSAGES]  = MESSAGE_COLUMNS " WHERE lsn >= ?1 AND lsn <= ?2 ORDER BY lsn",
-    [READ_TOPICS_OF] = "SELECT topic FROM messages WHERE lsn >= ?1 AND lsn <= ?2",
+    [READ_TOPICS_OF] = "SELECT topic FROM messages WHERE lsn >= ?1 AND lsn <= ?2 AND flags & 1 = 0",
     [READ_MESSAGE]   = MESSAGE_COLUMNS " WHERE lsn = ?1",
     [READ_DIGESTS]   = "SELECT lsn, stream, seq FROM messages WHERE lsn >= ?1 AND lsn <= ?2"
                        " AND " ROW_IS_BARE " ORDER BY lsn LIMIT ?3",

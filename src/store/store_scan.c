@@ -394,8 +394,8 @@ count_run(struct scan *s, struct mark mark, bool all)
     struct entry  many = {.lsn = last, .mark = mark};
     enum err      e    = ERR_OK;
     bool          wanted;
-    for (uint64_t lsn = s->page->lsn_next; !all && (lsn = index_next_row(s->r, lsn)) <= last; lsn++)
-        many.lost++;
+    /* The index also names messages that newer ones have replaced. */
+    all = all || index_next_row(s->r, s->page->lsn_next) <= last;
     sql_bind_u64(q, 1, s->page->lsn_next);
     sql_bind_u64(q, 2, last);
     while (all && e == ERR_OK && sql_next(s->r->db, q, &e)) {

@@ -7,6 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import cluster as harness
+from test_live import ruled
 from client import Client
 from clocks import HOUR, Machine
 
@@ -529,3 +530,15 @@ def test_a_backlog_on_disk_is_counted(cluster):
         wanted["rare"] -= done(broker, *take(broker, "rare", limit=1000), name="rare")["settled"]
     harness.wait_for(lambda: show(broker, "rare")["backlog"] == 0, what="an empty group")
     assert show(broker, "rare")["removed"] == 0
+
+
+def test_replaced_messages_are_no_backlog(cluster):
+    # Broken if the count with the index of the log included messages of which only the newest is kept.
+    broker = ruled(cluster, harness.free_ports(1)[0], '[topic "t/#"]\nkeep = 1\n', "--tail-bytes", "0").start()
+    for _ in range(20):
+        rows = "\n".join(json.dumps({"topic": f"t/{i % 7}", "body": "x" * 200}) for i in range(1000))
+        assert broker.http("POST", "/topics", rows, {"Content-Type": "application/x-ndjson"}).status == 200
+    harness.wait_for(lambda: broker.sqlite("SELECT count(*) FROM messages WHERE body IS NOT NULL") == ["7"],
+                     what="the replacement")
+    make(broker.restart(), start="earliest", in_flight=1)
+    harness.wait_for(lambda: show(broker).get("backlog") == 7, what="the backlog")
