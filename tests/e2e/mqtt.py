@@ -108,10 +108,11 @@ class Wire:
             if byte < 128:
                 return first[0], self.file.read(length)
 
-    def connect(self, client, clean=True, version=4, keep_alive=0, props=b"\0"):
-        """What CONNACK says: session present, code."""
-        self.send(packet(0x10, text(b"MQTT") + bytes([version, 2 * clean]) + struct.pack("!H", keep_alive)
-                         + (props if version == 5 else b"") + text(client)))
+    def connect(self, client, clean=True, version=4, keep_alive=0, props=b"\0", will=None):
+        """What CONNACK says: session present, code.  `will`: its topic, at QoS 0."""
+        last = b"\0" * (version == 5) + text(will) + text(b"gone") if will else b""
+        self.send(packet(0x10, text(b"MQTT") + bytes([version, 2 * clean + 4 * bool(will)]) + struct.pack("!H", keep_alive)
+                         + (props if version == 5 else b"") + text(client) + last))
         first, body = self.read()
         assert first == 0x20
         return tuple(body[:2])

@@ -8,6 +8,7 @@ import random
 import signal
 import socket
 import urllib.parse
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -159,8 +160,11 @@ def test_since(a, b):
 
 def test_a_subscription_begins_now(world, a):
     # This broker follows no stream yet, and knows their heads only as they were up to a second ago.
-    fresh = world.add(free_ports(1)[0], args=a.args).start()
+    # At the server of `a`, no message that `a` has acknowledged is still on its way.
+    options = ["--engine", "jetstream", "--nats", a.cluster()["engine"]["server"]]
+    fresh = world.add(free_ports(1)[0], args=options).start(ready=False)
     try:
+        fresh.wait_ready(60)
         a.publish("now/x", "before")
         sub = fresh.subscribe("now/#")
         a.publish("now/x", "after")
@@ -207,7 +211,10 @@ def test_a_slow_reader_gets_everything_later(a, b):
 
 def test_many_readers_of_large_messages(a, b):
     # A server drops a client that asks for too much at once.
-    for _ in range(6):
+    publish_lines(a, [{"topic": "light", "body": "x"}] * 2000)
+    for _ in range(20):  # small answers, after which the broker asks for more at once
+        assert b.poll("light", extra="&limit=10")[0]
+    for _ in range(12):
         a.publish("heavy", "x" * 900000)
     connects, readers = b.metric("nats_connects_total"), [JsonSocket(b.port) for _ in range(40)]
     for r in readers:
@@ -215,6 +222,8 @@ def test_many_readers_of_large_messages(a, b):
     assert all(len(r.read(60)["message"]) == 900000 for r in readers)
     for r in readers:
         r.close()
+    with ThreadPoolExecutor(80) as pool:
+        assert set(pool.map(lambda _: len(b.http("GET", "/latest/heavy", timeout=60).body), range(80))) == {900000}
     assert b.metric("nats_connects_total") == connects
 
 
@@ -281,6 +290,7 @@ def test_mqtt_with_clean_sessions(a, b, version):
     with mqtt.Client(a, "writer", version) as writer, mqtt.Client(b, "reader", version) as reader:
         writer.publish(f"{home}/door", "open", retain=True)
         writer.publish(f"{home}/lamp", "before")
+        assert len(b.read_all(f"{home}/%23")) == 2  # or they might reach b after the subscription, and be new
         assert reader.subscribe(f"{home}/door", 2) == [2]
         m = reader.next()
         assert (m.payload, m.retain) == (b"open", True)
@@ -310,9 +320,18 @@ def test_mqtt_properties_and_history(a, b):
         assert (p.ContentType, p.UserProperty, p.CorrelationData) == ("text/x", [("a", "1"), ("a", "2")], b"\0\xff")
 
 
-def test_an_mqtt_client_has_one_connection(a, b):
+def test_an_mqtt_client_has_one_connection(world, a, b):
+    doomed = world.add(free_ports(1)[0], args=a.args).start(ready=False)
+    try:
+        doomed.wait_ready(60)
+        with mqtt.Wire(doomed) as orphan:
+            assert orphan.connect(b"orphan", will=b"wills/orphan") == (0, 0)
+            doomed.kill()
+    finally:
+        if doomed.process:
+            doomed.kill()
     with mqtt.Wire(a) as old, mqtt.Wire(b) as new:
-        assert old.connect(b"twin", version=5) == (0, 0)
+        assert old.connect(b"twin", version=5, will=b"wills/twin") == (0, 0)
         connected = a.cluster()["lamport"]
         wait_for(lambda: b.cluster()["lamport"] > connected)
         assert new.connect(b"twin", version=5) == (0, 0)
@@ -320,6 +339,9 @@ def test_an_mqtt_client_has_one_connection(a, b):
         assert (first, body[0]) == (0xE0, 0x98)
         new.send(mqtt.packet(0xC0))
         assert new.read()[0] == 0xD0
+    with mqtt.Wire(a) as dropped:
+        assert dropped.connect(b"dropped", will=b"wills/dropped") == (0, 0)
+    assert [m["topic"] for m in wait_for(lambda: b.read_all("wills/%23"))] == ["wills/dropped"]
 
 
 # ---- the commands and the page

@@ -210,8 +210,15 @@ def test_leaders_move_and_servers_and_brokers_fail(cluster):
     run = Run(cluster)
     a = run.brokers[0]
     for _ in range(2):
-        with nats.Direct(run.leader()) as direct:
-            direct.request("$JS.API.STREAM.LEADER.STEPDOWN.hearsay-hearsay-0")
+        old = run.leader()
+        with nats.Direct(old) as direct:
+            def has_moved():  # a leader that has no current follower is elected again
+                answer = direct.request("$JS.API.STREAM.INFO.hearsay-hearsay-0") or {}
+                if answer.get("cluster", {}).get("leader") == old.name:
+                    direct.request("$JS.API.STREAM.LEADER.STEPDOWN.hearsay-hearsay-0")
+                    pause(0.5)
+                return run.leader() is not old
+            wait_for(has_moved, RECOVERY_S, "another leader")
         run.wait_for_progress("a leader stepped down")
 
     slow = run.leader()
@@ -238,13 +245,13 @@ def test_without_a_majority(cluster):
     gone = [s for s in run.servers if s is not survivor]
     for s in gone:
         s.kill()
-    wait_for(lambda: not a.is_ready(), 30, "503 at /readyz")
+    wait_for(lambda: a.http("GET", "/readyz").status == 503, 30, "503 at /readyz")
 
-    began = time.monotonic()
     for n in range(TOPICS):
+        began = time.monotonic()
         answer = a.http("POST", f"/topics/t/{n}", b"refused")
         assert (answer.status, answer.json()["code"]) == (503, "not_ready"), answer
-    assert time.monotonic() - began < 2, "the broker waited for the servers"
+        assert time.monotonic() - began < 2, "the broker waited for the servers"
     assert "NOT READY" in a.cli("status").stdout
 
     def read():

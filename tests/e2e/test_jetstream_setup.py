@@ -134,7 +134,7 @@ def test_no_server_is_reachable(cluster):
     servers[0].process.wait(30)
     wait_not_ready(b, "no server is reachable")
     servers.start()
-    b.wait_ready(30)
+    wait_for(lambda: all(s["up"] for s in b.cluster()["engine"]["streams"]), 30, "all streams")
     b.publish("a", "after")
     sub.wait_count(2)
     assert sub.bodies() == ["before", "after"]
@@ -281,15 +281,18 @@ def test_foreign_streams_are_named_and_never_changed(cluster):
 @needs_nats
 def test_a_stream_that_was_deleted_is_a_new_one(cluster):
     servers = serve(cluster)
-    b = broker_of(cluster, *servers.options(streams=1), "--retention", "0")
+    b = broker_of(cluster, *servers.options(streams=1))
     sub = b.subscribe("a")
     old = [b.publish("a", "old") for _ in range(3)][-1]
     with nats.Direct(servers[0]) as direct:
         direct.api("STREAM.DELETE.hearsay-hearsay-0")
+        wait_not_ready(b, "hearsay-hearsay-0-kept belongs to a stream hearsay-hearsay-0 that was deleted")
+        direct.api("STREAM.DELETE.hearsay-hearsay-0-kept")
     broker_of(cluster, *b.args)
     wait_for(lambda: b.http("POST", "/topics/a", b"new").status == 201, 30)
     assert "is a new one" in b.stderr()
     assert [m["body"] for m in b.poll("a", old["cursor"])[0]] == ["new"]
+    assert b.http("GET", "/latest/a").body == b"new"
     sub.wait_count(4)
     sub.close()
 
@@ -299,21 +302,32 @@ def test_a_stream_that_was_deleted_is_a_new_one(cluster):
 def test_retention_leaves_the_newest_and_the_retained_message(cluster, limit):
     servers = serve(cluster)
     b = broker_of(cluster, *servers.options(streams=1), *limit)
-    cursor = b.publish("other", "seen")["cursor"]
-    retained = b.publish("door", "open", headers={"Hearsay-Retain": "1"})
-    newest = b.publish("door", "a draught", headers={"Content-Type": "text/x"})
     with nats.Direct(servers[0]) as direct:
-        wait_for(lambda: direct.api("STREAM.INFO.hearsay-hearsay-0-kept")["state"]["messages"] == 3, 30)
-        wait_for(lambda: b.publish("other", "x" * 20000) and direct.api("STREAM.INFO.hearsay-hearsay-0")["state"]["first_seq"] > 3, 30)
+        def state(end=""):
+            return direct.api("STREAM.INFO.hearsay-hearsay-0" + end)["state"]
+        wait_for(lambda: b.publish("other", "x") and state("-kept")["messages"] == 1, 30, "the servers to copy")
+        cursor = b.publish("other", "seen")["cursor"]
+        retained = b.publish("door", "open", headers={"Hearsay-Retain": "1"})
+        newest = b.publish("door", "a draught", headers={"Content-Type": "text/x"})
+        seq = int(retained["id"].split("-")[1])
+        wait_for(lambda: state("-kept")["messages"] == 3, 30)
+        wait_for(lambda: b.publish("other", "x" * 20000) and state()["first_seq"] > seq + 1, 30)
+        wait_for(lambda: limit[1] != "1s" or state()["messages"] == 0, 30, "retention to end")
     for topic_filter in ("door", "%23"):
-        gap = b.http("GET", f"/topics/{topic_filter}?cursor={cursor}").json()["gaps"][0]
-        assert (gap["from"], gap["at"]) == (2, 0) and gap["to"] >= 3
+        def first_gap():  # the broker learns of retention once a second
+            gap = b.http("GET", f"/topics/{topic_filter}?cursor={cursor}").json()["gaps"][0]
+            return gap["to"] > seq and gap
+        assert [wait_for(first_gap)[name] for name in ("from", "at")] == [seq, 0]
     assert b.poll("door")[0] == []
     answer = b.http("GET", "/latest/door")
     assert (answer.body, answer.headers["Hearsay-Id"], answer.headers["Content-Type"]) == (b"a draught", newest["id"], "text/x")
     assert [(m["id"], m["body"]) for m in b.http("GET", "/retained/%23").json()["messages"]] == [(retained["id"], "open")]
     assert "door" in [t["topic"] for t in b.http("GET", "/topics").json()["topics"]]
     with nats.Direct(servers[0]) as direct:
+        config = direct.api("STREAM.INFO.hearsay-hearsay-0")["config"]
+        direct.api("STREAM.UPDATE.hearsay-hearsay-0", {**config, "max_age": 0, "max_bytes": -1})
+        wait_for(lambda: "has max_age 0 ms and max_bytes 0" in b.stderr(), what="the broker to see the new limits")
+        assert b.http("GET", "/latest/door").body == b"a draught"
         direct.api("STREAM.DELETE.hearsay-hearsay-0-kept")
     assert (b.http("GET", "/topics").status, b.http("GET", "/latest/door").status) == (200, 404)
 
@@ -407,4 +421,4 @@ def test_what_acknowledged_means(cluster):
     for b, (_, level, words) in zip(brokers, cases):
         assert level in wait_for(lambda: next((line for line in b.stderr().splitlines() if words in line), None), 20, words)
         b.wait_ready(30)
-        assert words in b.cluster()["engine"]["acknowledged"]
+        wait_for(lambda: words in b.cluster()["engine"]["acknowledged"], 20, words)

@@ -412,6 +412,7 @@ open_engine(struct server *s, struct buf *problem)
     vector_init(&js->heads);
     rules_init(&js->rules, NULL, 0);
     list_init(&js->queries);
+    list_init(&js->looks_waiting);
     list_init(&js->catalogs);
     name_subjects(js);
     state_facts(js);

@@ -25,7 +25,10 @@ struct look {
     struct str      topic;
     struct log     *log;
     bool            is_retained, is_kept, is_direct, rests;
+    bool            is_asked;
     struct message *found;
+    struct query   *query;
+    struct list     waiting; /* for the answers to others */
 };
 
 struct query {
@@ -48,8 +51,11 @@ static void
 free_query(struct query *q)
 {
     js_drop_requests(q->js, &q->requests);
-    for (uint32_t i = 0; i < q->count; i++)
+    for (uint32_t i = 0; i < q->count; i++) {
+        q->js->looks_asked -= q->look[i].is_asked;
+        list_remove(&q->look[i].waiting);
         blob_drop(q->look[i].found);
+    }
     list_remove(&q->in_all);
     q->js->query_count--;
     vector_fini(&q->heads);
@@ -95,7 +101,10 @@ answer_latest(struct query *q, struct conn *c)
     struct message *m = !plain || (retained && retained->seq > plain->seq) ? retained : plain;
     struct entry    e = m ? message_entry(m, q->look[0].log->id) : (struct entry){0};
     bool            is_there = m && m->topic.n > 0 && !entry_is_expired(&e, server_wall(c->server));
-    q->js->shown             = &q->heads;
+    /* A replica may lag: a reader that goes on from here must not miss what it lacked. */
+    if (q->look[0].is_direct || q->look[1].is_direct)
+        CHECK(vector_set(&q->heads, (struct mark){q->look[0].log->id, m ? m->seq : 0}) == ERR_OK);
+    q->js->shown = &q->heads;
     c->front->latest(c, q->ref, is_there ? ERR_OK : ERR_NOTFOUND, is_there ? &e : NULL);
     q->js->shown = NULL;
 }
@@ -126,16 +135,30 @@ answer_standing(struct query *q, struct conn *c)
 
 /* ---- looking ---- */
 
-static void ask(struct query *q, uint32_t index);
+static void ask(struct look *k);
+
+/* Each answer may be of the largest size, and a server drops a client for which 64 MiB wait. */
+static void
+ask_waiting(struct jetstream *js)
+{
+    while (!list_is_empty(&js->looks_waiting) &&
+           js->looks_asked * js->payload_bytes_max < JS_ASKED_BYTES)
+        ask(LIST_OF(js->looks_waiting.next, struct look, waiting));
+}
 
 static void
 add_look(struct query *q, struct str topic, bool is_retained)
 {
     struct log *l     = log_of(q, topic);
-    q->look[q->count] = (struct look){
-        .topic = topic, .log = l, .is_retained = is_retained, .is_direct = l->state != LOG_UP};
+    q->look[q->count] = (struct look){.topic       = topic,
+                                      .log         = l,
+                                      .is_retained = is_retained,
+                                      .is_direct   = l->state != LOG_UP,
+                                      .query       = q};
+    list_init(&q->look[q->count].waiting);
+    list_push_back(&q->js->looks_waiting, &q->look[q->count++].waiting);
     q->open++;
-    ask(q, q->count++);
+    ask_waiting(q->js);
 }
 
 /* False: there are no more names. */
@@ -214,12 +237,10 @@ read_answer(struct look *k, const struct nats_message *reply)
 }
 
 static void
-on_answer(void *ctx, uint32_t index, const struct nats_message *reply)
+take_answer(struct query *q, struct look *k, const struct nats_message *reply)
 {
-    struct query *q         = ctx;
-    struct look  *k         = &q->look[index];
-    enum err      e         = k->rests ? ERR_MORE : read_answer(k, reply);
-    bool          tried_all = e == ERR_TIMEOUT && k->is_direct;
+    enum err e         = k->rests ? ERR_MORE : read_answer(k, reply);
+    bool     tried_all = e == ERR_TIMEOUT && k->is_direct;
     if (e == ERR_OK || (e == ERR_NOTFOUND && (k->is_kept || !log_has_kept(k->log, false)))) {
         if (--q->open == 0)
             go_on(q);
@@ -232,14 +253,28 @@ on_answer(void *ctx, uint32_t index, const struct nats_message *reply)
     k->is_kept   = k->is_kept || e == ERR_NOTFOUND;
     k->is_direct = e == ERR_TIMEOUT || k->log->state != LOG_UP;
     k->rests     = tried_all;
-    ask(q, index);
+    ask(k);
 }
 
 static void
-ask(struct query *q, uint32_t index)
+on_answer(void *ctx, uint32_t index, const struct nats_message *reply)
 {
-    const struct look *k = &q->look[index];
-    struct buf        *t = &q->js->text;
+    struct query     *q     = ctx;
+    struct jetstream *js    = q->js;
+    q->look[index].is_asked = false;
+    js->looks_asked--;
+    take_answer(q, &q->look[index], reply);
+    ask_waiting(js);
+}
+
+static void
+ask(struct look *k)
+{
+    struct query *q = k->query;
+    struct buf   *t = &q->js->text;
+    list_remove(&k->waiting);
+    k->is_asked = true;
+    q->js->looks_asked++;
     buf_reset(t);
     js_put(t, STR("{\"last_by_subj\":\""));
     js_put(t, k->log->place.prefix);
@@ -256,7 +291,7 @@ ask(struct query *q, uint32_t index)
                                        .owner   = &q->requests,
                                        .replied = on_answer,
                                        .ctx     = q,
-                                       .tag     = index});
+                                       .tag     = (uint32_t)(k - q->look)});
 }
 
 /* ---- the calls ---- */

@@ -12,8 +12,10 @@ enum {
     JS_ANSWER_MS   = 2000,  /* of a server */
     JS_HOLD_MS     = 2000,  /* a stream that is down keeps clients waiting; then they get 503 */
     JS_PATIENCE_MS = 10000, /* for what has begun: an election takes the servers up to 9 s */
-    JS_NAME_BYTES  = 240,
-    JS_WHY_BYTES   = 640,
+    JS_ASKED_BYTES =
+        16 << 20, /* of answers that readers wait for, and again of those that looks do */
+    JS_NAME_BYTES = 240,
+    JS_WHY_BYTES  = 640,
 };
 enum { SLOT_INBOX, SLOT_BROKERS, SLOT_FEEDS };
 
@@ -107,8 +109,8 @@ struct jetstream {
     uint64_t         waiting_for, lsn; /* a bit for each stream; see sessions.c */
     struct message  *lent;
 
-    struct list          queries, catalogs;
-    uint32_t             query_count, catalog_count;
+    struct list          queries, catalogs, looks_waiting;
+    uint32_t             query_count, catalog_count, looks_asked;
     const struct vector *shown;  /* in the place of `heads`, during an answer; or NULL */
     struct topic_list    listed; /* during an answer */
 

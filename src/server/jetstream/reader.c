@@ -4,11 +4,10 @@
 #include "base/mem.h"
 
 enum {
-    WINDOW_FIRST = 4,
+    WINDOW_FIRST = 1,
     WINDOW_MAX   = 64,
     ROUND_BYTES  = 1 << 20,
-    ASKED_BYTES  = 16 << 20, /* in all rounds together */
-    FEW          = 8,        /* messages to the target: all are read, which needs no leader */
+    FEW          = 8,  /* messages to the target: all are read, which needs no leader */
     DOUBTS       = 10, /* rounds before a message that the stream counts is taken for deleted */
     LEADER_MS    = 10000,
 };
@@ -16,13 +15,14 @@ enum {
 enum result { RESULT_NONE, RESULT_FOUND, RESULT_MISSING };
 
 /* With a pattern there is one get more, the probe: for the first number, without the pattern.  If
- * it skips messages then retention has removed them, and they may have matched. */
+ * it skips messages then retention has removed them, and they may have matched.  A leader is also
+ * asked for the target: right after its election, it may not have that yet. */
 struct round {
     uint32_t        count, open;
     size_t          bytes; /* of its answers; SIZE_MAX: one did not come */
     bool            has_pattern, asks_leader;
-    enum result     result[WINDOW_MAX + 1];
-    struct message *message[WINDOW_MAX + 1];
+    enum result     result[WINDOW_MAX + 2];
+    struct message *message[WINDOW_MAX + 2];
 };
 
 #define TO(s) (1u << READER_##s)
@@ -99,7 +99,7 @@ make_room(struct jetstream *js, const struct reader *but)
 static void
 free_round(struct reader *r)
 {
-    for (uint32_t i = 0; r->round && i <= WINDOW_MAX; i++)
+    for (uint32_t i = 0; r->round && i < WINDOW_MAX + 2; i++)
         blob_drop(r->round->message[i]);
     mem_free(r->round);
     r->round = NULL;
@@ -112,9 +112,10 @@ take_end(struct reader *r, bool has_pattern)
     if (!r->round->asks_leader) {
         r->confirms = true;
     } else if (r->log->state == LOG_UP && r->next <= r->target) {
-        if (has_pattern)
+        bool is_sure = r->failures >= DOUBTS;
+        if (has_pattern && (is_sure || r->round->result[r->round->count + 1] == RESULT_FOUND))
             r->next = r->target + 1;
-        else if (r->failures >= DOUBTS)
+        else if (is_sure)
             push(r, message_gap(r->next, r->target));
     }
 }
@@ -167,6 +168,9 @@ narrow(struct reader *r)
     const struct message *m = r->round->message[0];
     if (r->round->result[0] == RESULT_NONE)
         return false;
+    r->confirms = !m && !r->round->asks_leader && r->log->state == LOG_UP; /* the replica may lag */
+    if (r->confirms)
+        return false;
     if (m && m->stored_us < r->since_us)
         r->next = m->seq + 1;
     else
@@ -175,11 +179,13 @@ narrow(struct reader *r)
 }
 
 /* Nobody knows beforehand how long the answers are, and a server drops a client for which 64 MiB
- * wait.  So rounds run side by side only as far as the last ones were small and were answered. */
+ * wait.  So rounds run side by side only as far as the last ones were small and were answered, and
+ * as each may get one message of the largest size. */
 static void
 pace(struct jetstream *js, size_t bytes)
 {
-    size_t most = ASKED_BYTES / (bytes > 0 ? bytes : 1);
+    size_t most =
+        JS_ASKED_BYTES / (bytes > js->payload_bytes_max ? bytes : js->payload_bytes_max + 1);
     if (most <= js->readers_max)
         js->readers_max = most > 0 ? (uint32_t)most : 1;
     else if (js->readers_max < READS_MAX)
@@ -218,11 +224,13 @@ end_round(struct reader *r)
 static void
 on_answer(void *ctx, uint32_t index, const struct nats_message *reply)
 {
-    struct reader  *r = ctx;
-    struct round   *o = r->round;
-    struct message *m = NULL;
-    uint64_t from     = r->since_us != 0 ? middle_of(r) : r->next + (index < o->count ? index : 0);
-    bool     is_missing;
+    struct reader  *r    = ctx;
+    struct round   *o    = r->round;
+    struct message *m    = NULL;
+    uint64_t        from = r->since_us != 0   ? middle_of(r)
+                           : index > o->count ? r->target
+                                              : r->next + (index < o->count ? index : 0);
+    bool            is_missing;
     if (o->asks_leader) {
         struct api_answer a;
         api_read(reply, &a);
@@ -233,10 +241,10 @@ on_answer(void *ctx, uint32_t index, const struct nats_message *reply)
         is_missing = reply && str_eq(reply->header[NATS_HEADER_STATUS], STR("404"));
         m          = reply ? message_of(&r->log->place, reply, 0) : NULL;
     }
-    if (!reply && r->log->js->is_linked) {
-        r->window            = 1;
+    if (!reply)
+        r->window = 1;
+    if (!reply && r->log->js->is_linked)
         r->log->leader_until = mono_after(js_now(r->log->js), o->asks_leader ? 0 : LEADER_MS);
-    }
     o->bytes          = reply && o->bytes != SIZE_MAX ? o->bytes + reply->data.n : SIZE_MAX;
     o->message[index] = m;
     o->result[index]  = m && m->seq >= from ? RESULT_FOUND
@@ -305,6 +313,8 @@ start_round(struct reader *r)
     }
     o->has_pattern = r->pattern.n > 0 && is_up && left > FEW;
     o->count       = r->confirms && is_up ? 1 : left < r->window ? (uint32_t)left : r->window;
+    if (o->has_pattern && o->asks_leader)
+        ask(r, o->count + 1, r->target, false);
     for (uint32_t i = 0; i < o->count; i++)
         ask(r, i, r->next + i, o->has_pattern);
     if (o->has_pattern)

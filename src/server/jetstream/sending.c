@@ -277,6 +277,17 @@ is_over(const struct publish *p)
            (l->state != LOG_UP && (l->is_refusing || l->state == LOG_UNKNOWN));
 }
 
+/* No server has it, but one may have a later publish of its conn to its topic. */
+static bool
+may_be_overtaken(const struct publish *p)
+{
+    for (const struct publish *later = p->next; p->was_sent && p->open == 0 && later;
+         later                       = later->next)
+        if (later->topic_hash == p->topic_hash && later->open > 0)
+            return true;
+    return false;
+}
+
 /* finish() frees only publishes that have left this list. */
 void
 sending_resume(struct log *l)
@@ -284,7 +295,7 @@ sending_resume(struct log *l)
     LIST_EACH(at, &l->unanswered)
     {
         struct publish *p = PUBLISH_OF(at);
-        if (p->is_overtaken || is_over(p))
+        if (p->is_overtaken || may_be_overtaken(p) || is_over(p))
             give_up(p, ERR_UNAVAILABLE);
         else
             send_one(p);

@@ -134,6 +134,8 @@ age_ms_of(const struct log *l)
     return ms > 0 && ms < KEPT_REPEATS_MS ? KEPT_REPEATS_MS : ms;
 }
 
+#define KEPT_DESCRIPTION "Hearsay, the newest message of each topic of %016llx"
+
 static void
 put_settings(struct buf *to, const struct log *l, bool is_kept)
 {
@@ -146,9 +148,9 @@ put_settings(struct buf *to, const struct log *l, bool is_kept)
              (is_kept ? KEPT_REPEATS_MS : repeats_ms) * NS_PER_MS);
     if (is_kept) {
         buf_sayf(to,
-                 "\"description\":\"Hearsay, the newest message of each topic\","
+                 "\"description\":\"" KEPT_DESCRIPTION "\","
                  "\"max_msgs_per_subject\":1,\"sources\":[{\"name\":\"%s\"}]}",
-                 l->name);
+                 (unsigned long long)l->id, l->name);
         return;
     }
     buf_sayf(to, "\"max_age\":%llu,\"max_bytes\":%lld,\"subjects\":[\"%s>\"],", age_ms * NS_PER_MS,
@@ -212,6 +214,10 @@ foreign_in_kept(const struct log *l, const struct json_members *c)
         !str_eq(api_text(&source, "name"), str_of(l->name)) ||
         api_text(&source, "filter_subject").n > 0)
         return "sources";
+    buf_reset(&l->js->text);
+    buf_sayf(&l->js->text, KEPT_DESCRIPTION, (unsigned long long)l->id);
+    if (!str_eq(api_text(c, "description"), buf_str(&l->js->text)))
+        return "description";
     for (size_t i = 0; i < sizeof unlimited / sizeof *unlimited; i++)
         if (api_number(c, unlimited[i]) > 0)
             return unlimited[i];
@@ -257,6 +263,10 @@ refuse_foreign(struct log *l, const struct json_members *c, const char *setting,
              "stream %s has the description '%.*s', but this broker has streams = %u: give all "
              "brokers of a cluster the number that it began with",
              l->name, STR_ARG(seen), l->place.streams);
+    else if (strcmp(setting, "description") == 0 && str_starts(seen, STR("Hearsay, the newest ")))
+        fail(l, LOG_UNKNOWN,
+             "stream %s" KEPT_SUFFIX " belongs to a stream %s that was deleted: delete it, too",
+             l->name, l->name);
     else
         fail(l, LOG_UNKNOWN,
              "stream %s%s has a foreign setting, which the broker does not change: %s is %.*s. "
@@ -267,11 +277,13 @@ refuse_foreign(struct log *l, const struct json_members *c, const char *setting,
 
 /* Other limits are no reason to stop: operators change them while brokers run. */
 static void
-compare_limits(struct log *l, const struct json_members *c)
+compare_limits(struct log *l, const struct json_members *c, const struct json_members *state)
 {
     uint64_t age_ms = api_number(c, "max_age") / NS_PER_MS, bytes = api_number(c, "max_bytes");
     bool     differ = age_ms != age_ms_of(l) || bytes != bytes_max_of(l);
-    l->has_kept     = age_ms > 0 || bytes > 0 || api_number(c, "max_msgs") > 0;
+    /* Limits that it had earlier may have removed messages. */
+    l->has_kept = age_ms > 0 || bytes > 0 || api_number(c, "max_msgs") > 0 ||
+                  api_number(state, "first_seq") > 1;
     if (differ && !l->were_limits_told)
         tracef(TRACE_WARN,
                "jetstream: stream %s has max_age %llu ms and max_bytes %llu, unlike the options "
@@ -401,7 +413,7 @@ take_info(struct log *l, const struct json_members *all, bool is_kept)
         l->missing_at.ms = 0;
         rewind_to(l, id, api_number(&state, "last_seq"));
     }
-    compare_limits(l, &config);
+    compare_limits(l, &config, &state);
     take_cluster(l, all, &config);
     judge(l, take_state(l, &state, l->leader[0] != '\0'));
 }
