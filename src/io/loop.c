@@ -192,7 +192,8 @@ on_prepare(uv_prepare_t *handle)
     threads_judge_load(l);
     if (l->fired)
         loop_again(l);
-    l->fired = false;
+    l->fired      = false;
+    l->small_jobs = 0;
     arm(l);
     poller_begin_turn(&l->poller);
     poller_begin_turn(&l->newcomers);

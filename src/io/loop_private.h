@@ -43,8 +43,9 @@ struct loop {
     void             *turn_ctx;
     struct turn_times turns;
     struct poller     poller, newcomers;
-    struct threads   *threads; /* NULL: there are none */
-    struct parsed    *parsed;  /* of the bytes that a sock is being given; or NULL */
+    struct threads   *threads;    /* NULL: there are none */
+    uint32_t          small_jobs; /* of this turn: sock_task.c */
+    struct parsed    *parsed;     /* of the bytes that a sock is being given; or NULL */
 
     struct loop_timer **heap;
     uint32_t            heap_count, heap_cap;

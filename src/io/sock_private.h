@@ -52,6 +52,7 @@ struct sock {
     struct task *unread;         /* one that has read, and waits until the sock is resumed */
     size_t       lent_bytes;     /* that the task is to send */
     size_t       lent_unshared;  /* of them, by outbox_unshared_bytes() */
+    uint32_t     read_bytes;     /* by the last read; the next one is expected to be alike */
     uint32_t     missed;         /* events of the poller, while it was away */
     bool         is_passed_over; /* likewise: it was this sock's turn to send */
 };

@@ -55,6 +55,7 @@ read_some(struct sock *s)
 {
     char   *bytes = s->loop->read_bytes;
     ssize_t n     = recv(s->fd, bytes, READ_BYTES, 0);
+    s->read_bytes = n > 0 ? (uint32_t)n : 0;
     if (n > 0 && s->state == SOCK_OPEN && s->tls)
         sock_take_tls(s, (struct str){(const uint8_t *)bytes, (size_t)n});
     else if (n > 0 && s->state == SOCK_OPEN)

@@ -7,8 +7,9 @@
 #include "io/sock_private.h"
 
 enum {
-    URGENT_BYTES_MAX = 2048, /* of a hastened sock: the loop sends so much without the detour */
-    RETURN_US        = 5,    /* roughly, for share_is_over() */
+    SMALL_BYTES_MAX = 2048, /* of a read or a send */
+    SMALL_JOBS_MAX  = 4,    /* in one turn, that the loop does itself */
+    RETURN_US       = 5,    /* roughly, for share_is_over() */
 };
 
 /* Links between brokers are few, and their frames overtake each other until the last moment. */
@@ -18,6 +19,17 @@ new_task(struct sock *s)
     if (s->state != SOCK_OPEN || s->writing || s->room != 0 || s->bulk.n > 0)
         return NULL;
     return threads_new_task(s->loop, s->fd);
+}
+
+/* The detour through a thread takes a turn or two, which a few small reads and sends are not
+ * worth.  True: the loop does this one itself. */
+static bool
+keeps_small_job(struct sock *s, size_t bytes)
+{
+    struct loop *l = s->loop;
+    if (threads_are_eager(l) || bytes > SMALL_BYTES_MAX || (s->tls && !tls_is_ready(s->tls)))
+        return false;
+    return s->is_hastened || l->small_jobs++ < SMALL_JOBS_MAX;
 }
 
 static void
@@ -33,6 +45,8 @@ send_away(struct sock *s, struct task *e)
 bool
 sock_lend_read(struct sock *s, uint32_t events)
 {
+    if (!threads_are_in_use(s->loop) || keeps_small_job(s, s->read_bytes))
+        return false;
     struct task *e = new_task(s);
     if (!e)
         return false;
@@ -58,8 +72,7 @@ sock_lend_handshake(struct sock *s, struct str first)
 bool
 sock_lend_send(struct sock *s)
 {
-    if (!threads_are_in_use(s->loop) || (s->is_hastened && !threads_are_eager(s->loop) &&
-                                         sock_pending_bytes(s) <= URGENT_BYTES_MAX))
+    if (!threads_are_in_use(s->loop) || keeps_small_job(s, sock_pending_bytes(s)))
         return false;
     struct task *e = new_task(s);
     if (!e)
@@ -106,7 +119,8 @@ finish_read(struct sock *s, struct task *e)
     s->unread      = s->paused && s->state == SOCK_OPEN ? e : NULL;
     if (s->unread)
         return;
-    l->parsed = &e->parsed;
+    s->read_bytes = (uint32_t)e->text.n;
+    l->parsed     = &e->parsed;
     if (e->text.n > 0 && s->state == SOCK_OPEN)
         s->events->bytes(s->ctx, buf_str(&e->text));
     l->parsed = NULL;

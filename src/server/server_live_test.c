@@ -1,6 +1,7 @@
 /* A whole broker in this thread, turn by turn: so its clients never keep it waiting. */
 #include "server/server_private.h"
 
+#include "io/threads.h"
 #include "server/config.h"
 
 #include <arpa/inet.h>
@@ -265,6 +266,8 @@ long_turns_deliver(void **state)
     loop_run(lab.server->loop);
     loop_waker_free(t.waker);
     assert_int_equal(t.turns, LONG_TURNS);
+    /* The loop is busy, but the way through a connection thread would take two turns more. */
+    assert_int_equal(threads_counts(lab.server->loop).reads, 0);
     assert_true(t.late <= LATE_MAX);
 }
 
