@@ -125,6 +125,17 @@ prepare_json(struct work *w)
                        w->topic[i % TOPICS], BODY, (const char *)w->body, (unsigned)i) == ERR_OK);
 }
 
+/* A message that is JSON itself. */
+static void
+prepare_json_escaped(struct work *w)
+{
+    for (uint32_t i = 0; i < MESSAGES; i++)
+        CHECK(buf_addf(&w->in,
+                       "{\"type\": \"publish\", \"topic\": \"%s\", \"ack\": true, "
+                       "\"message\": \"{\\\"n\\\": %u, \\\"text\\\": \\\"%.*s\\\"}\"}\n",
+                       w->topic[i % TOPICS], (unsigned)i, BODY, (const char *)w->body) == ERR_OK);
+}
+
 static void
 run_json(struct work *w)
 {
@@ -153,7 +164,8 @@ run_json_simple(struct work *w)
     struct str         rest = buf_str(&w->in);
     struct json_simple publish;
     uint64_t           seq = 0;
-    for (size_t used; (used = json_simple_read(rest, &publish)) > 0;) {
+    static uint8_t     room[JSON_SIMPLE_BYTES_MAX];
+    for (size_t used; (used = json_simple_read(rest, room, &publish)) > 0;) {
         rest = str_cut(rest, used, rest.n);
         buf_reset(&w->out);
         render_ack(&w->out, (struct mark){STREAM, ++seq}, publish.stamp, CAUSAL_UNASKED,
@@ -454,6 +466,7 @@ static const struct path path[] = {
     {"http", prepare_http, run_http, 1, MESSAGES},
     {"json", prepare_json, run_json, 1, MESSAGES},
     {"json_simple", prepare_json, run_json_simple, 1, MESSAGES},
+    {"json_escape", prepare_json_escaped, run_json_simple, 1, MESSAGES},
     {"push", make_batches, run_push, 1, MESSAGES},
     {"cursor", prepare_cursor, run_cursor, 1, MESSAGES},
     {"match", prepare_match, run_match, 1, MESSAGES},

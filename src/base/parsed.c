@@ -7,6 +7,21 @@ struct label {
 };
 
 void
+parsed_fini(struct parsed *p)
+{
+    buf_fini(&p->results);
+    buf_fini(&p->texts);
+}
+
+uint8_t *
+parsed_room(struct parsed *p, size_t bytes)
+{
+    uint8_t *room;
+    CHECK(buf_room(&p->texts, bytes, &room) == ERR_OK);
+    return room;
+}
+
+void
 parsed_add(struct parsed *p, struct str request, const void *result, size_t bytes)
 {
     const struct label label = {request, bytes};

@@ -25,7 +25,12 @@ struct parsed {
     struct parser     by;
     const struct buf *input; /* where the requests lie */
     struct buf        results;
+    struct buf        texts; /* parsed_room() */
 };
+
+void parsed_fini(struct parsed *p);
+/* Once for each input: memory that results may point into, such as for unescaped texts. */
+uint8_t *parsed_room(struct parsed *p, size_t bytes);
 
 /* In the order of the requests.  `result` has `bytes`, and may point into the request. */
 void parsed_add(struct parsed *p, struct str request, const void *result, size_t bytes);

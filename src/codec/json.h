@@ -97,6 +97,8 @@ const struct json_value *json_given(const struct json_members *m, struct str key
 bool json_text(const struct json_value *value, uint8_t *room, struct str *text);
 /* The same for the key of a member; `room` has key.n bytes. */
 struct str json_key_text(const struct json_member *member, uint8_t *room);
+/* The length of the escape whose backslash is at s[at]; 0: it is malformed, or not all there. */
+size_t json_escape_bytes(struct str s, size_t at);
 /* Is it a string, and this one?  Needs no room. */
 bool json_text_is(const struct json_value *value, struct str text);
 /* A whole number in plain digits, 0..2^53-1; false: anything else. */

@@ -23,18 +23,22 @@ take_sign(struct str in, size_t at, uint8_t sign)
 
 /* From behind its opening quote. */
 static inline size_t
-take_text(struct str in, size_t begin, struct str *text)
+take_text(struct str in, size_t begin, struct str *text, bool *escaped)
 {
     size_t at = json_plain_ascii(in, begin);
-    while (at < in.n && in.p[at] >= 0x80) {
+    *escaped  = false;
+    while (at < in.n && in.p[at] != '"') {
         uint32_t code_point;
-        size_t   used = utf8_decode(str_cut(in, at, in.n), &code_point);
+        size_t   used = in.p[at] == '\\'   ? json_escape_bytes(in, at)
+                        : in.p[at] >= 0x80 ? utf8_decode(str_cut(in, at, in.n), &code_point)
+                                           : 0;
         if (used == 0)
             return 0;
+        *escaped |= in.p[at] == '\\';
         at = json_plain_ascii(in, at + used);
     }
     *text = (struct str){in.p + begin, at - begin};
-    return at < in.n && in.p[at] == '"' ? at + 1 : 0;
+    return at < in.n ? at + 1 : 0;
 }
 
 static inline size_t
@@ -44,7 +48,7 @@ take_value(struct str in, size_t at, struct json_value *v)
     size_t     n    = 0;
     *v              = (struct json_value){.kind = JSON_KIND_STRING};
     if (str_starts(rest, STR("\"")))
-        return take_text(in, at + 1, &v->raw);
+        return take_text(in, at + 1, &v->raw, &v->escaped);
     if (str_starts(rest, STR("true"))) {
         v->kind = JSON_KIND_TRUE;
         n       = STR("true").n;
@@ -66,10 +70,9 @@ json_flat(struct str in, struct json_members *m)
     size_t at = take_sign(in, 0, '{');
     for (m->count = 0; at > 0 && m->count < JSON_MEMBERS_MAX;) {
         struct json_member *member = &m->at[m->count++];
-        member->key_escaped        = false;
         at                         = take_sign(in, at, '"');
-        at                         = at > 0 ? take_text(in, at, &member->key) : 0;
-        at                         = at > 0 ? take_sign(in, at, ':') : 0;
+        at         = at > 0 ? take_text(in, at, &member->key, &member->key_escaped) : 0;
+        at         = at > 0 ? take_sign(in, at, ':') : 0;
         at         = at > 0 ? take_value(in, skip_blanks(in, at), &member->value) : 0;
         size_t end = at > 0 ? take_sign(in, at, '}') : 0;
         if (end > 0)

@@ -4,7 +4,7 @@
 #include "base/prng.h"
 #include "tests/unit.h"
 
-#define FLAT " \r\n\t{ \"a\" : \"x\xc3\xa4y\" ,\"\":0,\"n\":120,\"t\":true,\"f\":false}"
+#define FLAT " \r\n\t{ \"a\" : \"x\xc3\xa4y\\n\\u00e4\" ,\"\":0,\"n\":120,\"t\":true,\"f\":false}"
 
 static void
 assert_same_as_parsed(struct str object, const struct json_members *flat)
@@ -20,7 +20,7 @@ assert_same_as_parsed(struct str object, const struct json_members *flat)
         const struct json_member *a = &flat->at[i], *b = &parsed.at[i];
         assert_true(str_eq(a->key, b->key) && str_eq(a->value.raw, b->value.raw));
         assert_int_equal(a->value.kind, b->value.kind);
-        assert_false(a->key_escaped || b->key_escaped || a->value.escaped || b->value.escaped);
+        assert_true(a->key_escaped == b->key_escaped && a->value.escaped == b->value.escaped);
     }
 }
 
@@ -43,7 +43,7 @@ everything_else_is_declined(void **state)
 {
     (void)state;
     static const char *const other[] = {
-        "{}",         "{\"a\":\"\\n\"}", "{\"a\":\"\xc3\"}", "{\"a\":\"\n\"}",    "{\"a\":01}",
+        "{}",         "{\"a\":\"\\x\"}", "{\"a\":\"\xc3\"}", "{\"a\":\"\n\"}",    "{\"a\":01}",
         "{\"a\":-1}", "{\"a\":1.5}",     "{\"a\":null}",     "{\"a\":[]}",        "{\"a\":1,}",
         "{\"a\" 1}",  "{a:1}",           "\v{\"a\":1}",      "{\"a\":1 \"b\":2}", "{\"a\":truex}",
     };

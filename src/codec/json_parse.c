@@ -90,6 +90,13 @@ take_escape(struct str s, size_t at, uint32_t *code_point)
     return 12;
 }
 
+size_t
+json_escape_bytes(struct str s, size_t at)
+{
+    uint32_t code_point;
+    return take_escape(s, at, &code_point);
+}
+
 /* At the opening quote; behind the closing one afterwards. */
 static bool
 take_string(struct parse *p, struct str *raw, bool *escaped)

@@ -26,6 +26,7 @@ enum {
      * programs use as well, that pays only if the threads really get so much.  If not, they rest.
      */
     PAYING_PERCENT = 135,
+    BURST_PERCENT  = 110, /* the same for sends, which are cheap to hand over */
     REST_MS_MIN    = 200,
     REST_MS_MAX    = 3200,
 };
@@ -44,11 +45,16 @@ struct thread {
     bool                   has_failed; /* to start */
 };
 
+struct rest {
+    uint32_t    ms; /* the last one */
+    struct mono ends;
+};
+
 struct threads {
-    struct loop          *loop;
-    bool                  is_eager, is_busy, has_gathered, has_few_cores;
-    uint32_t              rest_ms; /* the last one */
-    struct mono           rest_ends;
+    struct loop *loop;
+    bool         is_eager, is_busy, has_gathered, has_few_cores;
+    /* That they did not pay for other work says nothing about a burst of sends. */
+    struct rest           rest, burst_rest, *on_trial;
     struct list           returned, spare;
     uint32_t              alive, spare_count;
     struct threads_counts counts;
@@ -216,11 +222,13 @@ threads_new_task(struct loop *l, int fd)
         buf_init(&e->sealed, 0);
         buf_init(&e->text, 0);
         buf_init(&e->parsed.results, 0);
+        buf_init(&e->parsed.texts, 0);
     }
-    *e = (struct task){.fd     = fd,
-                       .sealed = e->sealed,
-                       .text   = e->text,
-                       .parsed = {.input = &e->text, .results = e->parsed.results}};
+    *e = (struct task){
+        .fd     = fd,
+        .sealed = e->sealed,
+        .text   = e->text,
+        .parsed = {.input = &e->text, .results = e->parsed.results, .texts = e->parsed.texts}};
     list_init(&e->in_list);
     all->alive++;
     return e;
@@ -231,7 +239,7 @@ free_task(struct task *e)
 {
     buf_fini(&e->sealed);
     buf_fini(&e->text);
-    buf_fini(&e->parsed.results);
+    parsed_fini(&e->parsed);
     mem_free(e);
 }
 
@@ -320,8 +328,17 @@ threads_return_again(struct loop *l, struct task *e)
     loop_again(l);
 }
 
+static void
+begin_rest(struct rest *r, struct mono now)
+{
+    r->ms   = r->ms == 0 ? REST_MS_MIN : 2 * r->ms;
+    r->ms   = r->ms < REST_MS_MAX ? r->ms : REST_MS_MAX;
+    r->ends = mono_after(now, r->ms);
+}
+
 /* A loop that shares its core with other programs does not get that much of it, and then one more
- * thread would only be in the way. */
+ * thread would only be in the way.  But one that has left sends for the next turn, as when a
+ * message wakes thousands of clients, tries them without waiting for the end of a window. */
 void
 threads_judge_load(struct loop *l)
 {
@@ -329,20 +346,23 @@ threads_judge_load(struct loop *l)
     if (!all || all->count == 0)
         return;
     uint64_t window_ms = mono_since(loop_now(l), all->window_began);
-    if (window_ms < WINDOW_MS)
+    bool     is_burst =
+        !all->is_busy && l->is_behind && mono_reached(loop_now(l), all->burst_rest.ends);
+    if (window_ms < WINDOW_MS && !is_burst)
         return;
     uint64_t busy_us = own_busy_us() + all->counts.busy_us;
-    uint64_t percent = (busy_us - all->window_busy_us) / 10 / window_ms;
+    uint64_t percent = is_burst ? 0 : (busy_us - all->window_busy_us) / 10 / window_ms;
     if (!all->is_busy) {
-        all->is_busy = percent >= BUSY_PERCENT && mono_reached(loop_now(l), all->rest_ends);
-    } else if (!all->has_few_cores || percent >= PAYING_PERCENT) {
-        all->is_busy = percent >= CALM_PERCENT;
-        all->rest_ms = 0;
+        all->on_trial = is_burst ? &all->burst_rest : &all->rest;
+        all->is_busy =
+            is_burst || (percent >= BUSY_PERCENT && mono_reached(loop_now(l), all->rest.ends));
+    } else if (!all->has_few_cores ||
+               percent >= (all->on_trial == &all->burst_rest ? BURST_PERCENT : PAYING_PERCENT)) {
+        all->is_busy      = percent >= CALM_PERCENT;
+        all->on_trial->ms = 0;
     } else {
-        all->is_busy   = false;
-        all->rest_ms   = all->rest_ms == 0 ? REST_MS_MIN : 2 * all->rest_ms;
-        all->rest_ms   = all->rest_ms < REST_MS_MAX ? all->rest_ms : REST_MS_MAX;
-        all->rest_ends = mono_after(loop_now(l), all->rest_ms);
+        all->is_busy = false;
+        begin_rest(all->on_trial, loop_now(l));
     }
     all->window_began   = loop_now(l);
     all->window_busy_us = busy_us;

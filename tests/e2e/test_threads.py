@@ -47,6 +47,16 @@ def publish_json(broker, topic, bodies):
         assert [s.read(60)["ref"] for _ in bodies] == list(range(len(bodies)))
 
 
+def publish_lines(broker, topic, bodies):
+    text = "\r\n".join(json.dumps({"topic": topic, "body": b}) for b in bodies).encode()
+    chunks = b"".join(b"%x\r\n%s\r\n" % (len(c), c) for c in (text[at:at + 9000] for at in range(0, len(text) + 9000, 9000)))
+    with socket.create_connection((broker.ip, broker.port), timeout=60) as s, s.makefile("rb") as answers:
+        s.sendall(b"POST /topics HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-ndjson\r\n"
+                  b"Transfer-Encoding: chunked\r\nConnection: close\r\n\r\n")
+        send_in_pieces(s, chunks, 3)
+        assert answers.read().count(b'{"id":') == len(bodies)
+
+
 def publish_mqtt(broker, topic, bodies):
     with mqtt.Wire(broker) as w:
         w.connect(b"publisher")
@@ -82,14 +92,14 @@ def test_every_protocol_through_the_threads(cluster):
             assert w.read()[0] == 0x90
         for r in readers:
             stack.callback(r.close)
-        ways = {"by/json": publish_json, "by/mqtt": publish_mqtt, "by/https": publish_https}
+        ways = {"by/json": publish_json, "by/mqtt": publish_mqtt, "by/https": publish_https, "by/lines": publish_lines}
         threads = [threading.Thread(target=way, args=(broker, topic, bodies)) for topic, way in ways.items()]
         for t in threads:
             t.start()
         for t in threads:
             t.join()
         for r in readers:
-            got = r.wait(3 * len(bodies))
+            got = r.wait(len(ways) * len(bodies))
             assert all([g[1] for g in got if g[0] == topic] == bodies for topic in ways)
             assert [g[2] for g in got] == [g[2] for g in readers[0].got]
         for w in wires:

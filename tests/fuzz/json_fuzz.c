@@ -110,6 +110,7 @@ check_flat(struct str in)
     CHECK(flat.count == strict.count);
     for (uint32_t i = 0; i < flat.count; i++)
         CHECK(str_eq(flat.at[i].key, strict.at[i].key) &&
+              flat.at[i].value.escaped == strict.at[i].value.escaped &&
               flat.at[i].value.kind == strict.at[i].value.kind &&
               str_eq(flat.at[i].value.raw, strict.at[i].value.raw));
 }

@@ -1,5 +1,7 @@
 #include "front/http/http_ahead.h"
 
+#include "front/http/line_simple.h"
+
 enum { HEADS_MAX = 2 * HTTP_DUE_MAX }; /* of one read: the loop stops before it has taken them */
 
 static void
@@ -23,7 +25,11 @@ struct parser
 http_parser(const struct conn *c)
 {
     const struct http_conn *h = conn_state(c);
-    return (struct parser){.parse = h->stage == HTTP_HEAD && h->in.n == 0 ? parse_heads : NULL};
+    if (h->in.n > 0)
+        return (struct parser){0};
+    return (struct parser){.parse = h->stage == HTTP_HEAD       ? parse_heads
+                                    : http_lines_are_objects(h) ? line_simple_parse
+                                                                : NULL};
 }
 
 enum err

@@ -1,4 +1,4 @@
-/* http_ahead.h - heads of requests, which a connection thread may have parsed ahead. */
+/* http_ahead.h - what a connection thread parses ahead: heads of requests, and lines of NDJSON. */
 #ifndef FRONT_HTTP_HTTP_AHEAD_H
 #define FRONT_HTTP_HTTP_AHEAD_H
 

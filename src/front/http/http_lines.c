@@ -16,6 +16,7 @@
 #include "core/vector.h"
 #include "front/http/http_delay.h"
 #include "front/http/http_feature.h"
+#include "front/http/line_simple.h"
 #include "front/render.h"
 #include "front/work.h"
 
@@ -54,29 +55,30 @@ struct line_reading {
 };
 
 struct http_lines {
-    struct line_reading *reading;     /* NULL: none is under way, or waits to be carried out */
-    size_t               long_bytes;  /* of the first line, which is to be read so; 0: it is not */
-    bool                 objects;     /* POST /topics: each line names its topic */
-    struct buf           topic;       /* of all lines, else */
-    struct buf           headers;     /* stored with all lines, else; scratch with objects */
-    struct buf           in;          /* of the body, not taken yet */
-    size_t               seen;        /* bytes of it without a newline */
-    struct buf           room;        /* scratch */
-    uint64_t             first, next; /* publishes not answered */
-    uint64_t             stored;      /* [first, stored) have an outcome, in `due` */
-    struct line_due     *due;         /* LINES_COPIES_MAX of them; NULL: one copy is enough */
-    bool                 awaiting;    /* copies of `first` */
-    struct http_wish     wish;        /* its `after` is settled and gone, and its key is here: */
-    struct buf           key;         /* scratch behind key_bytes: the number of the line */
-    size_t               key_bytes;
-    uint64_t             lines; /* taken */
-    bool                 causal;
-    uint8_t              not_causal[LINES_DUE_MAX / 8]; /* a bit for each line not answered */
-    struct vector        after; /* where one is not causal: what receipts cover besides */
-    uint64_t             after_stamp;
-    bool                 skipping; /* the rest of a line that was too long */
-    bool                 done;     /* the body has ended */
-    struct http_problem  broken;   /* ... in a way that it should not; status 0: well */
+    struct line_reading *reading;    /* NULL: none is under way, or waits to be carried out */
+    size_t               long_bytes; /* of the first line, which is to be read so; 0: it is not */
+    bool                 objects;    /* POST /topics: each line names its topic */
+    struct buf           topic;      /* of all lines, else */
+    struct buf           headers;    /* stored with all lines, else; scratch with objects */
+    struct buf           in;         /* of the body, not taken yet */
+    struct str       piece; /* during http_lines_take(): the input that `in` ends with a copy of */
+    size_t           seen;  /* bytes of it without a newline */
+    struct buf       room;  /* scratch */
+    uint64_t         first, next; /* publishes not answered */
+    uint64_t         stored;      /* [first, stored) have an outcome, in `due` */
+    struct line_due *due;         /* LINES_COPIES_MAX of them; NULL: one copy is enough */
+    bool             awaiting;    /* copies of `first` */
+    struct http_wish wish;        /* its `after` is settled and gone, and its key is here: */
+    struct buf       key;         /* scratch behind key_bytes: the number of the line */
+    size_t           key_bytes;
+    uint64_t         lines; /* taken */
+    bool             causal;
+    uint8_t          not_causal[LINES_DUE_MAX / 8]; /* a bit for each line not answered */
+    struct vector    after; /* where one is not causal: what receipts cover besides */
+    uint64_t         after_stamp;
+    bool             skipping;  /* the rest of a line that was too long */
+    bool             done;      /* the body has ended */
+    struct http_problem broken; /* ... in a way that it should not; status 0: well */
 };
 
 static bool
@@ -337,6 +339,12 @@ http_lines_are_due(const struct http_conn *h)
     return h->lines && h->lines->first < h->lines->next;
 }
 
+bool
+http_lines_are_objects(const struct http_conn *h)
+{
+    return h->lines && h->lines->objects;
+}
+
 size_t
 http_lines_kept(const struct http_conn *h)
 {
@@ -566,6 +574,28 @@ choose_key(struct http_lines *l, struct publish_args *args)
     args->key = buf_str(&l->key);
 }
 
+/* `line` begins l->in.  False: read_object() has to read it. */
+static bool
+read_simple(struct conn *c, struct http_lines *l, struct str line, struct publish_args *args)
+{
+    struct line_simple simple;
+    uint8_t           *room;
+    if (l->wish.expire_s > 0 || line.n > server_facts(conn_server(c))->message_bytes)
+        return false;
+    if (l->in.n > l->piece.n ||
+        parsed_take(conn_parsed(c), line_simple_parse,
+                    str_cut(l->piece, l->piece.n - l->in.n, l->piece.n), &simple) != line.n) {
+        buf_reset(&l->room);
+        CHECK(buf_room(&l->room, line.n, &room) == ERR_OK);
+        if (!line_simple_read(line, room, &simple))
+            return false;
+    }
+    args->topic   = simple.topic;
+    args->body    = simple.body;
+    args->headers = (struct str){0};
+    return true;
+}
+
 /* BUSY: it stays where it is. */
 static enum err
 one_line(struct conn *c, struct http_conn *h, struct str line)
@@ -588,7 +618,7 @@ one_line(struct conn *c, struct http_conn *h, struct str line)
     }
     if (l->reading)
         read = l->reading->read;
-    else if (l->objects)
+    else if (l->objects && !read_simple(c, l, line, &read.args))
         read.why = read_object(server_facts(conn_server(c)), &l->room, &l->headers, line, &read);
     const char *why = read.why;
     choose_key(l, &read.args);
@@ -704,6 +734,7 @@ http_lines_take(struct conn *c, struct http_conn *h, struct str in, size_t *take
         struct str piece;
         size_t     used;
         enum err   e = take_whole(c, h);
+        l->piece     = (struct str){0};
         if (l->long_bytes > 0)
             begin_reading(c, l);
         if (e == ERR_OK && l->done)
@@ -711,8 +742,10 @@ http_lines_take(struct conn *c, struct http_conn *h, struct str in, size_t *take
         if (e != ERR_OK || !h->lines)
             return e;
         e = http_body_next(&h->framing, str_cut(in, *taken, in.n), &used, &piece, &l->broken);
-        if (e == ERR_OK)
+        if (e == ERR_OK) {
             render(&l->in, piece);
+            l->piece = piece;
+        }
         *taken += used;
         l->done = e == ERR_PROTO || (e == ERR_OK && piece.n == 0);
         if (e == ERR_MORE)

@@ -492,6 +492,7 @@ static size_t
 take_simple(struct conn *c, struct json_conn *j, struct str in, bool *has_to_wait)
 {
     struct json_request r;
+    uint8_t             room[JSON_SIMPLE_BYTES_MAX];
     size_t              taken = 0;
     *has_to_wait              = false;
     if (j->take || j->object_n > 0 || !json_scan_is_fresh(&j->scan))
@@ -500,7 +501,7 @@ take_simple(struct conn *c, struct json_conn *j, struct str in, bool *has_to_wai
         struct json_simple simple;
         struct str         rest = str_cut(in, taken, in.n);
         size_t             used = parsed_take(conn_parsed(c), json_simple_parse, rest, &simple);
-        if (used == 0 && (used = json_simple_read(rest, &simple)) == 0)
+        if (used == 0 && (used = json_simple_read(rest, room, &simple)) == 0)
             break;
         if (count == 1)
             r = (struct json_request){.verb = JSON_VERB_PUBLISH, .topic_count = 1};

@@ -4,26 +4,20 @@
 #include "core/filter.h"
 #include "front/json/json_request.h"
 
-enum { SIMPLE_BYTES_MAX = 64 << 10 }; /* a longer one that is declined would be read twice */
-
 enum member { TYPE = 1, TOPIC = 2, MESSAGE = 4, STAMP = 8, ACK = 16, REF = 32, OTHER = 64 };
 
-/* Which member it is; OTHER also if its value is wrong. */
+/* Which member it is; OTHER also if its value is wrong.  `room`: for its value. */
 static enum member
-read_member(const struct json_member *m, struct json_simple *p)
+read_member(const struct json_member *m, uint8_t *room, struct json_simple *p)
 {
     const struct json_value *v       = &m->value;
     bool                     is_text = v->kind == JSON_KIND_STRING;
     if (str_eq(m->key, STR("type")))
         return is_text && str_eq(v->raw, STR("publish")) ? TYPE : OTHER;
-    if (str_eq(m->key, STR("topic"))) {
-        p->topic = v->raw;
-        return is_text && !client_topic_problem(v->raw) ? TOPIC : OTHER;
-    }
-    if (str_eq(m->key, STR("message"))) {
-        p->message = v->raw;
-        return is_text ? MESSAGE : OTHER;
-    }
+    if (str_eq(m->key, STR("topic")))
+        return json_text(v, room, &p->topic) && !client_topic_problem(p->topic) ? TOPIC : OTHER;
+    if (str_eq(m->key, STR("message")))
+        return json_text(v, room, &p->message) ? MESSAGE : OTHER;
     if (str_eq(m->key, STR("lamport_timestamp")))
         return json_u64(v, &p->stamp) ? STAMP : OTHER;
     if (str_eq(m->key, STR("ack")))
@@ -35,15 +29,15 @@ read_member(const struct json_member *m, struct json_simple *p)
 }
 
 size_t
-json_simple_read(struct str in, struct json_simple *publish)
+json_simple_read(struct str in, uint8_t *room, struct json_simple *publish)
 {
     const unsigned      needed = TYPE | TOPIC | MESSAGE;
     struct json_members m;
     unsigned            met  = 0;
-    size_t              used = json_flat(str_cut(in, 0, SIMPLE_BYTES_MAX), &m);
+    size_t              used = json_flat(str_cut(in, 0, JSON_SIMPLE_BYTES_MAX), &m);
     *publish                 = (struct json_simple){0};
     for (uint32_t i = 0; used > 0 && i < m.count; i++) {
-        enum member which = read_member(&m.at[i], publish);
+        enum member which = read_member(&m.at[i], room + (m.at[i].value.raw.p - in.p), publish);
         if (which & (met | OTHER))
             return 0;
         met |= which;
@@ -55,15 +49,17 @@ json_simple_read(struct str in, struct json_simple *publish)
 void
 json_simple_parse(struct str bytes, struct parsed *p)
 {
+    uint8_t *room = parsed_room(p, bytes.n);
     while (bytes.n > 0) {
         struct json_simple publish;
-        size_t             used = json_simple_read(bytes, &publish);
+        size_t             used = json_simple_read(bytes, room, &publish);
         if (used > 0) {
             parsed_add(p, str_cut(bytes, 0, used), &publish, sizeof publish);
         } else {
             used = str_index(bytes, '}');
             used += str_index(str_cut(bytes, used, bytes.n), '\n');
         }
+        room += used;
         bytes = str_cut(bytes, used, bytes.n);
     }
 }

@@ -8,15 +8,18 @@
 
 #include "base/parsed.h"
 
-/* Slices of the input, as in struct json_request. */
+enum { JSON_SIMPLE_BYTES_MAX = 64 << 10 }; /* a longer one that is declined would be read twice */
+
+/* As in struct json_request. */
 struct json_simple {
     struct str topic, message, ref;
     uint64_t   stamp;
     bool       ack;
 };
 
-/* Its length, with the blanks before it; 0: something else is at the front of `in`. */
-size_t json_simple_read(struct str in, struct json_simple *publish);
+/* Its length, with the blanks before it; 0: something else is at the front of `in`.  Texts with
+ * escapes are put into `room`, which has the bytes of `in`, or JSON_SIMPLE_BYTES_MAX. */
+size_t json_simple_read(struct str in, uint8_t *room, struct json_simple *publish);
 /* Finds those that begin a line or follow one another. */
 parse_ahead json_simple_parse;
 

@@ -16,6 +16,10 @@ a_simple_publish_means_what_any_request_does(void **state)
         "\"topic\":\"a/b\"",
         "\"message\":\"m\"",
         "\"ack\":true",
+        "\"message\":\"{\\\"a\\\":\\u00e4}\"",
+        "\"topic\":\"a\\/b\"",
+        "\"topic\":\"\\u0023\"",
+        "\"ref\":\"\\n\"",
         "\"ack\":1",
         "\"ref\":\"r\"",
         "\"ref\":17",
@@ -46,7 +50,8 @@ a_simple_publish_means_what_any_request_does(void **state)
         struct json_simple  quick;
         struct json_request full;
         const char         *why;
-        if (json_simple_read(buf_str(&text), &quick) == 0)
+        uint8_t             texts[256];
+        if (json_simple_read(buf_str(&text), texts, &quick) == 0)
             continue;
         assert_int_equal(json_request_decode(buf_str(&text), &room, &full, &why), ERR_OK);
         assert_true(full.verb == JSON_VERB_PUBLISH && !full.retain && !full.has_cursor);
@@ -66,11 +71,12 @@ static void
 results_are_found_by_their_place(void **state)
 {
     (void)state;
-    const struct str rest = STR("ge\":\"cut\"}"), one = STR("\n" PUBLISH("one"));
+    const struct str rest = STR("ge\":\"cut\"}"), one = STR("\n" PUBLISH("\\u006fne"));
     const struct str other = STR("\n{\"type\":\"login\"}"), two = STR("\n" PUBLISH("two"));
     struct buf       in;
     struct parsed    p = {.by = {.parse = json_simple_parse}, .input = &in};
     buf_init(&in, 0);
+    buf_init(&p.texts, 0);
     buf_init(&p.results, 0);
     assert_int_equal(buf_addf(&in, "%.*s%.*s%.*s%.*s%.*s\n{", STR_ARG(rest), STR_ARG(one),
                               STR_ARG(other), STR_ARG(two), STR_ARG(two)),
@@ -90,7 +96,7 @@ results_are_found_by_their_place(void **state)
     assert_true(got.message.p > at_last.p && str_eq(got.message, STR("two")));
     assert_int_equal(p.results.n, 0);
     buf_fini(&in);
-    buf_fini(&p.results);
+    parsed_fini(&p);
 }
 
 int
