@@ -693,12 +693,12 @@ broker_step(struct broker *b, struct mono now, struct wall wall, const struct fa
 struct mono
 broker_deadline(const struct broker *b)
 {
-    if (!list_is_empty(&b->sessions.leaving) || b->is_trimming || sweep_is_busy(&b->sessions.sweep))
+    if (!list_is_empty(&b->sessions.leaving) || b->is_trimming)
         return (struct mono){0};
     struct mono at = mono_min(links_deadline(b), cluster_deadline(b));
-    at             = mono_min(at, gossip_deadline(&b->gossip));
-    at             = mono_min(at, mono_min(compare_deadline(&b->compare), takeover_deadline(b)));
-    at             = mono_min(at, mono_min(b->awaits.deadline, ready_deadline(&b->ready)));
+    at = mono_min(at, mono_min(gossip_deadline(&b->gossip), sweep_deadline(&b->sessions.sweep)));
+    at = mono_min(at, mono_min(compare_deadline(&b->compare), takeover_deadline(b)));
+    at = mono_min(at, mono_min(b->awaits.deadline, ready_deadline(&b->ready)));
     return mono_min(at, mono_min(b->probe_at, mono_min(b->retry_at, b->mended_at)));
 }
 

@@ -180,6 +180,6 @@ deliver_read(struct broker *b)
         out_add(&b->out, &e);
     }
     e.read.reader = SWEEP_READER;
-    if (sweep_turn(&b->sessions, &b->journal, &e.read.read))
+    if (sweep_turn(&b->sessions, &b->journal, b->now, &e.read.read))
         out_add(&b->out, &e);
 }

@@ -215,7 +215,7 @@ scan_batch(struct sessions *all, const struct journal *j, const struct tail_item
 
 /* True: the next messages are on disk alone. */
 static bool
-scan(struct sessions *all, const struct journal *j)
+scan(struct sessions *all, const struct journal *j, struct mono now)
 {
     struct sweep *w    = &all->sweep;
     uint32_t      left = SCANNED_AT_ONCE;
@@ -224,6 +224,9 @@ scan(struct sessions *all, const struct journal *j)
         const struct tail_item *t = is_over ? NULL : tail_at(&j->tail, w->lsn);
         if (!is_over && !t)
             return true;
+        if (w->lsn > j->lsn)
+            w->rest_ends = mono_min(mono_after(now, 2 * mono_since(now, w->began)),
+                                    mono_after(now, SWEEP_REST_MS_MAX));
         if (is_over || !scan_batch(all, j, t, &left)) {
             w->state = SWEEP_ENDS;
             return false;
@@ -294,14 +297,16 @@ begin(struct sessions *all)
 }
 
 bool
-sweep_turn(struct sessions *all, const struct journal *j, struct read *read)
+sweep_turn(struct sessions *all, const struct journal *j, struct mono now, struct read *read)
 {
     struct sweep *w = &all->sweep;
-    if (w->state == SWEEP_IDLE && !list_is_empty(&w->waiting))
+    if (w->state == SWEEP_IDLE && !list_is_empty(&w->waiting) && mono_reached(now, w->rest_ends)) {
+        w->began = now;
         begin(all);
+    }
     if (w->state == SWEEP_ENDS)
         give_pages(all);
-    if (w->state != SWEEP_SCANS || !scan(all, j))
+    if (w->state != SWEEP_SCANS || !scan(all, j, now))
         return false;
     w->state = SWEEP_READS;
     *read    = (struct read){.start     = READ_AT_LSN,
@@ -329,9 +334,10 @@ sweep_page(struct sessions *all, struct page *page)
     page_drop(page);
 }
 
-bool
-sweep_is_busy(const struct sweep *w)
+struct mono
+sweep_deadline(const struct sweep *w)
 {
-    return w->state == SWEEP_SCANS || w->state == SWEEP_ENDS ||
-           (w->state == SWEEP_IDLE && !list_is_empty(&w->waiting));
+    if (w->state == SWEEP_IDLE)
+        return list_is_empty(&w->waiting) ? MONO_NEVER : w->rest_ends;
+    return w->state == SWEEP_READS ? MONO_NEVER : (struct mono){0};
 }

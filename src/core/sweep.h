@@ -13,6 +13,9 @@
  * when SWEEP_READERS want to read from disk.  One whose page is full leaves early.  Sessions that
  * want more than one in SWEEP_SPARSE messages read alone.
  *
+ * While clients keep arriving, one sweep would follow another and take all of the processor.  So
+ * after one that reached the end of the log, the next waits for twice as long as that one took.
+ *
  * A sweep ends at whatever is no message, such as a gap: there, each session goes on alone. */
 #ifndef CORE_SWEEP_H
 #define CORE_SWEEP_H
@@ -26,11 +29,12 @@ struct session;
 struct sessions;
 
 enum {
-    SWEEP_MISSED  = 128,
-    SWEEP_LEFT    = 512,    /* fewer are scanned alone */
-    SWEEP_NEAR    = 100000, /* sessions further apart do not wait for each other */
-    SWEEP_READERS = 8,
-    SWEEP_SPARSE  = 16,
+    SWEEP_MISSED      = 128,
+    SWEEP_LEFT        = 512,    /* fewer are scanned alone */
+    SWEEP_NEAR        = 100000, /* sessions further apart do not wait for each other */
+    SWEEP_READERS     = 8,
+    SWEEP_SPARSE      = 16,
+    SWEEP_REST_MS_MAX = 300,
 };
 
 /* Of its page. */
@@ -46,6 +50,7 @@ struct sweep {
     struct vector    scanned;
     uint64_t         stamp; /* highest lamport scanned */
     size_t           bytes; /* of all that was found */
+    struct mono      began, rest_ends;
 };
 
 /* What was found for a session. */
@@ -62,10 +67,10 @@ void sweep_call_in(struct sessions *all);
 /* After this page, does its session rather read alone? */
 bool sweep_is_in_vain(const struct page *p);
 /* Each turn.  True: *read is to be carried out for SWEEP_READER. */
-bool sweep_turn(struct sessions *all, const struct journal *j, struct read *read);
+bool sweep_turn(struct sessions *all, const struct journal *j, struct mono now, struct read *read);
 /* Its page came, which is taken over.  NULL: it cannot be used. */
 void sweep_page(struct sessions *all, struct page *page);
-/* Is there work for the next turn? */
-bool sweep_is_busy(const struct sweep *w);
+/* When there is work for a turn. */
+struct mono sweep_deadline(const struct sweep *w);
 
 #endif

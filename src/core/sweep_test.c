@@ -15,6 +15,7 @@ struct crowd {
     struct session *s[SESSIONS];
     uint64_t        next[SESSIONS]; /* it has all that it wants below */
     uint32_t        sweeps, reads, got;
+    struct mono     now;
 };
 
 static uint32_t
@@ -97,7 +98,7 @@ take_turn(struct crowd *c)
         sessions_page(&c->d.all, pool_handle(s), page_of(&c->d, &r));
         c->reads++;
     }
-    if (sweep_turn(&c->d.all, &c->d.j, &r)) {
+    if (sweep_turn(&c->d.all, &c->d.j, c->now, &r)) {
         sweep_page(&c->d.all, any(c, 50) == 0 ? NULL : page_of(&c->d, &r));
         c->sweeps++;
     }
@@ -127,7 +128,7 @@ end_crowd(struct crowd *c)
         if (c->s[i])
             assert_cursor(&c->d, c->s[i], &c->d.j.durable);
     }
-    assert_false(sweep_is_busy(&c->d.all.sweep));
+    assert_true(sweep_deadline(&c->d.all.sweep).ms == MONO_NEVER.ms);
     close_desk(&c->d);
 }
 
@@ -224,19 +225,53 @@ what_is_found_has_a_limit(void **state)
             assert_int_not_equal(session_pull(&c->d.all, s[i], &c->d.j, &e), ERR_OK);
         }
         sweep_call_in(&c->d.all);
-        assert_true(sweep_turn(&c->d.all, &c->d.j, &r));
+        assert_true(sweep_turn(&c->d.all, &c->d.j, c->now, &r));
         sweep_page(&c->d.all, page_of(&c->d, &r));
         if (in_memory)
-            assert_false(sweep_turn(&c->d.all, &c->d.j, &r));
+            assert_false(sweep_turn(&c->d.all, &c->d.j, c->now, &r));
         size_t found = c->d.all.sweep.bytes;
         for (uint32_t i = 0; i < CLIENTS; i++)
             found += s[i]->page ? (size_t)s[i]->page->count * BODY : 0;
         assert_true(found > BODY * CLIENTS && found < LIMIT);
-        while (sweep_is_busy(&c->d.all.sweep))
-            assert_false(sweep_turn(&c->d.all, &c->d.j, &r));
+        while (mono_reached(c->now, sweep_deadline(&c->d.all.sweep)))
+            assert_false(sweep_turn(&c->d.all, &c->d.j, c->now, &r));
         close_desk(&c->d);
         mem_free(c);
     }
+}
+
+/* Broken if sweeps take all of the processor while clients keep arriving, or one never begins. */
+static void
+a_sweep_is_followed_by_a_rest(void **state)
+{
+    (void)state;
+    struct crowd       *c = mem_new(sizeof *c);
+    const struct sweep *w = &c->d.all.sweep;
+    struct entry        e;
+    struct read         r;
+    open_crowd(c, 1, 0);
+    write_log(c, 40, false);
+    for (uint32_t round = 0; round < 2; round++) {
+        const struct mono ended = c->now;
+        for (uint32_t i = 0; i < SWEEP_READERS; i++) {
+            struct session *s = subscribe(&c->d, "none", 1);
+            session_start_lsn(&c->d.all, s, &c->d.j, 1);
+            assert_int_equal(session_pull(&c->d.all, s, &c->d.j, &e), ERR_BUSY);
+        }
+        sweep_call_in(&c->d.all);
+        for (; !sweep_turn(&c->d.all, &c->d.j, c->now, &r); c->now.ms++)
+            assert_int_equal(sweep_deadline(w).ms, ended.ms + 20);
+        assert_int_equal(c->now.ms, ended.ms + 20 * round);
+        assert_true(sweep_deadline(w).ms == MONO_NEVER.ms);
+        c->now.ms += 10;
+        while (w->state != SWEEP_IDLE) {
+            if (w->state == SWEEP_READS)
+                sweep_page(&c->d.all, page_of(&c->d, &r));
+            sweep_turn(&c->d.all, &c->d.j, c->now, &r);
+        }
+    }
+    close_desk(&c->d);
+    mem_free(c);
 }
 
 int
@@ -247,6 +282,7 @@ main(void)
         cmocka_unit_test(one_read_does_for_all),
         cmocka_unit_test(long_messages_are_not_copied),
         cmocka_unit_test(what_is_found_has_a_limit),
+        cmocka_unit_test(a_sweep_is_followed_by_a_rest),
     };
     return cmocka_run_group_tests_name("sweep", tests, NULL, NULL);
 }

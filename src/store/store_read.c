@@ -84,6 +84,7 @@ store_reader_close(struct store_reader *r)
         return;
     for (int i = 0; i < READING_COUNT; i++)
         sqlite3_finalize(r->sql[i]);
+    sqlite3_finalize(r->below);
     sqlite3_close(r->db);
     buf_fini(&r->deps);
     buf_fini(&r->bytes);

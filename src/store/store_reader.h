@@ -106,6 +106,7 @@ struct store_reader {
     atomic_bool       has_ended; /* store_reader_end() */
 
     sqlite3_stmt *sql[READING_COUNT];
+    sqlite3_stmt *below;       /* PROMISES_BELOW, once it was needed */
     struct buf    deps, bytes; /* of the last batch_row; of a batch in the making */
 
     uint32_t            work;        /* of one call, as is all that follows but for verdicts */

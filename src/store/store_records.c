@@ -113,8 +113,8 @@ struct row_list {
 static enum err
 add_below(struct store_reader *r, struct str prefix, struct row_list *all)
 {
-    sqlite3_stmt *q = NULL;
-    enum err      e = sql_prepare(r->db, PROMISES_BELOW, &q);
+    enum err      e = r->below ? ERR_OK : sql_prepare(r->db, PROMISES_BELOW, &r->below);
+    sqlite3_stmt *q = r->below;
     if (e != ERR_OK)
         return e;
     sql_bind_text(q, 1, prefix);
@@ -131,7 +131,7 @@ add_below(struct store_reader *r, struct str prefix, struct row_list *all)
         it.body               = keep_text(&all->texts, it.body);
         all->at[all->count++] = it;
     }
-    sqlite3_finalize(q);
+    sqlite3_reset(q);
     return e;
 }
 
