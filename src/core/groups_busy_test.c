@@ -262,8 +262,9 @@ static void
 a_worker_has_so_many_at_most(void **state)
 {
     const struct group_ending done = {GROUP_DONE, 0, NULL}, back = {GROUP_BACK, 0, NULL};
-    struct group_made         made = {
-                .name = STR("g"), .filter = STR("t"), .options = {30000, 0, 9, 100, .per_worker = 3}};
+
+    struct group_made made = {
+        .name = STR("g"), .filter = STR("t"), .options = {30000, 0, 9, 100, .per_worker = 3}};
     struct buf headers, body;
     (void)state;
     office_open(&o, 2);

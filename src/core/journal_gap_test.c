@@ -70,6 +70,18 @@ a_gap_moves_the_floor_where_nothing_lies_before_it(void **state)
     assert_int_equal(blob_bytes_used(), 0);
 }
 
+/* Broken when a peer's count of expired messages reaches beyond the gap, and hides an earlier one.
+ */
+static void
+no_more_expired_than_a_gap_has(void **state)
+{
+    (void)state;
+    const struct frame_gap gap = {.stream = 7, .to = 10, .origin = STR("h:1"), .expired = 99};
+    struct batch          *b   = batch_gap(&gap, 8, (struct wall){0});
+    assert_int_equal(b->gap_expired, 3);
+    blob_drop(b);
+}
+
 /* Broken when a failed commit lets in what the gap before it owes: an effect before its cause. */
 static void
 what_is_owed_survives_a_failed_commit(void **state)
@@ -253,6 +265,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_gap_moves_the_floor_where_nothing_lies_before_it),
+        cmocka_unit_test(no_more_expired_than_a_gap_has),
         cmocka_unit_test(what_is_owed_survives_a_failed_commit),
         cmocka_unit_test(what_is_owed_survives_a_restart_and_a_failed_commit),
         cmocka_unit_test(the_end_of_the_highest_gap_survives_a_restart),

@@ -478,10 +478,8 @@ pull_retired(struct session *s, const struct journal *j, struct entry *entry)
         struct mark           m     = s->gone.at[--s->gone.count];
         const struct retired *r     = journal_retired(j, m.stream);
         uint64_t              stamp = r ? r->stamp : s->stamp;
-        *entry                      = (struct entry){.mark        = {m.stream, 1},
-                                                     .gap_to      = m.seq,
-                                                     .gap_expired = r && r->head == m.seq ? r->expired : 0,
-                                                     .lamport     = stamp};
+        *entry = (struct entry){.mark = {m.stream, 1}, .gap_to = m.seq, .lamport = stamp};
+        entry->gap_expired = r && r->head == m.seq ? r->expired : 0;
         if (take_gap(s, entry, stamp))
             return true;
     }

@@ -252,8 +252,6 @@ enum err http_lines_begin(struct conn *c, struct http_conn *h, const struct http
                           struct http_problem *problem);
 /* OK: the request is over.  MORE.  BUSY: it has to wait. */
 enum err http_lines_take(struct conn *c, struct http_conn *h, struct str in, size_t *taken);
-/* A body is being read whose lines are objects of JSON. */
-bool http_lines_are_objects(const struct http_conn *h);
 void http_lines_answer(struct conn *c, struct http_conn *h, uint64_t ref, const struct outcome *o);
 void http_lines_awaited(struct conn *c, struct http_conn *h, bool reached, uint32_t copies);
 /* Wait for copies of what was stored since. */

@@ -14,6 +14,7 @@
 #include "core/filter.h"
 #include "core/types_expiry.h"
 #include "core/vector.h"
+#include "front/http/http_ahead.h"
 #include "front/http/http_delay.h"
 #include "front/http/http_feature.h"
 #include "front/http/line_simple.h"
