@@ -144,6 +144,13 @@ map_find(const struct map *m, uint64_t hash, map_same *same, const void *key)
 }
 
 void
+map_move_on(struct map *m, size_t lookups)
+{
+    if (m->old)
+        move_some(m, lookups * STEPS);
+}
+
+void
 map_prefetch_slot(const struct map *m, uint64_t hash)
 {
     if (m->table.cap > 0)

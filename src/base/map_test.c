@@ -119,6 +119,31 @@ empty_ones_hold_nothing(void **state)
     map_fini(&m);
 }
 
+static bool
+is_same_pointer(const void *value, const void *key)
+{
+    return value == key;
+}
+
+/* Broken if a table that has just grown stays in two halves when no more values come. */
+static void
+a_table_moves_on_without_new_values(void **state)
+{
+    (void)state;
+    static char value[50000];
+    struct map  m;
+    size_t      count = 0;
+    map_init(&m);
+    for (; !m.old; count++)
+        map_add(&m, count * 7919, &value[count]);
+    for (size_t i = 0; i < count; i++) {
+        map_move_on(&m, 1);
+        assert_ptr_equal(map_find(&m, i * 7919, is_same_pointer, &value[i]), &value[i]);
+    }
+    assert_null(m.old);
+    map_fini(&m);
+}
+
 int
 main(void)
 {
@@ -126,6 +151,7 @@ main(void)
         cmocka_unit_test(agrees_with_an_array),
         cmocka_unit_test(large_ones_move_little_by_little),
         cmocka_unit_test(empty_ones_hold_nothing),
+        cmocka_unit_test(a_table_moves_on_without_new_values),
     };
     return cmocka_run_group_tests_name("map", test, NULL, NULL);
 }

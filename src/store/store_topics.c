@@ -26,12 +26,13 @@ topics_find(const struct topics *t, struct str name)
 }
 
 void
-topics_prefetch(const struct topics *t, const struct batch *b, uint32_t first)
+topics_prefetch(struct topics *t, const struct batch *b, uint32_t first)
 {
     uint64_t hash[TOPICS_PREFETCHED];
     uint32_t count = b->count - first < TOPICS_PREFETCHED ? b->count - first : TOPICS_PREFETCHED;
     if (t->count < CACHED_TOPICS)
         return;
+    map_move_on(&t->by_name, count);
     for (uint32_t i = 0; i < count; i++)
         map_prefetch_slot(&t->by_name, hash[i] = hash64(b->msg[first + i].topic));
     for (uint32_t i = 0; i < count; i++)

@@ -51,7 +51,7 @@ struct topic *topics_add_at(struct topics *t, struct topic_place place, struct s
 void          topics_fini(struct topics *t);
 /* The topics of so many messages from `first` on are about to be looked up. */
 enum { TOPICS_PREFETCHED = 64 };
-void topics_prefetch(const struct topics *t, const struct batch *b, uint32_t first);
+void topics_prefetch(struct topics *t, const struct batch *b, uint32_t first);
 /* Finds it, or makes it and its row. */
 enum err topics_of(struct store *s, struct str name, struct topic **out);
 /* One more message of it was stored; in the order of lsn. */
