@@ -15,9 +15,8 @@
 enum {
     BATCH_TASKS = 16,
     TASKS_MAX   = 128,  /* of one thread, on their way */
-    ALIVE_MAX   = 1024, /* of all, with those that wait for the loop; with its results, a read holds
-                           256 KiB at most */
-    SPARE_MAX = 32,
+    ALIVE_MAX   = 1024, /* of all, with those that wait for the loop; each may hold 320 KiB */
+    SPARE_MAX   = 32,
     /* The load is the processor time of the loop and the threads together, over a window. */
     WINDOW_MS    = 20,
     BUSY_PERCENT = 90, /* of one core: from here on the threads help ... */

@@ -7,8 +7,8 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "store/store_expired.h"
 #include "base/trace.h"
+#include "store/store_expired.h"
 #include "store/store_marks.h"
 
 #include <string.h>

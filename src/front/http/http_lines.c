@@ -56,30 +56,30 @@ struct line_reading {
 };
 
 struct http_lines {
-    struct line_reading *reading;    /* NULL: none is under way, or waits to be carried out */
-    size_t               long_bytes; /* of the first line, which is to be read so; 0: it is not */
-    bool                 objects;    /* POST /topics: each line names its topic */
-    struct buf           topic;      /* of all lines, else */
-    struct buf           headers;    /* stored with all lines, else; scratch with objects */
-    struct buf           in;         /* of the body, not taken yet */
-    struct str       piece; /* during http_lines_take(): the input that `in` ends with a copy of */
-    size_t           seen;  /* bytes of it without a newline */
-    struct buf       room;  /* scratch */
-    uint64_t         first, next; /* publishes not answered */
-    uint64_t         stored;      /* [first, stored) have an outcome, in `due` */
-    struct line_due *due;         /* LINES_COPIES_MAX of them; NULL: one copy is enough */
-    bool             awaiting;    /* copies of `first` */
-    struct http_wish wish;        /* its `after` is settled and gone, and its key is here: */
-    struct buf       key;         /* scratch behind key_bytes: the number of the line */
-    size_t           key_bytes;
-    uint64_t         lines; /* taken */
-    bool             causal;
-    uint8_t          not_causal[LINES_DUE_MAX / 8]; /* a bit for each line not answered */
-    struct vector    after; /* where one is not causal: what receipts cover besides */
-    uint64_t         after_stamp;
-    bool             skipping;  /* the rest of a line that was too long */
-    bool             done;      /* the body has ended */
-    struct http_problem broken; /* ... in a way that it should not; status 0: well */
+    struct line_reading *reading;     /* NULL: none is under way, or waits to be carried out */
+    size_t               long_bytes;  /* of the first line, which is to be read so; 0: it is not */
+    bool                 objects;     /* POST /topics: each line names its topic */
+    struct buf           topic;       /* of all lines, else */
+    struct buf           headers;     /* stored with all lines, else; scratch with objects */
+    struct buf           in;          /* of the body, not taken yet */
+    struct str           piece;       /* the input that was just added to it, or nothing */
+    size_t               seen;        /* bytes of it without a newline */
+    struct buf           room;        /* scratch */
+    uint64_t             first, next; /* publishes not answered */
+    uint64_t             stored;      /* [first, stored) have an outcome, in `due` */
+    struct line_due     *due;         /* LINES_COPIES_MAX of them; NULL: one copy is enough */
+    bool                 awaiting;    /* copies of `first` */
+    struct http_wish     wish;        /* its `after` is settled and gone, and its key is here: */
+    struct buf           key;         /* scratch behind key_bytes: the number of the line */
+    size_t               key_bytes;
+    uint64_t             lines; /* taken */
+    bool                 causal;
+    uint8_t              not_causal[LINES_DUE_MAX / 8]; /* a bit for each line not answered */
+    struct vector        after; /* where one is not causal: what receipts cover besides */
+    uint64_t             after_stamp;
+    bool                 skipping; /* the rest of a line that was too long */
+    bool                 done;     /* the body has ended */
+    struct http_problem  broken;   /* ... in a way that it should not; status 0: well */
 };
 
 static bool
