@@ -184,8 +184,8 @@ narrow(struct reader *r)
 static void
 pace(struct jetstream *js, size_t bytes)
 {
-    size_t most =
-        JS_ASKED_BYTES / (bytes > js->payload_bytes_max ? bytes : js->payload_bytes_max + 1);
+    size_t each = bytes > js->payload_bytes_max ? bytes : js->payload_bytes_max;
+    size_t most = JS_ASKED_BYTES / (each > 0 ? each : 1);
     if (most <= js->readers_max)
         js->readers_max = most > 0 ? (uint32_t)most : 1;
     else if (js->readers_max < READS_MAX)
