@@ -29,8 +29,8 @@ void map_init(struct map *m);
 void map_fini(struct map *m);
 /* NULL: no such value. */
 void *map_find(const struct map *m, uint64_t hash, map_same *same, const void *key);
-/* A table moves only while values are added, and until it has moved, a lookup may read two.  This
- * moves it on, at about the cost of so many lookups.  Not during a walk. */
+/* After growing, values move to the new table only while others are added, and until then a lookup
+ * may read both tables.  This moves more, at about the cost of `lookups`.  Not during a walk. */
 void map_move_on(struct map *m, size_t lookups);
 /* These two ask the processor's cache for what map_find() will read: for the slot, and some time
  * later for so many bytes of the value.  In a large table, to wait for them is most of a lookup. */

@@ -1,8 +1,8 @@
 /* json_flat.h - reads the simplest objects in one pass, which is what most publishes are.
  *
  * An object is flat if its values are strings, whole numbers without a sign, true and false.
- *  Whatever this reader declines, be it wrong, incomplete or merely
- * not flat, is left to json_find() and json_parse(), which also say what is wrong with it. */
+ * Whatever this reader declines, be it wrong, incomplete or merely not flat, is left to json_find()
+ * and json_parse(), which also say what is wrong with it. */
 #ifndef CODEC_JSON_FLAT_H
 #define CODEC_JSON_FLAT_H
 

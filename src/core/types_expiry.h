@@ -49,8 +49,8 @@ entry_trim_gap(struct entry *gap)
     return true;
 }
 
-/* How many messages had expired at the end of `gap` and of the floor right below it, at which
- * `below` had. */
+/* The run of expired messages at a floor that rises over `gap`.  `below` is the run at the old
+ * floor; it counts only if all of the gap had expired. */
 static inline uint64_t
 batch_expired_at_floor(const struct batch *gap, uint64_t below)
 {

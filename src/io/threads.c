@@ -52,7 +52,7 @@ struct rest {
 struct threads {
     struct loop *loop;
     bool         is_eager, is_busy, has_gathered, has_few_cores;
-    /* That they did not pay for other work says nothing about a burst of sends. */
+    /* Bursts of sends have their own rest: threads may pay off there, and not for other work. */
     struct rest           rest, burst_rest, *on_trial;
     struct list           returned, spare;
     uint32_t              alive, spare_count;
@@ -336,8 +336,8 @@ begin_rest(struct rest *r, struct mono now)
 }
 
 /* A loop that shares its core with other programs does not get that much of it, and then one more
- * thread would only be in the way.  But one that has left sends for the next turn, as when a
- * message wakes thousands of clients, tries them without waiting for the end of a window. */
+ * thread would only be in the way.  But if sends are left over from a turn, as when a message
+ * wakes thousands of clients, the loop tries the threads at once. */
 void
 threads_judge_load(struct loop *l)
 {

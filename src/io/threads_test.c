@@ -312,7 +312,7 @@ a_calm_loop_works_alone(void **state)
     open_lab(2, false);
     struct client *c = &lab.client[0];
     for (size_t i = 1; i <= 50; i++) {
-        usleep(2000); /* the calm */
+        usleep(2000); /* idle time is the input here: no event is awaited */
         assert_int_equal(send(c->fd, "x", 1, 0), 1);
         while (c->came.n < i)
             loop_step(lab.loop);

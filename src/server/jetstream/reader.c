@@ -179,8 +179,8 @@ narrow(struct reader *r)
 }
 
 /* Nobody knows beforehand how long the answers are, and a server drops a client for which 64 MiB
- * wait.  So rounds run side by side only as far as the last ones were small and were answered, and
- * as each may get one message of the largest size. */
+ * wait.  So rounds run side by side only as far as the last ones were small and were answered.
+ * Each round counts as at least one message of the largest size. */
 static void
 pace(struct jetstream *js, size_t bytes)
 {

@@ -277,7 +277,7 @@ is_over(const struct publish *p)
            (l->state != LOG_UP && (l->is_refusing || l->state == LOG_UNKNOWN));
 }
 
-/* No server has it, but one may have a later publish of its conn to its topic. */
+/* No server has this publish, but one may have a later publish of the same conn and topic. */
 static bool
 may_be_overtaken(const struct publish *p)
 {
