@@ -12,6 +12,7 @@ sock_fill_outbox(struct sock *s)
     if (s->out.n > 0 && !sock_has_source(s)) {
         sock_settle_out(s);
         outbox_add_own(s->outbox, &s->out);
+        sock_drop_empty(s->loop, &s->out);
     }
     return s->outbox;
 }

@@ -1,5 +1,6 @@
 """History: what a subscriber reads that is not in memory any more, and at what cost."""
 
+import contextlib
 import json
 import os
 import re
@@ -11,7 +12,7 @@ import time
 
 import pytest
 
-from cluster import SLOW, JsonSocket, free_ports, wait_for
+from cluster import SLOW, Http, JsonSocket, free_ports, wait_for
 from load import Worker
 
 GATHERING_S = 0.09  # of a poll, and a little less: MORE_MS of http_poll.c
@@ -300,6 +301,19 @@ def test_answers_that_nobody_reads_share_what_memory_there_is(cluster):
     for s in socks:
         s.close()
     assert sizes[0] == count and sizes[-1] >= 1
+
+
+@pytest.mark.skipif(SLOW, reason="the sanitizer's memory is another")
+def test_a_page_that_was_read_leaves_no_memory_behind(cluster):
+    # Broken if each connection kept the buffer of its last page.
+    broker = start(cluster, "--tail-bytes", "8M")
+    publish_many(broker, range(200), lambda i: "t", size=1024)
+    before = broker.resident_kib()
+    with contextlib.ExitStack() as stack:
+        for _ in range(300):
+            ask = stack.enter_context(Http(broker.port))
+            assert len(ask("GET", "/topics/t?cursor=earliest").body) > 200 << 10
+        assert broker.resident_kib() - before < 8 << 10
 
 
 def test_readers_do_not_hold_up_the_log_beside_the_file(cluster):
