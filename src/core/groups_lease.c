@@ -61,22 +61,18 @@ leases_over(struct group *g)
 }
 
 static struct group_waiter *
-find_in(const struct list *waiters, uint64_t worker)
+find_waiter(const struct group *g, uint64_t worker)
 {
-    LIST_EACH(at, waiters)
+    const struct group_worker *by = worker_find(g->all, worker);
+    if (!by)
+        return NULL;
+    LIST_EACH(at, &by->waits)
     {
-        struct group_waiter *w = LIST_OF(at, struct group_waiter, in);
-        if (w->worker == worker)
+        struct group_waiter *w = LIST_OF(at, struct group_waiter, in_worker);
+        if (w->group == g)
             return w;
     }
     return NULL;
-}
-
-static struct group_waiter *
-find_waiter(const struct group *g, uint64_t worker)
-{
-    struct group_waiter *w = find_in(&g->waiters, worker);
-    return w ? w : find_in(&g->sated, worker);
 }
 
 /* What a worker has settled does not count, even before that is on disk. */
@@ -101,8 +97,8 @@ queue_waiter(struct group *g, struct group_waiter *w)
 static void
 make_room(struct group *g, uint64_t worker)
 {
-    struct group_waiter *w = find_in(&g->sated, worker);
-    if (w)
+    struct group_waiter *w = list_is_empty(&g->sated) ? NULL : find_waiter(g, worker);
+    if (w && w->want == 0)
         queue_waiter(g, w);
 }
 
@@ -124,7 +120,10 @@ group_wait(struct group *g, uint64_t worker, uint32_t want)
     w->by                  = worker_keep(g->all, worker);
     w->since               = g->all->now;
     w->asked               = want;
+    w->group               = g;
     list_init(&w->in);
+    list_init(&w->in_worker);
+    list_push_back(&w->by->waits, &w->in_worker);
     queue_waiter(g, w);
     if (!g->exists) /* it has ended while what the worker was given last was read */
         say_over(g, worker);
@@ -138,6 +137,7 @@ group_wait_over(struct group *g, uint64_t worker)
         return;
     g->free -= w->want;
     list_remove(&w->in);
+    list_remove(&w->in_worker);
     worker_drop(g->all, w->by);
     mem_free(w);
     g->is_changed    = true;
@@ -309,6 +309,8 @@ void
 group_take_back(struct group *g, uint64_t worker, struct mono since)
 {
     const struct group_ending back = {GROUP_BACK, 0, NULL};
+    if (!worker_find(g->all, worker))
+        return;
     LIST_EACH(in, &g->leases)
     {
         const struct group_item *it = LIST_OF(in, struct group_item, lease);
@@ -322,7 +324,7 @@ groups_worker_left(struct groups *gs, uint64_t worker, struct mono now)
 {
     size_t at = 0;
     gs->now   = now;
-    for (struct group *g; (g = groups_next(gs, &at));) {
+    for (struct group *g; worker_find(gs, worker) && (g = groups_next(gs, &at));) {
         group_wait_over(g, worker);
         LIST_EACH(in, &g->leases)
         {

@@ -78,15 +78,17 @@ struct group_item {
 
 /* Of this broker, for as long as it waits or has something. */
 struct group_worker {
-    uint64_t id;
-    uint32_t uses;
-    char     name[GROUP_WORKER_BYTES];
-    uint64_t round; /* it was listed then, ... */
-    uint32_t place; /* ... and stands there */
+    uint64_t    id;
+    uint32_t    uses;
+    struct list waits; /* group_waiter.in_worker */
+    char        name[GROUP_WORKER_BYTES];
+    uint64_t    round; /* it was listed then, ... */
+    uint32_t    place; /* ... and stands there */
 };
 
 struct group_waiter {
-    struct list          in;
+    struct list          in, in_worker;
+    const struct group  *group;
     uint64_t             worker;
     struct group_worker *by;
     struct mono          since;
@@ -279,6 +281,8 @@ void lease_granted(struct groups *gs, struct str text);
 /* ---- groups_workers.c ---- */
 
 struct group_worker *worker_keep(struct groups *gs, uint64_t id);
+/* NULL: it neither waits nor has a message. */
+struct group_worker *worker_find(const struct groups *gs, uint64_t id);
 void                 worker_drop(struct groups *gs, struct group_worker *w);
 
 /* ---- groups_office.c ---- */

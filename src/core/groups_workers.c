@@ -14,12 +14,19 @@ has_id(const void *worker, const void *id)
 }
 
 struct group_worker *
+worker_find(const struct groups *gs, uint64_t id)
+{
+    return map_find(&gs->workers, hash_of(id), has_id, &id);
+}
+
+struct group_worker *
 worker_keep(struct groups *gs, uint64_t id)
 {
-    struct group_worker *w = map_find(&gs->workers, hash_of(id), has_id, &id);
+    struct group_worker *w = worker_find(gs, id);
     if (!w) {
         w     = mem_new(sizeof *w);
         w->id = id;
+        list_init(&w->waits);
         map_add(&gs->workers, hash_of(id), w);
     }
     w->uses++;

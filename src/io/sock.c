@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <linux/sockios.h>
 #include <netinet/in.h>
-#include <poll.h>
 #include <netinet/tcp.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -29,7 +28,6 @@ enum {
     KEEPALIVE_SECONDS = 60,
     LINGER_MS         = 1000,
     BYTES_PER_S_MIN   = 500, /* of a last answer; whoever takes less is closed */
-    LOOKS_PER_DOUBT   = 7,   /* of them, between two doubts */
 };
 
 enum { SEND_US = 5, CLOSE_US = 10 }; /* roughly, for share_is_over() */
@@ -492,35 +490,13 @@ sock_flush_all(struct loop *l)
 
 /* ---- the end ---- */
 
-/* A client that sends no more may still listen, or be gone for good; so may one whose input is
- * not read, since its end stands behind that.  With nothing to read and nothing to write libuv
- * does not watch, and nothing would tell of a reset or a failed keepalive.  The system of a
- * client that has closed only answers with a reset to bytes that it gets. */
-static void
-look(struct sock *s)
-{
-    struct pollfd p = {.fd = s->fd};
-    if (poll(&p, 1, 0) > 0 && p.revents & (POLLERR | POLLHUP | POLLNVAL)) {
-        sock_doom(s, ERR_IO);
-        return;
-    }
-    if (!s->ended && !s->paused) {
-        s->looks = 0;
-        return;
-    }
-    sock_look_later(s);
-    if (s->looks == 0 && s->events->doubted)
-        s->events->doubted(s->ctx);
-    s->looks = (uint8_t)((s->looks + 1) % LOOKS_PER_DOUBT);
-}
-
 static void
 on_time(void *ctx)
 {
     struct sock *s = ctx;
     switch (s->state) {
     case SOCK_OPEN:
-        look(s);
+        sock_look(s);
         return;
     case SOCK_DIALLING:
         sock_doom(s, ERR_TIMEOUT);

@@ -45,6 +45,8 @@ struct sock_events {
     /* For some seconds nothing was read, since the other side sends no more or is paused: it may
      * be gone, which only shows when something is sent.  May be NULL. */
     void (*doubted)(void *ctx);
+    /* After sock_probe(): the other side is there. */
+    void (*present)(void *ctx);
     /* The end of it: OK when we closed it; TIMEOUT, REFUSED: a dial failed; IO.  The
      * sock is destroyed when this returns. */
     void (*closed)(void *ctx, enum err why);
@@ -102,6 +104,12 @@ bool sock_tell_drained(struct sock *s);
 /* Send one byte more of `next`, with which whatever is written next will begin; it leaves without
  * what was sent of it.  Nothing happens while output waits, and once all of `next` has left. */
 void sock_send_ahead(struct sock *s, struct str next);
+
+/* Has the other side ended its half, even if ended() is still to come? */
+bool sock_is_hung_up(const struct sock *s);
+/* Finds out within a round trip whether it still listens: doubted() comes at once, and then
+ * present() when its system has acknowledged all that was sent, or closed(). */
+void sock_probe(struct sock *s);
 
 /* The other side speaks TLS: `first` is what came of it, and bytes() gets what it says.  Once, from
  * bytes() alone; `keys` may go afterwards. */

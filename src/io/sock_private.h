@@ -42,10 +42,15 @@ struct sock {
     bool                      is_crowded; /* a link whose bulk waits for the system to send */
     int                       room;       /* of a link: what the system may hold unsent; 0: none */
     struct mono               crowded_at;
-    uint8_t                   looks; /* since it was read last */
     uint32_t                  flush_ms;
     size_t                    left;  /* FLUSHING, LINGERING: to be taken by the other side */
     size_t                    ahead; /* of what is written next, so many bytes have left */
+
+    /* sock_look.c */
+    uint8_t  looks;      /* since it was read last */
+    bool     is_hung_up; /* the poller has reported its end, perhaps behind unread bytes */
+    bool     is_probed;
+    uint16_t probe_ms; /* between two looks; 0: the probe is not sent yet */
 
     /* sock_task.c */
     struct task *task;           /* NULL: none is away */
@@ -87,8 +92,11 @@ void sock_watch(struct sock *s, uint32_t events);
 void sock_read_start(struct sock *s);
 /* It was read for these events.  `is_full`: more may be there. */
 void sock_after_read(struct sock *s, uint32_t events, bool is_full);
-/* Is somebody who is not read still there?  sock.c looks now and then. */
+
+/* ---- sock_look.c ---- */
+/* Is somebody who is not read still there?  The timer of an open sock calls sock_look(). */
 void sock_look_later(struct sock *s);
+void sock_look(struct sock *s);
 
 /* ---- sock_shared.c ---- */
 /* Its outbox, with all that is in `out` unless a source comes first. */

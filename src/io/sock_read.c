@@ -7,15 +7,6 @@
 #include <sys/socket.h>
 
 #define FAILED (EPOLLERR | EPOLLHUP)
-enum { LOOK_MS = 1000 }; /* between two looks at who is not read */
-
-/* Whoever is paused often is looked at no more often than others. */
-void
-sock_look_later(struct sock *s)
-{
-    if (s->timer.slot == 0)
-        loop_timer_set(s->loop, &s->timer, mono_after(loop_now(s->loop), LOOK_MS));
-}
 
 static uint32_t
 wanted_events(const struct sock *s)
@@ -95,6 +86,7 @@ sock_after_read(struct sock *s, uint32_t events, bool is_full)
 void
 sock_on_ready(struct sock *s, uint32_t events)
 {
+    s->is_hung_up |= (events & EPOLLRDHUP) != 0;
     if (events & (EPOLLOUT | FAILED) && wanted_events(s) & EPOLLOUT)
         sock_go_on_writing(s);
     if (s->task) {

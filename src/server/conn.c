@@ -22,6 +22,7 @@ static void          on_leaving(void *ctx, struct buf *out);
 static void          on_drained(void *ctx);
 static void          on_bulk_sent(void *ctx, size_t bytes_waiting);
 static void          on_doubted(void *ctx);
+static void          on_present(void *ctx);
 static void          on_closed(void *ctx, enum err why);
 
 static const struct sock_events conn_events = {
@@ -33,6 +34,7 @@ static const struct sock_events conn_events = {
     .drained   = on_drained,
     .bulk_sent = on_bulk_sent,
     .doubted   = on_doubted,
+    .present   = on_present,
     .closed    = on_closed,
 };
 
@@ -379,6 +381,7 @@ on_ended(void *ctx)
         c->front->end(c);
     else
         conn_close(c);
+    server_group_doubt(c);
     trace_about(before);
 }
 
@@ -480,6 +483,12 @@ on_doubted(void *ctx)
     struct conn *c = ctx;
     if (c->front && c->front->doubted)
         c->front->doubted(c);
+}
+
+static void
+on_present(void *ctx)
+{
+    server_group_trust(ctx);
 }
 
 void

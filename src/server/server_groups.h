@@ -27,6 +27,10 @@ void server_group_heard(struct server *s, const struct effect *e);
 /* `e` is put aside after so many attempts. */
 enum err server_publish_dead(struct server *s, const struct group *g, const struct entry *e,
                              const char *reason, uint32_t attempt);
+/* Its client sends no more, and may be gone: it gets no messages until server_group_trust(), which
+ * follows when it has proved to be there. */
+void server_group_doubt(struct conn *c);
+void server_group_trust(struct conn *c);
 /* The conn is gone. */
 void server_group_drop(struct conn *c);
 /* What it waits for since server_group_wait() was called last goes to the client as it comes. */

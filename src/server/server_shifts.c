@@ -22,10 +22,11 @@ struct shift {
     struct conn  *conn;
     uint64_t      group, serial;
     uint32_t      want;
-    uint32_t      left;      /* given, and still to be read */
-    bool          has_given; /* ... of which one came */
-    bool          is_full;   /* the rest goes to others */
-    bool          is_whole;  /* the client sees none before all are there */
+    uint32_t      left;       /* given, and still to be read */
+    bool          has_given;  /* ... of which one came */
+    bool          is_full;    /* the rest goes to others */
+    bool          is_whole;   /* the client sees none before all are there */
+    bool          is_doubted; /* it stands outside of the queue: server_group_doubt() */
     struct mono   since;
     group_given  *given;
 };
@@ -298,6 +299,15 @@ shift_over(const struct server *s, const struct group_act *act)
 
 /* ---- conns ---- */
 
+static void
+queue_shift(const struct shift *shift)
+{
+    struct conn *c = shift->conn;
+    group_wait(groups_by_id(server_groups(c->server), shift->group), pool_handle(c), shift->want);
+    server_name_worker(c);
+    c->server->groups->has_news = true;
+}
+
 void
 server_group_wait(struct conn *c, struct group *g, uint32_t want, bool is_bound, group_given *given)
 {
@@ -313,9 +323,34 @@ server_group_wait(struct conn *c, struct group *g, uint32_t want, bool is_bound,
                               .given    = given};
     c->shift = shift;
     c->works = c->works || is_bound;
-    group_wait(g, pool_handle(c), want);
-    server_name_worker(c);
-    c->server->groups->has_news = true;
+    queue_shift(shift);
+    if (sock_is_hung_up(c->sock))
+        server_group_doubt(c);
+}
+
+void
+server_group_doubt(struct conn *c)
+{
+    for (struct shift *shift = c->shift; shift; shift = shift->next) {
+        struct group *g = groups_by_id(server_groups(c->server), shift->group);
+        if (!group_waits(g, pool_handle(c))) /* its messages are on their way */
+            continue;
+        group_wait_over(g, pool_handle(c));
+        shift->is_doubted = true;
+        sock_probe(c->sock);
+        server_groups_wake(c->server);
+    }
+}
+
+void
+server_group_trust(struct conn *c)
+{
+    for (struct shift *shift = c->shift; shift; shift = shift->next)
+        if (shift->is_doubted) {
+            shift->is_doubted = false;
+            queue_shift(shift);
+            server_groups_wake(c->server);
+        }
 }
 
 void

@@ -676,7 +676,8 @@ front_end(struct conn *c)
 static void
 front_doubted(struct conn *c)
 {
-    if (conn_has_ended(c))
+    const struct json_conn *j = conn_state(c);
+    if (conn_has_ended(c) || j->take)
         conn_send_ahead(c, STR("{\"type\":\"")); /* as each object of ours begins */
 }
 

@@ -1,0 +1,97 @@
+/* Is the other side still there?
+ *
+ * A client that sends no more may still listen, or be gone for good; so may one whose input is not
+ * read, since its end stands behind that.  With nothing to read and nothing to write, the poller
+ * does not watch the socket, and nothing would tell of a reset or a failed keepalive.  So a timer
+ * looks for an error now and then.  The system of a client that has closed answers with a reset
+ * only to bytes that it gets, which doubted() may send. */
+#include "io/sock_private.h"
+
+#include <linux/sockios.h>
+#include <poll.h>
+#include <sys/ioctl.h>
+
+enum {
+    LOOK_MS         = 1000,
+    LOOKS_PER_DOUBT = 7,
+    PROBE_MS_MIN    = 4, /* until the first look at a probe; it doubles up to LOOK_MS */
+};
+
+static void
+look_after(struct sock *s, uint32_t ms)
+{
+    loop_timer_set(s->loop, &s->timer, mono_after(loop_now(s->loop), ms));
+}
+
+/* Whoever is paused often is looked at no more often than others. */
+void
+sock_look_later(struct sock *s)
+{
+    if (s->timer.slot == 0)
+        look_after(s, LOOK_MS);
+}
+
+bool
+sock_is_hung_up(const struct sock *s)
+{
+    return s->ended || s->is_hung_up;
+}
+
+void
+sock_probe(struct sock *s)
+{
+    if (s->state != SOCK_OPEN || s->is_probed)
+        return;
+    s->is_probed = true;
+    s->probe_ms  = 0;
+    look_after(s, 0);
+}
+
+static bool
+is_all_acknowledged(const struct sock *s)
+{
+    int held = 0;
+    return sock_pending_bytes(s) == 0 && ioctl(s->fd, SIOCOUTQ, &held) == 0 && held == 0;
+}
+
+static void
+go_on_probing(struct sock *s)
+{
+    if (s->probe_ms == 0 && s->task) { /* nothing can be sent now */
+        look_after(s, 1);
+    } else if (s->probe_ms == 0) {
+        s->probe_ms = PROBE_MS_MIN;
+        look_after(s, s->probe_ms);
+        s->events->doubted(s->ctx);
+    } else if (!is_all_acknowledged(s)) {
+        s->probe_ms = s->probe_ms < LOOK_MS / 2 ? (uint16_t)(2 * s->probe_ms) : LOOK_MS;
+        look_after(s, s->probe_ms);
+    } else {
+        s->is_probed = false;
+        s->looks     = 1; /* the probe counts as a doubt */
+        sock_look_later(s);
+        s->events->present(s->ctx);
+    }
+}
+
+void
+sock_look(struct sock *s)
+{
+    struct pollfd p = {.fd = s->fd};
+    if (poll(&p, 1, 0) > 0 && p.revents & (POLLERR | POLLHUP | POLLNVAL)) {
+        sock_doom(s, ERR_IO);
+        return;
+    }
+    if (s->is_probed) {
+        go_on_probing(s);
+        return;
+    }
+    if (!s->ended && !s->paused) {
+        s->looks = 0;
+        return;
+    }
+    sock_look_later(s);
+    if (s->looks == 0 && s->events->doubted)
+        s->events->doubted(s->ctx);
+    s->looks = (uint8_t)((s->looks + 1) % LOOKS_PER_DOUBT);
+}

@@ -1,0 +1,89 @@
+"""Workers that ask for messages and disconnect: docs/WORK.md."""
+import itertools
+import json
+import socket
+import time
+
+import cluster as harness
+import pytest
+from test_groups import done, make, show, take, wait_group
+from test_mqtt_groups import worker as mqtt_worker
+
+TAKES = {
+    "http": b"POST /groups/g/take?wait=%d HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n",
+    "hold": b"POST /groups/g/take?wait=%d&hold=1 HTTP/1.1\r\nHost: localhost\r\n"
+            b"Content-Length: 0\r\n\r\n",
+    "json": b'{"type":"take","group":"g","wait":%d}\n',
+}
+
+
+def ask(broker, kind, wait=60):
+    sock = socket.create_connection((broker.ip, broker.port), timeout=20)
+    sock.sendall(TAKES[kind] % wait)
+    return sock
+
+
+def start_group(broker, **options):
+    """When this returns, a coordinator hands out the group's messages."""
+    make(broker, **options)
+    broker.publish("t/a", "first")
+    done(broker, *take(broker))
+
+
+def wait_until_read(broker):
+    """The broker takes new connections in order, so it has read the earlier ones by now."""
+    show(broker)
+    show(broker)
+
+
+@pytest.mark.parametrize("kind", [*TAKES, "mqtt"])
+def test_ten_thousand_workers_only_disconnect(broker, kind):
+    # Broken if a message went to a worker that has left, or lost an attempt to it, or if such
+    # workers stayed in the group or in memory.
+    start_group(broker)
+    before = broker.resident_kib()
+    for i in range(10_000):
+        (mqtt_worker(broker, b"w%d" % i) if kind == "mqtt" else ask(broker, kind)).close()
+    wait_until_read(broker)
+    began = time.monotonic()
+    broker.publish("t/a", "second")
+    assert [(m["body"], m["attempt"]) for m in take(broker)] == [("second", 1)]
+    assert harness.SLOW or time.monotonic() - began < 1
+    assert [w["messages"] for w in show(broker)["workers"]] == [1]
+    harness.wait_for(lambda: broker.metric("conns_open") < 5, what="their end")
+    assert harness.SLOW or broker.resident_kib() - before < 16 << 10
+
+
+@pytest.mark.parametrize("kind", TAKES)
+def test_workers_that_gave_up_on_a_busy_broker_get_nothing(broker, kind):
+    # Broken if requests whose clients left before they were read took messages of the backlog.
+    start_group(broker, attempts=1)
+    broker.publish("t/a", "work")
+    broker.pause()
+    for _ in range(100):
+        ask(broker, kind).close()
+    broker.resume()
+    assert [(m["body"], m["attempt"]) for m in take(broker)] == [("work", 1)]
+
+
+def answer_of(sock):
+    with sock, sock.makefile("rb") as f:
+        return json.loads(f.read().split(b"\r\n\r\n")[-1])
+
+
+def test_a_worker_that_closes_only_its_sending_side_gets_its_message(cluster):
+    # Broken if `nc -N` were taken for a worker that has left.
+    brokers = cluster.make(2)
+    cluster.wait_linked()
+    start_group(brokers[0], retry="1h")
+    wait_group(*brokers)
+    for broker, kind in itertools.product(brokers, TAKES):
+        sock = ask(broker, kind)
+        sock.shutdown(socket.SHUT_WR)
+        wait_until_read(broker)
+        broker.publish("t/a", "later")
+        assert [m["attempt"] for m in answer_of(sock)["messages"]] == [1]
+        broker.publish("t/a", "earlier")
+        sock = ask(broker, kind, wait=1)
+        sock.shutdown(socket.SHUT_WR)
+        assert [m["attempt"] for m in answer_of(sock)["messages"]] == [1]
