@@ -329,11 +329,16 @@ sock_send_buf(struct sock *s, struct buf *b)
     sock_begin_flight(s);
 }
 
+/* TLS may leave a rest, which leaving() must not see again. */
 static void
 send_urgent(struct sock *s)
 {
     sock_settle_out(s);
     sock_send_buf(s, &s->out);
+    if (s->out.n == 0)
+        return;
+    s->outbox = outbox_new();
+    outbox_add_own(s->outbox, &s->out);
 }
 
 /* Of a frame that the socket takes in part the rest has to follow; behind that, and behind those
