@@ -643,6 +643,13 @@ conn_may_write_slice(const struct conn *c, struct str bytes, const void *blob)
     return false;
 }
 
+struct parcel *
+conn_draft(struct conn *c, parcel_encoder *encode)
+{
+    (void)c, (void)encode;
+    return NULL;
+}
+
 void
 conn_write_slice(struct conn *c, struct str bytes, void *blob)
 {

@@ -71,6 +71,12 @@ parcel_note(struct parcel *p, size_t bytes, size_t encoded_bytes, void *blob)
     return room;
 }
 
+bool
+parcel_is_draft_of(const struct parcel *p, parcel_encoder *encode)
+{
+    return p->encode == encode;
+}
+
 static void
 drop_draft(struct parcel *p)
 {

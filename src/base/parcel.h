@@ -21,6 +21,8 @@ struct parcel *parcel_draft(parcel_encoder *encode);
  * `blob` (base/blob.h), or NULL, is kept until they are encoded. */
 uint8_t *parcel_note(struct parcel *p, size_t bytes, size_t encoded_bytes, void *blob);
 
+bool parcel_is_draft_of(const struct parcel *p, parcel_encoder *encode);
+
 void parcel_keep(struct parcel *p);
 void parcel_drop(struct parcel *p); /* NULL is fine */
 

@@ -40,7 +40,8 @@ first_label(const struct parsed *p)
 size_t
 parsed_take(struct parsed *p, parse_ahead *parse, struct str in, void *result)
 {
-    if (!p || p->by.parse != parse || in.n == 0 || !buf_holds(p->input, in))
+    if (!p || p->by.parse != parse || in.n == 0 ||
+        !(buf_holds(p->input, in) || buf_holds(&p->texts, in)))
         return 0;
     while (p->results.n > 0) {
         struct label label = first_label(p);

@@ -25,7 +25,7 @@ struct parsed {
     struct parser     by;
     const struct buf *input; /* where the requests lie */
     struct buf        results;
-    struct buf        texts; /* parsed_room() */
+    struct buf texts; /* for parsed_room(); or requests that were taken out of an outer framing */
 };
 
 void parsed_fini(struct parsed *p);

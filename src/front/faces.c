@@ -25,6 +25,11 @@ void
 face_encode(struct buf *out, const struct faced *f, struct buf scratch[2])
 {
     struct buf *cursor = &scratch[0], *line = &scratch[1];
+    if (f->face == FACE_PAGE) {
+        render(out, STR(","));
+        render_message(out, f->entry, STR(""));
+        return;
+    }
     buf_reset(cursor);
     if (f->entry->live == 0)
         CHECK(cursor_encode(cursor, f->tag, f->stamp, &f->vector) == ERR_OK);

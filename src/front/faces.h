@@ -1,4 +1,4 @@
-/* faces.h - one message as subscribers get it over a JSON socket, as SSE or as NDJSON.
+/* faces.h - one message as subscribers get it over a JSON socket or HTTP.
  *
  * Those bytes depend on nothing but the message and the cursor behind it, so a connection thread
  * can encode them from notes (base/parcel.h).  Gaps and long messages are the fronts' own business.
@@ -16,6 +16,7 @@ enum face {
     FACE_SSE_CHUNKED,
     FACE_NDJSON,
     FACE_NDJSON_CHUNKED,
+    FACE_PAGE, /* of a long poll, behind its first message; it has no cursor */
     /* The MQTT front encodes these four: QoS 0, and neither aliases nor identifiers. */
     FACE_MQTT_3,
     FACE_MQTT_3_AS_PUBLISHED,

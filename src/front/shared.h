@@ -1,4 +1,4 @@
-/* shared.h - bytes that many conns send from the same memory.
+/* shared.h - bytes that many conns send from the same memory, or that another thread encodes.
  *
  * They leave behind what was written to conn_out(), and before what will be.  The leaving() of a
  * front is called for what was written before, and never sees the shared bytes. */
@@ -17,6 +17,11 @@ void conn_write_parcel(struct conn *c, struct parcel *p);
 bool conn_may_write_slice(const struct conn *c, struct str bytes, const void *blob);
 /* `blob` keeps the bytes. */
 void conn_write_slice(struct conn *c, struct str bytes, void *blob);
+/* Where to note what `encode` makes the next bytes of; borrowed until anything else is written.
+ * NULL: the caller writes the bytes. */
+struct parcel *conn_draft(struct conn *c, parcel_encoder *encode);
+/* Do connection threads work at present? */
+bool conn_has_threads(const struct conn *c);
 /* {"messages":[ and this message, for all the polls that it wakes.  The caller drops it. */
 struct parcel *conn_page_start(struct conn *c, const struct entry *e);
 

@@ -13,7 +13,33 @@ struct websocket {
     struct buf             *payload, *out; /* likewise */
     bool                    is_control;    /* the frame that is being read */
     bool                    is_text;       /* there was one: nothing behind it counts */
+    bool                    is_in_message; /* its last frame is still to begin */
+    uint64_t taken_bytes, frames_bytes;    /* given to wslay; of all frames that have begun */
 };
+
+enum { SHORT_MAX = 125, MASK_BYTES = 4 };
+
+/* How many bytes say a length, behind the first two of a frame.  wslay takes no longer form. */
+static size_t
+length_bytes_of(uint64_t payload_bytes)
+{
+    return payload_bytes <= SHORT_MAX ? 0 : payload_bytes <= UINT16_MAX ? 2 : 8;
+}
+
+static uint64_t
+client_frame_bytes(uint64_t payload_bytes)
+{
+    return 2 + length_bytes_of(payload_bytes) + MASK_BYTES + payload_bytes;
+}
+
+static ssize_t
+copy_front(struct str *in, uint8_t *to, size_t n)
+{
+    struct str part = str_cut(*in, 0, n);
+    memcpy(to, part.p, part.n);
+    *in = str_cut(*in, part.n, in->n);
+    return (ssize_t)part.n;
+}
 
 /* ---- what wslay asks for ---- */
 
@@ -26,10 +52,7 @@ give_bytes(wslay_event_context_ptr frames, uint8_t *to, size_t n, int flags, voi
         wslay_event_set_error(frames, WSLAY_ERR_WOULDBLOCK);
         return -1;
     }
-    struct str part = str_cut(w->in, 0, n);
-    memcpy(to, part.p, part.n);
-    w->in = str_cut(w->in, part.n, w->in.n);
-    return (ssize_t)part.n;
+    return copy_front(&w->in, to, n);
 }
 
 static ssize_t
@@ -49,6 +72,9 @@ on_frame(wslay_event_context_ptr frames, const struct wslay_event_on_frame_recv_
 {
     struct websocket *w = websocket;
     w->is_control       = wslay_is_ctrl_frame(frame->opcode);
+    w->frames_bytes += client_frame_bytes(frame->payload_length);
+    if (!w->is_control)
+        w->is_in_message = !frame->fin;
     if (frame->opcode != WSLAY_TEXT_FRAME || w->is_text)
         return;
     w->is_text = true;
@@ -97,9 +123,47 @@ websocket_take(struct websocket *w, struct str in, struct buf *payload, struct b
     w->in      = in;
     w->payload = payload;
     w->out     = out;
+    w->taken_bytes += in.n;
     bool works = wslay_event_recv(w->frames) == 0;
     works      = wslay_event_send(w->frames) == 0 && works; /* also why it does not */
     return works && !w->is_text && wslay_event_want_read(w->frames) ? ERR_OK : ERR_REFUSED;
+}
+
+bool
+websocket_find_next(const struct websocket *w, size_t *rest_bytes)
+{
+    if (w->is_in_message || w->taken_bytes > w->frames_bytes)
+        return false;
+    *rest_bytes = (size_t)(w->frames_bytes - w->taken_bytes);
+    return true;
+}
+
+static ssize_t
+give_input(uint8_t *to, size_t n, int flags, void *in)
+{
+    (void)flags;
+    return ((struct str *)in)->n > 0 ? copy_front(in, to, n) : -1;
+}
+
+size_t
+websocket_open_frames(struct str in, struct buf *payload)
+{
+    static const struct wslay_frame_callbacks callbacks = {.recv_callback = give_input};
+    wslay_frame_context_ptr                   frames;
+    struct wslay_frame_iocb                   frame;
+    size_t                                    used = 0, whole = payload->n;
+    CHECK(wslay_frame_context_init(&frames, &callbacks, &in) == 0);
+    while (wslay_frame_recv(frames, &frame) >= 0 && frame.opcode == WSLAY_BINARY_FRAME &&
+           frame.fin && frame.mask && frame.rsv == 0) {
+        CHECK(buf_add(payload, (struct str){frame.data, frame.data_length}) == ERR_OK);
+        if (payload->n - whole < frame.payload_length)
+            continue;
+        used += client_frame_bytes(frame.payload_length);
+        whole = payload->n;
+    }
+    wslay_frame_context_free(frames);
+    payload->n = whole;
+    return used;
 }
 
 void
@@ -119,9 +183,9 @@ websocket_frame(struct buf *out, size_t at)
 void
 websocket_frame_before(struct buf *out, size_t at, size_t more)
 {
-    enum { HEAD_MAX = 10, SHORT_MAX = 125, TWO_BYTES = 126, EIGHT_BYTES = 127, BINARY_LAST = 0x82 };
+    enum { HEAD_MAX = 10, TWO_BYTES = 126, EIGHT_BYTES = 127, BINARY_LAST = 0x82 };
     size_t   here = out->n - at, n = here + more;
-    size_t   length_bytes   = n <= SHORT_MAX ? 0 : n <= UINT16_MAX ? 2 : 8;
+    size_t   length_bytes   = length_bytes_of(n);
     uint8_t  head[HEAD_MAX] = {BINARY_LAST, n <= SHORT_MAX      ? (uint8_t)n
                                             : length_bytes == 2 ? TWO_BYTES
                                                                 : EIGHT_BYTES};

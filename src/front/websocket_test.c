@@ -1,6 +1,7 @@
 #include "front/websocket.h"
 
 #include "base/mem.h"
+#include "base/prng.h"
 #include "tests/unit.h"
 
 struct fixture {
@@ -60,6 +61,77 @@ payloads_make_a_stream_however_they_are_cut(void **state)
         assert_bytes(&f->payload, STR("abcd"));
         assert_bytes(&f->out, STR("\x8a\x01p"));
     }
+}
+
+static void
+add_random_frame(struct buf *to, struct prng *r, bool *is_in_message)
+{
+    static const size_t  sizes[] = {0, 1, 125, 126, 5000, 65536};
+    static const uint8_t mask[]  = {1, 2, 3, 4};
+    enum { PING = 0x89, LAST = 0x80, BINARY = 2 };
+    bool   is_ping = prng_below(r, 10) == 0;
+    size_t n = sizes[prng_below(r, is_ping ? 3 : prng_below(r, 20) > 0 ? 5 : 6)], begin = to->n;
+    websocket_frame_before(to, begin, n);
+    to->p[begin + 1] |= 0x80;
+    if (is_ping) {
+        to->p[begin] = PING;
+    } else {
+        to->p[begin]   = *is_in_message ? 0 : BINARY;
+        *is_in_message = prng_below(r, 6) == 0;
+        to->p[begin] |= *is_in_message ? 0 : LAST;
+    }
+    assert_int_equal(buf_add(to, (struct str){mask, sizeof mask}), ERR_OK);
+    for (uint8_t byte = (uint8_t)prng_next(r); n > 0; n--, byte++)
+        assert_int_equal(buf_add(to, (struct str){&byte, 1}), ERR_OK);
+}
+
+/* Broken if the stream is another one where a thread opens some of the frames. */
+static void
+frames_may_be_opened_elsewhere(void **state)
+{
+    struct fixture *alone = *state, *helped;
+    struct prng     r     = {5};
+    struct buf      sent;
+    bool            is_in_message = false;
+    size_t          opened        = 0, rest_bytes;
+    open_fixture((void **)&helped);
+    buf_init(&sent, 0);
+    for (int i = 0; i < 2000; i++)
+        add_random_frame(&sent, &r, &is_in_message);
+    assert_int_equal(websocket_take(alone->w, buf_str(&sent), &alone->payload, &alone->out),
+                     ERR_OK);
+    for (size_t at = 0, n; at < sent.n; at += n) {
+        n             = 1 + prng_below(&r, prng_below(&r, 2) ? 8 : 30000);
+        struct str in = str_cut(buf_str(&sent), at, at + n);
+        if (websocket_find_next(helped->w, &rest_bytes) && rest_bytes < in.n) {
+            assert_int_equal(websocket_take(helped->w, str_cut(in, 0, rest_bytes), &helped->payload,
+                                            &helped->out),
+                             ERR_OK);
+            size_t used = websocket_open_frames(str_cut(in, rest_bytes, in.n), &helped->payload);
+            in          = str_cut(in, rest_bytes + used, in.n);
+            opened += used;
+        }
+        assert_int_equal(websocket_take(helped->w, in, &helped->payload, &helped->out), ERR_OK);
+    }
+    assert_bytes(&helped->payload, buf_str(&alone->payload));
+    assert_int_equal(helped->out.n, alone->out.n);
+    assert_true(opened > sent.n / 20);
+    buf_fini(&sent);
+    close_fixture((void **)&helped);
+}
+
+/* Broken if a thread lets a frame pass that has to end the connection. */
+static void
+broken_frames_are_not_opened_elsewhere(void **state)
+{
+    struct fixture  *f        = *state;
+    const struct str broken[] = {STR("\x82\x01"
+                                     "a"),
+                                 STR("\xc2\x81" MASK "a"), STR("\x81\x81" MASK "a"),
+                                 STR("\x80\x81" MASK "a"), STR("\x82\xfe\0\x01" MASK "a")};
+    for (size_t i = 0; i < sizeof broken / sizeof *broken; i++)
+        assert_int_equal(websocket_open_frames(broken[i], &f->payload), 0);
+    assert_int_equal(f->payload.n, 0);
 }
 
 /* Broken if a client's mask stayed on its bytes. */
@@ -167,6 +239,8 @@ main(void)
 #define WITH(test) cmocka_unit_test_setup_teardown(test, open_fixture, close_fixture)
     const struct CMUnitTest tests[] = {
         WITH(payloads_make_a_stream_however_they_are_cut),
+        WITH(frames_may_be_opened_elsewhere),
+        WITH(broken_frames_are_not_opened_elsewhere),
         WITH(masks_are_taken_off),
         WITH(text_ends_it),
         WITH(an_end_is_answered_once),

@@ -125,6 +125,8 @@ sock_free_spares(struct loop *l)
 struct buf *
 sock_out(struct sock *s)
 {
+    if (s->draft)
+        sock_end_draft(s);
     sock_mark_dirty(s);
     if (s->out.cap == 0)
         take_spare(s->loop, &s->out);
@@ -153,7 +155,7 @@ size_t
 sock_pending_bytes(const struct sock *s)
 {
     return s->out.n + s->bulk.n + s->flight.n + s->sourced_bytes + s->lent_bytes +
-           (s->outbox ? s->outbox->bytes : 0);
+           (s->outbox ? s->outbox->bytes : 0) + (s->draft ? parcel_size(s->draft) : 0);
 }
 
 size_t
@@ -404,6 +406,7 @@ on_flushed(struct sock *s)
 static void
 send_pending(struct sock *s)
 {
+    sock_end_draft(s);
     s->is_passed_over = s->task != NULL;
     while (!s->task && !s->writing && (s->state == SOCK_OPEN || s->state == SOCK_FLUSHING)) {
         bool is_ready = !s->tls || tls_is_ready(s->tls);
@@ -558,6 +561,7 @@ on_closed(uv_handle_t *handle)
     buf_fini(&s->bulk_sizes);
     buf_fini(&s->flight);
     outbox_free(s->outbox);
+    parcel_drop(s->draft);
     tls_free(s->tls);
     pool_give(&s->loop->socks, s);
 }

@@ -68,6 +68,10 @@ void sock_write_parcel(struct sock *s, struct parcel *p);
 /* The same with a part of a blob, if sock_takes_slice(); else a copy is better. */
 bool sock_takes_slice(const struct sock *s, struct str bytes, const void *blob);
 void sock_write_slice(struct sock *s, struct str bytes, void *blob);
+/* A draft (base/parcel.h) that takes notes in place of what would be written next, for a connection
+ * thread to encode; leaving() never sees it.  Borrowed until anything else is done with the sock.
+ * NULL: to write the bytes is cheaper, as it is for a calm loop and for the first few of them. */
+struct parcel *sock_draft(struct sock *s, parcel_encoder *encode);
 /* Within bytes(): what a connection thread made of them; NULL: nothing. */
 struct parsed *sock_parsed(const struct sock *s);
 /* What was written leaves before what others wrote, unless some have waited since an earlier turn:

@@ -26,8 +26,9 @@ struct sock {
     struct list               dirty, doomed; /* dirty: in loop.dirty or loop.hastened */
     struct loop_timer         timer;         /* of a dial, a look, a flush, a linger */
     struct buf                out;
-    struct outbox            *outbox;        /* leaves before `sourced`: sock_shared.c; or NULL */
-    struct list               sourced;       /* leaves before `out`: sock_source.c */
+    struct outbox            *outbox;  /* leaves before `sourced`: sock_shared.c; or NULL */
+    struct parcel            *draft;   /* joins the outbox before `out` gets more bytes; or NULL */
+    struct list               sourced; /* leaves before `out`: sock_source.c */
     size_t                    sourced_bytes; /* of it, but for what sources will make */
     struct buf                bulk;          /* frames one after another */
     struct buf                bulk_sizes;    /* uint32_t of each */
@@ -99,6 +100,8 @@ void sock_look_later(struct sock *s);
 void sock_look(struct sock *s);
 
 /* ---- sock_shared.c ---- */
+/* If it has a draft, that takes no more notes. */
+void sock_end_draft(struct sock *s);
 /* Its outbox, with all that is in `out` unless a source comes first. */
 struct outbox *sock_fill_outbox(struct sock *s);
 void           sock_send_outbox(struct sock *s);

@@ -1,12 +1,17 @@
-/* A sock that sends memory which it shares with others.  What was written before such a piece moves
- * into the outbox with it; what is written later stays in `out` until the outbox is sent. */
+/* A sock that sends memory which it shares with other socks, or notes that its connection thread
+ * encodes.  What was written before such a piece moves into the outbox with it; what is written
+ * later stays in `out` until the outbox is sent. */
 #include "io/sock_private.h"
 
-enum { SHARED_BYTES_MIN = 512 }; /* less is copied faster than its references are counted */
+enum {
+    SHARED_BYTES_MIN = 512,      /* less is copied faster than its references are counted */
+    DRAFT_BYTES_MAX  = 64 << 10, /* no further note behind it */
+};
 
 struct outbox *
 sock_fill_outbox(struct sock *s)
 {
+    sock_end_draft(s);
     if (!s->outbox)
         s->outbox = outbox_new();
     if (s->out.n > 0 && !sock_has_source(s)) {
@@ -35,6 +40,35 @@ sock_write_parcel(struct sock *s, struct parcel *p)
     }
     outbox_add_parcel(sock_fill_outbox(s), p);
     sock_mark_dirty(s);
+}
+
+/* A draft follows only another one or many bytes, so writers that take turns make few of them. */
+struct parcel *
+sock_draft(struct sock *s, parcel_encoder *encode)
+{
+    size_t bytes_before = s->draft ? parcel_size(s->draft) : s->out.n;
+    if (s->draft && bytes_before < DRAFT_BYTES_MAX && parcel_is_draft_of(s->draft, encode))
+        return s->draft;
+    if (!threads_are_in_use(s->loop) || s->writing ||
+        !can_share(s, threads_are_eager(s->loop) ? SHARED_BYTES_MIN : bytes_before))
+        return NULL;
+    sock_fill_outbox(s);
+    sock_mark_dirty(s);
+    return s->draft = parcel_draft(encode);
+}
+
+void
+sock_end_draft(struct sock *s)
+{
+    if (!s->draft)
+        return;
+    if (s->writing)
+        (void)parcel_bytes(s->draft);
+    if (!s->outbox)
+        s->outbox = outbox_new();
+    outbox_add_parcel(s->outbox, s->draft);
+    parcel_drop(s->draft);
+    s->draft = NULL;
 }
 
 bool

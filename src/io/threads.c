@@ -251,6 +251,7 @@ threads_free_task(struct loop *l, struct task *e)
     buf_reset(&e->sealed);
     buf_reset(&e->text);
     buf_reset(&e->parsed.results);
+    buf_reset(&e->parsed.texts);
     list_push_back(&all->spare, &e->in_list);
     all->spare_count++;
 }

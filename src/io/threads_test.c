@@ -160,18 +160,21 @@ draft_of(struct str bytes, size_t estimate)
     return p;
 }
 
-/* The same random bytes for all clients, in one of four ways. */
+/* The same random bytes for all clients, in one of five ways. */
 static void
 write_to_all(struct prng *r)
 {
-    size_t   n = 1 + prng_below(r, prng_below(r, 2) ? 2000 : 90000), way = prng_below(r, 4);
+    size_t   n = 1 + prng_below(r, prng_below(r, 2) ? 2000 : 90000), way = prng_below(r, 5);
     uint8_t *blob = blob_new(n + (prng_below(r, 2) ? 0 : 200000));
     for (size_t i = 0; i < n; i++)
         blob[i] = (uint8_t)prng_below(r, 256);
     struct str     bytes = {blob, n};
     struct parcel *p     = way == 0 ? parcel_of(bytes) : draft_of(bytes, 1 + prng_below(r, 2 * n));
     for (struct client *c = lab.client; c < lab.client + CLIENTS; c++) {
-        if (way < 2)
+        struct parcel *own = way == 4 ? sock_draft(c->sock, encode_as_noted) : NULL;
+        if (own)
+            memcpy(parcel_note(own, n, 1 + n / 2, NULL), blob, n);
+        else if (way < 2)
             sock_write_parcel(c->sock, p);
         else if (way == 2 && sock_takes_slice(c->sock, bytes, blob))
             sock_write_slice(c->sock, bytes, blob);

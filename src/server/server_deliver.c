@@ -129,6 +129,18 @@ conn_write_slice(struct conn *c, struct str bytes, void *blob)
     sock_write_slice(c->sock, bytes, blob);
 }
 
+struct parcel *
+conn_draft(struct conn *c, parcel_encoder *encode)
+{
+    return c->server->out.is_recording ? NULL : sock_draft(c->sock, encode);
+}
+
+bool
+conn_has_threads(const struct conn *c)
+{
+    return threads_are_in_use(c->server->loop);
+}
+
 static bool
 is_same_entry(const struct entry *a, const struct entry *b)
 {

@@ -7,6 +7,7 @@
 #include "front/http/hosts.h"
 #include "front/http/http_ahead.h"
 #include "front/http/http_groups.h"
+#include "front/http/http_poll.h"
 #include "front/access.h"
 #include "front/render.h"
 

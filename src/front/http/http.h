@@ -70,27 +70,6 @@ enum http_after { HTTP_AFTER_NONE, HTTP_AFTER_WAITING, HTTP_AFTER_COVERED, HTTP_
 enum http_stage { HTTP_HEAD, HTTP_BODY, HTTP_WHOLE, HTTP_LINES };
 enum http_timer { HTTP_TIMER_NONE, HTTP_TIMER_HEAD, HTTP_TIMER_BODY, HTTP_TIMER_POLL };
 
-enum http_poll_kind { HTTP_POLL_ONCE, HTTP_POLL_SSE, HTTP_POLL_NDJSON };
-
-/* A read that is being carried out. */
-struct http_poll {
-    enum http_poll_kind kind;
-    struct sub         *sub;
-    struct parcel      *start;          /* ONCE: the answer's first message, if that is shared */
-    struct buf          body;           /* ONCE: the rest, up to its last message */
-    struct buf          gaps;           /* ONCE: JSON, comma separated */
-    size_t              room;           /* ONCE: for both */
-    struct long_place   longer;         /* ONCE: of the last message, in `body` */
-    uint32_t            count, limit;   /* of messages */
-    bool                patient, skips; /* wait > 0; skip_rest=1: the rest is counted */
-    uint64_t            skipped;
-    bool                uncovered; /* covered=1, and the cursor is not covered (yet) */
-    bool                settled;   /* the wait for that is over: resume() goes on */
-    bool                hurried;   /* something was found: the rest may take MORE_MS */
-    uint64_t            placed;    /* a stream: hash of the last place said; 0: none yet */
-    struct mono         deadline;
-};
-
 struct http_conn {
     struct buf           in; /* not taken yet */
     size_t               seen;
@@ -162,6 +141,8 @@ struct http_said {
     uint16_t                  status;
     struct str                type, body;
     struct parcel            *start; /* of the body, before `body`; or NULL */
+    struct page_draft        *draft; /* NULL, or messages that belong at draft_at in `body` */
+    size_t                    draft_at;
     const struct http_header *extra; /* HTTP_EXTRA_MAX at most */
     size_t                    extra_count;
     struct str                lines;  /* as in struct http_answer */
@@ -260,16 +241,7 @@ bool   http_lines_are_due(const struct http_conn *h);
 size_t http_lines_kept(const struct http_conn *h);
 void   http_lines_close(struct http_conn *h);
 
-/* ---- poll, and the list of topics ---- */
-
-void http_poll_ready(struct conn *c, struct http_conn *h);
-void http_poll_awaited(struct conn *c, struct http_conn *h, bool reached);
-void http_poll_deadline(struct conn *c, struct http_conn *h);
-void http_poll_resume(struct conn *c, struct http_conn *h);
-void http_poll_close(struct http_conn *h);
-/* Where a client goes on that has all that was pulled; borrowed as http_cursor_text(). */
-bool http_poll_place(struct conn *c, struct http_conn *h, struct str *cursor);
-void http_poll_doubted(struct conn *c, struct http_conn *h); /* the client may be gone */
+/* ---- the list of topics ---- */
 
 void http_topics_begin(struct conn *c, struct http_conn *h, struct str query, struct str form);
 void http_topics_answer(struct conn *c, struct http_conn *h, const struct topic_list *found);
@@ -281,15 +253,6 @@ void http_topics_close(struct http_conn *h);
 void http_latest_answer(struct conn *c, struct http_conn *h, enum err err, const struct entry *e);
 void http_retained_answer(struct conn *c, struct http_conn *h, enum err err,
                           const struct page *page, struct str next);
-
-/* ---- streams: reads without an end ---- */
-
-struct str http_stream_type(enum http_poll_kind kind);
-/* The head, and where it begins. */
-void http_stream_begin(struct conn *c, struct http_conn *h);
-void http_stream_pull(struct conn *c, struct http_conn *h);
-/* Something every 15 s, so that nobody on the way takes the connection for dead. */
-void http_stream_ping(struct conn *c, struct http_conn *h);
 
 /* ---- parameters ---- */
 

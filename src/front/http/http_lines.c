@@ -9,15 +9,14 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "codec/base64.h"
 #include "codec/json.h"
-#include "core/filter.h"
-#include "core/types_expiry.h"
 #include "core/vector.h"
 #include "front/http/http_ahead.h"
 #include "front/http/http_delay.h"
 #include "front/http/http_feature.h"
+#include "front/http/line_object.h"
 #include "front/http/line_simple.h"
+#include "front/receipts.h"
 #include "front/render.h"
 #include "front/work.h"
 
@@ -32,14 +31,6 @@ enum {
 struct line_due {
     struct outcome outcome;
     struct mono    deadline;
-};
-
-/* What a line of JSON says. */
-struct line_read {
-    struct publish_args args;
-    uint32_t            expire_s; /* as the request says; 0: it does not */
-    struct str          after;    /* empty: it is not there */
-    const char         *why;      /* NULL, or what is wrong with it */
 };
 
 /* A long one is read on another thread, which has the input meanwhile. */
@@ -178,20 +169,14 @@ http_lines_begin(struct conn *c, struct http_conn *h, const struct http_request 
 /* ---- answers ---- */
 
 static void
-say(struct conn *c, struct http_conn *h)
-{
-    if (h->as.version_minor > 0)
-        CHECK(http_chunk_write(conn_out(c), buf_str(&h->text)) == ERR_OK);
-    else
-        conn_write(c, buf_str(&h->text));
-}
-
-static void
 say_problem(struct conn *c, struct http_conn *h, const struct http_problem *p, struct mark m)
 {
     buf_reset(&h->text);
     http_problem_text(c, &h->as, &h->text, p, m);
-    say(c, h);
+    if (h->as.version_minor > 0)
+        CHECK(http_chunk_write(conn_out(c), buf_str(&h->text)) == ERR_OK);
+    else
+        conn_write(c, buf_str(&h->text));
 }
 
 /* BUSY: something before it is not answered yet. */
@@ -247,20 +232,18 @@ say_answer(struct conn *c, struct http_conn *h, const struct outcome *o, bool en
         struct http_problem p = http_publish_problem(c, o->err);
         say_problem(c, h, &p, o->mark);
     } else {
-        buf_reset(&h->text);
-        render_receipt(&h->text,
-                       &(struct receipt){
-                           .mark        = o->mark,
-                           .lamport     = o->lamport,
-                           .origin      = o->is_repeated ? server_origin_of(conn_server(c), o->mark)
-                                                         : buf_str(&h->origin),
-                           .cursor      = http_receipt_cursor(c, h, &l->after, l->after_stamp),
-                           .copies      = copies,
-                           .causal      = causal,
-                           .is_repeated = o->is_repeated,
-                           .fewer       = !enough,
-                       });
-        say(c, h);
+        const struct receipt r = {
+            .mark    = o->mark,
+            .lamport = o->lamport,
+            .origin =
+                o->is_repeated ? server_origin_of(conn_server(c), o->mark) : buf_str(&h->origin),
+            .cursor      = http_receipt_cursor(c, h, &l->after, l->after_stamp),
+            .copies      = copies,
+            .causal      = causal,
+            .is_repeated = o->is_repeated,
+            .fewer       = !enough,
+        };
+        receipts_write_line(c, &r, h->as.version_minor > 0, &h->text);
     }
     if (l->next - l->first < due_max(l) / 2 || l->first == l->next)
         http_go_on(c, h);
@@ -355,147 +338,6 @@ http_lines_kept(const struct http_conn *h)
 
 /* ---- one line ---- */
 
-/* Is it fit to stand in a stored "name: value" line? */
-static bool
-is_plain(struct str s, bool name)
-{
-    for (size_t i = 0; i < s.n; i++)
-        if (s.p[i] < ' ' || s.p[i] == 0x7f || (name && (s.p[i] == ':' || s.p[i] == ' ')))
-            return false;
-    return !name || s.n > 0;
-}
-
-static uint8_t *
-text_of(const struct json_value *v, uint8_t *room, struct str *out)
-{
-    *out = (struct str){NULL, 0};
-    if (!v || !json_text(v, room, out))
-        return NULL;
-    return room + (v->escaped ? out->n : 0);
-}
-
-static const char *
-read_meta(struct buf *headers, const struct json_value *meta, uint8_t *room)
-{
-    struct json_members m;
-    struct str          value;
-    const char         *why;
-    if (meta->kind != JSON_KIND_OBJECT)
-        return "\"meta\" must be an object of strings";
-    if (json_parse(meta->raw, &m, &why) != ERR_OK)
-        return why;
-    for (uint32_t i = 0; i < m.count; i++) {
-        struct str name = json_key_text(&m.at[i], room);
-        if (!text_of(&m.at[i].value, room + name.n, &value) || !is_plain(name, true) ||
-            !is_plain(value, false))
-            return "\"meta\" must be an object of strings, without control characters";
-        render(headers, STR("meta-"));
-        render(headers, name);
-        render(headers, STR(": "));
-        render(headers, value);
-        render(headers, STR("\n"));
-    }
-    return NULL;
-}
-
-/* "type" and "encoding", which describe the body. */
-static const char *
-read_described(struct buf *headers, const struct json_members *m, uint8_t **at)
-{
-    const struct str pair[][2] = {{STR("type"), STR("content-type: ")},
-                                  {STR("encoding"), STR("content-encoding: ")}};
-    for (size_t i = 0; i < sizeof pair / sizeof *pair; i++) {
-        const struct json_value *given = json_given(m, pair[i][0]);
-        struct str               value;
-        if (!given)
-            continue;
-        *at = text_of(given, *at, &value);
-        if (!*at || !is_plain(value, false))
-            return "\"type\" and \"encoding\" must be strings without control characters";
-        render(headers, pair[i][1]);
-        render(headers, value);
-        render(headers, STR("\n"));
-    }
-    return NULL;
-}
-
-/* When it expires the line may say itself. */
-static const char *
-read_expiry(struct buf *headers, const struct json_members *m, uint32_t expire_s, uint8_t *room)
-{
-    const struct json_value *given = json_given(m, STR("expire"));
-    struct str               text;
-    uint32_t                 other_s;
-    if (given && (!text_of(given, room, &text) || !expiry_read(text, &expire_s)))
-        return "\"expire\" " EXPIRY_TIMES;
-    bool is_in_meta = expiry_find(buf_str(headers), &other_s);
-    if (given && is_in_meta)
-        return "send \"expire\" or \"message-expiry\" in \"meta\", not both";
-    if (expire_s > 0 && !is_in_meta)
-        expiry_write(headers, expire_s);
-    return NULL;
-}
-
-/* {"topic":..., "body" or "body_base64":..., "type":..., "encoding":..., "meta":{...},
- * "retain":true, "expire":..., "key":..., "after":...}; the body may lie in `scratch`. */
-static const char *
-read_object(const struct server_facts *facts, struct buf *scratch, struct buf *headers,
-            struct str line, struct line_read *read)
-{
-    struct publish_args *args  = &read->args;
-    struct str          *after = &read->after;
-    struct json_members  m;
-    const char          *why;
-    uint8_t             *at;
-    bool                 retains = false;
-    if (json_parse(line, &m, &why) != ERR_OK)
-        return why;
-    buf_reset(scratch);
-    buf_reset(headers);
-    CHECK(buf_room(scratch, 2 * line.n, &at) == ERR_OK);
-
-    const struct json_value *plain  = json_given(&m, STR("body"));
-    const struct json_value *base64 = json_given(&m, STR("body_base64"));
-    at                              = text_of(json_member(&m, STR("topic")), at, &args->topic);
-    if (!at)
-        return "\"topic\" must be a string";
-    if (!plain == !base64 || !(at = text_of(plain ? plain : base64, at, &args->body)))
-        return "\"body\" or \"body_base64\" is missing or not a string: give one of them";
-    if (base64 && base64_decode(args->body, at, &args->body) != ERR_OK)
-        return "\"body_base64\" is not base64 with padding (RFC 4648)";
-    at += base64 ? args->body.n : 0;
-    if (args->body.n > facts->message_bytes)
-        return facts->message_long;
-    args->memory = buf_holds(scratch, args->body) ? scratch : NULL;
-    why          = read_described(headers, &m, &at);
-    if (why)
-        return why;
-    if (json_given(&m, STR("after"))) {
-        at = text_of(json_given(&m, STR("after")), at, after);
-        if (!at || after->n == 0)
-            return "\"after\" must be a cursor, in a string";
-    }
-    if (json_given(&m, STR("key"))) {
-        at = text_of(json_given(&m, STR("key")), at, &args->key);
-        if (!at || args->key.n == 0 || args->key.n > PUBLISH_KEY_BYTES_MAX)
-            return "\"key\" must be a string of 1 to 255 bytes";
-    }
-    why = client_topic_problem(args->topic);
-    if (!why && json_given(&m, STR("meta")))
-        why = read_meta(headers, json_given(&m, STR("meta")), at);
-    if (!why)
-        why = read_expiry(headers, &m, read->expire_s, at);
-    if (!why && json_given(&m, STR("retain")) &&
-        !json_bool(json_given(&m, STR("retain")), &retains))
-        why = "\"retain\" must be true or false";
-    if (retains)
-        render(headers, STR(STANDING_HEADER));
-    if (!why && headers->n > HEADERS_BYTES_MAX)
-        why = "\"type\", \"encoding\" and \"meta\" take more than 16 KiB";
-    args->headers = buf_str(headers);
-    return why;
-}
-
 static void
 drop_reading(struct line_reading *r)
 {
@@ -508,8 +350,8 @@ drop_reading(struct line_reading *r)
 static void
 run_reading(struct work *w)
 {
-    struct line_reading *r    = (struct line_reading *)w;
-    r->read.why               = read_object(&r->facts, &r->room, &r->headers, r->line, &r->read);
+    struct line_reading *r = (struct line_reading *)w;
+    r->read.why            = line_object_read(&r->facts, &r->room, &r->headers, r->line, &r->read);
     struct publish_args *args = &r->read.args;
     if (r->read.why || args->memory || args->body.n <= BATCH_BODY_BYTES_MAX)
         return;
@@ -575,9 +417,9 @@ choose_key(struct http_lines *l, struct publish_args *args)
     args->key = buf_str(&l->key);
 }
 
-/* `line` begins l->in.  False: read_object() has to read it. */
+/* `line` begins l->in.  False: line_object_read() has to read it. */
 static bool
-read_simple(struct conn *c, struct http_lines *l, struct str line, struct publish_args *args)
+read_simple(struct conn *c, struct http_lines *l, struct str line, struct line_read *read)
 {
     struct line_simple simple;
     uint8_t           *room;
@@ -591,9 +433,11 @@ read_simple(struct conn *c, struct http_lines *l, struct str line, struct publis
         if (!line_simple_read(line, room, &simple))
             return false;
     }
-    args->topic   = simple.topic;
-    args->body    = simple.body;
-    args->headers = (struct str){0};
+    read->args.topic   = simple.topic;
+    read->args.body    = simple.body;
+    read->args.headers = simple.headers;
+    read->args.key     = simple.key;
+    read->after        = simple.after;
     return true;
 }
 
@@ -619,8 +463,9 @@ one_line(struct conn *c, struct http_conn *h, struct str line)
     }
     if (l->reading)
         read = l->reading->read;
-    else if (l->objects && !read_simple(c, l, line, &read.args))
-        read.why = read_object(server_facts(conn_server(c)), &l->room, &l->headers, line, &read);
+    else if (l->objects && !read_simple(c, l, line, &read))
+        read.why =
+            line_object_read(server_facts(conn_server(c)), &l->room, &l->headers, line, &read);
     const char *why = read.why;
     choose_key(l, &read.args);
     if (!why && l->objects) {

@@ -1,5 +1,5 @@
 /* GET /topics/{filter}: a subscription that lasts for one answer; GET /topics. */
-#include "front/http/http.h"
+#include "front/http/http_poll.h"
 
 #include "base/blob.h"
 #include "base/check.h"
@@ -17,13 +17,14 @@
 #include <stdio.h>
 
 enum {
-    WAIT_S      = 30,
-    WAIT_S_MAX  = 60,
-    LIMIT       = 1000,
-    LIMIT_MAX   = 10000,
-    SCAN_MS_MAX = 30000,                      /* wait=0: for the disk to be read */
-    MORE_MS     = 100,                        /* for more, once something was found */
-    PAGE_BYTES  = PAGE_BYTES_MAX - (3 << 19), /* no further message after this */
+    WAIT_S          = 30,
+    WAIT_S_MAX      = 60,
+    LIMIT           = 1000,
+    LIMIT_MAX       = 10000,
+    SCAN_MS_MAX     = 30000, /* wait=0: for the disk to be read */
+    UNDRAFTED_COUNT = 4,     /* messages of a page that the loop always writes itself */
+    MORE_MS         = 100,   /* for more, once something was found */
+    PAGE_BYTES      = PAGE_BYTES_MAX - (3 << 19), /* no further message after this */
 };
 
 /* Where parameters stand: in the query, or in a body as of a form, which may be longer. */
@@ -259,8 +260,12 @@ answer(struct conn *c, struct http_conn *h)
     struct http_said   said  = {
            .status = 204, .extra = &extra, .extra_count = cursor.n <= HTTP_CURSOR_HEADER_MAX};
 
-    struct buf page = p->body;
+    struct buf        page  = p->body;
+    struct page_draft draft = p->draft;
     buf_init(&p->body, 0);
+    p->draft      = (struct page_draft){0};
+    said.draft    = draft.notes ? &draft : NULL;
+    said.draft_at = page.n;
     if (p->count > 0 || p->gaps.n > 0 || said.extra_count == 0) {
         said.status = 200;
         said.type   = HTTP_JSON;
@@ -302,9 +307,30 @@ answer_if_caught_up(struct conn *c, struct http_conn *h)
 }
 
 static size_t
-page_bytes(const struct http_poll *p)
+written_bytes(const struct http_poll *p)
 {
     return (p->start ? parcel_size(p->start) : 0) + p->body.n + p->gaps.n;
+}
+
+static size_t
+page_bytes(const struct http_poll *p)
+{
+    return written_bytes(p) + (p->draft.notes ? parcel_size(p->draft.notes) : 0);
+}
+
+/* True: the connection's thread will encode it.  That is not worth it for a short page. */
+static bool
+draft_message(struct conn *c, const struct http_conn *h, const struct entry *e)
+{
+    struct http_poll *p       = h->poll;
+    size_t            written = written_bytes(p);
+    if (!p->draft.notes &&
+        (p->is_undrafted || p->count < UNDRAFTED_COUNT || h->as.head || !conn_has_threads(c)))
+        return false;
+    p->is_undrafted = written >= PAGE_BYTES || !page_draft_add(&p->draft, e, PAGE_BYTES - written);
+    if (p->is_undrafted)
+        page_draft_encode(&p->draft, &p->body);
+    return !p->is_undrafted;
 }
 
 static bool
@@ -312,7 +338,7 @@ is_full(const struct http_poll *p)
 {
     size_t bytes = page_bytes(p);
     return (p->count >= p->limit && !p->skips) || p->longer.body.blob ||
-           (bytes > 0 && bytes >= p->room);
+           written_bytes(p) + p->draft.bytes_max > PAGE_BYTES || (bytes > 0 && bytes >= p->room);
 }
 
 /* What was found is not held back for long while the disk is searched for the rest. */
@@ -348,6 +374,10 @@ pull(struct conn *c, struct http_conn *h)
         }
         if (p->count == 0 && e.body.n >= SHARED_BODY_BYTES && !entry_is_long(&e)) {
             p->start = conn_page_start(c, &e);
+            p->count++;
+            continue;
+        }
+        if (draft_message(c, h, &e)) {
             p->count++;
             continue;
         }
@@ -603,6 +633,7 @@ http_poll_close(struct http_conn *h)
         return;
     blob_drop(h->poll->longer.body.blob);
     parcel_drop(h->poll->start);
+    parcel_drop(h->poll->draft.notes);
     buf_fini(&h->poll->body);
     buf_fini(&h->poll->gaps);
     mem_free(h->poll);

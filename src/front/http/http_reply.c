@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "codec/cursor.h"
 #include "core/vector.h"
+#include "front/http/page_draft.h"
 #include "front/render.h"
 
 #include <string.h>
@@ -78,6 +79,22 @@ write_shared(struct conn *c, struct http_answer *a, const struct http_said *said
     conn_write(c, said->body);
 }
 
+static void
+write_drafted(struct conn *c, struct http_answer *a, const struct http_said *said)
+{
+    const struct str before[2] = {said->start ? parcel_bytes(said->start) : STR(""),
+                                  str_cut(said->body, 0, said->draft_at)};
+    struct buf head;
+    buf_init(&head, 0);
+    a->framing = FRAMING_LENGTH;
+    CHECK(!a->head && http_head_write(&head, a) == ERR_OK);
+    struct parcel *answer = page_draft_answer(said->draft, buf_str(&head), before,
+                                              str_cut(said->body, said->draft_at, said->body.n));
+    conn_write_parcel(c, answer);
+    parcel_drop(answer);
+    buf_fini(&head);
+}
+
 void
 http_write(struct conn *c, const struct http_reply_as *as, const struct http_said *said)
 {
@@ -105,6 +122,8 @@ http_write(struct conn *c, const struct http_reply_as *as, const struct http_sai
     };
     if (said->longer.body.blob)
         write_long(c, &a, said);
+    else if (said->draft)
+        write_drafted(c, &a, said);
     else if (said->start)
         write_shared(c, &a, said);
     else

@@ -4,7 +4,7 @@
  * where it was.  It comes first of all, with each message and each gap, and when only the
  * cursor moved.  Where there is nothing else to say it comes as an event "cursor" with data:
  * many clients forget the id of a block that has none, though the standard keeps it. */
-#include "front/http/http.h"
+#include "front/http/http_poll.h"
 
 #include "base/check.h"
 #include "codec/cursor.h"

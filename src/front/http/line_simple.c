@@ -2,6 +2,7 @@
 
 #include "codec/json_flat.h"
 #include "core/filter.h"
+#include "front/http/line_object.h"
 
 static bool
 read_text(const struct json_members *m, struct str key, struct str line, uint8_t *room,
@@ -15,21 +16,48 @@ bool
 line_simple_read(struct str line, uint8_t *room, struct line_simple *simple)
 {
     struct json_members m;
+    *simple = (struct line_simple){0};
     return line.n > 0 && json_flat(line, &m) == line.n && m.count == 2 &&
            read_text(&m, STR("topic"), line, room, &simple->topic) &&
            read_text(&m, STR("body"), line, room, &simple->body) &&
            !client_topic_problem(simple->topic);
 }
 
+/* All texts are copied to `room`, which has as many bytes as the line. */
+static bool
+read_other(struct str line, uint8_t *room, struct buf scratch[2], struct line_simple *found)
+{
+    static const struct server_facts no_limit = {.message_bytes = BODY_BYTES_MAX,
+                                                 .message_long  = ""};
+    struct line_read                 r        = {0};
+    const struct publish_args       *a        = &r.args;
+    if (!str_starts(line, STR("{")) ||
+        line_object_read(&no_limit, &scratch[0], &scratch[1], line, &r) ||
+        a->topic.n + a->body.n + a->headers.n + a->key.n + r.after.n > line.n)
+        return false;
+    found->topic   = str_copy(&room, a->topic);
+    found->body    = str_copy(&room, a->body);
+    found->headers = str_copy(&room, a->headers);
+    found->key     = str_copy(&room, a->key);
+    found->after   = str_copy(&room, r.after);
+    return true;
+}
+
 void
 line_simple_parse(struct str bytes, struct parsed *p)
 {
-    uint8_t *room = parsed_room(p, bytes.n);
+    uint8_t   *room = parsed_room(p, bytes.n);
+    struct buf scratch[2];
+    buf_init(&scratch[0], 0);
+    buf_init(&scratch[1], 0);
     for (size_t at = 0, end; at < bytes.n; at = end + 1) {
         struct line_simple simple;
         end             = at + str_index(str_cut(bytes, at, bytes.n), '\n');
         struct str line = str_cut(bytes, at, end > at && bytes.p[end - 1] == '\r' ? end - 1 : end);
-        if (line_simple_read(line, room + at, &simple))
+        if (line_simple_read(line, room + at, &simple) ||
+            read_other(line, room + at, scratch, &simple))
             parsed_add(p, line, &simple, sizeof simple);
     }
+    buf_fini(&scratch[0]);
+    buf_fini(&scratch[1]);
 }

@@ -1,7 +1,7 @@
 /* line_simple.h - the most common lines of POST /topics, read in one pass and on any thread.
  *
  * A simple line is a flat object (codec/json_flat.h) with a valid "topic", a "body" and nothing
- * else.  It means exactly what http_lines.c makes of any line. */
+ * else.  It means exactly what line_object_read() makes of it. */
 #ifndef FRONT_HTTP_LINE_SIMPLE_H
 #define FRONT_HTTP_LINE_SIMPLE_H
 
@@ -9,12 +9,14 @@
 
 struct line_simple {
     struct str topic, body;
+    struct str headers, key, after; /* empty in a simple line */
 };
 
 /* `line` is without its end.  The texts are slices of it, or if they had escapes, of `room`, which
  * has as many bytes.  False: it is no simple line. */
 bool line_simple_read(struct str line, uint8_t *room, struct line_simple *simple);
-/* Tries every line, also those that only frame the chunks of a body. */
+/* Tries every line, also those that only frame the chunks of a body.  Objects that are not simple
+ * are read as in a request without Hearsay-Expire, and with no limit on the body. */
 parse_ahead line_simple_parse;
 
 #endif

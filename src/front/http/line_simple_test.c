@@ -50,12 +50,38 @@ lines_are_found_in_chunks(void **state)
     parsed_fini(&p);
 }
 
+/* Broken if a thread loses an option of a line, or hands on a line that has to be refused. */
+static void
+options_are_read_ahead(void **state)
+{
+    (void)state;
+    const struct str one   = STR("{\"topic\":\"a\",\"body_base64\":\"/w==\",\"meta\":{\"k\":\"v\"},"
+                                   "\"key\":\"K\",\"after\":\"C\"}");
+    const struct str wrong = STR("{\"topic\":\"a\",\"body\":\"x\",\"retain\":1}");
+    struct buf       in;
+    struct parsed    p = {.by = {.parse = line_simple_parse}, .input = &in};
+    buf_init(&in, 0);
+    buf_init(&p.texts, 0);
+    buf_init(&p.results, 0);
+    assert_int_equal(buf_addf(&in, "%.*s\n%.*s\n", STR_ARG(one), STR_ARG(wrong)), ERR_OK);
+    line_simple_parse(buf_str(&in), &p);
+
+    struct line_simple got;
+    assert_int_equal(parsed_take(&p, line_simple_parse, buf_str(&in), &got), one.n);
+    assert_true(str_eq(got.body, STR("\xff")) && str_eq(got.headers, STR("meta-k: v\n")));
+    assert_true(str_eq(got.key, STR("K")) && str_eq(got.after, STR("C")));
+    assert_int_equal(p.results.n, 0);
+    buf_fini(&in);
+    parsed_fini(&p);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(other_lines_are_declined),
         cmocka_unit_test(lines_are_found_in_chunks),
+        cmocka_unit_test(options_are_read_ahead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,6 +17,7 @@
 #include "core/vector.h"
 #include "front/access.h"
 #include "front/json/json_simple.h"
+#include "front/receipts.h"
 #include "front/render.h"
 
 #include <string.h>
@@ -205,7 +206,7 @@ front_answer(struct conn *c, uint64_t ref, const struct outcome *o)
         json_trace_refusal(c, d->request, explain(c, o->err));
         render_error(conn_out(c), str_of(explain(c, o->err)), o->mark, json_due_text(j));
     } else if (d->ack)
-        render_ack(conn_out(c), o->mark, o->lamport, (enum causal)d->causal, json_due_text(j));
+        receipts_write_ack(c, o->mark, o->lamport, (enum causal)d->causal, json_due_text(j));
     json_answered(c, j);
 }
 
@@ -510,6 +511,11 @@ take_simple(struct conn *c, struct json_conn *j, struct str in, bool *has_to_wai
         r.ref        = simple.ref;
         r.stamp      = simple.stamp;
         r.ack        = simple.ack;
+        r.retain     = simple.retain;
+        r.expire_s   = simple.expire_s;
+        r.cursor     = simple.after;
+        r.has_cursor = simple.after.n > 0;
+        j->left      = rest.n;
         *has_to_wait = publish(c, j, &r) == ERR_BUSY;
         if (*has_to_wait)
             break;

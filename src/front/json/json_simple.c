@@ -1,10 +1,42 @@
 #include "front/json/json_simple.h"
 
+#include "codec/base64.h"
 #include "codec/json_flat.h"
 #include "core/filter.h"
+#include "core/types_expiry.h"
 #include "front/json/json_request.h"
 
-enum member { TYPE = 1, TOPIC = 2, MESSAGE = 4, STAMP = 8, ACK = 16, REF = 32, OTHER = 64 };
+enum member {
+    TYPE    = 1,
+    TOPIC   = 2,
+    MESSAGE = 4,
+    STAMP   = 8,
+    ACK     = 16,
+    REF     = 32,
+    RETAIN  = 64,
+    EXPIRE  = 128,
+    AFTER   = 256,
+    OTHER   = 512,
+};
+
+/* As read_member(), for those that few publishes have. */
+static enum member
+read_option(const struct json_member *m, uint8_t *room, struct json_simple *p)
+{
+    const struct json_value *v = &m->value;
+    struct str               text;
+    if (str_eq(m->key, STR("retain")))
+        return json_bool(v, &p->retain) ? RETAIN : OTHER;
+    if (v->kind != JSON_KIND_STRING)
+        return OTHER;
+    if (str_eq(m->key, STR("message_base64")))
+        return !v->escaped && base64_decode(v->raw, room, &p->message) == ERR_OK ? MESSAGE : OTHER;
+    if (str_eq(m->key, STR("expire")))
+        return json_text(v, room, &text) && expiry_read(text, &p->expire_s) ? EXPIRE : OTHER;
+    if (str_eq(m->key, STR("after")))
+        return json_text(v, room, &p->after) && p->after.n > 0 ? AFTER : OTHER;
+    return OTHER;
+}
 
 /* Which member it is; OTHER also if its value is wrong.  `room`: for its value. */
 static enum member
@@ -22,7 +54,9 @@ read_member(const struct json_member *m, uint8_t *room, struct json_simple *p)
         return json_u64(v, &p->stamp) ? STAMP : OTHER;
     if (str_eq(m->key, STR("ack")))
         return json_bool(v, &p->ack) ? ACK : OTHER;
-    if (!str_eq(m->key, STR("ref")) || !(is_text || v->kind == JSON_KIND_NUMBER))
+    if (!str_eq(m->key, STR("ref")))
+        return read_option(m, room, p);
+    if (!(is_text || v->kind == JSON_KIND_NUMBER))
         return OTHER;
     p->ref = is_text ? (struct str){v->raw.p - 1, v->raw.n + 2} : v->raw;
     return p->ref.n <= JSON_REF_BYTES_MAX ? REF : OTHER;

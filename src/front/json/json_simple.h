@@ -1,8 +1,8 @@
 /* json_simple.h - the publishes that nearly all clients send, read in one pass and on any thread.
  *
  * A simple publish is a flat object (codec/json_flat.h) that is right in every way, and has no
- * members but "type", "topic", "message", "lamport_timestamp", "ack" and "ref".  It means exactly
- * what json_request_decode() makes of it. */
+ * member twice and none that a publish does not know.  It means exactly what json_request_decode()
+ * makes of it. */
 #ifndef FRONT_JSON_JSON_SIMPLE_H
 #define FRONT_JSON_JSON_SIMPLE_H
 
@@ -13,8 +13,10 @@ enum { JSON_SIMPLE_BYTES_MAX = 64 << 10 }; /* a longer one that is declined woul
 /* As in struct json_request. */
 struct json_simple {
     struct str topic, message, ref;
+    struct str after; /* empty: there is none */
     uint64_t   stamp;
-    bool       ack;
+    uint32_t   expire_s;
+    bool       ack, retain;
 };
 
 /* Its length, with the blanks before it; 0: something else is at the front of `in`.  Texts with

@@ -31,6 +31,16 @@ a_simple_publish_means_what_any_request_does(void **state)
         "\"topic\":7",
         "\"message\":true",
         "\"retain\":true",
+        "\"retain\":1",
+        "\"expire\":\"90s\"",
+        "\"expire\":\"soon\"",
+        "\"expire\":5",
+        "\"after\":\"c\\u0041\"",
+        "\"after\":\"\"",
+        "\"message_base64\":\"/+8A\"",
+        "\"message_base64\":\"\\/+8A\"",
+        "\"message_base64\":\"AB\"",
+        "\"other\":\"x\"",
         "\"type\":\"subscribe\"",
     };
     struct prng r     = {3};
@@ -54,7 +64,9 @@ a_simple_publish_means_what_any_request_does(void **state)
         if (json_simple_read(buf_str(&text), texts, &quick) == 0)
             continue;
         assert_int_equal(json_request_decode(buf_str(&text), &room, &full, &why), ERR_OK);
-        assert_true(full.verb == JSON_VERB_PUBLISH && !full.retain && !full.has_cursor);
+        assert_true(full.verb == JSON_VERB_PUBLISH && quick.retain == full.retain);
+        assert_true(quick.expire_s == full.expire_s && str_eq(quick.after, full.cursor));
+        assert_int_equal(quick.after.n > 0, full.has_cursor);
         assert_true(str_eq(quick.topic, full.topic[0]) && str_eq(quick.message, full.message));
         assert_true(str_eq(quick.ref, full.ref) && quick.stamp == full.stamp);
         assert_int_equal(quick.ack, full.ack);

@@ -1,6 +1,7 @@
 #include "front/mqtt/ahead.h"
 
 #include "front/mqtt/mqtt.h"
+#include "front/websocket.h"
 
 enum { PACKETS_MAX = 1024 }; /* of one read: a result is far longer than the shortest packet */
 
@@ -15,6 +16,18 @@ parse_packets(struct str bytes, struct parsed *p)
         parsed_add(p, str_cut(bytes, 0, used), &packet, sizeof packet);
         bytes = str_cut(bytes, used, bytes.n);
     }
+}
+
+/* The first result is the payload of the frames; the others are the packets in it. */
+static void
+parse_frames(struct str bytes, struct parsed *p)
+{
+    size_t     used    = websocket_open_frames(bytes, &p->texts);
+    struct str payload = buf_str(&p->texts);
+    if (payload.n == 0)
+        return;
+    parsed_add(p, str_cut(bytes, 0, used), &payload, sizeof payload);
+    parse_packets(payload, p);
 }
 
 size_t
@@ -40,10 +53,26 @@ mqtt_parser(const struct conn *c)
     return (struct parser){.parse = parse_packets, .skip_bytes = missing, .version = m->version};
 }
 
+struct parser
+mqtt_web_parser(const struct conn *c)
+{
+    const struct mqtt_conn *m = conn_state(c);
+    size_t                  rest_bytes;
+    if (!m->session || !websocket_find_next(m->web, &rest_bytes))
+        return (struct parser){0};
+    return (struct parser){.parse = parse_frames, .skip_bytes = rest_bytes, .version = m->version};
+}
+
+size_t
+mqtt_parsed_frames(const struct conn *c, struct str in, struct str *payload)
+{
+    return parsed_take(conn_parsed(c), parse_frames, in, payload);
+}
+
 bool
 mqtt_parsed_get(const struct conn *c, struct str in, struct mqtt_packet *p, size_t *used)
 {
     const struct mqtt_conn *m = conn_state(c);
-    *used                     = parsed_take(conn_parsed(c), parse_packets, in, p);
+    *used = parsed_take(conn_parsed(c), m->web ? parse_frames : parse_packets, in, p);
     return *used > 0 && m->session && *used <= mqtt_limits_of(c)->packet_bytes;
 }

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/digits.h"
 #include "base/mem.h"
+#include "front/mqtt/draft.h"
 #include "front/mqtt/mqtt.h"
 #include "front/mqtt/workers.h"
 
@@ -99,7 +100,8 @@ write_publish(struct conn *c, struct mqtt_conn *m, const struct sending *s)
                      mqtt_may_share(m) && conn_may_write_slice(c, sent.payload, s->entry->blob);
     if (mqtt_publish_bytes(m->version, &sent) <= m->bytes_max) {
         sent.is_long |= is_shared; /* its payload is written by itself */
-        mqtt_put_publish(conn_out(c), m->version, &sent);
+        if (sent.is_long || s->qos == 2 || !mqtt_draft_publish(c, &sent, s->entry->blob))
+            mqtt_put_publish(conn_out(c), m->version, &sent);
         if (sent.is_long && s->qos == 2 && !s->is_again)
             mqtt_note_now(m->session); /* it waits for that, as a short one does */
         if (is_shared)

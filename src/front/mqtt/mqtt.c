@@ -415,6 +415,7 @@ const struct front front_mqtt_web = {
     .name      = "mqtt over WebSocket",
     .open      = front_open_web,
     .bytes     = mqtt_web_bytes,
+    .parser    = mqtt_web_parser,
     .may_share = front_may_share,
     .leaving   = mqtt_web_leaving,
     .finishing = mqtt_web_finishing,

@@ -495,8 +495,8 @@ is_waiting(const struct mqtt_session *s)
     return s->is_urgent || !list_is_empty(&s->writing);
 }
 
-static bool
-is_holding(const struct mqtt_conn *m)
+bool
+mqtt_is_holding(const struct mqtt_conn *m)
 {
     return m->session && (m->held.n > 0 || m->joining || is_waiting(m->session));
 }
@@ -504,7 +504,7 @@ is_holding(const struct mqtt_conn *m)
 bool
 mqtt_may_share(const struct mqtt_conn *m)
 {
-    return !m->web && !is_holding(m);
+    return !m->web && !mqtt_is_holding(m);
 }
 
 void
@@ -512,7 +512,7 @@ mqtt_hold(struct conn *c, struct mqtt_conn *m)
 {
     struct buf *out  = conn_out(c);
     size_t      from = m->web_framed + m->free;
-    if (!is_holding(m) || out->n == from)
+    if (!mqtt_is_holding(m) || out->n == from)
         return;
     CHECK(buf_add(&m->held, str_cut(buf_str(out), from, out->n)) == ERR_OK);
     out->n = from;
@@ -522,7 +522,7 @@ mqtt_hold(struct conn *c, struct mqtt_conn *m)
 void
 mqtt_write_long(struct conn *c, struct mqtt_conn *m, const struct long_body *body)
 {
-    if (!is_holding(m)) {
+    if (!mqtt_is_holding(m)) {
         conn_write_long(c, body);
         return;
     }

@@ -123,6 +123,8 @@ struct str mqtt_note_take_text(struct str *from);
 /* Moves what may not leave yet from the conn's output to m->held: it waits for a note, or for the
  * session's filters. */
 void mqtt_hold(struct conn *c, struct mqtt_conn *m);
+/* Would what is written now be held? */
+bool mqtt_is_holding(const struct mqtt_conn *m);
 /* May shared bytes (front/shared.h) leave now?  Not while packets are held, nor in frames. */
 bool mqtt_may_share(const struct mqtt_conn *m);
 /* All filters are there. */

@@ -254,6 +254,16 @@ mqtt_sys_count_sent(struct mqtt_home *h, uint8_t version, struct str packets)
 }
 
 void
+mqtt_sys_count_publish(struct mqtt_home *h, size_t bytes, size_t body_bytes)
+{
+    struct mqtt_traffic *t = &h->sys.traffic;
+    t->bytes_sent += bytes;
+    t->messages_sent++;
+    t->publishes_sent++;
+    t->publish_bytes_sent += body_bytes;
+}
+
+void
 mqtt_sys_count_run(struct mqtt_home *h, uint8_t version, struct run *run)
 {
     struct mqtt_traffic *t = &h->sys.traffic;

@@ -40,6 +40,8 @@ void mqtt_sys_init(struct mqtt_home *h);
 void mqtt_sys_subscribe(struct mqtt_session *s, struct str filter, bool wants_retained);
 /* Packets that are about to leave. */
 void mqtt_sys_count_sent(struct mqtt_home *h, uint8_t version, struct str packets);
+/* The same of one PUBLISH that is not encoded yet. */
+void mqtt_sys_count_publish(struct mqtt_home *h, size_t bytes, size_t body_bytes);
 /* The same of a run, whose packets are counted only for the first client. */
 void mqtt_sys_count_run(struct mqtt_home *h, uint8_t version, struct run *run);
 

@@ -4,6 +4,7 @@
 #include "front/mqtt/mqtt.h"
 
 #include "base/varint.h"
+#include "front/mqtt/ahead.h"
 #include "front/websocket.h"
 
 static void
@@ -28,8 +29,8 @@ frame(struct conn *c, struct mqtt_conn *m)
     m->free = 0;
 }
 
-enum err
-mqtt_web_bytes(struct conn *c, struct str s)
+static enum err
+take_frames(struct conn *c, struct str s)
 {
     struct mqtt_conn *m       = conn_state(c);
     struct buf       *payload = &mqtt_home_of(c)->payload, answers;
@@ -44,6 +45,23 @@ mqtt_web_bytes(struct conn *c, struct str s)
     }
     buf_fini(&answers);
     return e != ERR_OK ? e : end;
+}
+
+/* The rest of a frame, those that a connection thread has opened, and what follows them. */
+enum err
+mqtt_web_bytes(struct conn *c, struct str s)
+{
+    const struct mqtt_conn *m = conn_state(c);
+    struct str              payload;
+    size_t                  rest_bytes;
+    if (!conn_parsed(c) || !websocket_find_next(m->web, &rest_bytes) || rest_bytes >= s.n)
+        return take_frames(c, s);
+    enum err e  = rest_bytes > 0 ? take_frames(c, str_cut(s, 0, rest_bytes)) : ERR_OK;
+    s           = str_cut(s, rest_bytes, s.n);
+    size_t used = e == ERR_OK ? mqtt_parsed_frames(c, s, &payload) : 0;
+    if (used > 0)
+        e = mqtt_take(c, payload);
+    return e == ERR_OK && used < s.n ? take_frames(c, str_cut(s, used, s.n)) : e;
 }
 
 void

@@ -1,0 +1,93 @@
+#include "front/receipts.h"
+
+#include "codec/http_write.h"
+#include "front/front.h"
+#include "front/shared.h"
+
+enum { ACK_BYTES = 90, LINE_BYTES = 130 }; /* roughly, without their texts */
+
+/* ---- JSON sockets ---- */
+
+/* The ref follows. */
+struct ack_note {
+    struct mark mark;
+    uint64_t    lamport;
+    enum causal causal;
+    uint32_t    ref_bytes;
+};
+
+static void
+encode_acks(struct str notes, struct buf *out)
+{
+    while (notes.n > 0) {
+        struct ack_note n;
+        memcpy(&n, notes.p, sizeof n);
+        size_t end = sizeof n + n.ref_bytes;
+        render_ack(out, n.mark, n.lamport, n.causal, str_cut(notes, sizeof n, end));
+        notes = str_cut(notes, end, notes.n);
+    }
+}
+
+void
+receipts_write_ack(struct conn *c, struct mark m, uint64_t lamport, enum causal causal,
+                   struct str ref)
+{
+    struct parcel *draft = conn_draft(c, encode_acks);
+    if (!draft) {
+        render_ack(conn_out(c), m, lamport, causal, ref);
+        return;
+    }
+    const struct ack_note n  = {m, lamport, causal, (uint32_t)ref.n};
+    uint8_t              *at = parcel_note(draft, sizeof n + ref.n, ACK_BYTES + ref.n, NULL);
+    str_copy(&at, (struct str){(const uint8_t *)&n, sizeof n});
+    str_copy(&at, ref);
+}
+
+/* ---- NDJSON ---- */
+
+/* The origin and the cursor follow. */
+struct line_note {
+    struct receipt receipt;
+    bool           is_chunked;
+};
+
+static void
+encode_line(struct buf *out, const struct receipt *r, bool is_chunked, struct buf *scratch)
+{
+    buf_reset(scratch);
+    render_receipt(is_chunked ? scratch : out, r);
+    CHECK(http_chunk_write(out, buf_str(scratch)) == ERR_OK);
+}
+
+static void
+encode_lines(struct str notes, struct buf *out)
+{
+    struct buf scratch;
+    buf_init(&scratch, 0);
+    while (notes.n > 0) {
+        struct line_note n;
+        struct receipt  *r = &n.receipt;
+        memcpy(&n, notes.p, sizeof n);
+        r->origin.p = notes.p + sizeof n;
+        r->cursor.p = r->origin.p + r->origin.n;
+        encode_line(out, r, n.is_chunked, &scratch);
+        notes = str_cut(notes, sizeof n + r->origin.n + r->cursor.n, notes.n);
+    }
+    buf_fini(&scratch);
+}
+
+void
+receipts_write_line(struct conn *c, const struct receipt *r, bool is_chunked, struct buf *scratch)
+{
+    struct parcel *draft = conn_draft(c, encode_lines);
+    if (!draft) {
+        encode_line(conn_out(c), r, is_chunked, scratch);
+        return;
+    }
+    const struct line_note n          = {*r, is_chunked};
+    size_t                 text_bytes = r->origin.n + r->cursor.n;
+    uint8_t *at = parcel_note(draft, sizeof n + text_bytes, LINE_BYTES + text_bytes, NULL);
+    str_copy(&at, (struct str){(const uint8_t *)&n, sizeof n});
+    str_copy(&at, r->origin);
+    str_copy(&at, r->cursor);
+}
