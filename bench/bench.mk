@@ -8,7 +8,7 @@ SOAK  ?=
 PARTS ?=
 # The T of make fuzz has a default of its own.
 SOAK_T = $(if $(filter command environment,$(firstword $(origin T))),$(T),30m)
-$(addprefix $(BUILD)/bench/,lagging sink): %: %.o $(BUILD)/libload.a
+$(addprefix $(BUILD)/bench/,bare lagging sink): %: %.o $(BUILD)/libload.a
 	$(CC) $(LDFLAGS) -o $@ $^
 DRIVERS = $(patsubst %.c,$(BUILD)/%.o,$(wildcard bench/driver*.c)) $(BUILD)/libload.a
 $(BUILD)/bench/generator: $(BUILD)/bench/generator.o $(DRIVERS)
@@ -34,7 +34,7 @@ bench: $(BUILD)/hearsay $(patsubst %,$(BUILD)/bench/%,generator history lagging 
 	bench/run --build $(BUILD) $(BENCH)
 
 #   make bench-peers           beside other brokers; ROUNDS and SECONDS from the environment
-bench-peers: $(BUILD)/hearsay $(patsubst %,$(BUILD)/bench/%,generator append sink history match workers)
+bench-peers: $(BUILD)/hearsay $(patsubst %,$(BUILD)/bench/%,generator append bare sink history match workers)
 	bench/peers --build $(BUILD) $(BENCH)
 
 #   make bench-access          what TLS, logins and rules cost

@@ -25,6 +25,7 @@ enum {
      * programs use as well, that pays only if the threads really get so much.  If not, they rest.
      */
     PAYING_PERCENT = 135,
+    BURST_PERCENT  = 110, /* the same for sends, which are cheap to hand over */
     REST_MS_MIN    = 200,
     REST_MS_MAX    = 3200,
 };
@@ -43,11 +44,16 @@ struct thread {
     bool                   has_failed; /* to start */
 };
 
+struct rest {
+    uint32_t    ms; /* the last one */
+    struct mono ends;
+};
+
 struct threads {
-    struct loop          *loop;
-    bool                  is_eager, is_busy, has_gathered, has_few_cores;
-    uint32_t              rest_ms; /* the last one */
-    struct mono           rest_ends;
+    struct loop *loop;
+    bool         is_eager, is_busy, has_gathered, has_few_cores, expects_burst;
+    /* Bursts of sends have their own rest: threads may pay off there, and not for other work. */
+    struct rest           rest, burst_rest, *on_trial;
     struct list           returned, spare;
     uint32_t              alive, spare_count;
     struct threads_counts counts;
@@ -322,8 +328,24 @@ threads_return_again(struct loop *l, struct task *e)
     loop_again(l);
 }
 
+void
+threads_expect_burst(struct loop *l)
+{
+    if (l->threads)
+        l->threads->expects_burst = true;
+}
+
+static void
+begin_rest(struct rest *r, struct mono now)
+{
+    r->ms   = r->ms == 0 ? REST_MS_MIN : 2 * r->ms;
+    r->ms   = r->ms < REST_MS_MAX ? r->ms : REST_MS_MAX;
+    r->ends = mono_after(now, r->ms);
+}
+
 /* A loop that shares its core with other programs does not get that much of it, and then one more
- * thread would only be in the way. */
+ * thread would only be in the way.  But for a burst of sends, the loop tries the threads at once.
+ */
 void
 threads_judge_load(struct loop *l)
 {
@@ -331,20 +353,24 @@ threads_judge_load(struct loop *l)
     if (!all || all->count == 0)
         return;
     uint64_t window_ms = mono_since(loop_now(l), all->window_began);
-    if (window_ms < WINDOW_MS)
+    bool     is_burst =
+        !all->is_busy && all->expects_burst && mono_reached(loop_now(l), all->burst_rest.ends);
+    all->expects_burst = false;
+    if (window_ms < WINDOW_MS && !is_burst)
         return;
     uint64_t busy_us = own_busy_us() + all->counts.busy_us;
-    uint64_t percent = (busy_us - all->window_busy_us) / 10 / window_ms;
+    uint64_t percent = is_burst ? 0 : (busy_us - all->window_busy_us) / 10 / window_ms;
     if (!all->is_busy) {
-        all->is_busy = percent >= BUSY_PERCENT && mono_reached(loop_now(l), all->rest_ends);
-    } else if (!all->has_few_cores || percent >= PAYING_PERCENT) {
-        all->is_busy = percent >= CALM_PERCENT;
-        all->rest_ms = 0;
+        all->on_trial = is_burst ? &all->burst_rest : &all->rest;
+        all->is_busy =
+            is_burst || (percent >= BUSY_PERCENT && mono_reached(loop_now(l), all->rest.ends));
+    } else if (!all->has_few_cores ||
+               percent >= (all->on_trial == &all->burst_rest ? BURST_PERCENT : PAYING_PERCENT)) {
+        all->is_busy      = percent >= CALM_PERCENT;
+        all->on_trial->ms = 0;
     } else {
-        all->is_busy   = false;
-        all->rest_ms   = all->rest_ms == 0 ? REST_MS_MIN : 2 * all->rest_ms;
-        all->rest_ms   = all->rest_ms < REST_MS_MAX ? all->rest_ms : REST_MS_MAX;
-        all->rest_ends = mono_after(loop_now(l), all->rest_ms);
+        all->is_busy = false;
+        begin_rest(all->on_trial, loop_now(l));
     }
     all->window_began   = loop_now(l);
     all->window_busy_us = busy_us;

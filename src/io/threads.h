@@ -47,6 +47,9 @@ struct threads_counts {
 uint32_t threads_default_count(void);
 /* Once, before the loop runs.  `is_eager`: they get tasks even if the loop is not busy. */
 void threads_open(struct loop *l, uint32_t count, bool is_eager);
+/* More sockets have something to send than a turn has time for: the threads need not wait until the
+ * load is measured. */
+void threads_expect_burst(struct loop *l);
 /* Does the loop hand work to them at present? */
 bool                  threads_are_in_use(const struct loop *l);
 struct threads_counts threads_counts(const struct loop *l);

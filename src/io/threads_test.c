@@ -324,6 +324,19 @@ a_calm_loop_works_alone(void **state)
     close_lab();
 }
 
+/* Broken if thousands of clients that one message wakes wait until the load has been measured. */
+static void
+a_burst_gets_the_threads_at_once(void **state)
+{
+    (void)state;
+    open_lab(2, false);
+    threads_expect_burst(lab.loop);
+    turn();
+    assert_true(threads_are_in_use(lab.loop));
+    UNTIL(!threads_are_in_use(lab.loop), usleep(2000))
+    close_lab();
+}
+
 /* Broken if a process that may start no more threads ends at its first peak of load. */
 static void
 without_threads_the_loop_does_the_work(void **state)
@@ -355,6 +368,7 @@ main(void)
         cmocka_unit_test(reads_keep_their_order_across_pauses),
         cmocka_unit_test(what_is_away_leaves_before_the_end),
         cmocka_unit_test(a_calm_loop_works_alone),
+        cmocka_unit_test(a_burst_gets_the_threads_at_once),
         cmocka_unit_test(without_threads_the_loop_does_the_work),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -24,6 +24,7 @@ enum {
     ROUNDS_MAX   = 8,   /* of a turn; then sockets get their chance first */
     SHARE_US     = 700, /* of a turn, for all that its end does; see io/turns.h */
     HASTENED_MAX = 16,  /* deliveries that leave before receipts: each takes the time of a send */
+    BURST_MIN    = 64,  /* subscribers that were served in a turn which had no time for all */
     LARGE_BLOCK_BYTES = 320 << 10,
     FREE_HEAP_BYTES   = 8 << 20,
     LATE_TURNS_MAX = 500, /* without a break, that publishers of live topics wait for deliveries */
@@ -212,8 +213,11 @@ deliver(struct server *s)
             list_is_empty(&sub->parked))
             deliver_to(sub);
     }
-    if (!has_time(s, 0) && s->engine->has_live(s, 0))
-        s->live_is_late = true;
+    if (has_time(s, 0))
+        return;
+    s->live_is_late |= s->engine->has_live(s, 0);
+    if (s->hastened >= BURST_MIN)
+        threads_expect_burst(s->loop);
 }
 
 static void stop_if_drained(struct server *s);
