@@ -25,8 +25,8 @@ typedef bool group_given(struct conn *c, uint64_t group, const struct entry *e, 
  * conn ends.  Not while it waits for some of this group already. */
 void server_group_wait(struct conn *c, struct group *g, uint32_t want, bool is_bound,
                        group_given *given);
-/* It waits no more; group 0: for the only one.  False: messages are on their way, and are given
- * soon. */
+/* It waits no more; group 0: for the only one.  False: messages are or may be on their way;
+ * ask again soon. */
 bool server_group_leave(struct conn *c, uint64_t group);
 bool server_group_awaits(const struct conn *c, const struct group *g);
 /* Its client, which is gone, never saw what given() brought since then. */

@@ -22,7 +22,8 @@ MUST_USE enum err websocket_take(struct websocket *w, struct str in, struct buf 
  * where. */
 bool websocket_find_next(const struct websocket *w, size_t *rest_bytes);
 /* On any thread, where a message begins.  Appends the payloads of the whole, binary messages of one
- * frame each at the front of `in`, and returns their length.  websocket_take() skips those. */
+ * frame each at the front of `in`, and returns their length.  The caller keeps those bytes from
+ * websocket_take(). */
 size_t websocket_open_frames(struct str in, struct buf *payload);
 /* Make one frame of what stands in `out` from `at` on. */
 void websocket_frame(struct buf *out, size_t at);

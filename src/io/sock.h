@@ -112,7 +112,7 @@ void sock_send_ahead(struct sock *s, struct str next);
 /* Has the other side ended its half, even if ended() is still to come? */
 bool sock_is_hung_up(const struct sock *s);
 /* Finds out within a round trip whether it still listens: doubted() comes at once, and then
- * present() when its system has acknowledged all that was sent, or closed(). */
+ * present() when its system has acknowledged what was sent, or closed(). */
 void sock_probe(struct sock *s);
 
 /* The other side speaks TLS: `first` is what came of it, and bytes() gets what it says.  Once, from

@@ -8,13 +8,15 @@
 #include "io/sock_private.h"
 
 #include <linux/sockios.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/ioctl.h>
 
 enum {
     LOOK_MS         = 1000,
     LOOKS_PER_DOUBT = 7,
-    PROBE_MS_MIN    = 4, /* until the first look at a probe; it doubles up to LOOK_MS */
+    BLUR_MS         = 20, /* of the kernel's clock and the loop's together */
+    PROBE_MS_MIN    = 4,  /* until the first look at a probe; it doubles up to LOOK_MS */
 };
 
 static void
@@ -47,11 +49,18 @@ sock_probe(struct sock *s)
     look_after(s, 0);
 }
 
+/* All that was sent is acknowledged; or, where more is sent all the time, something since. */
 static bool
-is_all_acknowledged(const struct sock *s)
+has_answered(const struct sock *s)
 {
-    int held = 0;
-    return sock_pending_bytes(s) == 0 && ioctl(s->fd, SIOCOUTQ, &held) == 0 && held == 0;
+    int             held = 0;
+    struct tcp_info info;
+    socklen_t       info_bytes = sizeof info;
+    if (sock_pending_bytes(s) == 0 && ioctl(s->fd, SIOCOUTQ, &held) == 0 && held == 0)
+        return true;
+    return getsockopt(s->fd, IPPROTO_TCP, TCP_INFO, &info, &info_bytes) == 0 &&
+           (uint64_t)info.tcpi_last_ack_recv + BLUR_MS <
+               mono_since(loop_now(s->loop), s->probed_at);
 }
 
 static void
@@ -60,10 +69,11 @@ go_on_probing(struct sock *s)
     if (s->probe_ms == 0 && s->task) { /* nothing can be sent now */
         look_after(s, 1);
     } else if (s->probe_ms == 0) {
-        s->probe_ms = PROBE_MS_MIN;
+        s->probe_ms  = PROBE_MS_MIN;
+        s->probed_at = loop_now(s->loop);
         look_after(s, s->probe_ms);
         s->events->doubted(s->ctx);
-    } else if (!is_all_acknowledged(s)) {
+    } else if (!has_answered(s)) {
         s->probe_ms = s->probe_ms < LOOK_MS / 2 ? (uint16_t)(2 * s->probe_ms) : LOOK_MS;
         look_after(s, s->probe_ms);
     } else {

@@ -48,10 +48,11 @@ struct sock {
     size_t                    ahead; /* of what is written next, so many bytes have left */
 
     /* sock_look.c */
-    uint8_t  looks;      /* since it was read last */
-    bool     is_hung_up; /* the poller has reported its end, perhaps behind unread bytes */
-    bool     is_probed;
-    uint16_t probe_ms; /* between two looks; 0: the probe is not sent yet */
+    uint8_t     looks;      /* since it was read last */
+    bool        is_hung_up; /* the poller has reported its end, perhaps behind unread bytes */
+    bool        is_probed;
+    uint16_t    probe_ms; /* between two looks; 0: the probe is not sent yet */
+    struct mono probed_at;
 
     /* sock_task.c */
     struct task *task;           /* NULL: none is away */

@@ -14,6 +14,8 @@
 enum {
     RUN_MAX  = 256,  /* messages of one reader */
     RUN_SPAN = 1000, /* ... and so far apart at the most */
+    DOUBT_MS = 2000, /* that a worker's wait is extended until its client proves to be there, */
+    TRUST_MS = 200,  /* ... and from then on */
 };
 
 /* A conn that waits for messages of a group. */
@@ -28,6 +30,7 @@ struct shift {
     bool          is_whole;   /* the client sees none before all are there */
     bool          is_doubted; /* it stands outside of the queue: server_group_doubt() */
     struct mono   since;
+    struct mono   stays_until; /* its wait does not end before: a doubt has cost it time */
     group_given  *given;
 };
 
@@ -124,6 +127,8 @@ give(struct server *s, struct reader *r, struct wanted *w, const struct entry *e
         if (shift && shift->left == 1 && !shift->has_given) { /* it waits for another one */
             shift->left = 0;
             group_wait(groups_by_id(server_groups(s), r->group), r->worker, shift->want);
+            if (sock_is_hung_up(shift->conn->sock))
+                server_group_doubt(shift->conn);
             return;
         }
     } else if (!shift || shift->is_full) {
@@ -337,8 +342,11 @@ server_group_doubt(struct conn *c)
             continue;
         group_wait_over(g, pool_handle(c));
         shift->is_doubted = true;
-        sock_probe(c->sock);
         server_groups_wake(c->server);
+        if (!c->front->doubted) /* it cannot ask, and closes such a conn anyway */
+            continue;
+        shift->stays_until = mono_after(server_now(c->server), DOUBT_MS);
+        sock_probe(c->sock);
     }
 }
 
@@ -347,7 +355,8 @@ server_group_trust(struct conn *c)
 {
     for (struct shift *shift = c->shift; shift; shift = shift->next)
         if (shift->is_doubted) {
-            shift->is_doubted = false;
+            shift->is_doubted  = false;
+            shift->stays_until = mono_after(server_now(c->server), TRUST_MS);
             queue_shift(shift);
             server_groups_wake(c->server);
         }
@@ -369,7 +378,7 @@ bool
 server_group_leave(struct conn *c, uint64_t group)
 {
     struct shift *shift = find_shift(c, group);
-    if (shift && shift->left > 0)
+    if (shift && (shift->left > 0 || !mono_reached(server_now(c->server), shift->stays_until)))
         return false;
     if (shift)
         take_shift(shift);

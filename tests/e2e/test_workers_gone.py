@@ -87,3 +87,29 @@ def test_a_worker_that_closes_only_its_sending_side_gets_its_message(cluster):
         sock = ask(broker, kind, wait=1)
         sock.shutdown(socket.SHUT_WR)
         assert [m["attempt"] for m in answer_of(sock)["messages"]] == [1]
+
+
+def test_half_closed_workers_on_a_slow_link(broker):
+    # Broken if a worker got nothing because its machine acknowledges late, or is never up to date.
+    start_group(broker, retry="1h")
+    for _ in range(100):
+        broker.publish("other", "x" * 100_000)
+    page = b"GET /topics/other?cursor=earliest&limit=3 HTTP/1.1\r\nHost: localhost\r\n\r\n"
+    history = b'{"type":"subscribe","topic":"other","cursor":"earliest"}\n'
+    for request, stall_s in (page + TAKES["http"] % 0, 0.5), (history + TAKES["json"] % 60, 0):
+        broker.publish("t/a", "work")
+        with socket.socket() as sock:
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
+            sock.settimeout(10)
+            sock.connect((broker.ip, broker.port))
+            broker.pause()
+            sock.sendall(request)
+            sock.shutdown(socket.SHUT_WR)
+            broker.resume()
+            harness.pause(stall_s)
+            got = b""
+            while b'"attempt":1' not in got[-40_000:]:
+                more = sock.recv(16384)
+                assert more and len(got) < 9_000_000
+                got += more
+                harness.pause(0.002)

@@ -619,9 +619,9 @@ static void
 front_ousted(struct conn *c)
 {
     struct http_conn *h = conn_state(c);
-    if (h->group || (h->poll && h->poll->kind == HTTP_POLL_ONCE))
+    if ((h->group && !conn_has_ended(c)) || (h->poll && h->poll->kind == HTTP_POLL_ONCE))
         http_poll_deadline(c, h);
-    else if (h->poll || h->lines)
+    else if (h->group || h->poll || h->lines)
         conn_finish(c);
 }
 

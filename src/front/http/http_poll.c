@@ -327,7 +327,7 @@ draft_message(struct conn *c, const struct http_conn *h, const struct entry *e)
     if (!p->draft.notes &&
         (p->is_undrafted || p->count < UNDRAFTED_COUNT || h->as.head || !conn_has_threads(c)))
         return false;
-    p->is_undrafted = written >= PAGE_BYTES || !page_draft_add(&p->draft, e, PAGE_BYTES - written);
+    p->is_undrafted = written >= p->room || !page_draft_add(&p->draft, e, p->room - written);
     if (p->is_undrafted)
         page_draft_encode(&p->draft, &p->body);
     return !p->is_undrafted;
