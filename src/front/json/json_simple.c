@@ -19,8 +19,8 @@ enum member {
     OTHER   = 512,
 };
 
-/* As read_member(), for those that few publishes have. */
-static enum member
+/* As read_member(), for those that few publishes have.  Inlined, it would slow the others. */
+__attribute__((noinline)) static enum member
 read_option(const struct json_member *m, uint8_t *room, struct json_simple *p)
 {
     const struct json_value *v = &m->value;
