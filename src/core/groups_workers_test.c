@@ -33,10 +33,10 @@ make_groups(void)
 }
 
 static void
-define(struct groups *gs, bool ends)
+define(struct groups *gs, struct str name, bool ends)
 {
     const struct group_made made = {
-        .name = STR("g"), .filter = STR("t/#"), .options = {1000, 0, 3, 10}, .ends = ends};
+        .name = name, .filter = STR("t/#"), .options = {1000, 0, 3, 10}, .ends = ends};
     struct buf headers, body;
     buf_init(&headers, 0);
     buf_init(&body, 0);
@@ -47,7 +47,7 @@ define(struct groups *gs, bool ends)
 static struct group *
 make_group(struct groups *gs)
 {
-    define(gs, false);
+    define(gs, STR("g"), false);
     return groups_find(gs, STR("g"));
 }
 
@@ -134,7 +134,7 @@ who_waits_is_told_of_the_end(void **state)
     (void)state;
     struct group *g = make_group(gs);
     group_wait(g, 11, 1);
-    define(gs, true);
+    define(gs, STR("g"), true);
     assert_true(groups_act(gs, &act) && act.kind == GROUP_OVER && act.worker == 11);
     buf_fini(&act.text);
     assert_false(groups_act(gs, &act));
@@ -163,6 +163,39 @@ what_was_never_seen_goes_back(void **state)
     assert_true(group_holder(g, (struct mark){8, 2}, &hand));
     assert_false(group_holder(g, (struct mark){8, 3}, &hand));
     assert_true(list_is_empty(&g->ends));
+    drop_acts(gs);
+    groups_free(gs);
+}
+
+/* Broken if a worker that leaves took along another worker's message, or stayed in some group. */
+static void
+a_worker_leaves_all_its_groups(void **state)
+{
+    struct groups    *gs = make_groups();
+    struct group     *g  = make_group(gs);
+    struct group_hand hand;
+    (void)state;
+    define(gs, STR("other"), false);
+    struct group *other   = groups_find(gs, STR("other"));
+    g->options.per_worker = 2;
+    group_wait(g, 12, 2);
+    grant(g, 1, 2);
+    group_wait(g, 12, 1); /* it is at its limit */
+    group_wait(g, 11, 1);
+    grant(g, 3, 1);
+    group_wait(other, 11, 1);
+    assert_true(group_waits(other, 11) && !group_waits(g, 11));
+    group_wait(g, 11, 1);
+    group_take_back(g, 13, gs->now); /* it has nothing */
+    group_take_back(g, 11, gs->now);
+    assert_int_equal(g->free, 1);
+    groups_worker_left(gs, 11, gs->now);
+    assert_false(group_waits(other, 11) || group_waits(g, 11));
+    assert_true(group_holder(g, (struct mark){8, 1}, &hand) && list_is_empty(&g->ends));
+    group_wait(g, 11, 1);
+    grant(g, 3, 1);
+    groups_worker_left(gs, 12, gs->now);
+    assert_false(group_item(g, (struct mark){8, 3})->is_ending);
     drop_acts(gs);
     groups_free(gs);
 }
@@ -349,6 +382,7 @@ main(void)
         cmocka_unit_test(who_has_what_is_listed),
         cmocka_unit_test(who_waits_is_told_of_the_end),
         cmocka_unit_test(what_was_never_seen_goes_back),
+        cmocka_unit_test(a_worker_leaves_all_its_groups),
         cmocka_unit_test(a_full_disk_keeps_no_messages),
         cmocka_unit_test(large_records_are_summed_up),
         cmocka_unit_test(what_has_changed_is_enough),
