@@ -113,10 +113,11 @@ class Roamer:
     """Paho's client, which goes from broker to broker and keeps what it is in the middle of."""
 
     def __init__(self, name):
-        self.got = []
+        self.got, self.granted = [], []
         self.paho = paho.Client(name, protocol=paho.MQTTv311, clean_session=False)
         self.paho.on_message = lambda _c, _u, m: self.got.append(int(m.payload))
         self.paho.on_connect = lambda c, *_: c.subscribe("once/#", 2) if name == "reader" else None
+        self.paho.on_subscribe = lambda _c, _u, _mid, codes: self.granted.extend(codes)
         self.paho.max_inflight_messages_set(50)
 
     def stop(self):
@@ -137,6 +138,7 @@ def test_killed_in_the_middle_of_handshakes(three):
     # Broken if a message with QoS 2 came twice, or not at all, though its broker was killed.
     reader, writer, sent = Roamer("reader"), Roamer("writer"), 0
     reader.go_to(three.brokers[0])
+    harness.wait_for(lambda: reader.granted, what="the subscription")
     writer.go_to(three.brokers[0])
     for k in range(3):
         home, other = three.brokers[k % 3], three.brokers[(k + 1) % 3]
