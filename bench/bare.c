@@ -1,4 +1,4 @@
-/* bare - the least that any server has to do for a load: what Hearsay's figures are held against.
+/* bare - a server that does the least possible for a load: the baseline for Hearsay's figures.
  *
  * usage: bare PORT [FILE]
  * One thread; each turn reads all that came, and then answers it with prepared bytes.  With FILE,
@@ -118,7 +118,7 @@ watch_input(int poller, int fd)
         load_die("a socket");
 }
 
-/* Sockets that it accepts have no Nagle's delay either. */
+/* Accepted sockets inherit TCP_NODELAY. */
 static int
 listen_on(long port)
 {

@@ -17,8 +17,8 @@ void conn_write_parcel(struct conn *c, struct parcel *p);
 bool conn_may_write_slice(const struct conn *c, struct str bytes, const void *blob);
 /* `blob` keeps the bytes. */
 void conn_write_slice(struct conn *c, struct str bytes, void *blob);
-/* Where to note what `encode` makes the next bytes of; borrowed until anything else is written.
- * NULL: the caller writes the bytes. */
+/* A draft for notes that `encode` turns into the conn's next bytes; borrowed until anything else is
+ * written.  NULL: the caller has to write the bytes itself. */
 struct parcel *conn_draft(struct conn *c, parcel_encoder *encode);
 /* Do connection threads work at present? */
 bool conn_has_threads(const struct conn *c);

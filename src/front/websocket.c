@@ -19,7 +19,7 @@ struct websocket {
 
 enum { SHORT_MAX = 125, MASK_BYTES = 4 };
 
-/* How many bytes say a length, behind the first two of a frame.  wslay takes no longer form. */
+/* The size of a frame's extended length field.  wslay accepts only the shortest form. */
 static size_t
 length_bytes_of(uint64_t payload_bytes)
 {

@@ -18,8 +18,8 @@ void              websocket_free(struct websocket *w);
  * is in `payload`. */
 MUST_USE enum err websocket_take(struct websocket *w, struct str in, struct buf *payload,
                                  struct buf *out);
-/* True: a new message begins behind the next *rest_bytes, which may be 0.  False: nobody knows
- * where. */
+/* True: a new message begins behind the next *rest_bytes, which may be 0.  False: that place
+ * is not known yet. */
 bool websocket_find_next(const struct websocket *w, size_t *rest_bytes);
 /* On any thread, where a message begins.  Appends the payloads of the whole, binary messages of one
  * frame each at the front of `in`, and returns their length.  The caller keeps those bytes from

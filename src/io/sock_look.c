@@ -15,7 +15,7 @@
 enum {
     LOOK_MS         = 1000,
     LOOKS_PER_DOUBT = 7,
-    BLUR_MS         = 20, /* of the kernel's clock and the loop's together */
+    BLUR_MS         = 20, /* by which the kernel's clock and the loop's may differ */
     PROBE_MS_MIN    = 4,  /* until the first look at a probe; it doubles up to LOOK_MS */
 };
 
@@ -49,7 +49,7 @@ sock_probe(struct sock *s)
     look_after(s, 0);
 }
 
-/* All that was sent is acknowledged; or, where more is sent all the time, something since. */
+/* Has all been acknowledged, or at least something since the probe?  A busy sock never has all. */
 static bool
 has_answered(const struct sock *s)
 {

@@ -333,7 +333,7 @@ a_burst_gets_the_threads_at_once(void **state)
     threads_expect_burst(lab.loop);
     turn();
     assert_true(threads_are_in_use(lab.loop));
-    UNTIL(!threads_are_in_use(lab.loop), usleep(2000))
+    UNTIL(!threads_are_in_use(lab.loop), usleep(2000)) /* the loop has to be idle for that */
     close_lab();
 }
 

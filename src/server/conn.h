@@ -81,7 +81,7 @@ void conn_brake(struct conn *c, enum conn_brake brake, bool on);
 void server_wait_busy(struct conn *c);
 /* Call the front with kept bytes. */
 void conn_resume_front(struct conn *c);
-/* Long answers that wait to be read are held against UNSENT_BYTES_MAX, but for parcels. */
+/* Long answers that wait to be read are held against UNSENT_BYTES_MAX; parcels are not. */
 void conn_count_unsent(struct conn *c);
 /* Output left or may have left: is there room for what stalled? */
 void conn_recheck(struct conn *c);

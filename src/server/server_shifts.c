@@ -14,8 +14,8 @@
 enum {
     RUN_MAX  = 256,  /* messages of one reader */
     RUN_SPAN = 1000, /* ... and so far apart at the most */
-    DOUBT_MS = 2000, /* that a worker's wait is extended until its client proves to be there, */
-    TRUST_MS = 200,  /* ... and from then on */
+    DOUBT_MS = 2000, /* a doubted worker may wait at least so long for its probe */
+    TRUST_MS = 200,  /* and so long for messages once it is trusted again */
 };
 
 /* A conn that waits for messages of a group. */
@@ -30,7 +30,7 @@ struct shift {
     bool          is_whole;   /* the client sees none before all are there */
     bool          is_doubted; /* it stands outside of the queue: server_group_doubt() */
     struct mono   since;
-    struct mono   stays_until; /* its wait does not end before: a doubt has cost it time */
+    struct mono   stays_until; /* after a doubt, its wait lasts at least until then */
     group_given  *given;
 };
 
@@ -343,7 +343,7 @@ server_group_doubt(struct conn *c)
         group_wait_over(g, pool_handle(c));
         shift->is_doubted = true;
         server_groups_wake(c->server);
-        if (!c->front->doubted) /* it cannot ask, and closes such a conn anyway */
+        if (!c->front->doubted) /* this front cannot probe, and closes the conn anyway */
             continue;
         shift->stays_until = mono_after(server_now(c->server), DOUBT_MS);
         sock_probe(c->sock);

@@ -12,10 +12,10 @@
 /* All zeros at first. */
 struct page_draft {
     struct parcel *notes;     /* NULL: none */
-    size_t         bytes_max; /* that they may become */
+    size_t         bytes_max; /* their size once encoded, at worst */
 };
 
-/* False: it may make the draft longer than `room_bytes`, or it cannot be noted. */
+/* False: the draft might then exceed `room_bytes`, or the message is long or has no blob. */
 bool page_draft_add(struct page_draft *d, const struct entry *e, size_t room_bytes);
 /* Appends the messages to `out`, here and now.  The draft is empty afterwards. */
 void page_draft_encode(struct page_draft *d, struct buf *out);

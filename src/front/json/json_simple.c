@@ -19,7 +19,7 @@ enum member {
     OTHER   = 512,
 };
 
-/* As read_member(), for those that few publishes have.  Inlined, it would slow the others. */
+/* As read_member(), for the rare members.  It is not inlined, to keep the common case fast. */
 __attribute__((noinline)) static enum member
 read_option(const struct json_member *m, uint8_t *room, struct json_simple *p)
 {
