@@ -37,6 +37,11 @@ bench: $(BUILD)/hearsay $(patsubst %,$(BUILD)/bench/%,generator history lagging 
 bench-peers: $(BUILD)/hearsay $(patsubst %,$(BUILD)/bench/%,generator append bare sink history match workers)
 	bench/peers --build $(BUILD) $(BENCH)
 
+#   make bench-tail            what the slowest deliveries wait for; needs perf and root
+bench-tail: $(BUILD)/hearsay $(BUILD)/bench/generator
+	bench/tail --build $(BUILD) $(BENCH)
+.PHONY: bench-tail
+
 #   make bench-access          what TLS, logins and rules cost
 bench-access: $(BUILD)/hearsay
 	bench/access --build $(BUILD) $(BENCH)
@@ -71,6 +76,7 @@ bench-check bench-check-record: $(BUILD)/bench/paths
 .PHONY: bench-check bench-check-record
 #: make bench               measures this broker (docs/BENCH.md)
 #: make bench-peers         measures it beside other brokers
+#: make bench-tail          what the slowest deliveries wait for
 #: make bench-access        what TLS, logins and rules cost
 #: make bench-sessions      MQTT clients that return at once
 #: make bench-groups        the memory that work groups take

@@ -2,19 +2,41 @@
  *
  * usage: generator HOST PORT PUBLISH|- SUBSCRIBE|- [NAME=VALUE...]
  *   publishers=4 subscribers=0 window=1 rate=0 bytes=100 seconds=3 warm=0.5 topics=1 count=0
- *   ids=FILE hold=0
+ *   ids=FILE times=FILE hold=0
  * PUBLISH: http ndjson json nchan nats jetstream redis redis-stream mqtt0 mqtt1 mqtt-retain
  * SUBSCRIBE: ndjson sse poll json nchan nats redis redis-stream mqtt0 mqtt1
  *   mqtt-connect mqtt-session mqtt-idle: connect alone, with session and will, with a filter each
  * A rate (messages a second, over all publishers) makes an open loop: run.h says what that
- * is.  ids gets the acknowledged ids of Hearsay, two 64-bit numbers each.  hold=1 subscribes,
- * says "ready" and waits for the end of its input. */
+ * is.  ids gets the acknowledged ids of Hearsay, two 64-bit numbers each.  times gets two for each
+ * delivery: when it was due and when it came, in ns of CLOCK_MONOTONIC.  hold=1 subscribes, says
+ * "ready" and waits for the end of its input. */
 #include "bench/drivers.h"
 #include "load/run.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+static FILE *times;
+
+static void
+write_times(uint64_t due, uint64_t came)
+{
+    const uint64_t both[] = {due, came};
+    if (fwrite(both, sizeof both, 1, times) != 1)
+        load_die("times");
+}
+
+/* The buffer holds a million deliveries, so that writing them does not disturb the disk. */
+static void
+open_times(struct load *l, const char *path)
+{
+    static char buffer[16 << 20];
+    times = fopen(path, "wb");
+    if (!times || setvbuf(times, buffer, _IOFBF, sizeof buffer) != 0)
+        load_die(path);
+    l->on_delivery = write_times;
+}
 
 static const struct driver *
 driver_named(const struct driver *table, const char *name)
@@ -49,6 +71,10 @@ option(struct load *l, char *word)
     *value++ = '\0';
     if (strcmp(word, "ids") == 0) {
         l->ids_path = value;
+        return;
+    }
+    if (strcmp(word, "times") == 0) {
+        open_times(l, value);
         return;
     }
     double d = decimal(word, value);
@@ -119,5 +145,7 @@ main(int argc, char **argv)
     load_print(&l);
     if (l.ids_path)
         load_ids_write(&l.ids, l.ids_path);
+    if (times && fclose(times) != 0)
+        load_die("times");
     return l.errors > 0;
 }

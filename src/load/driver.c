@@ -75,8 +75,11 @@ driver_delivered(struct conn *c, const char *p)
     c->got++;
     l->delivered++;
     l->delivered_warm += measured(l, l->now);
-    if (measured(l, sent))
-        histogram_add(&l->delivery, l->now > sent ? l->now - sent : 0);
+    if (!measured(l, sent))
+        return;
+    histogram_add(&l->delivery, l->now > sent ? l->now - sent : 0);
+    if (l->on_delivery)
+        l->on_delivery(sent, l->now);
 }
 
 void

@@ -83,6 +83,8 @@ struct load {
     double   rate, seconds, warm_seconds;
     uint64_t count; /* of messages in all; 0: until the time is over */
     bool     hold;
+    /* Hears of each delivery that is measured, in ns; may be NULL. */
+    void (*on_delivery)(uint64_t due, uint64_t came);
 
     uint64_t now, begin, warm, end; /* ns */
     uint64_t published, acked, delivered, errors, lost, repeated;
