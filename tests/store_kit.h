@@ -326,10 +326,12 @@ static inline void
 disk_commit(struct disk *d, const struct commit *c, uint32_t count, int64_t received,
             struct commit_result *result)
 {
-    if (d->in_memory)
+    if (d->in_memory) {
         store_mem_commit(d->m, c, count, (struct wall){received}, result);
-    else
-        store_commit(d->s, c, count, (struct wall){received}, result);
+        return;
+    }
+    store_commit(d->s, c, count, (struct wall){received}, result);
+    store_after_commit(d->s);
 }
 
 /* Commits it alone and keeps no reference; its lsn. */

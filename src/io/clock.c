@@ -53,3 +53,9 @@ clocks_now(void)
     c.is_synced = adjtimex(&kernel) >= 0 && !(kernel.status & STA_UNSYNC);
     return c;
 }
+
+void
+thread_sleep_us(uint32_t us)
+{
+    nanosleep(&(struct timespec){us / 1000000, (long)(us % 1000000) * 1000}, NULL);
+}

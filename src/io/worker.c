@@ -105,6 +105,8 @@ run_jobs(struct worker *w, const struct jobs *taken)
         add(&w->finished, taken->at + at, count);
         pthread_mutex_unlock(&w->lock);
         loop_wake(w->waker); /* unlocked: who wakes needs the lock */
+        if (w->config.after)
+            w->config.after(w->config.ctx);
     }
 }
 

@@ -24,6 +24,8 @@ struct worker_config {
     void (*run)(void *ctx, void *const *job, uint32_t count); /* on the worker's thread */
     void (*done)(void *ctx, void *job);                       /* on the loop's thread */
     bool (*is_slow)(const void *job);                         /* NULL: none is */
+    /* On the worker's thread after each run, whose jobs do not wait for it; may be NULL. */
+    void (*after)(void *ctx);
     void *ctx;
 };
 

@@ -1,6 +1,7 @@
 #include "io/worker.h"
 
 #include <pthread.h>
+#include <semaphore.h>
 
 #include "tests/spend.h"
 #include "tests/unit.h"
@@ -11,9 +12,10 @@ struct lab {
     struct loop    *loop;
     pthread_mutex_t gate;
     int             job[JOBS];
-    int             runs, biggest; /* on the worker's thread */
+    int             runs, biggest, afters; /* on the worker's thread */
     int             done, out_of_order;
     pthread_t       done_on;
+    sem_t           answered;
 };
 
 static void
@@ -109,6 +111,41 @@ test_nobody_waits_for_a_later_job_that_is_slow(void **state)
 }
 
 static void
+wait_for_the_answer(void *ctx)
+{
+    struct lab *lab = ctx;
+    while (sem_wait(&lab->answered) != 0)
+        ;
+    lab->afters++;
+}
+
+static void
+test_jobs_do_not_wait_for_what_follows_them(void **state)
+{
+    /* Broken if publishes that are on disk are answered only after the checkpoint that they made
+     * due: then this test hangs. */
+    (void)state;
+    struct lab           lab    = {.loop = loop_new(), .gate = PTHREAD_MUTEX_INITIALIZER};
+    struct worker_config config = {.loop     = lab.loop,
+                                   .name     = "test",
+                                   .jobs_max = 1,
+                                   .run      = run,
+                                   .done     = done,
+                                   .after    = wait_for_the_answer,
+                                   .ctx      = &lab};
+    sem_init(&lab.answered, 0, 0);
+    struct worker *w = worker_start(&config);
+    assert_int_equal(worker_give(w, &lab.job[0]), ERR_OK);
+    while (lab.done == 0)
+        loop_step(lab.loop);
+    sem_post(&lab.answered);
+    worker_stop(w);
+    assert_int_equal(lab.afters, 1);
+    sem_destroy(&lab.answered);
+    loop_free(lab.loop);
+}
+
+static void
 test_full_queue_says_busy(void **state)
 {
     /* Broken if a queue grows without bound, or a refused job is run anyway. */
@@ -176,6 +213,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_jobs_group_and_come_back_in_order),
         cmocka_unit_test(test_nobody_waits_for_a_later_job_that_is_slow),
+        cmocka_unit_test(test_jobs_do_not_wait_for_what_follows_them),
         cmocka_unit_test(test_full_queue_says_busy),
         cmocka_unit_test(test_stop_finishes_what_was_given),
         cmocka_unit_test(test_stop_in_a_long_turn),

@@ -565,7 +565,7 @@ recover(struct server *s, struct buf *problem)
         buf_sayf(problem, "the log in '%s' cannot be read: %s", s->data_dir, err_text(e));
         return e;
     }
-    store_copy_beside(s->store);
+    store_copy_beside(s->store, thread_sleep_us);
     s->refilling            = store_is_rebuilding(s->store);
     struct broker_config bc = {
         .cluster    = s->facts.cluster,

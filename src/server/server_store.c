@@ -80,6 +80,12 @@ run_store(void *ctx, void *const *job, uint32_t count)
     run_latest(s, job, count);
 }
 
+static void
+after_store(void *ctx)
+{
+    store_after_commit(((struct server *)ctx)->store);
+}
+
 static bool
 is_slow_job(const void *job)
 {
@@ -280,6 +286,7 @@ server_start_workers(struct server *s)
         .run       = run_store,
         .done      = on_store_job_done,
         .is_slow   = is_slow_job,
+        .after     = after_store,
         .ctx       = s,
     };
     s->store_worker = worker_start(&config);

@@ -66,9 +66,14 @@ bool store_commit_retain(struct store *s, const struct commit *commit, uint32_t 
                          struct wall now, struct commit_result *result,
                          const struct retention *policy, struct retained **out);
 
+/* What a commit leaves to do: the WAL grows, or is copied.  Call it once the results are on their
+ * way, so that they do not wait for it; otherwise the next commit begins with it. */
+void store_after_commit(struct store *s);
+
 /* From now on, a thread of its own copies most of what is committed into the file: commits wait
- * less for that.  Until store_close(). */
-void store_copy_beside(struct store *s);
+ * less for that.  It calls `sleep_us` to leave the disk to them.  Until store_close(). */
+typedef void store_sleep(uint32_t us);
+void         store_copy_beside(struct store *s, store_sleep *sleep_us);
 
 /* Housekeeping between commits (checkpoint, topic snapshot); call when idle and
  * at least once a second.  `idle`: also give memory back, and what the WAL takes of the

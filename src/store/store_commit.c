@@ -498,6 +498,7 @@ commit_all(struct store *s, const struct commit *commit, uint32_t count, struct 
            struct commit_result *result, struct rider *rider)
 {
     uint32_t i = 0;
+    store_after_commit(s);
     for (; i < count && s->is_refusing; i++) {
         result[i] = (struct commit_result){.err = ERR_FULL};
         if (commit[i].kind == COMMIT_PROBE)
@@ -513,7 +514,7 @@ commit_all(struct store *s, const struct commit *commit, uint32_t count, struct 
     if (s->wants_reload)
         s->is_loaded = s->wants_reload = false;
     if (e == ERR_OK && s->is_loaded)
-        tend_under_load(s);
+        s->wal_is_untended = true;
     else if (!s->is_loaded && load_state(s) != ERR_OK) {
         load_forget(s); /* the probe tries again */
         s->is_refusing = true;

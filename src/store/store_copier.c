@@ -10,6 +10,10 @@
  *     COPIED -> COPIES   much was committed meanwhile: another round
  *     COPIED -> RESTS    the store's thread is about to copy the rest
  *
+ * It writes in pieces, with pauses (store_pace.h).  The more the WAL has grown since the first
+ * round began, the larger the pieces: under a heavy load, the thread has to finish before the WAL
+ * is full.  While the store's thread waits for it, there are no pauses.
+ *
  * The thread must never begin while all of the WAL is copied already: if a commit begins the WAL
  * anew at that moment, SQLite before 3.51.3 may lose commits (sqlite.org/wal.html#walresetbug).  So
  * it is asked only when much was committed since either thread began to copy last, beyond what that
@@ -18,12 +22,16 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "store/store_pace.h"
 
+#include <fcntl.h>
 #include <signal.h>
 
 enum {
-    ROUNDS_MAX = 4,
-    PAGES_FEW  = 64, /* beside those of one commit: so many take the store's thread no time */
+    ROUNDS_MAX      = 4,
+    PAGES_FEW       = 64, /* beside those of one commit: so many take the store's thread no time */
+    PIECE_BYTES_MIN = 64 << 10,
+    PIECE_PARTS     = 8, /* a piece is larger by this part of the WAL's growth */
 };
 
 enum copier_state { COPIER_RESTS, COPIER_COPIES, COPIER_COPIED, COPIER_ENDS };
@@ -34,7 +42,9 @@ struct copier {
     pthread_cond_t  changed;
     _Atomic int     state; /* enum copier_state; changed under the lock */
     sqlite3        *db;
+    struct pace     pace;
     uint32_t        rounds; /* since it rested */
+    uint32_t        began;  /* frames that the WAL had then */
     uint32_t        seen;   /* COPIED: frames that the WAL had in the last round */
 };
 
@@ -54,6 +64,13 @@ wait_while(struct copier *c, enum copier_state state)
     while (c->state == (int)state)
         pthread_cond_wait(&c->changed, &c->lock);
     pthread_mutex_unlock(&c->lock);
+}
+
+static void
+wait_for_copy(struct copier *c)
+{
+    c->pace.piece_bytes = PACE_NO_PAUSE;
+    wait_while(c, COPIER_COPIES);
 }
 
 /* What is asked of the thread: COPIES or ENDS. */
@@ -111,7 +128,7 @@ start_thread(struct copier *c)
 }
 
 void
-store_copy_beside(struct store *s)
+store_copy_beside(struct store *s, store_sleep *sleep_us)
 {
     struct copier *c = mem_new(sizeof *c);
     int rc = sqlite3_open_v2(s->path, &c->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
@@ -128,6 +145,10 @@ store_copy_beside(struct store *s)
         mem_free(c);
         return;
     }
+    /* Closing it would drop SQLite's locks, so it stays open longer than every connection. */
+    s->file_fd = open(s->path, O_RDONLY | O_CLOEXEC);
+    if (s->file_fd > 0)
+        pace_begin(&c->pace, c->db, s->file_fd, sleep_us);
     pthread_mutex_init(&c->lock, NULL);
     pthread_cond_init(&c->changed, NULL);
     c->state = COPIER_COPIED;
@@ -142,7 +163,7 @@ copier_end(struct store *s)
     struct copier *c = s->copier;
     if (!c)
         return;
-    wait_while(c, COPIER_COPIES);
+    wait_for_copy(c);
     enter(c, COPIER_ENDS);
     pthread_join(c->thread, NULL);
     sqlite3_close(c->db);
@@ -150,6 +171,16 @@ copier_end(struct store *s)
     pthread_cond_destroy(&c->changed);
     mem_free(c);
     s->copier = NULL;
+}
+
+void
+copier_keep_up(struct store *s)
+{
+    struct copier *c = s->copier;
+    if (!c)
+        return;
+    uint64_t ahead      = s->wal_pages > c->began ? s->wal_pages - c->began : 0;
+    c->pace.piece_bytes = PIECE_BYTES_MIN + ahead * STORE_PAGE_BYTES / PIECE_PARTS;
 }
 
 bool
@@ -160,6 +191,8 @@ copier_begin(struct store *s)
     if (s->copier->state != COPIER_RESTS)
         return true;
     s->copier->rounds = 1;
+    s->copier->began  = s->wal_pages;
+    copier_keep_up(s);
     enter(s->copier, COPIER_COPIES);
     return true;
 }
@@ -187,7 +220,7 @@ void
 copier_wait(const struct store *s)
 {
     if (s->copier)
-        wait_while(s->copier, COPIER_COPIES);
+        wait_for_copy(s->copier);
 }
 
 void
@@ -195,6 +228,6 @@ copier_settle(struct store *s)
 {
     if (!s->copier || s->copier->state == COPIER_RESTS)
         return;
-    wait_while(s->copier, COPIER_COPIES);
+    wait_for_copy(s->copier);
     enter(s->copier, COPIER_RESTS);
 }

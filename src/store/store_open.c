@@ -115,7 +115,9 @@ close_db(struct store *s)
     s->db = NULL;
     if (s->index_fd > 0)
         close(s->index_fd);
-    s->index_fd = 0;
+    if (s->file_fd > 0)
+        close(s->file_fd);
+    s->index_fd = s->file_fd = 0;
 }
 
 static enum err

@@ -144,6 +144,7 @@ struct store {
     char         *dir, *path;
     size_t        reserve_bytes;
     int           index_fd;      /* of the WAL's index, to be closed last of all; 0: none */
+    int           file_fd;       /* of the file, for the copier's pace; likewise */
     uint64_t      device, inode; /* of the file that is open */
 
     struct store_disk disk; /* as it was when it was looked at last */
@@ -168,6 +169,7 @@ struct store {
     uint64_t          wal_warned;             /* it was said that a reader holds so much of it */
     uint32_t          wal_next, wal_patience; /* frames when it is to begin anew; after a failure */
     bool              wal_is_short;           /* it is cut after it was copied */
+    bool              wal_is_untended;        /* store_after_commit() has something to do */
     struct gather     gather;
     struct copier    *copier; /* store_copier.c; NULL: none */
     pthread_rwlock_t *turns;  /* a reader's while it reads; ours while the WAL begins anew */

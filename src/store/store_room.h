@@ -24,6 +24,8 @@ MUST_USE enum err room_hold(struct store *s);
 
 /* False: there is no thread for that. */
 bool copier_begin(struct store *s);
+/* After a commit: the thread's pace follows the growth of the WAL. */
+void copier_keep_up(struct store *s);
 /* Only what was committed meanwhile is left. */
 bool copier_has_copied(const struct store *s);
 /* ... and that is much, so the thread copies it, too.  False: the store's thread has to. */
@@ -37,7 +39,6 @@ void copier_end(struct store *s);
 /* ---- store_tend.c: checkpoints ---- */
 
 void tend_watch_wal(struct store *s);
-void tend_under_load(struct store *s);
 /* Of retention, by itself: the WAL is copied by the next commit or store_tend(), if it can wait. */
 void tend_after_step(struct store *s);
 /* What the WAL takes of the disk is given back, unless somebody reads in it. */

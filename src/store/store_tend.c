@@ -17,9 +17,10 @@ enum {
     LOCK_WAIT_MS      = 10000,     /* another program writes: rare, and better than failing */
     READER_WAIT_MS    = 25,        /* of another program */
     GROW_MIN          = 256 << 10, /* bytes of WAL in use: below, it grows by itself */
-    GROW_MAX          = 4 << 20,
+    GROW_MAX          = 256 << 10,
     GROW_STEP         = 64 << 10,
     GROW_COMMITS      = 4,                                 /* of the last one's size, at once */
+    GROW_ROOM         = 4 << 20,                           /* of the disk; with less, no zeros */
     PINNED_WARN       = 2 * PAGES_BUSY * STORE_PAGE_BYTES, /* bytes of WAL that a reader holds */
 };
 
@@ -151,7 +152,8 @@ ahead(const struct store *s)
 
 /* A sync after writing beyond a file's end also has to write the file's new length; that
  * takes twice as long as writing within it.  So under load the WAL is given zeros
- * ahead of use; to SQLite they are what is left of an older WAL. */
+ * ahead of use; to SQLite they are what is left of an older WAL.  For large commits, the zeros
+ * would take longer than they save. */
 static void
 grow_wal(struct store *s)
 {
@@ -159,7 +161,8 @@ grow_wal(struct store *s)
     sqlite3_file        *wal = NULL;
     sqlite3_int64        end = 0, used = (sqlite3_int64)s->wal_pages * FRAME_BYTES;
     sqlite3_int64        next = (sqlite3_int64)s->wal_last * FRAME_BYTES;
-    if (used < GROW_MIN || used + next <= s->wal_bytes || !room_takes(s, GROW_MAX))
+    if (used < GROW_MIN || next > GROW_MAX / 2 || used + next <= s->wal_bytes ||
+        !room_takes(s, GROW_ROOM))
         return;
     if (sqlite3_file_control(s->db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK ||
         !wal || !wal->pMethods || wal->pMethods->xFileSize(wal, &end) != SQLITE_OK)
@@ -189,12 +192,13 @@ tend_cut_wal(struct store *s)
     checkpoint(s, SQLITE_CHECKPOINT_TRUNCATE);
 }
 
-void
+static void
 tend_under_load(struct store *s)
 {
     bool is_scarce = s->disk.is_scarce;
     if (is_scarce != s->wal_is_short)
         shorten_wal(s, is_scarce);
+    copier_keep_up(s);
     uint32_t uncopied = s->wal_pages - s->wal_copied;
     if (s->wal_pages >= s->wal_next || (is_scarce && uncopied >= PAGES_QUIET) ||
         (copier_has_copied(s) && (is_scarce || !copier_go_on(s))))
@@ -203,6 +207,14 @@ tend_under_load(struct store *s)
         copier_begin(s);
     if (!is_scarce)
         grow_wal(s);
+}
+
+void
+store_after_commit(struct store *s)
+{
+    if (s->wal_is_untended)
+        tend_under_load(s);
+    s->wal_is_untended = false;
 }
 
 void

@@ -385,6 +385,7 @@ commit(struct story *s, struct commit *c, uint32_t count, const struct story *be
     struct commit_result got[TOGETHER_MAX], wanted[TOGETHER_MAX];
     struct wall          now = {s->clock};
     store_commit(s->store, c, count, now, got);
+    store_after_commit(s->store);
     for (uint32_t i = 1; i < count; i++)
         MUST(got[i].err == got[0].err);
     if (got[0].err != ERR_OK) {

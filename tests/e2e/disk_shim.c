@@ -7,6 +7,7 @@
  *   read-only      whatever writes fails with EROFS, and statvfs says so
  *   fsync-waits    fsync and fdatasync wait as long as that stands there; the first that does
  *                  makes the file $DISK_SHIM.waits, so that a test knows that one hangs there
+ *   piece-eio      sync_file_range fails, and no sync says so again
  *   nfs smb fuse   fstatfs says that the folder lies on such a file system */
 #include <errno.h>
 #include <fcntl.h>
@@ -95,6 +96,15 @@ int
 ftruncate(int fd, off_t n)
 {
     return ftruncate64(fd, n);
+}
+
+int
+sync_file_range(int fd, off64_t at, off64_t n, unsigned flags)
+{
+    if (!is_ours(fd, "") || !says("piece-eio"))
+        return (int)syscall(SYS_sync_file_range, fd, at, n, flags);
+    errno = EIO;
+    return -1;
 }
 
 static void

@@ -1,5 +1,7 @@
 """fsync is real: what was not fsynced is not acknowledged, delivered or announced."""
 
+import contextlib
+import http.client
 import struct
 import threading
 
@@ -152,6 +154,25 @@ def test_why_a_sync_failed(broker, tmp_path):
     assert broker.process.wait(10) == 1
     broker.process = None
     assert "failed to sync broker.db (Input/output error)" in broker.stderr()
+
+
+def test_a_write_that_a_checkpoint_loses(broker, tmp_path):
+    # Broken if the WAL begins anew although the disk has refused a part of its copy.
+    shim = Shim(str(tmp_path))
+    assert broker.stop() == 0
+    broker.env = shim.env()
+    broker.start()
+    shim.fail("piece-eio")
+    acknowledged = 0
+    with contextlib.suppress(OSError, http.client.HTTPException):
+        while acknowledged < 200:
+            assert broker.http("POST", "/topics/x", b"x" * 200_000).status == 201
+            acknowledged += 1
+    assert broker.process.wait(10) == 1
+    broker.process = None
+    assert "failed to sync broker.db (Input/output error)" in broker.stderr()
+    shim.work()
+    assert len(broker.start().read_all("x")) in (acknowledged, acknowledged + 1)
 
 
 def test_a_repeated_publish_waits_for_the_first_one(cluster):
