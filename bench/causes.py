@@ -2,7 +2,8 @@
 
 A durable message passes three threads: the load program, the loop and the store.  The store is the slowest of them, so a moment counts for
 whatever the store is doing.  While the store has no work it counts for the loop, and while the loop has none for the load program.  If all
-three sleep although a message is due, the load program's timer is late.
+three sleep although a message is due, the load program's timer is late.  In doubt, the broker gets the blame: every sync during a round of
+the copier counts for the copier, and a checkpoint also counts for deliveries that the loop is already sending.
 
 In a virtual machine, the host may run something else in place of a processor.  The trace shows that in two ways: a thread was on the
 processor for longer than the kernel says it ran, or a thread was woken for an idle processor and did not start.  The disk of such a machine
@@ -70,7 +71,8 @@ class Trace:
         self.cores = collections.defaultdict(Core)
         self.state = collections.defaultdict(lambda: Line(("sleeps", None, 0)))  # of a thread: what, on which core, since when
         self.call = collections.defaultdict(Line)  # of a thread: the cause that its system call stands for
-        self.names = {}
+        self.copying = Line(False)  # from the copier's first call in a round to its last, with the pauses
+        self.names, self.entered = {}, {}
         self.wal_end, self.next_sync = 0, SYNC
         for line in lines:
             if found := LINE.match(line):
@@ -80,7 +82,10 @@ class Trace:
     def on_sched_switch(self, _thread, core, ns, text):
         before, state, name, after = SWITCH.match(text).groups()
         self.state[int(before)].set(ns, ("waits" if state[0] == "R" else "blocks" if state[0] == "D" else "sleeps", core, ns))
-        self.state[int(after)].set(ns, ("runs", core, ns))
+        started = self.state[int(after)]
+        if started.last[0] == "waits":  # only now is it known for which core
+            started.values[-1] = ("waits", core, started.last[2])
+        started.set(ns, ("runs", core, ns))
         self.names[int(after)] = name
         self.cores[core].thread.set(ns, int(after))
         self.cores[core].accounted = ns
@@ -107,16 +112,23 @@ class Trace:
 
     def on_sys_enter(self, thread, _core, ns, text):
         number, words = CALL.match(text).groups()
-        name, (fd, _, count, offset, *_) = CALL_NAMES[int(number)], (int(w, 16) for w in words.split(","))
+        name, (fd, length, count, offset, *_) = CALL_NAMES[int(number)], (int(w, 16) for w in words.split(","))
+        self.entered[thread] = (name, self.files.get(fd))
+        if self.entered[thread] == ("ftruncate", "wal"):
+            self.wal_end = length
         if name in MEMORY_CALLS:
             self.call[thread].set(ns, MEMORY)
         elif thread == self.threads["copier"]:
-            self.call[thread].set(ns, COPIER)
+            self.copying.set(ns, True)
         elif thread == self.threads["store"]:
             self.call[thread].set(ns, self.cause_of_call(name, self.files.get(fd), count, offset))
 
     def on_sys_exit(self, thread, _core, ns, _text):
-        self.call[thread].set(ns, None)
+        name, file = self.entered.get(thread, (None, None))
+        if thread == self.threads["copier"] and name in SYNCS and file == "db":
+            self.copying.set(ns, False)
+        if (name, file) != ("pwrite", "db"):  # otherwise the checkpoint goes on
+            self.call[thread].set(ns, None)
 
     def cause_of_call(self, name, file, count, offset):
         if file != "wal" or name == "ftruncate":
@@ -154,11 +166,11 @@ class Trace:
 
     def causes_of_call(self, begin, end, thread):
         for a, b, cause in self.call[thread].spans(begin, end):
-            if cause != SYNC:
+            if cause not in (SYNC, GROWTH):
                 yield b - a, cause or WORK
                 continue
-            for c, d, copying in self.call[self.threads["copier"]].spans(a, b):
-                yield d - c, copying or SYNC
+            for c, d, copying in self.copying.spans(a, b):
+                yield d - c, COPIER if copying else cause
 
     def causes_of_wait(self, begin, end, number, since, thread):
         core = self.cores[number]

@@ -78,6 +78,26 @@ def sync_rate(seconds=1.0):
         return round(n / seconds)
 
 
+class Stolen:
+    """The share of processor time that the host of a virtual machine takes away during a `with` block."""
+
+    def __init__(self):
+        self.before, self.share = None, None
+
+    @staticmethod
+    def ticks():
+        with open("/proc/stat") as f:
+            return [int(word) for word in f.readline().split()[1:9]]  # the last of these is "steal"
+
+    def __enter__(self):
+        self.before = self.ticks()
+        return self
+
+    def __exit__(self, *_):
+        passed = [now - before for now, before in zip(self.ticks(), self.before)]
+        self.share = passed[-1] / max(sum(passed), 1)
+
+
 def machine():
     cpu = "unknown processor"
     with open("/proc/cpuinfo") as f:

@@ -66,12 +66,12 @@ bool store_commit_retain(struct store *s, const struct commit *commit, uint32_t 
                          struct wall now, struct commit_result *result,
                          const struct retention *policy, struct retained **out);
 
-/* What a commit leaves to do: the WAL grows, or is copied.  Call it once the results are on their
- * way, so that they do not wait for it; otherwise the next commit begins with it. */
+/* Extends the WAL or makes a checkpoint, if the last commit made that due.  Call it after handing
+ * the results back, so that they do not wait for it; otherwise the next commit does it first. */
 void store_after_commit(struct store *s);
 
 /* From now on, a thread of its own copies most of what is committed into the file: commits wait
- * less for that.  It calls `sleep_us` to leave the disk to them.  Until store_close(). */
+ * less for that.  That thread calls `sleep_us` between its writes.  Until store_close(). */
 typedef void store_sleep(uint32_t us);
 void         store_copy_beside(struct store *s, store_sleep *sleep_us);
 

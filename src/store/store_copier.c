@@ -31,7 +31,7 @@ enum {
     ROUNDS_MAX      = 4,
     PAGES_FEW       = 64, /* beside those of one commit: so many take the store's thread no time */
     PIECE_BYTES_MIN = 64 << 10,
-    PIECE_PARTS     = 8, /* a piece is larger by this part of the WAL's growth */
+    PIECE_PARTS     = 8, /* a piece grows by an eighth of the WAL's growth */
 };
 
 enum copier_state { COPIER_RESTS, COPIER_COPIES, COPIER_COPIED, COPIER_ENDS };
@@ -145,7 +145,7 @@ store_copy_beside(struct store *s, store_sleep *sleep_us)
         mem_free(c);
         return;
     }
-    /* Closing it would drop SQLite's locks, so it stays open longer than every connection. */
+    /* Closing any descriptor of the file drops SQLite's locks, so close_db() closes it last. */
     s->file_fd = open(s->path, O_RDONLY | O_CLOEXEC);
     if (s->file_fd > 0)
         pace_begin(&c->pace, c->db, s->file_fd, sleep_us);

@@ -5,8 +5,8 @@
  * core busy for as long.  So we stand between SQLite and the file: after each piece, we tell the
  * kernel to start writing it, and sleep.  A commit then waits for one piece at most.
  *
- * This makes nothing durable; SQLite's sync does.  But the kernel may report a lost write only
- * once, and to us, so a piece that the disk refuses counts as a failed sync. */
+ * This makes nothing durable; SQLite's sync does.  But the kernel may report a lost write to
+ * sync_file_range() and not again to that sync, so a refused piece counts as a failed sync. */
 #ifndef STORE_STORE_PACE_H
 #define STORE_STORE_PACE_H
 

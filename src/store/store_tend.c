@@ -16,8 +16,8 @@ enum {
     FRAME_BYTES       = STORE_PAGE_BYTES + 24, /* in the WAL: a page and its header */
     LOCK_WAIT_MS      = 10000,     /* another program writes: rare, and better than failing */
     READER_WAIT_MS    = 25,        /* of another program */
-    GROW_MIN          = 256 << 10, /* bytes of WAL in use: below, it grows by itself */
-    GROW_MAX          = 256 << 10,
+    GROW_FROM         = 256 << 10, /* bytes of WAL in use: below, it grows by itself */
+    GROW_MAX          = 256 << 10, /* bytes of zeros at once */
     GROW_STEP         = 64 << 10,
     GROW_COMMITS      = 4,                                 /* of the last one's size, at once */
     GROW_ROOM         = 4 << 20,                           /* of the disk; with less, no zeros */
@@ -161,7 +161,7 @@ grow_wal(struct store *s)
     sqlite3_file        *wal = NULL;
     sqlite3_int64        end = 0, used = (sqlite3_int64)s->wal_pages * FRAME_BYTES;
     sqlite3_int64        next = (sqlite3_int64)s->wal_last * FRAME_BYTES;
-    if (used < GROW_MIN || next > GROW_MAX / 2 || used + next <= s->wal_bytes ||
+    if (used < GROW_FROM || next > GROW_MAX / 2 || used + next <= s->wal_bytes ||
         !room_takes(s, GROW_ROOM))
         return;
     if (sqlite3_file_control(s->db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK ||

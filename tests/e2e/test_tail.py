@@ -65,6 +65,12 @@ def test_a_commit_beside_the_copier():
     assert s.call(1000, 810, "copier", "fdatasync", "db").spent(2010) == {WORK: 110, COPIER: 700, SYNC: 200}
 
 
+def test_the_copier_counts_during_its_pauses():
+    s = committing().call(1100, 10, "store", "pwrite", count=4120, offset=65536).call(1110, 400, "store", "fdatasync")
+    s.call(900, 50, "copier", "sync_file_range", "db").call(2000, 100, "copier", "fdatasync", "db")
+    assert s.spent(1510) == {WORK: 100, COPIER: 410}
+
+
 def test_a_wal_that_grows():
     s = committing().call(1000, 50, "store", "pwrite", count=65536, offset=65536)
     s.call(1050, 10, "store", "pwrite", count=4120, offset=65536).call(1060, 400, "store", "fdatasync")
@@ -72,7 +78,7 @@ def test_a_wal_that_grows():
 
 
 def test_a_checkpoint():
-    s = committing().call(1000, 80, "store", "fdatasync").call(1080, 20, "store", "pwrite", "db", 4096)
+    s = committing().call(1000, 80, "store", "fdatasync").call(1080, 5, "store", "pwrite", "db", 4096)
     s.call(1100, 400, "store", "fdatasync", "db").call(1500, 10, "store", "pwrite", count=32).call(1510, 200, "store", "fdatasync")
     assert s.spent(1710) == {CHECKPOINT: 710}
 
@@ -94,5 +100,7 @@ def test_a_core_that_is_taken(other, cause):
 
 def test_the_host():
     assert Script().wake(1000, "store").switch(4000, "store").spent(4000) == {WAKING: 50, HOST: 2950}
+    moved = Script().switch(0, "load").wake(1000, "store").switch(4000, "store", core=1)
+    assert moved.spent(4000) == {WAKING: 50, HOST: 2950}, "it was woken for the other core"
     assert Script().switch(1000, "store").ran(6000, "store", 300).spent(6000) == {WORK: 300, HOST: 4700}
     assert Script().spent(3000) == {HOST: 2000}, "the load program's timer is late"
