@@ -29,6 +29,7 @@ CREATE TABLE streams (
 -- Few are alive, and reads look for those; thousands may be retired.
 CREATE INDEX streams_live ON streams(stream) WHERE flags & 2 = 0;
 
+-- Some rows may be ahead of meta.topics_lsn and of removals: see store_tally.h.
 CREATE TABLE topics (
     id      INTEGER PRIMARY KEY,
     name    TEXT    NOT NULL,

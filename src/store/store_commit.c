@@ -17,7 +17,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-enum { LSNS_TO_COUNT = 300000 }; /* by then whatever waits has to wait for the topics' rows */
+enum { LSNS_TO_COUNT = 300000 }; /* by then, commits write the topics' rows themselves */
 
 /* ---- batches ---- */
 
@@ -454,15 +454,18 @@ transact(struct store *s, const struct commit *commit, uint32_t count, struct wa
         s->is_refusing = true; /* store_room.c has said why */
         return ERR_FULL;
     }
-    enum err e = commit_begin(s);
+    uint64_t before = s->lsn;
+    enum err e      = commit_begin(s);
     for (uint32_t i = 0; i < count && e == ERR_OK; i++) {
         result[i].lsn_first = s->lsn + 1;
         e                   = write_one(s, &commit[i], received);
     }
     if (e == ERR_OK)
         e = streams_write(s);
-    if (e == ERR_OK && topics_are_due(s, LSNS_TO_COUNT))
+    if (e == ERR_OK && topics_are_due(s, LSNS_TO_COUNT) && !tally_begin(s))
         e = topics_write(s);
+    if (e == ERR_OK)
+        e = tally_step(s, s->lsn - before);
     if (e == ERR_OK)
         e = promises_note_news(s);
     if (e == ERR_OK)

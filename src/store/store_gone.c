@@ -58,6 +58,13 @@ has_standing(struct store *s, const struct topic *topic, bool *has)
     return e;
 }
 
+bool
+gone_is_empty(const struct topic *topic)
+{
+    return !topic->is_internal && topic->count > 0 && topic->count == topic->removed &&
+           topic->mark.seq == 0;
+}
+
 enum err
 gone_free(struct store *s, struct topic *topic, bool *is_gone)
 {
@@ -65,8 +72,7 @@ gone_free(struct store *s, struct topic *topic, bool *is_gone)
     struct str     name = {topic->name, topic->name_bytes};
     bool           stands;
     *is_gone = false;
-    if (topic->is_internal || topic->count == 0 || topic->count != topic->removed ||
-        topic->mark.seq != 0)
+    if (!gone_is_empty(topic))
         return ERR_OK;
     enum err e = has_standing(s, topic, &stands);
     if (e != ERR_OK || stands)

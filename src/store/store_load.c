@@ -87,10 +87,11 @@ take_topic(struct store *s, sqlite3_stmt *q)
     t->removed = t->removed_row = sql_u64(q, 7);
     if (t->is_internal) /* an older release said which is the newest */
         topics_newest(t, &(struct entry){0});
+    t->is_dirty = gone_is_empty(t); /* a tally has left its id to be freed */
     return ERR_OK;
 }
 
-/* What a step of retention took, since the rows of topics were written. */
+/* What a step of retention took, since topics_lsn moved. */
 static enum err
 take_removal(struct store *s, sqlite3_stmt *q)
 {
@@ -109,6 +110,8 @@ take_removal(struct store *s, sqlite3_stmt *q)
         struct topic *t = s->topics.at[id - 1];
         if (!t)
             return ERR_CORRUPT;
+        if (sql_u64(q, 1) < tally_point_of(s, t->id).front)
+            continue;
         t->removed += lost;
         t->is_dirty = true;
     }
@@ -125,7 +128,7 @@ take_message(struct store *s, sqlite3_stmt *q)
     struct entry  e     = {.lsn = sql_u64(q, 0), .mark = mark, .lamport = sql_u64(q, 3)};
     if (topic > 0 && topic <= s->topics.count) /* else it is damaged: every reader finds out */
         t = s->topics.at[topic - 1];
-    if (t && e.lsn > s->topics.lsn)
+    if (t && e.lsn > tally_point_of(s, t->id).lsn)
         topics_count(t, &e);
     if (e.lsn >= s->segment.lsn_first)
         segment_add(&s->segment, t, &e);
@@ -196,7 +199,9 @@ load_state(struct store *s)
                      " ORDER BY id",
                      0, take_topic);
     if (e == ERR_OK)
-        e = each_row(s, "SELECT topics FROM removals", 0, take_removal);
+        e = tally_load(s);
+    if (e == ERR_OK)
+        e = each_row(s, "SELECT topics, lsn FROM removals", 0, take_removal);
     if (e == ERR_OK)
         e = each_row(s, "SELECT lsn, stream, seq, lamport, topic FROM messages WHERE lsn >= ?1",
                      from, take_message);

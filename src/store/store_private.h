@@ -61,7 +61,7 @@ enum statement {
     SQL_TOPIC_GONE,
     SQL_TOPIC_NAME,
     SQL_REMOVAL,
-    SQL_REMOVALS_CLEAR,
+    SQL_REMOVALS_DROP,
     SQL_KEEP,
     SQL_KEPT_PUT,
     SQL_KEPT_DROP,
@@ -174,6 +174,7 @@ struct store {
     struct copier    *copier; /* store_copier.c; NULL: none */
     pthread_rwlock_t *turns;  /* a reader's while it reads; ours while the WAL begins anew */
     uint32_t          commits, tends_waited; /* since the last store_tend(), since the snapshot */
+    uint64_t          lsn_tended;            /* `lsn` at the last store_tend() */
     struct promises  *promises;              /* store_promises.c */
 
     uint32_t         retired_count;

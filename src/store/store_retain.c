@@ -420,7 +420,8 @@ write_removals(struct step *t)
         put_all_removals(&s->topics, &s->scratch);
     else
         put_removals(t, &s->scratch);
-    enum err e = merges ? sql_run(s->db, s->sql[SQL_REMOVALS_CLEAR]) : ERR_OK;
+    sql_bind_u64(s->sql[SQL_REMOVALS_DROP], 1, INT64_MAX);
+    enum err e = merges ? sql_run(s->db, s->sql[SQL_REMOVALS_DROP]) : ERR_OK;
     if (e != ERR_OK)
         return e;
     t->removals = merges ? 1 : s->topics.removals + 1;

@@ -52,15 +52,15 @@ static const char *const text_of[SQL_COUNT] = {
                    " ON CONFLICT(stream) DO UPDATE SET flags = flags | 1",
     [SQL_TOPIC]  = "INSERT INTO topics(id, name, count, lsn, lamport, stream, seq)"
                    " VALUES (?1, ?2, 0, 0, 0, 0, 0)",
-    [SQL_TOPIC_COUNTS]   = "UPDATE topics SET count = ?2, lsn = ?3, lamport = ?4, stream = ?5,"
-                           " seq = ?6, removed = ?7 WHERE id = ?1",
-    [SQL_TOPIC_NEWEST]   = "UPDATE topics SET lsn = ?2, lamport = ?3, stream = ?4, seq = ?5"
-                           " WHERE id = ?1",
-    [SQL_TOPIC_GONE]     = "UPDATE topics SET name = '" TOPIC_GONE "' || id, count = 0, lsn = 0,"
-                           " lamport = 0, stream = 0, seq = 0, removed = 0 WHERE id = ?1",
-    [SQL_TOPIC_NAME]     = "UPDATE topics SET name = ?2 WHERE id = ?1",
-    [SQL_REMOVAL]        = "INSERT INTO removals(lsn, topics) VALUES (?1, ?2)",
-    [SQL_REMOVALS_CLEAR] = "DELETE FROM removals",
+    [SQL_TOPIC_COUNTS]  = "UPDATE topics SET count = ?2, lsn = ?3, lamport = ?4, stream = ?5,"
+                          " seq = ?6, removed = ?7 WHERE id = ?1",
+    [SQL_TOPIC_NEWEST]  = "UPDATE topics SET lsn = ?2, lamport = ?3, stream = ?4, seq = ?5"
+                          " WHERE id = ?1",
+    [SQL_TOPIC_GONE]    = "UPDATE topics SET name = '" TOPIC_GONE "' || id, count = 0, lsn = 0,"
+                          " lamport = 0, stream = 0, seq = 0, removed = 0 WHERE id = ?1",
+    [SQL_TOPIC_NAME]    = "UPDATE topics SET name = ?2 WHERE id = ?1",
+    [SQL_REMOVAL]       = "INSERT INTO removals(lsn, topics) VALUES (?1, ?2)",
+    [SQL_REMOVALS_DROP] = "DELETE FROM removals WHERE lsn < ?1",
     [SQL_KEEP] = "INSERT OR REPLACE INTO kept(topic, stream, seq, lamport, wall_ms, flags, origin,"
                  " digest, headers, body) SELECT m.topic, m.stream, m.seq, m.lamport, m.wall_ms,"
                  " m.flags, s.origin, m.digest, m.headers, m.body FROM messages m"

@@ -227,17 +227,22 @@ tend_after_step(struct store *s)
 static bool
 wants_snapshot(const struct store *s)
 {
-    return s->is_loaded && !s->is_refusing && (s->topics.lsn < s->lsn || s->topics.has_ended) &&
+    if (!s->is_loaded || s->is_refusing)
+        return false;
+    if (s->topics.tally.is_running)
+        return true;
+    return (s->topics.lsn < s->lsn || s->topics.has_ended) &&
            (s->tends_waited >= TENDS_TO_SNAPSHOT || topics_are_due(s, LSNS_TO_SNAPSHOT));
 }
 
 bool
 store_tend(struct store *s, bool idle)
 {
-    bool is_quiet = s->commits == 0;
+    bool is_quiet = s->commits == 0, has_grown = s->lsn != s->lsn_tended;
+    s->lsn_tended = s->lsn;
     s->commits    = 0;
     s->tends_waited++;
-    if (wants_snapshot(s)) {
+    if (wants_snapshot(s) && (!has_grown || !tally_begin(s))) {
         enum err e      = topics_snapshot(s);
         s->tends_waited = 0;
         if (e != ERR_OK)
@@ -264,14 +269,14 @@ store_tend(struct store *s, bool idle)
 bool
 store_is_tidy(const struct store *s)
 {
-    return s->wal_pages == 0 && !s->topics.has_ended;
+    return s->wal_pages == 0 && !s->topics.has_ended && !s->topics.tally.is_running;
 }
 
 void
 tend_close(struct store *s)
 {
     time_tend(s, true);
-    if (!s->is_loaded || s->is_refusing || s->topics.lsn >= s->lsn)
+    if (!s->is_loaded || s->is_refusing || (s->topics.lsn >= s->lsn && !s->topics.tally.has_rows))
         return;
     enum err e = topics_snapshot(s);
     (void)e; /* the next start counts from the last one */

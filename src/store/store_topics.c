@@ -74,6 +74,7 @@ topics_fini(struct topics *t)
         mem_free(t->at[i]);
     mem_free(t->at);
     mem_free(t->free);
+    mem_free(t->tally.range);
     map_fini(&t->by_name);
     *t = (struct topics){.keeps = t->keeps, .keeps_ctx = t->keeps_ctx};
 }
@@ -145,46 +146,59 @@ topics_are_due(const struct store *s, uint64_t least)
 }
 
 enum err
-topics_write(struct store *s)
+topics_write_row(struct store *s, struct topic *t)
 {
     sqlite3_stmt *q = s->sql[SQL_TOPIC_COUNTS];
+    sql_bind_u64(q, 1, t->id);
+    sql_bind_u64(q, 2, t->count);
+    sql_bind_u64(q, 3, t->lsn);
+    sql_bind_u64(q, 4, t->lamport);
+    sql_bind_u64(q, 5, t->mark.stream);
+    sql_bind_u64(q, 6, t->mark.seq);
+    sql_bind_u64(q, 7, t->removed);
+    t->removed_row = t->removed;
+    t->is_dirty    = false; /* a rollback loads all anew */
+    return sql_run(s->db, q);
+}
+
+enum err
+topics_note_written(struct store *s, struct tally_point upto)
+{
+    enum err e = sql_meta_put(s, "topics_lsn", upto.lsn);
+    if (e == ERR_OK)
+        e = standing_note(s);
+    if (e == ERR_OK)
+        e = promises_note(s);
+    if (e == ERR_OK && s->topics.removals > 0) {
+        sql_bind_u64(s->sql[SQL_REMOVALS_DROP], 1, upto.front);
+        e = sql_run(s->db, s->sql[SQL_REMOVALS_DROP]);
+        if (e == ERR_OK)
+            s->topics.removals -= (uint32_t)sqlite3_changes(s->db);
+    }
+    if (e != ERR_OK)
+        return e;
+    s->topics.lsn   = upto.lsn;
+    s->tends_waited = 0;
+    return ERR_OK;
+}
+
+enum err
+topics_write(struct store *s)
+{
     for (uint32_t i = 0; i < s->topics.count; i++) {
         struct topic *t       = s->topics.at[i];
         bool          is_gone = false;
         if (!t || !t->is_dirty)
             continue;
         enum err e = gone_free(s, t, &is_gone);
+        if (e == ERR_OK && !is_gone)
+            e = topics_write_row(s, t);
         if (e != ERR_OK)
             return e;
-        if (is_gone)
-            continue;
-        sql_bind_u64(q, 1, t->id);
-        sql_bind_u64(q, 2, t->count);
-        sql_bind_u64(q, 3, t->lsn);
-        sql_bind_u64(q, 4, t->lamport);
-        sql_bind_u64(q, 5, t->mark.stream);
-        sql_bind_u64(q, 6, t->mark.seq);
-        sql_bind_u64(q, 7, t->removed);
-        e = sql_run(s->db, q);
-        if (e != ERR_OK)
-            return e;
-        t->removed_row = t->removed;
-        t->is_dirty    = false; /* a rollback loads all anew */
     }
-    enum err e = sql_meta_put(s, "topics_lsn", s->lsn);
-    if (e == ERR_OK)
-        e = standing_note(s);
-    if (e == ERR_OK)
-        e = promises_note(s);
-    if (e == ERR_OK && s->topics.removals > 0)
-        e = sql_run(s->db, s->sql[SQL_REMOVALS_CLEAR]);
-    if (e != ERR_OK)
-        return e;
-    s->topics.lsn       = s->lsn;
-    s->topics.removals  = 0;
     s->topics.has_ended = false;
-    s->tends_waited     = 0;
-    return ERR_OK;
+    enum err e          = tally_forget(s);
+    return e == ERR_OK ? topics_note_written(s, (struct tally_point){s->lsn, INT64_MAX}) : e;
 }
 
 enum err

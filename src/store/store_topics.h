@@ -7,6 +7,7 @@
 
 #include "base/map.h"
 #include "store/store.h"
+#include "store/store_tally.h"
 
 struct store;
 
@@ -17,8 +18,9 @@ struct topic {
     bool        keeps_newest;          /* ... whole: store_replace.c */
     bool        is_ending;             /* by the step of retention in progress: store_gone.c */
     uint16_t    name_bytes;
-    uint32_t    lost;    /* to the step of retention in progress */
-    uint64_t    removed; /* of its messages, by retention; its row says: */
+    uint8_t     empty_tallies; /* tallies that found it empty, and its row up to date */
+    uint32_t    lost;          /* to the step of retention in progress */
+    uint64_t    removed;       /* of its messages, by retention; its row says: */
     uint64_t    removed_row;
     uint64_t    count, lsn, lamport; /* messages ever, and of the newest: */
     struct mark mark;
@@ -42,6 +44,7 @@ struct topics {
     bool                has_ended; /* some have, since their rows were written */
     uint64_t            lsn;       /* rows of topics hold all up to here */
     uint32_t            removals;  /* rows that say what was taken since */
+    struct tally        tally;     /* some rows may be ahead of both */
 };
 
 struct topic *topics_find(const struct topics *t, struct str name);
@@ -61,6 +64,10 @@ bool topics_is_newer(const struct topic *t, const struct entry *e);
 void topics_newest(struct topic *t, const struct entry *e);
 /* Which is its newest, at once. */
 enum err topics_write_newest(struct store *s, const struct topic *t);
+/* Its counts and its newest message, as they are in memory. */
+enum err topics_write_row(struct store *s, struct topic *t);
+/* Every row is written at least so far: moves topics_lsn there, and deletes earlier removals. */
+enum err topics_note_written(struct store *s, struct tally_point upto);
 /* Writes the rows of all that changed; within a transaction.  A rollback loads them anew. */
 enum err topics_write(struct store *s);
 /* Is it time for that: `least` messages came, or more where there are many topics? */
@@ -76,6 +83,8 @@ enum err topics_snapshot(struct store *s);
  * expired, and nothing is kept of it. */
 enum err gone_judge(struct store *s, const struct topic *topic, uint64_t lsn, int64_t age_ms,
                     bool *ends);
+/* Retention took all of its messages, and kept none. */
+bool gone_is_empty(const struct topic *topic);
 /* Is nothing left of it?  Then its id is free. */
 enum err gone_free(struct store *s, struct topic *topic, bool *is_gone);
 /* While topics are loaded: the next id has none. */

@@ -1,7 +1,9 @@
 """Earlier brokers, their files and their commands beside those of now: docs/OPERATIONS.md, Upgrade."""
 
+import contextlib
 import json
 import os
+import sqlite3
 import subprocess
 import tempfile
 
@@ -128,6 +130,32 @@ def test_all_versions_in_one_cluster(cluster):
 
 
 # ---- files -----------------------------------------------------------------
+
+
+def topic_counts(broker):
+    assert broker.stop() == 0
+    with contextlib.closing(sqlite3.connect(f"file:{broker.db}?mode=ro", uri=True)) as db:
+        return (dict(db.execute("SELECT id, count - removed FROM topics")),
+                dict(db.execute("SELECT topic, count(*) FROM messages GROUP BY topic")))
+
+
+def test_going_back_after_a_crash_with_many_topics(cluster):
+    # Broken if kill -9 between two ranges of topics makes a count wrong, for this version or the one before it.
+    broker = Versioned(BIN, cluster.folder, free_ports(1)[0])
+    cluster.brokers.append(broker.start())
+    load = [BIN, "bench", "--port", str(broker.port), "--topics", "20000", "--rate", "20000", "--time", "60s", "--subscribe", "none"]
+    with subprocess.Popen(load, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL), \
+            contextlib.closing(sqlite3.connect(f"file:{broker.db}?mode=ro", uri=True)) as db:
+        try:
+            wait_for(lambda: db.execute("SELECT name FROM meta WHERE name GLOB 'topics_range/*'").fetchall(), 50, "a range of topics")
+        finally:
+            broker.kill()
+    written, stored = topic_counts(broker.start())
+    assert written == stored
+    broker.binary = build(PROGRAMS[-1])
+    broker.start().publish("new", "x")
+    written, stored = topic_counts(broker)
+    assert written == stored
 
 
 @pytest.mark.parametrize("commit", SCHEMAS)

@@ -279,7 +279,7 @@ raise_newest(struct repair *r, struct topic *topic, const struct entry *e)
     return topics_write_newest(r->s, topic);
 }
 
-/* Of a message that came bare.  The row of its topic holds all up to topics.lsn, and a start counts
+/* Of a message that came bare.  The row of its topic holds all up to some lsn, and a start counts
  * what lies above: both have to come to what is in memory. */
 static enum err
 count_fetched(struct store *s, struct topic *topic, const struct entry *entry)
@@ -287,8 +287,10 @@ count_fetched(struct store *s, struct topic *topic, const struct entry *entry)
     sqlite3_stmt *q = NULL;
     enum err      e = ERR_OK;
     topics_count(topic, entry);
-    if (entry->lsn <= s->topics.lsn)
+    if (entry->lsn <= tally_point_of(s, topic->id).lsn)
         e = sql_prepare(s->db, one_more, &q);
+    else
+        tally_stay_below(s, entry->lsn);
     if (!q)
         return e;
     sql_bind_u64(q, 1, topic->id);
