@@ -15,7 +15,7 @@ enum {
     STEP_WORK        = RANGE_TOPICS, /* in rows: a quarter of a millisecond */
     RANGE_WORK       = 16,           /* for the pages and the row of meta of a range that changed */
     LOOK_WORK        = 2,            /* to find out whether it did */
-    MESSAGES_PER_ROW = 4,            /* a large commit takes more along */
+    MESSAGES_PER_ROW = 4,            /* a large commit writes more rows */
     TALLIES_TO_FREE  = 2,
 };
 

@@ -17,7 +17,7 @@
 
 #include "store/store.h"
 
-enum { RANGE_TOPICS = 128 }; /* the names in meta are made with it */
+enum { RANGE_TOPICS = 128 }; /* part of the format: names in meta depend on it */
 
 struct store;
 

@@ -153,23 +153,37 @@ damaged_ranges_are_left_out(void **state)
     disk_close(&l.d);
 }
 
+/* Only the digest of a message has come, and then a tally has begun.  Returns the whole message. */
+static struct batch *
+bare_fixture(struct lab *l, struct str topic)
+{
+    const struct msg m = {.topic = topic, .body = STR("x")};
+    struct writer    w = kit_writer(7), again = w;
+    struct batch    *whole = kit_seal(&again, &m, 1, NULL, 0);
+    const struct msg bare  = {.flags = MSG_DIGEST_ONLY, .digest = whole->msg->digest};
+    lab_fixture(l, 1);
+    disk_put(&l->d, kit_seal(&w, &bare, 1, NULL, 0), l->now);
+    begin_tally(l);
+    return whole;
+}
+
+static void
+commit_repair(struct lab *l, struct batch *whole)
+{
+    struct commit_result result;
+    disk_commit(&l->d, &(struct commit){.kind = COMMIT_REPAIR, .batch = whole}, 1, l->now, &result);
+    blob_drop(whole);
+}
+
 static void
 a_message_that_is_fetched_counts_once(void **state)
 {
     /* Broken if a crash loses the count of a message that came bare before its range was written,
      * and whole afterwards. */
     (void)state;
-    const struct msg     whole = {.topic = STR("t/0"), .body = STR("x")};
-    struct writer        w = kit_writer(7), again = w;
-    struct commit        c = {.kind = COMMIT_REPAIR, .batch = kit_seal(&again, &whole, 1, NULL, 0)};
-    const struct msg     bare = {.flags = MSG_DIGEST_ONLY, .digest = c.batch->msg->digest};
-    struct commit_result result;
-    struct lab           l;
-    lab_fixture(&l, 1);
-    disk_put(&l.d, kit_seal(&w, &bare, 1, NULL, 0), l.now);
-    begin_tally(&l);
-    disk_commit(&l.d, &c, 1, l.now, &result);
-    blob_drop(c.batch);
+    struct lab    l;
+    struct batch *whole = bare_fixture(&l, STR("t/0"));
+    commit_repair(&l, whole);
     assert_int_equal(load_state(l.d.s), ERR_OK);
     assert_int_equal(l.d.s->topics.at[0]->count, 3);
     disk_close(&l.d);
@@ -180,18 +194,10 @@ a_message_that_is_fetched_behind_a_tally_counts(void **state)
 {
     /* Broken if topics_lsn passes a message whose topic the tally has not written. */
     (void)state;
-    const struct msg     whole = {.topic = STR("new"), .body = STR("x")};
-    struct writer        w = kit_writer(7), again = w;
-    struct commit        c = {.kind = COMMIT_REPAIR, .batch = kit_seal(&again, &whole, 1, NULL, 0)};
-    const struct msg     bare = {.flags = MSG_DIGEST_ONLY, .digest = c.batch->msg->digest};
-    struct commit_result result;
-    struct lab           l;
-    lab_fixture(&l, 1);
-    disk_put(&l.d, kit_seal(&w, &bare, 1, NULL, 0), l.now);
-    begin_tally(&l);
+    struct lab    l;
+    struct batch *whole = bare_fixture(&l, STR("new"));
     disk_put(&l.d, make_batch(&l, 0, BATCH, 1), l.now); /* the next id is beyond the tally */
-    disk_commit(&l.d, &c, 1, l.now, &result);
-    blob_drop(c.batch);
+    commit_repair(&l, whole);
     while (l.d.s->topics.tally.is_running)
         disk_put(&l.d, make_batch(&l, 0, 1, 0), l.now);
     assert_int_equal(load_state(l.d.s), ERR_OK);
