@@ -106,6 +106,10 @@ def free_ports(count):
 # ---- HTTP ------------------------------------------------------------------
 
 
+# Less than the 30 s for which a poll waits by default: a test that waits that out by mistake fails every time.
+HTTP_TIMEOUT_S = 28
+
+
 class Answer:
     def __init__(self, status, headers, body):
         self.status, self.headers, self.body = status, headers, body
@@ -120,7 +124,7 @@ class Answer:
 class Http:
     """A keep-alive connection."""
 
-    def __init__(self, port, ip="127.0.0.1", timeout=30):
+    def __init__(self, port, ip="127.0.0.1", timeout=HTTP_TIMEOUT_S):
         self.conn = http.client.HTTPConnection(ip, port, timeout=timeout)
 
     def __call__(self, method, path, body=None, headers=None):
@@ -265,7 +269,7 @@ class Broker:
     def url(self, path=""):
         return f"http://{self.ip}:{self.port}{path}"
 
-    def http(self, method, path, body=None, headers=None, timeout=30):
+    def http(self, method, path, body=None, headers=None, timeout=HTTP_TIMEOUT_S):
         with Http(self.port, self.ip, timeout) as h:
             return h(method, path, body, headers)
 

@@ -564,8 +564,8 @@ def test_old_secrets_at_one_address_stop_nobody_else(broker):
 def test_secrets_stand_nowhere(broker):
     # Broken if a secret can be read out of the broker's files, lines, or answers.
     secret = SECRET["reader"]
-    for method, path in itertools.product(("GET", "POST", "PUT"), ("topics", "topics/a/x", "topics/%zz", "latest/a", "cluster",
-                                                                   "metrics", "mqtt", "nothing", "topics/a/x?cursor=bad")):
+    paths = ("topics", "topics/a/x?wait=0", "topics/a/x?cursor=bad", "topics/%zz", "latest/a", "cluster", "metrics", "mqtt", "nothing")
+    for method, path in [("POST", "topics/a/x"), ("PUT", "topics/a/x"), *itertools.product(("GET", "POST", "PUT"), paths)]:
         answer = broker.http(method, f"/{path}{'&' if '?' in path else '?'}access_token={secret}", "x")
         assert secret not in f"{answer.headers} {answer.body}"
     for said in ({"type": "login", "token": secret}, {"type": "login", "token": secret, "user": 1},
