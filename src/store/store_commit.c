@@ -133,16 +133,19 @@ insert_waiting(struct store *s, struct waiting *w, bool are_alike)
     return e;
 }
 
-/* Its row may wait unless another statement follows that is about the message. */
+/* Its row may wait unless another statement follows that is about the message.  `found` is its
+ * topic, or NULL if that may be new. */
 static enum err
-append_message(struct store *s, struct waiting *w, uint32_t i)
+append_message(struct store *s, struct waiting *w, uint32_t i, struct topic *found)
 {
     const struct batch *b     = w->batch;
     const struct msg   *m     = &b->msg[i];
     struct mark         mark  = {b->stream, b->first + i};
     struct entry        e     = {.lsn = s->lsn + 1, .mark = mark, .lamport = b->lamport_first + i};
-    struct topic       *topic = NULL;
-    enum err            err = m->flags & MSG_DIGEST_ONLY ? ERR_OK : topics_of(s, m->topic, &topic);
+    struct topic       *topic = m->flags & MSG_DIGEST_ONLY ? NULL : found;
+    enum err            err   = ERR_OK;
+    if (!topic && !(m->flags & MSG_DIGEST_ONLY))
+        err = topics_of(s, m->topic, &topic);
     if (err != ERR_OK)
         return err;
     bool is_plain = topic && !(m->flags & MSG_REPLACED) && !topic->keeps_newest &&
@@ -210,10 +213,12 @@ append_batch(struct store *s, const struct commit *c, struct wall received)
     if (e == ERR_OK && batch_is_gap(b))
         e = append_gap(s, b);
     struct waiting rows = {.batch = b, .flags = c->late ? ROW_LATE : 0, .lsn = s->lsn + 1};
-    for (uint32_t i = 0; i < b->count && e == ERR_OK; i++) {
-        if (i % TOPICS_PREFETCHED == 0)
-            topics_prefetch(&s->topics, b, i);
-        e = append_message(s, &rows, i);
+    for (uint32_t first = 0; first < b->count && e == ERR_OK; first += TOPICS_AT_ONCE) {
+        struct topic *found[TOPICS_AT_ONCE];
+        uint32_t      count = b->count - first < TOPICS_AT_ONCE ? b->count - first : TOPICS_AT_ONCE;
+        topics_find_many(&s->topics, b->msg + first, count, found);
+        for (uint32_t i = 0; i < count && e == ERR_OK; i++)
+            e = append_message(s, &rows, first + i, found[i]);
     }
     if (e != ERR_OK)
         return e;

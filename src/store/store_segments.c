@@ -73,31 +73,24 @@ segment_fini(struct segment *g)
 
 /* ---- written ---- */
 
-static void
-put(struct buf *b, uint64_t value)
-{
-    uint8_t *room;
-    enum err e = buf_room(b, VARINT_BYTES_MAX, &room);
-    CHECK(e == ERR_OK);
-    buf_grew(b, varint_put(room, value));
-}
-
 /* Rows as differences.  None: so many that it is faster to look at each. */
 static void
 put_topic(struct buf *out, const struct segment *g, const struct segment_topic *t, uint64_t rows)
 {
-    uint8_t text[SEGMENT_ROWS_MAX / SEGMENT_DENSE * 2];
+    uint8_t text[SEGMENT_ROWS_MAX / SEGMENT_DENSE * 2], *room;
     size_t  n     = 0;
     bool    dense = (uint64_t)t->count * SEGMENT_DENSE >= rows;
-    put(out, t->id / SEGMENT_BUCKETS);
     for (uint32_t i = 0, row = t->first, above = 0; !dense && i < t->count; i++) {
         n += varint_put(text + n, row - above);
         above = row;
         row   = g->next[row];
     }
-    put(out, n);
-    enum err e = buf_add(out, (struct str){text, n});
+    enum err e = buf_room(out, 2 * VARINT_BYTES_MAX + n, &room);
     CHECK(e == ERR_OK);
+    size_t head = varint_put(room, t->id / SEGMENT_BUCKETS);
+    head += varint_put(room + head, n);
+    memcpy(room + head, text, n);
+    buf_grew(out, head + n);
 }
 
 static enum err

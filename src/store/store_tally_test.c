@@ -13,12 +13,13 @@ struct lab {
     struct writer w;
     int64_t       now;
     uint64_t      random, replies;
+    uint32_t      topics;
 };
 
 static void
 lab_fixture(struct lab *l, uint64_t seed)
 {
-    *l = (struct lab){.w = kit_writer(5), .now = 1000, .random = seed};
+    *l = (struct lab){.w = kit_writer(5), .now = 1000, .random = seed, .topics = TOPICS};
     disk_open(&l->d, false);
 }
 
@@ -40,7 +41,7 @@ make_batch(struct lab *l, uint32_t first, uint32_t count, uint32_t reply_every)
         if (is_reply)
             snprintf(name[i], NAME_BYTES, "reply/%u", (unsigned)l->replies++);
         else
-            snprintf(name[i], NAME_BYTES, "t/%u", (first + i) % TOPICS);
+            snprintf(name[i], NAME_BYTES, "t/%u", (first + i) % l->topics);
         m[i] = (struct msg){.topic   = str_of(name[i]),
                             .headers = str_of(is_reply ? "meta-message-expiry: 1\n" : ""),
                             .body    = STR("x")};
@@ -111,6 +112,36 @@ no_commit_writes_all_rows(void **state)
     assert_int_equal(disk_number(&l.d, "SELECT count(*) FROM topics WHERE count > 0"), TOPICS);
     assert_int_equal(disk_number(&l.d, "SELECT value FROM meta WHERE name = 'topics_lsn'"), TOPICS);
     disk_close(&l.d);
+}
+
+/* The seconds until rows are written, after so many messages to 20,000 topics. */
+static int
+count_seconds_to_write(uint32_t messages, bool stays_busy)
+{
+    struct lab l;
+    int        seconds = 0;
+    lab_fixture(&l, 1);
+    l.topics = 20000;
+    for (uint32_t first = 0; first < messages; first += BATCH)
+        disk_put(&l.d, make_batch(&l, first, BATCH, 0), l.now);
+    for (; seconds < 60 && !l.d.s->topics.tally.is_running && l.d.s->topics.lsn == 0; seconds++)
+        if (stays_busy)
+            tend_busily(&l, 1);
+        else
+            store_tend(l.d.s, false);
+    disk_close(&l.d);
+    return seconds;
+}
+
+static void
+heavy_load_puts_the_rows_of_many_topics_off(void **state)
+{
+    /* Broken if a busy broker rewrites all rows every five seconds, or if any other waits longer.
+     */
+    (void)state;
+    assert_int_equal(count_seconds_to_write(30000, true), 7);
+    assert_int_equal(count_seconds_to_write(20000, true), 5);
+    assert_int_equal(count_seconds_to_write(30000, false), 5);
 }
 
 static void
@@ -265,6 +296,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_commit_writes_all_rows),
+        cmocka_unit_test(heavy_load_puts_the_rows_of_many_topics_off),
         cmocka_unit_test(a_stop_or_a_quiet_second_leaves_no_ranges),
         cmocka_unit_test(damaged_ranges_are_left_out),
         cmocka_unit_test(a_message_that_is_fetched_counts_once),

@@ -12,6 +12,8 @@ enum {
     PAGES_BESIDE      = 4096, /* 16 MiB: copied beside commits, without waiting for that */
     PAGES_BUSY        = 8192, /* 32 MiB: copied between two commits, whatever waits */
     TENDS_TO_SNAPSHOT = 5,
+    TOPICS_PER_TEND   = 10000, /* under heavy load, so many topics add one to that */
+    TENDS_MORE_MAX    = 25,
     LSNS_TO_SNAPSHOT  = 100000,
     FRAME_BYTES       = STORE_PAGE_BYTES + 24, /* in the WAL: a page and its header */
     LOCK_WAIT_MS      = 10000,     /* another program writes: rare, and better than failing */
@@ -224,15 +226,28 @@ tend_after_step(struct store *s)
         tend_under_load(s);
 }
 
+/* After more messages than there are topics, further ones mostly change the same rows again.  So a
+ * busy broker with many topics waits longer, unless ids wait to be freed. */
+static uint32_t
+tends_to_snapshot(const struct store *s, bool has_grown)
+{
+    uint32_t topics = s->topics.count - s->topics.free_count;
+    uint32_t more   = topics / TOPICS_PER_TEND;
+    if (!has_grown || s->topics.has_ended || s->lsn - s->topics.lsn <= topics)
+        return TENDS_TO_SNAPSHOT;
+    return TENDS_TO_SNAPSHOT + (more < TENDS_MORE_MAX ? more : TENDS_MORE_MAX);
+}
+
 static bool
-wants_snapshot(const struct store *s)
+wants_snapshot(const struct store *s, bool has_grown)
 {
     if (!s->is_loaded || s->is_refusing)
         return false;
     if (s->topics.tally.is_running)
         return true;
     return (s->topics.lsn < s->lsn || s->topics.has_ended) &&
-           (s->tends_waited >= TENDS_TO_SNAPSHOT || topics_are_due(s, LSNS_TO_SNAPSHOT));
+           (s->tends_waited >= tends_to_snapshot(s, has_grown) ||
+            topics_are_due(s, LSNS_TO_SNAPSHOT));
 }
 
 bool
@@ -242,7 +257,7 @@ store_tend(struct store *s, bool idle)
     s->lsn_tended = s->lsn;
     s->commits    = 0;
     s->tends_waited++;
-    if (wants_snapshot(s) && (!has_grown || !tally_begin(s))) {
+    if (wants_snapshot(s, has_grown) && (!has_grown || !tally_begin(s))) {
         enum err e      = topics_snapshot(s);
         s->tends_waited = 0;
         if (e != ERR_OK)

@@ -26,17 +26,20 @@ topics_find(const struct topics *t, struct str name)
 }
 
 void
-topics_prefetch(struct topics *t, const struct batch *b, uint32_t first)
+topics_find_many(struct topics *t, const struct msg *m, uint32_t count, struct topic **found)
 {
-    uint64_t hash[TOPICS_PREFETCHED];
-    uint32_t count = b->count - first < TOPICS_PREFETCHED ? b->count - first : TOPICS_PREFETCHED;
-    if (t->count < CACHED_TOPICS)
-        return;
+    uint64_t hash[TOPICS_AT_ONCE];
+    bool     is_cached = t->count < CACHED_TOPICS;
+    CHECK(count <= TOPICS_AT_ONCE);
     map_move_on(&t->by_name, count);
     for (uint32_t i = 0; i < count; i++)
-        map_prefetch_slot(&t->by_name, hash[i] = hash64(b->msg[first + i].topic));
+        hash[i] = hash64(m[i].topic);
+    for (uint32_t i = 0; i < count && !is_cached; i++)
+        map_prefetch_slot(&t->by_name, hash[i]);
+    for (uint32_t i = 0; i < count && !is_cached; i++)
+        map_prefetch_value(&t->by_name, hash[i], sizeof(struct topic) + m[i].topic.n);
     for (uint32_t i = 0; i < count; i++)
-        map_prefetch_value(&t->by_name, hash[i], sizeof(struct topic) + b->msg[first + i].topic.n);
+        found[i] = map_find(&t->by_name, hash[i], has_name, &m[i].topic);
 }
 
 struct topic *

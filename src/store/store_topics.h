@@ -52,9 +52,9 @@ struct topic *topics_add(struct topics *t, struct str name);
 /* With the id of one that is gone. */
 struct topic *topics_add_at(struct topics *t, struct topic_place place, struct str name);
 void          topics_fini(struct topics *t);
-/* The topics of so many messages from `first` on are about to be looked up. */
-enum { TOPICS_PREFETCHED = 64 };
-void topics_prefetch(struct topics *t, const struct batch *b, uint32_t first);
+/* topics_find() for up to TOPICS_AT_ONCE messages, whose lookups wait for memory together. */
+enum { TOPICS_AT_ONCE = 64 };
+void topics_find_many(struct topics *t, const struct msg *m, uint32_t count, struct topic **found);
 /* Finds it, or makes it and its row. */
 enum err topics_of(struct store *s, struct str name, struct topic **out);
 /* One more message of it was stored; in the order of lsn. */
