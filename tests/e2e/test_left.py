@@ -11,7 +11,7 @@ CONNS = 20
 
 def leave_waiting(broker, request):
     """Connections that sent it and closed, and one that only ended its half."""
-    assert broker.metric("conns_open") == 1  # the question itself
+    wait_for(lambda: broker.metric("conns_open") == 1, what="no connection but this question")
     stays = Raw(broker)
     stays.send(request)
     stays.send_end()
