@@ -169,29 +169,29 @@ refuse_queue(struct broker *b)
     answer(b, serial, count, ERR_FULL, NULL);
 }
 
+static bool
+is_quiet(const struct broker *b)
+{
+    return b->retire_ms > 0 && mono_since(b->now, b->sealed) >= b->retire_ms / 2;
+}
+
 /* No retired stream ever goes on, since it is given up long before others may retire it. */
 static void
 burn_when_quiet(struct broker *b)
 {
-    bool is_quiet = b->retire_ms > 0 && mono_since(b->now, b->sealed) >= b->retire_ms / 2;
-    if (is_quiet && b->own.stream != 0 && b->commits.own == 0)
+    if (is_quiet(b) && b->own.stream != 0 && b->commits.own == 0)
         own_burn(&b->own, &b->journal);
 }
 
-static void
-seal(struct broker *b)
+/* False: there is no room for another stream or stamp. */
+static bool
+seal_batches(struct broker *b)
 {
     while (b->own.queue.count > 0 && broker_disk_works(b) && b->commits.own < OWN_BATCHES_MAX &&
            (b->commits.own == 0 || queue_has_full_batch(&b->own.queue))) {
         struct sealed sealed;
-        if (own_seal(&b->own, &b->journal, &b->clock, b->wall, &sealed) != ERR_OK) {
-            if (b->commits.own > 0)
-                return; /* first those that were sealed are answered */
-            tracef(TRACE_ERROR, "publishes refused: no room for another stream or stamp. "
-                                "Restart brokers less often, or lower --retention");
-            refuse_queue(b);
-            return;
-        }
+        if (own_seal(&b->own, &b->journal, &b->clock, b->wall, &sealed) != ERR_OK)
+            return false;
         b->sealed = b->now;
         /* The first batch of a stream goes out only once it is durable: if its commit
          * failed, nobody would ever have heard of the stream. */
@@ -207,6 +207,17 @@ seal(struct broker *b)
                                       .pushed = pushed,
                                       .serial = sealed.serial});
     }
+    return true;
+}
+
+static void
+seal(struct broker *b)
+{
+    if (seal_batches(b) || b->commits.own > 0) /* first those that were sealed are answered */
+        return;
+    tracef(TRACE_ERROR, "publishes refused: no room for another stream or stamp. "
+                        "Restart brokers less often, or lower --retention");
+    refuse_queue(b);
 }
 
 /* Of topics that are not stored: to whoever listens now, here and at each peer. */
@@ -284,6 +295,10 @@ batch_persisted(struct broker *b, const struct pending *p, uint64_t lsn)
     if (p->own) {
         if (!p->pushed)
             gossip_push(&b->gossip, &b->out, p->batch);
+        /* The store gets its next batch first, or it would be idle while we answer and deliver
+         * this one.  Burning a stream and refusing publishes are left to the turn. */
+        if (b->commits.own == 0 && !is_quiet(b))
+            seal_batches(b);
         answer(b, p->serial, p->batch->count, ERR_OK, p->batch);
     } else {
         stamp_merge(&b->clock, batch_stamp(p->batch));
@@ -700,98 +715,4 @@ broker_deadline(const struct broker *b)
     at = mono_min(at, mono_min(compare_deadline(&b->compare), takeover_deadline(b)));
     at = mono_min(at, mono_min(b->awaits.deadline, ready_deadline(&b->ready)));
     return mono_min(at, mono_min(b->probe_at, mono_min(b->retry_at, b->mended_at)));
-}
-
-/* ---- for display and for receipts ---- */
-
-const struct vector *
-broker_vector(const struct broker *b)
-{
-    return &b->journal.durable;
-}
-
-uint64_t
-broker_stamp(const struct broker *b)
-{
-    return b->journal.stamp;
-}
-
-uint64_t
-broker_clock(const struct broker *b)
-{
-    return b->clock.now;
-}
-
-const struct roster *
-broker_roster(const struct broker *b)
-{
-    return &b->roster;
-}
-
-const struct bully *
-broker_bully(const struct broker *b)
-{
-    return &b->bully;
-}
-
-const struct journal *
-broker_journal(const struct broker *b)
-{
-    return &b->journal;
-}
-
-const struct gossip *
-broker_gossip(const struct broker *b)
-{
-    return &b->gossip;
-}
-
-bool
-broker_has_copies(const struct broker *b, const struct copies_ask *ask, uint32_t *copies)
-{
-    const struct await_view view = {&b->journal, &b->gossip, &b->roster};
-    return await_has_copies(&view, ask, copies);
-}
-
-struct str
-broker_origin(const struct broker *b)
-{
-    return b->origin;
-}
-
-bool
-broker_stores(struct broker *b, struct str topic)
-{
-    return rules_find(&b->rules, topic)->store;
-}
-
-struct live_counts
-broker_live(const struct broker *b)
-{
-    return (struct live_counts){
-        .published     = b->live_published,
-        .came          = b->gossip.live_in,
-        .delivered     = b->sessions.live_deliveries,
-        .lost          = b->sessions.shelf.lost,
-        .missed        = b->gossip.live_missed,
-        .waiting_bytes = b->sessions.shelf.bytes,
-    };
-}
-
-bool
-broker_can_publish(const struct broker *b)
-{
-    return broker_disk_works(b) && !b->stopping && queue_takes(&b->own.queue);
-}
-
-bool
-broker_disk_works(const struct broker *b)
-{
-    return b->disk_works && b->has_room;
-}
-
-bool
-broker_is_drained(const struct broker *b)
-{
-    return b->own.queue.count == 0 && b->commits.own == 0;
 }

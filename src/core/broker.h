@@ -52,7 +52,7 @@ enum fact_kind {
     FACT_SENT,        /* frames left a link's data queue: what is still in it */
     FACT_DIAL_FAILED,
     FACT_SEED,      /* an address from the peers file or --join, resolved */
-    FACT_PERSISTED, /* a commit is done or failed; in the order of their ids */
+    FACT_PERSISTED, /* a commit is done or failed, in the order of ids; seals what waited for it */
     FACT_PAGE,      /* a read is done or failed */
     FACT_FORGET,    /* the operator removes a member; out: OK, NOTFOUND, INVALID (self) */
     FACT_IDLE,      /* nothing was stored for a while: memory is given back */

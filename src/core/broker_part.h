@@ -2,6 +2,7 @@
  * simulator, which looks into running brokers.
  *
  *   broker.c          facts and their order, publishing, the disk
+ *   broker_view.c     what the caller may ask between two steps
  *   broker_deliver.c  delivery: what there is for whom
  *   broker_link.c     links: shaking hands, duplicates, liveness; frames by kind
  *   broker_cluster.c  rows, dials, election: what time and news set in motion

@@ -89,6 +89,26 @@ a_slow_disk_is_not_quiet(void **state)
     close_desk(&d);
 }
 
+/* Broken when a publish that waited behind a slow commit goes on with the stream. */
+static void
+what_waited_for_a_slow_disk_begins_a_stream(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_desk_retiring(&d, RETIRE_MS);
+    settle(&d);
+    publish(&d, "slow");
+    turn(&d);
+    publish(&d, "waits");
+    pass(&d, RETIRE_MS);
+    forget_seen(&d);
+    store_answers_all(&d, ERR_OK);
+    turn(&d);
+    store_answers_all(&d, ERR_OK);
+    assert_minted(seen_nth(&d, EFFECT_ANSWER, 1)->mark, seen_nth(&d, EFFECT_ANSWER, 0)->mark);
+    close_desk(&d);
+}
+
 /* Broken when the loop is woken for it: a broker that has nothing to do sleeps. */
 static void
 nobody_is_woken_for_it(void **state)
@@ -322,6 +342,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stream_that_is_quiet_for_long_is_given_up),
         cmocka_unit_test(a_slow_disk_is_not_quiet),
+        cmocka_unit_test(what_waited_for_a_slow_disk_begins_a_stream),
         cmocka_unit_test(nobody_is_woken_for_it),
         cmocka_unit_test(the_store_may_retire_our_own),
         cmocka_unit_test(clients_hear_of_it),

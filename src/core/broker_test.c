@@ -72,6 +72,27 @@ publishes_gather_while_the_store_is_busy(void **state)
     close_desk(&d);
 }
 
+/* Broken when the store is idle while a commit's messages are answered and delivered. */
+static void
+the_next_batch_is_stored_before_the_last_is_answered(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_desk(&d);
+    publish(&d, "1");
+    turn(&d);
+    publish(&d, "2");
+    forget_seen(&d);
+    store_answers(&d, ERR_OK);
+    assert_int_equal(d.commit_count, 1);
+    assert_true(seen_nth(&d, EFFECT_PERSIST, 0) < seen_nth(&d, EFFECT_ANSWER, 0));
+    assert_int_equal(count_seen(&d, EFFECT_ANSWER), 1);
+    store_answers(&d, ERR_OK);
+    assert_answer(&d, 0, 1, 1, ERR_OK);
+    assert_answer(&d, 1, 2, 1, ERR_OK);
+    close_desk(&d);
+}
+
 /* Broken when a fast client grows the store's queue, or a step's effects, without end. */
 static void
 what_waits_is_bounded(void **state)
@@ -619,6 +640,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_publish_is_answered_once_it_is_on_disk),
         cmocka_unit_test(publishes_gather_while_the_store_is_busy),
+        cmocka_unit_test(the_next_batch_is_stored_before_the_last_is_answered),
         cmocka_unit_test(what_waits_is_bounded),
         cmocka_unit_test(stamps_follow_clients_and_peers),
         cmocka_unit_test(a_failing_disk_answers_everybody),

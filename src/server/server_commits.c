@@ -112,12 +112,12 @@ on_commit_done(struct server *s, struct commit_job *j)
     access_take(s, j->users);
     if (j->commit.kind == COMMIT_BATCH && j->commit.notes && j->result.err == ERR_OK)
         keys_noted(s->keys, j->commit.notes, s->wall);
+    if (j->leads) /* first: core seals the next batch only if the disk has room */
+        server_looked(s, &j->disk);
     tell_of_commit(s, j);
     if (j->result.err == ERR_OK && s->life != LIFE_CLOSED)
         server_tell_records(s, &j->commit, buf_str(&j->records), j->result.lsn_first);
     buf_fini(&j->records);
-    if (j->leads)
-        server_looked(s, &j->disk);
     if (j->carried)
         on_retain_carried(s, j->retained);
     commit_drop(&j->commit);
