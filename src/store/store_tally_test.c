@@ -136,8 +136,7 @@ count_seconds_to_write(uint32_t messages, bool stays_busy)
 static void
 heavy_load_puts_the_rows_of_many_topics_off(void **state)
 {
-    /* Broken if a busy broker rewrites all rows every five seconds, or if any other waits longer.
-     */
+    /* Broken if a busy broker rewrites all rows every 5 s, or if a calmer one waits longer. */
     (void)state;
     assert_int_equal(count_seconds_to_write(30000, true), 7);
     assert_int_equal(count_seconds_to_write(20000, true), 5);
