@@ -133,8 +133,8 @@ insert_waiting(struct store *s, struct waiting *w, bool are_alike)
     return e;
 }
 
-/* Its row may wait unless another statement follows that is about the message.  `found` is its
- * topic, or NULL if that may be new. */
+/* Its row may wait unless another statement follows that is about the message.  `found` is the
+ * message's topic; NULL: it did not exist when it was looked up. */
 static enum err
 append_message(struct store *s, struct waiting *w, uint32_t i, struct topic *found)
 {

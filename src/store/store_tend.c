@@ -12,7 +12,7 @@ enum {
     PAGES_BESIDE      = 4096, /* 16 MiB: copied beside commits, without waiting for that */
     PAGES_BUSY        = 8192, /* 32 MiB: copied between two commits, whatever waits */
     TENDS_TO_SNAPSHOT = 5,
-    TOPICS_PER_TEND   = 10000, /* under heavy load, so many topics add one to that */
+    TOPICS_PER_TEND   = 10000, /* heavy load: one more tend for each so many topics */
     TENDS_MORE_MAX    = 25,
     LSNS_TO_SNAPSHOT  = 100000,
     FRAME_BYTES       = STORE_PAGE_BYTES + 24, /* in the WAL: a page and its header */
@@ -226,8 +226,8 @@ tend_after_step(struct store *s)
         tend_under_load(s);
 }
 
-/* After more messages than there are topics, further ones mostly change the same rows again.  So a
- * busy broker with many topics waits longer, unless ids wait to be freed. */
+/* Once there were more messages than topics, new messages mostly change rows that are dirty anyway.
+ * So a busy broker with many topics writes its rows less often, unless it has ids to free. */
 static uint32_t
 tends_to_snapshot(const struct store *s, bool has_grown)
 {
