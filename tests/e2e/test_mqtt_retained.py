@@ -123,23 +123,25 @@ def test_a_client_that_leaves_in_the_middle_goes_on_there(broker):
     assert broker.http("POST", "/topics", lines.encode(), {"Content-Type": "application/x-ndjson"}).status == 200
     got = []
     receive_10 = b"\x08\x11\xff\xff\xff\xff\x21\0\x0a"  # session expiry: never; receive maximum: 10
-    for connection in range(1000):
+    # With a window of 10, 25 messages mean 15 acknowledgements that the broker has read.
+    for connection in range(count // 15):
         with Wire(broker) as w:
             w.connect(b"me", clean=connection == 0, version=5, props=receive_10)
             if connection == 0:
                 w.send(packet(0x82, b"\0\1\0" + text(b"d/#") + b"\1"))
                 assert w.read()[0] == 0x90
             for _ in range(25):
-                w.send(packet(0xC0))  # its answer comes, whatever else does
-                first, body = w.read()
-                if first == 0xD0:
-                    continue
+                _, body = w.read()
                 topic = body[2:7].decode()
                 if topic not in got:
                     got.append(topic)
                 w.send(packet(0x40, body[7:9]))
+                if len(got) == count:
+                    break
         if len(got) == count:
             break
+        with Wire(broker) as w:  # this one leaves before the next page is read
+            w.connect(b"me", clean=False, version=5, props=receive_10)
     assert got == [f"d/{i:03}" for i in range(count)]
 
 
