@@ -4,7 +4,8 @@
 # tests/fuzz/corpus/NAME, words in tests/fuzz/seeds/NAME.dict.  What a run finds worth keeping
 # stays in $(FUZZ)/corpus/NAME; make fuzz-merge puts the few files of it that reach more into
 # tests/fuzz/corpus.  An input that fails is left as $(FUZZ)/NAME-crash-...; run it again by
-# giving it to $(FUZZ)/NAME.
+# giving it to $(FUZZ)/NAME.  SEED=N fixes the fuzzer's random numbers; without it, each run has
+# new ones.
 #
 # make fuzz-cover   what of its decoder (tests/fuzz/decoders) each corpus reaches
 # make fuzz-planted each bug of tests/fuzz/planted is found, within T seconds
@@ -41,6 +42,7 @@ dict_of   = $(addprefix -dict=,$(wildcard tests/fuzz/seeds/$(1).dict))
 $(FUZZ_TARGETS): %: $(FUZZ)/%
 	@mkdir -p $(FUZZ)/corpus/$@
 	@$(FUZZ)/$@ -max_total_time=$(T) -timeout=10 -verbosity=0 -print_final_stats=1 \
+	    $(if $(SEED),-seed=$(SEED)) \
 	    -artifact_prefix=$(FUZZ)/$@- $(call dict_of,$@) $(FUZZ)/corpus/$@ $(call corpus_of,$@) \
 	    >$(FUZZ)/$@.out 2>&1 || { cat $(FUZZ)/$@.out; echo "0 passed, 1 failed"; exit 1; }
 	@awk -v name=$@ '/executed_units/ { print name ": " $$2 " runs in $(T) s, nothing found" }' \
