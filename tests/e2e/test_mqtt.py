@@ -225,6 +225,9 @@ def test_a_broker_that_stops_says_so(broker):
         watcher.read()
         other.send(packet(0x10, text(b"MQTT") + b"\4\6\0\0" + text(b"other") + text(b"will") + text(b"gone")))
         other.read()
+        # A broker that stops does not wait for a subscriber whose retained messages it still reads.
+        other.send(packet(0x30, text(b"will") + b"here"))
+        assert watcher.read() == (0x30, text(b"will") + b"\0here")
         broker.stop()
         assert watcher.read() == (0x30, text(b"will") + b"\0gone")
         assert watcher.read() == (0xE0, b"\x8b")
