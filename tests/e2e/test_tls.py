@@ -101,16 +101,18 @@ def test_every_protocol(secured):
                    b"Sec-WebSocket-Protocol: mqtt\r\n\r\n")
         assert read_until(ws, b"\r\n\r\n").startswith(b"HTTP/1.1 101")
         sub = subprocess.Popen(["mosquitto_sub", "-h", "localhost", "-p", port, "--cafile",
-                                secured.cert, "-t", "a", "-C", "2", "-q", "2"],
+                                secured.cert, "-t", "a", "-C", "2", "-q", "2", "-W", "20"],
                                stdout=subprocess.PIPE, text=True, env=clean_env())
         wait_for(lambda: secured.metric("mqtt_filters") == 1, what="mosquitto_sub")
         subprocess.run(["mosquitto_pub", "-h", "localhost", "-p", port, "--cafile", secured.cert,
                         "-t", "a", "-m", "by MQTT", "-q", "2"], check=True, timeout=20,
                        env=clean_env())
         read_until(stream, b"by MQTT")
+        # The client prints a message of QoS 2 only after PUBREL, so one of QoS 1 could overtake it.
+        assert sub.stdout.readline() == "by MQTT\n"
         secured.publish("a", "plain")
         read_until(stream, b"plain")
-        assert sub.communicate(timeout=20)[0] == "by MQTT\nplain\n"
+        assert sub.communicate(timeout=20)[0] == "plain\n"
 
 
 def test_versions_and_protocols(secured):
