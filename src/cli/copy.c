@@ -70,6 +70,7 @@ struct copy {
     size_t     lone_count;
     struct sum theirs, ours; /* what the old log has; the copies of that */
     uint64_t   twice;        /* copies of a message that was copied before */
+    uint64_t   found;        /* copies that were read, of whatever message */
     uint64_t   number;       /* of the message that is sent */
     struct buf line, text;
     bool       has_begun, is_interrupted; /* both brokers answered; then one failed */
@@ -180,6 +181,7 @@ take_copy(struct copy *c, struct id id, const struct source_message *m)
 {
     unsigned bit;
     uint8_t *byte = find_bit(c, id, &bit);
+    c->found++;
     if (!byte)
         add_lone(c, id);
     else if (*byte & bit)
@@ -209,6 +211,40 @@ read_copies(struct copy *c, const char *doing)
     progress_clear(&c->progress);
     if (c->lone)
         qsort(c->lone, c->lone_count, sizeof *c->lone, compare_ids);
+    return code;
+}
+
+/* A broker answers for its list of topics after the commit that is under way.  The second answer
+ * comes after the next commit, which has the messages that waited for the first one. */
+static int
+wait_for_commits(struct copy *c)
+{
+    const struct hearsay_pair param = {"limit", "1"};
+    struct view               list;
+    int                       code = -1;
+    for (int i = 0; i < 2 && code < 0; i++)
+        code = view_ask_topics(&list, c->to.h, NAME, &param, 1, false);
+    return code < 0 ? EXIT_OK : code;
+}
+
+/* The broker may still be storing the last request of a run that was killed, in several commits:
+ * reads on until no more copies appear.  The limit is for copies that come from another cluster
+ * at the same time. */
+static int
+read_earlier_copies(struct copy *c)
+{
+    enum { ROUNDS_MAX = 16 };
+    const char *doing  = "reading what was copied";
+    int         code   = read_copies(c, doing);
+    uint64_t    before = UINT64_MAX;
+    for (int round = 0; code == EXIT_OK && c->found != before && round < ROUNDS_MAX; round++) {
+        before = c->found;
+        code   = wait_for_commits(c);
+        if (code == EXIT_OK)
+            code = source_again(&c->to);
+        if (code == EXIT_OK)
+            code = read_copies(c, doing);
+    }
     return code;
 }
 
@@ -378,7 +414,7 @@ run(struct copy *c, struct hearsay *from, struct hearsay *to)
     c->has_begun = code == EXIT_OK;
     c->is_there  = mem_new((c->from.stream_count + 1) * sizeof *c->is_there);
     if (code == EXIT_OK)
-        code = read_copies(c, "reading what was copied");
+        code = read_earlier_copies(c);
     if (code == EXIT_OK)
         code = copy_all(c);
     if (code == EXIT_OK)

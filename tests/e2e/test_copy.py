@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from cluster import BIN, clean_env, hearsay, wait_for
+from disk import Shim
 from test_export import apart, export, fill, messages
 
 
@@ -48,6 +49,26 @@ def test_killed_at_any_moment(cluster):
         process.kill()
         process.wait(10)
     assert "10000 messages are the same at both" in copy(old, new)
+    assert [m["body"] for m in new.read_all("t")] == lines.splitlines()
+
+
+def test_run_again_before_the_disk_has_the_last_request(cluster):
+    # Broken if a run sends again what the broker took from a killed run, and has yet to store.
+    shim = Shim(cluster.folder)
+    cluster.closers.append(shim.work)
+    old, new = apart(cluster), apart(cluster, env=shim.env())
+    lines = "".join(f"{i} {'x' * 300}\n" for i in range(1500))
+    assert hearsay("publish", "--port", str(old.port), "--topic", "t", "--lines", "--quiet", stdin=lines).returncode == 0
+    command = [BIN, "copy", "--from", old.url(), "--to", new.url()]
+    shim.fail("fsync-waits")
+    with subprocess.Popen(command, stderr=subprocess.DEVNULL, env=clean_env()) as first:
+        shim.wait_blocked()
+        first.kill()
+    with subprocess.Popen(command, stderr=subprocess.DEVNULL, env=clean_env()) as second:
+        with pytest.raises(subprocess.TimeoutExpired):
+            second.wait(1)
+        shim.work()
+        assert second.wait(60) == 0
     assert [m["body"] for m in new.read_all("t")] == lines.splitlines()
 
 

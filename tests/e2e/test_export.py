@@ -24,12 +24,12 @@ def messages(text):
     return [{k: v for k, v in json.loads(line).items() if k not in OWN} for line in text.split("\n") if line]
 
 
-def apart(cluster):
+def apart(cluster, **options):
     """A broker that no other one knows."""
     port = free_ports(1)[0]
     folder = os.path.join(cluster.folder, f"apart-{port}")
     os.mkdir(folder)
-    cluster.brokers.append(Broker(folder, port))
+    cluster.brokers.append(Broker(folder, port, **options))
     return cluster.brokers[-1].start()
 
 
