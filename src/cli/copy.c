@@ -70,7 +70,7 @@ struct copy {
     size_t     lone_count;
     struct sum theirs, ours; /* what the old log has; the copies of that */
     uint64_t   twice;        /* copies of a message that was copied before */
-    uint64_t   found;        /* copies that were read, of whatever message */
+    uint64_t   found;        /* all copies that were read from --to */
     uint64_t   number;       /* of the message that is sent */
     struct buf line, text;
     bool       has_begun, is_interrupted; /* both brokers answered; then one failed */
@@ -214,8 +214,8 @@ read_copies(struct copy *c, const char *doing)
     return code;
 }
 
-/* A broker answers for its list of topics after the commit that is under way.  The second answer
- * comes after the next commit, which has the messages that waited for the first one. */
+/* A broker answers GET /topics only after its current commit.  Asking twice also covers the next
+ * commit, which holds the messages that arrived during the first. */
 static int
 wait_for_commits(struct copy *c)
 {
@@ -227,9 +227,9 @@ wait_for_commits(struct copy *c)
     return code < 0 ? EXIT_OK : code;
 }
 
-/* The broker may still be storing the last request of a run that was killed, in several commits:
- * reads on until no more copies appear.  The limit is for copies that come from another cluster
- * at the same time. */
+/* The broker may still be storing the last request of a killed run, in several commits, so this
+ * reads until no more copies appear.  The rounds are limited because a copy from another cluster
+ * may run at the same time. */
 static int
 read_earlier_copies(struct copy *c)
 {

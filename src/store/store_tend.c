@@ -12,7 +12,7 @@ enum {
     PAGES_BESIDE      = 4096, /* 16 MiB: copied beside commits, without waiting for that */
     PAGES_BUSY        = 8192, /* 32 MiB: copied between two commits, whatever waits */
     TENDS_TO_SNAPSHOT = 5,
-    TOPICS_PER_TEND   = 10000, /* heavy load: one more tend for each so many topics */
+    TOPICS_PER_TEND   = 10000, /* under heavy load, this many topics add one tend */
     TENDS_MORE_MAX    = 25,
     LSNS_TO_SNAPSHOT  = 100000,
     FRAME_BYTES       = STORE_PAGE_BYTES + 24, /* in the WAL: a page and its header */

@@ -225,7 +225,7 @@ def test_a_broker_that_stops_says_so(broker):
         watcher.read()
         other.send(packet(0x10, text(b"MQTT") + b"\4\6\0\0" + text(b"other") + text(b"will") + text(b"gone")))
         other.read()
-        # A broker that stops does not wait for a subscriber whose retained messages it still reads.
+        # A broker that stops does not wait for a subscriber that lags, so let the watcher catch up.
         other.send(packet(0x30, text(b"will") + b"here"))
         assert watcher.read() == (0x30, text(b"will") + b"\0here")
         broker.stop()

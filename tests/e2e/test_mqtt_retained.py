@@ -123,7 +123,7 @@ def test_a_client_that_leaves_in_the_middle_goes_on_there(broker):
     assert broker.http("POST", "/topics", lines.encode(), {"Content-Type": "application/x-ndjson"}).status == 200
     got = []
     receive_10 = b"\x08\x11\xff\xff\xff\xff\x21\0\x0a"  # session expiry: never; receive maximum: 10
-    # With a window of 10, 25 messages mean 15 acknowledgements that the broker has read.
+    # The window is 10, so the broker has read 15 acknowledgements when it sends the 25th message.
     for connection in range(count // 15):
         with Wire(broker) as w:
             w.connect(b"me", clean=connection == 0, version=5, props=receive_10)
