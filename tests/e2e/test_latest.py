@@ -136,7 +136,8 @@ def post_line(broker, row):
 def test_only_what_is_on_disk(cluster):
     # Broken if it showed what a crash could still take back; or if those who wait for the disk
     # were without a limit, or more than those beyond it were refused.
-    resource.setrlimit(resource.RLIMIT_NOFILE, (4096, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 4096), hard))  # later tests may need more
     shim = Shim(cluster.folder)
     cluster.closers.append(shim.work)
     broker = cluster.make(1, env=shim.env())[0]
