@@ -15,21 +15,9 @@
 
 enum mqtt_type {
     MQTT_WILL, /* no packet: the properties of a will, within CONNECT */
-    MQTT_CONNECT,
-    MQTT_CONNACK,
-    MQTT_PUBLISH,
-    MQTT_PUBACK,
-    MQTT_PUBREC,
-    MQTT_PUBREL,
-    MQTT_PUBCOMP,
-    MQTT_SUBSCRIBE,
-    MQTT_SUBACK,
-    MQTT_UNSUBSCRIBE,
-    MQTT_UNSUBACK,
-    MQTT_PINGREQ,
-    MQTT_PINGRESP,
-    MQTT_DISCONNECT,
-    MQTT_AUTH,
+#define MQTT_PACKET(name, number) MQTT_##name = (number),
+#include "codec/mqtt_packet.def"
+#undef MQTT_PACKET
 };
 
 /* The protocol's level, as in CONNECT. */

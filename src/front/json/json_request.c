@@ -66,7 +66,6 @@ read_login(const struct json_members *m, struct json_request *r, uint8_t **room)
     const struct json_value *user     = json_given(m, STR("user"));
     const struct json_value *password = json_given(m, STR("password"));
     const struct json_value *token    = json_given(m, STR("token"));
-    r->verb                           = JSON_VERB_LOGIN;
     if (token ? user || password || !text(token, room, &r->secret)
               : !user || !text(user, room, &r->user) ||
                     (password && !text(password, room, &r->secret)))
@@ -74,18 +73,18 @@ read_login(const struct json_members *m, struct json_request *r, uint8_t **room)
     return NULL;
 }
 
-/* A call of work groups: json_groups.c reads what it says. */
+/* False: request_types.def has no such type. */
 static bool
-is_group_call(const struct json_value *type, struct json_request *r)
+read_type(const struct json_value *type, struct json_request *r)
 {
-    static const char *const call[] = {"group", "take", "done", "fail", "later", "extend"};
-    for (size_t i = 0; i < sizeof call / sizeof *call; i++) {
-        if (!json_text_is(type, str_of(call[i])))
-            continue;
-        r->verb       = JSON_VERB_GROUP;
-        r->group_call = str_of(call[i]);
-        return true;
+#define JSON_TYPE(name, its_verb)                                                                  \
+    if (json_text_is(type, STR(name))) {                                                           \
+        r->verb       = JSON_VERB_##its_verb;                                                      \
+        r->group_call = STR(name);                                                                 \
+        return true;                                                                               \
     }
+#include "front/json/request_types.def"
+#undef JSON_TYPE
     return false;
 }
 
@@ -99,17 +98,13 @@ read_common(const struct json_members *m, struct json_request *r, uint8_t **room
 
     if (!type || type->kind != JSON_KIND_STRING)
         return "\"type\" must be \"publish\", \"subscribe\" or \"login\"";
-    if (json_text_is(type, STR("login")))
-        return read_login(m, r, room);
-    if (json_text_is(type, STR("publish")))
-        r->verb = JSON_VERB_PUBLISH;
-    else if (json_text_is(type, STR("subscribe")))
-        r->verb = JSON_VERB_SUBSCRIBE;
-    else if (is_group_call(type, r))
-        return NULL;
-    else
+    if (!read_type(type, r))
         return "unknown \"type\": send \"publish\", \"subscribe\", \"login\" or a call of a work "
                "group";
+    if (r->verb == JSON_VERB_LOGIN)
+        return read_login(m, r, room);
+    if (r->verb == JSON_VERB_GROUP) /* json_groups.c reads the other members */
+        return NULL;
     if (stamp && !json_u64(stamp, &r->stamp))
         return "\"lamport_timestamp\" must be a whole number from 0 to 2^53-1";
     if (ack && !json_bool(ack, &r->ack))
