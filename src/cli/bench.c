@@ -141,11 +141,15 @@ write_login(const struct credentials *c, struct buf *head, struct buf *line)
 
 /* False: the reason was said. */
 static bool
-take_login(struct load *l, const struct options *o)
+take_login(struct load *l, const struct options *o, const struct cli_place *place)
 {
     static struct credentials c;
     static struct buf         head, line;
-    if (!credentials_read(&c, o, NAME))
+    char                      text[PLACE_TEXT_BYTES];
+    struct hearsay           *broker  = hearsay_open(place_text(place, text));
+    bool                      is_read = credentials_read_for(&c, o, NAME, broker);
+    hearsay_close(broker);
+    if (!is_read)
         return false;
     if (!c.password)
         return true;
@@ -169,7 +173,7 @@ prepare(struct load *l, struct roles *roles, const struct options *o)
     static char             port[8];
     bool                    reads = strcmp(options_text(o, "subscribe"), "none") != 0;
     if (!is_bounded(o) || !take_topic(l, options_text(o, "topic")) || !cli_place(o, NAME, &place) ||
-        !take_login(l, o))
+        !take_login(l, o, &place))
         return EXIT_USAGE;
     if (place.tls) {
         fprintf(stderr, "hearsay " NAME ": measures without TLS: leave out https://\n");

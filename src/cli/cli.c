@@ -67,10 +67,12 @@ static bool
 log_in(struct hearsay *h, const struct options *o, const char *command)
 {
     struct credentials c;
-    bool               ok = credentials_read(&c, o, command);
+    bool               ok = credentials_read_for(&c, o, command, h);
     if (ok && c.password && hearsay_set_login(h, c.user, c.password) != HEARSAY_OK) {
-        fprintf(stderr, "hearsay %s: %s\n", command, hearsay_text(h));
-        ok = false;
+        /* A password without a name or a file may be meant for another program. */
+        ok = !c.user && !options_text(o, "credentials");
+        fprintf(stderr, "hearsay %s: %s%s\n", command,
+                ok ? "warning: HEARSAY_PASSWORD is ignored: " : "", hearsay_text(h));
     }
     explicit_bzero(&c, sizeof c);
     return ok;

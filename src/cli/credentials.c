@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+enum { NOT_FOUND = 404 };
+
 /* ---- the file ---- */
 
 static const char is_open[] = "other users of this machine can read it: chmod 600 ";
@@ -117,11 +119,17 @@ password_variable(struct credentials *c)
     return c->room;
 }
 
+static bool
+has_terminal(void)
+{
+    return isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+}
+
 const char *
 credentials_ask(const char *user)
 {
     char prompt[100];
-    if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
+    if (!has_terminal())
         return NULL;
     snprintf(prompt, sizeof prompt, "password of %.70s: ", user);
     const char *typed = getpass(prompt);
@@ -139,15 +147,53 @@ ask(struct credentials *c, const char *user)
     return c->room;
 }
 
+/* Only an open broker shows its users to a caller without a login. */
+static bool
+is_restricted(struct hearsay *broker)
+{
+    const char *body;
+    size_t      n;
+    return hearsay_get(broker, "/users", NULL, 0, &body, &n) == HEARSAY_REFUSED &&
+           hearsay_http_status(broker) != NOT_FOUND;
+}
+
+/* The file of --credentials, or NULL.  A variable that names no file is meant for another program,
+ * and may hold a secret, so the warning does not show it. */
+static const char *
+find_file(const struct options *o, const char *command)
+{
+    const char *file = options_text(o, "credentials");
+    if (!file || options_value(o, "credentials")->flags > 0 || access(file, F_OK) == 0 ||
+        errno == EACCES)
+        return file;
+    fprintf(stderr,
+            "hearsay %s: warning: HEARSAY_CREDENTIALS is ignored, because it names no file\n",
+            command);
+    return NULL;
+}
+
 bool
 credentials_read(struct credentials *c, const struct options *o, const char *command)
 {
+    return credentials_read_for(c, o, command, NULL);
+}
+
+bool
+credentials_read_for(struct credentials *c, const struct options *o, const char *command,
+                     struct hearsay *broker)
+{
     char        source[OPTION_SOURCE_BYTES];
-    const char *file = options_text(o, "credentials"), *user = options_text(o, "user");
+    const char *file = find_file(o, command), *user = options_text(o, "user");
     bool        file_is_typed = options_value(o, "credentials")->flags > 0;
     bool        user_is_typed = options_value(o, "user")->flags > 0;
     *c                        = (struct credentials){0};
     c->password               = password_variable(c);
+    if (user && !user_is_typed && !file && !c->password) {
+        if (!strchr(user, ':') && has_terminal() && (!broker || is_restricted(broker)))
+            c->password = ask(c, user);
+        c->user = c->password ? user : NULL;
+        return true;
+    }
     if (user && strchr(user, ':')) { /* as curl takes it; everybody sees the words of a command */
         fprintf(stderr,
                 "hearsay %s: %s takes the name alone: set HEARSAY_PASSWORD, or use --credentials "

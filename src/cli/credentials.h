@@ -3,11 +3,15 @@
  * --user NAME with the password in HEARSAY_PASSWORD, or typed at the terminal, or --credentials
  * FILE, which has one line: name:password, or a secret that `hearsay user add` printed.  Flags win
  * over the environment, and no password stands on the command line, which everybody on the machine
- * can read. */
+ * can read.
+ *
+ * Images and service files set HEARSAY_USER to the account that runs the program.  So that variable
+ * alone is no login: it counts only together with a password. */
 #ifndef CLI_CREDENTIALS_H
 #define CLI_CREDENTIALS_H
 
 #include "cli/options.h"
+#include "hearsay.h"
 
 #define CREDENTIALS_ROWS                                                                           \
     {"user", OPTION_TEXT, NULL, "NAME",                                                            \
@@ -33,5 +37,9 @@ bool credentials_file(struct credentials *c, const char *path, const char *optio
                       const char *command);
 /* False: the reason was said, the exit code is EXIT_USAGE. */
 bool credentials_read(struct credentials *c, const struct options *o, const char *command);
+/* The same, but a name in HEARSAY_USER leads to a password prompt only if `broker` restricts
+ * callers without a login. */
+bool credentials_read_for(struct credentials *c, const struct options *o, const char *command,
+                          struct hearsay *broker);
 
 #endif

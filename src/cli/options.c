@@ -6,6 +6,7 @@
 #include "cli/cli.h"
 #include "cli/complete.h"
 #include "cli/manual.h"
+#include "cli/variables.h"
 
 #include <ctype.h>
 #include <limits.h>
@@ -230,6 +231,32 @@ take_environment(struct options *o, const struct command_line *c)
     }
 }
 
+/* The value is not shown, since a variable of another program may hold a secret. */
+static void
+drop_foreign_variables(struct options *o, const struct command_line *c)
+{
+    for (unsigned i = 0; i < c->row_count; i++) {
+        const struct option_row *r = &c->row[i];
+        struct option_value     *v = &o->value[i];
+        char                     name[OPTION_SOURCE_BYTES];
+        if (v->count == 0 || v->flags > 0 || variable_is_basic(r->name))
+            continue;
+        const char *expected = wrong_value(r->kind, v->text[0]);
+        if (!expected)
+            expected = variable_misfit(c->name, r->name, v->text[0]);
+        if (!expected && strcmp(c->name, "publish") == 0 && strcmp(r->name, "key") == 0)
+            fprintf(stderr, "hearsay publish: warning: HEARSAY_KEY sets --key, so a later publish "
+                            "with the same value stores nothing; unset it if it is meant for "
+                            "another program\n");
+        if (!expected)
+            continue;
+        name_variable(r, name);
+        fprintf(stderr, "hearsay %s: warning: %s is ignored, because --%s wants %s\n", c->name,
+                name, r->name, expected);
+        v->count = 0;
+    }
+}
+
 /* Those that count, once all are known: what is overruled may be anything. */
 static int
 check_values(const struct options *o, const struct command_line *c)
@@ -369,7 +396,10 @@ options_parse(struct options *o, const struct command_line *c, int argc, char **
         else
             code = take_operand(o, c, argv[i - 1], word);
     }
-    return code < 0 ? check_values(o, c) : code;
+    if (code >= 0)
+        return code;
+    drop_foreign_variables(o, c);
+    return check_values(o, c);
 }
 
 const struct option_value *

@@ -3,7 +3,7 @@
  * --name VALUE, --name=VALUE, or HEARSAY_NAME ('-' becomes '_'); a flag wins over the
  * environment, and what it overrules is not looked at.  -h HOST, -p PORT and -t TOPIC are as other
  * programs have them.  "--" ends the options.  What is not an option is an operand, and so is a
- * negative number. */
+ * negative number.  A variable whose value does not fit may be ignored: see variables.h. */
 #ifndef CLI_OPTIONS_H
 #define CLI_OPTIONS_H
 

@@ -459,12 +459,22 @@ warn_of_patterns(const struct listen *l)
 }
 
 /* False: the options contradict each other, or the format; that was said. */
+/* The value of --format or --exec.  A variable gives way to another choice of output: to a flag,
+ * and to HEARSAY_JSON. */
+static const char *
+find_output(const struct options *o, const char *name)
+{
+    bool has_other = options_flag(o, "json") || options_value(o, "format")->flags > 0 ||
+                     options_value(o, "exec")->flags > 0;
+    return options_value(o, name)->flags > 0 || !has_other ? options_text(o, name) : NULL;
+}
+
 static bool
 read_form(struct listen *l)
 {
-    const char *format = options_text(l->o, "format");
+    const char *format = find_output(l->o, "format");
     const char *wrong  = format ? format_stranger(format) : NULL;
-    l->exec            = options_text(l->o, "exec");
+    l->exec            = find_output(l->o, "exec");
     if (options_flag(l->o, "json") + !!format + !!l->exec > 1) {
         cli_sayf(l->o, "give only one of --json, --format and --exec\n");
         return false;

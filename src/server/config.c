@@ -8,10 +8,12 @@
 #include "io/file.h"
 #include "server/config_value.h"
 
+#include <ctype.h>
+#include <errno.h>
 #include <ini.h>
-#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -120,25 +122,36 @@ clean_value(const struct config *c, const struct config_row *r, const char *text
     return is_path(r) ? replace_home(c->env, to) : to;
 }
 
-/* What the value is as it stands, where that may be the name of a folder or cluster that is there.
- */
+/* Remembers the value with its quotes, comment and ~, if a log may have that name. */
 static void
 keep_literal(struct config *c, const struct config_row *r, const char *text, const char *clean)
 {
-    char **literal = strcmp(r->name, "data") == 0      ? &c->literal_data
-                     : strcmp(r->name, "cluster") == 0 ? &c->literal_cluster
+    bool   is_cluster = strcmp(r->name, "cluster") == 0;
+    char **literal    = is_cluster                     ? &c->literal_cluster
+                        : strcmp(r->name, "data") == 0 ? &c->literal_data
                                                        : NULL;
     if (!literal)
         return;
     mem_free(*literal);
     *literal = NULL;
-    if (strcmp(text, clean) != 0)
+    if (strcmp(text, clean) != 0 && (!is_cluster || strlen(text) <= CLUSTER_BYTES_MAX))
         (void)config_text_set(literal, false, text);
 }
 
-/* NULL, or what is wrong with it. */
+/* Is the value as written, with its quotes, comment and ~, the only reading that can be meant?  The
+ * data folder is chosen later, by config_use_literal_data(). */
+static bool
+is_meant_literally(const struct config_row *r, const char *written, const char *clean)
+{
+    if (strcmp(r->name, "cluster") == 0)
+        return *clean == '\0' && *written == '#';
+    return strcmp(r->shape, "FILE") == 0 && access(clean, F_OK) != 0 && errno == ENOENT &&
+           access(written, F_OK) == 0;
+}
+
+/* `text` is `written` without its comment.  Returns NULL, or what is wrong with it. */
 static const char *
-take(struct source *s, const struct config_row *r, const char *text)
+take(struct source *s, const struct config_row *r, const char *text, const char *written)
 {
     size_t index = (size_t)(r - row);
     if (s->all->highest[index] != s->rank) {
@@ -146,9 +159,10 @@ take(struct source *s, const struct config_row *r, const char *text)
         return NULL;
     }
     char       *clean = clean_value(s->config, r, text);
-    const char *wrong = config_value_set(s->config, r, s->seen[index], clean, &s->why);
+    const char *value = is_meant_literally(r, written, clean) ? written : clean;
+    const char *wrong = config_value_set(s->config, r, s->seen[index], value, &s->why);
     if (!wrong)
-        keep_literal(s->config, r, text, clean);
+        keep_literal(s->config, r, written, value);
     mem_free(clean);
     s->seen[index]                            = true;
     *((bool *)((char *)s->config + r->given)) = true;
@@ -252,11 +266,11 @@ take_value(struct source *s, const struct config_row *r, const char *value)
     const char *why  = NULL;
     struct str  rest = cut_comment(str_of(value), &why);
     if (why)
-        return why;
+        return is_path(r) && access(value, F_OK) == 0 ? take(s, r, value, value) : why;
     char *text   = mem_new(rest.n + 1);
     text[rest.n] = '\0';
     memcpy(text, rest.p, rest.n);
-    why = take(s, r, text);
+    why = take(s, r, text, value);
     mem_free(text);
     return why;
 }
@@ -369,17 +383,43 @@ load_file(struct config *c, const struct sources *all, struct buf *problem)
 
 #define VARIABLE "HEARSAY_"
 
+/* Other programs may use these names.  The broker ignores a value that does not fit, which is safe
+ * because none of these options restricts access.  Returns why it does not fit, or NULL. */
+static const char *
+find_misfit(const struct config_row *r, const char *text, struct config_wrong *why)
+{
+    static const char *const optional[] = {"listen", "max-message", "threads",
+                                           "mqtt-",  "streams",     "nats-replicas"};
+    static const char *const engine[]   = {"embedded", "jetstream"};
+    struct config            trial      = {.env = getenv};
+    char                    *clean      = clean_value(&trial, r, text);
+    const char              *wrong      = NULL;
+    for (size_t i = 0; i < sizeof optional / sizeof *optional; i++)
+        if (str_starts(str_of(r->name), str_of(optional[i])))
+            wrong = config_value_set(&trial, r, false, clean, why);
+    if (strcmp(r->name, "engine") == 0) { /* a mistyped engine stays an error */
+        for (char *at = clean; *at != '\0'; at++)
+            *at = (char)tolower((unsigned char)*at);
+        wrong = nearest_name(clean, engine, 2) ? NULL : "it must be embedded or jetstream";
+    }
+    mem_free(clean);
+    config_free(&trial);
+    return wrong;
+}
+
 /* NULL: it is not set.  Container platforms and units set variables that are empty, and Kubernetes
  * sets HEARSAY_PORT=tcp://10.0.0.1:3000 beside a service that is named hearsay. */
 static const char *
 read_env(char *(*env)(const char *), const struct config_row *r, char name[64])
 {
-    size_t n = (size_t)snprintf(name, 64, "%s%s", VARIABLE, r->name);
+    struct config_wrong why;
+    size_t              n = (size_t)snprintf(name, 64, "%s%s", VARIABLE, r->name);
     for (size_t i = strlen(VARIABLE); i < n; i++)
         name[i] = name[i] == '-' ? '_' : (char)(name[i] - 'a' + 'A');
-    const char *text       = env(name);
-    bool        is_foreign = text && r->kind == PORT && strstr(text, "://");
-    return !text || is_foreign || text_value(str_of(text)).n == 0 ? NULL : text;
+    const char *text = env(name);
+    if (!text || text_value(str_of(text)).n == 0 || (r->kind == PORT && strstr(text, "://")))
+        return NULL;
+    return find_misfit(r, text, &why) ? NULL : text;
 }
 
 static bool
@@ -392,7 +432,7 @@ load_env(struct config *c, const struct sources *all, char *(*env)(const char *)
         const char *text  = (strcmp(row[i].name, "config") == 0) == only_config
                                 ? read_env(env, &row[i], name)
                                 : NULL;
-        const char *wrong = text ? take(&s, &row[i], text) : NULL;
+        const char *wrong = text ? take(&s, &row[i], text, text) : NULL;
         if (wrong) {
             say(problem, "%s '%.200s': %s", name, text, wrong);
             return false;
@@ -425,8 +465,15 @@ config_strangers(char *const *variable, struct buf *out)
             char b  = (*variable)[prefix + i];
             name[i] = b == '_' ? '-' : b >= 'A' && b <= 'Z' ? (char)(b - 'A' + 'a') : b;
         }
-        name[n - prefix] = '\0';
-        if (is_foreign(name) || find(name) || *guess(name, "--", false, near, sizeof near) == '\0')
+        name[n - prefix]              = '\0';
+        const struct config_row *r    = find(name);
+        const char              *text = *variable + n + ((*variable)[n] == '=');
+        struct config_wrong      why;
+        const char *wrong = r && text_value(str_of(text)).n > 0 ? find_misfit(r, text, &why) : NULL;
+        if (wrong)
+            buf_sayf(out, "%s%.*s is ignored: %s", out->n > 0 ? ", " : "", (int)n, *variable,
+                     wrong);
+        if (is_foreign(name) || r || *guess(name, "--", false, near, sizeof near) == '\0')
             continue;
         buf_sayf(out, "%s%.*s is not an option%s", out->n > 0 ? ", " : "", (int)n, *variable, near);
     }
@@ -540,7 +587,7 @@ load_flags(struct config *c, const struct sources *all, bool only_config, struct
         if ((strcmp(r->name, "config") == 0) != only_config ||
             (r->kind != LIST && all->last_flag[r - row] != first))
             continue;
-        const char *wrong = take(&s, r, text);
+        const char *wrong = take(&s, r, text, text);
         if (wrong) {
             say(problem, "--%s '%.200s': %s", r->name, text, wrong);
             return false;
@@ -592,41 +639,6 @@ config_free(struct config *c)
     c->literal_data = c->literal_cluster = NULL;
     config_topics_free(&c->topics);
     config_users_free(&c->users);
-}
-
-/* ---- names as they stand ---- */
-
-static void
-swap(char **a, char **b)
-{
-    char *was = *a;
-    *a        = *b;
-    *b        = was;
-}
-
-static bool
-has_log(const char *folder)
-{
-    char path[PATH_MAX];
-    int  n = snprintf(path, sizeof path, "%s/broker.db", folder);
-    return n > 0 && (size_t)n < sizeof path && access(path, F_OK) == 0;
-}
-
-bool
-config_use_literal_data(struct config *c)
-{
-    if (!c->literal_data || !has_log(c->literal_data) || has_log(c->data))
-        return false;
-    swap(&c->data, &c->literal_data);
-    return true;
-}
-
-bool
-config_swap_cluster(struct config *c)
-{
-    if (c->literal_cluster)
-        swap(&c->cluster, &c->literal_cluster);
-    return c->literal_cluster;
 }
 
 /* ---- once more ---- */
