@@ -25,8 +25,8 @@ warn_of_strangers(void)
     buf_fini(&names);
 }
 
-/* A log whose folder or cluster has quotes in its name, as they stand around it in the options, is
- * still that log. */
+/* A log whose folder or cluster has the quotes or the comment of its option in its name is still
+ * that log. */
 static enum err
 open_server(struct server **s, struct config *config, const struct endpoint *self,
             struct buf *problem)
@@ -35,9 +35,9 @@ open_server(struct server **s, struct config *config, const struct endpoint *sel
     if (config_use_literal_data(config))
         tracef(TRACE_WARN,
                "the data folder is named %s, with the quotes, the comment or the ~ of its option: "
-               "stop the "
-               "broker and rename the folder to %s",
-               config->data, config->literal_data);
+               "stop the broker and rename the folder to %s",
+               config->data,
+               *config->literal_data ? config->literal_data : "hearsay-data/HOST-PORT");
     enum err e = server_open(s, config, self, problem);
     if (e != ERR_INVALID || !config_swap_cluster(config))
         return e;
@@ -82,6 +82,7 @@ act(enum config_do what, struct config *config, struct buf *problem)
         if (server_check(config, problem) != ERR_OK)
             return complain(problem, EXIT_ERROR);
         warn_of_strangers();
+        config_users_warn(&config->users);
         fprintf(stderr, "hearsay broker: the options are fine\n");
         return EXIT_OK;
     case CONFIG_HELP:

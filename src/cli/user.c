@@ -2,6 +2,7 @@
 #include "cli/user.h"
 
 #include "base/nearest.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "cli/table.h"
 #include "io/secret.h"
@@ -25,6 +26,9 @@ static const struct option_row rows[] = {
     {"password-stdin", OPTION_FLAG, NULL, "",
      "read the user's password from standard input instead of generating a secret"},
     {"new-secret", OPTION_FLAG, NULL, "", "set: generate another secret, and print it"},
+    {"yes", OPTION_FLAG, NULL, "", "remove anonymous: do not ask first; only as a flag"},
+    {"allow-anonymous", OPTION_FLAG, NULL, "",
+     "import: as Mosquitto's allow_anonymous true; only as a flag"},
     {"json", OPTION_FLAG, NULL, "", "list: print the broker's JSON answer unchanged"},
 };
 static const struct command_line usage = {
@@ -40,7 +44,10 @@ static const struct command_line usage = {
         "  import         take over Mosquitto's password_file and acl_file\n\n"
         "The user 'anonymous' stands for callers without a login. Until it exists, they may do\n"
         "everything. In filters, + matches one level and # the rest; %u stands for the user's\n"
-        "name, and %c for the MQTT client id.",
+        "name, and %c for the MQTT client id. A client chooses its own id, so a user with a %c\n"
+        "filter can read the history of any client id.\n\n"
+        "Mosquitto refuses clients without a login by default, so import adds 'anonymous' without\n"
+        "rights, unless you give --allow-anonymous.",
     .operands_max = 3,
     .examples     = "  hearsay user add lamp --publish 'lamps/%u/#' --subscribe 'lamps/%u/set'\n"
                     "  hearsay user add ada --role admin --password-stdin\n"
@@ -48,7 +55,31 @@ static const struct command_line usage = {
     CLI_ROWS(rows),
 };
 
+/* A variable that is meant for another program must not open a broker. */
+static bool
+is_typed_flag(const struct options *o, const char *name)
+{
+    return options_value(o, name)->flags > 0 && options_flag(o, name);
+}
+
 /* ---- add and set ---- */
+
+bool
+user_warn_of_client_ids(const struct user_change *change)
+{
+    for (int list = 0; list < USER_LISTS; list++)
+        for (unsigned i = 0; i < change->may[list].count; i++) {
+            if (!strstr(change->may[list].at[i], "%c"))
+                continue;
+            fprintf(stderr,
+                    "hearsay " NAME ": warning: '%s' has %%c: a client chooses its own id, so '%s' "
+                    "can use these topics of any client id, and read their history; to keep "
+                    "devices apart, give each its own user and write %%u\n",
+                    change->may[list].at[i], change->name);
+            return true;
+        }
+    return false;
+}
 
 /* False: the reason was said. */
 static bool
@@ -138,6 +169,7 @@ tell(const struct options *o, const struct user_change *of, bool add, const char
         fprintf(stderr, "hearsay " NAME ": '%s' may do nothing yet: ", of->name);
         user_suggest(o, "set", of->name, " --publish FILTER --subscribe FILTER");
     }
+    user_warn_of_client_ids(of);
     return code;
 }
 
@@ -169,6 +201,30 @@ change(const struct options *o, const char *name, bool add)
 
 /* ---- remove and list ---- */
 
+#define OPENS_CLUSTER                                                                              \
+    "callers without a login may do everything, even add administrators, at every broker of the "  \
+    "cluster that does not have require-login"
+
+/* Asks the person at the terminal.  A script without a terminal is not asked. */
+static bool
+confirm_opening(const struct options *o)
+{
+    char answer[16];
+    if (is_typed_flag(o, "yes") || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
+        return true;
+    fprintf(stderr, "Without '" USER_ANONYMOUS "', " OPENS_CLUSTER ".\n"
+                    "To take away its rights instead: ");
+    user_suggest(o, "set", USER_ANONYMOUS, " --publish '' --subscribe '' --role none");
+    fprintf(stderr, "Remove '" USER_ANONYMOUS "' and open the cluster? [y/N] ");
+    struct str word = fgets(answer, sizeof answer, stdin) ? text_value(str_of(answer)) : STR("");
+    if (str_eq_nocase(word, STR("y")) || str_eq_nocase(word, STR("yes")))
+        return true;
+    fprintf(stderr, "hearsay " NAME ": nothing was removed\n");
+    return false;
+}
+
+/* The list of users is not consulted: a broker that has lost the record of 'anonymous' stays closed
+ * until it gets this request. */
 static int
 remove_user(const struct options *o, const char *name)
 {
@@ -179,11 +235,17 @@ remove_user(const struct options *o, const char *name)
         fprintf(stderr, "hearsay " NAME ": a name has at most %d bytes\n", USER_NAME_BYTES_MAX);
         return EXIT_USAGE;
     }
+    bool opens = strcmp(name, USER_ANONYMOUS) == 0;
+    if (opens && !confirm_opening(o))
+        return EXIT_ERROR;
     struct hearsay *h = user_open(o);
     if (!h)
         return EXIT_USAGE;
     enum hearsay_status status = hearsay_call(h, "DELETE", path, &body, &n);
     int                 code   = status == HEARSAY_OK ? EXIT_OK : user_fail(h, status);
+    if (status == HEARSAY_OK && opens)
+        fprintf(stderr, "hearsay " NAME ": warning: '" USER_ANONYMOUS
+                        "' was removed, so " OPENS_CLUSTER "\n");
     if (status == HEARSAY_OK) /* that login may do what the anonymous may */
         user_ask_and_warn(o, h);
     hearsay_close(h);
@@ -297,6 +359,7 @@ cli_user(int argc, char **argv)
     if (what[0] == 'l' && o.operand_count == 1)
         return list(&o);
     if (what[0] == 'i' && name)
-        return user_import(&o, name, o.operand_count > 2 ? o.operand[2] : NULL);
+        return user_import(&o, name, o.operand_count > 2 ? o.operand[2] : NULL,
+                           is_typed_flag(&o, "allow-anonymous"));
     return say_usage(NULL);
 }

@@ -38,7 +38,11 @@ void user_ask_and_warn(const struct options *o, struct hearsay *h);
  * led to this broker, and `rest`. */
 void user_suggest(const struct options *o, const char *what, const char *name, const char *rest);
 
+/* Warns if a filter has %c, which does not keep clients apart.  True: it has warned. */
+bool user_warn_of_client_ids(const struct user_change *change);
+
 /* `hearsay user import PASSWORDS [ACLS]`; `acls` may be NULL.  The exit code. */
-int user_import(const struct options *o, const char *passwords, const char *acls);
+int user_import(const struct options *o, const char *passwords, const char *acls,
+                bool allows_anonymous);
 
 #endif

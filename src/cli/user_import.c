@@ -1,5 +1,8 @@
 /* `hearsay user import`: what stands in Mosquitto's files is checked as a whole, and then sent user
- * by user.  Who exists is set, so that it can be run again. */
+ * by user.  A user who exists is changed, so that the command can be run again.
+ *
+ * Mosquitto refuses clients without a login unless allow_anonymous is set, whatever its acl_file
+ * grants them.  That option is in neither file, so the command assumes the default. */
 #include "cli/mosquitto.h"
 
 #include "base/buf.h"
@@ -96,22 +99,64 @@ send_one(struct hearsay *h, const struct mosquitto_user *u, bool has_acls, struc
     return HEARSAY_OK;
 }
 
-/* Callers without a login last: until then they can do what they could. */
-static enum hearsay_status
-send_all(struct hearsay *h, const struct mosquitto *m, bool has_acls, struct counts *n)
+static bool
+is_anonymous(const struct mosquitto_user *u)
 {
-    const struct mosquitto_user *anonymous = NULL;
-    enum hearsay_status          status    = HEARSAY_OK;
+    return strcmp(u->change.name, USER_ANONYMOUS) == 0;
+}
+
+static enum hearsay_status
+send_named(struct hearsay *h, const struct mosquitto *m, bool has_acls, struct counts *n)
+{
+    enum hearsay_status status = HEARSAY_OK;
     for (const struct mosquitto_user *u = m->first; u && status == HEARSAY_OK; u = u->next)
-        if (strcmp(u->change.name, USER_ANONYMOUS) == 0)
-            anonymous = u;
-        else
+        if (!is_anonymous(u))
             status = send_one(h, u, has_acls, n);
-    return status == HEARSAY_OK && anonymous ? send_one(h, anonymous, has_acls, n) : status;
+    if (!has_acls && n->added > 0)
+        fprintf(stderr, "hearsay " NAME ": the users who were added may publish and read "
+                        "everything, as in Mosquitto without an acl_file\n");
+    return status;
+}
+
+/* Gives callers without a login the rights that they have in Mosquitto with allow_anonymous. */
+static enum hearsay_status
+admit_strangers(struct hearsay *h, const struct mosquitto *m, bool has_acls, struct counts *n)
+{
+    const struct mosquitto_user  unlisted = {.change.name = USER_ANONYMOUS};
+    const struct mosquitto_user *u        = m->first;
+    while (u && !is_anonymous(u))
+        u = u->next;
+    unsigned            added  = n->added;
+    enum hearsay_status status = send_one(h, u ? u : &unlisted, has_acls, n);
+    if (status == HEARSAY_OK)
+        fprintf(stderr, "hearsay " NAME ": callers without a login ('" USER_ANONYMOUS "') %s\n",
+                u                   ? "may use the topics that the acl_file gives them"
+                : n->added == added ? "keep the rights that they had"
+                : has_acls          ? "may do nothing: the acl_file gives them no topic"
+                                    : "may publish and read everything");
+    return status;
+}
+
+/* Rights that an operator has given to 'anonymous' in this cluster are left alone. */
+static enum hearsay_status
+refuse_strangers(struct hearsay *h, struct counts *n)
+{
+    enum hearsay_status status = user_send(h, &(struct user_change){.name = USER_ANONYMOUS}, true);
+    bool                exists = status == HEARSAY_REFUSED && strstr(hearsay_text(h), "(exists)");
+    if (status != HEARSAY_OK && !exists)
+        return status;
+    n->added += !exists;
+    fprintf(stderr,
+            "hearsay " NAME ": %s; if your mosquitto.conf has 'allow_anonymous true', run the "
+            "command again with --allow-anonymous\n",
+            exists ? "'" USER_ANONYMOUS "' exists, so callers without a login keep their rights"
+                   : "'" USER_ANONYMOUS "' was added without rights, so callers without a login "
+                     "may do nothing, as in Mosquitto by default");
+    return HEARSAY_OK;
 }
 
 int
-user_import(const struct options *o, const char *passwords, const char *acls)
+user_import(const struct options *o, const char *passwords, const char *acls, bool allows_anonymous)
 {
     struct mosquitto m;
     struct counts    n    = {0};
@@ -119,14 +164,17 @@ user_import(const struct options *o, const char *passwords, const char *acls)
     mosquitto_init(&m);
     struct hearsay *h = read_users(&m, passwords, acls) ? user_open(o) : NULL;
     if (h) {
-        enum hearsay_status status = send_all(h, &m, acls, &n);
-        code                       = status == HEARSAY_OK ? EXIT_OK : user_fail(h, status);
+        /* 'anonymous' comes last, since this command may itself run without a login. */
+        enum hearsay_status status = send_named(h, &m, acls, &n);
+        if (status == HEARSAY_OK)
+            status = allows_anonymous ? admit_strangers(h, &m, acls, &n) : refuse_strangers(h, &n);
+        code = status == HEARSAY_OK ? EXIT_OK : user_fail(h, status);
         fprintf(stderr, "hearsay " NAME ": %u users added, %u changed%s\n", n.added, n.changed,
                 status == HEARSAY_OK ? "" : "; run the command again for the rest");
-        if (!acls && n.added > 0)
-            fprintf(stderr,
-                    "hearsay " NAME ": those who were added may publish and read everything, as "
-                    "in Mosquitto without an acl_file\n");
+        /* One warning is enough: a pattern gives the same filter to every user. */
+        for (const struct mosquitto_user *u = m.first; u && status == HEARSAY_OK; u = u->next)
+            if ((allows_anonymous || !is_anonymous(u)) && user_warn_of_client_ids(&u->change))
+                break;
         if (status == HEARSAY_OK)
             user_ask_and_warn(o, h);
     }

@@ -15,12 +15,20 @@ export async function mayList() {
   }
 }
 
+/** Removing "anonymous" looks as if it shut strangers out, but it does the opposite. */
+const confirmOpening = () => confirm(
+  "Remove “anonymous” and open the cluster?\n\n" +
+  "Without this user, callers without a login may do everything, even add administrators, at every broker that does not have require-login.\n\n" +
+  "To take away its rights instead, run: hearsay user set anonymous --publish '' --subscribe '' --role none");
+
 function removal(user) {
   const button = make("button", "quiet", "Remove");
   button.type = "button";
   button.setAttribute("aria-label", `Remove ${user.name}`);
   button.addEventListener("click", async () => {
-    if (button.textContent === "Remove") {
+    if (user.name === "anonymous") {
+      if (!confirmOpening()) return;
+    } else if (button.textContent === "Remove") {
       button.textContent = "Really remove?";
       return;
     }
@@ -51,6 +59,8 @@ export async function show() {
     const {users, anonymous, warnings} = await (await ask("users")).json();
     const told = [...warnings];
     if (anonymous === "all" && told.length === 0) told.push("Whoever reaches this broker may do everything, with or without a login, until there is a user “anonymous”.");
+    const byClientId = users.find(user => [...user.publish ?? [], ...user.subscribe ?? []].some(filter => filter.includes("%c")));
+    if (byClientId) told.push(`The user “${byClientId.name}” has a filter with %c. A client chooses its own id, so such a user can use these topics of any client id, and read their history. To keep devices apart, give each its own user and write %u.`);
     warning.textContent = told.map(text => text[0].toUpperCase() + text.slice(1)).join("\n");
     warning.hidden = told.length === 0;
     body.replaceChildren(...users.map(rowOf));

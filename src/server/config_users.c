@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "base/trace.h"
 #include "codec/json_write.h"
 #include "io/secret.h"
 #include "server/users.h"
@@ -78,6 +79,31 @@ config_users_line(struct config_users *u, struct str name, struct str value)
         return take_member(u->at[u->count - 1], (enum user_member)member, text_value(value));
     }
     return "the settings of a user are hash, role, publish and subscribe";
+}
+
+static bool
+has_client_id_rule(const struct user *user)
+{
+    for (int list = 0; list < USER_LISTS; list++)
+        for (uint32_t i = 0; user->may[list] && i < user->may[list]->count; i++)
+            if (str_holds(user->may[list]->at[i], STR("%c")))
+                return true;
+    return false;
+}
+
+void
+config_users_warn(const struct config_users *u)
+{
+    for (uint32_t i = 0; i < u->count; i++) {
+        if (!has_client_id_rule(u->at[i]))
+            continue;
+        tracef(TRACE_WARN,
+               "[user \"%s\"] has a filter with %%c: a client chooses its own id, so the user can "
+               "use these topics of any client id, and read their history; to keep devices apart, "
+               "give each its own user and write %%u",
+               u->at[i]->name);
+        return; /* a file may have thousands of such users */
+    }
 }
 
 void

@@ -27,5 +27,7 @@ bool config_users_is_head(struct str line);
 const char *config_users_head(struct config_users *u, struct str line);
 const char *config_users_line(struct config_users *u, struct str name, struct str value);
 void        config_users_free(struct config_users *u);
+/* Logs a warning if a filter has %c, which does not keep clients apart. */
+void config_users_warn(const struct config_users *u);
 
 #endif

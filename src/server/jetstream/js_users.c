@@ -35,6 +35,7 @@ js_take_users(struct server *s)
     struct access             *a    = s->access;
     uint64_t                  *gone = mem_new((a->users.by_id.count + 1) * sizeof *gone);
     size_t                     at = 0, count = 0;
+    config_users_warn(file);
     for (const struct user *u; (u = map_next(&a->users.by_id, &at));)
         if (!is_in_file(file, u->id))
             gone[count++] = u->id;
