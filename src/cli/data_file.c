@@ -30,9 +30,14 @@ on_progress(void *ctx, uint64_t done, uint64_t total)
 static struct whole_watch
 watch(struct data_file *d, const char *doing)
 {
+    struct timespec t;
+    clock_gettime(CLOCK_REALTIME, &t);
     d->doing = doing;
     progress_init(&d->progress, !d->is_quiet);
-    return (struct whole_watch){.fault = on_fault, .progress = on_progress, .ctx = d};
+    return (struct whole_watch){.fault    = on_fault,
+                                .progress = on_progress,
+                                .ctx      = d,
+                                .now      = {(int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000}};
 }
 
 /* The outcome of a call, with its reason. */

@@ -15,7 +15,9 @@ static const struct command_line usage = {
     .operands = "[FILE]",
     .about    = "Checks a broker.db or a backup: the file's structure, every message against its\n"
                 "digest, and the order, the numbers and the chains of the log. Each fault is\n"
-                "reported with its place, and the exit code is 1. The broker may be running.",
+                "reported with its place, and the exit code is 1. The broker may be running.\n\n"
+                "In the file of an older broker, for which Hearsay-Meta-Message-Expiry was plain\n"
+                "meta, it also counts the messages that this version would hide as expired.",
     .operands_max = 1,
     .examples     = "  hearsay verify --data /var/lib/hearsay/data\n"
                     "  hearsay verify backup.db\n",
@@ -38,6 +40,14 @@ cli_verify(int argc, char **argv)
     data_close(&d);
     if (!is_read)
         return EXIT_ERROR;
+    if (d.found.expiring > 0)
+        fprintf(stderr,
+                "hearsay " NAME ": warning: this version would hide %llu message%s as expired now, "
+                "and %llu more later: the older broker that wrote this file took "
+                "Hearsay-Meta-Message-Expiry for plain meta, but it is a lifetime in seconds. If "
+                "you need them, publish them again without that header before you upgrade\n",
+                (unsigned long long)d.found.expired, d.found.expired == 1 ? "" : "s",
+                (unsigned long long)(d.found.expiring - d.found.expired));
     if (d.found.faults > 0) {
         fprintf(stderr,
                 "hearsay " NAME ": %s: faults found: %llu. A broker repairs what other brokers "

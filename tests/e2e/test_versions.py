@@ -9,8 +9,11 @@ import tempfile
 
 import pytest
 
-from clocks import DAY, LOOKS_OFTEN, Machine, kept_without
-from cluster import BIN, ROOT, Broker, clean_env, free_ports, wait_for
+from clocks import DAY, HOUR, LOOKS_OFTEN, Machine, kept_without
+from cluster import BIN, ROOT, Broker, clean_env, free_ports, hearsay, wait_for
+from mqtt import V311, Client
+from test_access import basic
+from test_groups import done, make, show, take
 
 KEPT = os.path.join(ROOT, "build", "earlier")
 
@@ -22,10 +25,13 @@ def read_list():
 
 SCHEMAS = {commit: int(schema) for commit, schema, _ in read_list()}
 PROGRAMS = [commit for commit, _, tried in read_list() if tried == "program"]
+WITHOUT_USERS = ["c33cfb6", "6f0c75f"]
 
 
 def build(commit):
-    """The program of that commit, built once and kept below build/."""
+    """The program of that commit, built once and kept below build/.
+
+    A fresh clone has to build them all, so they are not optimized, which takes a third of the time."""
     binary = os.path.join(KEPT, commit, "build", "hearsay")
     if os.path.exists(binary):
         return binary
@@ -38,8 +44,8 @@ def build(commit):
         tree = subprocess.run(["git", "-C", ROOT, "archive", commit], capture_output=True,
                               check=True).stdout
         subprocess.run(["tar", "x", "-C", folder], input=tree, check=True)
-        made = subprocess.run(["make", "-s", "-j2", "build/hearsay"], cwd=folder, timeout=300,
-                              env=clean_env(), capture_output=True, text=True)
+        made = subprocess.run(["make", "-s", "-j2", "CFLAGS=-O0 -w", "build/hearsay"], cwd=folder,
+                              timeout=300, env=clean_env(), capture_output=True, text=True)
         assert made.returncode == 0, made.stdout + made.stderr
         os.makedirs(os.path.dirname(binary), exist_ok=True)
         os.replace(os.path.join(folder, "build", "hearsay"), binary)
@@ -110,7 +116,7 @@ def test_both_in_one_cluster(cluster, earlier, old_first):
 
 
 def test_all_versions_in_one_cluster(cluster):
-    # Broken if three generations cannot work together while a slow upgrade lasts, or if a broker
+    # Broken if all generations cannot work together while a slow upgrade lasts, or if a broker
     # whose program is replaced loses its place among them.
     binaries = [build(commit) for commit in PROGRAMS]
     brokers = group(cluster, *binaries, BIN)
@@ -152,10 +158,11 @@ def test_going_back_after_a_crash_with_many_topics(cluster):
             broker.kill()
     written, stored = topic_counts(broker.start())
     assert written == stored
-    broker.binary = build(PROGRAMS[-1])
-    broker.start().publish("new", "x")
-    written, stored = topic_counts(broker)
-    assert written == stored
+    for commit in ("6bad1acc", "6f0c75f"):
+        broker.binary = build(commit)
+        broker.start().publish("new", "x")
+        written, stored = topic_counts(broker)
+        assert written == stored
 
 
 @pytest.mark.parametrize("commit", SCHEMAS)
@@ -206,6 +213,77 @@ def test_its_file(cluster, commit):
         broker.process = None
     broker.binary = BIN
     assert rows(broker.start())[:51] == after
+
+
+def test_a_file_with_every_kind_of_state(cluster):
+    # Broken if an upgrade loses a user, a right, an MQTT session, the progress of a work group, a delayed
+    # message or a retained one, or if it opens a closed broker.
+    machine = Machine(cluster.folder)
+    broker = Versioned(build("6bad1acc"), cluster.folder, free_ports(1)[0])
+    broker.env = machine.env
+    cluster.brokers.append(broker.start())
+
+    def user(*words):
+        return run(broker.binary, broker, "user", *words).strip()
+
+    ada = {"Authorization": "Bearer " + user("add", "ada", "--role", "admin")}
+    lamp = "lamp", user("add", "lamp", "--publish", "lamps/%u", "--subscribe", "lamps/#")
+    user("add", "gone")
+    user("remove", "gone")
+    make(broker, "jobs", "jobs/%23")
+    for body in ("finished", "waiting"):
+        broker.publish("jobs/a", body)
+    done(broker, *take(broker, "jobs", limit=1), name="jobs")
+    group_topic = show(broker, "jobs")["topic"]
+    broker.publish("state/door", "closed", headers={"Hearsay-Retain": "1"})
+    delayed = broker.publish("jobs/later", "due", headers={"Hearsay-Delay": "1h", **ada})
+    user("add", "anonymous", "--subscribe", "jobs/#")
+    with Client(broker, "hall", V311, clean=False, login=lamp) as client:
+        assert client.subscribe("lamps/#", 1) == [1]
+    broker.publish("lamps/hall", "while it was away", headers=ada)
+    users = broker.http("GET", "/users", headers=ada).json()["users"]
+    assert [u["name"] for u in users] == ["ada", "anonymous", "lamp"]
+    assert broker.stop() == 0
+
+    assert hearsay("verify", "--data", broker.data).returncode == 0
+    broker.binary = BIN
+    broker.start()
+    assert broker.http("GET", "/users", headers=ada).json()["users"] == users
+    assert broker.http("GET", "/topics/state/door?wait=0").status == 401
+    assert broker.http("POST", "/topics/lamps/door", "x", basic(*lamp)).status == 403
+    retained = broker.http("GET", "/retained/%23", headers=ada).json()["messages"]
+    assert [(m["topic"], m["body"]) for m in retained] == [("state/door", "closed")]
+    with Client(broker, "hall", V311, clean=False, login=lamp) as client:
+        assert client.flags["session present"]
+        assert client.next().payload == b"while it was away"
+        broker.publish("lamps/lamp", "on", headers=basic(*lamp))
+        assert client.next().payload == b"on"
+    assert show(broker, "jobs")["topic"] == group_topic
+    waiting = take(broker, "jobs", limit=10)
+    assert [m["body"] for m in waiting] == ["waiting"]
+    done(broker, *waiting, name="jobs")
+    assert broker.poll("jobs/later")[0] == []
+    assert broker.stop() == 0
+    machine.sleep(2 * HOUR)
+    broker.start()
+    due = wait_for(lambda: broker.poll("jobs/later")[0], 20, "the delayed message")
+    assert [(m["body"], m["meta"]["delayed-id"]) for m in due] == [("due", delayed["id"])]
+
+
+def test_verify_counts_what_an_upgrade_would_hide(cluster):
+    # Broken if messages vanish at an upgrade without a warning, because their meta has become a lifetime.
+    broker = Versioned(build("6f0c75f"), cluster.folder, free_ports(1)[0])
+    cluster.brokers.append(broker.start())
+    broker.publish("x", "plain")
+    assert hearsay("verify", "--data", broker.data).stderr == ""
+    for value in ("0", "0", "86400", "tomorrow"):
+        broker.publish("x", value, headers={"Hearsay-Meta-Message-Expiry": value})
+    checked = hearsay("verify", "--data", broker.data)
+    assert checked.returncode == 0 and "5 messages" in checked.stdout
+    assert "would hide 2 messages as expired now, and 1 more later" in checked.stderr
+    broker.binary = BIN
+    assert bodies(broker.restart()) == ["86400", "plain", "tomorrow"]
+    assert hearsay("verify", "--data", broker.data).stderr == ""
 
 
 def test_ages_outlive_an_earlier_broker(cluster):
@@ -289,14 +367,15 @@ def test_commands_of_another_version(cluster, earlier, tmp_path, old_broker):
 # ---- users -----------------------------------------------------------------
 
 
-def test_users_beside_an_earlier_broker(cluster, earlier):
+@pytest.mark.parametrize("commit", WITHOUT_USERS)
+def test_users_beside_an_earlier_broker(cluster, commit):
     # Broken if a broker that serves everybody joins one that has users, or if users are added beside it.
     def add(broker, name):
         with open(os.path.join(broker.data, "local-admin")) as f:
             login = {"Authorization": "Bearer " + f.read().split()[1]}
         return broker.http("POST", "/users/" + name, '{"add":true}', login)
 
-    old, new = group(cluster, earlier, BIN)
+    old, new = group(cluster, build(commit), BIN)
     answer = add(new, "anonymous")
     assert answer.status == 409 and answer.json()["code"] == "older_broker", answer
     status = subprocess.run([BIN, "status", "--port", str(new.port)], env=clean_env(), capture_output=True, text=True)

@@ -15,7 +15,8 @@ struct whole_watch {
     /* One line that says what is wrong and where; not all of very many. */
     void (*fault)(void *ctx, const char *line);
     void (*progress)(void *ctx, uint64_t done, uint64_t total);
-    void *ctx;
+    void       *ctx;
+    struct wall now;
 };
 
 struct whole_found {
@@ -23,6 +24,9 @@ struct whole_found {
     uint64_t    removed, gaps, streams, topics;
     struct wall first, last; /* the clocks of their brokers at the oldest and the newest message */
     uint64_t    faults;
+    /* Only in a file whose broker knew no expiry, where Hearsay-Meta-Message-Expiry was plain meta:
+     * the messages that have this header, and those of them that have expired by `watch->now`. */
+    uint64_t expiring, expired;
 };
 
 /* WHOLE_SHARED: a broker may write to it meanwhile, and SQLite may leave an empty WAL beside it. */

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "core/types_expiry.h"
 #include "core/types_record.h"
 #include "store/store_marks.h"
 #include "store/store_private.h"
@@ -46,6 +47,7 @@ struct walk {
     struct msg   *msg;
     struct mark  *deps;
     struct now    now;
+    bool          predates_expiry;
 };
 
 #define ID "%016llx-%llu"
@@ -272,6 +274,15 @@ enum column { LSN, STREAM, SEQ, LAMPORT, WALL, FLAGS, DIGEST, TOPIC, HEADERS, BO
     "m.lsn, m.stream, m.seq, m.lamport, m.wall_ms, m.flags, m.digest, t.name, m.headers, m.body"
 
 static void
+count_expiry(struct walk *k, sqlite3_stmt *q)
+{
+    struct entry e = {.headers = sql_bytes(q, HEADERS), .wall = {sqlite3_column_int64(q, WALL)}};
+    struct wall  expires = entry_expires(&e);
+    k->c->found->expiring += expires.ms != INT64_MAX;
+    k->c->found->expired += expires.ms <= k->c->watch->now.ms;
+}
+
+static void
 count_message(struct walk *k, sqlite3_stmt *q, uint64_t flags)
 {
     struct whole_found *f = k->c->found;
@@ -284,6 +295,8 @@ count_message(struct walk *k, sqlite3_stmt *q, uint64_t flags)
         f->last.ms = sqlite3_column_int64(q, WALL);
         if (f->messages == 1)
             f->first = f->last;
+        if (k->predates_expiry)
+            count_expiry(k, q);
     }
 }
 
@@ -455,6 +468,9 @@ check_log(struct check *c, struct whole *w, struct buf *problem)
     k->w           = w;
     k->msg         = mem_new(BATCH_MESSAGES_MAX * sizeof *k->msg);
     k->deps        = mem_new(STREAMS_MAX * sizeof *k->deps);
+    /* Every broker that knows expiry adds the table of retained messages when it opens a file. */
+    k->predates_expiry =
+        whole_number(w, "SELECT count(*) FROM sqlite_master WHERE name = 'standing'") == 0;
     map_init(&k->lines);
     buf_init(&k->scratch, 0);
     buf_init(&k->origin, 0);
