@@ -83,8 +83,15 @@ is_in_use(const struct new_file *to)
     if (strcmp(to->path + folder, "broker.db") != 0)
         return false;
     snprintf(lock, sizeof lock, "%.*slock", folder, to->path);
-    if (access(lock, F_OK) != 0)
-        return false;
+    if (access(lock, F_OK) != 0) {
+        if (errno == ENOENT)
+            return false;
+        fprintf(stderr,
+                "hearsay " NAME
+                ": cannot tell whether a broker uses '%s': '%s': %s; choose another file\n",
+                to->path, lock, strerror(errno));
+        return true;
+    }
     fprintf(stderr,
             "hearsay " NAME ": '%s' is the log of a broker: 'hearsay restore' replaces it\n",
             to->path);

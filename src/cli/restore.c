@@ -78,7 +78,24 @@ fail(const struct new_file *to, int error)
     return false;
 }
 
-/* The lock is held.  A WAL that is left without its file has messages, too. */
+/* A WAL that is left without its file has messages, too.  False: says why it has to stay. */
+static bool
+may_remove_wal(const char *wal)
+{
+    struct stat st;
+    int         error = stat(wal, &st) == 0 ? 0 : errno;
+    if (error == ENOENT || (error == 0 && st.st_size == 0))
+        return true;
+    if (error == 0)
+        fprintf(stderr, "hearsay " NAME ": '%s' has messages; --force removes it\n", wal);
+    else
+        fprintf(stderr,
+                "hearsay " NAME ": cannot tell whether '%s' has messages: %s; --force removes it\n",
+                wal, strerror(error));
+    return false;
+}
+
+/* The lock is held. */
 static bool
 put(const struct options *o, const char *dir, struct data_file *d)
 {
@@ -89,10 +106,8 @@ put(const struct options *o, const char *dir, struct data_file *d)
     bool             is_input = strcmp(o->operand[0], "-") == 0, force = options_flag(o, "force");
     snprintf(path, sizeof path, "%s/broker.db", dir); /* the lock beside it has a longer path */
     snprintf(wal, sizeof wal, "%s/broker.db-wal", dir);
-    if (!force && stat(path, &st) != 0 && stat(wal, &st) == 0 && st.st_size > 0) {
-        fprintf(stderr, "hearsay " NAME ": '%s' has messages; --force removes it\n", wal);
+    if (!force && stat(path, &st) != 0 && !may_remove_wal(wal))
         return false;
-    }
     if (!is_input && !data_open(&from, NAME, o->operand[0], options_flag(o, "quiet")))
         return false;
     bool ok = new_file_open(&to, NAME, path, force);
@@ -138,7 +153,7 @@ cli_restore(int argc, char **argv)
         return EXIT_USAGE;
     }
     const char *dir    = options_text(&o, "data");
-    bool        is_new = access(dir, F_OK) != 0;
+    bool        is_new = access(dir, F_OK) != 0 && errno == ENOENT;
     buf_init(&problem, 0);
     if (take_folder(dir, is_new, &lock, &problem) != ERR_OK) {
         fprintf(stderr, "hearsay " NAME ": %.*s\n", STR_ARG(buf_str(&problem)));

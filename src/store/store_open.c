@@ -82,7 +82,13 @@ explain(const struct store *s, const char *suffix, enum err e, int system, struc
 static enum err
 make_file(struct store *s, struct buf *problem)
 {
-    if (aside_is_due(s)) {
+    const char *suffix;
+    bool        is_due;
+    if (aside_check_due(s, &is_due, &suffix) != ERR_OK) {
+        explain(s, suffix, ERR_IO, errno, problem);
+        return ERR_IO;
+    }
+    if (is_due) {
         enum err e = aside_put(s, problem);
         if (e != ERR_OK)
             return e;

@@ -15,8 +15,9 @@ enum err rewrite_wal(const struct store *s, const char **suffix);
 /* write() of all of it; false: errno says why. */
 bool write_whole(int fd, const void *p, size_t n);
 
-/* The file was found broken while it was in use, or its WAL lies there alone. */
-bool     aside_is_due(const struct store *s);
+/* Sets *is_due if the file was found broken while it was in use, or if its WAL lies there alone.
+ * IO: a file cannot be examined, so nothing may be moved; errno says why, and *suffix which. */
+enum err aside_check_due(const struct store *s, bool *is_due, const char **suffix);
 enum err aside_put(struct store *s, struct buf *problem);
 /* Behind the first read of a file that was just opened, and before anything is written. */
 void     aside_check_wal(struct store *s);

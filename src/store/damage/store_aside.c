@@ -40,37 +40,41 @@ path_of(const struct store *s, const char *format, ...)
     return path;
 }
 
+/* Only ENOENT shows that a file is missing.  After any other error it may well be there. */
 static bool
-exists(const char *path)
+is_missing(const char *path)
 {
     struct stat st;
-    return lstat(path, &st) == 0;
+    return lstat(path, &st) != 0 && errno == ENOENT;
 }
 
+/* *bytes is -1 for a missing file.  False: errno says why the file cannot be examined. */
 static bool
-has(const struct store *s, const char *suffix)
-{
-    char *path = path_of(s, "%s", suffix);
-    bool  is   = exists(path);
-    free(path);
-    return is;
-}
-
-/* A program that only read may leave an empty one behind. */
-static bool
-holds_wal(const struct store *s)
+measure_file(const struct store *s, const char *suffix, off_t *bytes)
 {
     struct stat st;
-    char       *path = path_of(s, "-wal");
-    bool        is   = stat(path, &st) == 0 && st.st_size > 0;
+    char       *path  = path_of(s, "%s", suffix);
+    int         error = lstat(path, &st) == 0 ? 0 : errno;
     free(path);
-    return is;
+    *bytes = error == 0 ? st.st_size : -1;
+    errno  = error;
+    return error == 0 || error == ENOENT;
 }
 
-bool
-aside_is_due(const struct store *s)
+enum err
+aside_check_due(const struct store *s, bool *is_due, const char **suffix)
 {
-    return has(s, broken) || (!has(s, "") && holds_wal(s));
+    enum { DB, WAL, BROKEN, REBUILDING, FILES };
+    static const char *const suffixes[FILES] = {"", "-wal", broken, rebuilding};
+    off_t                    bytes[FILES];
+    for (int i = 0; i < FILES; i++) {
+        *suffix = suffixes[i];
+        if (!measure_file(s, *suffix, &bytes[i]))
+            return ERR_IO;
+    }
+    /* A program that only read the file may have left an empty WAL behind. */
+    *is_due = bytes[BROKEN] >= 0 || (bytes[DB] < 0 && bytes[WAL] > 0);
+    return ERR_OK;
 }
 
 enum err
@@ -131,7 +135,8 @@ remove_mark(const struct store *s, const char *suffix)
 bool
 store_is_rebuilding(const struct store *s)
 {
-    return has(s, rebuilding);
+    off_t bytes;
+    return !measure_file(s, rebuilding, &bytes) || bytes >= 0;
 }
 
 void
@@ -156,7 +161,7 @@ free_name(const struct store *s, const char *form)
     for (int i = 1; i <= ASIDE_MAX; i++) {
         char *path  = path_of(s, "%s%d", form, i);
         char *wal   = path_of(s, "%s%d-wal", form, i);
-        bool  taken = exists(path) || exists(wal);
+        bool  taken = !is_missing(path) || !is_missing(wal);
         free(wal);
         if (!taken)
             return path;
@@ -175,7 +180,7 @@ move_all(const struct store *s, const char *to)
         char *from = path_of(s, "%s", suffix[i]), *into = NULL;
         int   n = asprintf(&into, "%s%s", to, suffix[i]);
         CHECK(n >= 0);
-        if (exists(from) && rename(from, into) != 0)
+        if (!is_missing(from) && rename(from, into) != 0)
             e = ERR_IO;
         int error = errno;
         free(from);

@@ -41,6 +41,21 @@ commit_and_die(const struct disk *d, struct writer *w, uint32_t batches)
     assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
 }
 
+/* While this is set, lstat() fails for the path that ends with it, as on a failing disk. */
+static const char *unreadable;
+
+int
+lstat(const char *restrict path, struct stat *restrict st)
+{
+    size_t n = strlen(path);
+    if (unreadable && n >= strlen(unreadable) &&
+        strcmp(path + n - strlen(unreadable), unreadable) == 0) {
+        errno = EIO;
+        return -1;
+    }
+    return fstatat(AT_FDCWD, path, st, AT_SYMLINK_NOFOLLOW);
+}
+
 /* ---- the file ---- */
 
 /* Without it a broker that was restarted while it waits for its peers serves as if what it has
@@ -119,6 +134,74 @@ an_empty_wal_alone_is_no_damage(void **state)
         assert_int_equal(store_is_rebuilding(d.s), bytes[i] > 0);
         disk_close(&d);
     }
+}
+
+/* Without it a file that cannot be examined counts as missing: the broker puts a good WAL aside,
+ * opens a file that it found damaged, or forgets that it waits for a peer. */
+static void
+a_file_that_cannot_be_examined_stops_the_start(void **state)
+{
+    static const char *const name[] = {"broker.db", "broker.db-wal", "broker.db.broken",
+                                       "broker.db.rebuilding"};
+    struct disk              d;
+    struct writer            a = kit_writer(1);
+    (void)state;
+    disk_open(&d, false);
+    disk_stop(&d);
+    commit_and_die(&d, &a, 3);
+    long wal = disk_bytes(&d, "-wal");
+    for (size_t i = 0; i < sizeof name / sizeof *name; i++) {
+        char words[64];
+        snprintf(words, sizeof words, "%s: Input/output error", name[i]);
+        unreadable = name[i];
+        disk_refuses(&d, STR("hearsay"), ERR_IO, words);
+        unreadable = NULL;
+        assert_int_equal(disk_bytes(&d, "-wal"), wal);
+    }
+    disk_start(&d);
+    assert_false(store_was_corrupt(d.s) || store_is_rebuilding(d.s));
+    assert_int_equal(d.found->lsn, 30);
+    disk_close(&d);
+}
+
+/* Without it a corrupt file replaces an earlier copy that cannot be examined. */
+static void
+a_name_that_cannot_be_examined_is_not_free(void **state)
+{
+    struct disk d;
+    (void)state;
+    disk_open(&d, false);
+    assert_int_equal(store_condemn(d.s), ERR_OK);
+    disk_stop(&d);
+    unreadable = ".corrupt-1";
+    disk_start(&d);
+    unreadable = NULL;
+    assert_int_equal(disk_bytes(&d, ".corrupt-1"), -1);
+    assert_true(disk_bytes(&d, ".corrupt-2") > 0);
+    disk_close(&d);
+}
+
+/* Without it a 32-bit broker cannot open a long file, and puts its WAL aside.  The file is sparse.
+ */
+static void
+a_file_above_4_gib_keeps_its_wal(void **state)
+{
+    const off_t   bytes = (off_t)5 << 30;
+    struct disk   d;
+    struct writer a = kit_writer(1), b = kit_writer(2);
+    char          path[128];
+    (void)state;
+    disk_open(&d, false);
+    disk_stop(&d);
+    commit_and_die(&d, &a, 3);
+    disk_path(&d, "", path);
+    assert_int_equal(truncate(path, bytes), 0);
+    disk_start(&d);
+    assert_false(store_was_corrupt(d.s));
+    assert_int_equal(d.found->lsn, 30);
+    assert_true(store_disk(d.s)->file_bytes == (uint64_t)bytes);
+    assert_int_equal(disk_put(&d, kit_batch(&b, 5, "t"), 1), 31);
+    disk_close(&d);
 }
 
 /* Without it the message names broker.db, which is fine. */
@@ -342,6 +425,9 @@ main(void)
         cmocka_unit_test(a_new_file_waits_for_a_peer_until_it_is_told),
         cmocka_unit_test(a_condemned_file_is_put_aside),
         cmocka_unit_test(an_empty_wal_alone_is_no_damage),
+        cmocka_unit_test(a_file_that_cannot_be_examined_stops_the_start),
+        cmocka_unit_test(a_name_that_cannot_be_examined_is_not_free),
+        cmocka_unit_test(a_file_above_4_gib_keeps_its_wal),
         cmocka_unit_test(a_wal_that_cannot_be_written_is_named),
         cmocka_unit_test(a_crash_on_the_way_goes_on),
         cmocka_unit_test(no_copy_is_overwritten),
