@@ -17,7 +17,11 @@ endif
 WARN     = -Wall -Wextra -Wshadow -Wconversion -Wswitch-enum -Wmissing-prototypes -Wcast-qual \
            -Wvla $(if $(WERROR),-Werror)
 CFLAGS  ?= -O2 -g
-ALLFLAGS = -std=c11 -D_GNU_SOURCE -Isrc -I. -Iinclude -I$(BUILD)/gen $(WARN) $(CPPFLAGS) $(CFLAGS) \
+# Sizes of files and times have 64 bits on 32-bit machines, too.  Their libraries may still have a
+# 32-bit time_t, so none may be passed to a library; make check-32 verifies that.
+LANGUAGE = -std=c11 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64
+INCLUDES = -Isrc -I. -Iinclude -I$(BUILD)/gen
+ALLFLAGS = $(LANGUAGE) $(INCLUDES) $(WARN) $(CPPFLAGS) $(CFLAGS) \
            -MMD -MP -fstack-protector-strong -D_FORTIFY_SOURCE=2
 ifneq ($(SAN),)
 ALLFLAGS := $(filter-out -D_FORTIFY_SOURCE=2,$(ALLFLAGS)) -fsanitize=address,undefined \
@@ -37,6 +41,11 @@ endif
 # Not optimized, tests are compiled in a fifth of the time.
 ifeq ($(SAN)$(TSAN)$(COVER),)
 $(BUILD)/%_test.o: ALLFLAGS := $(filter-out -O2 -D_FORTIFY_SOURCE=2,$(ALLFLAGS))
+endif
+
+# At -Og, gcc cannot inline the functions that xxhash.h marks always_inline.
+ifneq ($(filter -Og,$(CFLAGS)),)
+%/src/base/hash.o: ALLFLAGS += -DXXH_NO_INLINE_HINTS
 endif
 
 # The server and its fronts call each other: they are one archive.
@@ -120,7 +129,8 @@ $(BUILD)/gen/nats-%.stamp:
 	@mkdir -p $(@D)
 	rm -f $(@D)/nats-*.stamp && touch $@
 
-$(BUILD)/%.o: %.c
+# Objects from an earlier Makefile may have had other flags, and so another off_t or time_t.
+$(BUILD)/%.o: %.c Makefile
 	@mkdir -p $(@D)
 	$(CC) $(ALLFLAGS) -c -o $@ $<
 
@@ -198,7 +208,7 @@ format:
 	clang-format -i $$(git ls-files '*.c' '*.h')
 
 -include $(wildcard tools/cover.mk tools/install.mk packaging/packaging.mk bench/bench.mk tests/fuzz/fuzz.mk tests/crash/crash.mk \
-                    tests/chaos/chaos.mk)
+                    tests/chaos/chaos.mk tools/check-32.mk)
 
 clean:
 	rm -rf build

@@ -48,7 +48,7 @@ at_rate(int fd, const char *block, size_t bytes, uint64_t end, double rate)
         }
         if (due - sent > (uint64_t)rate)
             due = sent + (uint64_t)rate; /* the block has room for a second's messages */
-        append(fd, block, bytes * (due - sent));
+        append(fd, block, bytes * (size_t)(due - sent));
         for (now = load_ns(); sent < due; sent++)
             histogram_add(&waits, now - begin - (uint64_t)((double)sent * 1e9 / rate));
     }

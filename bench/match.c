@@ -72,9 +72,10 @@ main(int argc, char **argv)
         fprintf(stderr, "usage: match FILTERS SECONDS [ten]\n");
         return 2;
     }
-    const struct shape *s = argc > 3 ? &ten : &three;
-    uint32_t filters = (uint32_t)load_number(argv[1], s->per_site), sites = filters / s->per_site;
-    char    *who = mem_new(filters);
+    const struct shape *s       = argc > 3 ? &ten : &three;
+    uint32_t            filters = (uint32_t)load_number(argv[1], (long)s->per_site);
+    uint32_t            sites   = filters / s->per_site;
+    char               *who     = mem_new(filters);
     subs_init(&subs, filters);
     subs_hits_init(&hits);
     for (uint32_t i = 0; i < filters; i++) {

@@ -172,7 +172,7 @@ run_all(struct tally *t)
     while (running > 0) {
         for (uint64_t k = 0; k < arg.jobs; k++)
             poll_at[k] = (struct pollfd){.fd = job[k].fd, .events = POLLIN};
-        if (poll(poll_at, arg.jobs, -1) < 0)
+        if (poll(poll_at, (nfds_t)arg.jobs, -1) < 0)
             continue;
         for (uint64_t k = 0; k < arg.jobs; k++)
             if (poll_at[k].revents && !hear(&job[k], t, &failed))

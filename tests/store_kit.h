@@ -23,6 +23,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -45,7 +46,7 @@ pwrite64(int fd, const void *p, size_t n, off64_t at)
     }
     if (kit_writes_left > 0)
         kit_writes_left--;
-    return syscall(SYS_pwrite64, fd, p, n, at);
+    return pwritev(fd, &(struct iovec){(void *)(uintptr_t)p, n}, 1, at);
 }
 
 int
@@ -224,7 +225,7 @@ kit_folder_gone(const char *dir)
 struct disk {
     bool                    in_memory;
     char                    dir[64];
-    size_t                  reserve_bytes;
+    uint64_t                reserve_bytes;
     struct store           *s;
     struct store_reader    *r;
     struct store_mem       *m;

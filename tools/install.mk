@@ -29,7 +29,7 @@ $(filter $(BUILD)/pic/src/codec/%,$(PIC_OBJ)): ALLFLAGS += -I/usr/share/include/
 else
 SHARED_LIBS = -lllhttp
 endif
-$(BUILD)/pic/%.o: %.c
+$(BUILD)/pic/%.o: %.c Makefile
 	@mkdir -p $(@D)
 	$(CC) $(ALLFLAGS) -fPIC -c -o $@ $<
 $(BUILD)/pic/llhttp/%.o: $(LLHTTP)/%.c

@@ -10,7 +10,7 @@ struct blob {
     atomic_size_t refs;
     size_t        bytes;
     void         *owned;
-    _Alignas(16) uint8_t memory[];
+    _Alignas(max_align_t) uint8_t memory[];
 };
 
 static atomic_size_t bytes_used;

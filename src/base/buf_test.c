@@ -18,7 +18,7 @@ is_a_stream_of_bytes(void **state)
     uint8_t     chunk[700];
     buf_init(&b, 5000);
     for (int step = 0; step < 20000; step++) {
-        size_t n = prng_below(&r, sizeof chunk);
+        size_t n = (size_t)prng_below(&r, sizeof chunk);
         for (size_t i = 0; i < n; i++)
             chunk[i] = (uint8_t)((in + i) * 131 >> 3);
         bool     fits = b.n + n <= 5000;
@@ -26,7 +26,7 @@ is_a_stream_of_bytes(void **state)
         assert_int_equal(e, fits ? ERR_OK : ERR_LIMIT);
         in += fits ? n : 0;
 
-        size_t take = prng_below(&r, b.n + 1);
+        size_t take = (size_t)prng_below(&r, b.n + 1);
         for (size_t i = 0; i < take; i++)
             assert_int_equal(buf_str(&b).p[i], (uint8_t)((out + i) * 131 >> 3));
         buf_consume(&b, take);

@@ -44,7 +44,7 @@ map_fini(struct map *m)
 static void *
 find(const struct map_table *t, uint64_t hash, map_same *same, const void *key)
 {
-    for (size_t i = hash & (t->cap - 1);; i = (i + 1) & (t->cap - 1)) {
+    for (size_t i = (size_t)hash & (t->cap - 1);; i = (i + 1) & (t->cap - 1)) {
         const struct map_slot *s = &t->slot[i];
         if (!s->value)
             return NULL;
@@ -56,7 +56,7 @@ find(const struct map_table *t, uint64_t hash, map_same *same, const void *key)
 static void
 place(struct map_table *t, uint64_t hash, void *value)
 {
-    size_t i = hash & (t->cap - 1);
+    size_t i = (size_t)hash & (t->cap - 1);
     while (t->slot[i].value)
         i = (i + 1) & (t->cap - 1);
     t->slot[i] = (struct map_slot){hash, value};
@@ -68,7 +68,7 @@ empty_slot(struct map_table *t, size_t hole)
 {
     size_t mask = t->cap - 1;
     for (size_t i = (hole + 1) & mask; t->slot[i].value; i = (i + 1) & mask) {
-        size_t home = t->slot[i].hash & mask;
+        size_t home = (size_t)t->slot[i].hash & mask;
         if (((i - home) & mask) >= ((i - hole) & mask)) {
             t->slot[hole] = t->slot[i];
             hole          = i;
@@ -81,7 +81,7 @@ empty_slot(struct map_table *t, size_t hole)
 static bool
 take_out(struct map_table *t, uint64_t hash, const void *value)
 {
-    size_t i = hash & (t->cap - 1);
+    size_t i = (size_t)hash & (t->cap - 1);
     while (t->slot[i].value && t->slot[i].value != value)
         i = (i + 1) & (t->cap - 1);
     if (!t->slot[i].value)

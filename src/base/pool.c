@@ -23,7 +23,7 @@ struct pool_item {
     uint32_t index;
     uint32_t generation; /* odd: in use */
     uint32_t next_free;  /* index + 1 */
-    _Alignas(16) uint8_t object[];
+    _Alignas(max_align_t) uint8_t object[];
 };
 
 static struct pool_item *

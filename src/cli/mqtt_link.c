@@ -26,7 +26,8 @@ split_packet(struct str in, struct mqtt_answer *a, bool *wrong)
     *wrong = in.n > LENGTH_BYTES && bytes == 0;
     if (bytes == 0 || in.n - at < n)
         return false;
-    *a = (struct mqtt_answer){in.p[0], str_cut(in, at, at + n), str_cut(in, 0, at + n)};
+    size_t end = at + (size_t)n;
+    *a         = (struct mqtt_answer){in.p[0], str_cut(in, at, end), str_cut(in, 0, end)};
     return true;
 }
 

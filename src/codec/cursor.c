@@ -86,7 +86,7 @@ read_marks(struct str in, uint64_t count, struct vector *v)
     if (count > STREAMS_MAX || count > in.n / ENTRY_MIN)
         return malformed;
     if (count > v->cap) {
-        v->at  = mem_resize(v->at, count * sizeof *v->at);
+        v->at  = mem_resize(v->at, (size_t)count * sizeof *v->at);
         v->cap = (uint32_t)count;
     }
     for (uint32_t i = 0; i < count; i++) {

@@ -210,9 +210,9 @@ mutate(struct prng *r, struct str from, uint8_t *to)
         "{}[]:,\"\\/ \n\t0123456789.-+eEtrufalsn\001\177\200\303\251\355\377";
     size_t n = from.n;
     memcpy(to, from.p, n);
-    for (size_t i = 1 + prng_below(r, 4) / 3; i > 0 && n > 1; i--) {
-        size_t at  = prng_below(r, n);
-        size_t len = 1 + prng_below(r, n - at < 8 ? n - at : 8);
+    for (size_t i = 1 + (size_t)prng_below(r, 4) / 3; i > 0 && n > 1; i--) {
+        size_t at  = (size_t)prng_below(r, n);
+        size_t len = 1 + (size_t)prng_below(r, n - at < 8 ? n - at : 8);
         switch (prng_below(r, 4)) {
         case 0:
             to[at] = (uint8_t)bits[prng_below(r, sizeof bits - 1)];
@@ -242,7 +242,7 @@ agrees_with_jansson_on_what_is_json(void **state)
     struct prng r     = {42};
     size_t      taken = 0, excused = 0;
     for (int round = 0; round < 50000; round++) {
-        size_t     at   = prng_below(&r, sizeof row / sizeof *row);
+        size_t     at   = (size_t)prng_below(&r, sizeof row / sizeof *row);
         struct str from = str_of(row[round % 2 ? at : at % GOOD_ROWS].object);
         uint8_t    bytes[512];
         struct str in   = {bytes, mutate(&r, from, bytes)};

@@ -106,7 +106,7 @@ random_text(struct prng *r, uint8_t *to)
                                        "\xf0\x9f\x98\x80",
                                        "/"};
     size_t                   n      = 0;
-    for (size_t i = prng_below(r, 12); i > 0; i--) {
+    for (uint64_t i = prng_below(r, 12); i > 0; i--) {
         const char *p = part[prng_below(r, sizeof part / sizeof *part)];
         memcpy(to + n, p, strlen(p));
         n += strlen(p);

@@ -83,7 +83,7 @@ wire_decode(struct str in, struct wire_scratch *s, struct frame *frame, size_t *
     /* The length is judged as soon as it is there: garbage is not waited for. */
     if (in.n < CRC_AT)
         return ERR_MORE;
-    size_t length = be_get(in.p, 4);
+    size_t length = (size_t)be_get(in.p, 4);
     if (length < WIRE_HEAD_BYTES - CRC_AT)
         return refuse(s, "frame too short");
     if (length > FRAME_BYTES_MAX - CRC_AT)

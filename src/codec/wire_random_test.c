@@ -43,7 +43,7 @@ positive(uint64_t max)
 static struct str
 words(size_t max)
 {
-    return (struct str){text, number(max)};
+    return (struct str){text, (size_t)number(max)};
 }
 
 static struct hash128
@@ -353,7 +353,7 @@ random_frames_come_back(void **state)
 static void
 damage_and_decode(struct str whole)
 {
-    size_t n = WIRE_HEAD_BYTES + prng_below(&rng, whole.n - WIRE_HEAD_BYTES + 1);
+    size_t n = WIRE_HEAD_BYTES + (size_t)prng_below(&rng, whole.n - WIRE_HEAD_BYTES + 1);
     if (prng_below(&rng, 4) > 0)
         n = whole.n;
     uint8_t *p = malloc(n);

@@ -182,7 +182,7 @@ by_bytes(const void *a, const void *b)
 static void
 random_name(struct prng *r, const char *letters, char name[NAME_BYTES])
 {
-    size_t n = 1 + prng_below(r, NAME_BYTES - 1), count = strlen(letters);
+    size_t n = 1 + (size_t)prng_below(r, NAME_BYTES - 1), count = strlen(letters);
     for (size_t i = 0; i < n; i++)
         name[i] = letters[prng_below(r, count)];
     name[n] = '\0';

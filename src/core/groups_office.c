@@ -323,9 +323,9 @@ read_reports(struct groups *gs, uint32_t seat)
     while (all->n > 0) {
         struct str text = buf_str(all);
         group_take(&text, &bytes);
-        if (!read_report(gs, seat, str_cut(text, 0, bytes)))
+        if (!read_report(gs, seat, str_cut(text, 0, (size_t)bytes)))
             return;
-        buf_consume(all, all->n - text.n + bytes);
+        buf_consume(all, all->n - text.n + (size_t)bytes);
     }
 }
 

@@ -49,9 +49,10 @@ notes_next(struct str *list, struct note *n)
     n->kind  = (enum note_kind)list->p[0];
     size_t a = 1 + varint_get(str_cut(*list, 1, list->n), &key);
     a += varint_get(str_cut(*list, a, list->n), &body);
-    n->key  = str_cut(*list, a, a + key);
-    n->body = str_cut(*list, a + key, a + key + body);
-    *list   = str_cut(*list, a + key + body, list->n);
+    size_t key_end = a + (size_t)key, body_end = key_end + (size_t)body;
+    n->key  = str_cut(*list, a, key_end);
+    n->body = str_cut(*list, key_end, body_end);
+    *list   = str_cut(*list, body_end, list->n);
     return true;
 }
 

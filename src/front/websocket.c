@@ -158,7 +158,7 @@ websocket_open_frames(struct str in, struct buf *payload)
         CHECK(buf_add(payload, (struct str){frame.data, frame.data_length}) == ERR_OK);
         if (payload->n - whole < frame.payload_length)
             continue;
-        used += client_frame_bytes(frame.payload_length);
+        used += (size_t)client_frame_bytes(frame.payload_length);
         whole = payload->n;
     }
     wslay_frame_context_free(frames);

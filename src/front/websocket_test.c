@@ -101,7 +101,7 @@ frames_may_be_opened_elsewhere(void **state)
     assert_int_equal(websocket_take(alone->w, buf_str(&sent), &alone->payload, &alone->out),
                      ERR_OK);
     for (size_t at = 0, n; at < sent.n; at += n) {
-        n             = 1 + prng_below(&r, prng_below(&r, 2) ? 8 : 30000);
+        n             = 1 + (size_t)prng_below(&r, prng_below(&r, 2) ? 8 : 30000);
         struct str in = str_cut(buf_str(&sent), at, at + n);
         if (websocket_find_next(helped->w, &rest_bytes) && rest_bytes < in.n) {
             assert_int_equal(websocket_take(helped->w, str_cut(in, 0, rest_bytes), &helped->payload,

@@ -12,13 +12,20 @@
 
 #include <cmocka.h>
 
+/* A 32-bit machine has a call of its own for the 64-bit time_t. */
+#ifdef SYS_clock_gettime64
+enum { CLOCK_GETTIME = SYS_clock_gettime64 };
+#else
+enum { CLOCK_GETTIME = SYS_clock_gettime };
+#endif
+
 static int looks, stop_behind; /* after so many looks a minute passes at once */
 
 int clock_gettime(clockid_t id, struct timespec *t);
 int
 clock_gettime(clockid_t id, struct timespec *t)
 {
-    int failed = (int)syscall(SYS_clock_gettime, id, t);
+    int failed = (int)syscall(CLOCK_GETTIME, id, t);
     t->tv_sec += looks++ >= stop_behind ? 60 : 0;
     return failed;
 }

@@ -211,8 +211,8 @@ test_idle_loop_sleeps(void **state)
     for (; bell.rang == 0; steps++)
         loop_step(l);
     getrusage(RUSAGE_SELF, &after);
-    long us = (after.ru_utime.tv_sec - before.ru_utime.tv_sec) * 1000000 +
-              (after.ru_utime.tv_usec - before.ru_utime.tv_usec);
+    int64_t us = (after.ru_utime.tv_sec - before.ru_utime.tv_sec) * 1000000 +
+                 (after.ru_utime.tv_usec - before.ru_utime.tv_usec);
     assert_true(us < 50000);
     assert_true(steps < 20);
     loop_free(l);

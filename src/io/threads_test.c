@@ -164,12 +164,14 @@ draft_of(struct str bytes, size_t estimate)
 static void
 write_to_all(struct prng *r)
 {
-    size_t   n = 1 + prng_below(r, prng_below(r, 2) ? 2000 : 90000), way = prng_below(r, 5);
+    size_t   n    = 1 + (size_t)prng_below(r, prng_below(r, 2) ? 2000 : 90000);
+    uint64_t way  = prng_below(r, 5);
     uint8_t *blob = blob_new(n + (prng_below(r, 2) ? 0 : 200000));
     for (size_t i = 0; i < n; i++)
         blob[i] = (uint8_t)prng_below(r, 256);
     struct str     bytes = {blob, n};
-    struct parcel *p     = way == 0 ? parcel_of(bytes) : draft_of(bytes, 1 + prng_below(r, 2 * n));
+    struct parcel *p =
+        way == 0 ? parcel_of(bytes) : draft_of(bytes, 1 + (size_t)prng_below(r, 2 * n));
     for (struct client *c = lab.client; c < lab.client + CLIENTS; c++) {
         struct parcel *own = way == 4 ? sock_draft(c->sock, encode_as_noted) : NULL;
         if (own)

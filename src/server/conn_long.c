@@ -7,6 +7,7 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
+#include "base/size.h"
 #include "base/trace.h"
 #include "front/pieces.h"
 #include "server/server_private.h"
@@ -75,7 +76,7 @@ find_shared(const struct server *s, const struct long_body *body)
 static void
 make_room(struct server *s)
 {
-    size_t used = blob_bytes_used(), most = s->config->tail_bytes + LONG_BYTES_MAX;
+    size_t used = blob_bytes_used(), most = size_of_cache(s->config->tail_bytes) + LONG_BYTES_MAX;
     if (used <= most || list_is_empty(&s->longs))
         return;
     struct long_source *l = SOURCE(s->longs.next);

@@ -21,8 +21,8 @@ server_looked(struct server *s, const struct store_disk *disk)
     s->counters.file_bytes      = disk->file_bytes;
     s->counters.wal_bytes       = disk->wal_bytes;
     if (turned)
-        server_step(s,
-                    &(struct fact){.kind = FACT_ROOM, .room = {disk->has_room, disk->too_large}});
+        server_step(s, &(struct fact){.kind = FACT_ROOM,
+                                      .room = {disk->has_room, (size_t)disk->too_large}});
 }
 
 /* ---- a file that is broken ---- */

@@ -67,9 +67,9 @@ take_text(struct str *s, char *to, size_t bytes)
     uint64_t n;
     if (!take(s, &n) || n >= s->n || n >= bytes)
         return false;
-    memcpy(to, s->p, n);
+    memcpy(to, s->p, (size_t)n);
     to[n] = '\0';
-    *s    = str_cut(*s, n + 1, s->n);
+    *s    = str_cut(*s, (size_t)n + 1, s->n);
     return true;
 }
 

@@ -22,7 +22,7 @@ struct store_reader;
 struct store_config {
     const char *dir;           /* exists, writable, locked by us; holds broker.db */
     struct str  cluster;       /* INVALID when the file belongs to another cluster */
-    size_t      reserve_bytes; /* of free disk: see store_look() */
+    uint64_t    reserve_bytes; /* of free disk: see store_look() */
 };
 
 /* Opens or makes the file and recovers.  *recovered lives until store_close().
@@ -106,7 +106,7 @@ struct store_disk {
     uint64_t standing;   /* messages that stand for their topics */
 };
 /* Instead of that of store_config, from the next look on. */
-void store_set_reserve(struct store *s, size_t bytes);
+void store_set_reserve(struct store *s, uint64_t bytes);
 /* Looks, after which store_disk() knows; each commit of a batch does too. */
 void                     store_look(struct store *s);
 const struct store_disk *store_disk(const struct store *s);

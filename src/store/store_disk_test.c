@@ -402,7 +402,7 @@ below_the_reserve_batches_are_refused(void **state)
     (void)state;
     disk_open(&d, false);
     disk_stop(&d);
-    d.reserve_bytes = SIZE_MAX / 2;
+    d.reserve_bytes = UINT64_MAX / 2;
     disk_start(&d);
     disk_commit(&d, &election, 1, 1, &r);
     assert_int_equal(r.err, ERR_OK);

@@ -120,9 +120,9 @@ next_posting(struct str *text, uint32_t bucket, struct posting *p)
     if (!take(text, &id) || !take(text, &bytes) || bytes > text->n)
         return false;
     p->id   = id * SEGMENT_BUCKETS + bucket;
-    p->rows = (struct str){text->p, bytes};
-    text->p += bytes;
-    text->n -= bytes;
+    p->rows = (struct str){text->p, (size_t)bytes};
+    text->p += p->rows.n;
+    text->n -= p->rows.n;
     return true;
 }
 

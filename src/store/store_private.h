@@ -142,7 +142,7 @@ struct store {
     sqlite3      *db;
     sqlite3_stmt *sql[SQL_COUNT];
     char         *dir, *path;
-    size_t        reserve_bytes;
+    uint64_t      reserve_bytes;
     int           index_fd;      /* of the WAL's index, to be closed last of all; 0: none */
     int           file_fd;       /* of the file, for the copier's pace; likewise */
     uint64_t      device, inode; /* of the file that is open */

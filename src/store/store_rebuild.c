@@ -169,8 +169,9 @@ enum err
 rebuild_unsealed(struct store_reader *r, const struct batch_row *row, struct batch **out,
                  bool *damaged)
 {
-    struct parts  p = {.bytes = &r->bytes, .msg = mem_new(row_lsns(row) * sizeof(struct msg))};
-    struct batch *b = NULL;
+    struct parts  p       = {.bytes = &r->bytes,
+                             .msg   = mem_new((size_t)row_lsns(row) * sizeof(struct msg))};
+    struct batch *b       = NULL;
     uint64_t      expired = 0;
     buf_reset(&r->bytes);
     /* r->deps holds the deps of the row. */

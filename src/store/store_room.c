@@ -18,7 +18,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
-#define RESERVE_MAX ((size_t)1 << 60) /* more is never free, and sums of it still fit */
+#define RESERVE_MAX (UINT64_C(1) << 60) /* more is never free, and sums of it still fit */
 enum {
     SLACK_BYTES = 256 << 10, /* of a commit beside what it appends; of a step of retention */
     MOST_BYTES  = BATCH_BODY_BYTES_MAX + BATCH_REST_BYTES_MAX,
@@ -245,7 +245,7 @@ store_disk(const struct store *s)
 }
 
 void
-store_set_reserve(struct store *s, size_t bytes)
+store_set_reserve(struct store *s, uint64_t bytes)
 {
     s->reserve_bytes = bytes < RESERVE_MAX ? bytes : RESERVE_MAX;
 }

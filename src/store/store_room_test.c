@@ -94,7 +94,7 @@ commit_some(struct disk *d, struct writer *w, uint64_t body_max)
     c[n++] = (struct commit){.kind = COMMIT_PROBE};
     while (n <= groups) {
         uint32_t count = 1 + (uint32_t)below(64);
-        size_t   body  = below(body_max) / count;
+        size_t   body  = (size_t)below(body_max) / count;
         c[n++]         = (struct commit){.kind  = COMMIT_BATCH,
                                          .batch = kit_batch_with(w, count, "t", body, NULL, 0)};
     }
@@ -157,7 +157,7 @@ start(struct disk *d, uint64_t seed)
     kit_folder(d->dir);
     small_dir        = d->dir;
     small_bytes      = (16 + below(24)) * MIB;
-    d->reserve_bytes = (size_t)(MIB << below(4));
+    d->reserve_bytes = (uint64_t)MIB << below(4);
     disk_start(d);
 }
 
@@ -304,12 +304,32 @@ what_is_too_large_is_told(void **state)
     assert_int_equal(commit_text(&d, &w, BODY_BYTES_MAX), ERR_FULL);
     assert_true(disk->has_room);
     assert_in_range(disk->too_large, 2 * MIB, BODY_BYTES_MAX / 2);
-    uint64_t fits = disk->too_large / 2;
+    size_t fits = (size_t)disk->too_large / 2;
     assert_int_equal(commit_text(&d, &w, fits), ERR_OK);
     small_bytes = UINT64_C(200) * MIB;
     store_look(d.s);
     assert_int_equal(disk->too_large, 0);
     assert_int_equal(commit_text(&d, &w, BODY_BYTES_MAX), ERR_OK);
+    stop(&d);
+}
+
+/* Without it a 32-bit broker cuts the reserve or the free space down to 32 bits, and fills the
+ * disk. */
+static void
+a_reserve_above_4_gib_is_kept(void **state)
+{
+    (void)state;
+    const uint64_t gib = UINT64_C(1) << 30;
+    struct disk    d   = {0};
+    start(&d, 1);
+    store_set_reserve(d.s, 16000 * gib);
+    small_bytes = 15999 * gib;
+    store_look(d.s);
+    assert_false(store_disk(d.s)->has_room);
+    small_bytes = 19000 * gib;
+    store_look(d.s);
+    assert_true(store_disk(d.s)->has_room);
+    assert_true(store_disk(d.s)->free_bytes > 18999 * gib);
     stop(&d);
 }
 
@@ -321,6 +341,7 @@ main(void)
         cmocka_unit_test(a_reader_does_not_make_it_full_for_ever),
         cmocka_unit_test(gaps_take_room_as_well),
         cmocka_unit_test(what_is_too_large_is_told),
+        cmocka_unit_test(a_reserve_above_4_gib_is_kept),
     };
     kit_quiet();
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,7 +2,7 @@
 CRASH_TESTS = $(patsubst %.c,$(BUILD)/%,$(wildcard tests/crash/*_test.c))
 CRASH_PARTS = $(patsubst %.c,$(BUILD)/%.o,$(filter-out %_test.c,$(wildcard tests/crash/*.c)))
 # What the store does beside SQLite is led through vfs_log.c.
-CRASH_WRAP  = $(patsubst %,-Wl$(comma)--wrap=%,open write fsync rename unlink calloc realloc)
+CRASH_WRAP  = $(patsubst %,-Wl$(comma)--wrap=%,open64 write fsync rename unlink calloc realloc)
 comma      := ,
 
 $(CRASH_TESTS): %: %.o $(CRASH_PARTS) $(call lib_of,store core base)

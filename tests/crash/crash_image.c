@@ -93,16 +93,16 @@ static void
 apply(struct content *c, const struct vfs_op *op)
 {
     if (op->kind == VFS_WRITE)
-        put(c, op->bytes, op->n, op->at);
+        put(c, op->bytes, op->n, (size_t)op->at);
     else if (op->kind == VFS_TRUNCATE)
-        resize(c, op->at);
+        resize(c, (size_t)op->at);
 }
 
 static void
 apply_torn(struct content *c, const struct vfs_op *op, struct prng *random)
 {
     for (size_t done = 0, n; done < op->n; done += n) {
-        size_t at = op->at + done;
+        size_t at = (size_t)op->at + done;
         n         = SECTOR - at % SECTOR;
         n         = n < op->n - done ? n : op->n - done;
         if (prng_below(random, 2))

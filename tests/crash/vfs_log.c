@@ -493,8 +493,8 @@ vfs_log_register(void)
 
 /* ---- what the store does by itself; the linker leads its calls here ---- */
 
-int     __real_open(const char *path, int flags, ...);
-int     __wrap_open(const char *path, int flags, ...);
+int     __real_open64(const char *path, int flags, ...);
+int     __wrap_open64(const char *path, int flags, ...);
 ssize_t __real_write(int fd, const void *p, size_t n);
 ssize_t __wrap_write(int fd, const void *p, size_t n);
 int     __real_fsync(int fd);
@@ -509,7 +509,7 @@ void   *__real_realloc(void *p, size_t bytes);
 void   *__wrap_realloc(void *p, size_t bytes);
 
 int
-__wrap_open(const char *path, int flags, ...)
+__wrap_open64(const char *path, int flags, ...)
 {
     va_list ap;
     va_start(ap, flags);
@@ -519,7 +519,7 @@ __wrap_open(const char *path, int flags, ...)
     int  name = name_of(path);
     if (fails(CALL_BESIDE))
         return -1;
-    int fd = __real_open(path, flags, mode);
+    int fd = __real_open64(path, flags, mode);
     if (fd < 0 || fd >= FDS_MAX || the->dir[0] == '\0')
         return fd;
     the->node_of_fd[fd] = NONE;

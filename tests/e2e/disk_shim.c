@@ -146,22 +146,22 @@ fdatasync(int fd)
 }
 
 int
-statvfs(const char *path, struct statvfs *v)
+statvfs64(const char *path, struct statvfs64 *v)
 {
-    struct statfs fs;
-    if (syscall(SYS_statfs, path, &fs) != 0)
+    struct statfs64 fs;
+    if (statfs64(path, &fs) != 0)
         return -1;
-    *v = (struct statvfs){.f_bsize  = (unsigned long)fs.f_bsize,
-                          .f_frsize = (unsigned long)fs.f_bsize,
-                          .f_blocks = fs.f_blocks,
-                          .f_bfree  = fs.f_bfree,
-                          .f_bavail = fs.f_bavail,
-                          .f_flag   = says("read-only") ? ST_RDONLY : 0};
+    *v = (struct statvfs64){.f_bsize  = (unsigned long)fs.f_bsize,
+                            .f_frsize = (unsigned long)fs.f_bsize,
+                            .f_blocks = fs.f_blocks,
+                            .f_bfree  = fs.f_bfree,
+                            .f_bavail = fs.f_bavail,
+                            .f_flag   = says("read-only") ? ST_RDONLY : 0};
     return 0;
 }
 
 int
-fstatfs(int fd, struct statfs *fs)
+fstatfs64(int fd, struct statfs64 *fs)
 {
     if (syscall(SYS_fstatfs, fd, fs) != 0)
         return -1;

@@ -156,7 +156,7 @@ take_payload_limit(struct jetstream *js)
     struct server_facts *f    = &js->server->facts;
     size_t               all  = js->payload_bytes_max;
     size_t               most = all > 2 * (size_t)HEADER_BYTES ? all - HEADER_BYTES : all / 2;
-    f->message_bytes          = js->server->config->max_message;
+    f->message_bytes          = (size_t)js->server->config->max_message;
     f->message_long           = js->server->message_long;
     if (all == 0 || most >= f->message_bytes)
         return;

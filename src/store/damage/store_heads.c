@@ -114,7 +114,7 @@ check_seal(struct heads *h, uint64_t stream, const struct row *row, bool *sealed
 {
     struct store *s   = h->s;
     sqlite3_stmt *q   = h->q[DIGESTS];
-    struct msg   *msg = mem_new(lsns(row) * sizeof *msg);
+    struct msg   *msg = mem_new((size_t)lsns(row) * sizeof *msg);
     struct batch  b   = {.stream        = stream,
                          .first         = row->first,
                          .prev          = row->prev,
