@@ -9,9 +9,11 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/rand.h>
+#include <openssl/rsa.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <string.h>
@@ -24,13 +26,17 @@ enum {
     AUTHORITY_DAYS = 3650,
     BROKER_DAYS    = 825, /* Apple's devices accept no more */
     PATH_BYTES     = 600,
-    NAMES_BYTES    = 4096,
+    RSA_BITS       = 2048, /* many small devices accept no more */
+    NAME_BYTES_MAX = 253,
+    NAMES_BYTES    = OPTION_VALUES_MAX * (sizeof ",DNS:" + NAME_BYTES_MAX),
+    STEM_BYTES_MAX = NAME_MAX - (sizeof ".crt" - 1), /* of a file that is named after a host */
 };
 
 static const struct option_row rows[] = {
     {"host", OPTION_LIST, NULL, "NAME",
      "name or address by which clients reach the broker; may be repeated"},
     {"dir", OPTION_TEXT, "tls", "DIR", "folder for the files"},
+    {"rsa", OPTION_FLAG, NULL, "", "make RSA keys, for old devices that lack elliptic curves"},
 };
 static const struct command_line usage = {
     .name     = NAME,
@@ -43,6 +49,8 @@ static const struct command_line usage = {
     .examples     = "  hearsay tls init --host broker.lan --host 192.0.2.7\n",
     CLI_ROWS(rows),
 };
+
+enum key_type { KEY_EC, KEY_RSA };
 
 /* A key with its certificate. */
 struct identity {
@@ -138,15 +146,18 @@ set_serial(X509 *cert)
 
 /* Signed by `issuer`, or by itself where that is NULL.  `names`: as subjectAltName has them. */
 static bool
-make(struct identity *out, const char *common_name, int days, const char *names,
+make(struct identity *out, enum key_type type, const char *common_name, int days, const char *names,
      const struct identity *issuer)
 {
     X509      *cert = X509_new();
-    EVP_PKEY  *key  = EVP_EC_gen("P-256");
+    EVP_PKEY  *key  = type == KEY_RSA ? EVP_RSA_gen(RSA_BITS) : EVP_EC_gen("P-256");
     X509      *by   = issuer ? issuer->cert : cert;
     X509_NAME *name = cert ? X509_get_subject_name(cert) : NULL;
-    out->cert       = cert;
-    out->key        = key;
+    /* Old devices may exchange keys by RSA encryption, which the certificate has to allow. */
+    const char *broker_usage =
+        type == KEY_RSA ? "critical,digitalSignature,keyEncipherment" : "critical,digitalSignature";
+    out->cert = cert;
+    out->key  = key;
     return cert && key && X509_set_version(cert, X509_VERSION_3) == 1 && set_serial(cert) &&
            X509_gmtime_adj(X509_getm_notBefore(cert), -3600) && /* clocks differ */
            X509_time_adj_ex(X509_getm_notAfter(cert), days, 0, NULL) &&
@@ -159,7 +170,7 @@ make(struct identity *out, const char *common_name, int days, const char *names,
            add_extension(cert, by, NID_basic_constraints,
                          issuer ? "critical,CA:FALSE" : "critical,CA:TRUE,pathlen:0") &&
            add_extension(cert, by, NID_key_usage,
-                         issuer ? "critical,digitalSignature" : "critical,keyCertSign,cRLSign") &&
+                         issuer ? broker_usage : "critical,keyCertSign,cRLSign") &&
            (!issuer || (add_extension(cert, by, NID_ext_key_usage, "serverAuth") &&
                         add_extension(cert, by, NID_subject_alt_name, names))) &&
            X509_sign(cert, issuer ? issuer->key : key, EVP_sha256()) > 0;
@@ -189,7 +200,7 @@ load(struct identity *out, const char *cert_path, const char *key_path, bool *is
 }
 
 static bool
-find_authority(struct identity *out, const char *dir)
+find_authority(struct identity *out, enum key_type type, const char *dir)
 {
     char cert[PATH_BYTES], key[PATH_BYTES];
     bool is_there;
@@ -197,9 +208,16 @@ find_authority(struct identity *out, const char *dir)
     snprintf(key, sizeof key, "%s/ca.key", dir);
     if (!load(out, cert, key, &is_there))
         return false;
+    if (is_there && type == KEY_RSA && !EVP_PKEY_is_a(out->key, "RSA"))
+        fprintf(stderr,
+                "hearsay " NAME
+                ": warning: the authority '%s' has no RSA key, so a device that knows "
+                "only RSA cannot verify the new certificate; for a new authority, name an empty "
+                "folder with --dir\n",
+                cert);
     if (is_there)
         return true;
-    return (make(out, "Hearsay CA", AUTHORITY_DAYS, NULL, NULL) || fail_to_make()) &&
+    return (make(out, type, "Hearsay CA", AUTHORITY_DAYS, NULL, NULL) || fail_to_make()) &&
            write_key(key, out->key) && write_cert(cert, out->cert);
 }
 
@@ -217,8 +235,8 @@ is_name(const char *host)
 {
     static const char allowed[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-.*_";
-    return host[0] != '\0' && strlen(host) < 254 && host[strspn(host, allowed)] == '\0' &&
-           !host_problem(str_of(host));
+    return host[0] != '\0' && strlen(host) <= NAME_BYTES_MAX &&
+           host[strspn(host, allowed)] == '\0' && !host_problem(str_of(host));
 }
 
 /* "DNS:broker.lan,IP:192.0.2.7".  False: the reason was said. */
@@ -251,22 +269,21 @@ list_names(const struct option_value *host, char names[NAMES_BYTES])
 }
 
 static void
-tell(const char *dir, const char *host)
+tell(const char *dir, const char *host, const char *cert, const char *key)
 {
     const char *open = strchr(host, ':') ? "[" : "", *shut = *open ? "]" : "";
-    printf("The broker's certificate is %s/%s.crt, and its key %s/%s.key:\n"
-           "  hearsay broker --host %s --tls-cert %s/%s.crt --tls-key %s/%s.key\n"
+    printf("The broker's certificate is %s, and its key %s:\n"
+           "  hearsay broker --host %s --tls-cert %s --tls-key %s\n"
            "Clients need %s/ca.crt:\n"
            "  curl --cacert %s/ca.crt https://%s%s%s:3000/topics/hello -d 'hello, world'\n"
            "  hearsay status --cafile %s/ca.crt --host %s\n"
            "  mosquitto_pub --cafile %s/ca.crt -h %s -p 3000 -t hello -m 'hello, world'\n"
            "Keep %s/ca.key to yourself: it signs what your clients trust.\n",
-           dir, host, dir, host, host, dir, host, dir, host, dir, dir, open, host, shut, dir, host,
-           dir, host, dir);
+           cert, key, host, cert, key, dir, dir, open, host, shut, dir, host, dir, host, dir);
 }
 
 static int
-init(const char *dir, const struct option_value *host)
+init(const char *dir, const struct option_value *host, enum key_type type)
 {
     char            names[NAMES_BYTES], cert[PATH_BYTES], key[PATH_BYTES];
     struct identity authority = {0}, broker = {0};
@@ -276,17 +293,22 @@ init(const char *dir, const struct option_value *host)
         fprintf(stderr, "hearsay " NAME ": --dir is too long; choose a shorter path\n");
         return EXIT_USAGE;
     }
-    snprintf(cert, sizeof cert, "%s/%s.crt", dir, host->text[0]);
-    snprintf(key, sizeof key, "%s/%s.key", dir, host->text[0]);
-    bool ok = (mkdir(dir, 0755) == 0 || errno == EEXIST || fail("make the folder", dir)) &&
-              find_authority(&authority, dir) &&
-              (make(&broker, host->text[0], BROKER_DAYS, names, &authority) || fail_to_make()) &&
-              write_key(key, broker.key) && write_cert(cert, broker.cert);
+    snprintf(cert, sizeof cert, "%s/%.*s.crt", dir, STEM_BYTES_MAX, host->text[0]);
+    snprintf(key, sizeof key, "%s/%.*s.key", dir, STEM_BYTES_MAX, host->text[0]);
+    /* A common name has at most 64 characters (RFC 5280, appendix A.1).  Clients look for the host
+     * among the alternative names, which have no such limit. */
+    const char *common_name =
+        strlen(host->text[0]) <= ub_common_name ? host->text[0] : "Hearsay broker";
+    bool ok =
+        (mkdir(dir, 0755) == 0 || errno == EEXIST || fail("make the folder", dir)) &&
+        find_authority(&authority, type, dir) &&
+        (make(&broker, type, common_name, BROKER_DAYS, names, &authority) || fail_to_make()) &&
+        write_key(key, broker.key) && write_cert(cert, broker.cert);
     drop(&authority);
     drop(&broker);
     if (!ok)
         return EXIT_ERROR;
-    tell(dir, host->text[0]);
+    tell(dir, host->text[0], cert, key);
     return cli_finish(NAME);
 }
 
@@ -298,7 +320,8 @@ cli_tls(int argc, char **argv)
     if (code >= 0)
         return code;
     if (o.operand_count == 1 && strcmp(o.operand[0], "init") == 0)
-        return init(options_text(&o, "dir"), options_value(&o, "host"));
+        return init(options_text(&o, "dir"), options_value(&o, "host"),
+                    options_flag(&o, "rsa") ? KEY_RSA : KEY_EC);
     fprintf(stderr, "hearsay " NAME ": write 'hearsay tls init --host NAME'\n");
     return EXIT_USAGE;
 }
