@@ -2,11 +2,14 @@
 #include "cli/user.h"
 
 #include "base/check.h"
+#include "client/local.h"
 #include "codec/json_write.h"
+#include "io/lock_holder.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { PATH_BYTES = 4096, LOCAL_BYTES = 128 };
@@ -70,6 +73,46 @@ is_local(const struct options *o)
     return access(path, R_OK) == 0;
 }
 
+/* Finds the address at which the broker that has locked the folder listens. */
+static bool
+find_listener(const char *dir, uint16_t port, struct lock_holder *broker)
+{
+    char        path[PATH_BYTES];
+    struct stat secret_file;
+    snprintf(path, sizeof path, "%s/local-admin", dir);
+    if (stat(path, &secret_file) != 0)
+        return false;
+    snprintf(path, sizeof path, "%s/lock", dir);
+    return lock_holder_find(path, secret_file.st_uid, port, broker);
+}
+
+/* The handle will send the administrator's secret, so it must not lead to whatever program has the
+ * broker's port at localhost.  It leads to the Unix socket in the folder.  An older broker has
+ * none, and some file systems cannot hold one: then it leads to an address where the kernel says
+ * that the broker listens, or else to a host that the command line names. */
+static struct hearsay *
+open_local(const struct options *o, const struct cli_place *named)
+{
+    const char        *dir = options_text(o, "data");
+    char               socket_path[PATH_BYTES], text[PLACE_TEXT_BYTES];
+    struct lock_holder broker;
+    snprintf(socket_path, sizeof socket_path, "%s/local-admin.sock", dir);
+    if (local_is_listening(socket_path))
+        return local_open(socket_path);
+    bool is_found  = find_listener(dir, named->port, &broker);
+    bool wants_tls = named->tls || options_text(o, "cafile");
+    bool is_named  = options_value(o, "host")->flags > 0;
+    /* Beyond loopback a broker may require TLS, and its certificate is for its name. */
+    if (is_named && (!is_found || (wants_tls && !broker.is_loopback)))
+        return cli_open_at(o, USER_COMMAND, named);
+    if (!is_found)
+        return local_open(socket_path); /* its first request fails, and says why */
+    struct cli_place place = {.tls = wants_tls && !broker.is_loopback, .port = named->port};
+    snprintf(place.host, sizeof place.host, "%s", broker.ip);
+    return place.tls ? cli_open_at(o, USER_COMMAND, &place)
+                     : hearsay_open(place_text(&place, text));
+}
+
 struct hearsay *
 user_open(const struct options *o)
 {
@@ -80,7 +123,7 @@ user_open(const struct options *o)
     if (!is_alone(o) || !cli_place(o, USER_COMMAND, &place) ||
         !read_local(options_text(o, "data"), &place.port, secret))
         return NULL;
-    struct hearsay *h = cli_open_at(o, USER_COMMAND, &place);
+    struct hearsay *h = open_local(o, &place);
     if (h && hearsay_set_login(h, NULL, secret) != HEARSAY_OK) {
         fprintf(stderr, "hearsay " USER_COMMAND ": --data: %s\n", hearsay_text(h));
         hearsay_close(h);
@@ -157,6 +200,9 @@ user_fail(const struct hearsay *h, enum hearsay_status status)
         more = "; 'hearsay user list' shows whether anything has changed";
     else if (strstr(hearsay_text(h), "no such path"))
         more = "; the broker is of a release that has no users: upgrade it";
+    else if (status == HEARSAY_UNREACHABLE && strcmp(hearsay_broker(h), LOCAL_HOST) == 0)
+        more = "; start the broker of that folder. If it runs in a container, run this command "
+               "there, or name its address with --host";
     else if (hearsay_http_status(h) == 401)
         more = ", or, on the broker's machine, --data with its folder";
     fprintf(stderr, "hearsay " USER_COMMAND ": %s%s%s\n", hearsay_text(h), cli_login_advice(h),

@@ -12,6 +12,7 @@ line_init(struct line *l, struct line_trust *trust)
 {
     *l = (struct line){.trust = trust, .connect_ms = LINE_CONNECT_MS, .answer_ms = LINE_ANSWER_MS};
     dial_init(&l->dial);
+    buf_init(&l->socket_path, 0);
     buf_init(&l->out, 0);
     buf_init(&l->in, LINE_BODY_BYTES_MAX);
     buf_init(&l->body, LINE_BODY_BYTES_MAX + 1); /* and a zero */
@@ -22,6 +23,7 @@ void
 line_fini(struct line *l)
 {
     dial_close(&l->dial);
+    buf_fini(&l->socket_path);
     buf_fini(&l->out);
     buf_fini(&l->in);
     buf_fini(&l->body);
@@ -86,6 +88,8 @@ line_open(struct line *l, struct mono until)
         if (!mono_reached(mono_now(), l->brokers.not_before))
             return ERR_MORE;
         l->opened++;
+        if (l->socket_path.n > 0)
+            return dial_unix(&l->dial, (const char *)buf_str(&l->socket_path).p);
         enum err e = at->tls && !l->trust->loaded ? load_trust(l) : ERR_OK;
         if (e == ERR_OK)
             e = dial_start(&l->dial, at->host, at->port, at->tls ? l->trust->loaded : NULL,

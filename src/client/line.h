@@ -19,6 +19,7 @@ struct line_trust {
 struct line {
     struct line_trust *trust;
     struct brokers     brokers;
+    struct buf         socket_path; /* zero-terminated: the broker's Unix socket; empty: TCP */
     struct dial        dial;
     struct buf         out;
     int                connect_ms, answer_ms;

@@ -1,6 +1,7 @@
 #include "io/dial_blocking.h"
 
 #include "io/clock.h"
+#include "io/unix_socket.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -161,6 +162,18 @@ dial_start(struct dial *d, const char *host, uint16_t port, const struct tls_tru
     for (struct addrinfo *a = d->addresses; a; a = a->ai_next)
         d->left++;
     return ERR_OK;
+}
+
+enum err
+dial_unix(struct dial *d, const char *path)
+{
+    dial_close(d);
+    d->trust = NULL;
+    d->fd    = unix_socket_connect(path);
+    if (d->fd >= 0)
+        return ERR_OK;
+    snprintf(d->text, sizeof d->text, "%.300s: %s", path, strerror(errno));
+    return ERR_IO;
 }
 
 /* ---- TLS ---- */

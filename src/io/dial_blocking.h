@@ -40,6 +40,8 @@ void dial_close(struct dial *d);
  * borrowed until dial_close(); NULL: without TLS.  NOTFOUND: it does not resolve. */
 MUST_USE enum err dial_start(struct dial *d, const char *host, uint16_t port,
                              const struct tls_trust *trust, uint64_t ms);
+/* Connects to a Unix socket at once, in place of dial_start() and dial_open().  IO: it failed. */
+MUST_USE enum err dial_unix(struct dial *d, const char *path);
 /* Connect to the first address that takes it; each gets its share of the time.  MORE: not yet,
  * and `until` has come: call again.  TIMEOUT.  IO: refused or unreachable. */
 MUST_USE enum err dial_open(struct dial *d, struct mono until);

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/trace.h"
 #include "io/loop_private.h"
+#include "io/unix_socket.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -27,6 +28,7 @@ struct listener {
     struct mono            told_again; /* not before: once while it lasts */
     struct mono            failure_told_again;
     int                    fd;
+    char                   path[]; /* of a Unix socket; else empty */
 };
 
 /* Nobody waits for its client: what does not fit into an empty socket is lost. */
@@ -170,6 +172,11 @@ static enum err
 explain(const struct listener_config *config, int error, struct buf *problem)
 {
     char text[ENDPOINT_TEXT_BYTES];
+    if (config->path) {
+        buf_sayf(problem, "cannot make the socket '%s': %s", config->path,
+                 error == EADDRINUSE ? "another file has that name" : strerror(error));
+        return ERR_IO;
+    }
     endpoint_text(&config->at, text);
     const char *what = strerror(error);
     if (error == EADDRINUSE)
@@ -185,14 +192,17 @@ explain(const struct listener_config *config, int error, struct buf *problem)
 enum err
 listener_open(struct listener **out, const struct listener_config *config, struct buf *problem)
 {
-    int fd = open_socket(&config->at, config->all);
+    const char *path = config->path ? config->path : "";
+    int         fd =
+        config->path ? unix_socket_listen(path, BACKLOG) : open_socket(&config->at, config->all);
     if (fd < 0)
         return explain(config, errno, problem);
-    struct listener *ln = mem_new(sizeof *ln);
+    struct listener *ln = mem_new(sizeof *ln + strlen(path) + 1);
     ln->config          = *config;
     ln->fd              = fd;
     ln->pause           = (struct loop_timer){.fire = on_pause_over, .ctx = ln};
     ln->poll.data       = ln;
+    memcpy(ln->path, path, strlen(path) + 1);
     if (uv_poll_init(&config->loop->uv, &ln->poll, fd) != 0) {
         close(fd);
         mem_free(ln);
@@ -215,6 +225,8 @@ listener_close(struct listener *ln)
 {
     loop_timer_stop(ln->config.loop, &ln->pause);
     uv_poll_stop(&ln->poll);
+    if (ln->path[0] != '\0')
+        (void)unlink(ln->path);
     close(ln->fd);
     uv_close((uv_handle_t *)&ln->poll, on_poll_closed);
 }

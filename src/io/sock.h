@@ -144,6 +144,7 @@ bool sock_is_closing(const struct sock *s);
  * second at least.  TCP would wait longer each time (RFC 6298, section 5.5), after a cut up to as
  * long as the cut was. */
 void sock_set_peer(struct sock *s, uint32_t timeout_ms);
+/* The other side of a Unix socket is on this machine: it counts as 127.0.0.1, port 0. */
 void sock_remote(const struct sock *s, struct endpoint *e);
 
 /* ---- listeners ---- */
@@ -152,6 +153,7 @@ struct listener_config {
     struct loop    *loop;
     struct endpoint at;        /* port 0: any free one */
     bool            all;       /* every address of the machine; only at.port counts */
+    const char     *path;      /* if set, a Unix socket there (unix_socket.h) instead of `at` */
     uint32_t        socks_max; /* beyond it a connection gets `refusal` and is closed */
     struct str      refusal;   /* borrowed; may be empty */
     /* Takes the connection by sock_set_ctx(), or closes it. */

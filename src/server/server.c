@@ -597,6 +597,7 @@ embedded_open(struct server *s, struct buf *problem)
     if (e != ERR_OK)
         return e;
     struct store_disk seen = *store_disk(s->store); /* from here on it is the store's thread's */
+    server_listen_local(s);
     server_start_workers(s);
     server_looked(s, &seen);
     server_rebuild_begins(s);

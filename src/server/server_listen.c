@@ -5,7 +5,12 @@
 #include "base/trace.h"
 #include "codec/http_write.h"
 
+#include <stdio.h>
 #include <string.h>
+
+#define LOCAL_SOCKET "local-admin.sock"
+
+enum { LOCAL_CONNS_MAX = 8 }; /* beyond CONNS_MAX */
 
 /* Most clients speak HTTP; others see text that they do not know, and that the connection ends. */
 static void
@@ -148,6 +153,32 @@ server_listen(struct server *s, uint64_t files, struct buf *problem)
     if (e == ERR_OK)
         open_localhost(s, &l);
     return e == ERR_OK ? listen_further(s, c->listen, &l, problem) : e;
+}
+
+/* Only the owner of the data folder can connect, and still needs the secret in `local-admin`.  So
+ * the socket also accepts connections when clients have taken all that the ports allow. */
+void
+server_listen_local(struct server *s)
+{
+    char       path[sizeof s->data_dir + sizeof "/" LOCAL_SOCKET];
+    struct buf problem;
+    snprintf(path, sizeof path, "%s/" LOCAL_SOCKET, s->data_dir);
+    struct listener_config l = {
+        .loop      = s->loop,
+        .path      = path,
+        .socks_max = CONNS_MAX + LOCAL_CONNS_MAX,
+        .refusal   = buf_str(&s->refusal),
+        .accepted  = conn_on_accepted,
+        .ctx       = s,
+    };
+    buf_init(&problem, 0);
+    if (open_one(s, &l, &problem) != ERR_OK)
+        tracef(TRACE_WARN,
+               "%.*s; 'hearsay user --data' has to use the broker's TCP port instead. Remove a "
+               "file that is in the way, or move the data folder to a file system that can hold "
+               "Unix sockets",
+               STR_ARG(buf_str(&problem)));
+    buf_fini(&problem);
 }
 
 struct listener_counts

@@ -34,7 +34,7 @@ enum {
     PARK_MS          = 10000,
     SEEDS_MAX        = 2 * MEMBERS_MAX,
     LISTEN_MAX       = 16,             /* of --listen */
-    LISTENERS_MAX    = LISTEN_MAX + 2, /* ... the port itself, and localhost */
+    LISTENERS_MAX    = LISTEN_MAX + 3, /* ... the port itself, localhost, and the Unix socket */
 };
 
 struct server_counters {
@@ -202,6 +202,8 @@ void server_begin_stop(struct server *s, enum life why);
 /* ---- server_listen.c ---- */
 /* `files`: how many this process may have open. */
 MUST_USE enum err server_listen(struct server *s, uint64_t files, struct buf *problem);
+/* Opens the Unix socket for `hearsay user --data`, or warns.  The data folder must be locked. */
+void server_listen_local(struct server *s);
 /* Makes sense of --listen, and opens nothing. */
 MUST_USE enum err server_check_listen(const struct config *c, struct buf *problem);
 void              server_close_listeners(struct server *s);

@@ -637,7 +637,7 @@ def inside(args):
 
 def keep(args):
     if args.keep:
-        shutil.copytree(args.inside, args.keep, dirs_exist_ok=True)
+        shutil.copytree(args.inside, args.keep, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.sock"))
         progress(f"all of it is kept in {args.keep}")
 
 

@@ -577,7 +577,7 @@ def test_secrets_stand_nowhere(broker):
     for version, name in itertools.product((V311, V5), ("reader", "nobody")):
         Client(broker, version=version, login=(name, secret)).close()
     wait_for(lambda: "mqtt: closed" in broker.stderr(), what="the lines of level debug")
-    for name in os.listdir(broker.data):
+    for name in set(os.listdir(broker.data)) - {"local-admin.sock"}:
         with open(os.path.join(broker.data, name), "rb") as f:
             data = f.read()
         assert not [user for user, secret in SECRET.items() if secret.encode() in data], name

@@ -196,7 +196,7 @@ def test_nothing_is_in_the_file_and_a_restart_leaves_nothing(pair, listen):
         wait_for(lambda x=broker: x.sqlite("select body from log") == ["on disk"], 10, "one row")
         assert broker.sqlite("select name from topics") == ["kept"]
         assert broker.sqlite("select count(*) from messages where body like '%not-on-any-disk%'") == ["0"]
-        for name in os.listdir(broker.data):
+        for name in set(os.listdir(broker.data)) - {"local-admin.sock"}:
             with open(os.path.join(broker.data, name), "rb") as f:
                 assert secret.encode() not in f.read(), name
         assert [t["topic"] for t in broker.http("GET", "/topics").json()["topics"]] == ["kept"]
