@@ -122,6 +122,9 @@ void sock_begin_tls(struct sock *s, const struct tls_keys *keys, struct str firs
 bool sock_has_tls(const struct sock *s);
 /* As tls_client_name(). */
 MUST_USE bool sock_client_name(const struct sock *s, uint32_t i, struct buf *name);
+/* As tls_client_until_s() and tls_client_is_checked(); a sock without TLS has no certificate. */
+int64_t sock_client_until_s(const struct sock *s, const struct tls_keys *keys);
+bool    sock_client_is_checked(const struct sock *s, const struct tls_keys *keys);
 /* Behind sock_dial(): speak TLS to another broker of the cluster.  What is written waits for the
  * handshake. */
 void sock_dial_tls(struct sock *s, const struct tls_keys *keys);

@@ -35,10 +35,8 @@ complain(const struct sock *s)
     char         from[ENDPOINT_TEXT_BYTES];
     if (tls_refuses_client(s->tls)) {
         if (may_tell(s, &l->cert_told_again, CERT_TOLD_MS, from))
-            tracef(TRACE_WARN,
-                   "refused the certificate of the client at %s: %s; sign a new one with the "
-                   "authority that tls-client-ca names",
-                   from, tls_problem(s->tls));
+            tracef(TRACE_WARN, "refused the certificate of the client at %s: %s; %s", from,
+                   tls_problem(s->tls), tls_client_remedy(s->tls));
         return;
     }
     if (tls_refuses_broker(s->tls)) {
@@ -114,6 +112,21 @@ sock_client_name(const struct sock *s, uint32_t i, struct buf *name)
     if (s->tls)
         sock_wait_for_tls(s);
     return s->tls && tls_client_name(s->tls, i, name);
+}
+
+bool
+sock_client_is_checked(const struct sock *s, const struct tls_keys *keys)
+{
+    return !s->tls || tls_client_is_checked(s->tls, keys);
+}
+
+/* A connection thread never touches the remembered answer, so only a new check waits for it. */
+int64_t
+sock_client_until_s(const struct sock *s, const struct tls_keys *keys)
+{
+    if (!sock_client_is_checked(s, keys))
+        sock_wait_for_tls(s);
+    return s->tls ? tls_client_until_s(s->tls, keys) : TLS_NO_CERTIFICATE;
 }
 
 bool

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/trace.h"
+#include "io/tls_client_cert.h"
 #include "io/tls_psk.h"
 
 #include <errno.h>
@@ -11,12 +12,13 @@
 #include <openssl/x509v3.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 struct tls_keys {
     SSL_CTX *ctx, *link; /* link: to dial other brokers; NULL: the cluster has no key */
     int64_t  expire_s;
+    uint64_t generation; /* counts the loads of this process, from 1 */
+    struct tls_crl_period crl_period;
 };
 
 struct tls {
@@ -24,6 +26,9 @@ struct tls {
     struct str  in;  /* while OpenSSL works: what is left of what came, */
     struct buf *out; /* ... and where the answer goes */
     const char *problem;
+    /* The last answer of tls_client_until_s(), and the generation of its keys; 0: none. */
+    int64_t  client_until_s;
+    uint64_t client_generation;
 };
 
 /* ---- what OpenSSL reads and writes ---- */
@@ -192,11 +197,18 @@ load_key(SSL_CTX *ctx, const char *cert, const char *key, struct buf *problem)
 
 /* Who shows a certificate of a client has to have one that is signed; others show none. */
 static enum err
-load_client_ca(SSL_CTX *ctx, const char *file, struct buf *problem)
+load_client_ca(struct tls_keys *k, const struct tls_files *files, struct buf *problem)
 {
     static const unsigned char all[] = "hearsay"; /* one context: sessions are resumed anywhere */
-    if (find_file("tls-client-ca", file, problem) != ERR_OK)
+    SSL_CTX                   *ctx   = k->ctx;
+    const char                *file  = files->client_ca;
+    struct tls_crls           *lists = NULL;
+    if (find_file("tls-client-ca", file, problem) != ERR_OK ||
+        (files->crl[0] != '\0' && find_file("tls-crl", files->crl, problem) != ERR_OK) ||
+        tls_crls_load(&lists, files, problem) != ERR_OK)
         return ERR_INVALID;
+    k->crl_period = tls_crls_first_period(lists);
+    tls_client_cert_enforce(ctx, lists);
     STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(file);
     if (!names || SSL_CTX_load_verify_file(ctx, file) != 1) {
         sk_X509_NAME_pop_free(names, X509_NAME_free);
@@ -211,20 +223,13 @@ load_client_ca(SSL_CTX *ctx, const char *file, struct buf *problem)
 }
 
 static int64_t
-expire_s(const X509 *cert)
-{
-    struct tm tm = {0};
-    return ASN1_TIME_to_tm(X509_get0_notAfter(cert), &tm) == 1 ? (int64_t)timegm(&tm) : INT64_MAX;
-}
-
-static int64_t
 first_to_expire_s(SSL_CTX *ctx)
 {
     STACK_OF(X509) *chain = NULL;
-    int64_t first         = expire_s(SSL_CTX_get0_certificate(ctx));
+    int64_t first         = tls_time_s(X509_get0_notAfter(SSL_CTX_get0_certificate(ctx)));
     SSL_CTX_get0_chain_certs(ctx, &chain);
     for (int i = 0; i < sk_X509_num(chain); i++) {
-        int64_t s = expire_s(sk_X509_value(chain, i));
+        int64_t s = tls_time_s(X509_get0_notAfter(sk_X509_value(chain, i)));
         first     = s < first ? s : first;
     }
     return first;
@@ -248,9 +253,12 @@ new_ctx(void)
 enum err
 tls_keys_load(struct tls_keys **out, const struct tls_files *files, struct buf *problem)
 {
+    static uint64_t  loads;
     struct tls_keys *k = mem_new(sizeof *k);
     enum err         e = ERR_OK;
     k->ctx             = new_ctx();
+    k->generation      = ++loads;
+    k->crl_period      = tls_crls_first_period(NULL);
     ERR_clear_error();
     if (files->cert[0] != '\0')
         e = load_cert(k->ctx, files->cert, problem);
@@ -259,7 +267,7 @@ tls_keys_load(struct tls_keys **out, const struct tls_files *files, struct buf *
     if (e == ERR_OK && files->cert[0] != '\0')
         k->expire_s = first_to_expire_s(k->ctx);
     if (e == ERR_OK && files->client_ca[0] != '\0')
-        e = load_client_ca(k->ctx, files->client_ca, problem);
+        e = load_client_ca(k, files, problem);
     if (e == ERR_OK && files->cluster[0] != '\0')
         e = load_cluster(k, files->cluster, problem);
     ERR_clear_error();
@@ -284,6 +292,12 @@ int64_t
 tls_keys_expire_s(const struct tls_keys *k)
 {
     return k->expire_s;
+}
+
+struct tls_crl_period
+tls_keys_crl_period(const struct tls_keys *k)
+{
+    return k->crl_period;
 }
 
 /* ---- a connection ---- */
@@ -375,6 +389,27 @@ tls_client_name(const struct tls *t, uint32_t i, struct buf *name)
     return is_one;
 }
 
+bool
+tls_client_is_checked(const struct tls *t, const struct tls_keys *k)
+{
+    return k && t->client_generation == k->generation;
+}
+
+int64_t
+tls_client_until_s(struct tls *t, const struct tls_keys *k)
+{
+    if (tls_client_is_checked(t, k))
+        return t->client_until_s;
+    if (!tls_is_ready(t) || !SSL_is_server(t->ssl))
+        return TLS_NO_CERTIFICATE;
+    if (!SSL_get0_peer_certificate(t->ssl))
+        t->client_until_s = TLS_NO_CERTIFICATE;
+    else
+        t->client_until_s = k ? tls_client_cert_until_s(t->ssl, k->ctx) : 0;
+    t->client_generation = k ? k->generation : 0;
+    return t->client_until_s;
+}
+
 void
 tls_free(struct tls *t)
 {
@@ -400,6 +435,14 @@ bool
 tls_refuses_broker(const struct tls *t)
 {
     return SSL_is_server(t->ssl) && tls_psk_is_other(t->ssl);
+}
+
+const char *
+tls_client_remedy(const struct tls *t)
+{
+    return SSL_get_verify_result(t->ssl) == X509_V_ERR_CRL_HAS_EXPIRED
+               ? "replace the outdated revocation list, then send the broker SIGHUP"
+               : "sign a new one with the authority that tls-client-ca names";
 }
 
 static enum err

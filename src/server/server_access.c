@@ -278,6 +278,8 @@ find_by_certificate(const struct conn *c, struct str claimed)
 {
     struct user *u = NULL;
     struct buf   name;
+    if (!server_trusts_client(c))
+        return NULL;
     buf_init(&name, 0);
     for (uint32_t i = 0; !u && sock_client_name(c->sock, i, &name); i++) {
         if (claimed.n == 0 || str_eq(claimed, buf_str(&name)))

@@ -19,6 +19,7 @@
 #include "server/peers_file.h"
 #include "server/server.h"
 #include "server/server_deliver.h"
+#include "server/server_tls.h"
 #include "store/store.h"
 
 enum {
@@ -183,8 +184,9 @@ struct server {
     struct access      *access;
     uint32_t            handshakes, handshakes_max; /* of TLS, under way */
     struct tls_keys    *tls;                        /* NULL: the port speaks none */
-    struct mono tls_told_at, key_told_again; /* that it expires; that a broker lacks the key */
-    struct addr keyless[LINKS_MAX]; /* with cluster_key_optional: to be dialled without it */
+    struct tls_watch    tls_watch;
+    struct mono         key_told_again; /* that a broker lacks the key */
+    struct addr keyless[LINKS_MAX];     /* with cluster_key_optional: to be dialled without it */
     uint32_t    keyless_next;
     enum life   life;
 };
@@ -209,12 +211,6 @@ MUST_USE enum err server_check_listen(const struct config *c, struct buf *proble
 void              server_close_listeners(struct server *s);
 /* Of all of them, also when they are closed. */
 struct listener_counts server_listened(const struct server *s);
-
-/* ---- server_tls.c ---- */
-/* As the options have it; the old certificate stays where `problem` says what is wrong. */
-MUST_USE enum err server_load_tls(struct server *s, struct buf *problem);
-/* Each second: say in time that it expires. */
-void server_tend_tls(struct server *s);
 
 /* ---- server_calls.c ---- */
 void server_wait_over(struct server *s, struct wait *w);

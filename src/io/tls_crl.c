@@ -1,0 +1,228 @@
+#include "io/tls_crl.h"
+
+#include "base/check.h"
+#include "base/mem.h"
+
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <time.h>
+
+enum { LISTS_MAX = 256, NAME_BYTES = 200 };
+
+struct list_entry {
+    X509_CRL             *crl;
+    X509                 *authority;
+    struct tls_crl_period period;
+};
+
+struct tls_crls {
+    uint32_t          count;
+    struct list_entry at[LISTS_MAX];
+};
+
+/* The file that is being loaded. */
+struct list_source {
+    const char *path;
+    bool        is_in_client_ca;
+    const STACK_OF(X509_INFO) * authorities; /* all that is in client_ca */
+    struct buf *problem;
+};
+
+int64_t
+tls_time_s(const ASN1_TIME *time)
+{
+    struct tm parts = {0};
+    return time && ASN1_TIME_to_tm(time, &parts) == 1 ? (int64_t)timegm(&parts) : INT64_MAX;
+}
+
+/* ---- loading ---- */
+
+/* The certificates and lists in a file.  NULL: one of them is damaged. */
+static STACK_OF(X509_INFO) * read_pem(const char *path)
+{
+    static char no_passphrase[] = ""; /* with NULL, OpenSSL would ask at the terminal */
+    BIO        *file            = BIO_new_file(path, "r");
+    STACK_OF(X509_INFO) *items =
+        file ? PEM_X509_INFO_read_bio(file, NULL, NULL, no_passphrase) : NULL;
+    BIO_free(file);
+    return items;
+}
+
+/* The list in a file that holds exactly one in DER format, as authorities publish them; or NULL. */
+static X509_CRL *
+read_der(const char *path)
+{
+    BIO      *file = BIO_new_file(path, "rb");
+    X509_CRL *crl  = file ? d2i_X509_CRL_bio(file, NULL) : NULL;
+    char      more;
+    if (crl && BIO_read(file, &more, 1) > 0) {
+        X509_CRL_free(crl);
+        crl = NULL;
+    }
+    BIO_free(file);
+    return crl;
+}
+
+static X509 *
+find_signer(X509_CRL *crl, const STACK_OF(X509_INFO) * authorities)
+{
+    for (int i = 0; i < sk_X509_INFO_num(authorities); i++) {
+        X509 *cert = sk_X509_INFO_value(authorities, i)->x509;
+        if (cert && X509_NAME_cmp(X509_get_subject_name(cert), X509_CRL_get_issuer(crl)) == 0 &&
+            X509_CRL_verify(crl, X509_get0_pubkey(cert)) == 1)
+            return cert;
+    }
+    return NULL;
+}
+
+static bool
+is_indirect(const X509_CRL *crl)
+{
+    ISSUING_DIST_POINT *scope =
+        X509_CRL_get_ext_d2i(crl, NID_issuing_distribution_point, NULL, NULL);
+    bool is_set = scope && scope->indirectCRL > 0;
+    ISSUING_DIST_POINT_free(scope);
+    return is_set;
+}
+
+static enum err
+refuse_list(const X509_CRL *crl, const struct list_source *from, const char *why)
+{
+    char issuer[NAME_BYTES];
+    X509_NAME_oneline(X509_CRL_get_issuer(crl), issuer, sizeof issuer);
+    buf_sayf(from->problem, "%s: the revocation list of '%s' in '%s' %s",
+             from->is_in_client_ca ? "tls-client-ca" : "tls-crl", issuer, from->path, why);
+    return ERR_INVALID;
+}
+
+static enum err
+add_list(struct tls_crls *lists, X509_CRL *crl, const struct list_source *from)
+{
+    X509 *authority = find_signer(crl, from->authorities);
+    if (!authority)
+        return refuse_list(crl, from,
+                           "is not signed by any authority in tls-client-ca; add the certificate "
+                           "of its authority to that file, or remove the list");
+    if (is_indirect(crl))
+        return refuse_list(crl, from,
+                           "is an indirect list, which speaks for other authorities; use a list "
+                           "that each authority has signed itself");
+    if (lists->count == LISTS_MAX)
+        return refuse_list(crl, from,
+                           "is one more than the 256 lists that a broker loads; keep only the "
+                           "newest list of each authority");
+    /* The first search sorts the entries, which must not happen on two threads at once. */
+    (void)X509_CRL_get0_by_cert(crl, NULL, authority);
+    CHECK(X509_CRL_up_ref(crl) == 1 && X509_up_ref(authority) == 1);
+    lists->at[lists->count++] = (struct list_entry){
+        .crl       = crl,
+        .authority = authority,
+        .period    = {.begin_s         = tls_time_s(X509_CRL_get0_lastUpdate(crl)),
+                      .end_s           = tls_time_s(X509_CRL_get0_nextUpdate(crl)),
+                      .is_in_client_ca = from->is_in_client_ca},
+    };
+    return ERR_OK;
+}
+
+static enum err
+add_lists(struct tls_crls *lists, const STACK_OF(X509_INFO) * items, const struct list_source *from)
+{
+    enum err e = ERR_OK;
+    for (int i = 0; e == ERR_OK && i < sk_X509_INFO_num(items); i++)
+        if (sk_X509_INFO_value(items, i)->crl)
+            e = add_list(lists, sk_X509_INFO_value(items, i)->crl, from);
+    return e;
+}
+
+/* A file without a list is refused: it may be the empty result of a download that failed. */
+static enum err
+add_crl_file(struct tls_crls *lists, const struct list_source *from)
+{
+    uint32_t  count_before     = lists->count;
+    X509_CRL *der              = read_der(from->path);
+    STACK_OF(X509_INFO) *items = der ? NULL : read_pem(from->path);
+    enum err e                 = der ? add_list(lists, der, from) : add_lists(lists, items, from);
+    X509_CRL_free(der);
+    sk_X509_INFO_pop_free(items, X509_INFO_free);
+    if (e != ERR_OK || lists->count > count_before)
+        return e;
+    buf_sayf(from->problem,
+             "tls-crl: '%s' is damaged or holds no revocation list; it has to hold lists in PEM "
+             "format, with -----BEGIN X509 CRL-----, or one list in DER format",
+             from->path);
+    return ERR_INVALID;
+}
+
+enum err
+tls_crls_load(struct tls_crls **out, const struct tls_files *files, struct buf *problem)
+{
+    STACK_OF(X509_INFO) *authorities = read_pem(files->client_ca);
+    if (!authorities) {
+        buf_sayf(problem,
+                 "tls-client-ca: a certificate or revocation list in '%s' is damaged; replace it",
+                 files->client_ca);
+        return ERR_INVALID;
+    }
+    struct tls_crls   *lists      = mem_new(sizeof *lists);
+    struct list_source in_ca_file = {files->client_ca, true, authorities, problem};
+    struct list_source in_own     = {files->crl, false, authorities, problem};
+    enum err           e          = add_lists(lists, authorities, &in_ca_file);
+    if (e == ERR_OK && files->crl[0] != '\0')
+        e = add_crl_file(lists, &in_own);
+    sk_X509_INFO_pop_free(authorities, X509_INFO_free);
+    if (e == ERR_OK)
+        *out = lists;
+    else
+        tls_crls_free(lists);
+    return e;
+}
+
+void
+tls_crls_free(struct tls_crls *lists)
+{
+    for (uint32_t i = 0; lists && i < lists->count; i++) {
+        X509_CRL_free(lists->at[i].crl);
+        X509_free(lists->at[i].authority);
+    }
+    mem_free(lists);
+}
+
+/* ---- checking ---- */
+
+/* An authority may have several certificates, with one name and one key. */
+static bool
+is_same_authority(const X509 *a, const X509 *b)
+{
+    return X509_subject_name_cmp(a, b) == 0 &&
+           EVP_PKEY_eq(X509_get0_pubkey(a), X509_get0_pubkey(b)) == 1;
+}
+
+int
+tls_crls_check(const struct tls_crls *lists, X509 *cert, const X509 *issuer, int64_t now_s,
+               int64_t *until_s)
+{
+    int verdict = X509_V_OK;
+    for (uint32_t i = 0; i < lists->count; i++) {
+        const struct list_entry *list = &lists->at[i];
+        if (!is_same_authority(list->authority, issuer))
+            continue;
+        /* 2 stands for an entry that takes a revocation back. */
+        if (X509_CRL_get0_by_cert(list->crl, NULL, cert) == 1)
+            return X509_V_ERR_CERT_REVOKED;
+        if (list->period.end_s <= now_s)
+            verdict = X509_V_ERR_CRL_HAS_EXPIRED;
+        if (list->period.end_s < *until_s)
+            *until_s = list->period.end_s;
+    }
+    return verdict;
+}
+
+struct tls_crl_period
+tls_crls_first_period(const struct tls_crls *lists)
+{
+    struct tls_crl_period first = {.end_s = INT64_MAX};
+    for (uint32_t i = 0; lists && i < lists->count; i++)
+        if (lists->at[i].period.end_s < first.end_s)
+            first = lists->at[i].period;
+    return first;
+}
