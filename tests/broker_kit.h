@@ -102,6 +102,8 @@ note_frame(struct seen *s, const struct frame *f)
         s->mark = (struct mark){f->push.batch->stream, f->push.batch->first};
     if (f->kind == FRAME_HEADS)
         s->a = f->heads.flags;
+    if (f->kind == FRAME_RECORDS)
+        s->a = f->records.flags;
 }
 
 static inline void

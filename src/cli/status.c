@@ -154,6 +154,15 @@ put_engine(const struct view *engine)
 }
 
 static void
+put_warning(const struct view *all)
+{
+    if (!view_get(all, "warning"))
+        return;
+    printf("%swarning%s      ", shade(SHADE_BAD), shade(SHADE_END));
+    put("%.*s\n", view_get(all, "warning"));
+}
+
+static void
 put_head(const struct view *all)
 {
     bool        ready = false;
@@ -167,11 +176,13 @@ put_head(const struct view *all)
     put_missing(all);
     if (open_engine(all, &engine)) {
         putchar('\n');
+        put_warning(all);
         put_engine(&engine);
         put_mqtt(all);
         return;
     }
     put(", disk %.*s\n", view_get(all, "disk"));
+    put_warning(all);
     printf("coordinator  ");
     put_member(all, "coordinator", "none yet");
     put(", epoch %.*s\n", view_get(all, "epoch"));

@@ -608,6 +608,8 @@ wire_get_records(struct wire_in *in, struct frame *f)
         get_record(in, &row[i]);
     r->seens = get_marks_up_to(in, RECORD_MARKS_MAX);
     r->seen  = in->s->mark;
+    /* The flags may be missing.  Core ignores those that it does not know. */
+    r->flags = in->p < in->end ? (uint8_t)get(in, 1) : 0;
 }
 
 static struct frame_route

@@ -142,6 +142,26 @@ comparisons_have_limits(void **state)
     buf_fini(&out);
 }
 
+/* Broken when a broker that waits for its cluster's records passes for one that has them. */
+static void
+an_answer_carries_its_flags(void **state)
+{
+    (void)state;
+    struct wire_scratch scratch;
+    wire_scratch_init(&scratch);
+    for (uint8_t flags = 0; flags <= (RECORDS_WAITING | RECORDS_LOOKING); flags++) {
+        struct frame f = {.kind = FRAME_RECORDS, .records = {.flags = flags}}, back;
+        struct buf   out;
+        size_t       used;
+        buf_init(&out, 0);
+        assert_int_equal(wire_encode(&out, &f), ERR_OK);
+        assert_int_equal(wire_decode(buf_str(&out), &scratch, &back, &used), ERR_OK);
+        assert_int_equal(back.records.flags, flags);
+        buf_fini(&out);
+    }
+    wire_scratch_fini(&scratch);
+}
+
 int
 main(void)
 {
@@ -151,6 +171,7 @@ main(void)
         cmocka_unit_test(only_data_comes_in_parts),
         cmocka_unit_test(a_slice_has_a_limit),
         cmocka_unit_test(comparisons_have_limits),
+        cmocka_unit_test(an_answer_carries_its_flags),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -396,6 +396,8 @@ wire_put_records(struct wire_out *o, const struct frame *f)
         put_bytes(o, row->body);
     }
     put_marks_up_to(o, r->seen, r->seens, RECORD_MARKS_MAX);
+    if (r->flags != 0)
+        put(o, r->flags, 1);
 }
 
 static void

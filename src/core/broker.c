@@ -88,6 +88,8 @@ broker_new(const struct broker_config *config, struct mono now)
                                       .accept_empty = config->options.accept_empty,
                                       .places       = config->places},
                now);
+    newcomer_init(&b->newcomer, config->is_newcomer, config->places, now);
+    b->compare.own_flags = config->is_newcomer ? RECORDS_WAITING | RECORDS_LOOKING : 0;
     readiness_tell(b);
     report_init(&b->report, now);
     return b;
@@ -506,6 +508,7 @@ on_seed(struct broker *b, const struct fact *f)
     enum err (*take)(struct roster *, struct mono, const struct addr *, struct str) =
         f->seed.join ? roster_join : roster_seed;
     ready_on_seed(&b->ready, f->seed.addr.family != 0);
+    b->newcomer.has_all_addresses = f->seed.are_all_found;
     return take(&b->roster, b->now, &f->seed.addr, f->seed.host);
 }
 
@@ -557,6 +560,7 @@ on_turn(struct broker *b, const struct fact *f)
         seal(b);
     spread_live(b);
     links_tick(b);
+    newcomer_tick(b);
     readiness_tick(b);
     cluster_tick(b);
     report_changes(b);
@@ -714,5 +718,6 @@ broker_deadline(const struct broker *b)
     at = mono_min(at, mono_min(gossip_deadline(&b->gossip), sweep_deadline(&b->sessions.sweep)));
     at = mono_min(at, mono_min(compare_deadline(&b->compare), takeover_deadline(b)));
     at = mono_min(at, mono_min(b->awaits.deadline, ready_deadline(&b->ready)));
+    at = mono_min(at, newcomer_deadline(&b->newcomer));
     return mono_min(at, mono_min(b->probe_at, mono_min(b->retry_at, b->mended_at)));
 }

@@ -29,6 +29,7 @@ struct broker_config {
     uint64_t                retire_ms;   /* as in struct retention */
     const struct recovered *recovered;   /* borrowed for the call */
     bool                    is_refill;   /* it is empty since its file was lost: see ready.h */
+    bool                    is_newcomer; /* it has to wait for the records: see newcomer.h */
     uint32_t                places;      /* so many FACT_SEEDs follow at once */
     bool                    names_lost;  /* what nobody has becomes a gap: see gossip_lost.h */
     struct broker_options   options;
@@ -128,7 +129,8 @@ struct fact {
         struct {
             struct addr addr; /* family 0: the name did not resolve (counts as tried) */
             struct str  host;
-            bool        join; /* an operator names it: also when it was forgotten */
+            bool        join;          /* an operator names it: also when it was forgotten */
+            bool        are_all_found; /* each broker that the options name has an address now */
         } seed;
         struct {
             uint64_t id;
@@ -263,6 +265,7 @@ bool          broker_is_at(const struct broker *b, uint64_t session, const struc
 uint64_t      broker_place_number(const struct broker *b, uint64_t session);
 void broker_move(struct broker *b, uint64_t session, const struct place *to, uint32_t deliveries);
 uint32_t broker_sessions(const struct broker *b);
+
 /* ---- for display and for receipts ---- */
 
 struct str broker_origin(const struct broker *b); /* "host:port", as messages from here say */
@@ -271,7 +274,6 @@ bool               broker_stores(struct broker *b, struct str topic);
 struct live_counts broker_live(const struct broker *b);
 /* What AWAIT_COPIES would find now. */
 bool broker_has_copies(const struct broker *b, const struct copies_ask *ask, uint32_t *copies);
-
 const struct vector  *broker_vector(const struct broker *b); /* durable */
 uint64_t              broker_stamp(const struct broker *b);  /* highest durable */
 uint64_t              broker_clock(const struct broker *b);  /* C */
@@ -288,13 +290,11 @@ bool broker_may_restrict(const struct broker *b, struct mono now);  /* the same 
 bool broker_may_group(const struct broker *b, struct mono now);     /* ... of work groups */
 bool broker_all_know_runs(const struct broker *b, struct mono now); /* ... of CAN_RUNS */
 bool broker_can_publish(const struct broker *b);                    /* else BUSY, FULL or REFUSED */
-/* It takes writes and there is room: else publishes are refused and nothing is pulled. */
-bool broker_disk_works(const struct broker *b);
+bool broker_disk_works(const struct broker *b); /* and has room; else no publishes and no pulls */
 bool broker_is_drained(const struct broker *b); /* nothing of ours waits for the store */
 
 /* May clients be sent here?  See ready.h.  A full disk matters only beside an able member. */
 struct readiness broker_readiness(const struct broker *b, struct mono now);
-/* It was ready once, whatever became of its disk since. */
-bool broker_has_caught_up(const struct broker *b);
+bool broker_has_caught_up(const struct broker *b); /* once, whatever became of its disk since */
 
 #endif

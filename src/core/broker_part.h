@@ -26,6 +26,7 @@
 #include "core/journal.h"
 #include "core/live.h"
 #include "core/out.h"
+#include "core/newcomer.h"
 #include "core/own.h"
 #include "core/ready.h"
 #include "core/report.h"
@@ -108,6 +109,7 @@ struct broker {
     struct roster     roster;
     struct bully      bully;
     struct ready      ready;
+    struct newcomer   newcomer;
     struct report     report;
     struct mono       whole, lost_look; /* since when every member is linked; look again then */
     uint64_t          whole_links;      /* gossip.link_ups then: no link has opened since */

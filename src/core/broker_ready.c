@@ -51,7 +51,7 @@ readiness_tick(struct broker *b)
 void
 readiness_tell(struct broker *b)
 {
-    roster_disk(&b->roster, b->ready.is_ready && broker_disk_works(b));
+    roster_disk(&b->roster, b->ready.is_ready && !b->newcomer.is_waiting && broker_disk_works(b));
 }
 
 /* Another member that takes publishes: clients are better off there. */
@@ -74,6 +74,8 @@ find_readiness(const struct broker *b, struct mono now)
         return (struct readiness){READINESS_DISK, missing, false};
     if (!broker_disk_works(b) && (!b->ready.is_ready || is_another_able(b, now)))
         return (struct readiness){READINESS_FULL, missing, false};
+    if (b->newcomer.is_waiting)
+        return (struct readiness){READINESS_NEWCOMER, missing, false};
     if (!b->ready.is_ready)
         return (struct readiness){roster_linked(&b->roster) ? READINESS_FILLS : READINESS_SEEKS,
                                   missing, false};

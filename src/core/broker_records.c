@@ -9,7 +9,7 @@ records_link_up(struct broker *b, uint32_t link)
     const struct link *l  = &b->link[link];
     b->release[l->member] = (struct release){l->nonce, l->capabilities};
     if (l->capabilities & CAN_RECORDS)
-        compare_link_up(&b->compare, link);
+        compare_link_up(&b->compare, link, l->capabilities & CAN_NEWCOMER);
 }
 
 void

@@ -29,10 +29,10 @@ rest(struct compare *c)
 }
 
 void
-compare_link_up(struct compare *c, uint32_t link)
+compare_link_up(struct compare *c, uint32_t link, bool takes_flags)
 {
-    c->at[link] =
-        (struct compare_link){.is_up = true, .due = MONO_NEVER, .wait_ms = COMPARE_AGAIN_MS};
+    c->at[link] = (struct compare_link){
+        .is_up = true, .due = MONO_NEVER, .wait_ms = COMPARE_AGAIN_MS, .takes_flags = takes_flags};
 }
 
 void
@@ -50,16 +50,31 @@ void
 compare_link_down(struct compare *c, uint32_t link)
 {
     c->at[link] = (struct compare_link){.due = MONO_NEVER};
+    if (c->link == link)
+        c->is_on_same_link = false;
     if (c->link == link && c->state == COMPARE_ASKED)
         rest(c);
+}
+
+static void
+ask_all_by(struct compare *c, struct mono at)
+{
+    for (uint32_t i = 0; i < LINKS_MAX; i++)
+        if (c->at[i].listens)
+            c->at[i].due = mono_min(c->at[i].due, at);
 }
 
 void
 compare_stir(struct compare *c, struct mono now)
 {
-    for (uint32_t i = 0; i < LINKS_MAX; i++)
-        if (c->at[i].listens)
-            c->at[i].due = mono_min(c->at[i].due, mono_after(now, COMPARE_SOON_MS));
+    ask_all_by(c, mono_after(now, COMPARE_SOON_MS));
+}
+
+void
+compare_repeat(struct compare *c, struct mono at)
+{
+    if (c->state == COMPARE_RESTS && !mono_reached(at, compare_deadline(c)))
+        ask_all_by(c, at);
 }
 
 struct mono
@@ -118,10 +133,11 @@ compare_turn(struct compare *c, const struct intake *in)
         struct compare_link *l = &c->at[i];
         if (!mono_reached(in->now, l->due))
             continue;
-        l->due         = MONO_NEVER;
-        c->link        = i;
-        c->after_bytes = 0;
-        c->differs     = false;
+        l->due             = MONO_NEVER;
+        c->link            = i;
+        c->after_bytes     = 0;
+        c->differs         = false;
+        c->is_on_same_link = true;
         read_sums(c, in);
     }
 }
@@ -158,9 +174,11 @@ compare_on_records(struct compare *c, const struct intake *in, uint32_t link,
         end(c, in->now, true);
         return;
     }
-    if (!c->first)
+    if (!c->first) {
         c->first =
             record_set_copy(&(struct record_set){.seen = answer->seen, .seens = answer->seens});
+        c->first_flags = answer->flags;
+    }
     c->differs |= answer->spans > 0;
     c->after_bytes = (uint32_t)answer->upto.n;
     if (answer->upto.n > 0)
@@ -182,6 +200,8 @@ compare_persisted(struct compare *c, const struct intake *in, enum err err)
         last->ends              = true;
         store(c, in, last);
     } else {
+        c->at[c->link].was_compared = c->is_on_same_link;
+        c->at[c->link].peer_flags   = c->first_flags;
         end(c, in->now, c->differs);
     }
 }
@@ -192,8 +212,11 @@ void
 compare_on_sums(struct compare *c, const struct intake *in, uint32_t link,
                 const struct record_set *ask)
 {
-    if (c->at[link].is_up && c->at[link].reader == 0 && c->reads < LINKS_MAX)
-        c->at[link].reader = read_records(c, in->out, READ_RECORDS, ask);
+    struct compare_link *l = &c->at[link];
+    if (!l->is_up || l->reader != 0 || c->reads >= LINKS_MAX)
+        return;
+    l->reader       = read_records(c, in->out, READ_RECORDS, ask);
+    l->answer_flags = l->takes_flags ? c->own_flags : 0;
 }
 
 /* The page is core's until the next step, as what is sent of it. */
@@ -207,7 +230,9 @@ answer(struct compare *c, const struct intake *in, uint64_t reader, const struct
         l->reader              = 0;
         if (!page)
             continue;
-        out_send(in->out, i, &(struct frame){.kind = FRAME_RECORDS, .records = *page->records});
+        struct frame frame  = {.kind = FRAME_RECORDS, .records = *page->records};
+        frame.records.flags = l->answer_flags;
+        out_send(in->out, i, &frame);
         if (page->records->spans > 0)
             l->due = mono_min(l->due, mono_after(in->now, l->wait_ms));
     }

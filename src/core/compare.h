@@ -34,6 +34,11 @@ struct compare_link {
     struct mono due;
     uint64_t    wait_ms; /* until the next time, if there is a difference */
     uint64_t    reader;  /* of the answer that it waits for; 0: none */
+
+    bool    takes_flags;  /* the peer has CAN_NEWCOMER */
+    uint8_t answer_flags; /* our flags when its question came, before the rows were read */
+    bool    was_compared; /* a comparison over this link has reached the last key */
+    uint8_t peer_flags;   /* of the first answer in the last such comparison */
 };
 
 struct compare {
@@ -44,6 +49,9 @@ struct compare {
     struct mono         until; /* ASKED */
     struct record_set  *first; /* its first answer, whose vector our rows reflect at the end */
     bool                differs;
+    bool                is_on_same_link; /* `link` has not closed since the comparison began */
+    uint8_t             first_flags;     /* of the first answer */
+    uint8_t             own_flags;       /* for our answers; newcomer.c sets them */
     uint32_t            after_bytes;
     uint8_t             after[RECORD_KEY_BYTES_MAX];
     struct compare_link at[LINKS_MAX];
@@ -51,12 +59,14 @@ struct compare {
 
 void compare_init(struct compare *c);
 void compare_fini(struct compare *c);
-void compare_link_up(struct compare *c, uint32_t link);
+void compare_link_up(struct compare *c, uint32_t link, bool takes_flags);
 /* The peer has sent MEMBERS: it takes this link for the one between us. */
 void compare_introduced(struct compare *c, uint32_t link, struct mono now);
 void compare_link_down(struct compare *c, uint32_t link);
 /* A gap was stored, or a record that came late. */
 void compare_stir(struct compare *c, struct mono now);
+/* Asks all peers again at `at`, unless a comparison is under way or due before then. */
+void compare_repeat(struct compare *c, struct mono at);
 
 /* Begins what is due. */
 void        compare_turn(struct compare *c, const struct intake *in);

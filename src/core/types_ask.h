@@ -37,7 +37,8 @@ enum readiness_kind {
     READINESS_FULL,  /* its disk is; another member takes publishes, or it lacks messages */
     READINESS_DISK,  /* it fails */
     READINESS_STOPS,
-    READINESS_ENGINE, /* the servers that keep its messages cannot be used */
+    READINESS_ENGINE,   /* the servers that keep its messages cannot be used */
+    READINESS_NEWCOMER, /* it started empty, and waits for the records of its cluster */
 };
 struct readiness {
     enum readiness_kind kind;

@@ -36,6 +36,12 @@ struct record_span {
     struct str after, upto; /* likewise */
 };
 
+/* What an answer says of its sender (core/newcomer.h). */
+enum {
+    RECORDS_WAITING = 1, /* it started empty, and may still lack records of the cluster */
+    RECORDS_LOOKING = 2, /* it has not yet found all other brokers */
+};
+
 /* A question has sums; an answer the rest.  Borrowed, or a blob by record_set_copy(). */
 struct record_set {
     struct str                after, upto; /* all that it speaks of: as a span */
@@ -44,7 +50,8 @@ struct record_set {
     const struct record      *row;  /* by key */
     const struct mark        *seen; /* what the rows reflect; none where no span differs */
     uint32_t                  sums, spans, rows, seens;
-    bool                      ends; /* a commit: all was compared, and the rows reflect `seen` */
+    uint8_t                   flags; /* of an answer: RECORDS_WAITING, RECORDS_LOOKING */
+    bool                      ends;  /* a commit: all was compared, and the rows reflect `seen` */
 };
 
 /* One blob, with one reference. */

@@ -69,11 +69,12 @@ enum capability {
     CAN_SPARE    = 1024, /* keeps what such a session is in the middle of */
     CAN_GROUP    = 2048, /* has work groups (groups.h) */
     CAN_RUNS     = 4096, /* reads runs of messages, and `per_worker`, in their records */
+    CAN_NEWCOMER = 8192, /* reads and sends the flags of RECORDS (newcomer.h) */
 };
 /* Ours. */
 enum {
     CAPABILITIES = CAN_PART | CAN_HOLD_OFF | CAN_RECORDS | CAN_LONG | CAN_USERS | CAN_COMPLETE |
-                   CAN_LATER | CAN_TAKE | CAN_SPARE | CAN_GROUP | CAN_RUNS
+                   CAN_LATER | CAN_TAKE | CAN_SPARE | CAN_GROUP | CAN_RUNS | CAN_NEWCOMER
 };
 
 struct frame_hello {

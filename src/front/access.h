@@ -1,7 +1,8 @@
 /* access.h - who a client is, and what it may do; SECURITY.md.
  *
- * Who has not logged in is the user "anonymous", and may do everything while there is no such
- * user.  The server itself checks each publish, each message that is delivered, and what is listed;
+ * A caller that has not logged in is the user "anonymous", and may do everything while the broker
+ * is open (server/gate.h).
+ * The server itself checks each publish, each message that is delivered, and what is listed;
  * a front asks here to refuse in time, and with a reason. */
 #ifndef FRONT_ACCESS_H
 #define FRONT_ACCESS_H
@@ -19,8 +20,17 @@ struct login {
     struct str said;         /* where requests repeat it: the text that it was read from */
 };
 /* From now on the conn is that user's.  REFUSED: it is not, and neither is it "anonymous".  BUSY:
- * keep the request and stop parsing; resume() follows, and then ask again with the same. */
+ * keep the request and stop parsing; resume() follows, and then ask again with the same.
+ * UNAVAILABLE: the broker admits nobody yet; ACCESS_NEWCOMER_TEXT says why. */
 MUST_USE enum err conn_login(struct conn *c, const struct login *l);
+#define ACCESS_NEWCOMER_TEXT                                                                       \
+    "this broker started empty, and serves no clients until it has the users of its cluster: "     \
+    "start the other brokers. For a first start without them, set accept-empty = yes"
+/* True if the conn came while the broker admitted nobody, and has not logged in since.  A front
+ * whose clients need not log in calls conn_decide() before it serves such a conn.  That returns OK,
+ * or BUSY or UNAVAILABLE as conn_login() does. */
+bool              conn_is_undecided(const struct conn *c);
+MUST_USE enum err conn_decide(struct conn *c);
 /* It logged in with this very text, and is still that user's. */
 bool       conn_has_said(const struct conn *c, struct str said);
 struct str conn_user(const struct conn *c);
@@ -45,7 +55,12 @@ bool conn_may_read_all(const struct conn *c, struct str filter);
 
 /* Append a list of JSON objects, by name. */
 void server_list_users(const struct server *s, struct buf *out);
-bool server_is_open(const struct server *s); /* there is no user "anonymous" */
+bool server_is_open(const struct server *s); /* callers without a login may do everything */
+/* If it is open and listens beyond loopback: a warning, with the way to close it.  Else NULL. */
+const char *server_open_warning(const struct server *s);
+/* False while users may be missing that were not removed: the broker is waiting for those of its
+ * cluster, or could not read all of its own. */
+bool server_knows_users(const struct server *s);
 /* What administrators should know; NULL: nothing. */
 const char *server_access_warning(const struct server *s);
 

@@ -57,6 +57,13 @@ function say(kind, words) {
   if (state.textContent !== words) state.textContent = words;
 }
 
+/** Shows the broker's warning that it is open. Text that has not changed keeps its selection. */
+function warn(text) {
+  const warning = find("open-warning"), words = text.charAt(0).toUpperCase() + text.slice(1);
+  if (warning.textContent !== words) warning.textContent = words;
+  warning.hidden = words === "";
+}
+
 async function look() {
   try {
     const c = await (await ask("cluster")).json();
@@ -64,9 +71,11 @@ async function look() {
     find("cluster-name").textContent = `Cluster “${c.cluster}”`;
     const [kind, words] = judge(c);
     say(kind || (isHome() ? "" : "warn"), isHome() ? words : `${location.host} did not answer; this is ${nameOf(c.self)}. ${words}`);
+    warn(c.warning ?? "");
     picture.show(c);
     rates(await (await ask("metrics")).text(), performance.now());
   } catch (problem) {
+    if (problem.status === 401) warn("");
     say("warn", problem.status === 401 ? "Sign in to see the cluster" : problem.status === 403 ? "You may not see the cluster" : problem.message);
   }
 }

@@ -6,6 +6,7 @@
 #include "front/access.h"
 #include "io/secret.h"
 #include "server/failures.h"
+#include "server/gate.h"
 #include "server/server_private.h"
 #include "server/users.h"
 
@@ -35,10 +36,12 @@ struct checked_set {
 struct access {
     struct server      *server;
     struct users        users;
-    struct user        *local;  /* who can read the file local-admin */
-    struct user        *nobody; /* may do nothing */
-    bool                asks;   /* it waits to hear from other brokers whether there are users */
-    _Atomic bool        is_incomplete; /* a user could not be read from the disk */
+    struct user        *local;     /* who can read the file local-admin */
+    struct user        *nobody;    /* may do nothing */
+    struct user        *undecided; /* likewise, for conns that came while the gate was waiting */
+    struct gate         gate;
+    bool                is_incomplete; /* not all users could be read at the start */
+    struct user_news   *unread; /* users to read again after a failure; the store's thread alone */
     struct failures     failures;
     struct mono         refusals_told; /* until then, at the rate at which they may be for long */
     uint32_t            refusals_left; /* without a line since the last one */
@@ -51,6 +54,17 @@ struct access {
     uint32_t            swept; /* conns up to here */
     bool                has_changed;
 };
+
+/* ---- server_access.c ---- */
+
+/* Soon ends the connections whose user is not what it was when they logged in. */
+void access_recheck_conns(struct access *a);
+
+/* ---- user_load.c ---- */
+
+/* Call it after gate_open(), before the store's thread runs. */
+void access_load_users(struct server *s);
+void user_news_free(struct user_news *news);
 
 /* ---- login.c ---- */
 

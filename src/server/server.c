@@ -8,6 +8,7 @@
 #include "io/entropy.h"
 #include "io/lockdir.h"
 #include "io/notify.h"
+#include "server/gate.h"
 #include "server/keys.h"
 #include "server/server_access.h"
 #include "server/server_delays.h"
@@ -395,6 +396,7 @@ take_options(struct server *s)
         if (c->front && c->front->options)
             c->front->options(c);
     s->engine->options(s);
+    gate_review(s);
 }
 
 /* What can change while we run does; with any fault in it nothing does. */
@@ -446,6 +448,7 @@ void
 server_run(struct server *s)
 {
     s->engine->look_around(s, false);
+    gate_review(s);
     server_notify_ready(s);
     loop_run(s->loop);
 }
@@ -568,17 +571,18 @@ recover(struct server *s, struct buf *problem)
     store_copy_beside(s->store, thread_sleep_us);
     s->refilling            = store_is_rebuilding(s->store);
     struct broker_config bc = {
-        .cluster    = s->facts.cluster,
-        .self       = s->facts.self,
-        .host       = s->facts.host,
-        .nonce      = entropy_u64(),
-        .seed       = entropy_u64(),
-        .retire_ms  = s->retire_ms,
-        .recovered  = recovered,
-        .is_refill  = s->refilling,
-        .places     = s->seed_count,
-        .names_lost = true,
-        .options    = core_options(s->config),
+        .cluster     = s->facts.cluster,
+        .self        = s->facts.self,
+        .host        = s->facts.host,
+        .nonce       = entropy_u64(),
+        .seed        = entropy_u64(),
+        .retire_ms   = s->retire_ms,
+        .recovered   = recovered,
+        .is_refill   = s->refilling,
+        .is_newcomer = gate_open(s, recovered),
+        .places      = s->seed_count,
+        .names_lost  = true,
+        .options     = core_options(s->config),
     };
     s->broker = broker_new(&bc, server_now(s));
     server_groups_open(s, bc.nonce);

@@ -1,7 +1,6 @@
 /* server_access.c - who each conn is, and what it may do.
  *
- * The store's thread reads a user anew behind each commit that has a record of it, since it knows
- * which record counts.  Conns of a user that changed end soon, and their clients log in again. */
+ * Conns of a user that changed end soon, and their clients log in again. */
 #include "server/server_access.h"
 
 #include "base/blob.h"
@@ -16,86 +15,21 @@
 #include <stdio.h>
 #include <string.h>
 
-/* ---- on the store's thread ---- */
-
-struct user_news {
-    uint64_t          id;
-    struct user      *user; /* NULL: there is none any more */
-    struct user_news *next;
-};
-
-static void
-found(void *ctx, struct user *u)
-{
-    struct user_news *n = ctx;
-    user_drop(n->user);
-    n->user = u;
-}
-
-static void
-read_record(void *ctx, const struct record *r)
-{
-    user_reader_take(ctx, r);
-}
-
-static void
-read_user(struct server *s, struct str key, struct user_news **news)
-{
-    uint64_t id;
-    char     prefix[USER_KEY_BYTES];
-    if (!user_id_of(key, &id))
-        return;
-    for (const struct user_news *n = *news; n; n = n->next)
-        if (n->id == id)
-            return;
-    struct user_news  *n = mem_new(sizeof *n);
-    struct user_reader r = {.found = found, .ctx = n};
-    n->id                = id;
-    n->next              = *news;
-    user_key(id, prefix);
-    enum err e = store_promises_each(s->store, str_of(prefix), read_record, &r);
-    user_reader_end(&r);
-    if (e != ERR_OK) { /* who there was stays */
-        s->access->is_incomplete = true;
-        user_drop(n->user);
-        mem_free(n);
-        return;
-    }
-    *news = n;
-}
-
-struct user_news *
-access_read(struct server *s, const struct commit *c)
-{
-    struct user_news *news = NULL;
-    struct str        key;
-    if (c->kind == COMMIT_BATCH)
-        for (uint32_t i = 0; i < c->batch->count; i++)
-            if (topic_is_internal(c->batch->msg[i].topic) &&
-                record_of(c->batch->msg[i].headers, &key) != RECORD_NONE)
-                read_user(s, key, &news);
-    if (c->kind == COMMIT_RECORDS)
-        for (uint32_t i = 0; i < c->records->rows; i++)
-            read_user(s, c->records->row[i].key, &news);
-    return news;
-}
-
 /* ---- what changes ---- */
 
-/* A broker with an empty folder would serve everybody until the users of its cluster reach it.  One
- * with a key is in a cluster that cares: it serves nobody before. */
-static bool
-still_asks(const struct server *s)
-{
-    enum readiness_kind kind = server_readiness(s).kind;
-    return s->config->cluster_key[0] != '\0' && s->access->users.by_id.count == 0 &&
-           (kind == READINESS_SEEKS || kind == READINESS_FILLS);
-}
-
+/* The user of a caller without a login; NULL: it may do everything. */
 static struct user *
 find_anonymous(const struct access *a)
 {
-    return a->asks ? a->nobody : users_find(&a->users, STR(USER_ANONYMOUS));
+    switch (gate_state(a->server)) {
+    case GATE_OPEN:
+        return NULL;
+    case GATE_WAITING:
+        return a->undecided;
+    case GATE_CLOSED:
+        break;
+    }
+    return a->users.has_anonymous ? users_find(&a->users, STR(USER_ANONYMOUS)) : a->nobody;
 }
 
 bool
@@ -104,28 +38,26 @@ access_has_users(const struct server *s)
     return s->access->users.by_id.count > 0;
 }
 
-void
-access_take(struct server *s, struct user_news *news)
+bool
+server_knows_users(const struct server *s)
 {
-    struct access *a         = s->access;
-    bool           had_users = access_has_users(s);
-    while (news) {
-        struct user_news *n = news;
-        users_put(&a->users, n->id, n->user);
-        news = n->next;
-        mem_free(n);
-        a->has_changed = true;
-    }
-    if (!had_users && access_has_users(s))
-        peer_users_came(s);
-    if (a->has_changed && a->sweep.slot == 0)
-        loop_timer_set(s->loop, &a->sweep, mono_after(server_now(s), USERS_SWEEP_MS));
+    const struct access *a = s->access;
+    return gate_state(s) != GATE_WAITING && !a->is_incomplete && a->users.nameless_count == 0;
+}
+
+void
+access_recheck_conns(struct access *a)
+{
+    a->has_changed = true;
+    if (a->sweep.slot == 0)
+        loop_timer_set(a->server->loop, &a->sweep,
+                       mono_after(server_now(a->server), USERS_SWEEP_MS));
 }
 
 static bool
 is_outdated(const struct access *a, const struct conn *c)
 {
-    if (!c->user || c->user == a->nobody)
+    if (!c->user || c->user == a->nobody || c->user == a->undecided)
         return c->user != find_anonymous(a);
     return c->user != a->local && users_find(&a->users, str_of(c->user->name)) != c->user;
 }
@@ -140,7 +72,9 @@ on_sweep(void *ctx)
     if (a->swept == 0)
         a->has_changed = false;
     for (uint32_t n = 0; n < USERS_SWEEP_CONNS && (c = pool_next(&s->conns, &a->swept)); n++)
-        if (c->front && c->front->ousted && !conn_is_closing(c) && is_outdated(a, c)) {
+        if (c->user == a->undecided) { /* it was served nothing so far, so it may stay */
+            access_enter(c);
+        } else if (c->front && c->front->ousted && !conn_is_closing(c) && is_outdated(a, c)) {
             struct trace_about before = conn_about(c, 0);
             c->front->ousted(c);
             trace_about(before);
@@ -304,6 +238,31 @@ conn_has_said(const struct conn *c, struct str said)
            !is_outdated(c->server->access, c);
 }
 
+/* While the gate waits, a request is held back at first, and refused later. */
+static enum err
+hold_back(struct conn *c)
+{
+    struct mono now = server_now(c->server);
+    if (mono_since(now, c->server->facts.started) >= GATE_HOLD_MS)
+        return ERR_UNAVAILABLE;
+    login_wait(c, now);
+    return ERR_BUSY;
+}
+
+bool
+conn_is_undecided(const struct conn *c)
+{
+    return c->user == c->server->access->undecided;
+}
+
+enum err
+conn_decide(struct conn *c)
+{
+    if (conn_is_undecided(c))
+        access_enter(c);
+    return conn_is_undecided(c) ? hold_back(c) : ERR_OK;
+}
+
 enum err
 conn_login(struct conn *c, const struct login *l)
 {
@@ -313,6 +272,9 @@ conn_login(struct conn *c, const struct login *l)
     bool            is_named  = l->user.n > 0 && !str_eq(l->user, anonymous);
     struct user    *u         = NULL;
     struct endpoint from;
+    enum gate_state gate = gate_state(c->server);
+    if (gate == GATE_WAITING && (l->user.n > 0 || !secret_is(str_of(a->local->hash), l->secret)))
+        return hold_back(c);
     if (l->secret.n == 0 && (u = find_by_certificate(c, l->user))) {
         become(c, u, l->client);
         return ERR_OK;
@@ -321,12 +283,8 @@ conn_login(struct conn *c, const struct login *l)
         u = users_find(&a->users, l->user);
     else if (l->user.n == 0 && l->secret.n > 0)
         u = find_by_secret(a, l->secret);
-    if (!u && a->asks) { /* a second, mostly */
-        login_wait(c, server_now(a->server));
-        return ERR_BUSY;
-    }
     bool is_unknown = !u && (is_named || (l->user.n == 0 && l->secret.n > 0));
-    if (u || (is_unknown && a->users.is_restricted)) {
+    if (u || (is_unknown && gate != GATE_OPEN)) {
         sock_remote(c->sock, &from);
         enum err e    = log_in(c, l, u, failures_who(from.ip, from.family == 6, l->user));
         c->login_hash = e == ERR_OK ? hash_of(l->said) : 0;
@@ -353,7 +311,7 @@ conn_is_local(const struct conn *c)
 bool
 conn_is_anonymous(const struct conn *c)
 {
-    return !c->user || c->user == c->server->access->nobody ||
+    return !c->user || c->user == c->server->access->nobody || conn_is_undecided(c) ||
            strcmp(c->user->name, USER_ANONYMOUS) == 0;
 }
 
@@ -366,7 +324,7 @@ access_user_id(const struct conn *c)
 bool
 access_has_user(const struct server *s, uint64_t id)
 {
-    return s->access->is_incomplete || users_find_id(&s->access->users, id) != NULL;
+    return !server_knows_users(s) || users_find_id(&s->access->users, id) != NULL;
 }
 
 bool
@@ -450,8 +408,10 @@ server_may_publish_as(const struct server *s, const struct login *who, struct st
 {
     struct str   name = who->user.n > 0 ? who->user : STR(USER_ANONYMOUS);
     struct user *u    = users_find(&s->access->users, name);
+    if (gate_state(s) == GATE_WAITING)
+        return false;
     if (!u || u->role == ROLE_ADMIN)
-        return u || !s->access->users.is_restricted;
+        return u || server_is_open(s);
     struct filters *f    = user_filters(u, MAY_PUBLISH, who->client);
     bool            does = f && filters_match(f, topic);
     blob_drop(f);
@@ -478,38 +438,11 @@ write_local(struct server *s)
                path);
 }
 
-static void
-recall(void *ctx, struct user *u)
-{
-    struct access *a = ctx;
-    users_put(&a->users, u->id, u);
-}
-
 void
 access_open(struct server *s)
 {
-    struct user_reader r = {.found = recall, .ctx = s->access};
-    enum err           e = store_promises_each(s->store, STR(USER_RECORDS), read_record, &r);
-    user_reader_end(&r);
-    s->access->is_incomplete = e != ERR_OK;
-    if (e != ERR_OK)
-        tracef(TRACE_ERROR,
-               "not all users could be read from the disk: %s. Check the disk and the permissions "
-               "of the data folder",
-               err_text(e));
+    access_load_users(s);
     write_local(s);
-    s->access->asks = still_asks(s);
-}
-
-void
-access_tend(struct server *s)
-{
-    struct access *a = s->access;
-    if (!a->asks || still_asks(s))
-        return;
-    a->asks        = false;
-    a->has_changed = true;
-    loop_timer_set(s->loop, &a->sweep, server_now(s));
 }
 
 struct access *
@@ -520,7 +453,9 @@ access_new(struct server *s)
     a->local         = user_new(0);
     a->local->role   = ROLE_ADMIN;
     a->nobody        = user_new(0);
+    a->undecided     = user_new(0);
     a->sweep         = (struct loop_timer){.fire = on_sweep, .ctx = a};
+    buf_init(&a->gate.open_warning, 0);
     users_init(&a->users);
     logins_init(a);
     return a;
@@ -538,5 +473,8 @@ access_free(struct access *a)
     users_fini(&a->users);
     user_drop(a->local);
     user_drop(a->nobody);
+    user_drop(a->undecided);
+    user_news_free(a->unread);
+    buf_fini(&a->gate.open_warning);
     mem_free(a);
 }

@@ -7,8 +7,6 @@
 struct access *access_new(struct server *s);
 /* The store is open, and its thread does not run yet. */
 void access_open(struct server *s);
-/* Each second. */
-void access_tend(struct server *s);
 /* No login is checked any more. */
 void access_rest(struct access *a);
 void access_free(struct access *a);

@@ -191,7 +191,8 @@ on_found(void *ctx, const struct endpoint *e)
                "no address for the peer %s: the broker keeps looking it up. If it does not start "
                "soon, correct its name in the peers file or in 'join'",
                seed->host);
-    seed->told = !seed->found;
+    seed->told              = !seed->found;
+    fact.seed.are_all_found = !is_any_unresolved(s);
     server_step(s, &fact);
 }
 
@@ -264,6 +265,7 @@ on_lost_found(void *ctx, const struct endpoint *e)
         use |= e->family != 0 && (!endpoint_is_loopback(e) || endpoint_is_loopback(&was));
         next = i + 1;
     }
+    fact.seed.are_all_found = !is_any_unresolved(s);
     if (use)
         server_step(s, &fact);
     ask_for_lost(s, next);

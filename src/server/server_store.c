@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "core/takeover.h"
 #include "io/clock.h"
-#include "server/server_access.h"
+#include "server/gate.h"
 
 enum {
     STORE_JOBS_MAX = 1 << 16, /* core bounds what it hands out far below */
@@ -252,7 +252,7 @@ server_on_tend(void *ctx)
     store_job_give(s, j);
     server_tend_tls(s);
     mqtt_home_tend(s->mqtt);
-    access_tend(s);
+    gate_review(s);
     if (s->counters.reads != s->reads_tended) {
         s->reads_tended = s->counters.reads;
         s->reader_rests = false;

@@ -3,6 +3,7 @@
 #include "server/server_access.h"
 
 #include "base/mem.h"
+#include "base/trace.h"
 #include "io/entropy.h"
 #include "server/access.h"
 
@@ -55,12 +56,6 @@ server_list_users(const struct server *s, struct buf *out)
         list_one(user[i], out);
     }
     mem_free(user);
-}
-
-bool
-server_is_open(const struct server *s)
-{
-    return !s->access->users.is_restricted;
 }
 
 const char *
@@ -168,6 +163,48 @@ remove_all(struct conn *c, struct str name, uint64_t ref, uint32_t *answers)
     return e;
 }
 
+/* Without the user itself, the broker is closed by its marker or by users whose names were lost.
+ * The end of the id in the marker also opens the other brokers that have noted this id. */
+static enum err
+remove_lost_anonymous(struct conn *c, uint64_t ref, uint32_t *answers)
+{
+    const struct access *a  = c->server->access;
+    size_t               at = 0;
+    enum err             e  = ERR_NOTFOUND;
+    if (a->gate.closed.is_set) {
+        e = publish_end(c, a->gate.anonymous_id, ref);
+        *answers += e == ERR_OK;
+    }
+    for (const struct user *u;
+         (e == ERR_OK || e == ERR_NOTFOUND) && (u = map_next(&a->users.by_id, &at));)
+        if (u->is_nameless) {
+            e = publish_end(c, u->id, ref);
+            *answers += e == ERR_OK;
+        }
+    return e;
+}
+
+static enum err
+remove_anonymous(struct conn *c, uint64_t ref, uint32_t *answers)
+{
+    struct endpoint from;
+    char            address[ENDPOINT_TEXT_BYTES];
+    struct str      name = conn_user(c);
+    enum err        e    = c->server->access->users.has_anonymous
+                               ? remove_all(c, STR(USER_ANONYMOUS), ref, answers)
+                               : remove_lost_anonymous(c, ref, answers);
+    if (e != ERR_OK)
+        return e;
+    sock_remote(c->sock, &from);
+    endpoint_text(&from, address);
+    tracef(TRACE_WARN,
+           "%.*s%s%s removes the user 'anonymous', which opens every broker of the cluster that "
+           "has no require-login. To close them again, add that user",
+           STR_ARG(name.n > 0 ? name : STR("the local administrator")), name.n > 0 ? " at " : "",
+           name.n > 0 ? address : "");
+    return ERR_OK;
+}
+
 static enum err
 change_user(struct conn *c, const struct user_change *change, struct user *old, uint64_t ref,
             uint32_t *answers, const char **why)
@@ -200,6 +237,8 @@ server_change_user(struct conn *c, const struct user_change *change, uint64_t re
         return ERR_INVALID;
     if (!broker_may_restrict(c->server->broker, server_now(c->server)))
         return ERR_REFUSED;
+    if (change->remove && str_eq(change->name, STR(USER_ANONYMOUS)))
+        return remove_anonymous(c, ref, answers);
     if (!change->add && !old)
         return ERR_NOTFOUND;
     if (change->add && old)

@@ -9,6 +9,7 @@
 #include "codec/json_write.h"
 #include "core/filter.h"
 
+#include <stdio.h>
 #include <string.h>
 
 /* ---- one ---- */
@@ -48,6 +49,23 @@ user_drop(struct user *u)
     for (int i = 0; i < USER_LISTS; i++)
         blob_drop(u->may[i]);
     mem_free(u);
+}
+
+static bool
+have_same_filters(const struct filters *a, const struct filters *b)
+{
+    return a && b ? filters_are_same(a, b) : a == b;
+}
+
+bool
+user_is_same(const struct user *a, const struct user *b)
+{
+    if (!a || !b)
+        return a == b;
+    return a->role == b->role && a->is_damaged == b->is_damaged && strcmp(a->name, b->name) == 0 &&
+           strcmp(a->hash, b->hash) == 0 &&
+           have_same_filters(a->may[MAY_PUBLISH], b->may[MAY_PUBLISH]) &&
+           have_same_filters(a->may[MAY_SUBSCRIBE], b->may[MAY_SUBSCRIBE]);
 }
 
 /* ---- what is said of it ---- */
@@ -267,11 +285,28 @@ user_id_of(struct str key, uint64_t *id)
     return true;
 }
 
+/* A name lets the operator list and remove the user. */
+static void
+disable_damaged(struct user *u)
+{
+    u->role = ROLE_NONE;
+    memset(u->hash, 0, sizeof u->hash);
+    for (int i = 0; i < USER_LISTS; i++) {
+        blob_drop(u->may[i]);
+        u->may[i] = NULL;
+    }
+    u->is_nameless = u->name[0] == '\0';
+    if (u->is_nameless)
+        snprintf(u->name, sizeof u->name, "damaged-%016llx", (unsigned long long)u->id);
+}
+
 void
 user_reader_end(struct user_reader *r)
 {
     struct user *u = r->user;
     r->user        = NULL;
+    if (u && u->is_damaged)
+        disable_damaged(u);
     if (u && u->name[0] != '\0')
         r->found(r->ctx, u);
     else
@@ -282,7 +317,7 @@ void
 user_reader_take(struct user_reader *r, const struct record *record)
 {
     uint64_t id;
-    if (!user_id_of(record->key, &id))
+    if (record->body.n == 0 || !user_id_of(record->key, &id))
         return;
     bool is_first = record->key.n == USER_KEY_BYTES - 1;
     if (!r->user || r->user->id != id) {
@@ -295,6 +330,33 @@ user_reader_take(struct user_reader *r, const struct record *record)
     }
     /* Of a record that a later release wrote, what is understood counts. */
     (void)user_take(r->user, record->body);
+}
+
+/* The damage may have hit the key, so one wrong byte in its prefix is allowed. */
+static bool
+is_like_user_key(struct str key)
+{
+    const struct str prefix = STR(USER_RECORDS);
+    size_t           same   = 0;
+    for (size_t i = 0; i < prefix.n && i < key.n; i++)
+        same += key.p[i] == prefix.p[i];
+    return same + 1 >= prefix.n;
+}
+
+/* A row keeps its position when its key is damaged.  A row with a longer key than that of a first
+ * record therefore belongs to the user before it, whatever id it shows. */
+bool
+user_reader_take_damaged(struct user_reader *r, struct str key)
+{
+    uint64_t id;
+    if (!is_like_user_key(key))
+        return false;
+    if (!r->user || key.n == USER_KEY_BYTES - 1) {
+        user_reader_end(r);
+        r->user = user_new(user_id_of(key, &id) ? id : hash64(key));
+    }
+    r->user->is_damaged = true;
+    return true;
 }
 
 /* ---- all of them ---- */
@@ -399,13 +461,15 @@ users_put(struct users *all, uint64_t id, struct user *u)
         map_remove(&all->by_name, hash64(str_of(old->name)), old);
         if (has_hash(old))
             map_remove(&all->by_hash, hash64(str_of(old->hash)), old);
+        all->nameless_count -= old->is_nameless;
         user_drop(old);
     }
     if (u) {
+        all->nameless_count += u->is_nameless;
         map_add(&all->by_id, id, u);
         map_add(&all->by_name, hash64(str_of(u->name)), u);
         if (has_hash(u))
             map_add(&all->by_hash, hash64(str_of(u->hash)), u);
     }
-    all->is_restricted = users_find(all, STR(USER_ANONYMOUS)) != NULL;
+    all->has_anonymous = users_find(all, STR(USER_ANONYMOUS)) != NULL;
 }

@@ -4,7 +4,7 @@
  * later has records below it, "user/ID/role" and so on, so that changes on both sides of a cut both
  * count.  Where both sides added a user of the same name, the newer one is meant.
  *
- * Without a user called "anonymous", who does not log in may do everything. */
+ * Callers without a login are the user "anonymous"; gate.h says what holds if there is none. */
 #ifndef SERVER_USERS_H
 #define SERVER_USERS_H
 
@@ -34,6 +34,8 @@ struct user {
     enum user_role  role;
     char            name[USER_NAME_BYTES_MAX + 1], hash[USER_HASH_BYTES_MAX + 1];
     struct filters *may[USER_LISTS]; /* blobs; NULL: none */
+    bool            is_damaged;  /* a record was unreadable, so it has no secret and no rights */
+    bool            is_nameless; /* that record had its name; it is called "damaged-ID" */
 };
 
 /* One reference, the caller's. */
@@ -41,6 +43,8 @@ struct user *user_new(uint64_t id);
 struct user *user_copy(const struct user *u);
 void         user_keep(struct user *u);
 void         user_drop(struct user *u); /* NULL is fine */
+/* True if both have the same name, secret and rights, or both are NULL. */
+bool user_is_same(const struct user *a, const struct user *b);
 
 /* What members of an object of JSON say of a user; one that is not there changes nothing.  NULL, or
  * what is wrong with it, for people; then some of it may have been taken. */
@@ -73,13 +77,17 @@ struct user_reader {
     void *ctx;
 };
 void user_reader_take(struct user_reader *r, const struct record *record);
+/* Takes the place of a record whose bytes, including `key`, cannot be trusted.  False: the record
+ * was not one of a user. */
+bool user_reader_take_damaged(struct user_reader *r, struct str key);
 void user_reader_end(struct user_reader *r);
 
 /* ---- all of them ---- */
 
 struct users {
     struct map by_id, by_name, by_hash;
-    bool       is_restricted; /* there is a user "anonymous" */
+    bool       has_anonymous;
+    uint32_t   nameless_count;
 };
 
 void users_init(struct users *all);

@@ -157,7 +157,7 @@ records_make_users(void **state)
     assert_int_equal(users_find_hash(&all, STR("h2"))->id, 10);
     assert_null(users_find_hash(&all, STR("h1"))); /* of the older one */
     assert_null(users_find_hash(&all, STR("h3")));
-    assert_false(all.is_restricted);
+    assert_false(all.has_anonymous);
 
     struct user *held = users_find(&all, STR("x"));
     user_keep(held);
@@ -174,7 +174,7 @@ records_make_users(void **state)
     user_key(0xab, key);
     assert_string_equal(key, "user/00000000000000ab");
     users_put(&all, 3, user_of(3, "{\"name\":\"anonymous\"}"));
-    assert_true(all.is_restricted);
+    assert_true(all.has_anonymous);
     users_fini(&all);
 }
 

@@ -125,6 +125,12 @@ void         store_topics(struct store *s, store_topic_visitor *visit, void *ctx
 typedef void      store_record_visitor(void *ctx, const struct record *r);
 MUST_USE enum err store_promises_each(struct store *s, struct str prefix,
                                       store_record_visitor *visit, void *ctx);
+/* The same for a caller that must know what is missing: it also gets records that ended or were
+ * deleted, and damaged ones.  The key of a damaged record may be wrong, too, so the audit goes on
+ * up to the first intact record behind the prefix. */
+typedef void      store_record_auditor(void *ctx, const struct record *r, bool is_damaged);
+MUST_USE enum err store_promises_audit(struct store *s, struct str prefix,
+                                       store_record_auditor *visit, void *ctx);
 
 /* The notes that commits wrote, by key, without damaged ones.  Only before the store's thread runs,
  * like the next one. */

@@ -126,6 +126,26 @@ store_promises_each(struct store *s, struct str prefix, store_record_visitor *vi
     return e;
 }
 
+enum err
+store_promises_audit(struct store *s, struct str prefix, store_record_auditor *visit, void *ctx)
+{
+    sqlite3_stmt *q = NULL;
+    enum err      e = sql_prepare(
+             s->db, "SELECT " PROMISES_COLUMNS " FROM promises WHERE key >= ?1 ORDER BY key", &q);
+    if (e != ERR_OK)
+        return e;
+    sql_bind_text(q, 1, prefix);
+    while (sql_next(s->db, q, &e)) {
+        struct record r;
+        bool          is_damaged = !promises_row(q, &r);
+        if (!is_damaged && !str_starts(r.key, prefix))
+            break;
+        visit(ctx, &r, is_damaged);
+    }
+    sqlite3_finalize(q);
+    return e;
+}
+
 /* ---- what an older release wrote ---- */
 
 enum err

@@ -3,6 +3,7 @@
 
 #include "codec/http_url.h"
 #include "core/types_text.h"
+#include "front/access.h"
 #include "front/render.h"
 
 #include <stdio.h>
@@ -179,6 +180,10 @@ http_cluster(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     number(out, "lack", v.lack);
     number(out, "retained", server_totals(s).retained);
     mqtt(out, s);
+    if (server_open_warning(s)) {
+        field(out, "warning");
+        render_text(out, str_of(server_open_warning(s)));
+    }
     if (v.engine.n > 0) {
         field(out, "engine");
         render(out, v.engine);
@@ -256,6 +261,8 @@ detail_of(const struct server *s, const struct readiness *r, char *text, size_t 
         return "the disk is full or refuses writes; reading continues";
     case READINESS_ENGINE:
         return server_facts(s)->engine.unavailable;
+    case READINESS_NEWCOMER:
+        return ACCESS_NEWCOMER_TEXT;
     case READINESS_READY:
     case READINESS_STOPS:
         break;

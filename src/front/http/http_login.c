@@ -116,6 +116,8 @@ http_admit(struct conn *c, const struct http_request *r, enum http_need need,
     if (e == ERR_REFUSED)
         *problem = (struct http_problem){401, "login_refused",
                                          "there is no such user, or the secret is another one"};
+    if (e == ERR_UNAVAILABLE)
+        *problem = (struct http_problem){503, "not_ready", ACCESS_NEWCOMER_TEXT};
     if (e != ERR_OK)
         return e;
     if ((conn_is_stranger(c) && conn_is_anonymous(c)) ||

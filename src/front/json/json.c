@@ -429,8 +429,8 @@ log_in(struct conn *c, struct json_conn *j, const struct json_request *r)
     if (e == ERR_BUSY)
         return e;
     if (e != ERR_OK) {
-        json_say_error(c, j, "login refused: there is no such user, or the secret is another one",
-                       r->ref);
+        const char *why = "login refused: there is no such user, or the secret is another one";
+        json_say_error(c, j, e == ERR_UNAVAILABLE ? ACCESS_NEWCOMER_TEXT : why, r->ref);
         return ERR_OK;
     }
     conn_deadline(c, MONO_NEVER);
@@ -452,6 +452,8 @@ carry_out(struct conn *c, struct json_conn *j, struct str object)
         return ERR_BUSY;
     }
     enum err e = read_object(j, object, &r, &why);
+    if (e == ERR_OK && r.verb != JSON_VERB_LOGIN && (e = conn_decide(c)) != ERR_OK)
+        why = ACCESS_NEWCOMER_TEXT;
     if (e == ERR_BUSY)
         return e;
     if (e != ERR_OK) {
@@ -496,7 +498,7 @@ take_simple(struct conn *c, struct json_conn *j, struct str in, bool *has_to_wai
     uint8_t             room[JSON_SIMPLE_BYTES_MAX];
     size_t              taken = 0;
     *has_to_wait              = false;
-    if (j->take || j->object_n > 0 || !json_scan_is_fresh(&j->scan))
+    if (j->take || j->object_n > 0 || !json_scan_is_fresh(&j->scan) || conn_is_undecided(c))
         return 0;
     for (uint32_t count = 1; !*has_to_wait && json_due_count(j) < DUE_MAX; count++) {
         struct json_simple simple;

@@ -91,6 +91,8 @@ log_in(struct conn *c, const struct mqtt_connect *k, uint8_t *reason)
     enum err           e = *reason == 0 ? conn_login(c, &l) : ERR_OK;
     if (e == ERR_REFUSED)
         *reason = MQTT_BAD_LOGIN;
+    else if (e == ERR_UNAVAILABLE)
+        *reason = MQTT_SERVER_UNAVAILABLE;
     else if (*reason == 0 && e == ERR_OK &&
              ((conn_is_stranger(c) && conn_is_anonymous(c)) ||
               (k->has_will && !conn_may_publish(c, k->will.topic))))

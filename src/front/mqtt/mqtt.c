@@ -322,10 +322,14 @@ mqtt_finishing(struct conn *c)
     mqtt_session_leave(c, m, true);
 }
 
+/* A client without a session has yet to get its CONNACK, and its login is checked right before. */
 static void
 front_ousted(struct conn *c)
 {
-    enum err e = mqtt_fail(c, conn_state(c), MQTT_NOT_AUTHORIZED);
+    struct mqtt_conn *m = conn_state(c);
+    if (!m->session)
+        return;
+    enum err e = mqtt_fail(c, m, MQTT_NOT_AUTHORIZED);
     (void)e; /* it ends in any case */
     conn_finish(c);
 }

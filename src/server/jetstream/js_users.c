@@ -5,20 +5,6 @@
 #include "server/access.h"
 
 static bool
-have_same_filters(const struct filters *a, const struct filters *b)
-{
-    return a && b ? filters_are_same(a, b) : a == b;
-}
-
-static bool
-are_same(const struct user *a, const struct user *b)
-{
-    return a->role == b->role && strcmp(a->hash, b->hash) == 0 &&
-           have_same_filters(a->may[MAY_PUBLISH], b->may[MAY_PUBLISH]) &&
-           have_same_filters(a->may[MAY_SUBSCRIBE], b->may[MAY_SUBSCRIBE]);
-}
-
-static bool
 is_in_file(const struct config_users *file, uint64_t id)
 {
     for (uint32_t i = 0; i < file->count; i++)
@@ -44,13 +30,11 @@ js_take_users(struct server *s)
     mem_free(gone);
     for (uint32_t i = 0; i < file->count; i++) {
         const struct user *old = users_find_id(&a->users, file->at[i]->id);
-        if (old && are_same(old, file->at[i]))
+        if (user_is_same(old, file->at[i]))
             continue;
         users_put(&a->users, file->at[i]->id, user_copy(file->at[i]));
         count++;
     }
-    if (count == 0)
-        return;
-    a->has_changed = true;
-    loop_timer_set(s->loop, &a->sweep, server_now(s));
+    if (count > 0)
+        access_recheck_conns(a);
 }

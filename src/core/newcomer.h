@@ -1,0 +1,50 @@
+/* newcomer.h - a broker that starts empty waits until it has the records of its cluster.
+ *
+ * The users of a cluster are records.  A broker whose disk was replaced has none, and cannot tell
+ * whether the cluster has none or whether they have yet to arrive.  If it served clients meanwhile,
+ * a stranger could add an administrator whom all brokers would then accept.  So such a broker, a
+ * newcomer, is not ready, and the server admits only its local administrator.
+ *
+ * The wait ends in one of three ways:
+ *  1. The newcomer has compared all records (compare.h) with a peer that is not waiting itself.
+ *  2. The whole cluster is new.  The newcomer has compared all records with every member, and
+ *     neither it nor any of them is still looking for another broker.  A newcomer is looking while
+ *     a name in its options has no address, while a member is out of reach, and during its first
+ *     NEWCOMER_LISTEN_MS, in which brokers that its options do not name get their chance to call.
+ *  3. The operator sets `accept_empty`.
+ *
+ * Each RECORDS frame says whether its sender is waiting and looking, and a newcomer repeats its
+ * comparisons to learn of changes.  For example, A and B are empty and name each other, and A also
+ * names C, which is down.  B has compared with all that it names, but A is still looking, so both
+ * wait for C.
+ *
+ * A peer without CAN_NEWCOMER never says that it waits.  A peer that keeps no records at all has no
+ * users either, and counts as compared for the second way only. */
+#ifndef CORE_NEWCOMER_H
+#define CORE_NEWCOMER_H
+
+#include "core/roster.h"
+
+enum {
+    NEWCOMER_LISTEN_MS = ROSTER_DIAL_MAX_MS + 500, /* running brokers dial at least this often */
+    NEWCOMER_REPEAT_MS = 500,                      /* between two rounds of comparisons */
+};
+
+struct broker;
+
+struct newcomer {
+    bool        is_waiting;
+    bool        has_all_addresses; /* each broker that the options name has an address */
+    struct mono listens_until;     /* MONO_NEVER once that time has passed */
+};
+
+/* `names`: the number of other brokers that the options name. */
+void newcomer_init(struct newcomer *n, bool is_waiting, uint32_t names, struct mono now);
+/* Ends the wait if it can, or schedules more comparisons.  Call it in each turn. */
+void        newcomer_tick(struct broker *b);
+struct mono newcomer_deadline(const struct newcomer *n);
+
+/* True until the wait has ended.  It never begins again while the process runs. */
+bool broker_is_newcomer(const struct broker *b);
+
+#endif
