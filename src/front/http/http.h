@@ -258,6 +258,4 @@ void http_retained_answer(struct conn *c, struct http_conn *h, enum err err,
 
 /* "500ms", "5s", "10m", "2h", "7d". */
 bool http_duration_ms(struct str text, uint64_t *ms);
-/* A parameter that is none of `known` but nearly one: why it is refused.  NULL: there is none. */
-const char *http_mistyped(struct str query, const char *const *known, unsigned count);
 #endif

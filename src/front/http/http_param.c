@@ -1,12 +1,14 @@
 /* Durations, origins and hosts, which have a grammar of their own; and parameters that are
  * mistyped. */
-#include "front/http/http.h"
+#include "front/http/http_param.h"
 
+#include "base/check.h"
 #include "base/mem.h"
 #include "base/nearest.h"
 #include "codec/http_url.h"
 #include "core/types_text.h"
 #include "front/http/hosts.h"
+#include "front/http/http.h"
 #include "front/http/origin.h"
 
 #include <stdio.h>
@@ -22,44 +24,65 @@ http_duration_ms(struct str text, uint64_t *ms)
     return true;
 }
 
-/* ---- parameters that are none ---- */
+/* ---- near misses ---- */
 
-static const char *
-meant(const char *name)
+/* The index of the name that `key` is nearly, or `count`. */
+static unsigned
+find_intended(struct str key, const char *const *name, unsigned count)
 {
-    static const struct {
-        const char *name, *detail;
-    } row[] = {
-#define ROW(n) {n, "no parameter has this name: did you mean " n "?"}
-        ROW("acks"),  ROW("timeout"),   ROW("cursor"), ROW("since"),  ROW("wait"),
-        ROW("limit"), ROW("covered"),   ROW("filter"), ROW("prefix"), ROW("after"),
-        ROW("from"),  ROW("skip_rest"), ROW("client"),
-#undef ROW
-    };
-    for (size_t i = 0; i < sizeof row / sizeof *row; i++)
-        if (strcmp(row[i].name, name) == 0)
-            return row[i].detail;
-    return NULL;
+    char word[NEAREST_WORD_MAX + 1] = {0};
+    if (key.n > NEAREST_WORD_MAX)
+        return count;
+    for (size_t i = 0; i < key.n; i++)
+        word[i] = (char)(key.p[i] >= 'A' && key.p[i] <= 'Z' ? key.p[i] | 0x20 : key.p[i]);
+    const char *near = nearest_name(word, name, count);
+    for (unsigned i = 0; i < count; i++)
+        if (name[i] == near && near[0] == word[0]) /* few people mistype the first letter */
+            return i;
+    return count;
+}
+
+static bool
+would_change_result(const struct http_param *param, struct str raw, const void *ctx)
+{
+    struct str value;
+    uint8_t   *room = mem_new(raw.n + 1);
+    bool       changes =
+        http_url_decode(raw, room, &value) == ERR_OK && param->changes_result(value, ctx);
+    mem_free(room);
+    return changes;
 }
 
 const char *
-http_mistyped(struct str query, const char *const *known, unsigned count)
+http_near_miss(struct str query, struct str form, const struct http_param *known, unsigned count,
+               const void *ctx)
 {
-    struct str key, value;
-    while (http_query_next(&query, &key, &value)) {
-        char word[NEAREST_WORD_MAX + 1] = {0};
-        bool is_known                   = key.n == 0 || key.n > NEAREST_WORD_MAX;
-        for (unsigned i = 0; !is_known && i < count; i++)
-            is_known = http_query_key_is(key, str_of(known[i]));
-        if (is_known)
-            continue;
-        for (size_t i = 0; i < key.n; i++)
-            word[i] = (char)(key.p[i] >= 'A' && key.p[i] <= 'Z' ? key.p[i] | 0x20 : key.p[i]);
-        const char *near = nearest_name(word, known, count);
-        if (near && near[0] == word[0]) /* others may be for a proxy, or against a cache */
-            return meant(near);
+    const char *name[HTTP_PARAMS_MAX];
+    bool        is_given[HTTP_PARAMS_MAX] = {0}, is_missed[HTTP_PARAMS_MAX] = {0};
+    struct str  key, value;
+    CHECK(count <= HTTP_PARAMS_MAX);
+    for (unsigned i = 0; i < count; i++)
+        name[i] = known[i].name;
+    while (http_query_next(&query, &key, &value) || http_query_next(&form, &key, &value)) {
+        unsigned i = 0;
+        while (i < count && !http_query_key_is(key, str_of(name[i])))
+            i++;
+        if (i < count)
+            is_given[i] = true;
+        else if ((i = find_intended(key, name, count)) < count && !is_missed[i])
+            is_missed[i] = would_change_result(&known[i], value, ctx);
     }
+    for (unsigned i = 0; i < count; i++)
+        if (is_missed[i] && !is_given[i])
+            return known[i].refusal;
     return NULL;
+}
+
+bool
+http_param_is_not_empty(struct str value, const void *ctx)
+{
+    (void)ctx;
+    return value.n > 0;
 }
 
 /* ---- origins and hosts ---- */

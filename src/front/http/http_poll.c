@@ -12,6 +12,7 @@
 #include "front/access.h"
 #include "front/http/http_feature.h"
 #include "front/http/http_groups.h"
+#include "front/http/http_param.h"
 #include "front/render.h"
 
 #include <stdio.h>
@@ -104,26 +105,57 @@ none_is_doubled(const struct params *p, struct wish *w)
     return true;
 }
 
+/* Is it a cursor of this cluster, or a word that stands for one? */
 static bool
-none_is_mistyped(const struct params *p, struct wish *w)
+is_cursor(struct str text, uint32_t tag)
 {
-    static const char *const known[] = {"cursor", "since",  "wait",  "limit",        "covered",
-                                        "filter", "prefix", "after", "access_token", "skip_rest"};
-    for (size_t i = 0; i < sizeof p->in / sizeof *p->in; i++) {
-        const char *wrong = http_mistyped(p->in[i], known, sizeof known / sizeof *known);
-        if (wrong)
-            return refuse(w, "bad_parameter", wrong);
+    struct vector v;
+    uint64_t      stamp;
+    const char   *why;
+    if (str_eq_nocase(text, STR("earliest")) || str_eq_nocase(text, STR("latest")))
+        return true;
+    vector_init(&v);
+    bool is_valid = cursor_decode(text, tag, &v, &stamp, &why) == ERR_OK;
+    vector_fini(&v);
+    return is_valid;
+}
+
+/* Where the request wants to start; the texts are decoded. */
+struct start {
+    struct str cursor, since;
+    bool       by_cursor, by_time;
+    uint32_t   tag; /* of this cluster's cursors */
+};
+
+/* A browser that reconnects repeats its URL, so Last-Event-ID overrides the parameters.  `from` is
+ * what the command line calls both of them, but it may also be meant for somebody else: it counts
+ * only if nothing else names a start, and if its value fits. */
+static struct start
+find_start(const struct http_conn *h, const struct http_ask *ask, struct params *p)
+{
+    struct start s = {.tag = h->tag};
+    uint64_t     ms;
+    s.by_cursor =
+        http_header_find(&ask->request->headers, STR("Last-Event-ID"), &s.cursor) && s.cursor.n > 0;
+    if (s.by_cursor)
+        return s;
+    s.by_cursor = take(p, STR("cursor"), &s.cursor);
+    s.by_time   = take(p, STR("since"), &s.since);
+    if (!s.by_cursor && !s.by_time && take(p, STR("from"), &s.cursor)) {
+        s.since     = s.cursor;
+        s.by_time   = http_duration_ms(s.since, &ms);
+        s.by_cursor = !s.by_time && is_cursor(s.cursor, s.tag);
     }
-    return true;
+    return s;
 }
 
 /* Some libraries and proxies drop the body of a GET.  What was asked for would then be answered
  * with another page: from the newest message on, or with the topics. */
 static bool
-none_is_lost(const struct http_ask *ask, const struct params *p, struct wish *w)
+none_is_lost(const struct http_ask *ask, const struct params *p, bool has_start, struct wish *w)
 {
     struct str any;
-    if (!is_form(ask) || ask->body.n > 0 || find(p, STR("cursor"), &any) ||
+    if (!is_form(ask) || ask->body.n > 0 || has_start || find(p, STR("cursor"), &any) ||
         find(p, STR("since"), &any) ||
         http_header_find(&ask->request->headers, STR("Last-Event-ID"), &any))
         return true;
@@ -163,33 +195,28 @@ read_filters(struct params *p, struct str query, struct wish *w)
 }
 
 static bool
-read_place(struct conn *c, struct http_conn *h, const struct http_ask *ask, struct params *p,
-           struct wish *w)
+read_place(struct conn *c, struct http_conn *h, const struct start *s, struct wish *w)
 {
-    struct str cursor, since;
-    bool       back =
-        http_header_find(&ask->request->headers, STR("Last-Event-ID"), &cursor) && cursor.n > 0;
-    bool        by_cursor = back || take(p, STR("cursor"), &cursor);
-    const char *why       = NULL;
+    const char *why = NULL;
     uint64_t    ms;
 
     w->from.from = FROM_LATEST;
-    if (!back && take(p, STR("since"), &since)) {
-        if (by_cursor)
+    if (s->by_time) {
+        if (s->by_cursor)
             return refuse(w, "bad_parameter", "give cursor or since, not both");
-        if (!http_duration_ms(since, &ms))
+        if (!http_duration_ms(s->since, &ms))
             return refuse(w, "bad_parameter", "since must be a time such as 90s, 10m, 2h or 7d");
         w->from.from     = FROM_SINCE;
         w->from.since.ms = server_wall(conn_server(c)).ms - (int64_t)ms;
         return true;
     }
-    if (!by_cursor || str_eq_nocase(cursor, STR("latest")))
+    if (!s->by_cursor || str_eq_nocase(s->cursor, STR("latest")))
         return true;
     w->from.from = FROM_EARLIEST;
-    if (str_eq_nocase(cursor, STR("earliest")))
+    if (str_eq_nocase(s->cursor, STR("earliest")))
         return true;
     w->from.from = FROM_CURSOR;
-    if (cursor_decode(cursor, h->tag, &h->after_vector, &w->from.cursor_stamp, &why) != ERR_OK)
+    if (cursor_decode(s->cursor, h->tag, &h->after_vector, &w->from.cursor_stamp, &why) != ERR_OK)
         return refuse(w, "bad_cursor", why);
     w->from.cursor = h->after_vector;
     return true;
@@ -218,6 +245,95 @@ read_numbers(struct params *p, struct wish *w)
             return refuse(w, "bad_parameter", "skip_rest must be 0 or 1");
     }
     return true;
+}
+
+/* ---- near misses: which values would change the result? ---- */
+
+static bool
+is_first_cursor(struct str value, const void *ctx)
+{
+    const struct start *s = ctx;
+    return !s->by_cursor && !s->by_time && !str_eq_nocase(value, STR("latest")) &&
+           is_cursor(value, s->tag);
+}
+
+static bool
+is_first_time(struct str value, const void *ctx)
+{
+    const struct start *s = ctx;
+    uint64_t            ms;
+    return !s->by_cursor && !s->by_time && http_duration_ms(value, &ms);
+}
+
+static bool
+is_other_wait(struct str value, const void *ctx)
+{
+    uint64_t n;
+    (void)ctx;
+    return str_to_u64(value, &n) && n <= WAIT_S_MAX && n != WAIT_S;
+}
+
+static bool
+is_other_limit(struct str value, const void *ctx)
+{
+    uint64_t n;
+    (void)ctx;
+    return str_to_u64(value, &n) && n >= 1 && n <= LIMIT_MAX && n != LIMIT;
+}
+
+static bool
+is_on(struct str value, const void *ctx)
+{
+    (void)ctx;
+    return str_eq(value, STR("1"));
+}
+
+static bool
+is_on_with_cursor(struct str value, const void *ctx)
+{
+    const struct start *s = ctx;
+    return s->by_cursor && is_on(value, ctx);
+}
+
+static bool
+is_filter(struct str value, const void *ctx)
+{
+    (void)ctx;
+    return !client_filter_problem(value);
+}
+
+static bool
+is_positive(struct str value, const void *ctx)
+{
+    uint64_t n;
+    (void)ctx;
+    return str_to_u64(value, &n) && n > 0;
+}
+
+static bool
+check_poll_names(const struct params *p, const struct start *s, struct wish *w)
+{
+    static const struct http_param known[] = {
+        HTTP_PARAM("cursor", is_first_cursor),    HTTP_PARAM("since", is_first_time),
+        HTTP_PARAM("wait", is_other_wait),        HTTP_PARAM("limit", is_other_limit),
+        HTTP_PARAM("covered", is_on_with_cursor), HTTP_PARAM("skip_rest", is_on),
+    };
+    const char *wrong = http_near_miss(p->in[0], p->in[1], known, sizeof known / sizeof *known, s);
+    return !wrong || refuse(w, "bad_parameter", wrong);
+}
+
+static bool
+check_list_names(const struct params *p, struct wish *w)
+{
+    static const struct http_param known[] = {
+        HTTP_PARAM("filter", is_filter),
+        HTTP_PARAM("limit", is_positive),
+        HTTP_PARAM("prefix", http_param_is_not_empty),
+        HTTP_PARAM("after", http_param_is_not_empty),
+    };
+    const char *wrong =
+        http_near_miss(p->in[0], p->in[1], known, sizeof known / sizeof *known, NULL);
+    return !wrong || refuse(w, "bad_parameter", wrong);
 }
 
 /* ---- the answer ---- */
@@ -491,11 +607,13 @@ read_and_start(struct conn *c, struct http_conn *h, const struct http_ask *ask, 
     struct params p = params_of(ask);
     struct wish   w = {.kind = kind_of(&ask->request->headers)};
     struct str    filter;
-    bool fine = none_is_mistyped(&p, &w) && none_is_doubled(&p, &w) && none_is_lost(ask, &p, &w);
 
     h->as.unread = h->as.unread && !is_form(ask);
     buf_reset(&h->text);
     CHECK(buf_room(&h->text, ask->param.n + p.in[0].n + p.in[1].n + 1, &p.room) == ERR_OK);
+    struct start first = find_start(h, ask, &p);
+    bool         fine  = check_poll_names(&p, &first, &w) && none_is_doubled(&p, &w) &&
+                none_is_lost(ask, &p, first.by_cursor || first.by_time, &w);
     if (fine && by_path && http_url_decode(ask->param, p.room, &filter) != ERR_OK)
         fine = refuse(&w, "bad_request", "a % in the path must be followed by two hex digits");
     else if (fine && by_path)
@@ -503,7 +621,7 @@ read_and_start(struct conn *c, struct http_conn *h, const struct http_ask *ask, 
     else
         fine = fine && read_filters(&p, p.in[0], &w) && read_filters(&p, p.in[1], &w);
     p.room += by_path ? ask->param.n : 0;
-    if (!fine || !read_place(c, h, ask, &p, &w) || !read_numbers(&p, &w)) {
+    if (!fine || !read_place(c, h, &first, &w) || !read_numbers(&p, &w)) {
         http_reply_problem(c, h, 400, w.code, w.problem);
         return;
     }
@@ -531,7 +649,7 @@ http_topics(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     h->as.unread = h->as.unread && !is_form(ask);
     if (find(&p, STR("filter"), &any))
         read_and_start(c, h, ask, false);
-    else if (!none_is_mistyped(&p, &w) || !none_is_lost(ask, &p, &w))
+    else if (!check_list_names(&p, &w) || !none_is_lost(ask, &p, false, &w))
         http_reply_problem(c, h, 400, w.code, w.problem);
     else
         http_topics_begin(c, h, p.in[0], p.in[1]);

@@ -12,6 +12,7 @@
 #include "front/delays.h"
 #include "front/http/http_delay.h"
 #include "front/http/http_feature.h"
+#include "front/http/http_param.h"
 #include "front/render.h"
 
 enum {
@@ -38,6 +39,22 @@ read_acks(struct str text, int *copies)
         return (struct http_problem){400, "bad_parameter",
                                      "acks must be a number from 1 to 16, majority or all"};
     return FINE;
+}
+
+static bool
+is_more_copies(struct str value, const void *ctx)
+{
+    int copies = 1;
+    (void)ctx;
+    return !read_acks(value, &copies).status && copies != 1;
+}
+
+static bool
+is_other_timeout(struct str value, const void *ctx)
+{
+    uint64_t ms;
+    (void)ctx;
+    return http_duration_ms(value, &ms) && ms <= TIMEOUT_MS_MAX && ms != TIMEOUT_MS;
 }
 
 /* A parameter of the query, without escapes where it is no longer than its good values. */
@@ -72,10 +89,12 @@ http_read_wish(const struct http_request *r, struct http_wish *w)
 {
     struct str value;
     uint8_t    room[SHORT_BYTES];
-    bool       differ                = false;
-    *w                               = (struct http_wish){.copies = 1, .timeout_ms = TIMEOUT_MS};
-    static const char *const known[] = {"acks", "timeout", "access_token"};
-    const char              *wrong   = http_mistyped(r->query, known, 3);
+    bool       differ = false;
+    *w                = (struct http_wish){.copies = 1, .timeout_ms = TIMEOUT_MS};
+
+    static const struct http_param known[] = {HTTP_PARAM("acks", is_more_copies),
+                                              HTTP_PARAM("timeout", is_other_timeout)};
+    const char *wrong = r->query.n > 0 ? http_near_miss(r->query, STR(""), known, 2, NULL) : NULL;
     if (wrong)
         return (struct http_problem){400, "bad_parameter", wrong};
     if (find_short(r->query, STR("acks"), room, &value)) {

@@ -11,6 +11,7 @@
 #include "core/types_expiry.h"
 #include "front/access.h"
 #include "front/http/http_feature.h"
+#include "front/http/http_param.h"
 #include "front/render.h"
 
 enum { RETAINED_BYTES = 1 << 20 }; /* no further message after this */
@@ -23,8 +24,8 @@ read_request(const struct conn *c, const struct http_ask *ask, uint8_t *room, st
     struct str value;
     *from = (struct str){NULL, 0};
 
-    static const char *const known[] = {"from", "access_token"};
-    const char              *typo    = http_mistyped(ask->request->query, known, 2);
+    static const struct http_param known = HTTP_PARAM("from", http_param_is_not_empty);
+    const char *typo = http_near_miss(ask->request->query, STR(""), &known, 1, NULL);
     if (typo)
         return (struct http_problem){400, "bad_parameter", typo};
     if (http_url_decode(ask->param, room, filter) != ERR_OK)

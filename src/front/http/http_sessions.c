@@ -2,6 +2,7 @@
 #include "front/http/http.h"
 
 #include "codec/http_url.h"
+#include "front/http/http_param.h"
 #include "front/render.h"
 
 enum { SESSIONS = 100, SESSIONS_MOST = 1000 };
@@ -12,14 +13,32 @@ struct sessions_ask {
     bool       is_one; /* `client` was given */
 };
 
+static bool
+is_other_limit(struct str value, const void *ctx)
+{
+    uint64_t n;
+    (void)ctx;
+    return str_to_u64(value, &n) && n >= 1 && n <= SESSIONS_MOST && n != SESSIONS;
+}
+
+static bool
+is_later_part(struct str value, const void *ctx)
+{
+    uint64_t n;
+    (void)ctx;
+    return str_to_u64(value, &n) && n > 0;
+}
+
 /* NULL, or what is wrong. */
 static const char *
 read_query(struct str query, uint8_t *room, struct sessions_ask *ask)
 {
-    static const char *const known[] = {"limit", "from", "client", "access_token"};
-    struct str               value;
-    const char              *typo = http_mistyped(query, known, sizeof known / sizeof *known);
-    *ask                          = (struct sessions_ask){.limit = SESSIONS};
+    static const struct http_param known[] = {HTTP_PARAM("limit", is_other_limit),
+                                              HTTP_PARAM("from", is_later_part),
+                                              HTTP_PARAM("client", http_param_is_not_empty)};
+    struct str                     value;
+    const char *typo = http_near_miss(query, STR(""), known, sizeof known / sizeof *known, NULL);
+    *ask             = (struct sessions_ask){.limit = SESSIONS};
     if (typo)
         return typo;
     if (http_query_find(query, STR("limit"), &value) &&
