@@ -235,7 +235,7 @@ def test_users_of_mosquitto(broker, tmp_path):
     assert done.returncode == 2 and "'lamp' is none of user" in done.stderr and "$" not in done.stderr
     acls.write_text(acls.read_text().replace("topic deny x", "topic readwrite x"))
     for says in ("3 users added, 0 changed", "0 users added, 3 changed"):
-        done = works("user", "import", passwords, acls, *admin(broker))
+        done = works("user", "import", passwords, acls, "--allow-anonymous", *admin(broker))
         assert says in done.stderr
         assert users(broker) == {
             "anonymous": {"role": "", "publish": [], "subscribe": ["news/#"], "secret": "none"},
