@@ -126,6 +126,7 @@ void           conn_write(struct conn *c, struct str s);
 struct parsed *conn_parsed(const struct conn *c); /* of what bytes() is given; may be NULL */
 /* One byte of `next`, with which whatever is written next will begin, leaves now; see sock.h. */
 void conn_send_ahead(struct conn *c, struct str next);
+void conn_send_blank(struct conn *c); /* where nothing may follow: see sock_send_blank() */
 /* Is there room for more of what a client did not ask for just now?  (256 KiB) */
 bool conn_has_room(const struct conn *c);
 /* For how many bytes; who has nothing to send may take one message that is longer. */

@@ -458,6 +458,17 @@ sock_send_ahead(struct sock *s, struct str next)
         sock_begin_flight(s);
 }
 
+void
+sock_send_blank(struct sock *s)
+{
+    if (s->state != SOCK_OPEN || s->task || sock_pending_bytes(s) > 0)
+        return;
+    if (s->tls) /* an urgent byte that a firewall makes an ordinary one would break the records */
+        CHECK(buf_add(sock_out(s), STR(" ")) == ERR_OK);
+    else /* if this fails, the next look finds the error */
+        (void)send(s->fd, " ", 1, MSG_OOB | MSG_NOSIGNAL);
+}
+
 bool
 sock_tell_drained(struct sock *s)
 {

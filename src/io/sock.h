@@ -108,6 +108,10 @@ bool sock_tell_drained(struct sock *s);
 /* Send one byte more of `next`, with which whatever is written next will begin; it leaves without
  * what was sent of it.  Nothing happens while output waits, and once all of `next` has left. */
 void sock_send_ahead(struct sock *s, struct str next);
+/* The probe for a protocol in which nothing may follow, but blanks between messages mean nothing.
+ * Without TLS, the blank is TCP urgent data: the system of a client that has closed answers it with
+ * a reset, and a client that listens does not read it.  Nothing happens while output waits. */
+void sock_send_blank(struct sock *s);
 
 /* Has the other side ended its half, even if ended() is still to come? */
 bool sock_is_hung_up(const struct sock *s);

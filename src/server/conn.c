@@ -561,6 +561,12 @@ conn_send_ahead(struct conn *c, struct str next)
     sock_send_ahead(c->sock, next);
 }
 
+void
+conn_send_blank(struct conn *c)
+{
+    sock_send_blank(c->sock);
+}
+
 /* What is kept for subscribers yet to come has a limit of their own. */
 static size_t
 waiting_bytes(const struct server *s)

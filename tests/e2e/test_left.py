@@ -1,10 +1,13 @@
 """Clients that have left while they waited: their connections are free within seconds."""
 
 import json
+import select
 import time
 
+import pytest
 from cluster import wait_for
 from raw import Raw, publish
+from test_groups import make
 
 CONNS = 20
 
@@ -35,6 +38,18 @@ def test_json_subscribers(broker):
         publish(broker, "a", "y")
         assert [(row["type"], row["message"]) for row in stays.json_lines(2)] == [
             ("publish", "x"), ("publish", "y")]
+
+
+@pytest.mark.parametrize("also", [b"", b'{"type":"take","group":"g","wait":60}\n'], ids=["subscriber", "worker"])
+def test_json_clients_that_send_no_more_get_whole_lines_only(broker, also):
+    # Broken if `nc -N -w 2 | parser` ends in a part of an object, which the broker sent as a probe.
+    make(broker, topic="work")
+    request = b'{"type":"subscribe","topic":"a"}\n' + also
+    # This client ends before those that close, so it is probed before they are found to be gone.
+    with leave_waiting(broker, request) as stays:
+        assert not select.select([stays], [], [], 0)[0]
+        publish(broker, "a", "x")
+        assert stays.line().startswith(b'{"type":"publish"') and stays.kept == b""
 
 
 def test_long_polls(broker):

@@ -686,7 +686,7 @@ front_doubted(struct conn *c)
 {
     const struct json_conn *j = conn_state(c);
     if (conn_has_ended(c) || j->take)
-        conn_send_ahead(c, STR("{\"type\":\"")); /* as each object of ours begins */
+        conn_send_blank(c);
 }
 
 /* ---- life ---- */

@@ -51,7 +51,7 @@ ALWAYS(void *, conn_state, c->state, const struct conn *c)
 NOTHING(conn_again, UNUSED struct conn *c)
 NOTHING(conn_finish, UNUSED struct conn *c)
 NOTHING(conn_hold, UNUSED struct conn *c, UNUSED size_t bytes)
-NOTHING(conn_send_ahead, UNUSED struct conn *c, UNUSED struct str s)
+NOTHING(conn_send_blank, UNUSED struct conn *c)
 NOTHING(conn_write_long, UNUSED struct conn *c, UNUSED const struct long_body *body)
 
 ALWAYS(enum err, server_await, ERR_LIMIT, UNUSED struct conn *c, UNUSED const struct await_args *a,
