@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/size.h"
 #include "cli/cli.h"
 #include "cli/place.h"
 #include "cli/progress.h"
@@ -160,7 +161,7 @@ find_bit(struct copy *c, struct id id, unsigned *bit)
     uint8_t **bits  = &c->is_there[at - c->from.stream];
     uint64_t  place = id.seq - at->floor - 1;
     if (!*bits)
-        *bits = mem_new((at->head - at->floor) / 8 + 1);
+        *bits = mem_new(size_clamp((at->head - at->floor) / 8 + 1));
     *bit = 1U << (place % 8);
     return &(*bits)[place / 8];
 }

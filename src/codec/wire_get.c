@@ -7,6 +7,7 @@
 #include "base/big_endian.h"
 #include "base/blob.h"
 #include "base/mem.h"
+#include "base/size.h"
 #include "base/utf8.h"
 
 #include <string.h>
@@ -127,7 +128,7 @@ get_hash(struct wire_in *in)
 static struct str
 get_text(struct wire_in *in, unsigned length_bytes, size_t max)
 {
-    size_t n = get(in, length_bytes);
+    size_t n = (size_t)get(in, length_bytes);
     expect(in, n <= max, "text too long");
     struct str s = get_bytes(in, n);
     expect(in, utf8_is_valid(s), "text is not UTF-8");
@@ -223,12 +224,12 @@ get_msg(struct wire_in *in, struct msg *m)
         m->digest = get_hash(in);
         return;
     }
-    size_t body = get(in, 4);
+    size_t body = (size_t)get(in, 4);
     expect(in, body <= BODY_BYTES_MAX, "body too long");
-    size_t topic = get(in, 2);
+    size_t topic = (size_t)get(in, 2);
     expect(in, topic > 0 && topic <= TOPIC_BYTES_MAX, "topic empty or too long");
     m->topic       = get_bytes(in, topic);
-    size_t headers = get(in, 4);
+    size_t headers = (size_t)get(in, 4);
     expect(in, headers <= HEADERS_BYTES_MAX, "headers too long");
     m->headers = get_bytes(in, headers);
     m->body    = get_bytes(in, body);
@@ -523,7 +524,7 @@ wire_get_part(struct wire_in *in, struct frame *f)
     p->kind              = (uint8_t)get(in, 1);
     p->total             = get_varint(in);
     p->at                = get_varint(in);
-    size_t n             = get(in, 2);
+    size_t n             = (size_t)get(in, 2);
     expect(in, frame_is_data(p->kind), "part of a frame that is no data");
     expect(in, p->total <= PARTS_BYTES_MAX, "frame in parts too long");
     expect(in, n <= SLICE_BYTES_MAX, "part too long");
@@ -552,7 +553,7 @@ wire_get_retired(struct wire_in *in, struct frame *f)
 static struct str
 get_key(struct wire_in *in)
 {
-    size_t n = get(in, 1);
+    size_t n = (size_t)get(in, 1);
     expect(in, n <= RECORD_KEY_BYTES_MAX, "key of a record too long");
     return get_bytes(in, in->problem ? 0 : n);
 }
@@ -578,7 +579,7 @@ get_record(struct wire_in *in, struct record *r)
     r->lamport = get_varint(in);
     r->wall    = get_wall(in);
     r->origin  = get_text(in, 1, WIRE_ORIGIN_BYTES_MAX);
-    size_t n   = get_varint(in);
+    size_t n   = size_clamp(get_varint(in));
     expect(in, r->mark.seq > 0, "seq out of range");
     expect(in, r->lamport <= STAMP_MAX, "stamp out of range");
     expect(in, n <= BATCH_BODY_BYTES_MAX, "record too long");
@@ -660,7 +661,7 @@ get_handover(struct wire_in *in, struct handover *h)
     h->sent       = at;
     for (uint32_t i = 0; i < h->sent_count && !in->problem; i++)
         at[i] = (struct located){.mark = get_mark(in)};
-    size_t n = get(in, 4);
+    size_t n = (size_t)get(in, 4);
     expect(in, n <= HANDOVER_BODY_BYTES_MAX, "session too long");
     h->body = get_bytes(in, in->problem ? 0 : n);
 }
@@ -696,7 +697,7 @@ void
 wire_get_group(struct wire_in *in, struct frame *f)
 {
     f->group.route = get_route(in);
-    size_t n       = get(in, 4);
+    size_t n       = (size_t)get(in, 4);
     expect(in, n <= GROUP_FRAME_BYTES_MAX, "text too long");
     f->group.text = get_bytes(in, in->problem ? 0 : n);
 }

@@ -3,6 +3,7 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/size.h"
 #include "base/trace.h"
 #include "io/clock.h"
 #include "io/entropy.h"
@@ -341,7 +342,7 @@ static struct broker_options
 core_options(const struct config *c)
 {
     return (struct broker_options){
-        .tail_bytes     = c->tail_bytes,
+        .tail_bytes     = size_of_cache(c->tail_bytes),
         .causal_wait_ms = c->causal_wait,
         .rule           = c->topics.rule,
         .rule_count     = c->topics.count,
@@ -363,12 +364,12 @@ take_facts(struct server *s)
              (unsigned long long)c->max_message);
     s->facts.disk_full     = s->disk_full;
     s->facts.message_long  = s->message_long;
-    s->facts.message_bytes = c->max_message;
+    s->facts.message_bytes = (size_t)c->max_message;
     s->facts.cors          = str_of(c->cors);
     s->facts.allowed_hosts = str_of(c->allowed_hosts);
     s->facts.mqtt          = (struct mqtt_limits){
-                 .packet_bytes  = c->mqtt_packet_size,
-                 .connect_bytes = c->mqtt_connect_size,
+                 .packet_bytes  = (size_t)c->mqtt_packet_size,
+                 .connect_bytes = (size_t)c->mqtt_connect_size,
                  .clients       = (uint32_t)c->mqtt_clients,
                  .filters       = (uint32_t)c->mqtt_filters,
                  .in_flight     = (uint32_t)c->mqtt_in_flight,

@@ -164,10 +164,11 @@ read_message(struct str text, int64_t *due_ms, struct publish_args *args)
     }
     if (number[1] > text.n || number[2] > text.n - number[1])
         return false;
+    size_t topic_end = (size_t)number[1], headers_end = topic_end + (size_t)number[2];
     *due_ms = (int64_t)number[0];
-    *args   = (struct publish_args){.topic   = str_cut(text, 0, number[1]),
-                                    .headers = str_cut(text, number[1], number[1] + number[2]),
-                                    .body    = str_cut(text, number[1] + number[2], text.n)};
+    *args   = (struct publish_args){.topic   = str_cut(text, 0, topic_end),
+                                    .headers = str_cut(text, topic_end, headers_end),
+                                    .body    = str_cut(text, headers_end, text.n)};
     return true;
 }
 

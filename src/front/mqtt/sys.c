@@ -232,7 +232,7 @@ payload_bytes(struct str body, uint8_t flags, uint8_t version)
     size_t   at         = 2 + (size_t)be_get(body.p, 2) + (flags & MQTT_QOS_BITS ? 2 : 0);
     if (version == MQTT_5)
         at += varint_get(str_cut(body, at, body.n), &properties);
-    return body.n - at - properties;
+    return body.n - at - (size_t)properties;
 }
 
 void
@@ -243,13 +243,13 @@ mqtt_sys_count_sent(struct mqtt_home *h, uint8_t version, struct str packets)
     while (packets.n > 0) {
         uint64_t   length = 0;
         size_t     head   = 1 + varint_get(str_cut(packets, 1, packets.n), &length);
-        struct str body   = str_cut(packets, head, head + length);
+        struct str body   = str_cut(packets, head, head + (size_t)length);
         t->messages_sent++;
         if (packets.p[0] >> 4 == MQTT_PUBLISH) {
             t->publishes_sent++;
             t->publish_bytes_sent += payload_bytes(body, packets.p[0], version);
         }
-        packets = str_cut(packets, head + length, packets.n);
+        packets = str_cut(packets, head + (size_t)length, packets.n);
     }
 }
 

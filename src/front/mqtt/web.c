@@ -19,11 +19,12 @@ frame(struct conn *c, struct mqtt_conn *m)
     for (struct str rest = buf_str(&packets); rest.n > 0;) {
         uint64_t length = 0;
         size_t   head   = 1 + varint_get(str_cut(rest, 1, rest.n), &length);
-        size_t   later  = head + length > rest.n ? head + length - rest.n : 0; /* a long body */
-        conn_write(c, str_cut(rest, 0, head + length));
+        size_t   end    = head + (size_t)length;
+        size_t   later  = end > rest.n ? end - rest.n : 0; /* a long body */
+        conn_write(c, str_cut(rest, 0, end));
         websocket_frame_before(out, m->web_framed, later);
         m->web_framed = out->n;
-        rest          = str_cut(rest, head + length, rest.n);
+        rest          = str_cut(rest, end, rest.n);
     }
     buf_fini(&packets);
     m->free = 0;
