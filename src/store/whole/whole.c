@@ -107,12 +107,13 @@ beside(const char *path, const char *suffix)
     return text;
 }
 
+/* A WAL that cannot be examined may hold the newest messages, so it counts as present. */
 static bool
 has_wal(const struct whole *w)
 {
     struct stat st;
     char       *path = beside(w->path, "-wal");
-    bool        has  = stat(path, &st) == 0 && st.st_size > 0;
+    bool has = stat(path, &st) == 0 ? st.st_size > 0 : errno != ENOENT && errno != ENAMETOOLONG;
     mem_free(path);
     return has;
 }
