@@ -70,6 +70,8 @@ struct standing_job {
     uint64_t   conn, ref;
     struct buf filter, from, next;
     size_t     bytes_max;
+    /* A reference to the filters that the client may read; NULL: all that `filter` matches. */
+    struct filters *readable;
 };
 
 enum read_kind {

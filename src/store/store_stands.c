@@ -17,12 +17,16 @@ read_names(struct store_reader *r, const struct standing_read *read, struct page
     buf_reset(next);
     sql_bind_text(q, 1, buf_str(from));
     while (then == NAMES_WANTED && sql_next(r->db, q, &e)) {
-        struct str name = sql_bytes(q, 6);
-        if (r->work++ >= NAMES_MAX || (page->count > 0 && page->taken >= read->bytes_max)) {
+        struct str name      = sql_bytes(q, 6);
+        bool       must_stop = r->work++ >= NAMES_MAX;
+        if (!must_stop)
+            then = read->want(read->ctx, name, next);
+        /* A full page ends at a wanted name, so that `next` tells nothing about the others. */
+        if (must_stop ||
+            (then == NAMES_WANTED && page->count > 0 && page->taken >= read->bytes_max)) {
             e = buf_add(next, name);
             break;
         }
-        then = read->want(read->ctx, name, next);
         if (then == NAMES_WANTED && kept_is_whole(q))
             kept_put(page, q, sql_u64(q, 10));
     }

@@ -16,6 +16,13 @@
 
 enum { RETAINED_BYTES = 1 << 20 }; /* no further message after this */
 
+/* The `next` of a page is a topic, or a topic with a blank behind it. */
+static bool
+is_too_long(struct str from)
+{
+    return from.n > TOPIC_BYTES_MAX + 1 || (from.n > TOPIC_BYTES_MAX && from.p[from.n - 1] != ' ');
+}
+
 /* Decoded into `room`, which has as many bytes. */
 static struct http_problem
 read_request(const struct conn *c, const struct http_ask *ask, uint8_t *room, struct str *filter,
@@ -38,7 +45,7 @@ read_request(const struct conn *c, const struct http_ask *ask, uint8_t *room, st
     if (!conn_may_subscribe(c, *filter))
         return http_denied(c, HTTP_NEEDS_SUBSCRIBE);
     if (http_query_find(ask->request->query, STR("from"), &value) &&
-        (http_url_decode(value, room, from) != ERR_OK || from->n > TOPIC_BYTES_MAX))
+        (http_url_decode(value, room, from) != ERR_OK || is_too_long(*from)))
         return (struct http_problem){400, "bad_parameter",
                                      "from must be the `next` of the page before, percent-encoded"};
     return (struct http_problem){0};

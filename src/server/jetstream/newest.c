@@ -335,11 +335,15 @@ js_latest(struct conn *c, struct str topic, uint64_t ref)
     return ERR_OK;
 }
 
-static void
-add_name(struct query *q, const struct conn *c, struct str name)
+static bool
+is_wanted(const struct query *q, const struct conn *c, struct str name)
 {
-    if (!filter_match(buf_str(&q->filter), name) || !conn_may_read(c, name))
-        return;
+    return filter_match(buf_str(&q->filter), name) && conn_may_read(c, name);
+}
+
+static void
+add_name(struct query *q, struct str name)
+{
     js_put(&q->names, name);
     js_put(&q->names, STR("\0"));
 }
@@ -353,9 +357,15 @@ on_catalog(void *ctx, const struct catalog *catalog)
         fail(q, catalog->why);
         return;
     }
-    uint32_t first = catalog_find(catalog, buf_str(&q->from)), at = first;
-    for (; c && at < catalog->count && at - first < NAMES_MAX; at++)
-        add_name(q, c, catalog->row[at].name);
+    /* Only wanted names count, and the next page begins at one: the client gets to see it. */
+    uint32_t at = catalog_find(catalog, buf_str(&q->from));
+    for (uint32_t count = 0; c && at < catalog->count; at++) {
+        if (!is_wanted(q, c, catalog->row[at].name))
+            continue;
+        if (count++ == NAMES_MAX)
+            break;
+        add_name(q, catalog->row[at].name);
+    }
     buf_reset(&q->from);
     if (at < catalog->count)
         js_put(&q->from, catalog->row[at].name);
@@ -380,8 +390,8 @@ js_standing(struct conn *c, struct str filter, struct str from, size_t bytes, ui
     q->bytes_max   = bytes;
     js_put(&q->filter, filter);
     if (filter_is_literal(filter)) {
-        if (str_compare(filter, from) >= 0)
-            add_name(q, c, filter);
+        if (str_compare(filter, from) >= 0 && is_wanted(q, c, filter))
+            add_name(q, filter);
         js_ask(q->js, &(struct js_request){.owner = &q->requests, .replied = on_named, .ctx = q});
         return ERR_OK;
     }
