@@ -9,7 +9,7 @@
 #ifndef CORE_GROUPS_PART_H
 #define CORE_GROUPS_PART_H
 
-#include "core/groups.h"
+#include "core/groups_owner.h"
 
 #include "base/check.h"
 #include "base/digits.h"
@@ -114,6 +114,7 @@ struct group {
     struct wall          since;
     uint64_t             lamport; /* of its definition */
     struct mark          mark;
+    struct group_owner   owner;
 
     struct vector seen;
     struct map    items;

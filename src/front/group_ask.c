@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/when.h"
 #include "core/filter.h"
+#include "core/groups_owner.h"
 #include "core/types_text.h"
 #include "front/access.h"
 #include "front/front.h"
@@ -253,6 +254,20 @@ is_same(const struct group_options *a, const struct group_options *b)
 }
 
 static bool
+has_room_for_group(const struct conn *c, struct str name, struct group_wrong *w)
+{
+    const struct server *s = conn_server(c);
+    struct group_counts  others =
+        groups_count_others(server_groups(s), name, server_group_owner(c), server_now(s));
+    if (others.owned >= GROUPS_PER_USER_MAX)
+        return refuse(w, 507, "too_many",
+                      "this user has made 100 groups, which is the limit: remove some of them, or "
+                      "ask an administrator to make this one");
+    return others.all < GROUPS_MAX ||
+           refuse(w, 507, "too_many", "there are 1000 groups: remove some first");
+}
+
+static bool
 read_definition(const struct conn *c, const struct group_ask *ask, const struct group *g,
                 struct group_made *made, struct group_wrong *w)
 {
@@ -270,8 +285,7 @@ read_definition(const struct conn *c, const struct group_ask *ask, const struct 
         return refuse(w, 409, "older_broker",
                       "a broker of an older release is reachable, which does not know per_worker: "
                       "upgrade it first");
-    return g || groups_count(server_groups(s)) < GROUPS_MAX ||
-           refuse(w, 507, "too_many", "there are 1000 groups: remove some first");
+    return g || has_room_for_group(c, ask->name, w);
 }
 
 enum err

@@ -16,6 +16,9 @@ bool server_may_limit_workers(const struct server *s);
     "a broker of an older release is reachable, which knows no work groups: 'hearsay status' "     \
     "names it; upgrade it first"
 
+/* The owner of the groups that this connection makes (core/groups_owner.h).  0: it is an
+ * administrator or the broker is open, and only GROUPS_MAX applies. */
+uint64_t server_group_owner(const struct conn *c);
 /* Makes, changes or ends a group: answer(ref) follows.  Errors as for server_publish(). */
 MUST_USE enum err server_define_group(struct conn *c, const struct group_made *made, uint64_t ref);
 

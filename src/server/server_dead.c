@@ -1,8 +1,22 @@
 /* Dead letters: what a work group has given up, with the reason, for people. */
 #include "core/filter.h"
 #include "core/types_expiry.h"
+#include "core/types_standing.h"
 #include "core/types_text.h"
 #include "server/server_groups.h"
+
+/* A dead letter neither expires nor is retained.  Anybody who may read a topic can cause one, and
+ * must not be able to store messages that retention never removes. */
+static void
+copy_headers(struct buf *to, struct str headers)
+{
+    while (headers.n > 0) {
+        struct str line = str_cut(headers, 0, str_index(headers, '\n') + 1);
+        if (!str_eq(line, STR(STANDING_HEADER)))
+            expiry_drop(to, line);
+        headers = str_cut(headers, line.n, headers.n);
+    }
+}
 
 enum err
 server_publish_dead(struct server *s, const struct group *g, const struct entry *e,
@@ -18,7 +32,7 @@ server_publish_dead(struct server *s, const struct group *g, const struct entry 
         buf_reset(&topic);
         buf_sayf(&topic, "$dead/%.*s", STR_ARG(group_name(g)));
     }
-    expiry_drop(&headers, e->headers);
+    copy_headers(&headers, e->headers);
     size_t own = headers.n;
     buf_sayf(&headers,
              "meta-dead-topic: %.*s\nmeta-dead-id: %s\nmeta-dead-reason: %s\n"

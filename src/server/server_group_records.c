@@ -1,5 +1,8 @@
 /* What is written of work groups: core/groups.h makes the records. */
+#include "base/hash.h"
+#include "core/groups_owner.h"
 #include "core/vector.h"
+#include "front/access.h"
 #include "server/server_readers.h"
 
 bool
@@ -18,6 +21,7 @@ void
 server_group_told(struct server *s, const struct record *r)
 {
     groups_told(server_groups(s), r, server_now(s));
+    groups_read_owner(server_groups(s), r);
     leftovers_told(&s->groups->leftovers, r);
     server_groups_wake(s);
 }
@@ -85,8 +89,31 @@ server_group_write_all(struct server *s, struct group *g)
             return; /* in the next turn, or when the disk works again */
 }
 
-enum err
-server_define_group(struct conn *c, const struct group_made *made, uint64_t ref)
+uint64_t
+server_group_owner(const struct conn *c)
+{
+    return conn_has_right(c, RIGHT_ADMIN) ? 0 : hash64(conn_user(c)) | 1;
+}
+
+static enum err
+write_owner(struct server *s, struct str group, uint64_t user)
+{
+    struct buf headers, body;
+    buf_init(&headers, 0);
+    buf_init(&body, 0);
+    groups_write_owner(server_groups(s), group, user, &headers, &body);
+    const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
+                                      .headers = buf_str(&headers),
+                                      .body    = buf_str(&body),
+                                      .keep    = true};
+    enum err                  e    = server_publish_own(s, &args);
+    buf_fini(&headers);
+    buf_fini(&body);
+    return e;
+}
+
+static enum err
+write_definition(struct conn *c, const struct group_made *made, uint64_t ref)
 {
     struct buf headers, body;
     buf_init(&headers, 0);
@@ -99,5 +126,24 @@ server_define_group(struct conn *c, const struct group_made *made, uint64_t ref)
     enum err                  e    = server_publish(c, &args, ref);
     buf_fini(&headers);
     buf_fini(&body);
+    return e;
+}
+
+/* The owner is written first, so that no crash leaves a group that counts for nobody. */
+enum err
+server_define_group(struct conn *c, const struct group_made *made, uint64_t ref)
+{
+    struct server *s      = c->server;
+    bool           is_new = !groups_find(server_groups(s), made->name);
+    uint64_t       user   = is_new ? server_group_owner(c) : 0;
+    enum err       e      = user != 0 ? write_owner(s, made->name, user) : ERR_OK;
+    if (e == ERR_BUSY)
+        server_wait_busy(c);
+    if (e == ERR_OK)
+        e = write_definition(c, made, ref);
+    if (e == ERR_OK && is_new)
+        groups_reserve(server_groups(s), made->name, user, server_now(s));
+    if (e == ERR_OK && made->ends && groups_owner(server_groups(s), made->name) != 0)
+        (void)write_owner(s, made->name, 0); /* if the record stays, it counts for nothing */
     return e;
 }

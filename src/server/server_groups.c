@@ -9,6 +9,7 @@
 #include "core/batch.h"
 #include "core/bully.h"
 #include "core/filter.h"
+#include "core/groups_owner.h"
 #include "core/journal.h"
 #include "core/types_expiry.h"
 #include "core/types_text.h"
@@ -87,6 +88,7 @@ recall(void *ctx, const struct record *r)
     if (str_eq(r->origin, broker_origin(own->server->broker)) && groups_writer(r->key) != 0)
         own->writer = groups_writer(r->key);
     groups_told(server_groups(own->server), r, server_now(own->server));
+    groups_read_owner(server_groups(own->server), r);
     if (groups_writer(r->key) != 0)
         leftovers_told(&own->server->groups->leftovers, r);
 }
