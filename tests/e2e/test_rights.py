@@ -1,0 +1,578 @@
+"""Broken if a way to read, write or list serves a caller who lacks the right for it, or refuses one
+who has it.
+
+Every HTTP route, MQTT packet and JSON request type has at least one @row here; tools/check-rights
+fails the build otherwise.  Each row is tried by the four CALLERS.
+
+A row is a generator.  Before its `yield` it opens its connection, or starts its poll or upload.  At
+the `yield`, the caller "removed" loses the right.  The row then goes on, and returns whether the
+caller got what it wanted.  If the broker ends the connection, the caller did not."""
+import itertools
+import json
+
+import pytest
+
+import cluster as harness
+from raw import Closed
+from rights import ADMIN_LOGIN, HttpClient, JsonClient, MqttClient, add_user, ask, start_closed
+
+# What a row needs.  LOGIN is any user; BROKER is something that no client may do.
+NOTHING, LOGIN, PUBLISH, SUBSCRIBE, MONITOR, ADMIN, BROKER = (
+    "nothing", "login", "publish", "subscribe", "monitor", "admin", "broker")
+CALLERS = ("allowed", "no login", "without the right", "removed")
+ROWS = []
+
+
+def row(name, needs, **arguments):
+    """Registers a function for an entry of a table; `arguments` are passed to it."""
+    def register(attempt):
+        label = " ".join([name, attempt.__name__, *(str(v) for v in arguments.values() if not isinstance(v, bytes))])
+        ROWS.append(pytest.param(needs, attempt, arguments, id=label))
+        return attempt
+    return register
+
+
+@pytest.fixture(scope="module")
+def broker(tmp_path_factory):
+    cluster = harness.Cluster(tmp_path_factory.mktemp("rights"))
+    yield start_closed(cluster)
+    problems = cluster.close()
+    assert not problems, "\n".join(problems)
+
+
+class Scene:
+    """The topics, group and user of one attempt.  The attempt is about `topic`.  Each user may also
+    use the topic `open`, whose message END tells a reader that nothing more is on its way."""
+    numbers = itertools.count()
+    END = "the-end"
+
+    def __init__(self, broker, needs, caller):
+        self.broker, self.needs, self.clients = broker, needs, []
+        self.name = f"scene{next(self.numbers)}"
+        self.topic, self.open, self.wide = (f"{self.name}/{level}" for level in ("hidden", "open", "#"))
+        self.message, self.group = f"{self.name}-message", f"{self.name}-group"
+        self.should_succeed = needs == NOTHING or (caller == "allowed" and needs != BROKER)
+        self.login = None
+        if caller != "no login":
+            self.login = add_user(broker, self.name, **self.rights(caller != "without the right"))
+        if caller == "without the right" and needs == LOGIN:
+            self.login = (self.name, "a wrong secret")
+
+    def rights(self, has_the_right):
+        """A user without the right has the others, as far as they do not include it."""
+        rights = {PUBLISH: [self.open, self.topic], SUBSCRIBE: [self.open, self.topic], "role": ""}
+        if self.needs in (PUBLISH, SUBSCRIBE) and not has_the_right:
+            rights |= {self.needs: [self.open], "role": MONITOR}
+        elif self.needs == ADMIN and not has_the_right:
+            rights["role"] = MONITOR
+        elif self.needs in (MONITOR, ADMIN, BROKER) and has_the_right:
+            rights["role"] = MONITOR if self.needs == MONITOR else ADMIN
+        return rights
+
+    def remove_the_right(self):
+        """Returns when the change has reached open connections, as one of them shows."""
+        with JsonClient(self.broker, self.login) as witness:
+            if self.needs in (NOTHING, LOGIN):
+                ask(self.broker, "DELETE", "/users/" + self.name)
+            else:
+                ask(self.broker, "POST", "/users/" + self.name, json.dumps(self.rights(False)))
+            witness.rest()
+
+    # -- the caller's connections
+
+    def keep(self, client):
+        self.clients.append(client)
+        return client
+
+    def http(self):
+        """The broker has already seen the login on this connection."""
+        client = self.keep(HttpClient(self.broker, self.login))
+        client.call("GET", "/latest/" + self.open)
+        return client
+
+    def json(self):
+        return self.keep(JsonClient(self.broker, self.login))
+
+    def mqtt(self, **options):
+        return self.keep(MqttClient(self.broker, self.login, self.name, **options))
+
+    # -- what the administrator does and sees
+
+    def fill(self, text):
+        """A path or filter, with the names of this scene."""
+        return text.format(**vars(self))
+
+    def publish(self, **headers):
+        ask(self.broker, "POST", "/topics/" + self.topic, self.message, **headers)
+        ask(self.broker, "POST", "/topics/" + self.open, self.END, **headers)
+
+    def is_revealed(self, answer):
+        return self.topic.encode() in answer or self.message.encode() in answer
+
+    def is_delivered(self, read):
+        """Calls `read` until it returns the message, or the END behind it."""
+        while not self.is_revealed(piece := read()):
+            if self.END.encode() in piece:
+                return False
+        return True
+
+    def is_stored(self):
+        """The publish of END is stored behind all that the broker has accepted before."""
+        ask(self.broker, "POST", "/topics/" + self.open, self.END)
+        wait = 10 if self.should_succeed else 0
+        return self.message.encode() in ask(self.broker, "GET", f"/topics/{self.topic}?cursor=earliest&wait={wait}").body
+
+    def make_group(self):
+        ask(self.broker, "POST", f"/groups/{self.group}?topic={self.topic}&start=earliest")
+
+    def shown_group(self):
+        groups = ask(self.broker, "GET", "/groups").json()["groups"]
+        return next((group for group in groups if group["group"] == self.group), None)
+
+    def lease_message(self):
+        """Returns its id."""
+        self.make_group()
+        ask(self.broker, "POST", "/topics/" + self.topic, self.message)
+        return ask(self.broker, "POST", f"/groups/{self.group}/take?wait=20").json()["messages"][0]["id"]
+
+    def has_user(self, name):
+        return name in [user["name"] for user in ask(self.broker, "GET", "/users").json()["users"]]
+
+
+# ---- HTTP: messages ----
+
+
+@row("HTTP GET /topics/{filter}", SUBSCRIBE, path="/topics/{topic}?cursor=earliest&wait=0")
+@row("HTTP GET /topics/{filter}", SUBSCRIBE, path="/topics/{name}/%23?cursor=earliest&wait=0")
+@row("HTTP GET /topics", SUBSCRIBE, path="/topics?filter={name}/%2B&cursor=earliest&wait=0")
+@row("HTTP GET /topics", SUBSCRIBE, path="/topics?prefix={name}/")
+@row("HTTP GET /latest/{topic}", SUBSCRIBE, path="/latest/{topic}")
+@row("HTTP GET /retained/{filter}", SUBSCRIBE, path="/retained/{topic}")
+@row("HTTP GET /retained/{filter}", SUBSCRIBE, path="/retained/{name}/%23")
+def read(scene, path):
+    scene.publish(Hearsay_Retain="1")
+    client = scene.http()
+    yield
+    return scene.is_revealed(client.call("GET", scene.fill(path))[1])
+
+
+@row("HTTP GET /latest/{topic}", SUBSCRIBE)
+def read_head(scene):
+    scene.publish()
+    client = scene.http()
+    yield
+    client.begin("HEAD", "/latest/" + scene.topic, Connection="close")
+    return b"\r\nHearsay-Id: " in client.rest()
+
+
+@row("HTTP GET /topics/{filter}", SUBSCRIBE)
+def running_poll(scene):
+    client = scene.http()
+    client.begin("GET", f"/topics/{scene.name}/%23?cursor=earliest&wait=20")
+    yield
+    scene.publish()
+    return scene.is_revealed(client.answer()[2])
+
+
+@row("HTTP GET /topics/{filter}", SUBSCRIBE, accept="text/event-stream")
+@row("HTTP GET /topics/{filter}", SUBSCRIBE, accept="application/x-ndjson")
+def running_stream(scene, accept):
+    client = scene.http()
+    client.begin("GET", f"/topics/{scene.name}/%23", Accept=accept)
+    if client.answer()[0] != 200:
+        return False
+    yield
+    scene.publish()
+    return scene.is_delivered(client.line)
+
+
+@row("HTTP POST /topics/{topic}", PUBLISH)
+@row("HTTP POST /topics/{topic}", PUBLISH, Hearsay_Retain="1")
+@row("HTTP POST /topics/{topic}", PUBLISH, Hearsay_Delay="1ms")
+def publish(scene, **headers):
+    client = scene.http()
+    yield
+    return client.call("POST", "/topics/" + scene.topic, scene.message, **headers)[0] in (201, 202)
+
+
+@row("HTTP POST /topics/{topic}", PUBLISH)
+def publish_with_late_body(scene):
+    client = scene.http()
+    request = client.encode("POST", "/topics/" + scene.topic, scene.message)
+    client.send(request[:-1])
+    yield
+    client.send(request[-1:])
+    return client.answer()[0] == 201
+
+
+@row("HTTP POST /topics", PUBLISH, is_running=False)
+@row("HTTP POST /topics", PUBLISH, is_running=True)
+def publish_lines(scene, is_running):
+    client = scene.http()
+    line = json.dumps({"topic": scene.topic, "body": scene.message}) + "\n"
+    request = client.encode("POST", "/topics", line, Content_Type="application/x-ndjson", Connection="close")
+    early = len(request) - len(line) if is_running else 0
+    client.send(request[:early])
+    yield
+    client.send(request[early:])
+    return b'"id"' in client.rest()
+
+
+# ---- HTTP: work groups ----
+
+
+@row("HTTP GET /groups", SUBSCRIBE, path="/groups")
+@row("HTTP GET /groups/{name}", SUBSCRIBE, path="/groups/{group}")
+def show_group(scene, path):
+    scene.make_group()
+    client = scene.http()
+    yield
+    return scene.is_revealed(client.call("GET", scene.fill(path))[1])
+
+
+@row("HTTP GET /groups/{name}", SUBSCRIBE)
+def hint_at_similar_group(scene):
+    scene.make_group()
+    client = scene.http()
+    yield
+    return scene.group.encode() in client.call("GET", "/groups/" + scene.group[:-1])[1]
+
+
+@row("HTTP POST /groups/{name}", SUBSCRIBE)
+def make_group(scene):
+    client = scene.http()
+    yield
+    client.call("POST", f"/groups/{scene.group}?topic={scene.topic}")
+    return scene.shown_group() is not None
+
+
+@row("HTTP POST /groups/{name}", SUBSCRIBE)
+def change_group(scene):
+    scene.make_group()
+    client = scene.http()
+    yield
+    client.call("POST", f"/groups/{scene.group}?attempts=7")
+    return scene.shown_group()["attempts"] == 7
+
+
+@row("HTTP POST /groups/{name}", SUBSCRIBE)
+def running_take(scene):
+    scene.make_group()
+    client = scene.http()
+    client.begin("POST", f"/groups/{scene.group}/take?wait=20")
+    yield
+    scene.publish()
+    return scene.is_revealed(client.answer()[2])
+
+
+@row("HTTP POST /groups/{name}", SUBSCRIBE, verb="done")
+@row("HTTP POST /groups/{name}", SUBSCRIBE, verb="fail")
+@row("HTTP POST /groups/{name}", SUBSCRIBE, verb="later")
+@row("HTTP POST /groups/{name}", SUBSCRIBE, verb="extend")
+def settle(scene, verb):
+    leased = scene.lease_message()
+    client = scene.http()
+    yield
+    return b'"settled":1' in client.call("POST", f"/groups/{scene.group}/{verb}?id={leased}")[1]
+
+
+@row("HTTP DELETE /groups/{name}", SUBSCRIBE)
+def remove_group(scene):
+    scene.make_group()
+    client = scene.http()
+    yield
+    client.call("DELETE", "/groups/" + scene.group)
+    return scene.shown_group() is None
+
+
+# ---- HTTP: operators, and calls that need no login ----
+
+
+@row("HTTP GET /cluster", MONITOR, path="/cluster", sign='"members"')
+@row("HTTP GET /sessions", MONITOR, path="/sessions", sign='"sessions"')
+@row("HTTP GET /metrics", MONITOR, path="/metrics", sign="hearsay_")
+@row("HTTP GET /users", ADMIN, path="/users", sign='"users"')
+@row("HTTP GET /healthz", NOTHING, path="/healthz", sign="ok")
+@row("HTTP GET /readyz", NOTHING, path="/readyz", sign="ready")
+@row("HTTP GET /", NOTHING, path="/", sign="<html")
+@row("HTTP GET /page/{file}", NOTHING, path="/page/icon.svg", sign="<svg")
+def show(scene, path, sign):
+    client = scene.http()
+    yield
+    status, body = client.call("GET", path, Accept="text/html")
+    assert status == 200 or sign.encode() not in body
+    return status == 200 and sign.encode() in body
+
+
+@row("HTTP DELETE /cluster/{member}", ADMIN)
+def forget_member(scene):
+    client = scene.http()
+    yield
+    return b"no such member" in client.call("DELETE", "/cluster/127.0.0.1:1")[1]
+
+
+@row("HTTP POST /users/{name}", ADMIN)
+def add_administrator(scene):
+    client = scene.http()
+    yield
+    client.call("POST", f"/users/{scene.name}-new", '{"add":true,"role":"admin"}')
+    return scene.has_user(scene.name + "-new")
+
+
+@row("HTTP DELETE /users/{name}", ADMIN)
+def remove_user(scene):
+    other, _ = add_user(scene.broker, scene.name + "-other")
+    client = scene.http()
+    yield
+    client.call("DELETE", "/users/" + other)
+    return not scene.has_user(other)
+
+
+@row("HTTP GET /peer", BROKER)
+def pose_as_broker(scene):
+    client = scene.http()
+    assert client.call("GET", "/peer")[0] == 426
+    yield
+    client.call("GET", "/peer", Connection="Upgrade", Upgrade="hearsay-peer/1")
+    return b"key" not in client.rest()  # the only frame is a refusal, with this reason
+
+
+# ---- MQTT ----
+
+KEEP_SESSION = b"\x11\0\0\0\x3c"  # Session Expiry Interval: 60 s
+ONE_AT_A_TIME = b"\x21\0\1"  # Receive Maximum: 1
+
+
+@row("MQTT CONNECT", LOGIN)
+def connect(scene):
+    client = scene.mqtt()
+    yield
+    client.connect().ping()
+    return True
+
+
+@row("MQTT CONNECT", SUBSCRIBE)
+def resume_session(scene):
+    first = scene.mqtt().connect(clean=False, properties=KEEP_SESSION)
+    assert first.subscribe(scene.wide, qos=1)
+    first.put(0xe0)
+    first.rest()
+    scene.publish()
+    yield
+    return scene.is_delivered(scene.mqtt().connect(clean=False).next_message)
+
+
+@row("MQTT CONNECT", PUBLISH, sends_disconnect=False)
+@row("MQTT DISCONNECT", PUBLISH, sends_disconnect=True)
+def leave_will(scene, sends_disconnect):
+    client = scene.mqtt().connect(will=(scene.topic, scene.message))
+    yield
+    if sends_disconnect:
+        client.put(0xe0, b"\x04")  # with the will
+        client.rest()
+    client.close()
+    return scene.is_stored()
+
+
+@row("MQTT PUBLISH", PUBLISH, qos=0)
+@row("MQTT PUBLISH", PUBLISH, qos=1, retain=True)
+@row("MQTT PUBLISH", PUBLISH, qos=1, version=4)
+@row("MQTT PUBREL", PUBLISH, qos=2)
+@row("HTTP GET /mqtt", PUBLISH, qos=1, path="/mqtt")
+def publish_packet(scene, qos, retain=False, **options):
+    client = scene.mqtt(**options).connect()
+    yield
+    client.publish(scene.topic, scene.message, qos, retain)
+    if qos > 0:
+        assert client.get()[0] == (0x40 if qos == 1 else 0x50)
+    if qos == 2:
+        client.put(0x62, b"\0\2")
+        assert client.get()[0] == 0x70
+    client.ping()
+    return scene.is_stored()
+
+
+@row("MQTT SUBSCRIBE", SUBSCRIBE, topic_filter="{topic}")
+@row("MQTT SUBSCRIBE", SUBSCRIBE, topic_filter="{wide}")
+@row("MQTT SUBSCRIBE", SUBSCRIBE, topic_filter="{wide}", version=4)
+@row("MQTT SUBSCRIBE", SUBSCRIBE, topic_filter="$share/{name}/{topic}")
+@row("HTTP GET /mqtt", SUBSCRIBE, topic_filter="{wide}", path="/mqtt")
+@row("HTTP GET /", SUBSCRIBE, topic_filter="{wide}", path="/")
+def running_subscription(scene, topic_filter, **options):
+    client = scene.mqtt(**options).connect()
+    if not client.subscribe(scene.fill(topic_filter)):
+        return False
+    yield
+    scene.publish()
+    return scene.is_delivered(client.next_message)
+
+
+@row("MQTT SUBSCRIBE", SUBSCRIBE, topic_filter="{wide}", Hearsay_Retain="1")
+@row("MQTT SUBSCRIBE", SUBSCRIBE, topic_filter="$from/earliest/{wide}")
+def subscribe_to_older_messages(scene, topic_filter, **headers):
+    scene.publish(**headers)
+    client = scene.mqtt(version=4).connect()
+    yield
+    return client.subscribe(scene.fill(topic_filter)) and scene.is_delivered(client.next_message)
+
+
+@row("MQTT SUBSCRIBE", SUBSCRIBE)
+def work_for_group(scene):
+    scene.make_group()
+    client = scene.mqtt().connect()
+    if not client.subscribe(f"$share/{scene.group}/{scene.topic}", qos=1):
+        return False
+    yield
+    scene.publish()
+    return scene.is_delivered(client.next_message)
+
+
+@row("MQTT SUBSCRIBE", MONITOR)
+def subscribe_to_statistics(scene):
+    client = scene.mqtt().connect()
+    yield
+    return client.subscribe("$SYS/broker/version") and b"$SYS/broker/version" in client.next_message()
+
+
+@row("MQTT PUBACK", SUBSCRIBE, qos=1)
+@row("MQTT PUBREC", SUBSCRIBE, qos=2)
+@row("MQTT PUBCOMP", SUBSCRIBE, qos=2, sends_pubrec_early=True)
+def acknowledge_to_get_more(scene, qos, sends_pubrec_early=False):
+    """The message waits in the broker until the client has acknowledged the one before it."""
+    client = scene.mqtt().connect(properties=ONE_AT_A_TIME)
+    assert client.subscribe(scene.wide, qos)
+    scene.keep(MqttClient(scene.broker, ADMIN_LOGIN, "").connect()).publish(scene.open, "first", qos)
+    first = client.get()
+    assert first[0] == 0x30 | qos << 1
+    scene.publish()
+    if sends_pubrec_early:
+        client.acknowledge(*first)
+    yield
+    if not sends_pubrec_early:
+        client.acknowledge(*first)
+    return scene.is_delivered(client.next_message)
+
+
+@row("MQTT UNSUBSCRIBE", LOGIN, first=0xa2, body=b"\0\1\0\0\1a", answer=0xb0)
+@row("MQTT PINGREQ", LOGIN, first=0xc0, body=b"", answer=0xd0)
+@row("MQTT CONNACK", BROKER, first=0x20, body=b"\0\0\0")
+@row("MQTT SUBACK", BROKER, first=0x90, body=b"\0\1\0\0")
+@row("MQTT UNSUBACK", BROKER, first=0xb0, body=b"\0\1\0\0")
+@row("MQTT PINGRESP", BROKER, first=0xd0, body=b"")
+@row("MQTT AUTH", BROKER, first=0xf0, body=b"")
+def send_packet(scene, first, body, answer=0xd0):
+    """A caller without a login sends no CONNECT.  PINGREQ shows whether the connection goes on."""
+    client = scene.mqtt()
+    if scene.login:
+        client.connect().ping()
+    yield
+    client.put(first, body)
+    client.put(0xc0)
+    return client.get()[0] == answer
+
+
+# ---- JSON sockets ----
+
+
+@row("JSON login", LOGIN)
+def log_in(scene):
+    client = scene.keep(JsonClient(scene.broker, None))
+    yield
+    user, password = scene.login or ("anonymous", "")
+    client.call(type="login", user=user, password=password)
+    return client.call(type="subscribe", topic=scene.open, ack=True)["type"] == "subscribed"
+
+
+@row("JSON publish", PUBLISH)
+@row("JSON publish", PUBLISH, retain=True)
+def publish_object(scene, **members):
+    client = scene.json()
+    yield
+    return client.call(type="publish", topic=scene.topic, message=scene.message, ack=True, **members)["type"] == "ack"
+
+
+@row("JSON subscribe", SUBSCRIBE, topic_filter="{topic}")
+@row("JSON subscribe", SUBSCRIBE, topic_filter="{wide}")
+def running_json_subscription(scene, topic_filter):
+    client = scene.json()
+    if client.call(type="subscribe", topic=scene.fill(topic_filter), ack=True)["type"] != "subscribed":
+        return False
+    yield
+    scene.publish()
+    return scene.is_delivered(client.line)
+
+
+@row("JSON subscribe", SUBSCRIBE)
+def read_history(scene):
+    scene.publish()
+    client = scene.json()
+    yield
+    answer = client.call(type="subscribe", topic=scene.wide, cursor="earliest", ack=True)
+    return answer["type"] == "subscribed" and scene.is_delivered(client.line)
+
+
+@row("JSON group", SUBSCRIBE)
+def make_group_by_json(scene):
+    client = scene.json()
+    yield
+    client.call(type="group", group=scene.group, topic=scene.topic)
+    return scene.shown_group() is not None
+
+
+@row("JSON group", SUBSCRIBE)
+def show_group_by_json(scene):
+    scene.make_group()
+    client = scene.json()
+    yield
+    client.begin(type="group", group=scene.group)
+    return scene.is_revealed(client.line())
+
+
+@row("JSON take", SUBSCRIBE)
+def running_json_take(scene):
+    scene.make_group()
+    client = scene.json()
+    client.begin(type="take", group=scene.group, wait=20)
+    yield
+    scene.publish()
+    return scene.is_revealed(client.line())
+
+
+@row("JSON done", SUBSCRIBE, verb="done")
+@row("JSON fail", SUBSCRIBE, verb="fail")
+@row("JSON later", SUBSCRIBE, verb="later")
+@row("JSON extend", SUBSCRIBE, verb="extend")
+def settle_by_json(scene, verb):
+    leased = scene.lease_message()
+    client = scene.json()
+    yield
+    return client.call(type=verb, group=scene.group, id=leased).get("settled") == 1
+
+
+# ---- the tests ----
+
+
+@pytest.mark.parametrize("caller", CALLERS)
+@pytest.mark.parametrize("needs, attempt, arguments", ROWS)
+def test_only_a_caller_with_the_right_succeeds(broker, needs, attempt, arguments, caller):
+    # Broken if this way ignores a missing or removed right, or does not work with the right.
+    scene = Scene(broker, needs, caller)
+    steps, has_begun = attempt(scene, **arguments), False
+    try:
+        next(steps)
+        has_begun = True
+        if caller == "removed":
+            scene.remove_the_right()
+        next(steps)
+        pytest.fail("a row must yield only once")
+    except StopIteration as end:
+        succeeded = end.value
+    except Closed:
+        succeeded = False
+    finally:
+        for client in scene.clients:
+            client.close()
+    assert has_begun or caller in ("no login", "without the right"), "it failed while it had the right"
+    assert succeeded is scene.should_succeed
+    if needs == PUBLISH:  # an answer may be lost, or say something else than the broker did
+        assert scene.is_stored() is scene.should_succeed
