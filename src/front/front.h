@@ -95,6 +95,8 @@ struct front {
     void (*options)(struct conn *c);
     /* Its user was changed or removed: what it may have begun ends.  May be NULL. */
     void (*ousted)(struct conn *c);
+    /* Is a request of a user still unanswered?  See front/stranger.h.  May be NULL. */
+    bool (*owes_answer)(const struct conn *c);
     /* Instead of answer(), for a conn that is closing.  May be NULL. */
     void (*missed)(struct conn *c, uint64_t ref, const struct outcome *o);
     /* The conn is gone, and its subscriptions are still there to be asked.  May be NULL. */

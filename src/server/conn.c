@@ -64,6 +64,7 @@ unmake(struct conn *c)
 {
     struct server *s = c->server;
     loop_timer_stop(s->loop, &c->deadline);
+    loop_timer_stop(s->loop, &c->login_deadline);
     list_remove(&c->again);
     list_remove(&c->busy);
     list_remove(&c->recheck);
@@ -186,6 +187,8 @@ settle(struct conn *c, enum err e)
     bool is_full = pending(c) > CONN_OUTPUT_BYTES && c->front != &front_peer;
     conn_count_unsent(c);
     input_count(c, c->front->kept ? c->front->kept(c) : 0);
+    if (c->user) /* an open broker has no strangers */
+        conn_watch_login(c);
     if (e != ERR_OK)
         conn_finish(c);
     else if (is_full && !(c->brakes & BRAKE_OUTPUT)) {

@@ -62,11 +62,14 @@ struct conn {
     struct loop_timer   deadline;
     uint64_t            serial; /* of its last publish that is stored; 0: none */
     struct kept_answers kept;
-    struct user        *user;       /* with a reference; NULL: nobody, who may do everything */
-    struct filters     *may[2];     /* enum user_list; see server/users.h */
-    uint64_t            login_hash; /* by which it became that user; 0: none */
-    struct list         login_wait; /* in access.waits */
-    struct mono         login_at;   /* not before */
+    struct user        *user;           /* with a reference; NULL: nobody, who may do everything */
+    struct filters     *may[2];         /* enum user_list; see server/users.h */
+    uint64_t            login_hash;     /* by which it became that user; 0: none */
+    struct list         login_wait;     /* in access.waits */
+    struct mono         login_at;       /* not before */
+    struct loop_timer   login_deadline; /* runs while conn_needs_login() */
+    bool                is_logging_in;  /* the front has a login whose check is not finished */
+    bool                is_login_overdue;
 };
 
 /* For listener_config. */
@@ -81,6 +84,8 @@ void conn_brake(struct conn *c, enum conn_brake brake, bool on);
 void server_wait_busy(struct conn *c);
 /* Call the front with kept bytes. */
 void conn_resume_front(struct conn *c);
+/* Starts or stops the time limit for a login (front/stranger.h), after a front has taken input. */
+void conn_watch_login(struct conn *c);
 /* Long answers that wait to be read are held against UNSENT_BYTES_MAX; parcels are not. */
 void conn_count_unsent(struct conn *c);
 /* Output left or may have left: is there room for what stalled? */

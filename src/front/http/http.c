@@ -4,12 +4,13 @@
 #include "base/mem.h"
 #include "codec/cursor.h"
 #include "core/vector.h"
-#include "front/http/hosts.h"
 #include "front/http/http_ahead.h"
 #include "front/http/http_groups.h"
 #include "front/http/http_poll.h"
+#include "front/http/http_refusal.h"
 #include "front/access.h"
 #include "front/render.h"
+#include "front/stranger.h"
 
 #include <string.h>
 
@@ -47,42 +48,6 @@ park(struct conn *c, struct http_conn *h)
 
 /* ---- one request ---- */
 
-/* Links have a key of their own, and health checks know no certificate; "/" is one, unless it
- * becomes MQTT.  Neither does `hearsay user --data`, whose login does not leave this machine. */
-static bool
-may_be_plain(const struct conn *c, const struct http_request *r)
-{
-    struct str path = r->path;
-    return !conn_lacks_tls(c) || str_eq(path, STR("/peer")) || str_eq(path, STR("/healthz")) ||
-           ((str_eq(path, STR("/readyz")) || (str_eq(path, STR("/")) && !http_wants_page(r))) &&
-            !http_asks_upgrade(r, STR("websocket"))) ||
-           (conn_is_local(c) && (str_eq(path, STR("/users")) || str_starts(path, STR("/users/"))));
-}
-
-/* May it be served?  Sets as->origin; if not, *problem, whose text may lie in `why`.  Brokers may
- * reach each other by any name. */
-static bool
-judge(struct conn *c, const struct http_request *r, struct http_reply_as *as,
-      struct http_problem *problem, char why[HTTP_WHY_BYTES])
-{
-    struct server             *s       = conn_server(c);
-    const struct server_facts *facts   = server_facts(s);
-    const char                *foreign = NULL;
-    struct str                 origin;
-    if (!may_be_plain(c, r)) {
-        *problem = (struct http_problem){400, "tls_required",
-                                         "this broker refuses clients without TLS: write https://"};
-        return false;
-    }
-    if (http_header_find(&r->headers, STR("Origin"), &origin))
-        foreign = http_origin_problem(facts, origin, &as->origin);
-    if (!foreign || hosts_are_asked(facts->host, facts->allowed_hosts, r->host, origin) ||
-        http_is_member_page(c, origin, &as->origin))
-        return str_eq(r->path, STR("/peer")) || http_takes_host(s, r->host, problem, why);
-    *problem = (struct http_problem){403, "foreign_origin", foreign};
-    return false;
-}
-
 /* A request that has to wait is tried again, and is the same one. */
 static uint32_t
 request_number(struct conn *c, struct http_conn *h, const struct http_request *r)
@@ -102,7 +67,7 @@ dispatch(struct conn *c, struct http_conn *h, struct http_ask *ask)
     const struct http_route *to = http_route_find(ask->request, &ask->param);
     struct http_problem      problem;
     char                     why[HTTP_WHY_BYTES];
-    bool                     fine = judge(c, ask->request, &ask->as, &problem, why);
+    bool                     fine = http_judge(c, ask->request, &ask->as, &problem, why);
     uint64_t                 due  = h->due_next - h->due_first;
 
     if (due > 0 && (!to || to->solo))
@@ -123,6 +88,8 @@ dispatch(struct conn *c, struct http_conn *h, struct http_ask *ask)
             h->refusal = problem;
         return ERR_BUSY;
     }
+    if (http_is_health_check_of_stranger(c, ask))
+        ask->as.keep_alive = false;
     h->refusal = (struct http_problem){0};
     h->as      = ask->as;
     h->busy    = true;
@@ -189,7 +156,7 @@ answer_as(struct conn *c, struct http_conn *h, const struct http_request *r)
                                .request       = request_number(c, h, r)};
     struct http_problem  problem;
     char                 why[HTTP_WHY_BYTES];
-    (void)judge(c, r, &as, &problem, why);
+    (void)http_judge(c, r, &as, &problem, why);
     return as;
 }
 
@@ -202,75 +169,59 @@ say_lost(struct conn *c, struct http_conn *h)
     http_reply_problem_with(c, h, &h->problem, NULL);
 }
 
-/* Who has no login sends no body of megabytes: it is refused by its head. */
-static struct http_problem
-stranger_problem(struct conn *c, const struct http_request *r)
-{
-    struct http_problem      problem = {0};
-    struct str               param;
-    const struct http_route *to = http_route_find(r, &param);
-    enum err                 e  = to ? http_admit(c, r, to->needs, &problem) : ERR_OK;
-    if (e == ERR_OK && to && to->needs != HTTP_NEEDS_NOTHING && conn_is_stranger(c))
-        return http_denied(c, to->needs);
-    return problem;
-}
-
-/* A client that waits for a 100 is told at once what its head alone decides, and keeps its body to
- * itself (RFC 9110 10.1.1).  True: it was refused, and the connection ends. */
-static bool
-refuse_by_head(struct conn *c, struct http_conn *h, const struct http_request *r)
-{
-    struct http_ask     ask     = {.request = r, .as = h->lost_as};
-    struct http_problem problem = {0};
-    char                why[HTTP_WHY_BYTES];
-    ask.as.keep_alive             = false;
-    const struct http_route *to   = http_route_find(r, &ask.param);
-    bool                     fine = judge(c, r, &ask.as, &problem, why);
-
-    if (fine && to) {
-        problem = stranger_problem(c, r);
-        if (problem.status == 0 && to->handler == http_publish)
-            problem = http_publish_refusal(c, h, &ask);
-        fine = problem.status == 0;
-    }
-    if (fine && to)
-        return false;
-    h->as   = ask.as;
-    h->busy = true;
-    if (fine)
-        http_route_none(c, h, &ask);
-    else
-        http_reply_problem_with(c, h, &problem, NULL);
-    return true;
-}
-
 /* No 100 may stand among the answers of earlier requests: it comes behind them. */
 static void
 say_continue(struct conn *c, struct http_conn *h, const struct http_request *r)
 {
     h->owes_continue = h->due_next > h->due_first;
-    if (!h->owes_continue && !refuse_by_head(c, h, r))
+    if (!h->owes_continue && !http_refuse_by_head(c, h, r))
         conn_write(c, HTTP_CONTINUE);
 }
 
-/* A head is whole and its body is not: both are kept until it is. */
 static void
+decode_kept(const struct http_conn *h, struct http_request *r)
+{
+    struct http_problem problem;
+    size_t              seen = 0, used;
+    CHECK(http_request_decode(buf_str(&h->head), &seen, r, &used, &problem) == ERR_OK);
+}
+
+/* A wrong path or origin is the more useful reason, if the request has one. */
+static void
+refuse_body_of_stranger(struct conn *c, struct http_conn *h)
+{
+    static const struct http_problem problem = {
+        413, "body_too_large", "log in first: until then, the body of a request may have 8 KiB"};
+    struct http_request r;
+    decode_kept(h, &r);
+    if (h->due_next > h->due_first || !http_refuse_by_head(c, h, &r))
+        lose(h, &problem, &h->lost_as);
+}
+
+/* A head is whole and its body is not: both are kept until it is.  BUSY: the login has to wait, and
+ * the head stays in the input, so that no body is read before the login is known to be right. */
+static enum err
 begin_body(struct conn *c, struct http_conn *h, const struct http_request *r, struct str head)
 {
+    struct http_problem problem;
+    enum err            e = http_admit_body(c, r, &problem);
+    if (e == ERR_BUSY)
+        return e;
     buf_reset(&h->head);
     buf_reset(&h->body);
     render(&h->head, head);
     h->lost_as = answer_as(c, h, r);
     h->stage   = HTTP_BODY;
     http_set_timer(c, h, HTTP_TIMER_BODY, mono_after(server_now(conn_server(c)), HTTP_BODY_MS));
-    h->owes_continue = false;
-    if (r->expect_continue) {
-        say_continue(c, h, r);
-        return;
-    }
-    const struct http_problem problem = stranger_problem(c, r);
-    if (problem.status != 0)
+    h->owes_continue       = false;
+    h->is_body_of_stranger = conn_is_stranger(c);
+    if (e != ERR_OK)
         lose(h, &problem, &h->lost_as);
+    else if (h->is_body_of_stranger && r->content_length > LOGIN_BYTES_MAX)
+        refuse_body_of_stranger(c, h);
+    else if (r->expect_continue)
+        say_continue(c, h, r);
+    return ERR_OK;
 }
 
 /* The codec was told the limit, and has refused the body for it or for its chunks. */
@@ -303,17 +254,13 @@ take_body(struct conn *c, struct http_conn *h, struct str in, size_t *taken)
             lose_body(c, h, &problem, &h->lost_as);
         if (e != ERR_OK)
             return false;
+        if (h->is_body_of_stranger && h->body.n > LOGIN_BYTES_MAX) {
+            refuse_body_of_stranger(c, h);
+            return false;
+        }
         if (piece.n == 0)
             return true;
     }
-}
-
-static void
-decode_kept(const struct http_conn *h, struct http_request *r)
-{
-    struct http_problem problem;
-    size_t              seen = 0, used;
-    CHECK(http_request_decode(buf_str(&h->head), &seen, r, &used, &problem) == ERR_OK);
 }
 
 /* The request that was kept in pieces is whole. */
@@ -355,7 +302,7 @@ begin_lines(struct conn *c, struct http_conn *h, const struct http_request *r)
                                .request       = request_number(c, h, r)};
     if (h->due_next > h->due_first)
         return ERR_BUSY;
-    bool     fine = judge(c, r, &as, &problem, why);
+    bool     fine = http_judge(c, r, &as, &problem, why);
     enum err e    = fine ? http_admit(c, r, HTTP_NEEDS_PUBLISH, &problem) : ERR_INVALID;
     if (e == ERR_BUSY) {
         h->counted = true;
@@ -457,9 +404,9 @@ take_head(struct conn *c, struct http_conn *h, struct str in, size_t *taken)
     bool whole = h->framing.framing == FRAMING_NONE ||
                  (h->framing.framing == FRAMING_LENGTH && in.n - used >= r.content_length);
     if (!whole) {
-        begin_body(c, h, &r, str_cut(in, 0, used));
-        *taken += used;
-        return ERR_OK;
+        e = begin_body(c, h, &r, str_cut(in, 0, used));
+        *taken += e == ERR_OK ? used : 0;
+        return e;
     }
     if (h->framing.framing == FRAMING_LENGTH) {
         body      = str_cut(in, used, used + (size_t)r.content_length);
@@ -614,15 +561,27 @@ front_answer(struct conn *c, uint64_t ref, const struct outcome *o)
         http_publish_answer(c, h, ref, o);
 }
 
-/* Each request says anew who asks; only a read or an upload goes on for long. */
+/* Each request has its own login, so only the running one has to end.  A request that is about to
+ * be answered keeps its rights, and its answer ends the connection. */
 static void
 front_ousted(struct conn *c)
 {
     struct http_conn *h = conn_state(c);
     if ((h->group && !conn_has_ended(c)) || (h->poll && h->poll->kind == HTTP_POLL_ONCE))
         http_poll_deadline(c, h);
-    else if (h->group || h->poll || h->lines)
+    else if (h->group || h->poll || h->lines || h->topics)
         conn_finish(c);
+    if (h->busy)
+        h->as.keep_alive = false;
+    else
+        conn_log_out(c);
+}
+
+static bool
+front_owes_answer(const struct conn *c)
+{
+    const struct http_conn *h = conn_state(c);
+    return h->due_next > h->due_first;
 }
 
 static void
@@ -776,22 +735,23 @@ front_close(struct conn *c)
 }
 
 const struct front front_http = {
-    .name     = "http",
-    .open     = front_open,
-    .bytes    = front_bytes,
-    .parser   = http_parser,
-    .kept     = front_kept,
-    .end      = front_end,
-    .resume   = front_resume,
-    .answer   = front_answer,
-    .awaited  = front_awaited,
-    .ready    = front_ready,
-    .doubted  = front_doubted,
-    .deadline = front_deadline,
-    .topics   = front_topics,
-    .latest   = front_latest,
-    .standing = front_standing,
-    .options  = front_options,
-    .ousted   = front_ousted,
-    .close    = front_close,
+    .name        = "http",
+    .open        = front_open,
+    .bytes       = front_bytes,
+    .parser      = http_parser,
+    .kept        = front_kept,
+    .end         = front_end,
+    .resume      = front_resume,
+    .answer      = front_answer,
+    .awaited     = front_awaited,
+    .ready       = front_ready,
+    .doubted     = front_doubted,
+    .deadline    = front_deadline,
+    .topics      = front_topics,
+    .latest      = front_latest,
+    .standing    = front_standing,
+    .options     = front_options,
+    .ousted      = front_ousted,
+    .owes_answer = front_owes_answer,
+    .close       = front_close,
 };

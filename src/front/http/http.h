@@ -81,8 +81,9 @@ struct http_conn {
     bool                 lost;       /* the framing is lost: `problem`, then the end */
     bool                 last;       /* the client said that nothing follows (RFC 9112 9.6) */
     struct http_problem  problem;
-    struct http_reply_as as, lost_as;   /* of the solo call; of what is lost, or would be */
-    bool                 owes_continue; /* BODY: a 100, once all before is answered */
+    struct http_reply_as as, lost_as;         /* of the solo call; of what is lost, or would be */
+    bool                 owes_continue;       /* BODY: a 100, once all before is answered */
+    bool                 is_body_of_stranger; /* BODY: it may have only LOGIN_BYTES_MAX */
     enum http_timer      timer;
     uint64_t             granted_ms; /* HEAD, BODY: besides their time, for what came of it */
     enum http_after      after;

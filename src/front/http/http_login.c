@@ -7,6 +7,7 @@
 #include "front/access.h"
 #include "front/http/http.h"
 #include "front/http/http_feature.h"
+#include "front/stranger.h"
 
 #include <string.h>
 
@@ -53,7 +54,16 @@ read_header(struct str value, uint8_t room[LOGIN_TEXT_MAX], struct login *l)
     return is_scheme(value, STR("Bearer"), &rest) && rest.n > 0 && rest.n <= LOGIN_TEXT_MAX;
 }
 
-/* As conn_login(); INVALID: it cannot be read. */
+static bool
+read_token(struct str value, uint8_t room[LOGIN_TEXT_MAX], struct login *l)
+{
+    return value.n <= LOGIN_TEXT_MAX && http_url_decode(value, room, &l->secret) == ERR_OK;
+}
+
+/* As conn_login().  INVALID: the broker is closed, and the login cannot be read.
+ *
+ * An open broker serves such a request as one without a login: gateways and client libraries send
+ * credentials that are meant for somebody else, such as Negotiate or AWS4-HMAC-SHA256. */
 static enum err
 log_in(struct conn *c, const struct http_request *r)
 {
@@ -63,14 +73,13 @@ log_in(struct conn *c, const struct http_request *r)
     bool         is_there  = in_header || http_query_find(r->query, STR("access_token"), &l.said);
     if (is_there && conn_has_said(c, l.said))
         return ERR_OK;
-    if (in_header && !read_header(l.said, room, &l))
-        return ERR_INVALID;
-    if (is_there && !in_header &&
-        (l.said.n > LOGIN_TEXT_MAX || http_url_decode(l.said, room, &l.secret) != ERR_OK))
-        return ERR_INVALID;
+    bool is_readable =
+        !is_there || (in_header ? read_header(l.said, room, &l) : read_token(l.said, room, &l));
+    if (!is_readable)
+        l = (struct login){0};
     enum err e = conn_login(c, &l);
     explicit_bzero(room, sizeof room);
-    return e;
+    return e == ERR_OK && !is_readable && !server_is_open(conn_server(c)) ? ERR_INVALID : e;
 }
 
 struct http_problem
@@ -120,8 +129,7 @@ http_admit(struct conn *c, const struct http_request *r, enum http_need need,
         *problem = (struct http_problem){503, "not_ready", ACCESS_NEWCOMER_TEXT};
     if (e != ERR_OK)
         return e;
-    if ((conn_is_stranger(c) && conn_is_anonymous(c)) ||
-        (need == HTTP_NEEDS_MONITOR && !conn_has_right(c, RIGHT_MONITOR)) ||
+    if (conn_needs_login(c) || (need == HTTP_NEEDS_MONITOR && !conn_has_right(c, RIGHT_MONITOR)) ||
         (need == HTTP_NEEDS_ADMIN && !conn_has_right(c, RIGHT_ADMIN))) {
         *problem = http_denied(c, need);
         return ERR_DENIED;

@@ -1,0 +1,93 @@
+#include "front/http/http_refusal.h"
+
+#include "front/access.h"
+#include "front/http/hosts.h"
+#include "front/stranger.h"
+
+/* Links have a key of their own, and health checks know no certificate; "/" is one, unless it
+ * becomes MQTT.  Neither does `hearsay user --data`, whose login does not leave this machine. */
+static bool
+may_be_plain(const struct conn *c, const struct http_request *r)
+{
+    struct str path = r->path;
+    return !conn_lacks_tls(c) || str_eq(path, STR("/peer")) || str_eq(path, STR("/healthz")) ||
+           ((str_eq(path, STR("/readyz")) || (str_eq(path, STR("/")) && !http_wants_page(r))) &&
+            !http_asks_upgrade(r, STR("websocket"))) ||
+           (conn_is_local(c) && (str_eq(path, STR("/users")) || str_starts(path, STR("/users/"))));
+}
+
+/* Brokers may reach each other by any name. */
+bool
+http_judge(struct conn *c, const struct http_request *r, struct http_reply_as *as,
+           struct http_problem *problem, char why[HTTP_WHY_BYTES])
+{
+    struct server             *s       = conn_server(c);
+    const struct server_facts *facts   = server_facts(s);
+    const char                *foreign = NULL;
+    struct str                 origin;
+    if (!may_be_plain(c, r)) {
+        *problem = (struct http_problem){400, "tls_required",
+                                         "this broker refuses clients without TLS: write https://"};
+        return false;
+    }
+    if (http_header_find(&r->headers, STR("Origin"), &origin))
+        foreign = http_origin_problem(facts, origin, &as->origin);
+    if (!foreign || hosts_are_asked(facts->host, facts->allowed_hosts, r->host, origin) ||
+        http_is_member_page(c, origin, &as->origin))
+        return str_eq(r->path, STR("/peer")) || http_takes_host(s, r->host, problem, why);
+    *problem = (struct http_problem){403, "foreign_origin", foreign};
+    return false;
+}
+
+enum err
+http_admit_body(struct conn *c, const struct http_request *r, struct http_problem *problem)
+{
+    struct http_reply_as     as = {0};
+    struct str               param;
+    char                     why[HTTP_WHY_BYTES];
+    const struct http_route *to = http_route_find(r, &param);
+    if (!to || !http_judge(c, r, &as, problem, why))
+        return ERR_OK; /* it is refused later, without a look at its login */
+    enum err e = http_admit(c, r, to->needs, problem);
+    if (e != ERR_OK || to->needs == HTTP_NEEDS_NOTHING || !conn_is_stranger(c))
+        return e;
+    *problem = http_denied(c, to->needs);
+    return ERR_DENIED;
+}
+
+bool
+http_refuse_by_head(struct conn *c, struct http_conn *h, const struct http_request *r)
+{
+    struct http_ask     ask     = {.request = r, .as = h->lost_as};
+    struct http_problem problem = {0};
+    char                why[HTTP_WHY_BYTES];
+    ask.as.keep_alive             = false;
+    const struct http_route *to   = http_route_find(r, &ask.param);
+    bool                     fine = http_judge(c, r, &ask.as, &problem, why);
+
+    if (fine && to && to->handler == http_publish) {
+        problem = http_publish_refusal(c, h, &ask);
+        fine    = problem.status == 0;
+    }
+    if (fine && to)
+        return false;
+    h->as   = ask.as;
+    h->busy = true;
+    if (fine)
+        http_route_none(c, h, &ask);
+    else
+        http_reply_problem_with(c, h, &problem, NULL);
+    return true;
+}
+
+/* A load balancer that kept its connection would lose it at the time limit for logins.  With a
+ * check every 5 or 10 s, that would happen just as it sends one, and the broker would seem to be
+ * down.  "Connection: close" makes it use a new connection for each check. */
+bool
+http_is_health_check_of_stranger(const struct conn *c, const struct http_ask *ask)
+{
+    struct str path = ask->request->path;
+    return conn_needs_login(c) && ask->rest.n == 0 &&
+           (str_eq(path, STR("/healthz")) || str_eq(path, STR("/readyz")) ||
+            (str_eq(path, STR("/")) && !http_wants_page(ask->request)));
+}
