@@ -71,8 +71,8 @@ wrong_value(enum option_kind kind, const char *text)
         return size_of(text, &number) ? NULL : "a size such as 100, 64K or 1.5MB";
     case OPTION_TIME:
         return options_time(text, &ms) ? NULL : "a time such as 500ms, 5s, 10m or 1h30m";
-    case OPTION_FLAG:
-        return text_to_flag(str_of(text), &flag) ? NULL : "yes or no";
+    case OPTION_FLAG: /* --json=$UNSET means no */
+        return text[0] == '\0' || text_to_flag(str_of(text), &flag) ? NULL : "yes or no";
     }
     return NULL;
 }

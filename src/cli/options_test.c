@@ -71,6 +71,8 @@ refuses_wrong_words(void **state)
     assert_int_equal(PARSE(&o, "--topic", ""), EXIT_USAGE);
     assert_int_equal(PARSE(&o, "--timeout", "5 parsecs"), EXIT_USAGE);
     assert_int_equal(PARSE(&o, "--json=perhaps"), EXIT_USAGE);
+    assert_int_equal(PARSE(&o, "--json="), -1);
+    assert_false(options_flag(&o, "json"));
     assert_int_equal(PARSE(&o, "-x", "a"), EXIT_USAGE);
     assert_int_equal(PARSE(&o, "a", "b", "c"), EXIT_USAGE);
     assert_int_equal(PARSE(&o, "a", "b", "--timeout", "30", "days"), EXIT_USAGE);
