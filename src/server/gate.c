@@ -159,7 +159,7 @@ listens_beyond_loopback(const struct server *s)
     for (uint32_t i = 0; i < s->listener_count; i++) {
         struct endpoint at;
         listener_at(s->listener[i], &at);
-        if (!endpoint_is_loopback(&at))
+        if (at.family != 0 && !endpoint_is_loopback(&at)) /* 0: the local socket */
             return true;
     }
     return false;
