@@ -345,7 +345,8 @@ def test_compressed_lines(broker):
     status, _, text = request(broker, "POST", "/topics/t", b"\x1f\x8b\n\0\n", lines + [("Content-Encoding", "gzip")])
     assert (status, json.loads(text)["code"]) == (415, "unsupported_type")
     assert request(broker, "GET", "/latest/t")[0] == 404
-    assert request(broker, "POST", "/topics/t", b"x\n", lines + [("Content-Encoding", "identity")])[0] == 200
+    for plain in ("identity", "UTF-8", "utf8"):
+        assert request(broker, "POST", "/topics/t", b"x\n", lines + [("Content-Encoding", plain)])[0] == 200
 
 
 def test_escapes_in_parameters(broker):

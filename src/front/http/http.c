@@ -287,8 +287,10 @@ is_plain(const struct http_request *r, struct http_problem *problem)
     *problem = (struct http_problem){
         415, "unsupported_type",
         "compressed lines are not supported: send them without a Content-Encoding"};
+    /* Many clients put their character set there by mistake. */
     return !http_header_find(&r->headers, STR("Content-Encoding"), &coding) || coding.n == 0 ||
-           str_eq_nocase(coding, STR("identity"));
+           str_eq_nocase(coding, STR("identity")) || str_eq_nocase(coding, STR("utf-8")) ||
+           str_eq_nocase(coding, STR("utf8"));
 }
 
 /* A request of lines begins.  BUSY: others come first. */
