@@ -43,6 +43,7 @@ CLEAR = (
     "store: ... has become read-only", "store: ... was removed or replaced",
     "store: another program is writing", "store: ...-wal holds", "member ... refused",
     "an operator has removed this broker", "... was forgotten as a former address", "the data folder is named",
+    "the option data can mean two folders", "[user ...] has a filter with",
     "this process may open only", "--host ... resolves to", "--host ... has no address yet",
     "the peer ... is left out", "peers file", "more than ... addresses of peers",
     "a stored member is not valid", "...; the options stay as they are", "...; the peers known so far stay",
