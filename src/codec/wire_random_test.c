@@ -301,8 +301,11 @@ random_frame(enum frame_kind kind)
         f.forget = (struct frame_forget){random_addr(), number(UINT64_MAX), number(UINT64_MAX)};
         break;
     case FRAME_TAKE:
-        f.take = (struct frame_take){random_route(), number(UINT64_MAX), number(UINT64_MAX),
-                                     number(STAMP_MAX), (uint8_t)number(TAKE_CLEAN | TAKE_LATE)};
+        f.take.route = random_route();
+        f.take.id    = number(UINT64_MAX);
+        f.take.key   = number(UINT64_MAX);
+        f.take.stamp = number(STAMP_MAX);
+        f.take.flags = (uint8_t)number(TAKE_CLEAN | TAKE_LATE);
         break;
     case FRAME_GIVE:
         f.give = random_give();
