@@ -122,6 +122,13 @@ $(BUILD)/gen/page.inc: tools/embed $(wildcard src/page/*)
 	tools/embed src/page > $@
 $(BUILD)/src/front/http/http_page.o: $(BUILD)/gen/page.inc
 
+# The program is not linked while a route, packet or request type has no test of its access rights.
+$(BUILD)/hearsay: | $(BUILD)/gen/rights.stamp
+$(BUILD)/gen/rights.stamp: tools/check-rights tests/e2e/test_rights.py src/front/http/routes.def \
+                           src/codec/mqtt_packet.def src/front/json/request_types.def
+	@mkdir -p $(@D)
+	tools/check-rights && touch $@
+
 # libnats is optional, and loaded at run time.  The stamp has the link compiled again when it comes.
 $(BUILD)/src/server/jetstream/nats_link.o: ALLFLAGS += -DHAS_LIBNATS=$(NATS)
 $(BUILD)/src/server/jetstream/nats_link.o: $(BUILD)/gen/nats-$(NATS).stamp

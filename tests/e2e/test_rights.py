@@ -9,6 +9,9 @@ the `yield`, the caller "removed" loses the right.  The row then goes on, and re
 caller got what it wanted.  If the broker ends the connection, the caller did not."""
 import itertools
 import json
+import os
+import shutil
+import subprocess
 
 import pytest
 
@@ -576,3 +579,29 @@ def test_only_a_caller_with_the_right_succeeds(broker, needs, attempt, arguments
     assert succeeded is scene.should_succeed
     if needs == PUBLISH:  # an answer may be lost, or say something else than the broker did
         assert scene.is_stored() is scene.should_succeed
+
+
+@pytest.mark.parametrize("table, entry, name", [
+    ("src/front/http/routes.def", 'ROUTE(GET, "/new/{x}", new, true, NOTHING, "new")', "HTTP GET /new/{x}"),
+    ("src/codec/mqtt_packet.def", "MQTT_PACKET(NEW, 16)", "MQTT NEW"),
+    ("src/front/json/request_types.def", 'JSON_TYPE("new", GROUP)', "JSON new"),
+    ("src/front/json/request_types.def", 'JSON_TYPE(\n    "new", GROUP)', "cannot be read"),
+], ids=["route", "packet", "type", "two lines"])
+def test_an_entry_without_a_row_fails_the_build(tmp_path, table, entry, name):
+    # Broken if a new way into the broker could be built without a test of its rights.
+    for folder in ("src", "tools", "include"):
+        shutil.copytree(os.path.join(harness.ROOT, folder), tmp_path / folder)
+    os.makedirs(tmp_path / "tests/e2e")
+    shutil.copy(__file__, tmp_path / "tests/e2e")
+    shutil.copy(os.path.join(harness.ROOT, "Makefile"), tmp_path)
+
+    def make(*arguments):
+        return subprocess.run(["make", "NATS=0", *arguments], cwd=tmp_path, env={"PATH": os.environ["PATH"]},
+                              capture_output=True, text=True, timeout=60)
+
+    assert "tools/check-rights" in make("--dry-run").stdout
+    assert subprocess.run(["tools/check-rights"], cwd=tmp_path).returncode == 0
+    with open(tmp_path / table, "a") as f:
+        f.write(entry + "\n")
+    made = make("build/gen/rights.stamp")
+    assert made.returncode != 0 and name in made.stderr
