@@ -154,7 +154,7 @@ run_json(struct work *w)
             CHECK(json_request_decode(object, &w->room, &r, &why) == ERR_OK);
         }
         buf_reset(&w->out);
-        render_ack(&w->out, (struct mark){STREAM, ++seq}, r.stamp, CAUSAL_UNASKED, r.ref);
+        render_ack(&w->out, (struct mark){STREAM, ++seq}, r.options.stamp, CAUSAL_UNASKED, r.ref);
     }
 }
 

@@ -98,6 +98,9 @@ enum hearsay_status hearsay_set_login(struct hearsay *h, const char *user, const
 void hearsay_set_retain(struct hearsay *h, int retain);
 /* What is published from now on comes after "10m" or at "2026-01-02T15:04:05Z"; NULL: at once. */
 void hearsay_set_later(struct hearsay *h, const char *when);
+/* Later publishes expire after "10m", or have this Content-Encoding; NULL: they do not. */
+void hearsay_set_expire(struct hearsay *h, const char *duration);
+void hearsay_set_encoding(struct hearsay *h, const char *encoding);
 /* The key of the next publish, 1 to 255 bytes: a broker that knows it from the last 24 hours stores
  * nothing, and the receipt is that of the first message, with "duplicate":true in its `json`. */
 void hearsay_set_key(struct hearsay *h, const char *key);
@@ -198,7 +201,6 @@ struct hearsay_message {
 /* One subscription a handle; a second call ends the first, also when it fails: then there is none.
  * When OK is back the place is pinned: everything that is published afterwards will come. */
 enum hearsay_status hearsay_subscribe(struct hearsay *h, const struct hearsay_subscribe *s);
-
 /* The next message.  GAP: m->gap_from and gap_to, m->json; it comes once, in its place: behind
  * the messages of its stream before it, before those behind it.  UNREACHABLE after each
  * broker failed once, REFUSED when each refuses for now (hearsay_http_status() is 503): call
@@ -254,7 +256,6 @@ enum hearsay_status hearsay_settle(struct hearsay *h, const char *group, const c
  * -1: no descriptors are left.  After this call hearsay_publish_begin() sends nothing itself,
  * and so waits for nothing.  A thread may poll it while another calls the library. */
 int hearsay_fd(struct hearsay *h);
-
 /* Connect, send, receive, move on to another broker: what can be done without waiting.  The only
  * thing it waits for is the name of a broker that it connects to, as long as the system's
  * resolver takes; addresses need none.  A call takes the answers to at most
@@ -276,7 +277,6 @@ int                 hearsay_subscribed(const struct hearsay *h);
  * answer's body, zero-terminated.  Only for what may be asked twice without harm. */
 enum hearsay_status hearsay_call(struct hearsay *h, const char *method, const char *path,
                                  const char **body, size_t *body_bytes);
-
 /* GET of such a path with parameters: "/topics" with prefix, after and limit. */
 enum hearsay_status hearsay_get(struct hearsay *h, const char *path,
                                 const struct hearsay_pair *param, size_t param_count,

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/size.h"
+#include "base/publish_member.h"
 #include "cli/cli.h"
 #include "cli/place.h"
 #include "cli/progress.h"
@@ -101,7 +102,17 @@ is_mark(struct str key)
     return str_eq(key, STR(OF)) || str_eq(key, STR(TIME));
 }
 
-static const char *const carried[] = {"topic", "type", "encoding", "body", "body_base64", "retain"};
+/* The members that a copy takes over as they are: NULL stands for one that readers do not see, and
+ * for meta, to which the marks are added. */
+static const char *const carried[] = {
+    "topic",
+    "body",
+    "body_base64",
+#define PUBLISH_MEMBER(id, kind, kept, header, line, ...)                                          \
+    (kept) && PUBLISH_##id != PUBLISH_META ? (line) : NULL,
+#include "base/publish.def"
+#undef PUBLISH_MEMBER
+};
 enum { CARRIED = sizeof carried / sizeof *carried };
 
 /* NULL: it has none. */
@@ -120,7 +131,7 @@ add_sum(struct copy *c, struct sum *sum, const struct source_message *m)
     uint64_t       half[2];
     buf_reset(&c->text);
     for (size_t i = 0; i < CARRIED; i++)
-        if (view_get(&m->view, carried[i]))
+        if (carried[i] && view_get(&m->view, carried[i]))
             add_text(&c->text, str_of(carried[i]), view_get(&m->view, carried[i]));
     for (uint32_t i = 0; meta_of(m, &meta) && i < meta.all.count; i++)
         if (!is_mark(meta.all.at[i].key))
@@ -277,7 +288,7 @@ write_line(struct copy *c, const struct source_message *m)
     buf_reset(&c->line);
     put(&c->line, STR("{"));
     for (size_t i = 0; i < CARRIED; i++)
-        if (view_get(&m->view, carried[i]))
+        if (carried[i] && view_get(&m->view, carried[i]))
             put_member(&c->line, str_of(carried[i]), view_get(&m->view, carried[i]));
     put(&c->line, STR(",\"meta\":{"));
     for (uint32_t i = 0; has_meta && i < meta.all.count; i++)

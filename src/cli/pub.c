@@ -19,6 +19,9 @@ static const struct option_row rows[] = {
     {"null-message", OPTION_FLAG, NULL, "", "publish an empty message"},
     {"stdin-file", OPTION_FLAG, NULL, "", "publish all of standard input as one message"},
     PUBLISH_ROWS,
+#define PUBLISH_MEMBER PUBLISH_MEMBER_ROW
+#include "base/publish.def"
+#undef PUBLISH_MEMBER
     {"quiet", OPTION_FLAG, "yes", "", "write only problems to standard error"},
 };
 static const struct option_alias alias[] = {

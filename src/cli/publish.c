@@ -1,24 +1,25 @@
 #include "cli/cli.h"
 #include "cli/publish_lines.h"
+#include "cli/publish_members.h"
 #include "cli/publish_prompt.h"
 
 #include "base/limits.h"
-#include "base/when.h"
-#include "base/text.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #define NAME "publish"
 #define DUPLICATE "\"duplicate\":true"
-enum { SECONDS_BYTES = 16, DAY_MS = 86400000, DAYS_MAX = 36500, KEY_BYTES = 1024 };
+enum { KEY_BYTES = 1024 };
 
 static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
     PUBLISH_ROWS,
+#define PUBLISH_MEMBER PUBLISH_MEMBER_ROW
+#include "base/publish.def"
+#undef PUBLISH_MEMBER
     {"quiet", OPTION_FLAG, NULL, "", "write only problems to standard error"},
 };
 static const struct command_line usage = {
@@ -138,78 +139,25 @@ is_whole(const struct options *o, bool lines, bool asks)
     return true;
 }
 
-/* As the header that says when a message expires.  False: it is no such time, and that was said. */
-static bool
-read_expire(const struct options *o, char text[SECONDS_BYTES], struct hearsay_publish *p,
-            struct hearsay_pair *pair)
-{
-    const char *time = options_text(o, "expire");
-    uint64_t    ms;
-    if (!time)
-        return true;
-    if (!text_to_ms(str_of(time), &ms) || ms == 0 || ms % 1000 != 0 || ms / DAY_MS > DAYS_MAX) {
-        cli_sayf(o, "--expire must be a time from 1s to 36500d, in whole seconds, such as 10m\n");
-        return false;
-    }
-    snprintf(text, SECONDS_BYTES, "%u", (unsigned)(ms / 1000));
-    *pair         = (struct hearsay_pair){"message-expiry", text};
-    p->meta       = pair;
-    p->meta_count = 1;
-    return true;
-}
-
-/* False: it is no such time, and that was said. */
-static bool
-read_later(const struct options *o, char text[WALL_TEXT_BYTES], const char **later)
-{
-    const char     *at = options_text(o, "at");
-    struct timespec t;
-    struct wall     when;
-    *later = options_text(o, "delay");
-    if (!at)
-        return true;
-    if (*later) {
-        cli_sayf(o, "give --delay or --at, not both\n");
-        return false;
-    }
-    clock_gettime(CLOCK_REALTIME, &t);
-    const struct wall now = {(int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000};
-    if (!when_read(str_of(at), now, &when) || when.ms < now.ms) {
-        cli_sayf(o, "--at must be a time in the future, such as 14:30 or \"2026-01-02 14:30\"\n");
-        return false;
-    }
-    wall_text(when, text);
-    *later = text;
-    return true;
-}
-
 int
 publish_run(const struct options *o)
 {
-    char                moment[WALL_TEXT_BYTES];
-    const char         *later;
-    bool                lines = options_flag(o, "lines"), asks = false;
-    char                seconds[SECONDS_BYTES];
-    struct hearsay_pair expiry;
-    int                 code;
+    bool                   lines = options_flag(o, "lines"), asks = false;
+    struct publish_members members;
+    int                    code;
     if (!options_text(o, "topic") && !options_text(o, "key"))
         asks = !lines && o->operand_count == 0 && publish_can_prompt();
     if (!is_whole(o, lines, asks))
         return EXIT_USAGE;
     int                    ms = options_ms(o, "timeout");
-    struct hearsay_publish p  = {.topic           = options_text(o, "topic"),
-                                 .type            = options_text(o, "type"),
-                                 .acks            = options_text(o, "acks"),
-                                 .acks_timeout_ms = ms,
-                                 .once            = options_flag(o, "once")};
-    if (!read_expire(o, seconds, &p, &expiry) || !read_later(o, moment, &later))
+    struct hearsay_publish p = {.topic = options_text(o, "topic"), .once = options_flag(o, "once")};
+    if (!publish_members_read(&members, o, &p))
         return EXIT_USAGE;
     struct hearsay *h = cli_open(o, o->command);
     if (!h)
         return EXIT_USAGE;
 
-    hearsay_set_retain(h, options_flag(o, "retain"));
-    hearsay_set_later(h, later);
+    publish_members_set(&members, h);
     hearsay_set_timeouts(h, ms < 3000 ? ms : 3000, ms);
     if (asks)
         code = publish_prompt(h, o, &p);

@@ -8,7 +8,17 @@
 #define PUBLISH_TWICE                                                                              \
     "stored, possibly twice: a broker failed before it answered, so the message was sent again"
 
-/* Besides these, its options have `quiet`. */
+/* Makes an option of a row of base/publish.def. */
+#define PUBLISH_MEMBER_ROW(id, kind, kept, header, line, socket, option, shape, fallback, rule,    \
+                           help)                                                                   \
+    {option, PUBLISH_OPTION_##kind, fallback, shape, help},
+#define PUBLISH_OPTION_TEXT OPTION_TEXT
+#define PUBLISH_OPTION_NUMBER OPTION_TEXT /* OPTION_NUMBER ends at 2^31 */
+#define PUBLISH_OPTION_FLAG OPTION_FLAG
+#define PUBLISH_OPTION_PAIRS OPTION_LIST
+#define PUBLISH_OPTION_TIME OPTION_TIME
+
+/* Besides these, its options have the members of a publish, and `quiet`. */
 #define PUBLISH_ROWS                                                                               \
     {"topic", OPTION_TEXT, NULL, "TOPIC", "where to publish, such as stocks or news/rome"},        \
         {"lines", OPTION_FLAG, NULL, "", "publish each line of standard input as a message"},      \
@@ -17,19 +27,6 @@
          "with --lines: remove a byte order mark before the first line"},                          \
         {"utf16", OPTION_FLAG, NULL, "",                                                           \
          "with --lines: the input is UTF-16; publish it as UTF-8"},                                \
-        {"acks", OPTION_TEXT, NULL, "N",                                                           \
-         "how many copies on disk to wait for: a number, majority or all"},                        \
-        {"timeout", OPTION_TIME, "10s", "TIME", "how long to wait for the acknowledgement"},       \
-        {"type", OPTION_TEXT, NULL, "TYPE", "the message's Content-Type, stored with it"},         \
-        {"retain", OPTION_FLAG, NULL, "",                                                          \
-         "keep it as the topic's retained message; an empty one removes that"},                    \
-        {"expire", OPTION_TEXT, NULL, "TIME",                                                      \
-         "deliver it to nobody after this time, such as 10m"},                                     \
-        {"delay", OPTION_TEXT, NULL, "TIME", "publish it after this time, such as 10m"},           \
-        {"at", OPTION_TEXT, NULL, "TIME",                                                          \
-         "when to publish it: 14:30, 2026-01-02, \"2026-01-02 14:30\" (local time, or with Z)"},   \
-        {"key", OPTION_TEXT, NULL, "KEY",                                                          \
-         "store it once, however often it is published with this key in 24 hours"},                \
         {"once", OPTION_FLAG, NULL, "",                                                            \
          "never resend a message that may be stored; report it instead"},                          \
     {                                                                                              \

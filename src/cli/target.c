@@ -81,6 +81,11 @@ take_answers(struct target *t, struct str body)
             code = is_passing(status) ? EXIT_REFUSED : code;
         } else
             t->published++;
+        if (status == 202) /* the line had "acks" */
+            fprintf(stderr,
+                    "hearsay %s: %s %" PRIu64
+                    " is stored, but with fewer copies than its \"acks\" asks for\n",
+                    t->command, t->what, t->first + seen);
         done += code == EXIT_OK;
     }
     if (seen < t->count) {

@@ -27,6 +27,7 @@ struct pending {
     bool               retain; /* as hearsay_set_retain() said, and hearsay_set_key(): */
     struct buf         key;    /* zero-terminated; empty: none */
     char               later[REQUEST_LATER_BYTES]; /* hearsay_set_later() */
+    struct buf         expire, encoding;           /* as `key` */
     int                answer_ms;
     unsigned           via;        /* SENT, ANSWERED: `opened` of the connection */
     size_t             wire_bytes; /* SENT */
@@ -63,10 +64,11 @@ struct hearsay {
     bool                retain;  /* what is published from now on stands for its topic */
     struct buf          key;     /* zero-terminated, of the next publish; empty: none */
     char                later[REQUEST_LATER_BYTES]; /* when it comes; empty: at once */
-    uint64_t            patience_ms; /* how long to try on after a round has failed */
-    struct mono         trouble;     /* since when none worked; 0: one does */
-    struct buf          context;     /* zero-terminated cursor: Hearsay-After */
-    unsigned            context_via; /* the broker of this connection has all of it; 0: none */
+    struct buf          expire, encoding; /* zero-terminated, of all publishes; empty: none */
+    uint64_t            patience_ms;      /* how long to try on after a round has failed */
+    struct mono         trouble;          /* since when none worked; 0: one does */
+    struct buf          context;          /* zero-terminated cursor: Hearsay-After */
+    unsigned            context_via;      /* the broker of this connection has all of it; 0: none */
 
     /* ---- work groups ---- */
     struct buf given_body;                                 /* the answer that `given` points into */

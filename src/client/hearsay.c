@@ -52,6 +52,8 @@ hearsay_open(const char *brokers)
     buf_init(&h->trust.authority, 0);
     buf_init(&h->login, 0);
     buf_init(&h->key, 0);
+    buf_init(&h->expire, 0);
+    buf_init(&h->encoding, 0);
     watch_init(&h->watch);
     h->pub.brokers = h->sub.brokers = list;
     h->page_limit                   = PAGE_MESSAGES;
@@ -66,6 +68,8 @@ hearsay_open(const char *brokers)
     for (unsigned i = 0; i < HEARSAY_OUTSTANDING_MAX; i++) {
         kept_init(&h->pending[i].kept);
         buf_init(&h->pending[i].key, 0);
+        buf_init(&h->pending[i].expire, 0);
+        buf_init(&h->pending[i].encoding, 0);
         buf_init(&h->pending[i].answer, LINE_BODY_BYTES_MAX + 1); /* as a line's */
     }
     return h;
@@ -82,6 +86,8 @@ hearsay_close(struct hearsay *h)
     buf_fini(&h->trust.authority);
     buf_fini(&h->login);
     buf_fini(&h->key);
+    buf_fini(&h->expire);
+    buf_fini(&h->encoding);
     watch_close(&h->watch); /* behind the sockets, which leave it */
     page_fini(&h->page);
     page_fini(&h->given);
@@ -94,6 +100,8 @@ hearsay_close(struct hearsay *h)
     for (unsigned i = 0; i < HEARSAY_OUTSTANDING_MAX; i++) {
         kept_fini(&h->pending[i].kept);
         buf_fini(&h->pending[i].key);
+        buf_fini(&h->pending[i].expire);
+        buf_fini(&h->pending[i].encoding);
         buf_fini(&h->pending[i].answer);
     }
     mem_free(h);
@@ -142,6 +150,22 @@ void
 hearsay_set_later(struct hearsay *h, const char *when)
 {
     snprintf(h->later, sizeof h->later, "%s", when ? when : "");
+}
+
+void
+hearsay_set_expire(struct hearsay *h, const char *duration)
+{
+    buf_reset(&h->expire);
+    if (duration)
+        handle_set(&h->expire, duration);
+}
+
+void
+hearsay_set_encoding(struct hearsay *h, const char *encoding)
+{
+    buf_reset(&h->encoding);
+    if (encoding)
+        handle_set(&h->encoding, encoding);
 }
 
 void

@@ -80,7 +80,8 @@ put_written(struct hearsay *h)
             continue;
         struct hearsay_publish whole = p->kept.p;
         whole.after                  = after_of(h, p);
-        struct request_more more = {p->retain, p->key.n > 0 ? handle_get(&p->key) : NULL, p->later};
+        struct request_more more = {p->retain, p->key.n > 0 ? handle_get(&p->key) : NULL, p->later,
+                                    handle_get(&p->expire), handle_get(&p->encoding)};
         request_publish(&l->out, handle_to(h, l), &whole, more, &p->as_line);
         p->wire_bytes = l->out.n - before;
         p->wire_end   = line_put(l);
@@ -267,6 +268,14 @@ hearsay_outstanding(const struct hearsay *h)
     return (int)h->outstanding;
 }
 
+static void
+keep_setting(struct buf *kept, const struct buf *setting)
+{
+    buf_reset(kept);
+    if (setting->n > 0)
+        handle_set(kept, handle_get(setting));
+}
+
 static enum hearsay_status
 begin(struct hearsay *h, const struct hearsay_publish *p)
 {
@@ -278,7 +287,8 @@ begin(struct hearsay *h, const struct hearsay_publish *p)
         return handle_say(h, HEARSAY_INVALID,
                           "%d publishes are unanswered: call hearsay_publish_end first",
                           HEARSAY_OUTSTANDING_MAX);
-    struct request_more more = {true, h->key.n > 0 ? handle_get(&h->key) : NULL, h->later};
+    struct request_more more = {true, h->key.n > 0 ? handle_get(&h->key) : NULL, h->later,
+                                handle_get(&h->expire), handle_get(&h->encoding)};
     enum err            e    = request_check(&h->room, p, more, &why);
     struct pending     *next = pending_at(h, h->outstanding);
     struct buf          key  = next->key;
@@ -290,6 +300,8 @@ begin(struct hearsay *h, const struct hearsay_publish *p)
     kept_set(&next->kept, p);
     next->retain = h->retain;
     memcpy(next->later, h->later, sizeof h->later);
+    keep_setting(&next->expire, &h->expire);
+    keep_setting(&next->encoding, &h->encoding);
     next->again     = false;
     next->state     = PENDING_WRITTEN;
     next->answer_ms = l->answer_ms;

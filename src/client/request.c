@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "base/publish_member.h"
 #include "base/utf8.h"
 #include "codec/base64.h"
 #include "codec/http_url.h"
@@ -14,19 +15,25 @@
 /* More meta than this is refused by the broker in any case: its heads are bounded. */
 enum {
     META_MAX        = 48,
-    HEADER_MAX      = META_MAX + 7,
+    HEADER_MAX      = META_MAX + PUBLISH_MEMBER_COUNT + 1,
     META_NAME_BYTES = 128,
+    NUMBER_BYTES    = 24,
     KEY_BYTES_MAX   = 255,
     IN_HEAD_MAX     = 4 << 10, /* a longer cursor or query stands in a body */
     FIRST_HEAD_MAX  = 8 << 10, /* that a broker may take from who has not logged in yet */
 };
-#define META_PREFIX "Hearsay-Meta-"
+#define LINES_TYPE "application/x-ndjson"
 
 struct headers {
     struct http_header at[HEADER_MAX];
     size_t             count;
     char               name[META_MAX][META_NAME_BYTES];
-    char               number[24];
+};
+
+/* The members of a publish (base/publish.def), as find_value() gives them. */
+struct values {
+    const char *of[PUBLISH_MEMBER_COUNT];
+    char        number[PUBLISH_MEMBER_COUNT][NUMBER_BYTES];
 };
 
 static void
@@ -52,7 +59,9 @@ wrong_meta(const struct hearsay_publish *p)
     for (size_t i = 0; i < p->meta_count; i++) {
         const struct hearsay_pair *m = &p->meta[i];
         size_t                     n = m->name ? strlen(m->name) : 0;
-        if (n == 0 || n >= META_NAME_BYTES - sizeof META_PREFIX || !m->value)
+        if (n == 0 ||
+            n + 1 + publish_member_name(PUBLISH_META, PUBLISH_BY_HTTP).n >= META_NAME_BYTES ||
+            !m->value)
             return "meta: each pair needs a name of 1 to 113 characters and a value";
         if (!utf8_is_valid(str_of(m->value)))
             return "meta is not UTF-8";
@@ -78,26 +87,93 @@ wrong_publish(const struct hearsay_publish *p)
     return wrong_meta(p);
 }
 
-/* "?acks=...&timeout=..." */
-static enum err
-add_acks(struct buf *target, const struct hearsay_publish *p)
+static bool
+is_later(struct request_more more)
 {
-    int timeout = p->acks_timeout_ms > 0 ? p->acks_timeout_ms : ACKS_TIMEOUT_MS;
-    if (!p->acks)
-        return ERR_OK;
-    enum err e = buf_add(target, STR("?acks="));
-    if (e == ERR_OK)
-        e = http_query_encode(target, str_of(p->acks));
-    return e == ERR_OK ? buf_addf(target, "&timeout=%dms", timeout) : e;
+    return more.later && more.later[0] != '\0';
+}
+
+static const char *
+unless_empty(const char *text)
+{
+    return text && text[0] != '\0' ? text : NULL;
+}
+
+/* The value of a member as text, perhaps in `number`.  NULL: the publish does not have it. */
+static const char *
+find_value(enum publish_member member, const struct hearsay_publish *p,
+           const struct request_more *more, char number[NUMBER_BYTES])
+{
+    switch (member) {
+    case PUBLISH_TYPE:
+        return p->type;
+    case PUBLISH_ENCODING:
+        return unless_empty(more->encoding);
+    case PUBLISH_RETAIN:
+        return more->retain ? "1" : NULL;
+    case PUBLISH_EXPIRE:
+        return unless_empty(more->expire);
+    case PUBLISH_DELAY:
+        return is_later(*more) && !strchr(more->later, ':') ? more->later : NULL;
+    case PUBLISH_AT:
+        return is_later(*more) && strchr(more->later, ':') ? more->later : NULL;
+    case PUBLISH_KEY:
+        return unless_empty(more->key);
+    case PUBLISH_LAMPORT:
+        if (p->lamport > 0)
+            snprintf(number, NUMBER_BYTES, "%llu", (unsigned long long)p->lamport);
+        return p->lamport > 0 ? number : NULL;
+    case PUBLISH_AFTER:
+        return unless_empty(p->after);
+    case PUBLISH_ACKS:
+        return p->acks;
+    case PUBLISH_TIMEOUT:
+        if (p->acks)
+            snprintf(number, NUMBER_BYTES, "%dms",
+                     p->acks_timeout_ms > 0 ? p->acks_timeout_ms : ACKS_TIMEOUT_MS);
+        return p->acks ? number : NULL;
+    case PUBLISH_META: /* it has many values */
+    case PUBLISH_MEMBER_COUNT:
+        break;
+    }
+    return NULL;
 }
 
 static void
-add_lamport(struct headers *h, const struct hearsay_publish *p)
+find_values(struct values *v, const struct hearsay_publish *p, const struct request_more *more)
 {
-    if (p->lamport == 0)
-        return;
-    snprintf(h->number, sizeof h->number, "%llu", (unsigned long long)p->lamport);
-    add_header(h, "Hearsay-Lamport", h->number);
+    for (enum publish_member member = 0; member < PUBLISH_MEMBER_COUNT; member++)
+        v->of[member] = find_value(member, p, more, v->number[member]);
+}
+
+/* Which members stand in the line of a publish that is sent as one.  The others are in the head of
+ * its request, where brokers of earlier releases look for them, too. */
+static bool
+is_in_line(enum publish_member member)
+{
+    return publish_member_row(member)->is_kept || member == PUBLISH_AFTER || member == PUBLISH_KEY;
+}
+
+/* Adds the members to the headers, or to the query if they have no header. */
+static enum err
+add_members(struct headers *h, struct buf *target, const struct values *v, bool has_line)
+{
+    enum err e         = ERR_OK;
+    char     separator = '?';
+    for (enum publish_member member = 0; e == ERR_OK && member < PUBLISH_MEMBER_COUNT; member++) {
+        const struct str *name = publish_member_row(member)->name;
+        if (!v->of[member] || (has_line && is_in_line(member)))
+            continue;
+        if (name[PUBLISH_BY_HTTP].n > 0) {
+            h->at[h->count++] = (struct http_header){name[PUBLISH_BY_HTTP], str_of(v->of[member])};
+            continue;
+        }
+        e = buf_addf(target, "%c%.*s=", separator, STR_ARG(name[PUBLISH_BY_LINE]));
+        if (e == ERR_OK)
+            e = http_query_encode(target, str_of(v->of[member]));
+        separator = '&';
+    }
+    return e;
 }
 
 static enum err
@@ -111,43 +187,29 @@ add_call(struct buf *out, struct http_call *call, const struct headers *h, const
     return http_call_write(out, call);
 }
 
-static bool
-is_later(struct request_more more)
-{
-    return more.later && more.later[0] != '\0';
-}
-
 /* The head of a publish whose body is the message. */
 static enum err
 add_head(struct buf *out, struct request_to to, const struct hearsay_publish *p,
          struct request_more more)
 {
     struct headers   h = {0};
+    struct values    v;
     struct buf       target;
     struct http_call call = {.host = str_of(to.host), .content_length = p->body_bytes};
 
+    find_values(&v, p, &more);
     add_login(&h, to);
-    if (p->type)
-        add_header(&h, "Content-Type", p->type);
-    add_lamport(&h, p);
-    if (p->after && p->after[0])
-        add_header(&h, "Hearsay-After", p->after);
-    if (more.retain)
-        add_header(&h, "Hearsay-Retain", "1");
-    if (more.key && more.key[0])
-        add_header(&h, "Idempotency-Key", more.key);
-    if (is_later(more))
-        add_header(&h, strchr(more.later, ':') ? "Hearsay-At" : "Hearsay-Delay", more.later);
-    for (size_t i = 0; i < p->meta_count; i++) {
-        snprintf(h.name[i], META_NAME_BYTES, META_PREFIX "%s", p->meta[i].name);
-        add_header(&h, h.name[i], p->meta[i].value);
-    }
     buf_init(&target, 0);
     enum err e = buf_add(&target, STR("/topics/"));
     if (e == ERR_OK)
         e = http_path_encode(&target, str_of(p->topic));
     if (e == ERR_OK)
-        e = add_acks(&target, p);
+        e = add_members(&h, &target, &v, false);
+    for (size_t i = 0; i < p->meta_count; i++) {
+        snprintf(h.name[i], META_NAME_BYTES, "%.*s%s",
+                 STR_ARG(publish_member_name(PUBLISH_META, PUBLISH_BY_HTTP)), p->meta[i].name);
+        add_header(&h, h.name[i], p->meta[i].value);
+    }
     if (e == ERR_OK)
         e = add_call(out, &call, &h, &target);
     buf_fini(&target);
@@ -159,7 +221,7 @@ static void
 write_meta(struct json_writer *w, const struct hearsay_publish *p)
 {
     char name[META_NAME_BYTES];
-    json_write_key(w, STR("meta"));
+    json_write_key(w, publish_member_name(PUBLISH_META, PUBLISH_BY_LINE));
     json_write_open(w, '{');
     for (size_t i = 0; i < p->meta_count; i++) {
         snprintf(name, sizeof name, "%s", p->meta[i].name);
@@ -172,7 +234,7 @@ write_meta(struct json_writer *w, const struct hearsay_publish *p)
 }
 
 static void
-write_line(struct buf *line, const struct hearsay_publish *p, struct request_more more)
+write_line(struct buf *line, const struct hearsay_publish *p, const struct values *v)
 {
     struct str         body = {p->body, p->body_bytes};
     struct json_writer w;
@@ -180,22 +242,17 @@ write_line(struct buf *line, const struct hearsay_publish *p, struct request_mor
     json_write_open(&w, '{');
     json_write_key(&w, STR("topic"));
     json_write_text(&w, str_of(p->topic));
-    json_write_key(&w, STR("after"));
-    json_write_text(&w, str_of(p->after));
-    if (p->type) {
-        json_write_key(&w, STR("type"));
-        json_write_text(&w, str_of(p->type));
+    for (enum publish_member member = 0; member < PUBLISH_MEMBER_COUNT; member++) {
+        if (!v->of[member] || !is_in_line(member))
+            continue;
+        json_write_key(&w, publish_member_name(member, PUBLISH_BY_LINE));
+        if (publish_member_row(member)->kind == PUBLISH_KIND_FLAG)
+            json_write_true(&w);
+        else
+            json_write_text(&w, str_of(v->of[member]));
     }
     if (p->meta_count > 0)
         write_meta(&w, p);
-    if (more.retain) {
-        json_write_key(&w, STR("retain"));
-        json_write_true(&w);
-    }
-    if (more.key && more.key[0]) {
-        json_write_key(&w, STR("key"));
-        json_write_text(&w, str_of(more.key));
-    }
     json_write_key(&w, utf8_is_valid(body) ? STR("body") : STR("body_base64"));
     if (utf8_is_valid(body))
         json_write_text(&w, body);
@@ -213,15 +270,17 @@ add_as_line(struct buf *out, struct request_to to, const struct hearsay_publish 
     struct headers   h    = {0};
     struct http_call call = {.host = str_of(to.host)};
     struct buf       target, line;
+    struct values    v;
 
+    find_values(&v, p, &more);
     buf_init(&target, 0);
     buf_init(&line, 0);
-    write_line(&line, p, more);
+    write_line(&line, p, &v);
     call.content_length = line.n;
     add_login(&h, to);
-    add_header(&h, "Content-Type", "application/x-ndjson");
-    add_lamport(&h, p);
-    CHECK(buf_add(&target, STR("/topics")) == ERR_OK && add_acks(&target, p) == ERR_OK);
+    add_header(&h, "Content-Type", LINES_TYPE);
+    CHECK(buf_add(&target, STR("/topics")) == ERR_OK &&
+          add_members(&h, &target, &v, true) == ERR_OK);
     CHECK(add_call(out, &call, &h, &target) == ERR_OK);
     CHECK(buf_add(out, buf_str(&line)) == ERR_OK);
     buf_fini(&target);
@@ -237,9 +296,15 @@ request_check(struct buf *scratch, const struct hearsay_publish *p, struct reque
         (more.key[0] == '\0' || strlen(more.key) > KEY_BYTES_MAX ||
          !utf8_is_valid(str_of(more.key))))
         *why = "a key has 1 to 255 bytes of UTF-8";
+    if (!*why && more.encoding && !utf8_is_valid(str_of(more.encoding)))
+        *why = "the encoding is not UTF-8";
+    if (!*why && is_later(more) && p->after && strlen(p->after) > IN_HEAD_MAX)
+        *why = "`after` is longer than 4 KiB, which a message that comes later cannot have; leave "
+               "it out";
     buf_reset(scratch);
     if (!*why && add_head(scratch, (struct request_to){"h", ""}, p, more) != ERR_OK)
-        *why = "type, meta, key, acks or time contains a control character or cannot be a header";
+        *why = "type, encoding, meta, key, acks or time contains a control character or cannot be "
+               "a header";
     return *why ? ERR_INVALID : ERR_OK;
 }
 
@@ -249,12 +314,14 @@ request_publish(struct buf *out, struct request_to to, const struct hearsay_publ
 {
     size_t                 begin = out->n, after = p->after ? strlen(p->after) : 0;
     struct hearsay_publish short_one = *p;
-    if (is_later(more) && after > IN_HEAD_MAX) { /* a line is published at once */
+    if (is_later(more) &&
+        after > IN_HEAD_MAX) { /* the handle's own: older brokers cannot delay a line */
         short_one.after = "";
         after           = 0;
         p               = &short_one;
     }
-    *as_line = after > IN_HEAD_MAX;
+    /* A body of this type would be split into many messages. */
+    *as_line = after > IN_HEAD_MAX || (p->type && http_type_is(str_of(p->type), STR(LINES_TYPE)));
     if (!*as_line) {
         CHECK(add_head(out, to, p, more) == ERR_OK);
         size_t head = out->n - begin;

@@ -16,8 +16,9 @@ struct request_to {
 /* What a publish says besides. */
 struct request_more {
     bool        retain;
-    const char *key;   /* "" or NULL: none */
-    const char *later; /* "10m" or a moment; "" or NULL: now */
+    const char *key;               /* "" or NULL: none */
+    const char *later;             /* "10m" or a moment; "" or NULL: now */
+    const char *expire, *encoding; /* "" or NULL: none */
 };
 enum { REQUEST_LATER_BYTES = 40 }; /* with its zero */
 /* Can it be sent?  INVALID: *why is a static sentence.  `scratch` is written over. */

@@ -93,8 +93,9 @@ writes_a_line_where_a_head_is_too_short(void **state)
     assert_non_null(body);
     snprintf(length, sizeof length, "Content-Length: %zu\r\n", strlen(body + 4));
     assert_non_null(strstr(all, length));
-    assert_non_null(strstr(body, "{\"topic\":\"a/b c/#\",\"after\":\"AAAA"));
-    assert_non_null(strstr(body, "A\",\"type\":\"text/plain\",\"meta\":{\"name\":\"x y\"},"
+    assert_non_null(
+        strstr(body, "{\"topic\":\"a/b c/#\",\"type\":\"text/plain\",\"after\":\"AAAA"));
+    assert_non_null(strstr(body, "A\",\"meta\":{\"name\":\"x y\"},"
                                  "\"body\":\"1\\r\\n2\"}"));
     buf_reset(&out);
     p.body = "\xff\0\xfe\xfd";

@@ -314,6 +314,34 @@ render_error(struct buf *out, struct str error, struct mark m, struct str ref)
     ref_and_end(out, ref);
 }
 
+static inline void
+render_duplicate_and_due(struct buf *out, const struct receipt *r)
+{
+    if (r->is_repeated)
+        render(out, STR(",\"duplicate\":true"));
+    if (r->due.ms != 0) {
+        char time[WALL_TEXT_BYTES];
+        wall_text(r->due, time);
+        render(out, STR(",\"due\":"));
+        render_text(out, str_of(time));
+    }
+}
+
+void
+render_full_ack(struct buf *out, const struct receipt *r, enum causal causal, struct str ref)
+{
+    render_ack(out, r->mark, r->lamport, causal, STR(""));
+    out->n -= STR("}\n").n;
+    if (r->copies > 0) {
+        render(out, STR(",\"copies\":"));
+        render_u64(out, r->copies);
+    }
+    render_duplicate_and_due(out, r);
+    if (r->fewer)
+        render(out, STR(",\"status\":202"));
+    ref_and_end(out, ref);
+}
+
 void
 render_receipt(struct buf *out, const struct receipt *r)
 {
@@ -328,13 +356,6 @@ render_receipt(struct buf *out, const struct receipt *r)
     render(out, STR(",\"cursor\":"));
     quoted(out, r->cursor);
     render(out, r->causal ? STR(",\"causal\":true") : STR(",\"causal\":false"));
-    if (r->is_repeated)
-        render(out, STR(",\"duplicate\":true"));
-    if (r->due.ms != 0) {
-        char time[WALL_TEXT_BYTES];
-        wall_text(r->due, time);
-        render(out, STR(",\"due\":"));
-        render_text(out, str_of(time));
-    }
+    render_duplicate_and_due(out, r);
     render(out, r->fewer ? STR(",\"status\":202}\n") : STR("}\n"));
 }

@@ -75,5 +75,8 @@ struct receipt {
 /* {"id":...,"lamport":...,"origin":...,"copies":...,"cursor":...,"causal":...,"due":...,
  * "status":202}\n  The status only when there are fewer. */
 void render_receipt(struct buf *out, const struct receipt *r);
+/* As render_ack(), with "copies" unless they are 0, and "duplicate", "due" and "status" as above.
+ */
+void render_full_ack(struct buf *out, const struct receipt *r, enum causal causal, struct str ref);
 
 #endif

@@ -24,20 +24,6 @@ http_call_feature_problem(const struct server *s, const struct http_request *r)
 }
 
 struct http_problem
-http_wish_feature_problem(const struct server *s, const struct http_wish *w)
-{
-    struct http_problem p = FINE;
-    if (w->copies != 1 &&
-        (w->copies == COPIES_ALL || w->copies > server_facts(s)->engine.copies_max))
-        p = http_feature_problem(s, FEATURE_COPIES);
-    if (!p.status && w->has_after)
-        p = http_feature_problem(s, FEATURE_AFTER);
-    if (!p.status && w->due.ms != 0)
-        p = http_feature_problem(s, FEATURE_DELAYS);
-    return p;
-}
-
-struct http_problem
 http_unavailable(const struct conn *c)
 {
     return (struct http_problem){503, "not_ready",

@@ -4,12 +4,10 @@
 
 #include "front/http/http.h"
 
-/* These three return status 0 if the engine can do it, else 501 with the reason. */
+/* These two return status 0 if the engine can do it, else 501 with the reason. */
 struct http_problem http_feature_problem(const struct server *s, enum feature f);
 /* Of a call as a whole. */
 struct http_problem http_call_feature_problem(const struct server *s, const struct http_request *r);
-/* Of what a publish asks for. */
-struct http_problem http_wish_feature_problem(const struct server *s, const struct http_wish *w);
 
 /* For a call that got UNAVAILABLE: 503. */
 struct http_problem http_unavailable(const struct conn *c);

@@ -4,7 +4,8 @@
  * Answers come in the order of the lines without a queue: what is no publish (an
  * error) waits until all before it are answered.  Where copies are asked for, lines that
  * are on disk here stand in a ring until they have them, and only the first is waited for:
- * whoever has it mostly has those behind it too. */
+ * whoever has it mostly has those behind it too.  A request gets the ring with its first line
+ * that asks for copies or is published later. */
 #include "front/http/http.h"
 
 #include "base/check.h"
@@ -12,8 +13,7 @@
 #include "codec/json.h"
 #include "core/vector.h"
 #include "front/http/http_ahead.h"
-#include "front/http/http_delay.h"
-#include "front/http/http_feature.h"
+#include "front/http/http_options.h"
 #include "front/http/line_object.h"
 #include "front/http/line_simple.h"
 #include "front/receipts.h"
@@ -31,6 +31,8 @@ enum {
 struct line_due {
     struct outcome outcome;
     struct mono    deadline;
+    struct wall    due;    /* when it is published; 0: now */
+    int            copies; /* as in struct await_args */
 };
 
 /* A long one is read on another thread, which has the input meanwhile. */
@@ -41,36 +43,40 @@ struct line_reading {
     struct http_lines  *lines;
     struct server_facts facts;
     struct buf          in, room, headers, body; /* body: of a message that was not unescaped */
+    struct buf          meta;                    /* a copy of that of the request */
     struct str          line;
     struct line_read    read;
     bool                is_done;
 };
 
 struct http_lines {
-    struct line_reading *reading;     /* NULL: none is under way, or waits to be carried out */
-    size_t               long_bytes;  /* of the first line, which is to be read so; 0: it is not */
-    bool                 objects;     /* POST /topics: each line names its topic */
-    struct buf           topic;       /* of all lines, else */
-    struct buf           headers;     /* stored with all lines, else; scratch with objects */
-    struct buf           in;          /* of the body, not taken yet */
-    struct str           piece;       /* the input that was just added to it, or nothing */
-    size_t               seen;        /* bytes of it without a newline */
-    struct buf           room;        /* scratch */
-    uint64_t             first, next; /* publishes not answered */
-    uint64_t             stored;      /* [first, stored) have an outcome, in `due` */
-    struct line_due     *due;         /* LINES_COPIES_MAX of them; NULL: one copy is enough */
-    bool                 awaiting;    /* copies of `first` */
-    struct http_wish     wish;        /* its `after` is settled and gone, and its key is here: */
-    struct buf           key;         /* scratch behind key_bytes: the number of the line */
-    size_t               key_bytes;
-    uint64_t             lines; /* taken */
-    bool                 causal;
-    uint8_t              not_causal[LINES_DUE_MAX / 8]; /* a bit for each line not answered */
-    struct vector        after; /* where one is not causal: what receipts cover besides */
-    uint64_t             after_stamp;
-    bool                 skipping; /* the rest of a line that was too long */
-    bool                 done;     /* the body has ended */
-    struct http_problem  broken;   /* ... in a way that it should not; status 0: well */
+    struct line_reading *reading;      /* NULL: none is under way, or waits to be carried out */
+    size_t               long_bytes;   /* of the first line, which is to be read so; 0: it is not */
+    bool                 objects;      /* POST /topics: each line names its topic */
+    struct buf           topic;        /* of all lines, else */
+    struct buf           headers;      /* stored with all lines, else; scratch with objects */
+    struct buf           meta;         /* with objects: Hearsay-Meta-* of the request, as stored */
+    struct buf           in;           /* of the body, not taken yet */
+    struct str           piece;        /* the input that was just added to it, or nothing */
+    size_t               seen;         /* bytes of it without a newline */
+    struct buf           room;         /* scratch */
+    uint64_t             first, next;  /* publishes not answered */
+    uint64_t             stored;       /* [first, stored) have an outcome, in `due` */
+    struct line_due     *due;          /* LINES_COPIES_MAX of them; NULL: none was needed */
+    bool                 awaiting;     /* copies of `first` */
+    bool                 has_defaults; /* a line may need other options than it says itself */
+    struct publish_options
+                        options; /* of the request, without `after` and the key, which is here: */
+    struct buf          key;     /* scratch behind key_bytes: the number of the line */
+    size_t              key_bytes;
+    uint64_t            lines; /* taken */
+    bool                causal;
+    uint8_t             not_causal[LINES_DUE_MAX / 8]; /* a bit for each line not answered */
+    struct vector       after; /* where one is not causal: what receipts cover besides */
+    uint64_t            after_stamp;
+    bool                skipping; /* the rest of a line that was too long */
+    bool                done;     /* the body has ended */
+    struct http_problem broken;   /* ... in a way that it should not; status 0: well */
 };
 
 static bool
@@ -93,34 +99,29 @@ http_is_lines(const struct http_request *r)
 static struct http_problem
 read_head(struct server *s, struct http_lines *l, const struct http_request *r)
 {
-    uint8_t             room[HTTP_HEAD_BYTES_MAX];
-    struct str          topic;
-    struct http_problem p = http_read_wish(r, &l->wish);
-    if (!p.status)
-        p = http_read_due(s, r, &l->wish.due);
-    if (!p.status && l->wish.due.ms != 0)
+    uint8_t                 room[HTTP_HEAD_BYTES_MAX];
+    struct str              topic = {0};
+    struct wall             due;
+    struct publish_options *o = &l->options;
+    struct http_problem     p = http_options_read(r, o);
+    l->objects                = str_eq(r->path, STR("/topics"));
+    if (!p.status && publish_options_are_delayed(o))
         p = (struct http_problem){400, "bad_parameter",
-                                  "Hearsay-Delay and Hearsay-At are for one message: POST it to "
-                                  "/topics/TOPIC without Content-Type: application/x-ndjson"};
+                                  "Hearsay-Delay and Hearsay-At are for one message: POST lines to "
+                                  "/topics, and give each of them \"delay\" or \"at\""};
+    if (!p.status && !l->objects)
+        p = http_read_topic(str_cut(r->path, 8, r->path.n), room, &topic);
     if (!p.status)
-        p = http_wish_feature_problem(s, &l->wish);
-    l->objects = str_eq(r->path, STR("/topics"));
-    if (p.status)
-        return p;
-    render(&l->key, l->wish.key);
-    l->key_bytes = l->key.n;
-    if (l->objects)
-        return http_condition_problem(r);
-    p = http_read_topic(str_cut(r->path, 8, r->path.n), room, &topic);
-    if (p.status)
-        return p;
-    p = http_copies_problem(s, topic, &l->wish, http_retains(&r->headers));
+        p = publish_options_problem(s, o, PUBLISH_BY_HTTP, topic, 0, &due);
+    if (!p.status)
+        p = http_options_add_headers(&r->headers, false, o, l->objects ? &l->meta : &l->headers);
     if (p.status)
         return p;
     render(&l->topic, topic);
-    const char *wrong = http_stored_headers(&r->headers, false, l->wish.expire_s, &l->headers);
-    if (wrong)
-        return (struct http_problem){400, "bad_header", wrong};
+    publish_options_write(o, &l->headers);
+    render(&l->key, o->key);
+    l->key_bytes    = l->key.n;
+    l->has_defaults = o->expire_s > 0 || o->retain || l->meta.n > 0;
     return http_condition_problem(r);
 }
 
@@ -134,7 +135,7 @@ settle(struct conn *c, struct http_conn *h, const struct http_request *r,
     *problem               = read_head(conn_server(c), l, r);
     if (problem->status)
         return ERR_INVALID;
-    enum err e = l->wish.has_after ? http_after_settle(c, h, l->wish.after, &why) : ERR_OK;
+    enum err e = l->options.has_after ? http_after_settle(c, h, l->options.after, &why) : ERR_OK;
     if (e == ERR_INVALID)
         *problem = (struct http_problem){400, "bad_cursor", why};
     return e;
@@ -147,6 +148,7 @@ http_lines_begin(struct conn *c, struct http_conn *h, const struct http_request 
     struct http_lines *l = mem_new(sizeof *l);
     buf_init(&l->topic, 0);
     buf_init(&l->headers, 0);
+    buf_init(&l->meta, 0);
     buf_init(&l->in, 0);
     buf_init(&l->room, 0);
     buf_init(&l->key, 0);
@@ -157,9 +159,9 @@ http_lines_begin(struct conn *c, struct http_conn *h, const struct http_request 
         http_lines_close(h);
         return e;
     }
-    l->causal = http_after_take(h, &l->after, &l->after_stamp);
-    if (l->wish.copies != 1)
-        l->due = mem_new(LINES_COPIES_MAX * sizeof *l->due);
+    l->causal            = http_after_take(h, &l->after, &l->after_stamp);
+    l->options.has_after = false;
+    l->options.after = l->options.key = (struct str){0};
     if (r->expect_continue)
         conn_write(c, HTTP_CONTINUE);
     http_write_stream_head(c, &h->as, STR("application/x-ndjson"));
@@ -227,6 +229,7 @@ say_answer(struct conn *c, struct http_conn *h, const struct outcome *o, bool en
 {
     struct http_lines *l      = h->lines;
     bool               causal = is_causal(l, l->first);
+    struct wall        due    = l->due ? l->due[l->first % LINES_COPIES_MAX].due : (struct wall){0};
     l->first++;
     if (o->err != ERR_OK) {
         struct http_problem p = http_publish_problem(c, o->err);
@@ -241,6 +244,7 @@ say_answer(struct conn *c, struct http_conn *h, const struct outcome *o, bool en
             .copies      = copies,
             .causal      = causal,
             .is_repeated = o->is_repeated,
+            .due         = due,
             .fewer       = !enough,
         };
         receipts_write_line(c, &r, h->as.version_minor > 0, &h->text);
@@ -258,9 +262,9 @@ say_settled(struct conn *c, struct http_conn *h)
     struct mono        now = server_now(s);
     while (l->first < l->stored && !l->awaiting) {
         const struct line_due *d      = &l->due[l->first % LINES_COPIES_MAX];
-        uint32_t               copies = 0;
-        bool                   enough = d->outcome.err != ERR_OK || d->outcome.live ||
-                      server_has_copies(s, &d->outcome, l->wish.copies, &copies);
+        uint32_t               copies = d->outcome.live ? 0 : 1;
+        bool enough = d->outcome.err != ERR_OK || d->outcome.live || d->copies == 1 ||
+                      server_has_copies(s, &d->outcome, d->copies, &copies);
         if (!enough && !mono_reached(now, d->deadline))
             break;
         say_answer(c, h, &d->outcome, enough, copies);
@@ -294,7 +298,7 @@ http_lines_resume(struct conn *c, struct http_conn *h)
     const struct line_due *d    = &l->due[l->first % LINES_COPIES_MAX];
     struct await_args      args = {.kind     = AWAIT_COPIES,
                                    .mark     = d->outcome.mark,
-                                   .copies   = l->wish.copies,
+                                   .copies   = d->copies,
                                    .is_long  = d->outcome.is_long,
                                    .deadline = d->deadline};
     l->awaiting                 = true;
@@ -341,7 +345,7 @@ http_lines_kept(const struct http_conn *h)
 static void
 drop_reading(struct line_reading *r)
 {
-    struct buf *const all[] = {&r->in, &r->room, &r->headers, &r->body};
+    struct buf *const all[] = {&r->in, &r->room, &r->headers, &r->body, &r->meta};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         server_free_buf(r->server, all[i]);
     mem_free(r);
@@ -351,7 +355,8 @@ static void
 run_reading(struct work *w)
 {
     struct line_reading *r = (struct line_reading *)w;
-    r->read.why            = line_object_read(&r->facts, &r->room, &r->headers, r->line, &r->read);
+    r->read.why =
+        line_object_read(&r->facts, buf_str(&r->meta), &r->room, &r->headers, r->line, &r->read);
     struct publish_args *args = &r->read.args;
     if (r->read.why || args->memory || args->body.n <= BATCH_BODY_BYTES_MAX)
         return;
@@ -394,8 +399,9 @@ begin_reading(struct conn *c, struct http_lines *l)
     r->facts               = *server_facts(conn_server(c));
     r->in                  = l->in;
     r->line                = str_cut(buf_str(&r->in), 0, l->long_bytes);
-    r->read.args.stamp     = l->wish.stamp;
-    r->read.expire_s       = l->wish.expire_s;
+    r->read.options        = l->options;
+    buf_init(&r->meta, 0);
+    render(&r->meta, buf_str(&l->meta));
     buf_init(&r->room, 0);
     buf_init(&r->headers, 0);
     buf_init(&r->body, 0);
@@ -407,14 +413,14 @@ begin_reading(struct conn *c, struct http_lines *l)
 
 /* That of the request and the number of the line, unless the line has a key of its own. */
 static void
-choose_key(struct http_lines *l, struct publish_args *args)
+choose_key(struct http_lines *l, struct publish_options *o)
 {
-    if (l->key_bytes == 0 || args->key.n > 0)
+    if (l->key_bytes == 0 || o->key.n > 0)
         return;
     l->key.n = l->key_bytes;
     render(&l->key, STR("-"));
     render_u64(&l->key, l->lines + 1);
-    args->key = buf_str(&l->key);
+    o->key = buf_str(&l->key);
 }
 
 /* `line` begins l->in.  False: line_object_read() has to read it. */
@@ -423,7 +429,7 @@ read_simple(struct conn *c, struct http_lines *l, struct str line, struct line_r
 {
     struct line_simple simple;
     uint8_t           *room;
-    if (l->wish.expire_s > 0 || line.n > server_facts(conn_server(c))->message_bytes)
+    if (l->has_defaults || line.n > server_facts(conn_server(c))->message_bytes)
         return false;
     if (l->in.n > l->piece.n ||
         parsed_take(conn_parsed(c), line_simple_parse,
@@ -433,12 +439,50 @@ read_simple(struct conn *c, struct http_lines *l, struct str line, struct line_r
         if (!line_simple_read(line, room, &simple))
             return false;
     }
-    read->args.topic   = simple.topic;
-    read->args.body    = simple.body;
-    read->args.headers = simple.headers;
-    read->args.key     = simple.key;
-    read->after        = simple.after;
+    read->args.topic        = simple.topic;
+    read->args.body         = simple.body;
+    read->args.headers      = simple.headers;
+    read->options.key       = simple.key;
+    read->options.after     = simple.after;
+    read->options.has_after = simple.after.n > 0;
+    read->options.retain    = simple.retain;
+    if (simple.stamp > 0)
+        read->options.stamp = simple.stamp;
     return true;
+}
+
+/* Publishes a line that was read and checked.  BUSY: it stays where it is. */
+static enum err
+publish_line(struct conn *c, struct http_conn *h, struct line_read *read, struct wall due)
+{
+    struct http_lines            *l = h->lines;
+    const struct publish_options *o = &read->options;
+    struct outcome                first;
+    if (!l->due && (o->copies != 1 || due.ms != 0)) {
+        if (l->first < l->next) /* they have no place in the ring */
+            return ERR_BUSY;
+        l->due    = mem_new(LINES_COPIES_MAX * sizeof *l->due);
+        l->stored = l->first;
+    }
+    read->args.stamp = o->stamp > l->options.stamp ? o->stamp : l->options.stamp;
+    read->args.key   = o->key;
+    read->args.first = &first;
+    enum err e       = publish_options_submit(c, &read->args, due, l->next);
+    if (e == ERR_BUSY || (e == ERR_STALE && l->first < l->next))
+        return ERR_BUSY; /* answers have the order of the lines */
+    take_after(h, l->next);
+    if (e != ERR_OK && e != ERR_STALE)
+        return refuse(c, h, http_publish_problem(c, e));
+    if (l->due)
+        l->due[l->next % LINES_COPIES_MAX] = (struct line_due){
+            .deadline = mono_after(server_now(conn_server(c)), o->timeout_ms),
+            .due      = due,
+            .copies   = o->copies,
+        };
+    l->next++;
+    if (e == ERR_STALE)
+        http_lines_answer(c, h, l->next - 1, &first);
+    return ERR_OK;
 }
 
 /* BUSY: it stays where it is. */
@@ -446,13 +490,10 @@ static enum err
 one_line(struct conn *c, struct http_conn *h, struct str line)
 {
     struct http_lines *l    = h->lines;
-    struct line_read   read = {.args     = {.topic   = buf_str(&l->topic),
-                                            .headers = buf_str(&l->headers),
-                                            .body    = line,
-                                            .stamp   = l->wish.stamp},
-                               .expire_s = l->wish.expire_s};
-    struct outcome     first;
-    enum err           e = ERR_OK;
+    struct line_read   read = {
+          .args    = {.topic = buf_str(&l->topic), .headers = buf_str(&l->headers), .body = line},
+          .options = l->options};
+    struct wall due = {0};
     if (line.n == 0 || (l->objects && str_trim(line).n == 0))
         return ERR_OK;
     if (l->next - l->first >= due_max(l))
@@ -464,43 +505,30 @@ one_line(struct conn *c, struct http_conn *h, struct str line)
     if (l->reading)
         read = l->reading->read;
     else if (l->objects && !read_simple(c, l, line, &read))
-        read.why =
-            line_object_read(server_facts(conn_server(c)), &l->room, &l->headers, line, &read);
+        read.why = line_object_read(server_facts(conn_server(c)), buf_str(&l->meta), &l->room,
+                                    &l->headers, line, &read);
     const char *why = read.why;
-    choose_key(l, &read.args);
-    if (!why && l->objects) {
-        struct http_wish    w = {.copies = l->wish.copies, .key = read.args.key};
-        struct http_problem p = http_copies_problem(conn_server(c), read.args.topic, &w,
-                                                    headers_stand(read.args.headers));
-        if (!p.status && read.after.n > 0)
-            p = http_feature_problem(conn_server(c), FEATURE_AFTER);
-        if (p.status)
-            return refuse(c, h, p);
+    choose_key(l, &read.options);
+    if (!why && l->objects && publish_options_can_fail(&read.options)) {
+        struct http_problem p =
+            publish_options_problem(conn_server(c), &read.options, PUBLISH_BY_LINE, read.args.topic,
+                                    read.args.body.n, &due);
+        if (p.status && refuse(c, h, p) == ERR_BUSY)
+            return ERR_BUSY;
+        if (p.status) { /* it may have waited for `after` before, which the next line must not use
+                         */
+            take_after(h, l->next);
+            return ERR_OK;
+        }
     }
-    if (!why && read.after.n > 0)
-        e = http_after_settle(c, h, read.after, &why);
-    if (e == ERR_BUSY)
-        return e;
+    if (!why && read.options.has_after &&
+        http_after_settle(c, h, read.options.after, &why) == ERR_BUSY)
+        return ERR_BUSY;
     if (why && why == server_facts(conn_server(c))->message_long)
         return refuse(c, h, (struct http_problem){413, "body_too_large", why});
     if (why)
         return refuse(c, h, (struct http_problem){400, "bad_line", why});
-    read.args.first = &first;
-    e               = server_publish(c, &read.args, l->next);
-    if (e == ERR_STALE && l->first < l->next)
-        return ERR_BUSY; /* answers have the order of the lines */
-    if (e != ERR_BUSY)
-        take_after(h, l->next);
-    bool is_taken = e == ERR_OK || e == ERR_STALE;
-    if (is_taken && l->due)
-        l->due[l->next % LINES_COPIES_MAX].deadline =
-            mono_after(server_now(conn_server(c)), l->wish.timeout_ms);
-    l->next += is_taken;
-    if (e == ERR_STALE)
-        http_lines_answer(c, h, l->next - 1, &first);
-    if (!is_taken && e != ERR_BUSY)
-        return refuse(c, h, http_publish_problem(c, e));
-    return is_taken ? ERR_OK : e;
+    return publish_line(c, h, &read, due);
 }
 
 /* ---- the body ---- */
@@ -611,6 +639,7 @@ http_lines_close(struct http_conn *h)
         drop_reading(l->reading);
     buf_fini(&l->topic);
     buf_fini(&l->headers);
+    buf_fini(&l->meta);
     buf_fini(&l->in);
     buf_fini(&l->room);
     buf_fini(&l->key);

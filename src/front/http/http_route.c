@@ -5,6 +5,7 @@
  * that forbids /cluster has then forbidden all that leads there. */
 #include "front/http/http.h"
 
+#include "front/http/http_options.h"
 #include "front/render.h"
 
 static const struct http_route route[] = {
@@ -84,11 +85,9 @@ answer_preflight(struct conn *c, struct http_conn *h, const struct http_headers 
     struct str value;
 
     buf_reset(&h->text);
-    render(&h->text,
-           STR("Access-Control-Allow-Headers: Content-Type, Hearsay-After, Hearsay-At, "
-               "Hearsay-Delay, Hearsay-Expire, Hearsay-Lamport, Hearsay-Retain, Idempotency-Key, "
-               "If-None-Match, "
-               "Last-Event-ID, *"));
+    render(&h->text, STR("Access-Control-Allow-Headers: "));
+    http_options_list_headers(&h->text);
+    render(&h->text, STR("If-None-Match, Last-Event-ID, *"));
     if (http_header_find(headers, STR("Access-Control-Request-Headers"), &value) && value.n > 0) {
         render(&h->text, STR(", "));
         render(&h->text, value);

@@ -23,23 +23,29 @@ line_simple_read(struct str line, uint8_t *room, struct line_simple *simple)
            !client_topic_problem(simple->topic);
 }
 
-/* All texts are copied to `room`, which has as many bytes as the line. */
+/* All texts are copied to `room`, which has as many bytes as the line.  A line with an option that
+ * struct line_simple does not have is left to the loop.  No line can ask for 0 copies or for the
+ * longest timeout, so these values show that it has neither member. */
 static bool
 read_other(struct str line, uint8_t *room, struct buf scratch[2], struct line_simple *found)
 {
     static const struct server_facts no_limit = {.message_bytes = BODY_BYTES_MAX,
                                                  .message_long  = ""};
-    struct line_read                 r        = {0};
+    struct line_read                 r        = {.options = {.timeout_ms = UINT32_MAX}};
     const struct publish_args       *a        = &r.args;
+    const struct publish_options    *o        = &r.options;
     if (!str_starts(line, STR("{")) ||
-        line_object_read(&no_limit, &scratch[0], &scratch[1], line, &r) ||
-        a->topic.n + a->body.n + a->headers.n + a->key.n + r.after.n > line.n)
+        line_object_read(&no_limit, STR(""), &scratch[0], &scratch[1], line, &r) ||
+        publish_options_are_delayed(o) || o->copies != 0 || o->timeout_ms != UINT32_MAX ||
+        a->topic.n + a->body.n + a->headers.n + o->key.n + o->after.n > line.n)
         return false;
     found->topic   = str_copy(&room, a->topic);
     found->body    = str_copy(&room, a->body);
     found->headers = str_copy(&room, a->headers);
-    found->key     = str_copy(&room, a->key);
-    found->after   = str_copy(&room, r.after);
+    found->key     = str_copy(&room, o->key);
+    found->after   = str_copy(&room, o->after);
+    found->stamp   = o->stamp;
+    found->retain  = o->retain;
     return true;
 }
 

@@ -56,7 +56,7 @@ options_are_read_ahead(void **state)
 {
     (void)state;
     const struct str one   = STR("{\"topic\":\"a\",\"body_base64\":\"/w==\",\"meta\":{\"k\":\"v\"},"
-                                   "\"key\":\"K\",\"after\":\"C\"}");
+                                   "\"key\":\"K\",\"after\":\"C\",\"lamport\":7,\"retain\":true}");
     const struct str wrong = STR("{\"topic\":\"a\",\"body\":\"x\",\"retain\":1}");
     struct buf       in;
     struct parsed    p = {.by = {.parse = line_simple_parse}, .input = &in};
@@ -68,8 +68,30 @@ options_are_read_ahead(void **state)
 
     struct line_simple got;
     assert_int_equal(parsed_take(&p, line_simple_parse, buf_str(&in), &got), one.n);
-    assert_true(str_eq(got.body, STR("\xff")) && str_eq(got.headers, STR("meta-k: v\n")));
+    assert_true(str_eq(got.body, STR("\xff")) &&
+                str_eq(got.headers, STR("meta-k: v\nretain: 1\n")));
+    assert_true(got.stamp == 7 && got.retain);
     assert_true(str_eq(got.key, STR("K")) && str_eq(got.after, STR("C")));
+    assert_int_equal(p.results.n, 0);
+    buf_fini(&in);
+    parsed_fini(&p);
+}
+
+/* Broken if a thread hands on a line without a member that the loop would have honoured. */
+static void
+lines_with_other_options_are_left_to_the_loop(void **state)
+{
+    (void)state;
+    static const char *const member[] = {"\"delay\":\"1s\"", "\"at\":\"2026-01-02T03:04:05Z\"",
+                                         "\"acks\":1", "\"acks\":\"all\"", "\"timeout\":\"5s\""};
+    struct buf               in;
+    struct parsed            p = {.by = {.parse = line_simple_parse}, .input = &in};
+    buf_init(&in, 0);
+    buf_init(&p.texts, 0);
+    buf_init(&p.results, 0);
+    for (size_t i = 0; i < sizeof member / sizeof *member; i++)
+        assert_int_equal(buf_addf(&in, "{\"topic\":\"a\",\"body\":\"x\",%s}\n", member[i]), ERR_OK);
+    line_simple_parse(buf_str(&in), &p);
     assert_int_equal(p.results.n, 0);
     buf_fini(&in);
     parsed_fini(&p);
@@ -82,6 +104,7 @@ main(void)
         cmocka_unit_test(other_lines_are_declined),
         cmocka_unit_test(lines_are_found_in_chunks),
         cmocka_unit_test(options_are_read_ahead),
+        cmocka_unit_test(lines_with_other_options_are_left_to_the_loop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

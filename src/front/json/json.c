@@ -12,21 +12,16 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "codec/cursor.h"
-#include "core/types_expiry.h"
-#include "core/types_standing.h"
 #include "core/vector.h"
 #include "front/access.h"
 #include "front/json/json_simple.h"
-#include "front/receipts.h"
 #include "front/render.h"
 
 #include <string.h>
 
 enum {
-    DUE_MAX         = 16384, /* unanswered requests: then reading pauses */
-    AFTER_WAIT_MS   = 1000,
-    AFTER_TEXT_KEPT = 512,
-    SIMPLE_AT_ONCE  = 8, /* publishes between two questions for the time */
+    DUE_MAX        = 16384, /* unanswered requests: then reading pauses */
+    SIMPLE_AT_ONCE = 8,     /* publishes between two questions for the time */
 };
 
 /* ---- stopping and going on ---- */
@@ -55,130 +50,7 @@ finish_if_done(struct conn *c, struct json_conn *j)
         conn_finish(c);
 }
 
-/* ---- publish ---- */
-
-/* OK: `after` is settled; BUSY: wait; INVALID: it is no cursor. */
-static enum err
-settle_after(struct conn *c, struct json_conn *j, struct str text, const char **why)
-{
-    uint64_t stamp;
-    if (j->after == AFTER_WAITING)
-        return ERR_BUSY;
-    if (j->after != AFTER_NONE)
-        return ERR_OK;
-    if (str_eq(text, buf_str(&j->after_covered)) && text.n > 0) {
-        j->after = AFTER_COVERED;
-        return ERR_OK;
-    }
-    if (cursor_decode(text, j->tag, &j->vector, &stamp, why) != ERR_OK)
-        return ERR_INVALID;
-    if (vector_covers(server_vector(conn_server(c)), &j->vector)) {
-        buf_reset(&j->after_covered);
-        if (text.n <= AFTER_TEXT_KEPT)
-            render(&j->after_covered, text);
-        j->after = AFTER_COVERED;
-        return ERR_OK;
-    }
-    if (j->after_bytes == 0) {
-        j->after_end   = mono_after(server_now(conn_server(c)), AFTER_WAIT_MS);
-        j->after_bytes = j->left;
-    }
-    struct await_args args = {.kind = AWAIT_AFTER, .vector = j->vector, .deadline = j->after_end};
-    j->after               = AFTER_WAITING; /* awaited() may come within the call */
-    if (server_await(c, &args, 0) != ERR_OK)
-        j->after = AFTER_GIVEN_UP;
-    return j->after == AFTER_WAITING ? ERR_BUSY : ERR_OK;
-}
-
-#define ASK_FOR_IT "log in, or ask an administrator for it"
-
-static const char *
-publish_problem(enum err e)
-{
-    if (e == ERR_DENIED)
-        return "the right \"publish\" for this topic is missing: " ASK_FOR_IT;
-    if (e == ERR_FULL)
-        return "the disk is full: nothing was stored; try again later or at another broker";
-    if (e == ERR_REFUSED)
-        return "this broker is stopping: publish at another one";
-    return "the message does not fit: make it smaller";
-}
-
-/* The engine may have words of its own. */
-static const char *
-explain(const struct conn *c, enum err e)
-{
-    const struct engine_facts *f   = &server_facts(conn_server(c))->engine;
-    const char                *own = e == ERR_UNAVAILABLE ? f->unavailable
-                                     : e == ERR_UNKNOWN   ? f->unknown
-                                     : e == ERR_FULL      ? f->full
-                                                          : NULL;
-    return own ? own : json_failure(e);
-}
-
-/* Where a long message may be taken over; NULL: it has to be copied. */
-static struct buf *
-memory_of(struct json_conn *j, struct str message)
-{
-    if (buf_holds(&j->room, message))
-        return &j->room;
-    return j->reading && buf_holds(&j->reading->body, message) ? &j->reading->body : NULL;
-}
-
-/* BUSY: it stays where it is. */
-static enum err
-publish(struct conn *c, struct json_conn *j, const struct json_request *r)
-{
-    const char *why    = NULL;
-    uint8_t     causal = CAUSAL_UNASKED;
-    if (r->has_cursor) {
-        why        = server_facts(conn_server(c))->engine.lacks[FEATURE_AFTER];
-        enum err e = why ? ERR_INVALID : settle_after(c, j, r->cursor, &why);
-        if (e == ERR_BUSY)
-            return e;
-        if (e != ERR_OK) {
-            json_say_error(c, j, why, r->ref);
-            return ERR_OK;
-        }
-        causal = j->after == AFTER_COVERED ? CAUSAL_YES : CAUSAL_NO;
-    }
-    if (r->message.n > server_facts(conn_server(c))->message_bytes) {
-        json_say_error(c, j, server_facts(conn_server(c))->message_long, r->ref);
-        j->after = AFTER_NONE;
-        return ERR_OK;
-    }
-    buf_reset(&j->cursor);
-    if (r->retain)
-        render(&j->cursor, STR(STANDING_HEADER));
-    if (r->expire_s > 0)
-        expiry_write(&j->cursor, r->expire_s);
-    struct publish_args args = {.topic   = r->topic[0],
-                                .headers = buf_str(&j->cursor),
-                                .body    = r->message,
-                                .memory  = memory_of(j, r->message),
-                                .stamp   = r->stamp};
-    enum err            e    = server_publish(c, &args, j->due_next);
-    if (e == ERR_BUSY)
-        return e;
-    j->after = AFTER_NONE;
-    if (e == ERR_OK)
-        json_due_add(
-            j,
-            (struct due){
-                .kind = DUE_PUBLISH, .request = j->requests + 1, .ack = r->ack, .causal = causal},
-            r->ref);
-    else
-        json_say_error(c, j, explain(c, e), r->ref);
-    return ERR_OK;
-}
-
-const char *
-json_failure(enum err e)
-{
-    return e == ERR_UNKNOWN ? "outcome unknown: the commit failed; the message may be stored "
-                              "under this id or not at all"
-                            : publish_problem(e);
-}
+/* ---- answers ---- */
 
 void
 json_answered(struct conn *c, struct json_conn *j)
@@ -198,15 +70,11 @@ front_answer(struct conn *c, uint64_t ref, const struct outcome *o)
 {
     struct json_conn *j = conn_state(c);
     CHECK(json_due_count(j) > 0 && j->due_first == ref);
-    const struct due *d = &j->due[j->due_first % j->due_cap];
-
-    if (d->kind == DUE_GROUP) {
-        json_group_answer(c, j, o);
-    } else if (o->err != ERR_OK) {
-        json_trace_refusal(c, d->request, explain(c, o->err));
-        render_error(conn_out(c), str_of(explain(c, o->err)), o->mark, json_due_text(j));
-    } else if (d->ack)
-        receipts_write_ack(c, o->mark, o->lamport, (enum causal)d->causal, json_due_text(j));
+    if (j->due[j->due_first % j->due_cap].kind != DUE_GROUP) {
+        json_publish_answer(c, j, o);
+        return;
+    }
+    json_group_answer(c, j, o);
     json_answered(c, j);
 }
 
@@ -214,8 +82,10 @@ static void
 front_awaited(struct conn *c, uint64_t ref, bool reached, uint32_t copies)
 {
     struct json_conn *j = conn_state(c);
-    (void)ref;
-    (void)copies;
+    if (ref == JSON_AWAIT_COPIES) {
+        json_publish_copied(c, j, reached, copies);
+        return;
+    }
     j->after = reached ? AFTER_COVERED : AFTER_GIVEN_UP;
     go_on(c, j);
 }
@@ -251,7 +121,7 @@ missing_right(const struct conn *c, const struct json_request *r)
 {
     for (uint32_t i = 0; i < r->topic_count; i++)
         if (!conn_may_subscribe(c, r->topic[i]))
-            return "the right \"subscribe\" for this topic is missing: " ASK_FOR_IT;
+            return "the right \"subscribe\" for this topic is missing: " JSON_ASK_FOR_IT;
     return NULL;
 }
 
@@ -259,7 +129,7 @@ static void
 subscribe(struct conn *c, struct json_conn *j, const struct json_request *r)
 {
     struct subscribe_args args = {
-        .filter = r->topic, .filter_count = r->topic_count, .stamp = r->stamp};
+        .filter = r->topic, .filter_count = r->topic_count, .stamp = r->options.stamp};
     struct sub *sub;
     const char *why = missing_right(c, r);
 
@@ -267,7 +137,7 @@ subscribe(struct conn *c, struct json_conn *j, const struct json_request *r)
         why = where_from(j, r, &args);
     enum err e = why ? ERR_INVALID : server_subscribe(c, &args, j->sub_count, &sub);
     if (!why && e != ERR_OK)
-        why = e == ERR_UNAVAILABLE ? explain(c, e) : server_limit_text(c, LIMIT_SUBSCRIPTIONS);
+        why = e == ERR_UNAVAILABLE ? json_explain(c, e) : server_limit_text(c, LIMIT_SUBSCRIPTIONS);
     if (why) {
         json_say_error(c, j, why, r->ref);
         return;
@@ -460,7 +330,7 @@ carry_out(struct conn *c, struct json_conn *j, struct str object)
         json_say_error(c, j, why, r.ref);
         e = ERR_OK;
     } else if (r.verb == JSON_VERB_PUBLISH) {
-        e = publish(c, j, &r);
+        e = json_publish(c, j, &r);
     } else if (r.verb == JSON_VERB_LOGIN) {
         e = log_in(c, j, &r);
     } else if (r.verb == JSON_VERB_GROUP) {
@@ -507,18 +377,19 @@ take_simple(struct conn *c, struct json_conn *j, struct str in, bool *has_to_wai
         if (used == 0 && (used = json_simple_read(rest, room, &simple)) == 0)
             break;
         if (count == 1)
-            r = (struct json_request){.verb = JSON_VERB_PUBLISH, .topic_count = 1};
-        r.topic[0]   = simple.topic;
-        r.message    = simple.message;
-        r.ref        = simple.ref;
-        r.stamp      = simple.stamp;
-        r.ack        = simple.ack;
-        r.retain     = simple.retain;
-        r.expire_s   = simple.expire_s;
-        r.cursor     = simple.after;
-        r.has_cursor = simple.after.n > 0;
-        j->left      = rest.n;
-        *has_to_wait = publish(c, j, &r) == ERR_BUSY;
+            r = (struct json_request){
+                .verb = JSON_VERB_PUBLISH, .topic_count = 1, .options = PUBLISH_OPTIONS_DEFAULT};
+        r.topic[0]          = simple.topic;
+        r.message           = simple.message;
+        r.ref               = simple.ref;
+        r.options.stamp     = simple.stamp;
+        r.ack               = simple.ack;
+        r.options.retain    = simple.retain;
+        r.options.expire_s  = simple.expire_s;
+        r.options.after     = simple.after;
+        r.options.has_after = simple.after.n > 0;
+        j->left             = rest.n;
+        *has_to_wait        = json_publish(c, j, &r) == ERR_BUSY;
         if (*has_to_wait)
             break;
         j->requests++;
@@ -534,8 +405,9 @@ take(struct conn *c, struct json_conn *j, struct str in)
 {
     size_t taken = 0;
     for (;;) {
-        bool has_to_wait;
-        taken += take_simple(c, j, str_cut(in, taken, in.n), &has_to_wait);
+        bool has_to_wait = j->copies.state != JSON_COPIES_NONE;
+        if (!has_to_wait)
+            taken += take_simple(c, j, str_cut(in, taken, in.n), &has_to_wait);
 
         struct str  rest = str_cut(in, taken, in.n), object;
         const char *why;
@@ -657,7 +529,9 @@ front_resume(struct conn *c)
     for (uint32_t i = 0; j->held > 0 && i < j->sub_count; i++)
         if (j->sub[i].not_before > 0)
             deliver(c, j, &j->sub[i]);
-    if (j->after == AFTER_WAITING || json_due_count(j) >= DUE_MAX || is_reading(j))
+    json_publish_resume(c, j);
+    if (j->after == AFTER_WAITING || json_due_count(j) >= DUE_MAX || is_reading(j) ||
+        j->copies.state != JSON_COPIES_NONE)
         return ERR_OK;
     if (j->paused) {
         j->paused = false;
@@ -685,7 +559,7 @@ static void
 front_doubted(struct conn *c)
 {
     const struct json_conn *j = conn_state(c);
-    if (conn_has_ended(c) || j->take)
+    if (conn_has_ended(c) || j->take || j->copies.state != JSON_COPIES_NONE)
         conn_send_blank(c);
 }
 

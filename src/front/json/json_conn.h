@@ -3,6 +3,7 @@
  *   json.c          objects in, and what they ask for
  *   json_due.c      answers, in the order of the requests
  *   json_groups.c   work groups
+ *   json_publish.c  publishes, from the request to its answer
  *   json_request.c  what one object says */
 #ifndef FRONT_JSON_JSON_CONN_H
 #define FRONT_JSON_JSON_CONN_H
@@ -24,13 +25,34 @@ enum due_kind {
 };
 
 struct due {
-    uint32_t text_n, request;
-    uint16_t ref_n;        /* GROUP: of the text */
-    uint8_t  kind, causal; /* enum due_kind, enum causal */
-    bool     ack;
+    struct wall publish_at; /* PUBLISH: when readers get the message; 0: at once */
+    uint32_t    text_n, request;
+    uint16_t    ref_n;        /* GROUP: of the text */
+    uint8_t     kind, causal; /* enum due_kind, enum causal */
+    bool        ack;
 };
 
 enum after { AFTER_NONE, AFTER_WAITING, AFTER_COVERED, AFTER_GIVEN_UP };
+
+enum json_copies_state {
+    JSON_COPIES_NONE,
+    JSON_COPIES_STORING, /* the message is on its way to this broker's disk */
+    JSON_COPIES_STORED,  /* the wait for copies begins in resume() */
+    JSON_COPIES_AWAITED,
+};
+
+/* A publish that asks for more than one copy.  It is the last item of `due`: the connection carries
+ * out no further request until it is answered. */
+struct json_copies {
+    enum json_copies_state state;
+    int                    wanted; /* as in struct await_args */
+    struct mono            deadline;
+    struct outcome         outcome;
+};
+
+enum { JSON_AWAIT_AFTER, JSON_AWAIT_COPIES }; /* the refs of server_await() */
+
+#define JSON_ASK_FOR_IT "log in, or ask an administrator for it"
 
 struct json_sub {
     struct sub *sub;
@@ -66,7 +88,8 @@ struct json_conn {
     struct mono          after_end; /* so long waits what is in the first after_bytes of the ... */
     size_t               after_bytes; /* ... input: it was here when that wait began */
     size_t               left;        /* of the input, from the object on that is carried out */
-    struct json_sub     *sub;         /* SUBSCRIPTIONS_PER_CONN of them, or NULL */
+    struct json_copies   copies;
+    struct json_sub     *sub; /* SUBSCRIPTIONS_PER_CONN of them, or NULL */
     uint32_t             sub_count;
     uint32_t             held; /* of them, with a not_before */
     struct sub          *delivered;
@@ -91,13 +114,26 @@ void json_say(struct conn *c, struct json_conn *j, struct str line);
 /* Of the request that comes next. */
 void json_say_error(struct conn *c, struct json_conn *j, const char *why, struct str ref);
 void json_trace_refusal(const struct conn *c, uint32_t request, const char *why);
-/* Why a publish was refused, or may have failed. */
-const char *json_failure(enum err e);
 
 /* ---- json.c ---- */
 
 /* The first item of `due` was answered: go on. */
 void json_answered(struct conn *c, struct json_conn *j);
+
+/* ---- json_publish.c ---- */
+
+/* BUSY: it has to wait. */
+MUST_USE enum err json_publish(struct conn *c, struct json_conn *j, const struct json_request *r);
+/* The first item of `due` is a publish, and this is its outcome. */
+void json_publish_answer(struct conn *c, struct json_conn *j, const struct outcome *o);
+/* Begins to wait for copies of a message that was stored. */
+void json_publish_resume(struct conn *c, struct json_conn *j);
+/* That wait has ended. */
+void json_publish_copied(struct conn *c, struct json_conn *j, bool reached, uint32_t copies);
+/* Why a publish was refused, or may have failed. */
+const char *json_failure(enum err e);
+/* The same, in the words of the engine if it has its own. */
+const char *json_explain(const struct conn *c, enum err e);
 
 /* ---- json_groups.c ---- */
 

@@ -5,7 +5,7 @@
 #include "codec/base64.h"
 #include "codec/json.h"
 #include "core/filter.h"
-#include "core/types_expiry.h"
+#include "front/publish_object.h"
 
 #include <string.h>
 
@@ -93,7 +93,6 @@ read_common(const struct json_members *m, struct json_request *r, uint8_t **room
 {
     const struct json_value *type  = json_member(m, STR("type"));
     const struct json_value *topic = json_member(m, STR("topic"));
-    const struct json_value *stamp = json_given(m, STR("lamport_timestamp"));
     const struct json_value *ack   = json_given(m, STR("ack"));
 
     if (!type || type->kind != JSON_KIND_STRING)
@@ -105,8 +104,6 @@ read_common(const struct json_members *m, struct json_request *r, uint8_t **room
         return read_login(m, r, room);
     if (r->verb == JSON_VERB_GROUP) /* json_groups.c reads the other members */
         return NULL;
-    if (stamp && !json_u64(stamp, &r->stamp))
-        return "\"lamport_timestamp\" must be a whole number from 0 to 2^53-1";
     if (ack && !json_bool(ack, &r->ack))
         return "\"ack\" must be true or false";
     return read_topics(topic, r, room);
@@ -134,60 +131,60 @@ read_message(const struct json_members *m, struct json_request *r, uint8_t **roo
 }
 
 static const char *
-read_retain(const struct json_members *m, struct json_request *r)
+read_publish(const struct json_members *m, const struct publish_object *members,
+             struct json_request *r, uint8_t *room)
 {
-    const struct json_value *v = json_given(m, STR("retain"));
-    return v && !json_bool(v, &r->retain) ? "\"retain\" must be true or false" : NULL;
+    const char *why = read_message(m, r, &room);
+    if (why || !publish_object_has_headers(members))
+        return why ? why : publish_object_read(members, room, &r->options, NULL);
+    struct buf headers;
+    buf_init(&headers, 0);
+    why = publish_object_read(members, room + HEADERS_BYTES_MAX, &r->options, &headers);
+    if (!why && headers.n > HEADERS_BYTES_MAX)
+        why = JSON_HEADERS_TOO_LONG;
+    if (!why)
+        r->headers = str_copy(&room, buf_str(&headers));
+    buf_fini(&headers);
+    return why;
 }
 
 static const char *
-read_expire(const struct json_members *m, struct json_request *r, uint8_t **room)
+read_subscribe(const struct json_members *m, struct json_request *r, uint8_t *room)
 {
-    const struct json_value *v = json_given(m, STR("expire"));
-    struct str               time;
-    return v && (!text(v, room, &time) || !expiry_read(time, &r->expire_s))
-               ? "\"expire\" " EXPIRY_TIMES
-               : NULL;
-}
-
-static const char *
-read_cursor(const struct json_members *m, struct json_request *r, uint8_t **room)
-{
-    bool                     publish = r->verb == JSON_VERB_PUBLISH;
-    const struct json_value *v       = json_given(m, publish ? STR("after") : STR("cursor"));
-    if (!v)
-        return NULL;
-    if (!text(v, room, &r->cursor))
-        return publish ? "\"after\" must be a cursor, in a string"
-                       : "\"cursor\" must be a cursor, \"latest\" or \"earliest\", in a string";
-    r->has_cursor = true;
+    const struct json_value *stamp  = json_given(m, STR("lamport_timestamp"));
+    const struct json_value *cursor = json_given(m, STR("cursor"));
+    if (stamp && !json_u64(stamp, &r->options.stamp))
+        return publish_options_rule(PUBLISH_LAMPORT, PUBLISH_BY_SOCKET);
+    if (cursor && !text(cursor, &room, &r->cursor))
+        return "\"cursor\" must be a cursor, \"latest\" or \"earliest\", in a string";
+    r->has_cursor = cursor != NULL;
     return NULL;
 }
 
 enum err
 json_request_decode(struct str object, struct buf *room, struct json_request *r, const char **why)
 {
-    struct json_members m;
-    uint8_t            *at = NULL;
+    struct json_members   m;
+    struct publish_object members;
+    uint8_t              *at = NULL;
 
-    *r = (struct json_request){.object = object};
+    *r = (struct json_request){.object = object, .options = PUBLISH_OPTIONS_DEFAULT};
     if (json_parse(object, &m, why) != ERR_OK)
         return ERR_INVALID;
+    publish_object_find(&members, &m, PUBLISH_BY_SOCKET);
+    size_t headers_bytes = publish_object_has_headers(&members) ? HEADERS_BYTES_MAX : 0;
     /* Unescaping never grows a text, and base64 takes three quarters of one. */
-    if (memchr(object.p, '\\', object.n) || json_member(&m, STR("message_base64"))) {
+    if (headers_bytes > 0 || memchr(object.p, '\\', object.n) ||
+        json_member(&m, STR("message_base64"))) {
         buf_reset(room);
-        CHECK(buf_room(room, 2 * object.n, &at) == ERR_OK);
+        CHECK(buf_room(room, 2 * object.n + headers_bytes, &at) == ERR_OK);
     }
     *why = read_ref(&m, r);
     if (!*why)
         *why = read_common(&m, r, &at);
     if (!*why && r->verb == JSON_VERB_PUBLISH)
-        *why = read_message(&m, r, &at);
-    if (!*why && r->verb == JSON_VERB_PUBLISH)
-        *why = read_retain(&m, r);
-    if (!*why && r->verb == JSON_VERB_PUBLISH)
-        *why = read_expire(&m, r, &at);
-    if (!*why && (r->verb == JSON_VERB_PUBLISH || r->verb == JSON_VERB_SUBSCRIBE))
-        *why = read_cursor(&m, r, &at);
+        *why = read_publish(&m, &members, r, at);
+    if (!*why && r->verb == JSON_VERB_SUBSCRIBE)
+        *why = read_subscribe(&m, r, at);
     return *why ? ERR_INVALID : ERR_OK;
 }

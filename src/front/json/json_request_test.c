@@ -38,11 +38,11 @@ members_are_read(void **state)
     assert_int_equal(r.verb, JSON_VERB_PUBLISH);
     assert_str(r.topic[0], "a/b");
     assert_str(r.message, "up");
-    assert_int_equal(r.stamp, 7);
+    assert_int_equal(r.options.stamp, 7);
     assert_true(r.ack);
     assert_str(r.ref, "\"x\\n\"");
-    assert_true(r.has_cursor);
-    assert_str(r.cursor, "C");
+    assert_true(r.options.has_after);
+    assert_str(r.options.after, "C");
 
     assert_int_equal(decode("{\"type\":\"subscribe\",\"topic\":\"a/#\",\"ref\":-1.5e3,"
                             "\"after\":5,\"message\":{},\"unknown\":[1,{}]}",
@@ -86,7 +86,18 @@ texts_do_not_overlap(void **state)
         ERR_OK);
     assert_str(r.topic[0], "a/b");
     assert_str(r.message, "hello");
-    assert_str(r.cursor, "C");
+    assert_str(r.options.after, "C");
+    assert_int_equal(decode("{\"type\":\"publish\",\"topic\":\"\\u0061\",\"k\\u0065y\":\"\\u004b\","
+                            "\"after\":\"\\u0043\","
+                            "\"meta\":{\"\\u006e\":\"\\u0076\"},\"content_type\":\"x\\/"
+                            "y\",\"message\":\"\\u006d\"}",
+                            &room, &r),
+                     ERR_OK);
+    assert_str(r.topic[0], "a");
+    assert_str(r.message, "m");
+    assert_str(r.headers, "content-type: x/y\nmeta-n: v\n");
+    assert_str(r.options.key, "K");
+    assert_str(r.options.after, "C");
     assert_int_equal(
         decode("{\"t\\u0079pe\":\"publish\",\"topic\":\"t\",\"message\":\"\\u0000x\"}", &room, &r),
         ERR_OK);

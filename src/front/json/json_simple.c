@@ -19,21 +19,27 @@ enum member {
     OTHER   = 512,
 };
 
+static inline struct str
+name_of(enum publish_member member)
+{
+    return publish_member_name(member, PUBLISH_BY_SOCKET);
+}
+
 /* As read_member(), for the rare members.  It is not inlined, to keep the common case fast. */
 __attribute__((noinline)) static enum member
 read_option(const struct json_member *m, uint8_t *room, struct json_simple *p)
 {
     const struct json_value *v = &m->value;
     struct str               text;
-    if (str_eq(m->key, STR("retain")))
+    if (str_eq(m->key, name_of(PUBLISH_RETAIN)))
         return json_bool(v, &p->retain) ? RETAIN : OTHER;
     if (v->kind != JSON_KIND_STRING)
         return OTHER;
     if (str_eq(m->key, STR("message_base64")))
         return !v->escaped && base64_decode(v->raw, room, &p->message) == ERR_OK ? MESSAGE : OTHER;
-    if (str_eq(m->key, STR("expire")))
+    if (str_eq(m->key, name_of(PUBLISH_EXPIRE)))
         return json_text(v, room, &text) && expiry_read(text, &p->expire_s) ? EXPIRE : OTHER;
-    if (str_eq(m->key, STR("after")))
+    if (str_eq(m->key, name_of(PUBLISH_AFTER)))
         return json_text(v, room, &p->after) && p->after.n > 0 ? AFTER : OTHER;
     return OTHER;
 }
@@ -50,7 +56,7 @@ read_member(const struct json_member *m, uint8_t *room, struct json_simple *p)
         return json_text(v, room, &p->topic) && !client_topic_problem(p->topic) ? TOPIC : OTHER;
     if (str_eq(m->key, STR("message")))
         return json_text(v, room, &p->message) ? MESSAGE : OTHER;
-    if (str_eq(m->key, STR("lamport_timestamp")))
+    if (str_eq(m->key, name_of(PUBLISH_LAMPORT)))
         return json_u64(v, &p->stamp) ? STAMP : OTHER;
     if (str_eq(m->key, STR("ack")))
         return json_bool(v, &p->ack) ? ACK : OTHER;

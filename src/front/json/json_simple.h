@@ -1,8 +1,8 @@
 /* json_simple.h - the publishes that nearly all clients send, read in one pass and on any thread.
  *
  * A simple publish is a flat object (codec/json_flat.h) that is right in every way, and has no
- * member twice and none that a publish does not know.  It means exactly what json_request_decode()
- * makes of it. */
+ * member twice and none that struct json_simple does not have.  It means exactly what
+ * json_request_decode() makes of it, which reads all other members of base/publish.def. */
 #ifndef FRONT_JSON_JSON_SIMPLE_H
 #define FRONT_JSON_JSON_SIMPLE_H
 

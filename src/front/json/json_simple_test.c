@@ -41,6 +41,10 @@ a_simple_publish_means_what_any_request_does(void **state)
         "\"message_base64\":\"\\/+8A\"",
         "\"message_base64\":\"AB\"",
         "\"other\":\"x\"",
+#define PUBLISH_MEMBER(id, kind, kept, header, line, socket, ...)                                  \
+    "\"" socket "\":\"2s\"", "\"" line "\":2",
+#include "base/publish.def"
+#undef PUBLISH_MEMBER
         "\"type\":\"subscribe\"",
     };
     struct prng r     = {3};
@@ -64,11 +68,14 @@ a_simple_publish_means_what_any_request_does(void **state)
         if (json_simple_read(buf_str(&text), texts, &quick) == 0)
             continue;
         assert_int_equal(json_request_decode(buf_str(&text), &room, &full, &why), ERR_OK);
-        assert_true(full.verb == JSON_VERB_PUBLISH && quick.retain == full.retain);
-        assert_true(quick.expire_s == full.expire_s && str_eq(quick.after, full.cursor));
-        assert_int_equal(quick.after.n > 0, full.has_cursor);
+        assert_true(full.verb == JSON_VERB_PUBLISH && quick.retain == full.options.retain);
+        assert_true(quick.expire_s == full.options.expire_s &&
+                    str_eq(quick.after, full.options.after));
+        assert_int_equal(quick.after.n > 0, full.options.has_after);
+        assert_true(full.headers.n == 0 && full.options.key.n == 0 && full.options.copies == 1);
+        assert_false(publish_options_are_delayed(&full.options));
         assert_true(str_eq(quick.topic, full.topic[0]) && str_eq(quick.message, full.message));
-        assert_true(str_eq(quick.ref, full.ref) && quick.stamp == full.stamp);
+        assert_true(str_eq(quick.ref, full.ref) && quick.stamp == full.options.stamp);
         assert_int_equal(quick.ack, full.ack);
         taken++;
     }

@@ -63,6 +63,12 @@ ALWAYS(uint64_t, server_deliver, 0, UNUSED struct conn *c, UNUSED struct sub *s,
 ALWAYS(const struct server_facts *, server_facts, &facts, UNUSED const struct server *s)
 ALWAYS(const char *, server_limit_text, "", UNUSED const struct conn *c,
        UNUSED enum server_limit limit)
+ALWAYS(bool, server_may_delay, true, UNUSED const struct server *s)
+ALWAYS(bool, server_may_group, true, UNUSED const struct server *s)
+ALWAYS(enum err, server_publish_later, ERR_FULL, UNUSED struct conn *c,
+       UNUSED const struct publish_args *a, UNUSED struct wall due, UNUSED uint64_t ref)
+ALWAYS(bool, server_stores, true, UNUSED const struct server *s, UNUSED struct str topic)
+ALWAYS(struct wall, server_wall, (struct wall){1000}, UNUSED const struct server *s)
 ALWAYS(struct mono, server_now, (struct mono){1000}, UNUSED const struct server *s)
 ALWAYS(enum err, server_subscribe, ERR_LIMIT, UNUSED struct conn *c,
        UNUSED const struct subscribe_args *a, UNUSED uint64_t ref, UNUSED struct sub **sub)

@@ -1,0 +1,205 @@
+#include "front/http/http_options.h"
+
+#include "base/utf8.h"
+#include "codec/http_url.h"
+#include "front/http/http_param.h"
+#include "front/render.h"
+
+enum { SHORT_BYTES = 32 };
+
+#define FINE ((struct http_problem){0})
+
+static struct str
+header_of(enum publish_member member)
+{
+    return publish_member_name(member, PUBLISH_BY_HTTP);
+}
+
+static bool
+is_header(struct str name, struct str wanted)
+{
+    return name.n == wanted.n && str_eq_nocase(name, wanted);
+}
+
+/* ---- options ---- */
+
+/* PUBLISH_MEMBER_COUNT: the table has no such header. */
+static enum publish_member
+find_member(struct str name)
+{
+#define PUBLISH_MEMBER(id, kind, kept, header, ...)                                                \
+    if (is_header(name, STR(header)))                                                              \
+        return PUBLISH_##id;
+#include "base/publish.def"
+#undef PUBLISH_MEMBER
+    return PUBLISH_MEMBER_COUNT;
+}
+
+static struct http_problem
+refuse_value(enum publish_member member)
+{
+    if (member == PUBLISH_RETAIN)
+        return (struct http_problem){400, "bad_header",
+                                     "Hearsay-Retain must be 0 or 1, and be there at most once"};
+    return (struct http_problem){400, "bad_parameter",
+                                 publish_options_rule(member, PUBLISH_BY_HTTP)};
+}
+
+static bool
+is_more_copies(struct str value, const void *ctx)
+{
+    struct publish_options o = PUBLISH_OPTIONS_DEFAULT;
+    (void)ctx;
+    return publish_options_read(&o, PUBLISH_ACKS, value) && o.copies != 1;
+}
+
+static bool
+is_other_timeout(struct str value, const void *ctx)
+{
+    struct publish_options o = PUBLISH_OPTIONS_DEFAULT;
+    (void)ctx;
+    return publish_options_read(&o, PUBLISH_TIMEOUT, value) && o.timeout_ms != PUBLISH_TIMEOUT_MS;
+}
+
+static struct http_problem
+read_query(struct str query, struct publish_options *o)
+{
+    static const struct http_param known[] = {HTTP_PARAM("acks", is_more_copies),
+                                              HTTP_PARAM("timeout", is_other_timeout)};
+    const char                    *wrong   = http_near_miss(query, STR(""), known, 2, NULL);
+    if (wrong)
+        return (struct http_problem){400, "bad_parameter", wrong};
+    for (enum publish_member member = 0; member < PUBLISH_MEMBER_COUNT; member++) {
+        uint8_t    room[SHORT_BYTES]; /* no right value is longer, and no option keeps its text */
+        struct str value;
+        if (header_of(member).n > 0 ||
+            !http_query_find(query, publish_member_name(member, PUBLISH_BY_LINE), &value))
+            continue;
+        if ((value.n <= sizeof room && http_url_decode(value, room, &value) != ERR_OK) ||
+            !publish_options_read(o, member, value))
+            return refuse_value(member);
+    }
+    return FINE;
+}
+
+struct http_problem
+http_options_read(const struct http_request *r, struct publish_options *o)
+{
+    const struct str *first[PUBLISH_MEMBER_COUNT] = {0};
+    *o                                            = PUBLISH_OPTIONS_DEFAULT;
+    struct http_problem p                         = r->query.n > 0 ? read_query(r->query, o) : FINE;
+    for (uint32_t i = 0; !p.status && i < r->headers.count; i++) {
+        const struct str   *value  = &r->headers.at[i].value;
+        enum publish_member member = find_member(r->headers.at[i].name);
+        if (member == PUBLISH_MEMBER_COUNT || member == PUBLISH_TYPE ||
+            member == PUBLISH_ENCODING || member == PUBLISH_META)
+            continue;
+        /* Two values are a mistake of the client or of a proxy, and we do not guess which counts.
+         */
+        bool differs = first[member] && !str_eq(*first[member], *value);
+        if (differs && member != PUBLISH_RETAIN)
+            p = (struct http_problem){
+                400, "bad_parameter",
+                "send Idempotency-Key and each Hearsay-* header at most once"};
+        else if (differs || !publish_options_read(o, member, *value))
+            p = refuse_value(member);
+        first[member] = value;
+    }
+    return p;
+}
+
+void
+http_options_list_headers(struct buf *out)
+{
+    for (enum publish_member member = 0; member < PUBLISH_MEMBER_COUNT; member++) {
+        if (header_of(member).n == 0 || publish_member_row(member)->kind == PUBLISH_KIND_PAIRS)
+            continue;
+        render(out, header_of(member));
+        render(out, STR(", "));
+    }
+}
+
+/* ---- what is stored with the message ---- */
+
+static struct str
+add_lower_case(struct buf *out, struct str s)
+{
+    size_t before = out->n;
+    for (size_t i = 0; i < s.n; i++) {
+        uint8_t b = s.p[i] >= 'A' && s.p[i] <= 'Z' ? (uint8_t)(s.p[i] | 0x20) : s.p[i];
+        render(out, (struct str){&b, 1});
+    }
+    return str_cut(buf_str(out), before, out->n);
+}
+
+/* Do these stored headers have a line with this name? */
+static bool
+has_line(struct str stored, struct str name)
+{
+    while (stored.n > 0) {
+        if (str_starts(stored, name) && name.n < stored.n && stored.p[name.n] == ':')
+            return true;
+        stored = str_cut(stored, str_index(stored, '\n') + 1, stored.n);
+    }
+    return false;
+}
+
+/* A header's value as it is stored, in UTF-8.  Node, Python and browsers send what fits in as
+ * ISO-8859-1, whose letters beyond ASCII hardly ever make UTF-8. */
+static void
+add_value(struct buf *out, struct str value)
+{
+    if (utf8_is_valid(value)) {
+        render(out, value);
+        return;
+    }
+    for (size_t i = 0; i < value.n; i++) {
+        uint8_t byte[4];
+        render(out, (struct str){byte, utf8_encode(value.p[i], byte)});
+    }
+}
+
+/* Content-Type, and Content-Encoding where there is one. */
+static bool
+describes_body(struct str name, struct str value)
+{
+    return is_header(name, header_of(PUBLISH_TYPE)) ||
+           (is_header(name, header_of(PUBLISH_ENCODING)) && value.n > 0 &&
+            !str_eq_nocase(value, STR("identity")));
+}
+
+static struct http_problem
+refuse_headers(const char *why)
+{
+    return (struct http_problem){400, "bad_header", why};
+}
+
+struct http_problem
+http_options_add_headers(const struct http_headers *headers, bool is_message,
+                         const struct publish_options *o, struct buf *out)
+{
+    const struct str meta = header_of(PUBLISH_META), dropped = STR("Hearsay-");
+    for (uint32_t i = 0; i < headers->count; i++) {
+        struct str name = headers->at[i].name, value = headers->at[i].value;
+        bool       is_type = is_message && describes_body(name, value);
+        bool       is_meta = name.n > meta.n && str_eq_nocase(str_cut(name, 0, meta.n), meta);
+        if (!is_type && !is_meta)
+            continue;
+        size_t     before = out->n;
+        struct str stored = add_lower_case(out, is_type ? name : str_cut(name, dropped.n, name.n));
+        if (has_line(str_cut(buf_str(out), 0, before), stored))
+            return refuse_headers(
+                "send Content-Type, Content-Encoding and each Hearsay-Meta-* at most once");
+        render(out, STR(": "));
+        add_value(out, value);
+        render(out, STR("\n"));
+    }
+    if (o->expire_s > 0 && has_line(buf_str(out), STR("meta-message-expiry")))
+        return refuse_headers("send Hearsay-Expire or Hearsay-Meta-Message-Expiry, not both");
+    size_t before = out->n; /* the options count, but the caller appends them */
+    publish_options_write(o, out);
+    bool fits = out->n <= HEADERS_BYTES_MAX;
+    out->n    = before;
+    return fits ? FINE
+                : refuse_headers("Content-Type and Hearsay-Meta-* are longer than 16 KiB together");
+}

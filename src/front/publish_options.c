@@ -1,0 +1,75 @@
+/* The values of the members of a publish.  Nothing here needs a server, so that connection threads
+ * can call it; publish_problem.c has the checks that do. */
+#include "front/publish_options.h"
+
+#include "base/when.h"
+
+enum { TIMEOUT_MS_MAX = 600000 };
+
+static bool
+read_copies(struct str value, int *copies)
+{
+    uint64_t count;
+    if (str_eq(value, STR("majority")))
+        *copies = COPIES_MAJORITY;
+    else if (str_eq(value, STR("all")))
+        *copies = COPIES_ALL;
+    else if (str_to_u64(value, &count) && count >= 1 && count <= MEMBERS_MAX)
+        *copies = (int)count;
+    else
+        return false;
+    return true;
+}
+
+bool
+publish_options_read(struct publish_options *o, enum publish_member member, struct str value)
+{
+    uint64_t ms;
+    switch (member) {
+    case PUBLISH_RETAIN:
+        o->retain = str_eq(value, STR("1"));
+        return o->retain || str_eq(value, STR("0"));
+    case PUBLISH_EXPIRE:
+        return expiry_read(value, &o->expire_s);
+    case PUBLISH_DELAY:
+        return str_to_ms(value, &o->delay_ms) && o->delay_ms > 0 && o->delay_ms <= DELAY_MS_MAX;
+    case PUBLISH_AT: /* a moment has a date and an offset, so the present does not matter */
+        o->has_at = true;
+        return when_is_moment(value) && when_read(value, (struct wall){0}, &o->at);
+    case PUBLISH_KEY:
+        o->key = value;
+        return value.n > 0 && value.n <= PUBLISH_KEY_BYTES_MAX;
+    case PUBLISH_LAMPORT:
+        return str_to_u64(value, &o->stamp) && o->stamp <= STAMP_MAX;
+    case PUBLISH_AFTER:
+        o->after     = value;
+        o->has_after = true;
+        return true;
+    case PUBLISH_ACKS:
+        return read_copies(value, &o->copies);
+    case PUBLISH_TIMEOUT:
+        if (!str_to_ms(value, &ms) || ms > TIMEOUT_MS_MAX)
+            return false;
+        o->timeout_ms = (uint32_t)ms;
+        return true;
+    case PUBLISH_TYPE:
+    case PUBLISH_ENCODING:
+    case PUBLISH_META:
+    case PUBLISH_MEMBER_COUNT:
+        break;
+    }
+    return true;
+}
+
+const char *
+publish_options_rule(enum publish_member member, enum publish_path path)
+{
+    static const char *const sentence[][PUBLISH_PATH_COUNT] = {
+#define PUBLISH_MEMBER(id, kind, kept, header, line, socket, option, shape, fallback, rule, help)  \
+    {sizeof(header) > 1 ? header " " rule : line " " rule, "\"" line "\" " rule,                   \
+     "\"" socket "\" " rule},
+#include "base/publish.def"
+#undef PUBLISH_MEMBER
+    };
+    return sentence[member][path];
+}
