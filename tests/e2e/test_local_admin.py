@@ -12,7 +12,7 @@ import tempfile
 
 import pytest
 
-from cluster import BIN, Broker, Cluster, hearsay
+from cluster import BIN, Broker, Cluster, hearsay, wait_for
 from disk import cannot
 from test_users_cli import refused, run, works
 from test_versions import build
@@ -108,6 +108,16 @@ def all_connections_are_taken(cluster):
         client.close()
 
 
+def a_broker_that_waits_for_its_cluster(cluster):
+    # Broken if a new broker that serves nobody, since it has not heard from its cluster, keeps its administrator waiting too.
+    key = os.path.join(cluster.folder, "cluster.key")
+    with open(os.open(key, os.O_WRONLY | os.O_CREAT, 0o600), "w") as f:
+        f.write(works("key").stdout)
+    broker = LocalBroker(cluster, "--cluster-key", key, "--join", f"{ADDRESS}:{PORT + 1}").start(ready=False)
+    wait_for(lambda: "listening on" in broker.stderr(), what="the broker")
+    administer(broker, "ada")
+
+
 def a_folder_that_cannot_hold_the_socket(cluster):
     # Broken if the broker does not start without its socket, says nothing of it, or cannot be administered.
     broker = LocalBroker(cluster)
@@ -151,7 +161,8 @@ def run_in_namespace(story, *args):
 
 
 @pytest.mark.parametrize("story", [a_broker_at_an_address, the_socket_gives_no_right_by_itself, a_long_path_and_restarts,
-                                   all_connections_are_taken, a_folder_that_cannot_hold_the_socket])
+                                   all_connections_are_taken, a_broker_that_waits_for_its_cluster,
+                                   a_folder_that_cannot_hold_the_socket])
 def test_local_admin(story):
     run_in_namespace(story)
 
