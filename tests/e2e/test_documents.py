@@ -38,6 +38,9 @@ IN_TREE = re.compile(r"(make|tools/\S+)(\s|$)")
 HEARD = ("stocks", "stocks/nyse", "news/today")
 # Lines that say themselves what to do, by how they begin.
 CLEAR = (
+    "a revocation list in ... outdated", "... removes the user 'anonymous'", "the file '...' in ... cannot be",
+    "the user 'anonymous' is missing or damaged", "...; 'hearsay user --data' has to use",
+    "the record ... of a user is damaged", "accept-empty is set",
     "the work groups could not be read from the disk: ...",
     "messages that are to be published later could not be read from the disk: ...",
     "store: ... has become read-only", "store: ... was removed or replaced",
