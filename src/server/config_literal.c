@@ -6,6 +6,7 @@
  * disk decides. */
 #include "server/config.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -20,6 +21,14 @@ swap_texts(char **a, char **b)
 
 enum folder_state { FOLDER_MISSING, FOLDER_WITHOUT_LOG, FOLDER_WITH_LOG };
 
+/* A log that cannot be examined counts as present: the broker must not start empty beside it. */
+static bool
+may_exist(const char *path)
+{
+    return access(path, F_OK) == 0 ||
+           (errno != ENOENT && errno != ENOTDIR && errno != ENAMETOOLONG);
+}
+
 /* An empty `folder` stands for the default one. */
 static enum folder_state
 inspect_folder(const struct config *c, const char *folder)
@@ -28,7 +37,7 @@ inspect_folder(const struct config *c, const char *folder)
     int  n = *folder != '\0'
                  ? snprintf(path, sizeof path, "%s/broker.db", folder)
                  : snprintf(path, sizeof path, "hearsay-data/%s-%u/broker.db", c->host, c->port);
-    if (n > 0 && (size_t)n < sizeof path && access(path, F_OK) == 0)
+    if (n > 0 && (size_t)n < sizeof path && may_exist(path))
         return FOLDER_WITH_LOG;
     return access(folder, F_OK) == 0 ? FOLDER_WITHOUT_LOG : FOLDER_MISSING;
 }

@@ -7,13 +7,13 @@ import subprocess
 
 import pytest
 
-from cluster import BIN, clean_env
+from cluster import BIN, clean_env, free_ports
 
 REASON = "Too many levels of symbolic links"
 
 
-def refused(*args):
-    done = subprocess.run([BIN, *map(str, args)], capture_output=True, text=True, timeout=60, env=clean_env())
+def refused(*args, cwd=None):
+    done = subprocess.run([BIN, *map(str, args)], capture_output=True, text=True, timeout=60, env=clean_env(), cwd=cwd)
     assert done.returncode == 1, (args, done.stderr)
     return done.stderr
 
@@ -54,3 +54,13 @@ def test_backup_does_not_leave_out_a_wal_that_it_cannot_examine(backup, tmp_path
     make_unreadable(tmp_path / "old" / "broker.db-wal")
     assert "-wal" in refused("backup", "--data", backup, tmp_path / "copy.db")
     assert not (tmp_path / "copy.db").exists()
+
+
+def test_a_broker_does_not_start_empty_beside_a_log_that_it_cannot_examine(tmp_path):
+    # Broken if `data = box #2` chooses the empty folder `box` because the log in `box #2` cannot be examined.
+    for name in ("box", "box #2"):
+        (tmp_path / name).mkdir()
+    make_unreadable(tmp_path / "box #2" / "broker.db")
+    (tmp_path / "hearsay.conf").write_text("data = box #2\n")
+    said = refused("broker", "--config", "hearsay.conf", "--port", free_ports(1)[0], cwd=tmp_path)
+    assert "box #2/broker.db" in said and not (tmp_path / "box" / "broker.db").exists()
