@@ -140,6 +140,11 @@ def internet(shell):
     assert [code("/metrics"), code("/topics/hello?wait=0")] == [401, 401]
     shell.follow("Client certificates")
     assert code("/topics/lamps/lamp/on --cert lamp.crt --key lamp.key -d 1") == 201
+    reloads = shell.said().count("the options were reloaded")
+    shell.follow("Revoking a certificate")
+    wait_for(lambda: shell.said().count("the options were reloaded") > reloads, what="the revocation list")
+    assert code("/topics/lamps/lamp/on --cert lamp.crt --key lamp.key -d 1 || true") == 0
+    wait_for(lambda: "certificate revoked" in shell.said(), what="the reason")
     old = shell.paste("cat ada.secret\n").split("\n", 1)[0]
     assert secret_in(shell.follow("Users and rights")) != old
     assert code(f"/users -H 'Authorization: Bearer {old}'") == 401
