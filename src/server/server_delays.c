@@ -8,7 +8,9 @@
  * A new coordinator begins when it has the newest records of all brokers in reach: groups_rule().
  * Whoever has just published something reports nothing to it until that is on disk.  A process that
  * begins takes itself for the coordinator if it was that before, and waits until it has caught up:
- * by then it has heard of another one. */
+ * by then it has heard of another one.
+ *
+ * A message is published only if its sender may publish to the topic when it is due. */
 #include "server/server_delays.h"
 
 #include "base/check.h"
@@ -18,6 +20,7 @@
 #include "core/types_text.h"
 #include "front/access.h"
 #include "front/take.h"
+#include "front/users.h"
 #include "io/entropy.h"
 #include "server/keys.h"
 #include "server/server_access.h"
@@ -26,8 +29,9 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The first header line of a waiting message that a user has sent, with the user's id.  It is not
- * published; an earlier release does publish it, but shows it to no client. */
+/* The first header line of a waiting message names its sender: a user's id, or CALLER_LOCAL_ADMIN.
+ * Any other value, or no such line, stands for a caller without a login.  The line is not
+ * published; an earlier release may publish it, but shows it to no client. */
 #define USER_LINE "delayed-by: "
 
 enum {
@@ -36,6 +40,7 @@ enum {
     SURE_MS         = 10000,   /* a record that is answered and not told by then is not stored */
     STILL_MS        = 2000,    /* between two turns: others may have a new coordinator, */
     HEAR_MS         = 2000,    /* ... and this broker hears of it by then */
+    UNDECIDED_MS    = 1000,    /* until the next look at a message whose sender may be unreadable */
     KEY_BYTES       = sizeof DELAY_RECORDS + 16,
     USER_LINE_BYTES = sizeof USER_LINE "\n" + DIGITS_U64_MAX,
     ID_LINE_BYTES   = sizeof "meta-delayed-id: \n" + MARK_TEXT_BYTES,
@@ -115,7 +120,7 @@ enter(struct delays *all, struct delay *d, enum delay_state next)
     static const uint8_t allowed[] = {
         [DELAY_AHEAD]     = 1 << DELAY_DUE,
         [DELAY_DUE]       = 1 << DELAY_READ,
-        [DELAY_READ]      = 1 << DELAY_DUE | 1 << DELAY_PUBLISHED,
+        [DELAY_READ]      = 1 << DELAY_AHEAD | 1 << DELAY_DUE | 1 << DELAY_PUBLISHED,
         [DELAY_PUBLISHED] = 1 << DELAY_ENDS,
         [DELAY_ENDS]      = 1 << DELAY_DUE,
     };
@@ -265,6 +270,17 @@ say_key(uint64_t id, char key[KEY_BYTES])
     snprintf(key, KEY_BYTES, DELAY_RECORDS "%016llx", (unsigned long long)id);
 }
 
+/* A caller without a login needs the line only if its own headers could be taken for one. */
+static void
+write_sender(const struct conn *c, struct str headers, char line[USER_LINE_BYTES])
+{
+    struct str name = conn_caller_name(c);
+    if (access_user_id(c) != 0)
+        snprintf(line, USER_LINE_BYTES, USER_LINE "%llu\n", (unsigned long long)access_user_id(c));
+    else if (str_eq(name, STR(CALLER_LOCAL_ADMIN)) || str_starts(headers, STR(USER_LINE)))
+        snprintf(line, USER_LINE_BYTES, USER_LINE "%.*s\n", STR_ARG(name));
+}
+
 enum err
 server_publish_later(struct conn *c, const struct publish_args *args, struct wall due, uint64_t ref)
 {
@@ -272,8 +288,7 @@ server_publish_later(struct conn *c, const struct publish_args *args, struct wal
     struct buf line, body;
     if (!conn_may_publish(c, args->topic))
         return ERR_DENIED;
-    if (access_user_id(c) != 0)
-        snprintf(user, sizeof user, USER_LINE "%llu\n", (unsigned long long)access_user_id(c));
+    write_sender(c, args->headers, user);
     if (args->headers.n + strlen(user) + KEY_LINE_BYTES + ID_LINE_BYTES > HEADERS_BYTES_MAX)
         return ERR_LIMIT;
     buf_init(&line, 0);
@@ -316,17 +331,41 @@ end_record(struct delays *all, struct delay *d)
     buf_fini(&line);
 }
 
-/* Takes USER_LINE off the headers.  False: that user was removed. */
-static bool
-take_user(const struct server *s, struct str *headers)
+/* Takes USER_LINE off the headers, and returns its value; empty if there is none. */
+static struct str
+take_sender(struct str *headers)
 {
-    size_t   end = str_index(*headers, '\n');
-    uint64_t id;
-    if (!str_starts(*headers, STR(USER_LINE)) ||
-        !str_to_u64(str_cut(*headers, sizeof USER_LINE - 1, end), &id))
-        return true;
-    *headers = str_cut(*headers, end + 1, headers->n);
-    return access_has_user(s, id);
+    if (!str_starts(*headers, STR(USER_LINE)))
+        return STR("");
+    size_t     end    = str_index(*headers, '\n');
+    struct str sender = str_cut(*headers, sizeof USER_LINE - 1, end);
+    *headers          = str_cut(*headers, end + 1, headers->n);
+    return sender;
+}
+
+/* Why the sender may not publish to the topic now; NULL if it may.  A delayed message has no MQTT
+ * client id, so a rule with %c allows it neither when it is sent nor now. */
+static const char *
+sender_problem(const struct server *s, struct str sender, struct str topic)
+{
+    struct login who = {0};
+    uint64_t     id;
+    if (str_eq(sender, STR(CALLER_LOCAL_ADMIN)))
+        return NULL;
+    if (str_to_u64(sender, &id) && (who.user = server_user_name(s, id)).n == 0)
+        return "its user was removed";
+    return server_may_publish_as(s, &who, topic) ? NULL
+                                                 : "its sender may no longer publish to the topic";
+}
+
+/* Back into the heap, so that it does not hold up the messages that are due behind it. */
+static void
+postpone(struct delays *all, struct delay *d)
+{
+    enter(all, d, DELAY_AHEAD);
+    list_remove(&d->in);
+    d->due_ms = server_wall(all->server).ms + UNDECIDED_MS;
+    push(all, d);
 }
 
 /* The id that its publisher was given is its key (server/keys.h): a broker that has the message
@@ -343,11 +382,16 @@ publish(struct delays *all, struct delay *d, const struct record *r)
     if (!read_message(r->body, &due_ms, &args))
         return true;
     mark_text(r->mark, id);
-    const struct key key       = key_of(STR(""), str_of(id), args.topic, args.body);
-    bool             is_orphan = !take_user(all->server, &args.headers);
-    if (is_orphan)
-        tracef(TRACE_INFO, "the delayed message %s is dropped: its user was removed", id);
-    if (is_orphan || keys_find(all->server->keys, &key, server_wall(all->server), &row) == ERR_OK) {
+    const struct key key     = key_of(STR(""), str_of(id), args.topic, args.body);
+    const char      *problem = sender_problem(all->server, take_sender(&args.headers), args.topic);
+    if (problem && !server_knows_users(all->server)) {
+        postpone(all, d);
+        return true;
+    }
+    if (problem)
+        tracef(TRACE_INFO, "the delayed message %s for '%.*s' is dropped: %s", id,
+               STR_ARG(args.topic), problem);
+    if (problem || keys_find(all->server->keys, &key, server_wall(all->server), &row) == ERR_OK) {
         enter(all, d, DELAY_PUBLISHED);
         end_record(all, d);
         return true;

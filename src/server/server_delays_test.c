@@ -5,6 +5,7 @@
 #include "front/access.h"
 #include "front/delays.h"
 #include "front/take.h"
+#include "front/users.h"
 #include "server/keys.h"
 #include "server/server_access.h"
 #include "server/server_delays.h"
@@ -28,6 +29,10 @@ static struct {
     struct own_publishes own;
     records_found       *found; /* a read is under way */
     void                *ctx;
+    bool                 is_anonymous;    /* the sender; otherwise it is user 7, "lamp" */
+    bool                 is_user_missing; /* user 7 */
+    bool                 lacks_users;     /* the broker could not read all of them */
+    const char          *denied;          /* the name of a user who may not publish; or NULL */
 } lab;
 
 /* ---- what the delays ask for ---- */
@@ -41,13 +46,32 @@ conn_may_publish(UNUSED const struct conn *c, UNUSED struct str topic)
 uint64_t
 access_user_id(UNUSED const struct conn *c)
 {
-    return 7;
+    return lab.is_anonymous ? 0 : 7;
+}
+
+struct str
+conn_caller_name(UNUSED const struct conn *c)
+{
+    return lab.is_anonymous ? STR(CALLER_ANONYMOUS) : STR("lamp");
+}
+
+struct str
+server_user_name(UNUSED const struct server *s, uint64_t id)
+{
+    return id == 7 && !lab.is_user_missing ? STR("lamp") : STR("");
 }
 
 bool
-access_has_user(UNUSED const struct server *s, uint64_t id)
+server_knows_users(UNUSED const struct server *s)
 {
-    return id == 7;
+    return !lab.lacks_users;
+}
+
+bool
+server_may_publish_as(UNUSED const struct server *s, const struct login *who,
+                      UNUSED struct str topic)
+{
+    return !lab.denied || !str_eq(who->user, str_of(lab.denied));
 }
 
 void
@@ -263,6 +287,41 @@ who_stood_still_publishes_nothing(void **state)
     assert_int_equal(lab.messages, 1);
 }
 
+/* Broken if a message was dropped for good, or published, while its sender was unreadable. */
+static void
+a_message_waits_for_an_unreadable_sender(void **state)
+{
+    (void)state;
+    lab.is_user_missing = lab.lacks_users = true;
+    run(10000);
+    assert_int_equal(lab.messages + lab.ends, 0);
+    assert_in_range(lab.reads, 1, 10);
+    lab.is_user_missing = lab.lacks_users = false;
+    run(2000);
+    assert_int_equal(lab.messages, 1);
+    assert_false(server_has_delays(&lab.server));
+}
+
+/* Broken if a caller without a login could name another sender in the headers of its message. */
+static void
+a_sender_cannot_be_forged(void **state)
+{
+    const struct str forged[] = {STR("delayed-by: 7\n"),
+                                 STR("delayed-by: " CALLER_LOCAL_ADMIN "\n")};
+    (void)state;
+    run(2000);
+    assert_int_equal(lab.messages, 1);
+    lab.is_anonymous = true;
+    lab.denied       = "";
+    for (size_t i = 0; i < 2; i++) {
+        const struct publish_args args = {.topic = STR("u"), .headers = forged[i]};
+        assert_int_equal(server_publish_later(NULL, &args, (struct wall){1}, 0), ERR_OK);
+        run(2000);
+        assert_int_equal(lab.messages, 1);
+        assert_false(server_has_delays(&lab.server));
+    }
+}
+
 int
 main(void)
 {
@@ -271,6 +330,8 @@ main(void)
         cmocka_unit_test_setup_teardown(all_that_wait_have_a_limit, begin, end),
         cmocka_unit_test_setup_teardown(who_stood_still_publishes_nothing, begin, end),
         cmocka_unit_test_setup_teardown(a_slow_disk_doubles_nothing, begin, end),
+        cmocka_unit_test_setup_teardown(a_message_waits_for_an_unreadable_sender, begin, end),
+        cmocka_unit_test_setup_teardown(a_sender_cannot_be_forged, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,8 +2,10 @@
 import datetime
 import time
 
+import pytest
+
 import cluster as harness
-from test_access import SECRET, add, basic, change, digest
+from test_access import SECRET, add, basic, change, digest, token
 
 
 def later(broker, topic, body, **headers):
@@ -119,3 +121,27 @@ def test_messages_of_a_removed_user_are_dropped(broker):
     assert broker.sqlite("SELECT count(*) FROM messages WHERE headers LIKE '%delayed-by%'") == ["0"]
     harness.wait_for(lambda: broker.sqlite("SELECT key FROM promises WHERE key LIKE 'delay/%' AND length(body) > 0") == [],
                      what="the end of the records")
+
+
+@pytest.mark.parametrize("count", [1, 2], ids=["one broker", "two brokers"])
+def test_the_right_to_publish_is_checked_when_a_message_is_due(cluster, count):
+    # Broken if a message outlived its sender's right, or if a sender who kept the right lost its message.
+    brokers = cluster.make(count)
+    first = brokers[0]  # of two, the other one is the coordinator
+    local = {"Authorization": "Bearer " + token(first)}
+    for name in ("all", "writer"):
+        add(first, name, hash=digest(SECRET[name]), publish=["t/#"])
+    senders = {"t/stranger": {}, "t/public": {}, "t/all": basic("all"), "t/other": basic("all"),
+               "t/writer": basic("writer"), "t/local": local}
+    for topic, login in senders.items():
+        assert later(first, topic, topic, Hearsay_Delay="3s", **login).status == 201
+    add(first, "anonymous", publish=["t/public"])
+    assert change(first, "all", publish=["t/%u"]).status == 200
+    assert change(first, "writer", publish=["t/%c"]).status == 200
+    for broker in brokers:
+        harness.wait_for(lambda: broker.sqlite("SELECT count(*) FROM promises WHERE key LIKE 'delay/%' AND length(body) = 0")
+                         == [str(len(senders))], 30, what="the end of the records")
+        answer = broker.http("GET", "/topics/t/%23?cursor=earliest&wait=0", headers={"Authorization": "Bearer " + token(broker)})
+        assert {m["body"] for m in answer.json()["messages"]} == {"t/public", "t/all", "t/local"}
+        assert broker.sqlite("SELECT count(*) FROM messages WHERE headers LIKE '%delayed-by%'") == ["0"]
+    assert any("for 't/stranger' is dropped: its sender may no longer publish" in b.stderr() for b in brokers)
