@@ -21,6 +21,7 @@
 #include "front/front.h"
 #include "front/groups.h"
 #include "front/take.h"
+#include "front/users.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -48,6 +49,7 @@ struct conn {
     struct mono    deadline;
     bool           is_again, is_over, is_paused;
     uint64_t       question; /* for retained messages; 0: none */
+    const char    *user;     /* NULL: it has not logged in */
 };
 
 struct lab_answer {
@@ -84,9 +86,10 @@ static struct {
     bool spares;         /* a peer is linked, and answers when the test calls mqtt_home_spared() */
     struct client_spare spare; /* the last one, without what it points to */
     uint32_t            spares_sent;
-    bool                has_older; /* brokers, which do not know records */
-    bool                is_behind; /* brokers have just started */
-    bool                is_alone;  /* none has met another one yet */
+    bool                has_older;   /* brokers, which do not know records */
+    bool                is_behind;   /* brokers have just started */
+    bool                is_alone;    /* none has met another one yet */
+    enum user_status    user_status; /* of every user */
 } lab;
 
 /* ---- the log ---- */
@@ -567,6 +570,7 @@ LAB_ALWAYS(conn_has_room, true, UNUSED const struct conn *c)
 LAB_ALWAYS(conn_has_ended, false, UNUSED const struct conn *c)
 LAB_ALWAYS(conn_is_late, false, UNUSED struct conn *c)
 LAB_ALWAYS(conn_is_anonymous, true, UNUSED const struct conn *c)
+LAB_ALWAYS(conn_has_right, false, UNUSED const struct conn *c, UNUSED enum right right)
 LAB_ALWAYS(conn_is_stranger, false, UNUSED const struct conn *c)
 LAB_ALWAYS(conn_lacks_tls, false, UNUSED const struct conn *c)
 LAB_ALWAYS(conn_waits_for_memory, false, UNUSED const struct conn *c)
@@ -589,8 +593,19 @@ conn_login(struct conn *c, const struct login *l)
 struct str
 conn_user(const struct conn *c)
 {
-    (void)c;
-    return STR("");
+    return str_of(c->user ? c->user : "");
+}
+
+struct str
+conn_caller_name(const struct conn *c)
+{
+    return str_of(c->user ? c->user : CALLER_ANONYMOUS);
+}
+
+enum user_status
+server_user_status(UNUSED const struct server *s, UNUSED struct str name)
+{
+    return lab.user_status;
 }
 
 void *

@@ -631,7 +631,11 @@ wire_get_take(struct wire_in *in, struct frame *f)
     t->id                = get(in, 8);
     t->key               = get(in, 8);
     t->stamp             = get_stamp(in);
-    t->flags             = get_flags(in, TAKE_CLEAN | TAKE_LATE);
+    uint8_t flags        = get_flags(in, TAKE_CLEAN | TAKE_LATE | TAKE_USER | TAKE_ADMIN);
+    t->flags             = flags & (TAKE_CLEAN | TAKE_LATE);
+    t->user.key          = flags & TAKE_USER ? get(in, 8) : 0;
+    t->user.is_admin     = flags & TAKE_ADMIN;
+    expect(in, t->user.key != 0 || flags == t->flags, "TAKE names no user");
 }
 
 static struct mark

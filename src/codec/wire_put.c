@@ -416,7 +416,12 @@ wire_put_take(struct wire_out *o, const struct frame *f)
     put(o, t->id, 8);
     put(o, t->key, 8);
     put(o, t->stamp, 8);
-    put(o, t->flags, 1);
+    if (t->user.key == 0) {
+        put(o, t->flags, 1);
+        return;
+    }
+    put(o, t->flags | (t->user.is_admin ? TAKE_USER | TAKE_ADMIN : TAKE_USER), 1);
+    put(o, t->user.key, 8);
 }
 
 /* Of a message that is not known: stream 0, and nothing more. */

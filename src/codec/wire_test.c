@@ -193,7 +193,7 @@ sample_takeover(struct frame *f)
     if (f->kind == FRAME_GROUP)
         f->group = (struct frame_group){route, STR("r 1 2 ")};
     if (f->kind == FRAME_TAKE)
-        f->take = (struct frame_take){route, 33, nonce, 42, TAKE_CLEAN};
+        f->take = (struct frame_take){route, 33, nonce, 42, TAKE_CLEAN, {0}};
     const struct handover what = {.kind       = HANDOVER_SESSION,
                                   .stamp      = 42,
                                   .after      = {stream1, 300},
@@ -530,6 +530,27 @@ a_gap_says_how_many_had_expired(void **state)
     buf_fini(&out);
 }
 
+/* Broken when the broker that has a session takes the caller for another user than it is. */
+static void
+a_take_names_its_user(void **state)
+{
+    (void)state;
+    for (int is_admin = 0; is_admin < 2; is_admin++) {
+        struct frame f = sample(FRAME_TAKE), got;
+        struct buf   out;
+        size_t       used;
+        f.take.user = (struct client_user){UINT64_MAX - 1, is_admin};
+        buf_init(&out, 0);
+        assert_int_equal(wire_encode(&out, &f), ERR_OK);
+        assert_int_equal(out.n, strlen(golden[FRAME_TAKE]) / 2 + 8);
+        assert_int_equal(wire_decode(buf_str(&out), &scratch, &got, &used), ERR_OK);
+        assert_int_equal(got.take.flags, TAKE_CLEAN);
+        assert_int_equal(got.take.user.key, UINT64_MAX - 1);
+        assert_int_equal(got.take.user.is_admin, is_admin);
+        buf_fini(&out);
+    }
+}
+
 /* Broken when a frame of a later release, with fields that we do not know, ends the link, means
  * something else, or is kept with them. */
 static void
@@ -597,6 +618,7 @@ main(void)
         cmocka_unit_test(every_flipped_bit_is_found),
         cmocka_unit_test(unknown_kinds_are_skipped),
         cmocka_unit_test(a_gap_says_how_many_had_expired),
+        cmocka_unit_test(a_take_names_its_user),
         cmocka_unit_test(unknown_fields_are_skipped),
         cmocka_unit_test(lengths_are_judged_at_once),
     };

@@ -10,13 +10,12 @@ enum { ANNOUNCED_AT_ONCE = 128 }; /* in a turn */
 #define OWNED_BIT (UINT64_C(1) << 63)
 
 uint64_t
-owned_add(struct takeover *t, uint64_t key, uint64_t stamp)
+owned_add(struct takeover *t, const struct owned *client)
 {
     struct owned *o = pool_take(&t->owned);
     if (!o) /* nobody is told of it */
         return 0;
-    o->key   = key;
-    o->stamp = stamp;
+    *o = *client;
     return pool_handle(o) | OWNED_BIT;
 }
 
@@ -39,25 +38,26 @@ takeover_introduced(struct broker *b, uint32_t link)
 }
 
 static void
-say(struct broker *b, uint32_t link, uint64_t key, uint64_t stamp)
+say(struct broker *b, uint32_t link, const struct owned *client)
 {
     const struct addr *to = &b->link[link].addr;
     if (b->link[link].capabilities & CAN_TAKE)
-        out_send(&b->out, link,
-                 &(struct frame){.kind = FRAME_TAKE,
-                                 .take = {.route = {*to, b->self, 0},
-                                          .key   = key,
-                                          .stamp = stamp,
-                                          .flags = TAKE_LATE}});
+        route_send_on(b, link,
+                      &(struct frame){.kind = FRAME_TAKE,
+                                      .take = {.route = {*to, b->self, 0},
+                                               .key   = client->key,
+                                               .stamp = client->stamp,
+                                               .user  = client->user,
+                                               .flags = TAKE_LATE}});
 }
 
 void
-owned_tell(struct broker *b, uint64_t key, uint64_t stamp, uint32_t slots)
+owned_tell(struct broker *b, const struct owned *client, uint32_t slots)
 {
     for (uint32_t slot = 1; slot < MEMBERS_MAX; slot++) {
         uint32_t link = slots >> slot & 1 ? link_of(b, (uint8_t)slot) : LINKS_MAX;
         if (link < LINKS_MAX)
-            say(b, link, key, stamp);
+            say(b, link, client);
     }
 }
 
@@ -67,7 +67,7 @@ announce(struct broker *b, uint32_t link, uint32_t *left)
     struct announcing  *a = &b->takeover.announcing[link];
     const struct owned *o = NULL;
     for (; *left > 0 && (o = pool_next(&b->takeover.owned, &a->at)); --*left)
-        say(b, link, o->key, o->stamp);
+        say(b, link, o);
     a->is_on = o || *left == 0;
 }
 

@@ -196,12 +196,18 @@ void records_persisted(struct broker *b, const struct pending *p, enum err err);
 enum err broker_group(struct broker *b, const struct fact *f);
 void     group_frame(struct broker *b, uint32_t link, const struct frame *f);
 
-/* ---- broker_take.c ---- */
+/* ---- broker_route.c ---- */
 
 /* To a member with which there may be no link.  False: there is no way. */
 bool route_send(struct broker *b, const struct addr *to, const struct frame *f);
 /* Is it for this broker?  If not, it was passed on, or there is no way. */
 bool route_ends(struct broker *b, uint32_t link, const struct frame *f);
+/* Sends it on this link, in a form that the peer understands. */
+void route_send_on(struct broker *b, uint32_t link, const struct frame *f);
+/* Answers the questions that were passed on to this member just before it died. */
+void route_answer_passed(struct broker *b, const struct addr *to);
+
+/* ---- broker_take.c ---- */
 
 /* May other brokers be asked?  Not while one is in reach that does not know TAKE. */
 bool     broker_may_take(const struct broker *b, struct mono now);
@@ -215,7 +221,7 @@ void takeover_link_down(struct broker *b, uint32_t link);
 /* The peer has sent MEMBERS: it takes this link for the one between us. */
 void takeover_introduced(struct broker *b, uint32_t link);
 /* To members that have not heard of a client here. */
-void     owned_tell(struct broker *b, uint64_t key, uint64_t stamp, uint32_t slots);
+void     owned_tell(struct broker *b, const struct owned *client, uint32_t slots);
 void     owned_tick(struct broker *b);
 enum err broker_tell_place(struct broker *b, const struct fact *f);
 void     takeover_on_place(struct broker *b, uint32_t link, const struct frame *f);

@@ -306,7 +306,7 @@ the_next_broker_has_it_itself(void **state)
     (void)state;
     struct desk     d;
     struct handover it   = session_of(NULL, 0);
-    struct fact     take = {.kind = FACT_TAKE, .take = {KEY, REF, {0}, false}};
+    struct fact     take = {.kind = FACT_TAKE, .take = {.key = KEY, .ref = REF}};
     open_linked(&d);
     it.after = (struct mark){STREAM, 1};
     get_batch(&d, 1);
@@ -357,7 +357,7 @@ the_question_ends_with_the_broker(void **state)
 {
     (void)state;
     struct desk d;
-    struct fact take = {.kind = FACT_TAKE, .take = {KEY, REF, {0}, false}};
+    struct fact take = {.kind = FACT_TAKE, .take = {.key = KEY, .ref = REF}};
     open_linked(&d);
     link_with(&d, 1, THIRD, ALL);
     assert_int_equal(step(&d, &take), ERR_OK);
@@ -394,7 +394,7 @@ who_is_asked_may_be_forgotten(void **state)
 {
     (void)state;
     struct desk              d;
-    struct fact              take   = {.kind = FACT_TAKE, .take = {KEY, REF, {0}, false}};
+    struct fact              take   = {.kind = FACT_TAKE, .take = {.key = KEY, .ref = REF}};
     const struct member_info info[] = {
         {.addr = at_port(OTHER)}, {.addr = at_port(THIRD)}, {.addr = at_port(SELF_PORT)}};
     const struct member_row row[] = {{.member = 0, .nonce = 7, .count = 1, .heard = 6},

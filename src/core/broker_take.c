@@ -50,101 +50,27 @@ takeover_fini(struct takeover *t)
     }
 }
 
-/* ---- ways ---- */
-
-/* The link over which a member is reached: its own, or that of a neighbour on the way, but for the
- * one that asks. */
-static uint32_t
-way_to(const struct broker *b, uint8_t slot, uint32_t except)
-{
-    struct roster_view view;
-    uint32_t           link = link_of(b, slot), near = 1u << slot, linked;
-    if (link < LINKS_MAX)
-        return link;
-    roster_view(&b->roster, b->now, &view);
-    for (uint32_t before = 0; before != near;) {
-        before = near;
-        for (uint32_t i = 0; i < MEMBERS_MAX; i++)
-            near |= before >> i & 1 ? view.at[i].edges & ~(1u << ROSTER_SELF) : 0;
-        linked = near & roster_linked(&b->roster);
-        for (uint32_t i = 1; i < MEMBERS_MAX && linked != 0; i++)
-            if (linked >> i & 1 && (link = link_of(b, (uint8_t)i)) < LINKS_MAX && link != except)
-                return link;
-    }
-    return LINKS_MAX;
-}
-
-/* False: there is no way. */
-static bool
-send_past(struct broker *b, uint32_t except, const struct addr *to, const struct frame *f)
-{
-    int      slot = roster_find(&b->roster, to);
-    uint32_t link = slot > ROSTER_SELF ? way_to(b, (uint8_t)slot, except) : LINKS_MAX;
-    if (link == LINKS_MAX ||
-        !(b->link[link].capabilities & (f->kind == FRAME_GROUP ? CAN_GROUP : CAN_TAKE)))
-        return false;
-    out_send(&b->out, link, f);
-    return true;
-}
-
-bool
-route_send(struct broker *b, const struct addr *to, const struct frame *f)
-{
-    return send_past(b, LINKS_MAX, to, f);
-}
-
-/* Nobody reaches the broker that is asked: it has just died, and its clients do not wait for it. */
-static void
-answer_for(struct broker *b, const struct frame_take *t)
-{
-    const struct frame_route back = {t->route.from, t->route.to, 0};
-    if (t->id != 0)
-        route_send(b, &back.to,
-                   &(struct frame){.kind = FRAME_GIVE, .give = {.route = back, .id = t->id}});
-}
-
-static struct frame_route *
-route_of(struct frame *f)
-{
-    return f->kind == FRAME_TAKE   ? &f->take.route
-           : f->kind == FRAME_GIVE ? &f->give.route
-                                   : &f->group.route;
-}
-
-bool
-route_ends(struct broker *b, uint32_t link, const struct frame *f)
-{
-    struct frame        next  = *f;
-    struct frame_route *route = route_of(&next);
-    if (addr_cmp(&route->to, &b->self) == 0)
-        return true;
-    bool is_passed = route->hops++ < ROUTE_HOPS_MAX && send_past(b, link, &route->to, &next);
-    if (!is_passed && f->kind == FRAME_TAKE)
-        answer_for(b, &f->take);
-    else if (f->kind == FRAME_TAKE)
-        b->takeover.passed[b->takeover.passed_next++ % PASSED_MAX] = f->take;
-    return false;
-}
-
-/* What was passed on to this member just before it died is lost. */
-static void
-answer_passed(struct broker *b, const struct addr *to)
-{
-    for (uint32_t i = 0; i < PASSED_MAX; i++) {
-        struct frame_take *t = &b->takeover.passed[i];
-        if (addr_cmp(&t->route.to, to) != 0)
-            continue;
-        answer_for(b, t);
-        *t = (struct frame_take){0};
-    }
-}
-
 /* ---- takes ---- */
 
+struct rival {
+    uint64_t           key;
+    struct client_user user;
+};
+
 static bool
-has_key(const void *take, const void *key)
+is_rival(const void *take, const void *rival)
 {
-    return ((const struct take *)take)->key == *(const uint64_t *)key;
+    const struct take  *t = take;
+    const struct rival *r = rival;
+    return t->key == r->key && (t->user.key == r->user.key || t->user.key == 0 || r->user.key == 0);
+}
+
+/* The take that a new connection of this client competes with; or NULL.  A connection of another
+ * user must not end it: the fronts decide between users. */
+static struct take *
+find_rival(const struct takeover *all, uint64_t key, struct client_user user)
+{
+    return map_find(&all->by_key, key, is_rival, &(struct rival){key, user});
 }
 
 static void
@@ -164,8 +90,9 @@ answer_take(struct broker *b, struct take *t, enum err err, struct record_set *r
     struct effect e = {.kind  = EFFECT_TAKEN,
                        .taken = {t->ref, err, t->stamp, 0, t->is_alone, t->best, records}};
     if (err == ERR_OK) {
-        e.taken.take = owned_add(&b->takeover, t->key, t->stamp);
-        owned_tell(b, t->key, t->stamp, roster_linked(&b->roster) & ~t->told);
+        const struct owned client = {t->key, t->stamp, t->user};
+        e.taken.take              = owned_add(&b->takeover, &client);
+        owned_tell(b, &client, roster_linked(&b->roster) & ~t->told);
     }
     if (t->best) { /* the effect points to it */
         blob_keep(t->best);
@@ -198,6 +125,7 @@ ask(struct broker *b, const struct take *t, uint8_t slot, uint8_t flags)
                                                .id    = pool_handle(t),
                                                .key   = t->key,
                                                .stamp = t->stamp,
+                                               .user  = t->user,
                                                .flags = flags | (t->is_clean ? TAKE_CLEAN : 0)}});
 }
 
@@ -209,13 +137,14 @@ broker_take(struct broker *b, const struct fact *f)
     near &= ~(1u << ROSTER_SELF);
     b->answer.stamp = stamp_tick(&b->clock);
     if (f->take.is_here || roster_count(&b->roster) == 1 || !broker_may_take(b, b->now)) {
-        b->answer.take = owned_add(all, f->take.key, b->answer.stamp);
+        const struct owned client = {f->take.key, b->answer.stamp, f->take.user};
+        b->answer.take            = owned_add(all, &client);
         /* After a cut that has just healed, another broker may have it as well. */
         if (f->take.is_here && broker_may_take(b, b->now))
-            owned_tell(b, f->take.key, b->answer.stamp, roster_linked(&b->roster));
+            owned_tell(b, &client, roster_linked(&b->roster));
         return ERR_NOTFOUND;
     }
-    struct take *before = map_find(&all->by_key, f->take.key, has_key, &f->take.key);
+    struct take *before = find_rival(all, f->take.key, f->take.user);
     if (before) /* the client has connected once more */
         answer_take(b, before, ERR_STALE, NULL);
     struct take *t = pool_take(&all->takes);
@@ -223,6 +152,7 @@ broker_take(struct broker *b, const struct fact *f)
         return ERR_LIMIT;
     t->key      = f->take.key;
     t->ref      = f->take.ref;
+    t->user     = f->take.user;
     t->is_clean = f->take.is_clean;
     t->stamp    = b->answer.stamp;
     t->until    = mono_after(b->now, TAKE_MS);
@@ -265,7 +195,7 @@ void
 takeover_link_down(struct broker *b, uint32_t link)
 {
     uint8_t slot = b->link[link].member;
-    answer_passed(b, &b->link[link].addr);
+    route_answer_passed(b, &b->link[link].addr);
     LIST_EACH(at, &b->takeover.asking)
     {
         struct take *t = LIST_OF(at, struct take, in);
@@ -278,10 +208,14 @@ takeover_link_down(struct broker *b, uint32_t link)
     }
 }
 
+/* A session outranks a denial: its broker has let go of it, so it would be lost otherwise. */
 static bool
 is_better(const struct handover *a, const struct handover *than)
 {
-    return !than || a->kind > than->kind || (a->kind == than->kind && a->stamp > than->stamp);
+    static const uint8_t rank[HANDOVER_KIND_COUNT] = {
+        [HANDOVER_LENT] = 1, [HANDOVER_DENIED] = 2, [HANDOVER_SESSION] = 3, [HANDOVER_NEWER] = 4};
+    return !than || rank[a->kind] > rank[than->kind] ||
+           (a->kind == than->kind && a->stamp > than->stamp);
 }
 
 /* The client is here now, whatever the clocks say. */
@@ -383,7 +317,7 @@ mark_late(const struct takeover *all, const struct frame_take *t)
     LIST_EACH(at, &all->asked)
     {
         struct give *g = LIST_OF(at, struct give, in);
-        if (g->key != t->key || g->stamp > t->stamp)
+        if (g->key != t->key || g->stamp > t->stamp || g->user.key != t->user.key)
             continue;
         g->is_late = true;
         if (g->id != t->id || addr_cmp(&g->to, &t->route.from) != 0)
@@ -398,7 +332,7 @@ static void
 on_take(struct broker *b, const struct frame_take *t)
 {
     struct takeover *all  = &b->takeover;
-    struct take     *ours = map_find(&all->by_key, t->key, has_key, &t->key);
+    struct take     *ours = find_rival(all, t->key, t->user);
     struct handover *best = NULL;
     stamp_client(&b->clock, t->stamp);
     if (t->flags & TAKE_LATE && mark_late(all, t)) /* this process was asleep, or the link */
@@ -416,6 +350,7 @@ on_take(struct broker *b, const struct frame_take *t)
     g->id       = t->id;
     g->key      = t->key;
     g->stamp    = t->stamp;
+    g->user     = t->user;
     g->is_clean = t->flags & TAKE_CLEAN;
     g->is_late  = t->flags & TAKE_LATE;
     g->what     = best;
@@ -446,7 +381,8 @@ ask_front(struct broker *b)
                                                     .key      = g->key,
                                                     .stamp    = stamp,
                                                     .is_clean = g->is_clean,
-                                                    .is_late  = g->is_late}});
+                                                    .is_late  = g->is_late,
+                                                    .user     = g->user}});
     }
 }
 

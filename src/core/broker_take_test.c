@@ -88,7 +88,7 @@ open_linked(struct desk *d)
 static struct fact
 take_of(bool is_clean)
 {
-    return (struct fact){.kind = FACT_TAKE, .take = {KEY, REF, {0}, is_clean}};
+    return (struct fact){.kind = FACT_TAKE, .take = {.key = KEY, .ref = REF, .is_clean = is_clean}};
 }
 
 static struct frame
@@ -499,7 +499,8 @@ reads_wait_for_each_other(void **state)
     store_answers_all(&d, ERR_OK);
     forget_seen(&d);
     for (uint64_t i = 1; i <= CLIENTS; i++)
-        step(&d, &(struct fact){.kind = FACT_TAKE, .take = {i, i, STR("k/\n"), false, false}});
+        step(&d, &(struct fact){.kind = FACT_TAKE,
+                                .take = {.key = i, .ref = i, .records = STR("k/\n")}});
     turn(&d);
     begun = count_seen(&d, EFFECT_READ);
     assert_int_equal(begun, TAKE_READS_MAX);

@@ -31,6 +31,9 @@
  * connected there later is asked again with a higher stamp, since the client is here now: clocks of
  * brokers differ a little.
  *
+ * TAKE also says which user has logged in.  A broker whose session belongs to another user keeps it
+ * and answers with a denial (front/mqtt/owner.h).  Takes of different users do not end each other.
+ *
  * A member that left a question unanswered is told that it is late: it closes the client's old
  * connection without a will, since the client is connected.  It is not waited for again until it
  * answers a question, so a broker that hangs delays few clients.  While a member is in reach that
@@ -59,37 +62,39 @@ enum {
 enum take_state { TAKE_ASKS, TAKE_STORES, TAKE_READS };
 
 struct take {
-    enum take_state  state;
-    uint64_t         key, ref, stamp;
-    bool             is_clean;
-    bool             is_alone; /* some broker did not answer in time, or could not be asked */
-    uint8_t          again;    /* asked anew so often */
-    uint32_t         asked;    /* slots of members whose answers are awaited */
-    uint32_t         told;     /* ... and of all that were asked */
-    struct mono      until;
-    struct mark      after[MEMBERS_MAX];
-    uint32_t         after_count;
-    uint32_t         stored; /* of these, and then of best->seen, so many are here */
-    struct handover *best;   /* one reference; NULL: nobody had anything */
-    struct list      in;     /* in the list of its state */
-    uint64_t         reader;
-    uint8_t          records_bytes;
-    uint8_t          records[RECORD_KEY_BYTES_MAX]; /* lines: keys that begin like one of them */
+    enum take_state    state;
+    uint64_t           key, ref, stamp;
+    struct client_user user;
+    bool               is_clean;
+    bool               is_alone; /* some broker did not answer in time, or could not be asked */
+    uint8_t            again;    /* asked anew so often */
+    uint32_t           asked;    /* slots of members whose answers are awaited */
+    uint32_t           told;     /* ... and of all that were asked */
+    struct mono        until;
+    struct mark        after[MEMBERS_MAX];
+    uint32_t           after_count;
+    uint32_t           stored; /* of these, and then of best->seen, so many are here */
+    struct handover   *best;   /* one reference; NULL: nobody had anything */
+    struct list        in;     /* in the list of its state */
+    uint64_t           reader;
+    uint8_t            records_bytes;
+    uint8_t            records[RECORD_KEY_BYTES_MAX]; /* lines: keys that begin like one of them */
 };
 
 enum give_state { GIVE_ASKED, GIVE_STORES, GIVE_READS };
 
 struct give {
-    enum give_state  state;
-    struct addr      to;
-    uint64_t         id, key, stamp; /* of the TAKE, as are the next two */
-    bool             is_clean, is_late;
-    uint64_t         serial;       /* STORES: so far all publishes have to be answered */
-    uint64_t         lsn;          /* the place in this log; 0: `what` has it as a vector */
-    bool             is_unlocated; /* `what` has messages by their lsns */
-    struct handover *what; /* one reference; ASKED: what a take of ours was given, or NULL */
-    struct list      in;
-    uint64_t         reader;
+    enum give_state    state;
+    struct addr        to;
+    uint64_t           id, key, stamp; /* of the TAKE, as are the next three */
+    struct client_user user;
+    bool               is_clean, is_late;
+    uint64_t           serial;       /* STORES: so far all publishes have to be answered */
+    uint64_t           lsn;          /* the place in this log; 0: `what` has it as a vector */
+    bool               is_unlocated; /* `what` has messages by their lsns */
+    struct handover   *what; /* one reference; ASKED: what a take of ours was given, or NULL */
+    struct list        in;
+    uint64_t           reader;
 };
 
 /* The place of all clients of a broker that follow it. */
@@ -109,7 +114,8 @@ struct told_places {
 
 /* A client that is connected here. */
 struct owned {
-    uint64_t key, stamp;
+    uint64_t           key, stamp;
+    struct client_user user;
 };
 /* What a link is told of them. */
 struct announcing {
@@ -156,7 +162,7 @@ void takeover_init(struct takeover *t);
 void takeover_fini(struct takeover *t);
 
 /* A client is connected; 0: there are too many.  False: it is no such handle. */
-uint64_t owned_add(struct takeover *t, uint64_t key, uint64_t stamp);
+uint64_t owned_add(struct takeover *t, const struct owned *client);
 bool     owned_drop(struct takeover *t, uint64_t handle);
 
 /* Where the client with this record goes on, which follows the process with this nonce that wrote

@@ -18,8 +18,15 @@ enum handover_kind {
     HANDOVER_NOTHING, /* this broker has no session with that key any more */
     HANDOVER_LENT,    /* what is left of one that another broker took: better than nothing */
     HANDOVER_SESSION,
-    HANDOVER_NEWER, /* the client connected here later than there */
+    HANDOVER_NEWER,  /* the client connected here later than there */
+    HANDOVER_DENIED, /* the session here belongs to another user, whose name is the body */
     HANDOVER_KIND_COUNT
+};
+
+/* The user as whom a client has logged in. */
+struct client_user {
+    uint64_t key; /* a hash of the name; 0: not known, since an older broker asks */
+    bool     is_admin;
 };
 
 struct handover {
@@ -41,10 +48,11 @@ struct handover *handover_copy(const struct handover *h);
 /* A client connected here.  Out: its stamp; and take; and OK, then one TAKEN; or LIMIT; or
  * NOTFOUND: no other broker has anything of it, or says so. */
 struct client_came {
-    uint64_t   key, ref; /* the client's; given back in client_taken */
-    struct str records;  /* it is told of those whose keys begin like one of these lines */
-    bool       is_clean; /* its session ends, wherever it is */
-    bool       is_here;  /* it was connected here before: nobody else is asked */
+    uint64_t           key, ref; /* the client's; given back in client_taken */
+    struct str         records;  /* it is told of those whose keys begin like one of these lines */
+    bool               is_clean; /* its session ends, wherever it is */
+    bool               is_here;  /* it was connected here before: nobody else is asked */
+    struct client_user user;
 };
 
 /* All that other brokers had of it; borrowed. */
@@ -60,9 +68,10 @@ struct client_taken {
 
 /* A client connected to another broker: its connection here ends, and client_given must follow. */
 struct client_asked {
-    uint64_t give, key, stamp;
-    bool     is_clean; /* its session ends */
-    bool     is_late;  /* it is connected there, so its will is no news any more */
+    uint64_t           give, key, stamp;
+    bool               is_clean; /* its session ends */
+    bool               is_late;  /* it is connected there, so its will is no news any more */
+    struct client_user user;
 };
 struct client_given {
     uint64_t               give;          /* of client_asked */

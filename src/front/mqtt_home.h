@@ -49,6 +49,8 @@ void mqtt_home_noted(struct mqtt_home *h, enum err err);
 void mqtt_home_answered(struct mqtt_home *h, uint64_t ref, enum err err);
 /* The server calls these at its start, in this order. */
 #define MQTT_RECORDS "mqtt/"
+/* If the last process stopped in good order. */
+void mqtt_home_follow_orderly_stop(struct mqtt_home *h);
 /* For each record whose key begins with MQTT_RECORDS, by key; is it this broker's? */
 void mqtt_home_promised(struct mqtt_home *h, const struct record *r, bool is_own);
 /* For each of this broker's records of wills, after the notes. */

@@ -13,10 +13,11 @@ struct server;
 /* ---- a client came here ---- */
 
 struct take_args {
-    uint64_t   key;      /* a hash of its name */
-    struct str records;  /* their keys begin like one of these lines */
-    bool       is_clean; /* its session ends, wherever it is */
-    bool       is_here;  /* it was connected here before: nobody else is asked */
+    uint64_t           key;      /* a hash of its name */
+    struct str         records;  /* their keys begin like one of these lines */
+    bool               is_clean; /* its session ends, wherever it is */
+    bool               is_here;  /* it was connected here before: nobody else is asked */
+    struct client_user user;
 };
 /* OK: mqtt_taken() follows.  NOTFOUND: there are no other brokers, or not all of them can answer.
  * LIMIT: too many clients wait.  *stamp as in struct taken. */
@@ -36,9 +37,10 @@ void mqtt_taken(struct conn *c, enum err err, const struct taken *taken);
 /* ---- a client came to another broker: front/mqtt/depart.c ---- */
 
 struct departure {
-    uint64_t key, stamp; /* ... at this Lamport time */
-    bool     is_clean;   /* its session ends */
-    bool     is_late;    /* it is connected there: no will is sent */
+    uint64_t           key, stamp; /* ... at this Lamport time */
+    bool               is_clean;   /* its session ends */
+    bool               is_late;    /* it is connected there: no will is sent */
+    struct client_user user;
 };
 /* What is left of it here; borrowed until the next call. */
 struct left_behind {

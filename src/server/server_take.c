@@ -26,7 +26,8 @@ embedded_take(struct conn *c, const struct take_args *args, uint64_t *stamp)
 {
     const struct fact fact = {
         .kind = FACT_TAKE,
-        .take = {args->key, pool_handle(c), args->records, args->is_clean, args->is_here},
+        .take = {args->key, pool_handle(c), args->records, args->is_clean, args->is_here,
+                 args->user},
     };
     struct fact_answer a = server_step(c->server, &fact);
     *stamp               = a.stamp;
@@ -65,8 +66,9 @@ struct question {
 void
 server_asked(struct server *s, const struct effect *e)
 {
-    const struct question q = {e->asked.give,
-                               {e->asked.key, e->asked.stamp, e->asked.is_clean, e->asked.is_late}};
+    const struct question q = {
+        e->asked.give,
+        {e->asked.key, e->asked.stamp, e->asked.is_clean, e->asked.is_late, e->asked.user}};
     CHECK(buf_add(&s->asked, (struct str){(const uint8_t *)&q, sizeof q}) == ERR_OK);
 }
 

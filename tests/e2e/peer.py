@@ -218,7 +218,7 @@ class List:
 
 
 class Flagged:
-    """A list that is there when a flag says so, and is not empty then."""
+    """A list or number that is there when a flag says so, and is not empty or 0 then."""
 
     def __init__(self, flag, records):
         self.flag, self.records = flag, records
@@ -329,7 +329,7 @@ KEY = Text(1, 0, 200)
 RECORD = [("key", KEY), ("stream", STREAM), ("seq", Varint(1)), ("stamp", Varint()), ("wall", WALL),
           ("origin", Text(1)), ("body", Counted())]
 ROUTE = [("to", ADDR), ("from", ADDR), ("hops", Uint(1, 0, 16)), ("id", u64)]
-HANDOVER = [("kind", Uint(1, 0, 3)), ("stamp", STAMP), ("after", Mark()), ("seen", MARKS), ("seen_stamp", STAMP),
+HANDOVER = [("kind", Uint(1, 0, 4)), ("stamp", STAMP), ("after", Mark()), ("seen", MARKS), ("seen_stamp", STAMP),
             ("sent", List(Varint(), 4096, [("mark", Mark())])), ("session", Long(512 << 10))]
 
 KINDS = {
@@ -366,7 +366,8 @@ KINDS = {
                      ("spans", List(u8, 64, [("after", KEY), ("upto", KEY)])),
                      ("records", List(u16, 1024, RECORD, "key")), ("seen", Marks(32768))]),
     21: ("COMPLETE", []),
-    22: ("TAKE", ROUTE + [("key", u64), ("stamp", STAMP), ("flags", Uint(1, 0, 3))]),
+    22: ("TAKE", ROUTE + [("key", u64), ("stamp", STAMP), ("flags", Uint(1, 0, 15)),
+                          ("user", Flagged(4, u64))]),
     23: ("GIVE", ROUTE + HANDOVER),
     26: ("GROUP", ROUTE[:-1] + [("text", Long(512 << 10))]),
     24: ("PLACE", [("origin", Text(1)), ("stamp", STAMP), ("seen", MARKS)]),

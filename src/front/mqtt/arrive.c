@@ -26,8 +26,9 @@ enum {
 };
 
 struct arrival {
-    bool         is_known, is_lost, is_unpacked;
-    struct taken taken; /* with a reference of each */
+    bool         is_known, is_lost, is_sifted, is_unpacked;
+    bool         replaces; /* another broker had a session of another user, which ends */
+    struct taken taken;    /* with a reference of each */
 };
 
 /* ---- asking ---- */
@@ -38,8 +39,10 @@ ask(struct conn *c, struct mqtt_conn *m, struct str client, bool is_clean)
     struct mqtt_home          *h    = mqtt_home_of(c);
     const struct mqtt_session *own  = mqtt_session_find(h, client);
     const char *const          of[] = {MQTT_RECORDS, MQTT_WILLS};
-    struct take_args           args = {
-                  .key = hash64(client), .is_clean = is_clean, .is_here = own && own->conn};
+    struct take_args           args = {.key      = hash64(client),
+                                       .is_clean = is_clean,
+                                       .is_here  = own && own->conn,
+                                       .user     = mqtt_caller_of(c)};
     buf_reset(&h->text);
     for (int i = 0; i < 2; i++) {
         render(&h->text, str_of(of[i]));
@@ -191,6 +194,14 @@ has_expired(const struct server *s, const struct record *r, const struct json_me
            away_ms > expiry_s * INT64_C(1000);
 }
 
+bool
+mqtt_record_has_expired(const struct server *s, const struct record *r)
+{
+    struct json_members m;
+    const char         *why;
+    return is_session(r) && json_parse(r->body, &m, &why) == ERR_OK && has_expired(s, r, &m);
+}
+
 /* Both sides of a network cut had a session of the client: it goes on where the first of them does.
  */
 static void
@@ -334,6 +345,39 @@ is_alive(const struct handover *h, const struct record_set *records)
     return h->kind == HANDOVER_SESSION || !is_promised;
 }
 
+/* Skips a list whose entries consist of so many numbers each. */
+static void
+skip_numbers(struct str *body, uint32_t per_entry)
+{
+    for (uint64_t left = mqtt_note_take(body); left > 0 && body->n > 0; left--)
+        for (uint32_t i = 0; i < per_entry; i++)
+            mqtt_note_take(body);
+}
+
+static void
+skip_texts(struct str *body)
+{
+    for (uint64_t left = mqtt_note_take(body); left > 0 && body->n > 0; left--)
+        mqtt_note_take_text(body);
+}
+
+/* The owner comes last, where an older broker does not look. */
+struct str
+mqtt_handover_owner(const struct handover *h)
+{
+    struct str body = h->body;
+    mqtt_note_take(&body);      /* format */
+    mqtt_note_take_text(&body); /* client */
+    for (int i = 0; i < 4; i++) /* id, expiry, last packet identifier, flags */
+        mqtt_note_take(&body);
+    skip_numbers(&body, 1); /* identifiers that wait for PUBREL */
+    skip_numbers(&body, 2); /* messages in flight */
+    skip_texts(&body);      /* filters that these need */
+    skip_texts(&body);      /* filters that want retained messages */
+    mqtt_note_take(&body);  /* stamp */
+    return mqtt_note_take_text(&body);
+}
+
 /* NULL: there are as many as may be, or it is of another client. */
 static struct mqtt_session *
 unpack(struct conn *c, struct str client, const struct taken *taken)
@@ -472,25 +516,50 @@ settle(struct conn *c, struct str client, const struct taken *taken)
     add_filters(c, own, taken->records);
 }
 
-enum err
-mqtt_arrive(struct conn *c, struct mqtt_conn *m, struct str client, bool is_clean)
+/* The verdict on the sessions that other brokers have, or had when they went down. */
+static enum err
+check_owner_elsewhere(struct conn *c, struct arrival *a, struct str client)
 {
+    struct mqtt_owner owner;
+    if (a->is_sifted)
+        return ERR_OK;
+    enum owner_verdict verdict =
+        mqtt_owner_sift(c, mqtt_session_find(mqtt_home_of(c), client), &a->taken, &owner);
+    a->is_sifted = true;
+    a->replaces  = verdict == OWNER_REPLACE;
+    if (verdict != OWNER_DENY)
+        return ERR_OK;
+    mqtt_owner_log_denial(c, client, &owner);
+    return ERR_DENIED;
+}
+
+enum err
+mqtt_arrive(struct conn *c, struct mqtt_conn *m, struct str client, bool *is_clean)
+{
+    struct mqtt_home *h = mqtt_home_of(c);
     if (!m->arrival)
-        ask(c, m, client, is_clean);
-    if (!m->arrival->is_known)
+        ask(c, m, client, *is_clean);
+    struct arrival *a = m->arrival;
+    if (!a->is_known)
         return ERR_BUSY;
-    if (m->arrival->is_lost)
+    if (a->is_lost)
         return ERR_STALE;
-    if (!m->arrival->is_unpacked &&
-        mqtt_wills_settle(mqtt_home_of(c), m->arrival->taken.records, is_clean) == ERR_BUSY) {
+    if (check_owner_elsewhere(c, a, client) != ERR_OK)
+        return ERR_DENIED;
+    *is_clean |= a->replaces;
+    if (a->is_unpacked)
+        return ERR_OK;
+    struct mqtt_session *own = mqtt_session_find(h, client);
+    if (own && own->is_lent && mqtt_owner_verdict(own, mqtt_caller_of(c)) != OWNER_RESUME)
+        mqtt_session_forget(own);
+    if (mqtt_wills_settle(h, a->taken.records, *is_clean) == ERR_BUSY) {
         conn_again(c);
         return ERR_BUSY;
     }
-    if (!m->arrival->is_unpacked && is_clean)
-        end_all(mqtt_home_of(c), mqtt_session_find(mqtt_home_of(c), client),
-                m->arrival->taken.records);
-    else if (!m->arrival->is_unpacked)
-        settle(c, client, &m->arrival->taken);
-    m->arrival->is_unpacked = true;
+    if (*is_clean)
+        end_all(h, mqtt_session_find(h, client), a->taken.records);
+    else
+        settle(c, client, &a->taken);
+    a->is_unpacked = true;
     return ERR_OK;
 }

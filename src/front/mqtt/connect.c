@@ -70,6 +70,16 @@ number_of(struct str properties, enum mqtt_property_id id, uint32_t otherwise)
     return mqtt_property_find(properties, id, &p) ? p.number : otherwise;
 }
 
+/* The text is left out if it would make CONNACK longer than the client takes. */
+static void
+refuse_with_text(struct conn *c, const struct mqtt_connect *k, uint8_t reason, const char *why)
+{
+    enum { CONNACK_BYTES = 16 }; /* beside the text */
+    bool fits = strlen(why) + CONNACK_BYTES <=
+                number_of(k->properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
+    refuse_connect(c, k->version, reason, fits ? why : NULL);
+}
+
 static uint8_t
 refusal_of(const struct conn *c, const struct mqtt_connect *k)
 {
@@ -121,7 +131,6 @@ expiry_of(const struct conn *c, const struct mqtt_connect *k)
 static bool
 refuse_for_engine(struct conn *c, const struct mqtt_connect *k)
 {
-    enum { CONNACK_BYTES = 16 }; /* beside the text */
     const struct engine_facts *f      = &server_facts(conn_server(c))->engine;
     const char                *why    = expiry_of(c, k) > 0 ? f->lacks[FEATURE_SESSIONS] : NULL;
     uint8_t                    reason = why ? MQTT_NOT_ACCEPTED : MQTT_SERVER_UNAVAILABLE;
@@ -131,9 +140,7 @@ refuse_for_engine(struct conn *c, const struct mqtt_connect *k)
         why = f->unavailable;
     else
         return false;
-    bool fits = strlen(why) + CONNACK_BYTES <=
-                number_of(k->properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
-    refuse_connect(c, k->version, reason, fits ? why : NULL);
+    refuse_with_text(c, k, reason, why);
     return true;
 }
 
@@ -196,8 +203,10 @@ send_will_first(struct conn *c, struct mqtt_conn *m, struct mqtt_session *s)
     enum err e = server_publish(c, &args, m->due_next);
     if (e == ERR_BUSY)
         return e;
-    if (e == ERR_OK)
+    if (e == ERR_OK) {
         mqtt_expect(m, (struct ack){.type = MQTT_WILL});
+        mqtt_note_no_will(s, true);
+    }
     mqtt_session_drop_will(s);
     return ERR_OK;
 }
@@ -230,6 +239,41 @@ settle_session(struct conn *c, struct mqtt_conn *m, struct str client, bool is_c
         *s = NULL;
     }
     return ERR_OK;
+}
+
+/* Deals with a session of another user at this broker, before other brokers are asked, and again
+ * whenever CONNECT goes on: another connection may have made one meanwhile.  OK: there is none any
+ * more.  DENIED: it stays.  BUSY: its will has to be published first. */
+static enum err
+check_owner_here(struct conn *c, struct mqtt_conn *m, struct str client)
+{
+    struct mqtt_session *s = mqtt_session_find(mqtt_home_of(c), client);
+    bool                 has_ended;
+    if (!s || s->is_lent)
+        return ERR_OK;
+    enum owner_verdict verdict = mqtt_owner_verdict(s, mqtt_caller_of(c));
+    if (verdict == OWNER_DENY) {
+        mqtt_owner_log_denial(c, client, &s->owner);
+        return ERR_DENIED;
+    }
+    return verdict == OWNER_REPLACE ? settle_session(c, m, client, true, &s, &has_ended) : ERR_OK;
+}
+
+/* Brings the client's session to this broker, if the caller may have it.  As mqtt_connect(). */
+static enum err
+find_session(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, bool *is_clean)
+{
+    enum err e = check_owner_here(c, m, k->client);
+    if (e == ERR_OK)
+        e = mqtt_arrive(c, m, k->client, is_clean);
+    if (e == ERR_OK || e == ERR_BUSY)
+        return e;
+    if (e == ERR_DENIED)
+        refuse_with_text(c, k, MQTT_NOT_AUTHORIZED,
+                         "this client id belongs to a session of another user; choose another id");
+    else /* it may try again, if it is here after all */
+        mqtt_refuse_connect(c, k->version, MQTT_SERVER_BUSY);
+    return ERR_REFUSED;
 }
 
 static void
@@ -273,15 +317,12 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         return ERR_REFUSED;
     if (client.n == 0)
         client = make_name(h, room);
-    enum err e = k->client.n > 0 ? mqtt_arrive(c, m, client, k->clean) : ERR_OK;
-    if (e == ERR_BUSY)
+    bool     is_clean = k->clean;
+    enum err e        = k->client.n > 0 ? find_session(c, m, k, &is_clean) : ERR_OK;
+    if (e != ERR_OK)
         return e;
-    if (e != ERR_OK) { /* it may try again, if it is here after all */
-        mqtt_refuse_connect(c, k->version, MQTT_SERVER_BUSY);
-        return ERR_REFUSED;
-    }
     bool has_ended;
-    if (settle_session(c, m, client, k->clean, &s, &has_ended) == ERR_BUSY)
+    if (settle_session(c, m, client, is_clean, &s, &has_ended) == ERR_BUSY)
         return ERR_BUSY;
     /* Others, or this broker in a moment, may know it: a new one would miss messages. */
     if (!s && !k->clean && !server_readiness(h->server).has_caught_up) {
@@ -295,6 +336,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     }
     server_timer(h->server, &s->timer, MONO_NEVER);
     mqtt_session_drop_will(s);
+    mqtt_owner_claim(s, c);
     take_wishes_of(m, k);
     s->will     = keep_will(c, k);
     s->expiry_s = expiry_of(c, k);

@@ -12,6 +12,8 @@
 
 /* ---- what goes along ---- */
 
+enum { TAIL_BYTES_MAX = 2 * VARINT_BYTES_MAX + OWNER_BYTES_MAX }; /* the stamp and the owner */
+
 static void
 put_received(struct buf *b, const struct mqtt_session *s)
 {
@@ -59,7 +61,7 @@ put_filters(struct buf *b, const struct mqtt_session *s)
     size_t before = b->n;
     put_texts(b, &s->finishing, false);
     put_texts(b, &s->wishes, true);
-    if (b->n + VARINT_BYTES_MAX <= HANDOVER_BODY_BYTES_MAX) /* with the stamp behind them */
+    if (b->n + TAIL_BYTES_MAX <= HANDOVER_BODY_BYTES_MAX)
         return;
     b->n = before;
     mqtt_note_put(b, 0);
@@ -85,6 +87,7 @@ mqtt_session_pack(struct mqtt_home *h, const struct mqtt_session *s, struct left
     left->what.sent       = sent;
     put_filters(b, s);
     mqtt_note_put(b, server_stamp(h->server));
+    mqtt_note_put_text(b, mqtt_owner_name(&s->owner));
     left->what.body = buf_str(b);
 }
 
@@ -154,13 +157,32 @@ close_old(struct mqtt_session *s, const struct departure *d)
     conn_finish(old);
 }
 
-enum err
-mqtt_home_depart(struct mqtt_home *h, const struct departure *d, struct left_behind *left)
+/* The session has ended here.  The other broker must have the deletions of its records before it
+ * reads them, or it would send a will that was sent or discarded already. */
+static enum err
+give_nothing(struct mqtt_home *h, const struct departure *d, struct left_behind *left)
 {
-    struct mqtt_session *s = mqtt_session_of(h, d->key);
-    *left                  = (struct left_behind){.what = {.kind = HANDOVER_NOTHING}};
-    if (!s)
+    if (!mqtt_promise_has_recent_end(h, d->key))
         return ERR_OK;
+    mqtt_promises_flush(h); /* if the log takes nothing now, the client does not wait for it */
+    left->has_published = true;
+    return ERR_OK;
+}
+
+/* The session stays.  A copy that is lent denies nothing: the session may have ended elsewhere. */
+static void
+deny(struct mqtt_session *s, struct left_behind *left)
+{
+    if (s->is_lent)
+        return;
+    left->what = (struct handover){.kind = HANDOVER_DENIED, .body = mqtt_owner_name(&s->owner)};
+    s->spare.link_ups = 0; /* the brokers that were asked have dropped their spares of it */
+}
+
+static enum err
+hand_over(struct mqtt_home *h, struct mqtt_session *s, const struct departure *d,
+          struct left_behind *left)
+{
     if (!s->is_lent && !s->is_recalled && s->stamp >= d->stamp) {
         left->what = (struct handover){.kind = HANDOVER_NEWER, .stamp = s->stamp};
         return ERR_OK;
@@ -173,7 +195,7 @@ mqtt_home_depart(struct mqtt_home *h, const struct departure *d, struct left_beh
         s = mqtt_session_of(h, d->key);
     }
     if (!s)
-        return ERR_OK;
+        return give_nothing(h, d, left);
     bool is_over = d->is_clean || s->expiry_s == 0;
     if (settle_will(s, d, is_over) == ERR_BUSY || !mqtt_promise_now(s))
         return ERR_BUSY;
@@ -189,4 +211,21 @@ mqtt_home_depart(struct mqtt_home *h, const struct departure *d, struct left_beh
     if (!s->is_lent)
         lend(s);
     return ERR_OK;
+}
+
+enum err
+mqtt_home_depart(struct mqtt_home *h, const struct departure *d, struct left_behind *left)
+{
+    struct mqtt_session *s = mqtt_session_of(h, d->key);
+    *left                  = (struct left_behind){.what = {.kind = HANDOVER_NOTHING}};
+    if (!s)
+        return give_nothing(h, d, left);
+    enum owner_verdict verdict = mqtt_owner_verdict(s, d->user);
+    if (verdict == OWNER_DENY) {
+        deny(s, left);
+        return ERR_OK;
+    }
+    struct departure allowed = *d;
+    allowed.is_clean |= verdict == OWNER_REPLACE;
+    return hand_over(h, s, &allowed, left);
 }

@@ -19,12 +19,14 @@
 #include "front/mqtt/flight.h"
 #include "front/mqtt/headers.h"
 #include "front/mqtt/notes.h"
+#include "front/mqtt/owner.h"
 #include "front/mqtt/past.h"
 #include "front/mqtt/places.h"
 #include "front/mqtt/promises.h"
 #include "front/mqtt/retained.h"
 #include "front/mqtt/share.h"
 #include "front/mqtt/spare.h"
+#include "front/mqtt/subscribe.h"
 #include "front/mqtt/sys.h"
 #include "front/mqtt/teams.h"
 #include "front/mqtt/twice.h"
@@ -94,6 +96,7 @@ struct mqtt_session {
     bool                 owes_birth;  /* its client's state is to be said once more */
     uint64_t             birth_stamp; /* of `birth`, at least; 0: it said none */
     struct mono          came;
+    struct mqtt_owner    owner;
 };
 
 /* ---- a connection ---- */
@@ -179,6 +182,7 @@ struct mqtt_home {
     struct mqtt_spares   spares;
     struct mqtt_twice    twice;
     struct mqtt_sys      sys;
+    struct mqtt_denials  denials;
 };
 
 static inline struct mqtt_home *
@@ -249,6 +253,13 @@ void mqtt_session_settle_seen(struct mqtt_session *s);
 /* When a session ends whose client was away when the process began, by the wall clock. */
 struct mono mqtt_recalled_end(const struct mqtt_session *s);
 
+/* ---- arrive.c ---- */
+
+/* The owner of a session that another broker has packed; empty if that broker does not say. */
+struct str mqtt_handover_owner(const struct handover *h);
+/* Is it the record of a session whose client has been away for longer than its expiry? */
+bool mqtt_record_has_expired(const struct server *s, const struct record *r);
+
 /* ---- connect.c ---- */
 
 /* BUSY: it stays where it is.  Others end the conn. */
@@ -275,26 +286,5 @@ mqtt_due_count(const struct mqtt_conn *m)
 {
     return (uint32_t)(m->due_next - m->due_first);
 }
-
-/* ---- subscribe.c ---- */
-
-/* As mqtt_connect(). */
-MUST_USE enum err mqtt_subscribe(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p);
-MUST_USE enum err mqtt_unsubscribe(struct conn *c, struct mqtt_conn *m,
-                                   const struct mqtt_packet *p);
-/* What mqtt_get() said of it, which is still at the front of `in`; false: there is none. */
-bool mqtt_asked_get(const struct mqtt_conn *m, struct str in, struct mqtt_packet *p, size_t *used);
-void mqtt_asked_free(struct mqtt_conn *m);
-/* Those of a session that goes on.  Where there are thousands, this takes several turns. */
-void mqtt_subscribe_again(struct conn *c, struct mqtt_conn *m);
-/* While m->joining is there: the next of them. */
-void mqtt_join(struct conn *c, struct mqtt_conn *m);
-/* ... the lsn from which on they count. */
-uint64_t mqtt_joining_lsn(const struct mqtt_conn *m);
-/* The message at this lsn was pulled too early: it comes again. */
-void mqtt_subscribe_back(struct conn *c, struct mqtt_conn *m, uint64_t lsn);
-
-/* All that was sent again was: the filters that only it needed go. */
-void mqtt_subscribe_no_more(struct conn *c, struct mqtt_conn *m);
 
 #endif

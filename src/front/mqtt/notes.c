@@ -245,6 +245,7 @@ note_session(struct mqtt_home *h, struct mqtt_session *s)
     for (uint32_t i = 0; i < s->finishing.count; i++)
         mqtt_note_put_text(b, s->finishing.at[i]->filter);
     mqtt_note_put(b, s->stamp);
+    mqtt_note_put_text(b, mqtt_owner_name(&s->owner));
     notes_add(&h->notes.next,
               &(struct note){NOTE_PUT, make_key(&h->notes, NOTE_OF_SESSION, s->client, STR("")),
                              buf_str(b)});
@@ -306,14 +307,21 @@ mqtt_note_will(struct mqtt_session *s)
     mqtt_note_put_text(b, w->headers);
     mqtt_note_put_text(b, w->body);
     mqtt_note_put_text(b, w->user);
+    mqtt_note_put(b, WILL_NOTE_IS_CURRENT);
     add_note(h, NOTE_PUT, make_key(&h->notes, NOTE_OF_WILL, s->client, STR("")), buf_str(b));
+    s->has_noted_will = true;
 }
 
 void
-mqtt_note_no_will(struct mqtt_session *s)
+mqtt_note_no_will(struct mqtt_session *s, bool is_sent)
 {
     struct mqtt_home *h = server_mqtt(s->server);
+    if (!s->has_noted_will)
+        return;
+    s->has_noted_will = false;
     add_note(h, NOTE_DROP, make_key(&h->notes, NOTE_OF_WILL, s->client, STR("")), STR(""));
+    if (!is_sent)
+        set_timer(h, server_now(h->server));
 }
 
 void

@@ -53,6 +53,10 @@ enum {
     SESSION_PROMISED         = 8, /* at another broker alone: there is a record of it */
 };
 
+/* The last field in the note of a will.  Older releases do not write it, and leave the note behind
+ * when they send or discard the will. */
+enum { WILL_NOTE_IS_CURRENT = 1 };
+
 /* In the note of a filter; the lowest two bits are its QoS. */
 enum {
     FILTER_QOS                 = 3,
@@ -87,6 +91,7 @@ struct mqtt_notes {
     struct mono       later_at;     /* `later` is due */
     struct loop_timer timer;
     bool              has_failed, is_over;
+    bool              follows_orderly_stop; /* the last process has sent all of its wills */
 };
 
 void mqtt_notes_init(struct mqtt_home *h);
@@ -102,7 +107,10 @@ void mqtt_note_share(struct mqtt_home *h, struct mqtt_share *share);
 void mqtt_note_filter(struct mqtt_session *s, const struct wish *w);
 void mqtt_note_no_filter(struct mqtt_session *s, struct str filter);
 void mqtt_note_will(struct mqtt_session *s);
-void mqtt_note_no_will(struct mqtt_session *s);
+/* Removes the note of the will, if there is one.  For a will that was discarded this happens at
+ * once, since a start after a crash would publish it.  The note of a will that was sent stays a
+ * moment longer, so that the message reaches the disk first. */
+void mqtt_note_no_will(struct mqtt_session *s, bool is_sent);
 /* The session is over, and about to be freed. */
 void mqtt_note_end(struct mqtt_session *s);
 /* The share is over. */

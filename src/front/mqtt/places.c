@@ -194,6 +194,13 @@ mqtt_place_leave(struct mqtt_session *s)
 }
 
 void
+mqtt_place_rewrite(struct mqtt_session *s)
+{
+    if (has_record(s))
+        stay(s, place_of(s));
+}
+
+void
 mqtt_place_written(struct mqtt_session *s)
 {
     if (s->place.state != PLACE_DUE)

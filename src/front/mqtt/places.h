@@ -56,6 +56,8 @@ void mqtt_places_fini(struct mqtt_home *h);
 void mqtt_place_begin(struct mqtt_home *h);
 /* Its client is away now, or was found to be so at a start or by another broker. */
 void mqtt_place_leave(struct mqtt_session *s);
+/* Its record is to be written again, with the place where its client is now. */
+void mqtt_place_rewrite(struct mqtt_session *s);
 /* The record of the session was published as it is to be. */
 void mqtt_place_written(struct mqtt_session *s);
 /* ... but the disk was full. */

@@ -13,6 +13,7 @@ enum {
     SAID_TICKS = 10,  /* seconds until what was published is surely on disk */
     AT_ONCE    = 128, /* records in PACE_MS: publishes of clients wait for their commit */
     PACE_MS    = 10,
+    RECENT_MS  = 5000, /* until a deletion has reached the brokers that are linked */
     KEY_BYTES  = 5 + 3 * (DIGITS_HEX64 + 1),
 };
 
@@ -126,6 +127,10 @@ publish_session(struct mqtt_home *h, struct mqtt_session *s)
     render_text(body, s->client);
     render(body, STR(",\"expiry\":"));
     render_u64(body, s->expiry_s);
+    if (s->owner.bytes > 0) {
+        render(body, STR(",\"user\":"));
+        render_text(body, mqtt_owner_name(&s->owner));
+    }
     if (s->place.cursor) {
         render(body, STR(",\"cursor\":\""));
         render(body, str_of(s->place.cursor));
@@ -258,6 +263,31 @@ mqtt_promise_no_filter(struct mqtt_session *s, struct str filter)
 }
 
 void
+mqtt_promise_note_end(const struct mqtt_session *s, uint64_t id)
+{
+    struct mqtt_promises *p                       = &server_mqtt(s->server)->promises;
+    p->end_is_recent_until[s->hash % RECENT_ENDS] = mono_after(server_now(s->server), RECENT_MS);
+    p->ended_id[id / 2 % RECENT_ENDS]             = id; /* the id of a will is odd */
+}
+
+bool
+mqtt_promise_is_ending(const struct mqtt_home *h, struct str key)
+{
+    size_t   from = str_index(key, '/') + 1 + DIGITS_HEX64 + 1; /* behind "KIND/CLIENT/" */
+    uint64_t id   = 0;
+    for (size_t i = from; i < from + DIGITS_HEX64 && i < key.n; i++)
+        id = id << 4 | (uint64_t)(digits_hex_value(key.p[i]) & 15);
+    return id != 0 && h->promises.ended_id[id / 2 % RECENT_ENDS] == id;
+}
+
+bool
+mqtt_promise_has_recent_end(const struct mqtt_home *h, uint64_t client)
+{
+    return !mono_reached(server_now(h->server),
+                         h->promises.end_is_recent_until[client % RECENT_ENDS]);
+}
+
+void
 mqtt_promise_end(struct mqtt_session *s)
 {
     struct mqtt_home *h = server_mqtt(s->server);
@@ -266,6 +296,7 @@ mqtt_promise_end(struct mqtt_session *s)
         return;
     size_t from = h->promises.over.n;
     write_line(&h->promises.over, STR(RECORD_ENDS_LINE), s, STR(""));
+    mqtt_promise_note_end(s, s->id);
     note_over(h, from);
 }
 

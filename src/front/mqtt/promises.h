@@ -1,7 +1,7 @@
 /* promises.h - sessions as records (core/types_record.h), so that every broker knows their filters.
  *
- *     mqtt/CLIENT/ID           {"client":"plant-7","expiry":3600}; and a "cursor", or "since" and
- *                              "by": see places.h
+ *     mqtt/CLIENT/ID           {"client":"plant-7","expiry":3600,"user":"plant"}; and a "cursor",
+ *                              or "since" and "by": see places.h
  *     mqtt/CLIENT/ID/FILTER    {"filter":"plant/+/set","qos":1}
  *
  * CLIENT and FILTER are hashes of the texts.  ID is random for each session, so that two sessions
@@ -21,6 +21,8 @@
 struct mqtt_home;
 struct mqtt_session;
 
+enum { RECENT_ENDS = 1024 };
+
 struct mqtt_promises {
     struct list       due;         /* sessions with filters that no record has */
     struct buf        over;        /* headers of records that say what is over, a line each */
@@ -33,6 +35,9 @@ struct mqtt_promises {
     struct mono       refill_at; /* of `left` */
     uint32_t          left;      /* records that may be written until then */
     uint64_t          looked;    /* own_publishes.answered a second ago */
+    /* By the hash of a client: until then, other brokers may lack the deletion of its records. */
+    struct mono end_is_recent_until[RECENT_ENDS];
+    uint64_t    ended_id[RECENT_ENDS]; /* by themselves: the ids of those wills and sessions */
 };
 
 void mqtt_promises_init(struct mqtt_home *h);
@@ -56,6 +61,12 @@ bool mqtt_publish_record(struct mqtt_home *h, struct str headers, struct str bod
 void mqtt_promise_drop(struct mqtt_home *h, struct str key);
 /* What has ended is written now.  False: try again soon. */
 bool mqtt_promises_flush(struct mqtt_home *h);
+/* A record of this client's will or session is being deleted; `id` is that in its key. */
+void mqtt_promise_note_end(const struct mqtt_session *s, uint64_t id);
+/* Is this the key of such a record?  A read may still find it until the deletion is on disk. */
+bool mqtt_promise_is_ending(const struct mqtt_home *h, struct str key);
+/* Might other brokers still have such a record of the client with this hash? */
+bool mqtt_promise_has_recent_end(const struct mqtt_home *h, uint64_t client);
 /* All records of the session are written now, for another broker.  False: try again soon. */
 bool mqtt_promise_now(struct mqtt_session *s);
 /* Before the SUBACK of a new filter: the session's records overtake those that wait, unless it has

@@ -67,7 +67,8 @@ recall_session(struct mqtt_session *s, struct str note)
         if (!wishes_find(&s->finishing, filter))
             wishes_add(&s->finishing, filter);
     }
-    s->stamp = mqtt_note_take(&note); /* what others have of it may be older */
+    s->stamp = mqtt_note_take(&note);                     /* what others have of it may be older */
+    s->owner = mqtt_owner_of(mqtt_note_take_text(&note)); /* none in an older file */
 }
 
 static void
@@ -92,6 +93,12 @@ recall_filter(struct mqtt_session *s, struct str filter, struct str note)
         mqtt_retained_want(s, w, w->lsn);
 }
 
+void
+mqtt_home_follow_orderly_stop(struct mqtt_home *h)
+{
+    h->notes.follows_orderly_stop = true;
+}
+
 static void
 recall_will(struct mqtt_session *s, struct str note)
 {
@@ -101,8 +108,17 @@ recall_will(struct mqtt_session *s, struct str note)
     will.headers             = mqtt_note_take_text(&note);
     will.body                = mqtt_note_take_text(&note);
     will.user                = mqtt_note_take_text(&note); /* none before there were users */
-    s->will                  = mqtt_will_new(&will);
     s->has_noted_will        = true;
+    if (mqtt_note_take(&note) != WILL_NOTE_IS_CURRENT &&
+        server_mqtt(s->server)->notes.follows_orderly_stop) {
+        mqtt_note_no_will(s, true);
+        if (!s->is_noted)
+            mqtt_session_forget(s);
+        return;
+    }
+    s->will = mqtt_will_new(&will);
+    if (!s->is_noted) /* of a session that was to end with its connection, only the will is left */
+        s->owner = mqtt_owner_of(will.user);
 }
 
 static void

@@ -163,9 +163,7 @@ void
 mqtt_session_drop_will(struct mqtt_session *s)
 {
     mqtt_will_over(s, false);
-    if (s->has_noted_will)
-        mqtt_note_no_will(s);
-    s->has_noted_will = false;
+    mqtt_note_no_will(s, false);
     mem_free(s->will);
     mem_free(s->birth);
     s->will  = NULL;
@@ -183,11 +181,13 @@ mqtt_session_send_will(struct mqtt_session *s)
         e = server_publish_own(s->server, &args);
     if (e == ERR_BUSY)
         return false;
-    if (e == ERR_OK)
+    if (e == ERR_OK) {
         mqtt_will_over(s, true);
-    else
+        mqtt_note_no_will(s, true);
+    } else {
         tracef(TRACE_WARN, "the will of MQTT client '%.*s' is lost: %s", STR_ARG(s->client),
                err_text(e));
+    }
     mqtt_session_drop_will(s);
     return true;
 }

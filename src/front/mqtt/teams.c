@@ -142,12 +142,13 @@ hand_over(struct mqtt_team *t, struct mqtt_share *s)
     return true;
 }
 
+/* A member whose user lost the right to read gets no messages, so none may be set aside for it. */
 static uint32_t
 count_connected(const struct mqtt_share *s)
 {
     uint32_t n = 0;
     for (uint32_t i = 0; i < s->count && n < TEAM_MEMBERS_MAX; i++)
-        n += s->member[i]->conn != NULL;
+        n += s->member[i]->conn && conn_may_read_all(s->member[i]->conn, s->filter);
     return n;
 }
 

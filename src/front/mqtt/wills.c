@@ -108,6 +108,7 @@ mqtt_will_over(struct mqtt_session *s, bool is_sent)
         write_line(&h->promises.over, s);
         if (is_sent)
             render(&h->promises.over, STR(WILL_SENT_LINE));
+        mqtt_promise_note_end(s, s->will_id);
         mqtt_promises_soon(h);
     }
     s->will_id   = 0;
@@ -433,6 +434,8 @@ mqtt_wills_settle(struct mqtt_home *h, const struct record_set *records, bool is
         struct found         f    = {0};
         bool                 done = true;
         if (!is_will(r) || find_willing(h, r->key)) /* its session here sees to that */
+            continue;
+        if (mqtt_promise_is_ending(h, r->key))
             continue;
         if (read_will(r, &f) && (is_clean || f.will.delay_s == 0))
             done = send_found(h, r, &f);

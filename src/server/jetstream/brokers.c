@@ -98,7 +98,9 @@ enum err
 js_take(struct conn *c, const struct take_args *args, uint64_t *stamp)
 {
     struct jetstream *js = c->server->jetstream;
-    buf_sayf(begin_message(js), "\"client\":\"%016llx\"}", (unsigned long long)args->key);
+    buf_sayf(begin_message(js), "\"client\":\"%016llx\",\"user\":\"%016llx\",\"admin\":%s}",
+             (unsigned long long)args->key, (unsigned long long)args->user.key,
+             args->user.is_admin ? "true" : "false");
     *stamp = js->clock;
     send_message(js);
     return ERR_NOTFOUND;
@@ -172,7 +174,8 @@ js_brokers_on_message(struct jetstream *js, struct str text)
     }
     /* It is connected there by now, and may have said so: its old will would come behind that. */
     const struct departure d = {client, api_number(&m, "lamport"), .is_clean = true,
-                                .is_late = true};
+                                .is_late = true,
+                                .user    = {read_hex(api_text(&m, "user")), api_flag(&m, "admin")}};
     enum err               e = mqtt_home_depart(js->server->mqtt, &d, &left);
     (void)e; /* BUSY: its connection is closed all the same, and its session ends by itself */
 }

@@ -1,0 +1,198 @@
+#include "front/mqtt/owner.h"
+
+#include "base/blob.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "codec/json.h"
+#include "core/types_record.h"
+#include "front/mqtt/mqtt.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum {
+    LOG_EVERY_MS     = 1000,
+    LOG_AT_ONCE      = 10,
+    LOG_CLIENT_BYTES = 100, /* of a client id, so that the remedy always fits into the line */
+};
+
+/* ---- the rule ---- */
+
+struct mqtt_owner
+mqtt_owner_of(struct str name)
+{
+    struct mqtt_owner owner = {0};
+    uint8_t          *to    = owner.name;
+    owner.bytes             = (uint8_t)str_copy(&to, str_cut(name, 0, OWNER_BYTES_MAX)).n;
+    return owner;
+}
+
+static uint64_t
+key_of_name(struct str name)
+{
+    return hash64(name) | 1;
+}
+
+struct client_user
+mqtt_caller_of(const struct conn *c)
+{
+    return (struct client_user){key_of_name(conn_caller_name(c)), conn_has_right(c, RIGHT_ADMIN)};
+}
+
+static enum owner_verdict
+judge(const struct server *server, const struct mqtt_owner *owner, bool is_connected,
+      struct client_user caller)
+{
+    struct str name = mqtt_owner_name(owner);
+    if (name.n == 0 || caller.key == 0 || caller.key == key_of_name(name))
+        return OWNER_RESUME;
+    if (caller.is_admin || str_eq(name, STR(CALLER_ANONYMOUS)))
+        return OWNER_REPLACE;
+    enum user_status status = server_user_status(server, name);
+    return status == USER_STATUS_REMOVED || (status == USER_STATUS_ADMIN && !is_connected)
+               ? OWNER_REPLACE
+               : OWNER_DENY;
+}
+
+enum owner_verdict
+mqtt_owner_verdict(const struct mqtt_session *s, struct client_user caller)
+{
+    return judge(s->server, &s->owner, s->conn != NULL, caller);
+}
+
+void
+mqtt_owner_claim(struct mqtt_session *s, const struct conn *c)
+{
+    bool is_adopted = s->owner.bytes == 0 && s->is_noted;
+    s->owner        = mqtt_owner_of(conn_caller_name(c));
+    if (!is_adopted)
+        return;
+    mqtt_place_rewrite(s);
+    mqtt_note_now(s);
+}
+
+/* ---- what other brokers have ---- */
+
+/* The "user" in the record of a session or of a will; not known for any other record. */
+static struct mqtt_owner
+owner_of_record(const struct record *r)
+{
+    struct json_members      m;
+    const char              *why;
+    uint8_t                  room[6 * OWNER_BYTES_MAX]; /* each byte may be written as an escape */
+    struct str               name = {0};
+    const struct json_value *user =
+        json_parse(r->body, &m, &why) == ERR_OK ? json_member(&m, STR("user")) : NULL;
+    if (!user || user->raw.n > sizeof room || !json_text(user, room, &name))
+        return (struct mqtt_owner){0};
+    return mqtt_owner_of(name.n > 0 ? name : STR(CALLER_ANONYMOUS));
+}
+
+/* The verdicts on all that is known of one client id. */
+struct findings {
+    const struct server *server;
+    struct client_user   caller;
+    bool                 has_own;         /* a session or will of the caller */
+    bool                 has_replaceable; /* of another user */
+    struct mqtt_owner    denied_by;       /* not known: nothing stands against the caller */
+};
+
+/* True: it is another user's.  A copy that is left of a session that went on elsewhere does not
+ * bind anybody, since that session may have ended. */
+static bool
+weigh(struct findings *f, const struct mqtt_owner *owner, bool is_binding)
+{
+    enum owner_verdict verdict = judge(f->server, owner, false, f->caller);
+    f->has_own |= verdict == OWNER_RESUME && owner->bytes > 0 && is_binding;
+    f->has_replaceable |= verdict == OWNER_REPLACE && is_binding;
+    if (verdict == OWNER_DENY && is_binding)
+        f->denied_by = *owner;
+    return verdict != OWNER_RESUME;
+}
+
+/* True: the caller cannot go on with it. */
+static bool
+weigh_handover(struct findings *f, const struct handover *h)
+{
+    if (h->kind == HANDOVER_DENIED) {
+        f->denied_by = mqtt_owner_of(h->body.n > 0 ? h->body : STR("?"));
+        return true;
+    }
+    const struct mqtt_owner owner = mqtt_owner_of(mqtt_handover_owner(h));
+    return weigh(f, &owner, h->kind == HANDOVER_SESSION);
+}
+
+/* Returns a new set without the rows of other users, and without those that are being deleted.  The
+ * records of a session's filters follow that of the session, and their keys begin with its key. */
+static struct record_set *
+weigh_records(struct findings *f, const struct record_set *all)
+{
+    struct record    *row     = mem_new((all->rows + 1) * sizeof *row);
+    struct record_set kept    = {.row = row};
+    struct str        foreign = {0};
+    for (uint32_t i = 0; i < all->rows; i++) {
+        const struct record *r = &all->row[i];
+        if ((foreign.n > 0 && str_starts(r->key, foreign)) ||
+            mqtt_promise_is_ending(server_mqtt(f->server), r->key))
+            continue;
+        const struct mqtt_owner owner = owner_of_record(r);
+        if (weigh(f, &owner, !mqtt_record_has_expired(f->server, r)))
+            foreign = r->key;
+        else
+            row[kept.rows++] = *r;
+    }
+    struct record_set *copy = record_set_copy(&kept);
+    mem_free(row);
+    return copy;
+}
+
+enum owner_verdict
+mqtt_owner_sift(const struct conn *c, const struct mqtt_session *own, struct taken *taken,
+                struct mqtt_owner *owner)
+{
+    struct findings f = {.server = conn_server(c), .caller = mqtt_caller_of(c)};
+    if (own)
+        weigh(&f, &own->owner, !own->is_lent);
+    if (taken->session && weigh_handover(&f, taken->session)) {
+        blob_drop((void *)(uintptr_t)taken->session);
+        taken->session = NULL;
+    }
+    struct record_set *kept    = taken->records ? weigh_records(&f, taken->records) : NULL;
+    enum owner_verdict verdict = f.has_own               ? OWNER_RESUME
+                                 : f.denied_by.bytes > 0 ? OWNER_DENY
+                                 : f.has_replaceable     ? OWNER_REPLACE
+                                                         : OWNER_RESUME;
+    *owner                     = f.denied_by;
+    if (verdict != OWNER_RESUME) {
+        blob_drop(kept);
+        return verdict;
+    }
+    blob_drop((void *)(uintptr_t)taken->records);
+    taken->records = kept;
+    return verdict;
+}
+
+/* ---- the log ---- */
+
+void
+mqtt_owner_log_denial(struct conn *c, struct str client, const struct mqtt_owner *owner)
+{
+    struct mqtt_denials *d        = &mqtt_home_of(c)->denials;
+    struct mono          now      = server_now(conn_server(c));
+    struct mono          from     = mono_reached(now, d->logged_until) ? now : d->logged_until;
+    char                 more[48] = "";
+    if (mono_since(from, now) >= LOG_AT_ONCE * LOG_EVERY_MS) {
+        d->unlogged++;
+        return;
+    }
+    if (d->unlogged > 0)
+        snprintf(more, sizeof more, " (%u more since the last line)", d->unlogged);
+    *d                     = (struct mqtt_denials){.logged_until = mono_after(from, LOG_EVERY_MS)};
+    const struct str shown = str_cut(client, 0, LOG_CLIENT_BYTES), caller = conn_caller_name(c);
+    const struct str name = mqtt_owner_name(owner);
+    tracef(TRACE_WARN,
+           "refused MQTT client '%.*s' of user '%.*s': that client id belongs to a session of user "
+           "'%.*s'. Give the client another id, or end the session by connecting once with that id "
+           "and a clean start, as its owner or as an administrator%s",
+           STR_ARG(shown), STR_ARG(caller), STR_ARG(name), more);
+}
