@@ -17,10 +17,12 @@
 #include "server/server_notify.h"
 #include "server/server_take.h"
 
+#include <errno.h>
 #include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 enum {
     ROUNDS_MAX   = 8,   /* of a turn; then sockets get their chance first */
@@ -593,10 +595,21 @@ recover(struct server *s, struct buf *problem)
     return ERR_OK;
 }
 
+/* SQLite removes the WAL when a broker closes its file, and a crash leaves it behind. */
+static bool
+stopped_in_good_order(const struct server *s)
+{
+    char path[sizeof s->data_dir + sizeof "/broker.db-wal"];
+    snprintf(path, sizeof path, "%s/broker.db-wal", s->data_dir);
+    return access(path, F_OK) != 0 && errno == ENOENT;
+}
+
 enum err
 embedded_open(struct server *s, struct buf *problem)
 {
     enum err e = take_data_dir(s, problem);
+    if (e == ERR_OK && stopped_in_good_order(s))
+        mqtt_home_follow_orderly_stop(s->mqtt);
     if (e == ERR_OK)
         e = recover(s, problem);
     if (e != ERR_OK)

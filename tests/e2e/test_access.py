@@ -381,7 +381,7 @@ def log_in_together(broker, logins):
 
 
 def test_a_will_is_of_the_user_who_left_it(broker):
-    # Broken if another user with the same client id loses the will, or publishes what its user may not any more.
+    # Broken if an administrator who takes the client id loses the will, or publishes what its user may not any more.
     add(broker, "guest", hash=digest("guest"), publish=["a/#"])
     assert http_publish(broker, "all", "a/will")
 
@@ -390,11 +390,11 @@ def test_a_will_is_of_the_user_who_left_it(broker):
         Client(broker, "same", login=(user, secret), will=will,
                properties=properties("CONNECT", SessionExpiryInterval=100)).drop()
     leave("writer", SECRET["writer"], "of writer")
-    Client(broker, "same", login=("reader", SECRET["reader"])).close()
+    Client(broker, "same", login=("admin", SECRET["admin"])).close()
     wait_for(lambda: is_stored(broker, "a/will", "of writer"), 3)
     leave("guest", "guest", "of guest")
     assert change(broker, "guest", publish=[]).status == 200
-    Client(broker, "same", login=("all", SECRET["all"])).close()
+    Client(broker, "same", login=("admin", SECRET["admin"])).close()
     broker.http("POST", "/topics/a/will", "end", basic("all"))
     assert is_stored(broker, "a/will", "end") and not is_stored(broker, "a/will", "of guest")
 
@@ -412,10 +412,11 @@ def test_a_session_that_another_user_takes_over(broker):
     for topic in ("b/x", "a/x"):
         assert http_publish(broker, "all", topic)
     other = Client(broker, "owned", login=("reader", SECRET["reader"]), **options)
-    assert http_publish(broker, "all", "a/end")
-    seen = [other.next().topic for _ in range(3)]
     other.close()
-    assert seen == ["a/x", "a/x", "a/end"]
+    assert other.code.value == 0x87 and other.got.empty()
+    assert "belongs to a session of another user" in other.more[0].ReasonString
+    with Client(broker, "owned", login=("all", SECRET["all"]), **options) as owner:
+        assert [owner.next().topic for _ in range(4)] == ["b/x", "a/x", "b/x", "a/x"]
 
 
 def test_json_says_what_may_not_be_read(broker):
