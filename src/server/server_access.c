@@ -322,12 +322,6 @@ access_user_id(const struct conn *c)
 }
 
 bool
-access_has_user(const struct server *s, uint64_t id)
-{
-    return !server_knows_users(s) || users_find_id(&s->access->users, id) != NULL;
-}
-
-bool
 conn_is_stranger(const struct conn *c)
 {
     return c->user && c->user->role == ROLE_NONE && !c->may[MAY_PUBLISH] && !c->may[MAY_SUBSCRIBE];

@@ -19,8 +19,6 @@ void access_take(struct server *s, struct user_news *news);
 bool access_has_users(const struct server *s);
 /* Of the user who has logged in; 0: nobody has, or the owner of the broker's folder. */
 uint64_t access_user_id(const struct conn *c);
-/* False: the user was removed, and is not merely missing because the disk failed. */
-bool access_has_user(const struct server *s, uint64_t id);
 /* Nobody has logged in yet. */
 void access_enter(struct conn *c);
 /* The conn is nobody's any more. */
