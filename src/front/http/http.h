@@ -188,22 +188,8 @@ struct http_problem http_publish_refusal(struct conn *c, struct http_conn *h,
 /* Start to wait for copies of what was stored since. */
 void http_publish_resume(struct conn *c, struct http_conn *h);
 void http_publish_close(struct http_conn *h);
-/* What a publish says besides its topic, its body and what is stored with it. */
-struct http_wish {
-    int         copies; /* as in await_args */
-    uint64_t    timeout_ms, stamp;
-    uint32_t    expire_s; /* 0: never */
-    bool        has_after;
-    struct str  after, key; /* a cursor; Idempotency-Key, or empty */
-    struct wall due;        /* when it is to be published; 0: now */
-};
 /* The topic that a path names, decoded into `room`, which has as many bytes; status 0: fine. */
 struct http_problem http_read_topic(struct str raw, uint8_t *room, struct str *topic);
-struct http_problem http_read_wish(const struct http_request *r, struct http_wish *w);
-bool http_retains(const struct http_headers *headers); /* does it stand for its topic? */
-/* Without being stored it has neither copies nor a key; what stands for its topic always is. */
-struct http_problem http_copies_problem(struct server *s, struct str topic,
-                                        const struct http_wish *w, bool stands);
 /* Wait for what the cursor has seen.  OK: settled.  BUSY: wait.  INVALID: no cursor, *why. */
 enum err http_after_settle(struct conn *c, struct http_conn *h, struct str text, const char **why);
 void     http_after_awaited(struct conn *c, struct http_conn *h, bool reached);
@@ -213,10 +199,6 @@ bool http_after_take(struct http_conn *h, struct vector *after, uint64_t *stamp)
 /* Of a receipt that is written now; borrowed as http_cursor_text(). */
 struct str http_receipt_cursor(struct conn *c, struct http_conn *h, struct vector *after,
                                uint64_t after_stamp);
-/* Append stored headers: "content-type: x\n" (when `type`), "meta-name: value\n"...  NULL, or what
- * is wrong. */
-const char *http_stored_headers(const struct http_headers *headers, bool type, uint32_t expire_s,
-                                struct buf *out);
 /* Do If-Match and If-None-Match forbid a publish (RFC 9110 13.1)?  status 0: no. */
 struct http_problem http_condition_problem(const struct http_request *r);
 /* What a publish that failed is answered. */
