@@ -13,6 +13,7 @@ bashdir      ?= $(datadir)/bash-completion/completions
 zshdir       ?= $(datadir)/zsh/site-functions
 fishdir      ?= $(datadir)/fish/vendor_completions.d
 INSTALL      ?= install
+OBJCOPY      ?= objcopy
 
 VERSION := $(shell sed -n 's/^\#define HEARSAY_VERSION "\(.*\)"/\1/p' include/hearsay.h)
 # Before 1.0.0 the second number stands for the ABI, from then on the first.
@@ -41,7 +42,7 @@ $(BUILD)/lib/hearsay.o: $(PIC_OBJ) $(PIC_LLHTTP) $(SYMBOLS)
 	@mkdir -p $(@D)
 	rm -f $(BUILD)/lib/all.a && ar rcs $(BUILD)/lib/all.a $(filter %.o,$^)
 	$(LD) -r -o $@ $(addprefix -u ,$(shell cat $(SYMBOLS))) $(BUILD)/lib/all.a
-	objcopy --keep-global-symbols=$(SYMBOLS) $@
+	$(OBJCOPY) --keep-global-symbols=$(SYMBOLS) $@
 $(BUILD)/lib/libhearsay.a: $(BUILD)/lib/hearsay.o
 	rm -f $@ && ar rcs $@ $^
 $(SO): $(BUILD)/lib/hearsay.o
