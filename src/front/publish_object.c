@@ -76,18 +76,24 @@ add_header(struct buf *headers, struct str prefix, struct str name, const struct
     return true;
 }
 
+/* Programs have long sent a "meta" of their own over sockets, so numbers and flags are stored as
+ * text there. */
 static bool
-add_meta(struct buf *headers, const struct json_value *meta, uint8_t *room)
+add_meta(struct buf *headers, const struct json_value *meta, enum publish_path path, uint8_t *room)
 {
     struct json_members m;
     const char         *why;
     if (meta->kind != JSON_KIND_OBJECT || json_parse(meta->raw, &m, &why) != ERR_OK)
         return false;
     for (uint32_t i = 0; i < m.count; i++) {
-        struct str name    = json_key_text(&m.at[i], room);
-        size_t     escaped = m.at[i].key_escaped ? name.n : 0;
+        struct str         name    = json_key_text(&m.at[i], room);
+        size_t             escaped = m.at[i].key_escaped ? name.n : 0;
+        struct json_value *value   = &m.at[i].value;
+        if (path == PUBLISH_BY_SOCKET && value->kind != JSON_KIND_ARRAY &&
+            value->kind != JSON_KIND_OBJECT && value->kind != JSON_KIND_STRING)
+            *value = (struct json_value){.kind = JSON_KIND_STRING, .raw = value->raw};
         if (!is_plain(name, true) ||
-            !add_header(headers, STR("meta-"), name, &m.at[i].value, room + escaped))
+            !add_header(headers, STR("meta-"), name, value, room + escaped))
             return false;
     }
     return true;
@@ -115,16 +121,26 @@ read_text(enum publish_member member, const struct json_value *v, uint8_t **room
 }
 
 static bool
-read_member(enum publish_member member, const struct json_value *v, uint8_t **room,
+is_zero_time(const struct json_value *v)
+{
+    uint64_t ms;
+    return str_eq(v->raw, STR("0")) || (str_to_ms(v->raw, &ms) && ms == 0);
+}
+
+static bool
+read_member(const struct publish_object *object, enum publish_member member, uint8_t **room,
             struct publish_options *o, struct buf *headers)
 {
-    struct str text;
+    const struct json_value *v = object->value[member];
+    struct str               text;
     if (member == PUBLISH_TYPE)
         return add_header(headers, STR("content-"), STR("type"), v, *room);
     if (member == PUBLISH_ENCODING)
         return add_header(headers, STR("content-"), STR("encoding"), v, *room);
     if (member == PUBLISH_META)
-        return add_meta(headers, v, *room);
+        return add_meta(headers, v, object->path, *room);
+    if (member == PUBLISH_DELAY && is_zero_time(v)) /* it is published at once */
+        return true;
     /* A timeout limits the wait for copies.  Without that wait it changes nothing, and a program
      * may mean something else by this common word. */
     if (member == PUBLISH_TIMEOUT && o->copies == 1)
@@ -140,7 +156,7 @@ publish_object_read(const struct publish_object *object, uint8_t *room, struct p
     uint32_t expire_s;
     for (uint32_t left = object->given; left != 0; left &= left - 1) {
         enum publish_member member = (enum publish_member)__builtin_ctz(left);
-        if (!read_member(member, object->value[member], &room, o, headers))
+        if (!read_member(object, member, &room, o, headers))
             return publish_options_rule(member, object->path);
     }
     if (!(object->given & BIT(PUBLISH_META)) || !expiry_find(buf_str(headers), &expire_s))

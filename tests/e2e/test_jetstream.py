@@ -266,6 +266,19 @@ def test_a_key_makes_a_retry_safe_at_every_broker(a, b):
     assert bodies(a.read_all("orders")) == ["x"]
 
 
+def test_members_of_a_publish_on_a_json_socket(a):
+    # Broken if this engine ignores a key or a delay that comes over a socket.
+    s, publish = JsonSocket(a.port), {"type": "publish", "topic": "members", "message": "x", "ack": True}
+    s.send(*({**publish, **more} for more in ({"key": "m"}, {"key": "m"}, {"key": "m", "message": "y"},
+                                              {"delay": "1s"}, {"acks": "majority"})))
+    first, again, other, delayed, copied = (s.read(30) for _ in range(5))
+    s.close()
+    assert (again["id"], again["duplicate"]) == (first["id"], True)
+    assert "with this key" in other["error"] and "leave out the delay" in delayed["error"]
+    assert copied["copies"] >= 2 and "status" not in copied
+    assert bodies(a.read_all("members")) == ["x", "x"]
+
+
 def test_other_programs_may_publish_to_the_streams(world, a):
     sub = a.subscribe("#")
     a.publish("guest", "first")

@@ -394,13 +394,14 @@ def test_objects_that_ask_for_nothing_are_published_as_ever(brokers):
     # Broken if a program is refused for members of its own, for null, or for the time of its event in "at".
     broker, nulls = brokers[0], {row.socket: None for row in ROWS.values()}
     conn = harness.JsonSocket(broker.port)
-    for own in nulls, {"at": "2020-01-02T03:04:05Z", "timeout": 30, "acks": 1, "id": 7, "time": 1, "unit": {"a": []}}:
+    for own in nulls, {"delay": 0}, {"delay": "0s"}, {"at": "2020-01-02T03:04:05Z", "timeout": 30, "acks": 1}, {"id": 7, "unit": []}:
         conn.send({"type": "publish", "topic": "own", "message": "x", "ack": True, **own})
         assert set(conn.read()) == {"type", "id", "lamport_timestamp"}
         line = json.dumps({"topic": "own", "body": "x", **own})
         assert "id" in broker.http("POST", "/topics", line.encode(), LINES).json()
     conn.close()
-    assert len(broker.poll("own")[0]) == 4
+    assert len(broker.poll("own")[0]) == 10
+    assert Path(by_socket, broker).message(meta={"t": 21.5, "on": True})["meta"] == {"t": "21.5", "on": "true"}
 
 
 def test_a_member_may_have_the_name_that_it_has_on_the_other_path(brokers):
@@ -452,6 +453,15 @@ def test_a_line_overrides_the_head_of_its_request(brokers, threads):
     assert [(m.get("retain"), m["meta"]) for m in broker.poll(topic)[0]] == [
         (None, {"a": "line", "b": "b", "message-expiry": "3600"}),
         (True, {"a": "head", "b": "b", "message-expiry": "7200"})]
+
+
+def test_old_exports_are_imported(brokers):
+    # Broken if a member with which an export describes a message makes its import fail, or delays it.
+    line = ('{"id":"5f0c6a1b2d3e4f50-1","topic":"exported","lamport":8,"origin":"localhost:3000","type":"a/b",'
+            '"time":"2026-01-02T03:04:05.678Z","meta":{"delayed-id":"5f0c6a1b2d3e4f50-0"},"body":"x","late":true}\n')
+    for broker in brokers:
+        assert broker.cli("import", stdin=line).returncode == 0
+        assert broker.poll("exported")[0][-1]["meta"] == json.loads(line)["meta"]
 
 
 def test_a_message_may_have_the_type_of_lines(brokers):
