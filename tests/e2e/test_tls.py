@@ -509,7 +509,7 @@ def test_brokers_with_the_same_key(cluster):
     assert brokers[0].http("POST", "/topics/t?acks=3", b"x" * 200_000).json()["copies"] == 3
     for args, here, there in (
             ([], "", "this cluster has a key"),
-            (["--cluster-key", other], "does not have the key", "does not have the key")):
+            (["--cluster-key", other, "--accept-empty", "yes"], "does not have the key", "does not have the key")):
         stranger = cluster.add(free_ports(1)[0], args=["--join", f"127.0.0.1:{brokers[0].port}",
                                                        *args]).start(ready=False)
         wait_for(lambda: there in stranger.stderr(), 20, what="the reason")
