@@ -119,12 +119,31 @@ another_user_does_not_end_a_take(void **state)
     close_desk(&d);
 }
 
+/* Broken when a client that connects to an older broker and a newer one at once stays at both. */
+static void
+an_unknown_user_competes_with_everybody(void **state)
+{
+    (void)state;
+    const struct client_user unknown = {0};
+    for (int is_known_here = 0; is_known_here < 2; is_known_here++) {
+        struct desk  d;
+        struct heard h = {0};
+        open_linked(&d, CAN_OWNER);
+        connect_here(&d, &h, is_known_here ? lamp : unknown);
+        connect_there(&d, &h, is_known_here ? unknown : lamp);
+        assert_int_equal(h.takens, 1);
+        assert_int_equal(h.taken, ERR_STALE);
+        close_desk(&d);
+    }
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_older_broker_hears_nothing_of_users),
         cmocka_unit_test(another_user_does_not_end_a_take),
+        cmocka_unit_test(an_unknown_user_competes_with_everybody),
     };
     return cmocka_run_group_tests_name("broker_owner", tests, NULL, NULL);
 }

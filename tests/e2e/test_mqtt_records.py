@@ -22,7 +22,7 @@ def wait_for_records(brokers, wanted):
 def test_every_broker_knows_the_filters(three):
     # Broken if a client's broker took its filters to the grave, or if what the client gave up came back.
     here, *others = three.brokers
-    session = {"client": "me", "expiry": 30 * 24 * 3600}
+    session = {"client": "me", "expiry": 30 * 24 * 3600, "user": "anonymous"}
     with Wire(here) as w:
         w.connect(b"me", clean=False)
         w.send(subscribe(b"a/+", 1), packet(0x82, b"\0\2" + text(b"b") + b"\0"))
