@@ -2,12 +2,14 @@
 
 import json
 import select
+import socket
 import time
 
 import pytest
 from cluster import wait_for
 from raw import Raw, publish
 from test_groups import make
+from test_tls import connect, make_cert, read_until
 
 CONNS = 20
 
@@ -50,6 +52,22 @@ def test_json_clients_that_send_no_more_get_whole_lines_only(broker, also):
         assert not select.select([stays], [], [], 0)[0]
         publish(broker, "a", "x")
         assert stays.line().startswith(b'{"type":"publish"') and stays.kept == b""
+
+
+def test_json_subscribers_with_tls(cluster):
+    # Broken if the probe is not sent with TLS, or damages the records of a client that still listens.
+    cert, key = make_cert(cluster.folder, "one")
+    broker = cluster.make(1, args=["--tls-cert", cert, "--tls-key", key])[0]
+    broker.cert = cert
+    with connect(broker) as stays, connect(broker) as gone:
+        for conn in stays, gone:
+            conn.sendall(b'{"type":"subscribe","topic":"a","ack":true}\n')
+            read_until(conn, b"\n")
+        socket.socket.shutdown(stays, socket.SHUT_WR)  # that of SSLSocket would end TLS for reading, too
+        gone.close()
+        wait_for(lambda: broker.metric("subscriptions") == 1, 20, "the closed client to be noticed")
+        publish(broker, "a", "x")
+        assert json.loads(read_until(stays, b"\n"))["message"] == "x"
 
 
 def test_long_polls(broker):
