@@ -48,15 +48,16 @@ ifneq ($(filter -Og,$(CFLAGS)),)
 %/src/base/hash.o: ALLFLAGS += -DXXH_NO_INLINE_HINTS
 endif
 
+# The files that match the pattern $(2) in the folder $(1), at any depth.
+files_in  = $(wildcard $(1)/$(2)) $(foreach d,$(wildcard $(1)/*/.),$(call files_in,$(d:/.=),$(2)))
 # The server and its fronts call each other: they are one archive.
 parts_of  = $(if $(filter server,$(1)),server front,$(1))
-src_of    = $(filter-out %_test.c,$(foreach f,$(call parts_of,$(1)),$(wildcard src/$(f)/*.c src/$(f)/*/*.c)))
+src_of    = $(filter-out %_test.c,$(foreach f,$(call parts_of,$(1)),$(call files_in,src/$(f),*.c)))
 obj_of    = $(patsubst %.c,$(BUILD)/%.o,$(call src_of,$(1)))
 FOLDERS   = base core codec store io server client load cli
 ARCHIVES  = $(patsubst %,$(BUILD)/lib%.a,base core codec store io server client load llhttp)
 LIBS      = -luv -lsqlite3 -lz -linih -lwslay -lssl -lcrypto -lm -lpthread
-TESTS     = $(patsubst %.c,$(BUILD)/%,$(wildcard src/*/*_test.c src/*/*/*_test.c tests/scenario/*_test.c tests/crash/*_test.c \
-                                           sim/*_test.c))
+TESTS     = $(patsubst %.c,$(BUILD)/%,$(foreach d,src sim tests/scenario tests/crash,$(call files_in,$(d),*_test.c)))
 
 .DELETE_ON_ERROR:
 .PHONY: all help check golden test sim mutants tidy format bench fuzz clean
@@ -148,7 +149,7 @@ $(BUILD)/libsim.a: $(patsubst %.c,$(BUILD)/%.o,$(filter-out %_test.c sim/main.c,
 # A test links what its folder may know, and nothing else.
 lib_of = $(patsubst %,$(BUILD)/lib%.a,$(1))
 define tests_of
-$(patsubst %.c,$(BUILD)/%,$(wildcard $(1)/*_test.c $(1)/*/*_test.c)): %: %.o $(call lib_of,$(2))
+$(patsubst %.c,$(BUILD)/%,$(call files_in,$(1),*_test.c)): %: %.o $(call lib_of,$(2))
 	$$(CC) $$(LDFLAGS) -o $$@ $$^ $$(LIBS) -lcmocka -ljansson
 endef
 $(eval $(call tests_of,src/base,base))

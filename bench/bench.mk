@@ -51,7 +51,7 @@ bench-sessions: $(BUILD)/hearsay
 	bench/sessions --build $(BUILD) $(BENCH)
 
 #   make bench-groups          the memory that a long backlog and a stuck message take
-bench-groups: $(BUILD)/hearsay $(BUILD)/src/core/groups_busy_test
+bench-groups: $(BUILD)/hearsay $(BUILD)/src/core/groups/groups_busy_test
 	bench/groups --build $(BUILD)
 
 #   make bench-jetstream       brokers on NATS JetStream, beside clients of its own (tools/setup --nats)

@@ -13,10 +13,10 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/prng.h"
-#include "core/batch.h"
-#include "core/filter.h"
-#include "core/page.h"
-#include "core/vector.h"
+#include "core/log/batch.h"
+#include "core/topics/filter.h"
+#include "core/types/page.h"
+#include "core/types/vector.h"
 #include "store/store.h"
 
 #include <stdio.h>

@@ -5,7 +5,7 @@
  * so many that what it meets is in no cache, and matches one of each kind.  With `ten`, a tenth of
  * the filters have a '+', the others are literal, and each topic matches nine of those and one of
  * these.  Prints {"match_ns":{...}}, each figure the mean of 64 in a row. */
-#include "core/subs.h"
+#include "core/topics/subs.h"
 #include "load/histogram.h"
 #include "load/load.h"
 

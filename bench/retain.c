@@ -16,8 +16,8 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "core/batch.h"
-#include "core/page.h"
+#include "core/log/batch.h"
+#include "core/types/page.h"
 #include "store/store.h"
 
 #include <fcntl.h>

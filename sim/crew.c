@@ -2,8 +2,8 @@
 
 #include "base/check.h"
 #include "base/prng.h"
-#include "core/batch.h"
-#include "core/groups_part.h"
+#include "core/log/batch.h"
+#include "core/groups/groups_part.h"
 
 #include <stdio.h>
 #include <stdlib.h>

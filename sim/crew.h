@@ -1,6 +1,6 @@
 /* crew.h - workers at several brokers that share a work group, while brokers, links and workers
- * fail at random: core/groups.h in virtual time, with a log and an election that are simpler than
- * the real ones.
+ * fail at random: core/groups/groups.h in virtual time, with a log and an election that are simpler
+ * than the real ones.
  *
  * S24  once the cluster was whole for a while, nothing that was acknowledged is given again,
  *      on whichever side of a cut that was

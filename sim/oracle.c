@@ -2,12 +2,12 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "core/batch.h"
+#include "core/log/batch.h"
 #include "core/broker_part.h"
-#include "core/gossip.h"
-#include "core/types_record.h"
-#include "core/types_standing.h"
-#include "core/vector.h"
+#include "core/gossip/gossip.h"
+#include "core/types/types_record.h"
+#include "core/types/types_standing.h"
+#include "core/types/vector.h"
 #include "sim/oracle_part.h"
 
 #include <stdio.h>

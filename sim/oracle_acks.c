@@ -1,9 +1,9 @@
 /* oracle_acks.c - what a broker owes to those who publish there: that what it acknowledged is
  * still there after a crash (S5), and that it answers in time whatever its peers do (L3). */
 #include "base/check.h"
-#include "core/batch.h"
+#include "core/log/batch.h"
 #include "core/broker_part.h"
-#include "core/vector.h"
+#include "core/types/vector.h"
 #include "sim/oracle.h"
 #include "sim/oracle_part.h"
 

@@ -1,10 +1,10 @@
 /* oracle_calm.c - what is promised once faults have stopped, within its bounds: L1, L2, L4 - L7,
  * L9. */
 #include "base/check.h"
-#include "core/batch.h"
+#include "core/log/batch.h"
 #include "core/broker_part.h"
-#include "core/gossip_part.h"
-#include "core/vector.h"
+#include "core/gossip/gossip_part.h"
+#include "core/types/vector.h"
 #include "sim/oracle.h"
 #include "sim/oracle_part.h"
 

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "codec/cursor.h"
 #include "core/broker_part.h"
-#include "core/vector.h"
+#include "core/types/vector.h"
 #include "sim/oracle.h"
 #include "sim/oracle_part.h"
 

@@ -7,7 +7,7 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/hash.h"
-#include "core/batch.h"
+#include "core/log/batch.h"
 #include "core/broker_part.h"
 #include "sim/oracle.h"
 #include "sim/oracle_part.h"

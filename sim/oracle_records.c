@@ -1,7 +1,7 @@
 /* oracle_records.c - S22: a deleted record does not come back; S23: what was acknowledged counts;
  * L10: once all is quiet no record differs between two brokers. */
-#include "core/types_record.h"
-#include "core/vector.h"
+#include "core/types/types_record.h"
+#include "core/types/vector.h"
 #include "sim/oracle.h"
 #include "sim/oracle_part.h"
 
@@ -9,8 +9,9 @@
 
 enum { RECORDS_MS = 60000 }; /* asked again a few times, each later than the one before */
 
-/* What server/users.h and front/mqtt/promises.h write: a few records below a key that is used once,
- * changed and deleted, and then its end, at any broker and on any side of a cut. */
+/* What server/access/users.h and front/mqtt/cluster/promises.h write: a few records below a key
+ * that is used once, changed and deleted, and then its end, at any broker and on any side of a cut.
+ */
 void
 record_make(struct sim *s, struct sim_publish *p)
 {

@@ -3,9 +3,9 @@
  * Most of it is looked at each time, but only where something moved; now and then all of it is
  * gone over, so that what moves without saying so is seen too. */
 #include "base/check.h"
-#include "core/batch.h"
+#include "core/log/batch.h"
 #include "core/broker_part.h"
-#include "core/vector.h"
+#include "core/types/vector.h"
 #include "sim/oracle_part.h"
 
 enum {

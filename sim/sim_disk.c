@@ -3,9 +3,9 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "core/long.h"
-#include "core/page.h"
-#include "core/vector.h"
+#include "core/types/long.h"
+#include "core/types/page.h"
+#include "core/types/vector.h"
 #include "sim/oracle_part.h"
 
 #include <string.h>

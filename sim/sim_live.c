@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "core/broker_part.h"
-#include "core/filter.h"
+#include "core/topics/filter.h"
 #include "sim/oracle.h"
 #include "sim/oracle_part.h"
 

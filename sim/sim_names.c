@@ -5,7 +5,7 @@
  * broker looks up the names that it was given and those of members without a link.  Two brokers may
  * have the same name; it then leads to both. */
 #include "base/check.h"
-#include "core/batch.h"
+#include "core/log/batch.h"
 #include "sim/sim_part.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "core/batch.h"
+#include "core/log/batch.h"
 #include "sim/oracle_part.h"
 #include "sim/sim_reach.h"
 

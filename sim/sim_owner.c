@@ -6,8 +6,8 @@
 #include "sim/sim_owner.h"
 
 #include "base/check.h"
-#include "core/types_record.h"
-#include "core/vector.h"
+#include "core/types/types_record.h"
+#include "core/types/vector.h"
 #include "sim/oracle_part.h"
 
 #include <stdio.h>

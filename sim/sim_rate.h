@@ -8,7 +8,7 @@
 
 #include "base/buf.h"
 #include "base/list.h"
-#include "core/types_frame.h"
+#include "core/types/types_frame.h"
 
 struct sim;
 struct sim_conn;

@@ -1,8 +1,8 @@
 #include "sim/swarm.h"
 
-#include "core/gossip.h"
-#include "core/journal.h"
-#include "core/types_record.h"
+#include "core/gossip/gossip.h"
+#include "core/log/journal.h"
+#include "core/types/types_record.h"
 #include "sim/swarm_part.h"
 
 #include <stdio.h>

@@ -3,8 +3,8 @@
 #include "sim/sim_part.h"
 #include "sim/swarm_part.h"
 
-#include "core/gossip.h"
-#include "core/journal.h"
+#include "core/gossip/gossip.h"
+#include "core/log/journal.h"
 
 #include <stdio.h>
 

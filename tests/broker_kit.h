@@ -5,8 +5,8 @@
 #include "tests/core_kit.h"
 
 #include "core/broker.h"
-#include "core/page.h"
-#include "core/roster.h"
+#include "core/types/page.h"
+#include "core/members/roster.h"
 
 enum { SELF_PORT = 3001, SELF_NONCE = 1001, EFFECTS_PER_STEP_MAX = 256 };
 

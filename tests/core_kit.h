@@ -8,8 +8,8 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
-#include "core/batch.h"
-#include "core/journal.h"
+#include "core/log/batch.h"
+#include "core/log/journal.h"
 
 #include <stdio.h>
 #include <string.h>

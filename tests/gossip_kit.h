@@ -4,8 +4,8 @@
 
 #include "tests/core_kit.h"
 
-#include "core/gossip.h"
-#include "core/page.h"
+#include "core/gossip/gossip.h"
+#include "core/types/page.h"
 
 struct desk {
     struct gossip  g;

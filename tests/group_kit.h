@@ -5,8 +5,8 @@
 #define TESTS_GROUP_KIT_H
 
 #include "base/check.h"
-#include "core/groups.h"
-#include "core/vector.h"
+#include "core/groups/groups.h"
+#include "core/types/vector.h"
 
 enum { OFFICE_BROKERS_MAX = 2, OFFICE_GIVEN_MAX = 1000 };
 #define OFFICE_STREAM UINT64_C(0x5f0c6a1b2d3e4f50)

@@ -4,7 +4,7 @@
 
 #include "tests/store_kit.h"
 
-#include "core/types_record.h"
+#include "core/types/types_record.h"
 
 /* One record; `line` is its header: "record: KEY" or "record-ends: KEY".  An empty body deletes. */
 static inline struct batch *

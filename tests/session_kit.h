@@ -6,9 +6,9 @@
 
 #include "tests/core_kit.h"
 
-#include "core/page.h"
-#include "core/session.h"
-#include "core/vector.h"
+#include "core/types/page.h"
+#include "core/delivery/session.h"
+#include "core/types/vector.h"
 
 enum { LOG_MAX = 256 };
 

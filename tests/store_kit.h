@@ -9,8 +9,8 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "base/trace.h"
-#include "core/batch.h"
-#include "core/page.h"
+#include "core/log/batch.h"
+#include "core/types/page.h"
 #include "store/store.h"
 #include "store/memory/store_mem.h"
 

@@ -2,7 +2,7 @@
  *
  * mono: milliseconds of a clock that only moves forward; deadlines are mono.
  * wall: milliseconds since 1970-01-01 UTC; for people.  It may be set at any time, so nothing is
- *       decided by the distance of two of them: see store/ages.h. */
+ *       decided by the distance of two of them: see store/retention/ages.h. */
 #ifndef BASE_INSTANT_H
 #define BASE_INSTANT_H
 

@@ -35,7 +35,7 @@ stale_handles_find_nothing(void **state)
 }
 
 /* Broken when a slot that was used a thousand million times has a handle that means something else
- * (core/gossip.h takes bit 63 for its own), none, or is not free any more. */
+ * (core/gossip/gossip.h takes bit 63 for its own), none, or is not free any more. */
 static void
 generations_begin_anew(void **state)
 {

@@ -154,8 +154,8 @@ each_part_has_its_level(void **state)
     assert_int_equal(lines, 1);
     assert_string_equal(last, "one");
     assert_int_equal(trace_module_of("src/store/store_sql.c"), TRACE_OF_STORE);
-    assert_int_equal(trace_module_of("src/core/gossip.c"), TRACE_OF_CORE);
-    assert_int_equal(trace_module_of("src/server/links.c"), TRACE_OF_PEER);
+    assert_int_equal(trace_module_of("src/core/gossip/gossip.c"), TRACE_OF_CORE);
+    assert_int_equal(trace_module_of("src/server/peers/links.c"), TRACE_OF_PEER);
     assert_int_equal(trace_module_of("src/server/server.c"), TRACE_OF_SERVER);
     assert_int_equal(trace_module_of("sim/main.c"), TRACE_OF_OTHERS);
     set_all(TRACE_INFO);

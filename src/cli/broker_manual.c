@@ -1,9 +1,9 @@
 #include "cli/broker_manual.h"
 
 #include "cli/cli.h"
-#include "cli/complete.h"
-#include "cli/manual.h"
-#include "server/config_row.h"
+#include "cli/args/complete.h"
+#include "cli/args/manual.h"
+#include "server/config/config_row.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -16,7 +16,7 @@ static const struct option_row more[] = {
 };
 enum { MORE = sizeof more / sizeof *more };
 
-/* The broker reads its options itself (server/config.c): this is their description alone. */
+/* The broker reads its options itself (server/config/config.c): this is their description alone. */
 static void
 describe(struct command_line *c, struct option_row to[CONFIG_ROWS + MORE])
 {

@@ -3,9 +3,9 @@
 #define CLI_CLI_H
 
 #include "base/str.h"
-#include "cli/credentials.h"
-#include "cli/options.h"
-#include "cli/place.h"
+#include "cli/args/credentials.h"
+#include "cli/args/options.h"
+#include "cli/args/place.h"
 #include "hearsay.h"
 
 enum {

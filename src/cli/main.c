@@ -1,8 +1,8 @@
 #include "base/mem.h"
 #include "base/nearest.h"
 #include "cli/cli.h"
-#include "cli/complete.h"
-#include "cli/manual.h"
+#include "cli/args/complete.h"
+#include "cli/args/manual.h"
 
 #include <signal.h>
 #include <stdio.h>

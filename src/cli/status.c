@@ -1,7 +1,7 @@
 #include "base/mem.h"
 #include "cli/cli.h"
-#include "cli/shade.h"
-#include "cli/table.h"
+#include "cli/print/shade.h"
+#include "cli/print/table.h"
 
 #include <poll.h>
 #include <stdio.h>

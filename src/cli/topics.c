@@ -1,5 +1,5 @@
 #include "cli/cli.h"
-#include "cli/table.h"
+#include "cli/print/table.h"
 
 #include <stdio.h>
 

@@ -10,7 +10,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "core/types.h"
+#include "core/types/types.h"
 
 /* Which cluster a cursor is from: the low 32 bits of hash64 of its name. */
 uint32_t cursor_cluster_tag(struct str cluster);
@@ -20,7 +20,7 @@ uint32_t cursor_cluster_tag(struct str cluster);
 MUST_USE enum err cursor_encode(struct buf *out, uint32_t tag, uint64_t stamp,
                                 const struct vector *v);
 
-/* OK       *v and *stamp are set; *v grows by base/mem.h as in core/vector.h and is
+/* OK       *v and *stamp are set; *v grows by base/mem.h as in core/types/vector.h and is
  *          the caller's (give one that is initialised; its memory is reused).
  * INVALID  *problem says why, for the user; *v is empty. */
 MUST_USE enum err cursor_decode(struct str text, uint32_t tag, struct vector *v, uint64_t *stamp,

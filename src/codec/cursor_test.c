@@ -1,7 +1,7 @@
 #include "codec/cursor.h"
 
 #include "base/prng.h"
-#include "core/vector.h"
+#include "core/types/vector.h"
 #include "tests/unit.h"
 
 #include <stdlib.h>

@@ -6,14 +6,14 @@
  * Big-endian.  A whole frame has at most FRAME_BYTES_MAX bytes; a longer one goes in parts
  * (codec/parts.h).  What is decoded
  * keeps the protocol's limits: counts, lengths, order, ranges.  Not checked here,
- * since it takes more than the frame to tell: is a topic valid (core/filter.h), does a
+ * since it takes more than the frame to tell: is a topic valid (core/topics/filter.h), does a
  * batch chain.  Bytes behind a payload are fields of a later release: skipped. */
 #ifndef CODEC_WIRE_H
 #define CODEC_WIRE_H
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "core/types_frame.h"
+#include "core/types/types_frame.h"
 
 enum {
     WIRE_HEAD_BYTES        = 9, /* length, CRC, kind */

@@ -1,7 +1,7 @@
 #include "codec/wire.h"
 
 #include "base/blob.h"
-#include "core/batch.h"
+#include "core/log/batch.h"
 #include "tests/wire_kit.h"
 
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #define CODEC_WIRE_PART_H
 
 #include "codec/wire.h"
-#include "core/types_replaced.h"
+#include "core/types/types_replaced.h"
 
 /* A payload being read.  After the first problem everything reads as zero. */
 struct wire_in {

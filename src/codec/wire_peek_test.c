@@ -2,7 +2,7 @@
 #include "codec/wire.h"
 
 #include "base/mem.h"
-#include "core/batch.h"
+#include "core/log/batch.h"
 #include "tests/core_kit.h"
 
 /* Broken when what a slow peer sends does not count as coming, or hostile bytes are read beyond

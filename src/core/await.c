@@ -1,6 +1,6 @@
 #include "core/await.h"
 
-#include "core/vector.h"
+#include "core/types/vector.h"
 
 struct await {
     enum await_kind   kind;

@@ -5,11 +5,11 @@
 #define CORE_AWAIT_H
 
 #include "base/pool.h"
-#include "core/gossip.h"
-#include "core/journal.h"
+#include "core/gossip/gossip.h"
+#include "core/log/journal.h"
 #include "core/missed.h"
-#include "core/out.h"
-#include "core/roster.h"
+#include "core/log/out.h"
+#include "core/members/roster.h"
 
 /* Once every member was linked for so long, all that any of them has was told twice. */
 enum { WHOLE_MS = HEADS_IDLE_MS + 1000 };

@@ -1,6 +1,6 @@
 #include "core/await.h"
 
-#include "core/vector.h"
+#include "core/types/vector.h"
 #include "tests/core_kit.h"
 
 /* Five members; ourselves and links to `links` of them. */

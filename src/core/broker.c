@@ -4,10 +4,10 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/trace.h"
-#include "core/batch.h"
+#include "core/log/batch.h"
 #include "core/broker_part.h"
-#include "core/page.h"
-#include "core/vector.h"
+#include "core/types/page.h"
+#include "core/types/vector.h"
 
 #include <string.h>
 

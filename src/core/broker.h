@@ -11,12 +11,12 @@
 #define CORE_BROKER_H
 
 #include "base/err.h"
-#include "core/types.h"
-#include "core/types_ask.h"
-#include "core/types_frame.h"
-#include "core/types_options.h"
-#include "core/types_store.h"
-#include "core/types_take.h"
+#include "core/types/types.h"
+#include "core/types/types_ask.h"
+#include "core/types/types_frame.h"
+#include "core/types/types_options.h"
+#include "core/types/types_store.h"
+#include "core/types/types_take.h"
 
 struct broker;
 struct place;
@@ -258,8 +258,8 @@ uint64_t broker_lsn(const struct broker *b, uint64_t session);
 MUST_USE enum err broker_change_filters(struct broker *b, uint64_t session,
                                         const struct filter_change *change);
 
-/* Where a session stands, to be found again for others (core/place.h): so that what was pulled
- * for one of them is encoded once for all.  In place of broker_pull() for who is there. */
+/* Where a session stands, to be found again for others (core/delivery/place.h): so that what was
+ * pulled for one of them is encoded once for all.  In place of broker_pull() for who is there. */
 MUST_USE bool broker_place(struct broker *b, uint64_t session, struct place *p);
 bool          broker_is_at(const struct broker *b, uint64_t session, const struct place *p);
 uint64_t      broker_place_number(const struct broker *b, uint64_t session);

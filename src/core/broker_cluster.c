@@ -3,7 +3,7 @@
 #include "base/arena.h"
 #include "base/blob.h"
 #include "base/trace.h"
-#include "core/batch.h"
+#include "core/log/batch.h"
 
 enum {
     MEMBERS_FULL_MS = 5000, /* everything about everybody, in case a frame was missed */

@@ -1,8 +1,8 @@
 #include "core/broker_part.h"
-#include "core/place.h"
+#include "core/delivery/place.h"
 
 #include "base/check.h"
-#include "core/vector.h"
+#include "core/types/vector.h"
 
 /* ---- subscribing ---- */
 

@@ -2,8 +2,8 @@
 #include "core/broker.h"
 
 #include "base/trace.h"
-#include "core/gossip.h"
-#include "core/journal.h"
+#include "core/gossip/gossip.h"
+#include "core/log/journal.h"
 #include "tests/broker_kit.h"
 
 enum { A = 3000 };

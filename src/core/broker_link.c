@@ -3,7 +3,7 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/trace.h"
-#include "core/batch.h"
+#include "core/log/batch.h"
 
 #include <string.h>
 

@@ -3,9 +3,9 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
-#include "core/gossip.h"
-#include "core/journal.h"
-#include "core/types_standing.h"
+#include "core/gossip/gossip.h"
+#include "core/log/journal.h"
+#include "core/types/types_standing.h"
 #include "tests/broker_kit.h"
 
 enum { A = 3000, B = 3002 };

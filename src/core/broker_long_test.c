@@ -1,8 +1,8 @@
 /* Messages that have a batch of their own, and peers that take none. */
-#include "core/batch.h"
+#include "core/log/batch.h"
 #include "core/broker_part.h"
-#include "core/gossip_part.h"
-#include "core/types_replaced.h"
+#include "core/gossip/gossip_part.h"
+#include "core/types/types_replaced.h"
 #include "tests/broker_kit.h"
 
 enum { LONG_BYTES = 2 * BATCH_BODY_BYTES_MAX };

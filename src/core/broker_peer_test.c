@@ -3,7 +3,7 @@
 #include "core/broker.h"
 
 #include "base/trace.h"
-#include "core/vector.h"
+#include "core/types/vector.h"
 
 #include "tests/broker_kit.h"
 

@@ -1,6 +1,6 @@
 /* broker_ready.c - what ready.h and report.h have to know, and what follows from it. */
 #include "core/broker_part.h"
-#include "core/gossip_lost.h"
+#include "core/gossip/gossip_lost.h"
 
 bool
 readiness_is_announced(const struct broker *b, uint32_t link, const struct frame *f)

@@ -1,5 +1,5 @@
 #include "core/broker.h"
-#include "core/ready.h"
+#include "core/members/ready.h"
 
 #include "tests/broker_kit.h"
 

@@ -1,7 +1,7 @@
 /* broker_records.c - records between brokers: who knows them, and when they are compared. */
 #include "core/broker_part.h"
 
-#include "core/types_record.h"
+#include "core/types/types_record.h"
 
 void
 records_link_up(struct broker *b, uint32_t link)

@@ -1,6 +1,6 @@
 /* Records between brokers. */
 #include "core/broker.h"
-#include "core/compare.h"
+#include "core/gossip/compare.h"
 #include "tests/broker_kit.h"
 
 static void

@@ -1,6 +1,6 @@
 #include "core/broker.h"
 
-#include "core/vector.h"
+#include "core/types/vector.h"
 #include "tests/broker_kit.h"
 
 enum { RETIRE_MS = 20000 };

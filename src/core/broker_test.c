@@ -1,9 +1,9 @@
 #include "core/broker.h"
 
-#include "core/gossip.h"
-#include "core/own.h"
-#include "core/place.h"
-#include "core/vector.h"
+#include "core/gossip/gossip.h"
+#include "core/log/own.h"
+#include "core/delivery/place.h"
+#include "core/types/vector.h"
 #include "tests/broker_kit.h"
 
 enum { A = 3000, C = 3002 }; /* one below us, one above */

@@ -1,8 +1,8 @@
 #include "core/missed.h"
 
 #include "base/hash.h"
-#include "core/gossip.h"
-#include "core/vector.h"
+#include "core/gossip/gossip.h"
+#include "core/types/vector.h"
 
 struct missed {
     uint64_t stream, seq;

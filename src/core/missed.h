@@ -14,7 +14,7 @@
 
 #include "base/map.h"
 #include "base/pool.h"
-#include "core/journal.h"
+#include "core/log/journal.h"
 
 struct misses {
     uint64_t    seed; /* clients name streams: without it they could choose what collides */

@@ -23,7 +23,7 @@
 #ifndef CORE_NEWCOMER_H
 #define CORE_NEWCOMER_H
 
-#include "core/roster.h"
+#include "core/members/roster.h"
 
 enum {
     NEWCOMER_LISTEN_MS = ROSTER_DIAL_MAX_MS + 500, /* running brokers dial at least this often */

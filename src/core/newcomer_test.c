@@ -2,7 +2,7 @@
 #include "core/newcomer.h"
 
 #include "core/broker.h"
-#include "core/compare.h"
+#include "core/gossip/compare.h"
 #include "tests/broker_kit.h"
 
 enum { FIRST = 3000, SECOND = 3002, NEW = RECORDS_WAITING, LOOKING = NEW | RECORDS_LOOKING };

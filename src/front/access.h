@@ -1,7 +1,7 @@
 /* access.h - who a client is, and what it may do; SECURITY.md.
  *
  * A caller that has not logged in is the user "anonymous", and may do everything while the broker
- * is open (server/gate.h).
+ * is open (server/access/gate.h).
  * The server itself checks each publish, each message that is delivered, and what is listed;
  * a front asks here to refuse in time, and with a reason. */
 #ifndef FRONT_ACCESS_H

@@ -3,8 +3,8 @@
 #define FRONT_CLUSTER_H
 
 #include "base/limits.h"
-#include "core/types_ask.h"
-#include "core/types.h"
+#include "core/types/types_ask.h"
+#include "core/types/types.h"
 
 #define CLUSTER_UNKNOWN UINT64_MAX /* of `lag` and `heard_ms` */
 

@@ -7,7 +7,7 @@
 #define FRONT_FACES_H
 
 #include "base/parcel.h"
-#include "core/types.h"
+#include "core/types/types.h"
 
 /* What bytes look like, besides what they say.  Subscribers with the same face can share them. */
 enum face {

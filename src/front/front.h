@@ -20,9 +20,9 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/parsed.h"
-#include "core/types.h"
-#include "core/types_ask.h"
-#include "core/types_store.h"
+#include "core/types/types.h"
+#include "core/types/types_ask.h"
+#include "core/types/types_store.h"
 #include "front/cluster.h"
 #include "front/feature.h"
 #include "front/limit.h"
@@ -214,7 +214,7 @@ uint64_t             server_lsn(const struct server *s);    /* of what is stored
 bool server_has(const struct server *s, struct mark m);
 /* Take out of a cursor with this highest stamp what was retired here. */
 void server_drop_retired(const struct server *s, struct vector *cursor, uint64_t stamp);
-/* May records (core/types_record.h) be written?  Not near a member of an older release. */
+/* May records (core/types/types_record.h) be written?  Not near a member of an older release. */
 bool server_may_promise(const struct server *s);
 /* Is what is published to this topic stored? */
 bool server_stores(const struct server *s, struct str topic);

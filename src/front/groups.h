@@ -1,8 +1,8 @@
-/* groups.h - work groups (core/groups.h) between the server and the protocols. */
+/* groups.h - work groups (core/groups/groups.h) between the server and the protocols. */
 #ifndef FRONT_GROUPS_H
 #define FRONT_GROUPS_H
 
-#include "core/groups.h"
+#include "core/groups/groups.h"
 
 struct conn;
 struct server;
@@ -16,7 +16,7 @@ bool server_may_limit_workers(const struct server *s);
     "a broker of an older release is reachable, which knows no work groups: 'hearsay status' "     \
     "names it; upgrade it first"
 
-/* The owner of the groups that this connection makes (core/groups_owner.h).  0: it is an
+/* The owner of the groups that this connection makes (core/groups/groups_owner.h).  0: it is an
  * administrator or the broker is open, and only GROUPS_MAX applies. */
 uint64_t server_group_owner(const struct conn *c);
 /* Makes, changes or ends a group: answer(ref) follows.  Errors as for server_publish(). */

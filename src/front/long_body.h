@@ -3,7 +3,7 @@
 #ifndef FRONT_LONG_BODY_H
 #define FRONT_LONG_BODY_H
 
-#include "core/types.h"
+#include "core/types/types.h"
 
 struct conn;
 

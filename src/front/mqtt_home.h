@@ -40,7 +40,7 @@ struct mqtt_home    *server_mqtt(const struct server *s);
 struct mqtt_home    *mqtt_home_new(struct server *s);
 void                 mqtt_home_free(struct mqtt_home *h);
 
-/* ---- across restarts: front/mqtt/notes.h ---- */
+/* ---- across restarts: front/mqtt/persist/notes.h ---- */
 
 /* One commit; takes over a reference.  mqtt_home_noted() follows. */
 void server_note(struct server *s, struct note_list *list);
@@ -72,7 +72,8 @@ void mqtt_home_rest(struct mqtt_home *h);
 void mqtt_home_will_told(struct mqtt_home *h, const struct record *r, struct str headers);
 /* In the headers of a deletion: the will was sent, and did not just end. */
 #define WILL_SENT_LINE "sent: 1\n"
-/* Of a shared subscription, also at a start: front/mqtt/teams.h.  It lies at `lsn`, if it is new.
+/* Of a shared subscription, also at a start: front/mqtt/share/teams.h.  It lies at `lsn`, if it is
+ * new.
  */
 #define MQTT_SHARES "mqtt-share/"
 void mqtt_home_shared(struct mqtt_home *h, const struct record *r, uint64_t lsn);

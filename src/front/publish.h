@@ -4,7 +4,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "core/types.h"
+#include "core/types/types.h"
 
 struct conn;
 struct server;
@@ -24,7 +24,7 @@ struct publish_args {
     uint64_t    stamp;                /* 0: none */
     struct buf *memory;               /* NULL, or where `body` lies: taken over if that is long */
     bool        keep;                 /* stored even if its topic is not; what stands for it is so
-                                       * anyway: core/types_standing.h */
+                                       * anyway: core/types/types_standing.h */
     struct str      key;              /* empty: none; else by PUBLISH_KEY_BYTES_MAX */
     struct outcome *first;            /* with a key: filled when STALE or INVALID comes back */
 };

@@ -1,6 +1,6 @@
 #include "front/publish_object.h"
 
-#include "core/types_expiry.h"
+#include "core/types/types_expiry.h"
 #include "front/render.h"
 
 enum { ESCAPED_NAME_BYTES_MAX = 128 }; /* enough for each name with every letter as \u0061 */

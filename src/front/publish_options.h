@@ -8,8 +8,8 @@
 
 #include "base/publish_member.h"
 #include "codec/http.h"
-#include "core/types_expiry.h"
-#include "core/types_standing.h"
+#include "core/types/types_expiry.h"
+#include "core/types/types_standing.h"
 #include "front/delays.h"
 
 enum { PUBLISH_TIMEOUT_MS = 5000 }; /* the default wait for copies */

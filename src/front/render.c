@@ -4,8 +4,8 @@
 #include "base/digits.h"
 #include "codec/base64.h"
 #include "codec/json_write.h"
-#include "core/types_standing.h"
-#include "core/types_text.h"
+#include "core/types/types_standing.h"
+#include "core/types/types_text.h"
 
 /* Every LIMIT is far below what these buffers take: a refusal is our own bug. */
 #define SURE(call) CHECK((call) == ERR_OK)

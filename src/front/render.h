@@ -10,7 +10,7 @@
 #define FRONT_RENDER_H
 
 #include "base/buf.h"
-#include "core/types.h"
+#include "core/types/types.h"
 
 /* Append to a buffer that has no limit. */
 static inline void

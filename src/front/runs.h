@@ -1,7 +1,7 @@
 /* runs.h - what was written to one subscriber, for others that stand where it stood.
  *
- * A run is what a face made of the messages and gaps between two places (core/place.h).  Who
- * stands at the first gets the same bytes and goes on at the second: so a message is encoded
+ * A run is what a face made of the messages and gaps between two places (core/delivery/place.h).
+ * Who stands at the first gets the same bytes and goes on at the second: so a message is encoded
  * once for each face and set of filters, not once for each subscriber.
  *
  * The newest RUNS_MAX of them are kept, RUNS_BYTES_MAX of memory at most. */
@@ -9,7 +9,7 @@
 #define FRONT_RUNS_H
 
 #include "core/broker.h"
-#include "core/place.h"
+#include "core/delivery/place.h"
 #include "front/faces.h"
 
 enum {

@@ -6,7 +6,7 @@
 #define FRONT_SHARED_H
 
 #include "base/parcel.h"
-#include "core/types.h"
+#include "core/types/types.h"
 
 struct conn;
 

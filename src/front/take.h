@@ -1,10 +1,11 @@
-/* take.h - clients that move between brokers, between the server and MQTT: core/takeover.h. */
+/* take.h - clients that move between brokers, between the server and MQTT:
+ * core/takeover/takeover.h. */
 #ifndef FRONT_TAKE_H
 #define FRONT_TAKE_H
 
 #include "base/err.h"
-#include "core/types_compare.h"
-#include "core/types_take.h"
+#include "core/types/types_compare.h"
+#include "core/types/types_take.h"
 
 struct conn;
 struct mqtt_home;
@@ -34,7 +35,7 @@ struct taken {
  * connected to another broker meanwhile.  As answer() of a front: it only writes. */
 void mqtt_taken(struct conn *c, enum err err, const struct taken *taken);
 
-/* ---- a client came to another broker: front/mqtt/depart.c ---- */
+/* ---- a client came to another broker: front/mqtt/cluster/depart.c ---- */
 
 struct departure {
     uint64_t           key, stamp; /* ... at this Lamport time */
@@ -52,7 +53,7 @@ struct left_behind {
 MUST_USE enum err mqtt_home_depart(struct mqtt_home *h, const struct departure *d,
                                    struct left_behind *left);
 
-/* ---- where clients go on if a broker dies: front/mqtt/places.h ---- */
+/* ---- where clients go on if a broker dies: front/mqtt/cluster/places.h ---- */
 
 /* Of records whose keys begin like one of these lines; NULL: they cannot be read.  Borrowed. */
 typedef void records_found(void *ctx, const struct record_set *records);

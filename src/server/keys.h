@@ -10,7 +10,7 @@
  * of messages that came from others.  Two brokers that take the same key before either hears of the
  * other one store both messages.
  *
- * On disk there is a note (core/types_notes.h) for each batch that has keys, written in the
+ * On disk there is a note (core/types/types_notes.h) for each batch that has keys, written in the
  * transaction of that batch.  Notes are numbered, and go when none of their keys is remembered. */
 #ifndef SERVER_KEYS_H
 #define SERVER_KEYS_H
@@ -18,8 +18,8 @@
 #include "base/buf.h"
 #include "base/hash.h"
 #include "base/map.h"
-#include "core/types.h"
-#include "core/types_notes.h"
+#include "core/types/types.h"
+#include "core/types/types_notes.h"
 
 #define KEY_HEADER "once: "
 #define KEY_NOTE 'k' /* keys of notes begin with it, of no others */

@@ -9,13 +9,13 @@
 #include "io/entropy.h"
 #include "io/lockdir.h"
 #include "io/notify.h"
-#include "server/gate.h"
+#include "server/access/gate.h"
 #include "server/keys.h"
-#include "server/server_access.h"
-#include "server/server_delays.h"
-#include "server/server_groups.h"
+#include "server/access/server_access.h"
+#include "server/dispatch/server_delays.h"
+#include "server/dispatch/server_groups.h"
 #include "server/server_notify.h"
-#include "server/server_take.h"
+#include "server/peers/server_take.h"
 
 #include <errno.h>
 #include <malloc.h>

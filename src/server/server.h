@@ -7,9 +7,9 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "core/types.h"
+#include "core/types/types.h"
 #include "io/resolve.h"
-#include "server/config.h"
+#include "server/config/config.h"
 
 struct server;
 

@@ -1,10 +1,10 @@
 /* server_calls.c - what fronts ask of the server (front.h). */
-#include "server/server_access.h"
+#include "server/access/server_access.h"
 
 #include "base/check.h"
-#include "core/journal.h"
-#include "core/types_record.h"
-#include "core/vector.h"
+#include "core/log/journal.h"
+#include "core/types/types_record.h"
+#include "core/types/vector.h"
 #include "front/access.h"
 #include "front/take.h"
 #include "io/clock.h"

@@ -2,7 +2,7 @@
 #include "server/server_private.h"
 
 #include "io/threads.h"
-#include "server/config.h"
+#include "server/config/config.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -2,10 +2,10 @@
 #include "server/server_private.h"
 
 #include "base/blob.h"
-#include "core/bully.h"
-#include "core/gossip.h"
-#include "core/journal.h"
-#include "core/roster.h"
+#include "core/members/bully.h"
+#include "core/gossip/gossip.h"
+#include "core/log/journal.h"
+#include "core/members/roster.h"
 #include "front/render.h"
 
 static void

@@ -12,14 +12,14 @@
 #include "io/threads.h"
 #include "io/tls.h"
 #include "io/worker.h"
-#include "server/conn.h"
+#include "server/conn/conn.h"
 #include "server/engine.h"
 #include "front/http/hosts.h"
 #include "server/life.h"
-#include "server/peers_file.h"
+#include "server/config/peers_file.h"
 #include "server/server.h"
-#include "server/server_deliver.h"
-#include "server/server_tls.h"
+#include "server/conn/server_deliver.h"
+#include "server/conn/server_tls.h"
 #include "store/store.h"
 
 enum {

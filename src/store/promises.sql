@@ -1,4 +1,4 @@
--- promises.sql - the records that all brokers keep, by their keys: core/types_record.h.  It needs
+-- promises.sql - the records that all brokers keep, by their keys: core/types/types_record.h.  It needs
 -- no new schema version: an older release leaves the tables alone, and store_promises.c catches up
 -- with what that release wrote.
 
@@ -26,7 +26,7 @@ SELECT key                                                            AS key,
        CAST(body AS TEXT)                                             AS body
 FROM promises WHERE length(body) > 0 ORDER BY key;
 
--- The rows reflect what the log holds of each stream, except for these: core/types_missed.h.
+-- The rows reflect what the log holds of each stream, except for these: core/types/types_missed.h.
 CREATE TABLE IF NOT EXISTS promised (
     stream INTEGER NOT NULL,
     first  INTEGER NOT NULL,        -- these messages were not seen; or 0: all up to `last` count as

@@ -12,9 +12,9 @@
 
 #include "base/err.h"
 #include "base/buf.h"
-#include "core/types_record.h"
-#include "core/types_standing.h"
-#include "core/types_store.h"
+#include "core/types/types_record.h"
+#include "core/types/types_standing.h"
+#include "core/types/types_store.h"
 
 struct store;
 struct store_reader;
@@ -47,7 +47,7 @@ struct commit_result {
 
 /* Call it before each of the next three, which get the answer, and once a second: the wall clock,
  * and a record of what it was set by meanwhile, so that nothing in the log is older for that
- * (store/ages.h).  On the store's thread. */
+ * (store/retention/ages.h).  On the store's thread. */
 struct wall store_time(struct store *s, const struct clocks *c);
 
 /* All commits in one transaction: one fsync.  result[i] belongs to commit[i]; all
@@ -85,7 +85,7 @@ bool store_is_tidy(const struct store *s);
 /* One step of retention: takes whole batches off the front, for no more than a few
  * milliseconds, in a transaction of its own.  The newest message of a topic moves to `kept`.
  * Also while commits are refused.  *out is NULL when nothing was to be done, which costs next
- * to nothing; else it is given back by retained_drop() of core/page.h.  On failure nothing
+ * to nothing; else it is given back by retained_drop() of core/types/page.h.  On failure nothing
  * happened. */
 MUST_USE enum err store_retain(struct store *s, const struct retention *policy, struct wall now,
                                struct retained **out);

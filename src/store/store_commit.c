@@ -1,18 +1,18 @@
-#include "store/store_ended.h"
-#include "store/store_expired.h"
-#include "store/store_latest.h"
-#include "store/store_promises.h"
-#include "store/store_notes.h"
-#include "store/store_standing.h"
+#include "store/retention/store_ended.h"
+#include "store/retention/store_expired.h"
+#include "store/topics/store_latest.h"
+#include "store/records/store_promises.h"
+#include "store/records/store_notes.h"
+#include "store/topics/store_standing.h"
 
 #include "base/blob.h"
 #include "base/check.h"
-#include "core/types_replaced.h"
-#include "core/types_standing.h"
+#include "core/types/types_replaced.h"
+#include "core/types/types_standing.h"
 #include "base/trace.h"
 #include "store/store_marks.h"
-#include "store/store_room.h"
-#include "store/store_step.h"
+#include "store/wal/store_room.h"
+#include "store/retention/store_step.h"
 
 #include <string.h>
 #include <sys/stat.h>

@@ -1,14 +1,14 @@
-#include "store/store_ended.h"
-#include "store/store_latest.h"
-#include "store/store_promises.h"
-#include "store/store_standing.h"
+#include "store/retention/store_ended.h"
+#include "store/topics/store_latest.h"
+#include "store/records/store_promises.h"
+#include "store/topics/store_standing.h"
 #include "store/store_start.h"
 
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/trace.h"
-#include "store/store_expired.h"
+#include "store/retention/store_expired.h"
 #include "store/store_marks.h"
 
 #include <string.h>

@@ -7,7 +7,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/varint.h"
-#include "core/types.h"
+#include "core/types/types.h"
 
 /* Appended to `out`, which has no limit. */
 void marks_encode(struct buf *out, const struct mark *mark, uint32_t count);
@@ -15,7 +15,7 @@ void marks_encode(struct buf *out, const struct mark *mark, uint32_t count);
  * first; the marks themselves only where `mark` is not NULL. */
 MUST_USE enum err marks_decode(struct str s, struct mark *mark, uint32_t *count);
 
-/* The formulas of core/batch.h; `scratch` is reused. */
+/* The formulas of core/log/batch.h; `scratch` is reused. */
 struct hash128 marks_digest(struct str topic, struct str headers, struct str body);
 struct hash128 marks_chain(const struct batch *b, struct buf *scratch);
 

@@ -1,7 +1,7 @@
 #include "store/store_marks.h"
 
 #include "base/blob.h"
-#include "core/batch.h"
+#include "core/log/batch.h"
 #include "tests/unit.h"
 
 #include <stdlib.h>

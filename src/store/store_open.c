@@ -1,7 +1,7 @@
 #include "store/store_start.h"
-#include "store/store_room.h"
-#include "store/store_promises.h"
-#include "store/store_standing.h"
+#include "store/wal/store_room.h"
+#include "store/records/store_promises.h"
+#include "store/topics/store_standing.h"
 
 #include "base/check.h"
 #include "base/mem.h"

@@ -3,7 +3,7 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "core/types_marks.h"
+#include "core/types/types_marks.h"
 
 #include <string.h>
 

@@ -5,7 +5,7 @@
 #define STORE_STORE_PAGE_H
 
 #include "base/buf.h"
-#include "core/types_store.h"
+#include "core/types/types_store.h"
 
 struct page_maker {
     uint64_t       lsn_first, lsn_next, stamp;

@@ -13,11 +13,11 @@
 #define STORE_STORE_PRIVATE_H
 
 #include "base/map.h"
-#include "store/ages.h"
+#include "store/retention/ages.h"
 #include "store/store.h"
-#include "store/store_gather.h"
+#include "store/wal/store_gather.h"
 #include "store/store_page.h"
-#include "store/store_topics.h"
+#include "store/topics/store_topics.h"
 
 #include <pthread.h>
 #include <sqlite3.h>

@@ -2,7 +2,7 @@
 #include "store/store.h"
 
 #include "base/prng.h"
-#include "core/vector.h"
+#include "core/types/vector.h"
 #include "store/store_page.h"
 #include "tests/store_kit.h"
 

@@ -1,4 +1,4 @@
-#include "store/store_standing.h"
+#include "store/topics/store_standing.h"
 
 #include "base/check.h"
 #include "base/trace.h"

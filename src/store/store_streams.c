@@ -4,9 +4,9 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "core/types_expiry.h"
-#include "store/store_expired.h"
-#include "core/types_marks.h"
+#include "core/types/types_expiry.h"
+#include "store/retention/store_expired.h"
+#include "core/types/types_marks.h"
 #include "store/store_marks.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
 /* What streams that are long over cost those who read. */
-#include "store/store_reader.h"
+#include "store/read/store_reader.h"
 
 #include "base/limits.h"
 #include "tests/store_kit.h"

@@ -2,7 +2,7 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
-#include "core/batch.h"
+#include "core/log/batch.h"
 #include "store/store_page.h"
 #include "tests/crash/vfs_log.h"
 

@@ -6,7 +6,7 @@
 #define TESTS_CRASH_CRASH_STORY_H
 
 #include "base/prng.h"
-#include "core/page.h"
+#include "core/types/page.h"
 #include "store/store.h"
 #include "store/memory/store_mem.h"
 

@@ -2,8 +2,8 @@
 #include "tests/crash/crash_story.h"
 
 #include "base/hash.h"
-#include "core/batch.h"
-#include "core/vector.h"
+#include "core/log/batch.h"
+#include "core/types/vector.h"
 
 #include <fcntl.h>
 #include <ftw.h>

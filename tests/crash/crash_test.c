@@ -8,7 +8,7 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "base/trace.h"
-#include "core/batch.h"
+#include "core/log/batch.h"
 #include "tests/crash/crash_image.h"
 #include "tests/crash/crash_story.h"
 

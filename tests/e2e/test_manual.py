@@ -49,7 +49,7 @@ def test_each_option_is_on_its_page():
         options = re.findall(r"^  (?:-\w, )?(--[\w-]+)", hearsay(command, "--help").stdout, re.M)
         assert options and all(f"{option} " in says for option in options), command
     says = read(page(BIN, "broker", "--help=conf"))
-    for name in names("src/server/config.def", r'^OPTION\(\w+, \w+, "([\w-]+)"'):
+    for name in names("src/server/config/config.def", r'^OPTION\(\w+, \w+, "([\w-]+)"'):
         assert name == "config" or f".TP {name} " in says, name
     says = read(page(BIN, "--help=man"))
     assert all(f"hearsay-{command} (1)" in says for command in COMMANDS)
@@ -59,8 +59,8 @@ def test_each_option_is_on_its_page():
 
 def test_what_messages_are_told_with():
     # Broken if --format or --exec cannot be used without reading the source.
-    letters = re.findall(r"%\w", "".join(names("src/cli/format.h", r"^ \*   .*")))
-    variables = names("src/cli/execute.c", r'variable\("(\w+)"')
+    letters = re.findall(r"%\w", "".join(names("src/cli/print/format.h", r"^ \*   .*")))
+    variables = names("src/cli/pubsub/execute.c", r'variable\("(\w+)"')
     assert len(letters) > 8 and len(variables) > 4
     for command in ("subscribe", "sub"):
         says = hearsay(command, "--help").stdout

@@ -5,8 +5,8 @@
  * then a flag each. */
 #include "base/check.h"
 #include "base/limits.h"
-#include "core/filter.h"
-#include "server/config.h"
+#include "core/topics/filter.h"
+#include "server/config/config.h"
 
 #include <stdio.h>
 #include <stdlib.h>

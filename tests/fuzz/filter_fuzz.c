@@ -4,8 +4,8 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/utf8.h"
-#include "core/filter.h"
-#include "core/subs.h"
+#include "core/topics/filter.h"
+#include "core/topics/subs.h"
 
 #include <stddef.h>
 

@@ -2,7 +2,7 @@
  * header, and the rest as the body or as an answer in JSON. */
 #include "base/blob.h"
 #include "base/utf8.h"
-#include "core/filter.h"
+#include "core/topics/filter.h"
 #include "server/jetstream/message.h"
 #include "server/jetstream/subject.h"
 

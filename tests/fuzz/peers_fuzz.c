@@ -1,7 +1,7 @@
 /* peers_fuzz.c - any bytes as globalState.csv, and as the value of --join: places that are in
  * the text, each once, or one line that says what is wrong. */
 #include "base/check.h"
-#include "server/peers_file.h"
+#include "server/config/peers_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

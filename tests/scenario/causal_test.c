@@ -2,8 +2,8 @@
 
 #include "story.h"
 
-#include "core/gossip.h"
-#include "core/vector.h"
+#include "core/gossip/gossip.h"
+#include "core/types/vector.h"
 
 enum { A, B, C, D, WAIT = 10000 };
 

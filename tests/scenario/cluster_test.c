@@ -2,9 +2,9 @@
 
 #include "story.h"
 
-#include "core/bully.h"
-#include "core/journal.h"
-#include "core/vector.h"
+#include "core/members/bully.h"
+#include "core/log/journal.h"
+#include "core/types/vector.h"
 
 /* A dead coordinator would never be replaced. */
 static void

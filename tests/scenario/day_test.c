@@ -7,7 +7,7 @@
 #include "story.h"
 
 #include "base/prng.h"
-#include "core/journal.h"
+#include "core/log/journal.h"
 
 #include <stdio.h>
 

@@ -1,10 +1,10 @@
 /* Disks that fill up, fail and forget, in virtual time. */
 #include "tests/unit.h"
 
-#include "core/gossip.h"
-#include "core/journal.h"
-#include "core/roster.h"
-#include "core/vector.h"
+#include "core/gossip/gossip.h"
+#include "core/log/journal.h"
+#include "core/members/roster.h"
+#include "core/types/vector.h"
 #include "story.h"
 
 #include <stdio.h>

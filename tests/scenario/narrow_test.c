@@ -1,7 +1,7 @@
 /* What is promised of messages that only a narrow uplink still has. */
 #include "tests/unit.h"
 
-#include "core/vector.h"
+#include "core/types/vector.h"
 #include "story.h"
 
 #include <stdio.h>

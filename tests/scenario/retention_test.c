@@ -2,8 +2,8 @@
 
 #include "story.h"
 
-#include "core/journal.h"
-#include "core/vector.h"
+#include "core/log/journal.h"
+#include "core/types/vector.h"
 #include "store/memory/store_mem.h"
 
 #include <stdio.h>

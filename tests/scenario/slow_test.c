@@ -1,10 +1,10 @@
 /* Links of any speed, in virtual time. */
 #include "tests/unit.h"
 
-#include "core/bully.h"
-#include "core/gossip.h"
-#include "core/roster.h"
-#include "core/vector.h"
+#include "core/members/bully.h"
+#include "core/gossip/gossip.h"
+#include "core/members/roster.h"
+#include "core/types/vector.h"
 #include "story.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "codec/cursor.h"
-#include "core/vector.h"
+#include "core/types/vector.h"
 #include "front/http/http_ahead.h"
 #include "front/http/http_groups.h"
 #include "front/http/http_poll.h"

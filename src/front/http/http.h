@@ -10,7 +10,7 @@
 #include "codec/http.h"
 #include "codec/http_body.h"
 #include "codec/http_write.h"
-#include "core/types_standing.h"
+#include "core/types/types_standing.h"
 #include "front/front.h"
 #include "front/http/http_login.h"
 

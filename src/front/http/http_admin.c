@@ -2,7 +2,7 @@
 #include "front/http/http.h"
 
 #include "codec/http_url.h"
-#include "core/types_text.h"
+#include "core/types/types_text.h"
 #include "front/access.h"
 #include "front/render.h"
 

@@ -4,7 +4,7 @@
  * broker: `sandbox` keeps a browser from running a page among them as one of our own. */
 #include "front/http/http.h"
 
-#include "core/types_text.h"
+#include "core/types/types_text.h"
 #include "front/http/http_feature.h"
 #include "front/render.h"
 

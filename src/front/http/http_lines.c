@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "codec/json.h"
-#include "core/vector.h"
+#include "core/types/vector.h"
 #include "front/http/http_ahead.h"
 #include "front/http/http_options.h"
 #include "front/http/line_object.h"

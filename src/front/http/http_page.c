@@ -9,7 +9,7 @@
 #include "front/http/http.h"
 
 #include "base/hash.h"
-#include "core/types_text.h"
+#include "core/types/types_text.h"
 #include "front/render.h"
 
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/nearest.h"
 #include "codec/http_url.h"
-#include "core/types_text.h"
+#include "core/types/types_text.h"
 #include "front/http/hosts.h"
 #include "front/http/http.h"
 #include "front/http/origin.h"

@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "codec/cursor.h"
-#include "core/vector.h"
+#include "core/types/vector.h"
 #include "front/http/page_draft.h"
 #include "front/render.h"
 

@@ -7,8 +7,8 @@
 
 #include "base/check.h"
 #include "codec/http_url.h"
-#include "core/filter.h"
-#include "core/types_expiry.h"
+#include "core/topics/filter.h"
+#include "core/types/types_expiry.h"
 #include "front/access.h"
 #include "front/http/http_feature.h"
 #include "front/http/http_param.h"

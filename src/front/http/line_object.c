@@ -2,7 +2,7 @@
 
 #include "codec/base64.h"
 #include "codec/json.h"
-#include "core/filter.h"
+#include "core/topics/filter.h"
 #include "front/publish_object.h"
 #include "front/render.h"
 

@@ -1,7 +1,7 @@
 #include "front/http/line_simple.h"
 
 #include "codec/json_flat.h"
-#include "core/filter.h"
+#include "core/topics/filter.h"
 #include "front/http/line_object.h"
 
 static bool

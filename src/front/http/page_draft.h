@@ -7,7 +7,7 @@
 #define FRONT_HTTP_PAGE_DRAFT_H
 
 #include "base/parcel.h"
-#include "core/types.h"
+#include "core/types/types.h"
 
 /* All zeros at first. */
 struct page_draft {

@@ -12,7 +12,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "codec/cursor.h"
-#include "core/vector.h"
+#include "core/types/vector.h"
 #include "front/access.h"
 #include "front/json/json_simple.h"
 #include "front/render.h"

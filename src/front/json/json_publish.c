@@ -2,7 +2,7 @@
 #include "front/json/json_conn.h"
 
 #include "codec/cursor.h"
-#include "core/vector.h"
+#include "core/types/vector.h"
 #include "front/receipts.h"
 #include "front/render.h"
 

@@ -4,7 +4,7 @@
 #include "base/limits.h"
 #include "codec/base64.h"
 #include "codec/json.h"
-#include "core/filter.h"
+#include "core/topics/filter.h"
 #include "front/publish_object.h"
 
 #include <string.h>

@@ -2,8 +2,8 @@
 
 #include "codec/base64.h"
 #include "codec/json_flat.h"
-#include "core/filter.h"
-#include "core/types_expiry.h"
+#include "core/topics/filter.h"
+#include "core/types/types_expiry.h"
 #include "front/json/json_request.h"
 
 enum member {

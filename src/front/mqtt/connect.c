@@ -3,7 +3,7 @@
 
 #include "base/digits.h"
 #include "base/mem.h"
-#include "front/mqtt/arrive.h"
+#include "front/mqtt/cluster/arrive.h"
 
 #include <string.h>
 

@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "front/mqtt/draft.h"
 #include "front/mqtt/mqtt.h"
-#include "front/mqtt/workers.h"
+#include "front/mqtt/share/workers.h"
 
 #include <string.h>
 

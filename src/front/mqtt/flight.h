@@ -6,7 +6,7 @@
 #ifndef FRONT_MQTT_FLIGHT_H
 #define FRONT_MQTT_FLIGHT_H
 
-#include "core/types.h"
+#include "core/types/types.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -5,8 +5,8 @@
 #include "base/utf8.h"
 #include "codec/base64.h"
 #include "codec/mqtt.h"
-#include "core/filter.h"
-#include "core/types_standing.h"
+#include "core/topics/filter.h"
+#include "core/types/types_standing.h"
 #include "front/render.h"
 
 #define HIDDEN "mqtt"

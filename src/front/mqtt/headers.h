@@ -3,7 +3,7 @@
  *     content-type: text/plain           for readers of HTTP, JSON and SQL, and from them
  *     meta-response-topic: a/b           likewise; and meta-correlation-data
  *     meta-message-expiry: 60            seconds from the time when it was published
- *     retain: 1                          core/types_standing.h
+ *     retain: 1                          core/types/types_standing.h
  *     mqtt: 2 JgABYQABYg==               hidden from them: QoS, and properties in base64; also who
  *                                        published it, and of which connection it is the will
  *     meta-a: b                          the first value of each user property

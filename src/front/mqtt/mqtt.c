@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "front/mqtt/ahead.h"
-#include "front/mqtt/arrive.h"
+#include "front/mqtt/cluster/arrive.h"
 #include "front/websocket.h"
 
 enum {

@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "codec/json.h"
-#include "core/types_record.h"
+#include "core/types/types_record.h"
 #include "front/mqtt/mqtt.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "codec/cursor.h"
-#include "core/vector.h"
+#include "core/types/vector.h"
 #include "front/mqtt/mqtt.h"
 #include "front/render.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "core/filter.h"
+#include "core/topics/filter.h"
 
 #include <string.h>
 

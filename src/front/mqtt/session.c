@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "core/vector.h"
+#include "core/types/vector.h"
 
 #include <string.h>
 

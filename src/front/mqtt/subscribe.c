@@ -3,8 +3,8 @@
 #include "front/mqtt/mqtt.h"
 
 #include "base/mem.h"
-#include "core/filter.h"
-#include "core/vector.h"
+#include "core/topics/filter.h"
+#include "core/types/vector.h"
 
 enum {
     FILTERS_TURN = 250,  /* of one packet; then others come first */

@@ -2,7 +2,7 @@
 
 #include "base/big_endian.h"
 #include "base/varint.h"
-#include "core/filter.h"
+#include "core/topics/filter.h"
 #include "front/mqtt/mqtt.h"
 
 #include <math.h>

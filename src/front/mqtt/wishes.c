@@ -2,7 +2,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "core/filter.h"
+#include "core/topics/filter.h"
 
 #include <string.h>
 

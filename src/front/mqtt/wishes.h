@@ -6,7 +6,7 @@
 #define FRONT_MQTT_WISHES_H
 
 #include "base/map.h"
-#include "core/shape.h"
+#include "core/topics/shape.h"
 
 struct wish {
     struct str filter;        /* lies behind it */

@@ -12,8 +12,8 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "codec/json_write.h"
-#include "core/batch.h"
-#include "core/types_text.h"
+#include "core/log/batch.h"
+#include "core/types/types_text.h"
 #include "io/wall_us.h"
 
 #include <stdio.h>

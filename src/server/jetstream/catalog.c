@@ -1,7 +1,7 @@
 #include "server/jetstream/catalog.h"
 
 #include "base/mem.h"
-#include "core/filter.h"
+#include "core/topics/filter.h"
 #include "front/work.h"
 #include "server/jetstream/subject.h"
 

@@ -2,7 +2,7 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
-#include "core/vector.h"
+#include "core/types/vector.h"
 #include "front/work.h"
 #include "io/entropy.h"
 #include "io/wall_us.h"

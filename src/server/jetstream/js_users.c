@@ -1,8 +1,9 @@
-/* js_users.c - with this engine, users come from the configuration file (server/config_users.h). */
+/* js_users.c - with this engine, users come from the configuration file
+ * (server/config/config_users.h). */
 #include "server/jetstream/parts.h"
 
 #include "base/mem.h"
-#include "server/access.h"
+#include "server/access/access.h"
 
 static bool
 is_in_file(const struct config_users *file, uint64_t id)

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "codec/base64.h"
-#include "core/types_standing.h"
+#include "core/types/types_standing.h"
 #include "server/jetstream/subject.h"
 
 #include <time.h>

@@ -7,7 +7,7 @@
 #define SERVER_JETSTREAM_MESSAGE_H
 
 #include "codec/json.h"
-#include "core/types.h"
+#include "core/types/types.h"
 #include "server/jetstream/nats_link.h"
 
 /* The token before the topic.  A retained message has another subject than the others of its

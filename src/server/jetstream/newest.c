@@ -7,9 +7,9 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
-#include "core/filter.h"
-#include "core/types_expiry.h"
-#include "core/vector.h"
+#include "core/topics/filter.h"
+#include "core/types/types_expiry.h"
+#include "core/types/vector.h"
 #include "front/access.h"
 #include "server/jetstream/subject.h"
 

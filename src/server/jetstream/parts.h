@@ -2,7 +2,7 @@
 #ifndef SERVER_JETSTREAM_PARTS_H
 #define SERVER_JETSTREAM_PARTS_H
 
-#include "core/rules.h"
+#include "core/topics/rules.h"
 #include "server/jetstream/message.h"
 #include "server/server_private.h"
 

@@ -12,7 +12,7 @@
 #include "base/blob.h"
 #include "base/digits.h"
 #include "base/mem.h"
-#include "core/types_standing.h"
+#include "core/types/types_standing.h"
 #include "front/access.h"
 #include "io/clock.h"
 #include "io/wall_us.h"

@@ -16,9 +16,9 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
-#include "core/filter.h"
-#include "core/filters.h"
-#include "core/vector.h"
+#include "core/topics/filter.h"
+#include "core/topics/filters.h"
+#include "core/types/vector.h"
 #include "io/wall_us.h"
 #include "server/jetstream/subject.h"
 

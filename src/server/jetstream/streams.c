@@ -12,7 +12,7 @@
 #include "server/jetstream/parts.h"
 
 #include "base/digits.h"
-#include "core/vector.h"
+#include "core/types/vector.h"
 #include "io/entropy.h"
 
 #include <stdarg.h>

@@ -2,7 +2,7 @@
 
 #include "base/digits.h"
 #include "base/hash.h"
-#include "core/filter.h"
+#include "core/topics/filter.h"
 
 #define END "_"
 enum { ESCAPE = '=', ESCAPE_BYTES = 3 };

@@ -1,7 +1,7 @@
 #include "server/jetstream/subject.h"
 
 #include "base/prng.h"
-#include "core/filter.h"
+#include "core/topics/filter.h"
 #include "tests/unit.h"
 
 static struct buf out;

@@ -5,7 +5,7 @@
  * messages.  One field after the other is taken from there, and what then fits a chain that is
  * stored is what was sealed: a flipped bit does not hit upon 128 bits.  Of what is not proved
  * like that only the place is told, by a gap. */
-#include "store/store_reader.h"
+#include "store/read/store_reader.h"
 
 #include "base/blob.h"
 #include "base/check.h"

@@ -4,12 +4,12 @@
  * or the next batch, or the stream's head; or it seals what our messages are.  Where it belongs the
  * rows of messages say, between its neighbours, or else our row.  What cannot be told is left
  * alone: core finds out when the damage is read once more. */
-#include "store/store_promises.h"
+#include "store/records/store_promises.h"
 
 #include "base/trace.h"
-#include "core/types_replaced.h"
+#include "core/types/types_replaced.h"
 #include "store/store_marks.h"
-#include "store/store_standing.h"
+#include "store/topics/store_standing.h"
 
 enum { SEARCH_MAX = 65536 }; /* rows of messages that are looked through */
 

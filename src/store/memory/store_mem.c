@@ -3,8 +3,8 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "core/types_marks.h"
-#include "core/types_replaced.h"
+#include "core/types/types_marks.h"
+#include "core/types/types_replaced.h"
 #include "store/memory/store_mem_part.h"
 
 #include <string.h>

@@ -1,6 +1,6 @@
 /* store_mem_flip.c - messages of store_mem that lose their text, for the simulator and tests. */
 #include "base/blob.h"
-#include "core/types_replaced.h"
+#include "core/types/types_replaced.h"
 #include "store/memory/store_mem_part.h"
 
 #include <string.h>

@@ -6,8 +6,8 @@
 #define STORE_MEMORY_STORE_MEM_PART_H
 
 #include "base/map.h"
-#include "core/types_missed.h"
-#include "store/ages.h"
+#include "core/types/types_missed.h"
+#include "store/retention/ages.h"
 #include "store/memory/store_mem.h"
 #include "store/store_page.h"
 

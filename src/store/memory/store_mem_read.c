@@ -1,5 +1,5 @@
 #include "base/blob.h"
-#include "core/types_replaced.h"
+#include "core/types/types_replaced.h"
 #include "store/memory/store_mem_part.h"
 
 enum { WORK_MAX = 1024 }; /* messages looked at in one read: empty pages are to be met */

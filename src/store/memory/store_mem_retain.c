@@ -1,8 +1,8 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "core/types_marks.h"
-#include "core/types_standing.h"
+#include "core/types/types_marks.h"
+#include "core/types/types_standing.h"
 #include "store/memory/store_mem_part.h"
 
 #include <string.h>

@@ -9,8 +9,8 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "core/types_expiry.h"
-#include "core/types_record.h"
+#include "core/types/types_expiry.h"
+#include "core/types/types_record.h"
 #include "store/store_marks.h"
 #include "store/store_private.h"
 

@@ -3,9 +3,9 @@
 #include "store/whole/whole_private.h"
 
 #include "store/store_marks.h"
-#include "store/store_notes.h"
+#include "store/records/store_notes.h"
 #include "store/store_private.h"
-#include "store/store_promises.h"
+#include "store/records/store_promises.h"
 
 /* A row of a query; false: it is damaged. */
 typedef bool is_whole(sqlite3_stmt *q);

@@ -1,0 +1,365 @@
+/* `hearsay user`: who may publish and subscribe, and to what. */
+#include "cli/access/user.h"
+
+#include "base/nearest.h"
+#include "base/text.h"
+#include "base/utf8.h"
+#include "cli/print/table.h"
+#include "io/secret.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define NAME USER_COMMAND
+
+static const struct option_row rows[] = {
+    CLI_BROKER_ROWS,
+    {"data", OPTION_TEXT, NULL, "DIR",
+     "log in as administrator of the broker on this machine, whose --data is DIR"},
+    {"publish", OPTION_SET, NULL, "FILTER",
+     "topics to which the user may publish; repeatable; '' for none"},
+    {"subscribe", OPTION_SET, NULL, "FILTER",
+     "topics that the user may read; repeatable; '' for none"},
+    {"role", OPTION_TEXT, NULL, "ROLE",
+     "admin: may do everything; monitor: may also see status and metrics; none"},
+    {"password-stdin", OPTION_FLAG, NULL, "",
+     "read the user's password from standard input instead of generating a secret"},
+    {"new-secret", OPTION_FLAG, NULL, "", "set: generate another secret, and print it"},
+    {"yes", OPTION_FLAG, NULL, "", "remove anonymous: do not ask first; only as a flag"},
+    {"allow-anonymous", OPTION_FLAG, NULL, "",
+     "import: as Mosquitto's allow_anonymous true; only as a flag"},
+    {"json", OPTION_FLAG, NULL, "", "list: print the broker's JSON answer unchanged"},
+};
+static const struct command_line usage = {
+    .name     = NAME,
+    .operands = "add|set|remove NAME | list | import PASSWORDS [ACLS]",
+    .about =
+        "Says who may publish and subscribe, and to what. A change counts at all brokers of the\n"
+        "cluster.\n\n"
+        "  add NAME       print a new secret, which the user gives as password, or as token\n"
+        "  set NAME       replace what is given, and leave the rest\n"
+        "  remove NAME    end the user's access\n"
+        "  list           show all users\n"
+        "  import         take over Mosquitto's password_file and acl_file\n\n"
+        "The user 'anonymous' stands for callers without a login. Until it exists, they may do\n"
+        "everything. In filters, + matches one level and # the rest; %u stands for the user's\n"
+        "name, and %c for the MQTT client id. A client chooses its own id, so a user with a %c\n"
+        "filter can read the history of any client id.\n\n"
+        "Mosquitto refuses clients without a login by default, so import adds 'anonymous' without\n"
+        "rights, unless you give --allow-anonymous.",
+    .operands_max = 3,
+    .examples     = "  hearsay user add lamp --publish 'lamps/%u/#' --subscribe 'lamps/%u/set'\n"
+                    "  hearsay user add ada --role admin --password-stdin\n"
+                    "  hearsay user add anonymous\n",
+    CLI_ROWS(rows),
+};
+
+/* A variable that is meant for another program must not open a broker. */
+static bool
+is_typed_flag(const struct options *o, const char *name)
+{
+    return options_value(o, name)->flags > 0 && options_flag(o, name);
+}
+
+/* ---- add and set ---- */
+
+bool
+user_warn_of_client_ids(const struct user_change *change)
+{
+    for (int list = 0; list < USER_LISTS; list++)
+        for (unsigned i = 0; i < change->may[list].count; i++) {
+            if (!strstr(change->may[list].at[i], "%c"))
+                continue;
+            fprintf(stderr,
+                    "hearsay " NAME ": warning: '%s' has %%c: a client chooses its own id, so '%s' "
+                    "can use these topics of any client id, and read their history; to keep "
+                    "devices apart, give each its own user and write %%u\n",
+                    change->may[list].at[i], change->name);
+            return true;
+        }
+    return false;
+}
+
+/* False: the reason was said. */
+static bool
+take_filters(const struct options *o, const char *name, struct user_filters *f)
+{
+    const struct option_value *v = options_value(o, name);
+    f->is_given                  = v->count > 0;
+    for (unsigned i = 0; i < v->count; i++) {
+        if (!utf8_is_valid(str_of(v->text[i]))) {
+            fprintf(stderr, "hearsay " NAME ": --%s is not UTF-8\n", name);
+            return false;
+        }
+        if (v->text[i][0] != '\0')
+            f->at[f->count++] = v->text[i];
+    }
+    return true;
+}
+
+static bool
+take_role(const struct options *o, const char **role)
+{
+    *role = options_text(o, "role");
+    if (*role && strcmp(*role, "none") == 0)
+        *role = "";
+    if (!*role || **role == '\0' || strcmp(*role, "admin") == 0 || strcmp(*role, "monitor") == 0)
+        return true;
+    fprintf(stderr, "hearsay " NAME ": --role %s: there is admin, monitor and none\n", *role);
+    return false;
+}
+
+/* One line, with or without its end; at a terminal it is typed unseen. */
+static bool
+read_password(const char *name, char hash[SECRET_HASH_BYTES])
+{
+    char        text[SECRET_PASSWORD_BYTES_MAX + 3];
+    const char *typed = isatty(STDIN_FILENO) ? credentials_ask(name) : NULL;
+    size_t      n     = typed ? strlen(typed) : 0;
+    if (!isatty(STDIN_FILENO))
+        n = fread(text, 1, sizeof text, stdin);
+    struct str all  = {(const uint8_t *)(typed ? typed : text), n};
+    struct str line = str_cut(all, 0, str_index(all, '\n'));
+    size_t     end  = line.n > 0 && line.p[line.n - 1] == '\r' ? line.n - 1 : line.n;
+    bool       ok   = line.n + 1 >= n && secret_hash(str_cut(line, 0, end), hash);
+    explicit_bzero(text, sizeof text);
+    if (!ok)
+        fprintf(stderr, "hearsay " NAME ": --password-stdin wants a line of 1 to %d bytes\n",
+                SECRET_PASSWORD_BYTES_MAX);
+    return ok;
+}
+
+/* Where a hash comes from.  EXIT_OK, or EXIT_USAGE: the reason was said. */
+static int
+take_secret(const struct options *o, struct user_change *of, bool add,
+            char secret[SECRET_TEXT_BYTES], char hash[SECRET_HASH_BYTES])
+{
+    bool is_anonymous = strcmp(of->name, USER_ANONYMOUS) == 0;
+    bool is_typed = options_flag(o, "password-stdin"), is_made = options_flag(o, "new-secret");
+    if (is_anonymous && (is_typed || is_made)) {
+        fprintf(stderr, "hearsay " NAME ": '" USER_ANONYMOUS
+                        "' stands for callers without a login: it has no secret\n");
+        return EXIT_USAGE;
+    }
+    if (is_typed && is_made) {
+        fprintf(stderr, "hearsay " NAME ": give --password-stdin or --new-secret, not both\n");
+        return EXIT_USAGE;
+    }
+    if (is_typed && !read_password(of->name, hash))
+        return EXIT_USAGE;
+    if (is_made || (add && !is_typed && !is_anonymous))
+        secret_make(secret, hash);
+    of->hash = hash[0] != '\0' ? hash : NULL;
+    return EXIT_OK;
+}
+
+/* What somebody has to know who has added or set it.  The exit code. */
+static int
+tell(const struct options *o, const struct user_change *of, bool add, const char *secret)
+{
+    int  code    = EXIT_OK;
+    bool has_any = of->role || of->may[USER_PUBLISH].count + of->may[USER_SUBSCRIBE].count > 0;
+    if (secret[0] != '\0') {
+        printf("%s\n", secret);
+        code = cli_finish(NAME);
+        fprintf(stderr, "hearsay " NAME ": this secret of '%s' is shown only now\n", of->name);
+    }
+    if (add && !has_any && strcmp(of->name, USER_ANONYMOUS) != 0) {
+        fprintf(stderr, "hearsay " NAME ": '%s' may do nothing yet: ", of->name);
+        user_suggest(o, "set", of->name, " --publish FILTER --subscribe FILTER");
+    }
+    user_warn_of_client_ids(of);
+    return code;
+}
+
+static int
+change(const struct options *o, const char *name, bool add)
+{
+    struct user_change of                        = {.name = name};
+    char               secret[SECRET_TEXT_BYTES] = "", hash[SECRET_HASH_BYTES] = "";
+    if (!take_filters(o, "publish", &of.may[USER_PUBLISH]) ||
+        !take_filters(o, "subscribe", &of.may[USER_SUBSCRIBE]) || !take_role(o, &of.role) ||
+        take_secret(o, &of, add, secret, hash) != EXIT_OK)
+        return EXIT_USAGE;
+    if (!add && !of.hash && !of.role && !of.may[USER_PUBLISH].is_given &&
+        !of.may[USER_SUBSCRIBE].is_given) {
+        fprintf(stderr, "hearsay " NAME ": say what to set: --publish, --subscribe, --role, "
+                        "--password-stdin or --new-secret\n");
+        return EXIT_USAGE;
+    }
+    struct hearsay *h = user_open(o);
+    if (!h)
+        return EXIT_USAGE;
+    enum hearsay_status status = user_send(h, &of, add);
+    int code = status == HEARSAY_OK ? tell(o, &of, add, secret) : user_fail(h, status);
+    if (status == HEARSAY_OK && add)
+        user_ask_and_warn(o, h);
+    hearsay_close(h);
+    return code;
+}
+
+/* ---- remove and list ---- */
+
+#define OPENS_CLUSTER                                                                              \
+    "callers without a login may do everything, even add administrators, at every broker of the "  \
+    "cluster that does not have require-login"
+
+/* Asks the person at the terminal.  A script without a terminal is not asked. */
+static bool
+confirm_opening(const struct options *o)
+{
+    char answer[16];
+    if (is_typed_flag(o, "yes") || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
+        return true;
+    fprintf(stderr, "Without '" USER_ANONYMOUS "', " OPENS_CLUSTER ".\n"
+                    "To take away its rights instead: ");
+    user_suggest(o, "set", USER_ANONYMOUS, " --publish '' --subscribe '' --role none");
+    fprintf(stderr, "Remove '" USER_ANONYMOUS "' and open the cluster? [y/N] ");
+    struct str word = fgets(answer, sizeof answer, stdin) ? text_value(str_of(answer)) : STR("");
+    if (str_eq_nocase(word, STR("y")) || str_eq_nocase(word, STR("yes")))
+        return true;
+    fprintf(stderr, "hearsay " NAME ": nothing was removed\n");
+    return false;
+}
+
+/* The list of users is not consulted: a broker that has lost the record of 'anonymous' stays closed
+ * until it gets this request. */
+static int
+remove_user(const struct options *o, const char *name)
+{
+    char        path[4 * USER_NAME_BYTES_MAX];
+    const char *body;
+    size_t      n;
+    if ((size_t)snprintf(path, sizeof path, "/users/%s", name) >= sizeof path) {
+        fprintf(stderr, "hearsay " NAME ": a name has at most %d bytes\n", USER_NAME_BYTES_MAX);
+        return EXIT_USAGE;
+    }
+    bool opens = strcmp(name, USER_ANONYMOUS) == 0;
+    if (opens && !confirm_opening(o))
+        return EXIT_ERROR;
+    struct hearsay *h = user_open(o);
+    if (!h)
+        return EXIT_USAGE;
+    enum hearsay_status status = hearsay_call(h, "DELETE", path, &body, &n);
+    int                 code   = status == HEARSAY_OK ? EXIT_OK : user_fail(h, status);
+    if (status == HEARSAY_OK && opens)
+        fprintf(stderr, "hearsay " NAME ": warning: '" USER_ANONYMOUS
+                        "' was removed, so " OPENS_CLUSTER "\n");
+    if (status == HEARSAY_OK) /* that login may do what the anonymous may */
+        user_ask_and_warn(o, h);
+    hearsay_close(h);
+    return code;
+}
+
+static const struct table_column column[] = {
+    {.key = "name", .title = "NAME"},
+    {.key = "role", .title = "ROLE", .texts = true},
+    {.key = "secret", .title = "SECRET"},
+    {.key = "publish", .title = "PUBLISH", .texts = true},
+    {.key = "subscribe", .title = "SUBSCRIBE", .texts = true},
+};
+
+static int
+show(const struct options *o, struct str answer, bool as_it_is)
+{
+    struct view all;
+    if (as_it_is)
+        return cli_write(NAME, answer) ? EXIT_OK : EXIT_ERROR;
+    if (!view_open(&all, answer)) {
+        fprintf(stderr, "hearsay " NAME ": the answer is not from a Hearsay broker\n");
+        return EXIT_ERROR;
+    }
+    table_print(view_items(view_get(&all, "users")), column, sizeof column / sizeof *column);
+    int code = cli_finish(NAME);
+    user_warn(o, &all);
+    return code;
+}
+
+static int
+list(const struct options *o)
+{
+    const char     *body = NULL;
+    size_t          n    = 0;
+    struct hearsay *h    = user_open(o);
+    if (!h)
+        return EXIT_USAGE;
+    enum hearsay_status status = hearsay_get(h, "/users", NULL, 0, &body, &n);
+    struct str          answer = {(const uint8_t *)body, n};
+    int                 code =
+        status == HEARSAY_OK ? show(o, answer, options_flag(o, "json")) : user_fail(h, status);
+    hearsay_close(h);
+    return code;
+}
+
+/* ---- the command ---- */
+
+/* Options that change a user go with no other word. */
+static bool
+is_fit(const struct options *o, const char *what)
+{
+    static const char *const only[] = {"publish", "subscribe", "role", "password-stdin",
+                                       "new-secret"};
+    for (size_t i = 0; i < sizeof only / sizeof *only; i++)
+        if (options_value(o, only[i])->flags > 0) {
+            fprintf(stderr, "hearsay " NAME ": --%s goes with add and set, not with %s\n", only[i],
+                    what);
+            return false;
+        }
+    return true;
+}
+
+/* What others call it. */
+static const char *
+own_word(const char *word)
+{
+    static const char *const own[]     = {"add", "set", "remove", "list", "import"};
+    static const char *const same[][2] = {
+        {"create", "add"}, {"new", "add"},   {"change", "set"},    {"passwd", "set"},
+        {"grant", "set"},  {"rm", "remove"}, {"delete", "remove"}, {"del", "remove"},
+        {"ls", "list"},    {"show", "list"},
+    };
+    for (size_t i = 0; i < sizeof same / sizeof *same; i++)
+        if (strcmp(word, same[i][0]) == 0)
+            return same[i][1];
+    return nearest_name(word, own, sizeof own / sizeof *own);
+}
+
+/* `word`: one that is no command, or NULL. */
+static int
+say_usage(const char *word)
+{
+    const char *near = word ? own_word(word) : NULL;
+    if (near)
+        fprintf(stderr, "hearsay " NAME ": unknown word '%.40s'; did you mean '%s'?", word, near);
+    else
+        fprintf(stderr, "hearsay " NAME ": write 'hearsay " NAME " %s'", usage.operands);
+    fprintf(stderr, " (hearsay " NAME " --help)\n");
+    return EXIT_USAGE;
+}
+
+int
+cli_user(int argc, char **argv)
+{
+    struct options o;
+    int            code = options_parse(&o, &usage, argc, argv);
+    if (code >= 0)
+        return code;
+    const char *what   = o.operand_count > 0 ? o.operand[0] : "";
+    const char *name   = o.operand_count > 1 ? o.operand[1] : NULL;
+    bool        is_one = o.operand_count == 2 && name[0] != '\0';
+    if (strcmp(what, "add") == 0 || strcmp(what, "set") == 0)
+        return is_one ? change(&o, name, what[0] == 'a') : say_usage(NULL);
+    if (strcmp(what, "remove") != 0 && strcmp(what, "list") != 0 && strcmp(what, "import") != 0)
+        return say_usage(what[0] != '\0' ? what : NULL);
+    if (!is_fit(&o, what))
+        return EXIT_USAGE;
+    if (what[0] == 'r' && is_one)
+        return remove_user(&o, name);
+    if (what[0] == 'l' && o.operand_count == 1)
+        return list(&o);
+    if (what[0] == 'i' && name)
+        return user_import(&o, name, o.operand_count > 2 ? o.operand[2] : NULL,
+                           is_typed_flag(&o, "allow-anonymous"));
+    return say_usage(NULL);
+}

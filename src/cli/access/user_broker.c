@@ -1,0 +1,278 @@
+/* What `hearsay user` asks a broker. */
+#include "cli/access/user.h"
+
+#include "base/check.h"
+#include "client/local.h"
+#include "codec/json_write.h"
+#include "io/lock_holder.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { PATH_BYTES = 4096, LOCAL_BYTES = 128 };
+
+/* ---- whose broker ---- */
+
+/* "PORT SECRET": the broker writes the file at each start, for whoever may read its folder. */
+static bool
+read_local(const char *dir, uint16_t *port, char secret[LOCAL_BYTES])
+{
+    char     path[PATH_BYTES], format[32];
+    unsigned n    = 0;
+    int      read = 0;
+    snprintf(path, sizeof path, "%s/local-admin", dir);
+    FILE *f = fopen(path, "re");
+    if (!f) {
+        fprintf(stderr, "hearsay " USER_COMMAND ": --data: cannot read '%s': %s; %s\n", path,
+                strerror(errno),
+                errno == EACCES ? "run the command as the user of the broker, or with sudo"
+                                : "name the folder that has the broker's broker.db");
+        return false;
+    }
+    snprintf(format, sizeof format, "%%5u %%%ds", LOCAL_BYTES - 1);
+    read = fscanf(f, format, &n, secret);
+    fclose(f);
+    *port = (uint16_t)n;
+    if (read == 2 && n > 0 && n <= UINT16_MAX)
+        return true;
+    fprintf(stderr, "hearsay " USER_COMMAND ": --data: '%s' is damaged: restart the broker\n",
+            path);
+    return false;
+}
+
+/* Options that --data stands for. */
+static bool
+is_alone(const struct options *o)
+{
+    static const char *const other[] = {"port", "broker", "user", "credentials"};
+    for (size_t i = 0; i < sizeof other / sizeof *other; i++)
+        if (options_value(o, other[i])->flags > 0) {
+            fprintf(stderr,
+                    "hearsay " USER_COMMAND ": --data says port and login: leave out --%s\n",
+                    other[i]);
+            return false;
+        }
+    return true;
+}
+
+/* A variable is there for the broker, too, and may be meant for it alone. */
+static bool
+is_local(const struct options *o)
+{
+    static const char *const other[] = {"host", "port", "broker", "user", "credentials"};
+    char                     path[PATH_BYTES];
+    if (!options_text(o, "data") || options_value(o, "data")->flags > 0)
+        return options_text(o, "data");
+    for (size_t i = 0; i < sizeof other / sizeof *other; i++)
+        if (options_value(o, other[i])->flags > 0)
+            return false;
+    snprintf(path, sizeof path, "%s/local-admin", options_text(o, "data"));
+    return access(path, R_OK) == 0;
+}
+
+/* Finds the address at which the broker that has locked the folder listens. */
+static bool
+find_listener(const char *dir, uint16_t port, struct lock_holder *broker)
+{
+    char        path[PATH_BYTES];
+    struct stat secret_file;
+    snprintf(path, sizeof path, "%s/local-admin", dir);
+    if (stat(path, &secret_file) != 0)
+        return false;
+    snprintf(path, sizeof path, "%s/lock", dir);
+    return lock_holder_find(path, secret_file.st_uid, port, broker);
+}
+
+/* The handle will send the administrator's secret, so it must not lead to whatever program has the
+ * broker's port at localhost.  It leads to the Unix socket in the folder.  An older broker has
+ * none, and some file systems cannot hold one: then it leads to an address where the kernel says
+ * that the broker listens, or else to a host that the command line names. */
+static struct hearsay *
+open_local(const struct options *o, const struct cli_place *named)
+{
+    const char        *dir = options_text(o, "data");
+    char               socket_path[PATH_BYTES], text[PLACE_TEXT_BYTES];
+    struct lock_holder broker;
+    snprintf(socket_path, sizeof socket_path, "%s/local-admin.sock", dir);
+    if (local_is_listening(socket_path))
+        return local_open(socket_path);
+    bool is_found  = find_listener(dir, named->port, &broker);
+    bool wants_tls = named->tls || options_text(o, "cafile");
+    bool is_named  = options_value(o, "host")->flags > 0;
+    /* Beyond loopback a broker may require TLS, and its certificate is for its name. */
+    if (is_named && (!is_found || (wants_tls && !broker.is_loopback)))
+        return cli_open_at(o, USER_COMMAND, named);
+    if (!is_found)
+        return local_open(socket_path); /* its first request fails, and says why */
+    struct cli_place place = {.tls = wants_tls && !broker.is_loopback, .port = named->port};
+    snprintf(place.host, sizeof place.host, "%s", broker.ip);
+    return place.tls ? cli_open_at(o, USER_COMMAND, &place)
+                     : hearsay_open(place_text(&place, text));
+}
+
+struct hearsay *
+user_open(const struct options *o)
+{
+    struct cli_place place;
+    char             secret[LOCAL_BYTES];
+    if (!is_local(o))
+        return cli_open(o, USER_COMMAND);
+    if (!is_alone(o) || !cli_place(o, USER_COMMAND, &place) ||
+        !read_local(options_text(o, "data"), &place.port, secret))
+        return NULL;
+    struct hearsay *h = open_local(o, &place);
+    if (h && hearsay_set_login(h, NULL, secret) != HEARSAY_OK) {
+        fprintf(stderr, "hearsay " USER_COMMAND ": --data: %s\n", hearsay_text(h));
+        hearsay_close(h);
+        h = NULL;
+    }
+    explicit_bzero(secret, sizeof secret);
+    return h;
+}
+
+/* ---- what is asked ---- */
+
+static void
+write_filters(struct json_writer *w, struct str key, const struct user_filters *f)
+{
+    if (!f->is_given)
+        return;
+    json_write_key(w, key);
+    json_write_open(w, '[');
+    for (unsigned i = 0; i < f->count; i++)
+        json_write_text(w, str_of(f->at[i]));
+    json_write_close(w, ']');
+}
+
+static enum err
+write_change(struct buf *out, const struct user_change *change, bool add)
+{
+    struct json_writer w;
+    json_write_begin(&w, out);
+    json_write_open(&w, '{');
+    if (add) {
+        json_write_key(&w, STR("add"));
+        json_write_true(&w);
+    }
+    if (change->hash) {
+        json_write_key(&w, STR("hash"));
+        json_write_text(&w, str_of(change->hash));
+    }
+    if (change->role) {
+        json_write_key(&w, STR("role"));
+        json_write_text(&w, str_of(change->role));
+    }
+    write_filters(&w, STR("publish"), &change->may[USER_PUBLISH]);
+    write_filters(&w, STR("subscribe"), &change->may[USER_SUBSCRIBE]);
+    json_write_close(&w, '}');
+    return json_write_end(&w);
+}
+
+enum hearsay_status
+user_send(struct hearsay *h, const struct user_change *change, bool add)
+{
+    struct buf  path, json;
+    const char *answer;
+    size_t      n;
+    buf_init(&path, 0);
+    buf_init(&json, 0);
+    CHECK(buf_addf(&path, "/users/%s", change->name) == ERR_OK);
+    CHECK(buf_add(&path, STR("\0")) == ERR_OK);
+    CHECK(write_change(&json, change, add) == ERR_OK);
+    const struct hearsay_request r      = {.method     = "POST",
+                                           .path       = (const char *)buf_str(&path).p,
+                                           .body       = buf_str(&json).p,
+                                           .body_bytes = json.n};
+    enum hearsay_status          status = hearsay_send(h, &r, &answer, &n);
+    buf_fini(&path);
+    buf_fini(&json);
+    return status;
+}
+
+int
+user_fail(const struct hearsay *h, enum hearsay_status status)
+{
+    const char *more = "";
+    if (status == HEARSAY_UNCERTAIN)
+        more = "; 'hearsay user list' shows whether anything has changed";
+    else if (strstr(hearsay_text(h), "no such path"))
+        more = "; the broker is of a release that has no users: upgrade it";
+    else if (status == HEARSAY_UNREACHABLE && strcmp(hearsay_broker(h), LOCAL_HOST) == 0)
+        more = "; start the broker of that folder. If it runs in a container, run this command "
+               "there, or name its address with --host";
+    else if (hearsay_http_status(h) == 401)
+        more = ", or, on the broker's machine, --data with its folder";
+    fprintf(stderr, "hearsay " USER_COMMAND ": %s%s%s\n", hearsay_text(h), cli_login_advice(h),
+            more);
+    return cli_exit_code(status);
+}
+
+/* As a shell reads it. */
+static void
+print_word(const char *text)
+{
+    static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
+                                "_-./:,@";
+    if (text[0] != '\0' && text[strspn(text, plain)] == '\0') {
+        fputs(text, stderr);
+        return;
+    }
+    fputc('\'', stderr);
+    for (; *text != '\0'; text++)
+        fputs(*text == '\'' ? "'\\''" : (char[]){*text, '\0'}, stderr);
+    fputc('\'', stderr);
+}
+
+void
+user_suggest(const struct options *o, const char *what, const char *name, const char *rest)
+{
+    static const char *const place[] = {"data",   "host", "port",       "broker",
+                                        "cafile", "user", "credentials"};
+    fprintf(stderr, "hearsay " USER_COMMAND " %s ", what);
+    print_word(name);
+    for (size_t i = 0; i < sizeof place / sizeof *place; i++)
+        if (options_value(o, place[i])->flags > 0) {
+            fprintf(stderr, " --%s ", place[i]);
+            print_word(options_text(o, place[i]));
+        }
+    fprintf(stderr, "%s\n", rest);
+}
+
+void
+user_warn(const struct options *o, const struct view *all)
+{
+    const struct json_value *anonymous = view_get(all, "anonymous");
+    struct json_value        item;
+    struct buf               text;
+    buf_init(&text, 0);
+    struct str rest = view_items(view_get(all, "warnings"));
+    while (view_next(&rest, &item)) {
+        buf_reset(&text);
+        view_show(&item, &text);
+        fprintf(stderr, "hearsay " USER_COMMAND ": warning: %.*s\n", STR_ARG(buf_str(&text)));
+    }
+    buf_fini(&text);
+    if (anonymous && json_text_is(anonymous, STR("all"))) {
+        fprintf(stderr, "hearsay " USER_COMMAND
+                        ": callers without a login may still do everything; to end that: ");
+        user_suggest(o, "add", USER_ANONYMOUS, "");
+    }
+}
+
+void
+user_ask_and_warn(const struct options *o, struct hearsay *h)
+{
+    struct view all;
+    const char *body;
+    size_t      n;
+    if (hearsay_get(h, "/users", NULL, 0, &body, &n) == HEARSAY_OK &&
+        view_open(&all, (struct str){(const uint8_t *)body, n}))
+        user_warn(o, &all);
+    else if (hearsay_http_status(h) == 401)
+        fprintf(stderr, "hearsay " USER_COMMAND
+                        ": from now on, log in as an administrator, or, on the broker's machine, "
+                        "give --data with its folder\n");
+}

@@ -1,0 +1,65 @@
+#include "cli/args/from.h"
+
+#include "base/check.h"
+#include "base/text.h"
+#include "base/when.h"
+
+#include <ctype.h>
+#include <time.h>
+
+/* The text of a cursor, whole or not; that of an empty broker is the shortest. */
+static bool
+may_be_cursor(struct str s)
+{
+    enum { SHORTEST = 15 };
+    for (size_t i = 0; i < s.n; i++)
+        if (!isalnum(s.p[i]) && s.p[i] != '-' && s.p[i] != '_')
+            return false;
+    return s.n >= SHORTEST && s.p[0] == 'A'; /* its version is 1 */
+}
+
+/* "10m", "2 weeks ago" */
+static bool
+read_age(struct str s, uint64_t *ms_ago)
+{
+    size_t before = s.n > 4 ? s.n - 4 : 0;
+    if (str_eq_nocase(str_cut(s, before, s.n), STR(" ago")))
+        s = str_cut(s, 0, before);
+    return text_to_ms(s, ms_ago);
+}
+
+/* Each release of a broker knows milliseconds ago, and its clock may be another one. */
+static bool
+read_time(struct str s, uint64_t *ms_ago)
+{
+    struct timespec t;
+    struct wall     when;
+    if (read_age(s, ms_ago))
+        return true;
+    clock_gettime(CLOCK_REALTIME, &t);
+    struct wall now = {(int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000};
+    if (!when_read(s, now, &when) || when.ms > now.ms)
+        return false;
+    *ms_ago = (uint64_t)(now.ms - when.ms);
+    return true;
+}
+
+bool
+from_read(struct buf *from, const char *given)
+{
+    struct str s = text_value(str_of(given));
+    uint64_t   ms;
+    buf_reset(from);
+    if (str_eq_nocase(s, STR("earliest")))
+        CHECK(buf_add(from, STR("earliest")) == ERR_OK);
+    else if (str_eq_nocase(s, STR("latest")) || str_eq_nocase(s, STR("now")))
+        CHECK(buf_add(from, STR("latest")) == ERR_OK);
+    else if (read_time(s, &ms))
+        CHECK(buf_addf(from, "%llums", (unsigned long long)ms) == ERR_OK);
+    else if (may_be_cursor(s))
+        CHECK(buf_add(from, s) == ERR_OK);
+    else
+        return false;
+    CHECK(buf_add(from, STR("\0")) == ERR_OK);
+    return true;
+}

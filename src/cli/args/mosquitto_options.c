@@ -1,0 +1,72 @@
+#include "cli/args/mosquitto_options.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { URL_BYTES_MAX = 2048 };
+
+/* Where commands look for it (credentials.h), and no longer where others see it: in the words of
+ * the command, which are this process's own to write to. */
+static void
+take_password(const char *text)
+{
+    setenv("HEARSAY_PASSWORD", text, 1);
+    explicit_bzero((char *)(uintptr_t)text, strlen(text));
+}
+
+/* The text before `end`, which becomes its end; NULL: there is no `end`, and *rest stays. */
+static char *
+cut_at(char **rest, char end)
+{
+    char *text = *rest, *at = strchr(text, end);
+    if (!at)
+        return NULL;
+    *at   = '\0';
+    *rest = at + 1;
+    return text;
+}
+
+/* mqtt://ada:secret@localhost:1883/lamps/hall.  False: it is none. */
+static bool
+take_url(struct options *o, const char *given)
+{
+    static char url[URL_BYTES_MAX], place[2 * URL_BYTES_MAX];
+    const char *after = strstr(given, "://");
+    if (!after || strlen(given) >= sizeof url)
+        return false;
+    snprintf(url, sizeof url, "%s", after + 3);
+    char *rest = url, *host = cut_at(&rest, '/'), *topic = host ? rest : NULL;
+    if (!host)
+        host = url;
+    char *login = host, *end = strrchr(host, '@'); /* a password may have that, too */
+    if (end) {
+        *end       = '\0';
+        host       = end + 1;
+        char *user = cut_at(&login, ':');
+        options_set(o, "user", user ? user : login);
+        if (user)
+            take_password(login);
+    }
+    snprintf(place, sizeof place, "%.*s://%s", (int)(after - given), given, host);
+    options_set(o, "host", place);
+    if (topic && *topic)
+        options_set(o, "topic", topic);
+    return true;
+}
+
+bool
+mosquitto_login(struct options *o, const char *command)
+{
+    const char *url = options_text(o, "url");
+    if (url && !take_url(o, url)) {
+        fprintf(stderr, "hearsay %s: --url is like mqtt://USER:PASSWORD@HOST:PORT/TOPIC\n",
+                command);
+        return false;
+    }
+    if (url && options_value(o, "url")->flags > 0)
+        explicit_bzero((char *)(uintptr_t)url, strlen(url));
+    if (options_value(o, "password")->flags > 0)
+        take_password(options_text(o, "password"));
+    return true;
+}

@@ -1,0 +1,57 @@
+/* mosquitto_options.h - the options that mosquitto_pub and mosquitto_sub share, for `hearsay pub`
+ * and `hearsay sub`.
+ *
+ * What people have typed for years has to work.  What means nothing to Hearsay is accepted where
+ * that harms nobody, and else refused with what to do instead. */
+#ifndef CLI_ARGS_MOSQUITTO_OPTIONS_H
+#define CLI_ARGS_MOSQUITTO_OPTIONS_H
+
+#include "cli/cli.h"
+
+#define MOSQUITTO_ROWS                                                                             \
+    {"password", OPTION_TEXT, NULL, "PASSWORD",                                                    \
+     "the user's password; other users of this machine may see it, unlike HEARSAY_PASSWORD"},      \
+    {                                                                                              \
+        "url", OPTION_TEXT, NULL, "URL",                                                           \
+            "broker, login and topic at once: mqtt://USER:PASSWORD@HOST:PORT/TOPIC"                \
+    }
+#define MOSQUITTO_ALIASES                                                                          \
+    {"-h", "host"}, {"-p", "port"}, {"-t", "topic"}, {"-u", "user"}, {"--username", "user"},       \
+        {"-P", "password"}, {"--pw", "password"},                                                  \
+    {                                                                                              \
+        "-L", "url"                                                                                \
+    }
+
+#define MOSQUITTO_NO_WILL "this command has no will; give one to a client that stays connected"
+#define MOSQUITTO_NO_CERTIFICATE "log in with -u and -P; over MQTT, certificates are a login, too"
+#define MOSQUITTO_NO_CIPHERS "the best that both sides know is used"
+#define MOSQUITTO_CAFILE "--cafile FILE names the certificate to trust"
+#define MOSQUITTO_FOREIGN                                                                          \
+    {"-d", false, NULL}, {"--debug", false, NULL}, {"-i", true, NULL}, {"--id", true, NULL},       \
+        {"-I", true, NULL}, {"--id-prefix", true, NULL}, {"-k", true, NULL},                       \
+        {"--keepalive", true, NULL}, {"-M", true, NULL}, {"--max-inflight", true, NULL},           \
+        {"--nodelay", false, NULL}, {"-q", true, NULL}, {"--qos", true, NULL}, {"-V", true, NULL}, \
+        {"--protocol-version", true, NULL}, {"-x", true, NULL},                                    \
+        {"--session-expiry-interval", true, NULL}, {"--tls-version", true, NULL},                  \
+        {"-A", true, "the system chooses the address"},                                            \
+        {"-S", false, "name the broker's host with -h"},                                           \
+        {"-D", true, "--type TYPE is the content type; other properties need an MQTT client"},     \
+        {"--property", true, "--type TYPE is the content type; others need an MQTT client"},       \
+        {"--capath", true, MOSQUITTO_CAFILE}, {"--insecure", false, MOSQUITTO_CAFILE},             \
+        {"--tls-use-os-certs", false, "write the host as mqtts://HOST"},                           \
+        {"--cert", true, MOSQUITTO_NO_CERTIFICATE}, {"--key", true, MOSQUITTO_NO_CERTIFICATE},     \
+        {"--psk", true, MOSQUITTO_NO_CERTIFICATE},                                                 \
+        {"--psk-identity", true, MOSQUITTO_NO_CERTIFICATE},                                        \
+        {"--ciphers", true, MOSQUITTO_NO_CIPHERS}, {"--tls-alpn", true, MOSQUITTO_NO_CIPHERS},     \
+        {"--proxy", true, "the broker is reached directly"},                                       \
+        {"--unix", true, "brokers listen at ports"}, {"--will-topic", true, MOSQUITTO_NO_WILL},    \
+        {"--will-payload", true, MOSQUITTO_NO_WILL}, {"--will-qos", true, MOSQUITTO_NO_WILL},      \
+    {                                                                                              \
+        "--will-retain", false, MOSQUITTO_NO_WILL                                                  \
+    }
+
+/* Takes --url apart, and takes a password out of sight.  False: the reason was said, the exit code
+ * is EXIT_USAGE. */
+bool mosquitto_login(struct options *o, const char *command);
+
+#endif

@@ -1,0 +1,111 @@
+#include "cli/args/variables.h"
+
+#include "base/text.h"
+#include "base/when.h"
+#include "cli/print/format.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { KEY_BYTES_MAX = 255 };
+
+/* No name may be added: that would stop the scripts that use it for something else. */
+static const char *const basic[] = {
+    "acks",   "broker", "count", "cursor-file", "from",      "host",        "ids",
+    "json",   "lines",  "once",  "port",        "publish",   "publishers",  "quiet",
+    "rate",   "size",   "time",  "timeout",     "subscribe", "subscribers", "topic",
+    "topics", "type",   "warm",  "window",
+};
+
+bool
+variable_is_basic(const char *option)
+{
+    for (size_t i = 0; i < sizeof basic / sizeof *basic; i++)
+        if (strcmp(option, basic[i]) == 0)
+            return true;
+    return false;
+}
+
+static bool
+is_duration(const char *text)
+{
+    uint64_t ms;
+    return text_to_ms(str_of(text), &ms);
+}
+
+static bool
+is_lifetime(const char *text)
+{
+    uint64_t ms;
+    return text_to_ms(str_of(text), &ms) && ms > 0 && ms % 1000 == 0;
+}
+
+static bool
+is_moment(const char *text)
+{
+    struct wall when;
+    return when_read(str_of(text), (struct wall){INT32_MAX * INT64_C(500)}, &when); /* any day */
+}
+
+static bool
+is_key(const char *text)
+{
+    return strlen(text) <= KEY_BYTES_MAX && !strpbrk(text, "\r\n");
+}
+
+static bool
+is_not_zero(const char *text)
+{
+    return text[strspn(text, "0")] != '\0';
+}
+
+/* A word such as "json" names a format, and would be printed in the place of every message. */
+static bool
+is_format(const char *text)
+{
+    size_t letters = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ");
+    return !format_stranger(text) && (letters < 3 || text[letters] != '\0');
+}
+
+/* Scripts keep the path of this program in HEARSAY_EXEC. */
+static bool
+is_other_program(const char *text)
+{
+    const char *slash = strrchr(text, '/');
+    return strchr(text, ' ') || strcmp(slash ? slash + 1 : text, "hearsay") != 0;
+}
+
+/* Scripts keep the folder in which this program is installed in HEARSAY_PREFIX. */
+static bool
+is_topic_prefix(const char *text)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/bin/hearsay", text);
+    return text[0] != '/' || strcmp(text, "/") == 0 || access(path, X_OK) != 0;
+}
+
+static const struct {
+    const char *command, *option;
+    bool (*fits)(const char *text);
+    const char *expected;
+} check[] = {
+    {"publish", "expire", is_lifetime, "a time in whole seconds, such as 10m"},
+    {"publish", "delay", is_duration, "a time such as 10m"},
+    {"publish", "at", is_moment, "a moment such as 14:30"},
+    {"publish", "key", is_key, "one line of at most 255 bytes"},
+    {"subscribe", "format", is_format, "a format such as '%t %p'"},
+    {"subscribe", "exec", is_other_program, "a command that handles a message"},
+    {"topics", "limit", is_not_zero, "a number from 1 on"},
+    {"topics", "prefix", is_topic_prefix, "the beginning of a topic"},
+};
+
+const char *
+variable_misfit(const char *command, const char *option, const char *text)
+{
+    for (size_t i = 0; i < sizeof check / sizeof *check; i++)
+        if (strcmp(command, check[i].command) == 0 && strcmp(option, check[i].option) == 0)
+            return check[i].fits(text) ? NULL : check[i].expected;
+    return NULL;
+}

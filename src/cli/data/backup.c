@@ -1,0 +1,132 @@
+/* `hearsay backup`: a copy of the broker.db of a running broker, as it is at one moment. */
+#include "cli/cli.h"
+#include "cli/data/data_file.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define NAME "backup"
+
+static const struct option_row rows[] = {
+    {"data", OPTION_TEXT, DATA_FOLDER, "DIR", "data folder of the broker"},
+    {"force", OPTION_FLAG, NULL, "", "replace FILE if it exists"},
+    {"damaged", OPTION_FLAG, NULL, "", "keep the copy even if the log is damaged"},
+    {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
+};
+static const struct command_line usage = {
+    .name     = NAME,
+    .operands = "FILE",
+    .about =
+        "Copies the broker's log, users and MQTT sessions to FILE, as they are at one moment,\n"
+        "and checks the copy. The broker may be running. FILE appears when it is complete. With\n"
+        "- for FILE, the copy goes to standard output; until it is complete, it needs room in\n"
+        "TMPDIR or /var/tmp.\n\n"
+        "Options, cluster.key and certificates are not part of it.",
+    .operands_max = 1,
+    .examples     = "  hearsay backup --data /var/lib/hearsay/data --force /backup/broker.db\n"
+                    "  hearsay backup - | ssh host 'cat > broker.db'\n",
+    CLI_ROWS(rows),
+};
+
+static bool
+pour(int fd, bool quiet)
+{
+    static uint8_t  block[1 << 16];
+    struct progress progress;
+    struct stat     st;
+    uint64_t        done = 0;
+    ssize_t         n    = fstat(fd, &st) == 0 && lseek(fd, 0, SEEK_SET) == 0 ? 1 : -1;
+    progress_init(&progress, !quiet);
+    while (n > 0) {
+        n = read(fd, block, sizeof block);
+        if (n > 0 && !cli_write(NAME, (struct str){block, (size_t)n}))
+            return false;
+        done += n > 0 ? (uint64_t)n : 0;
+        progress_share(&progress, "sending", done, (uint64_t)st.st_size);
+    }
+    progress_clear(&progress);
+    if (n < 0)
+        fprintf(stderr, "hearsay " NAME ": cannot read the copy: %s\n", strerror(errno));
+    return n == 0;
+}
+
+/* A name that nobody can guess: who made the file before us could read what root writes there. */
+static bool
+choose_temp(char path[PATH_MAX])
+{
+    const char *dir = getenv("TMPDIR");
+    uint64_t    number;
+    if (isatty(STDOUT_FILENO)) {
+        fprintf(stderr, "hearsay " NAME ": standard output is a terminal: name a file instead\n");
+        return false;
+    }
+    if (getrandom(&number, sizeof number, 0) != sizeof number) {
+        fprintf(stderr, "hearsay " NAME ": no random numbers: %s\n", strerror(errno));
+        return false;
+    }
+    snprintf(path, PATH_MAX, "%s/hearsay-backup-%016llx", dir && *dir ? dir : "/var/tmp",
+             (unsigned long long)number);
+    return true;
+}
+
+/* Its broker would go on writing to the file that was replaced, or start with a WAL of that. */
+static bool
+is_in_use(const struct new_file *to)
+{
+    char lock[PATH_MAX];
+    int  folder = (int)(strrchr(to->path, '/') - to->path) + 1;
+    if (strcmp(to->path + folder, "broker.db") != 0)
+        return false;
+    snprintf(lock, sizeof lock, "%.*slock", folder, to->path);
+    if (access(lock, F_OK) != 0) {
+        if (errno == ENOENT)
+            return false;
+        fprintf(stderr,
+                "hearsay " NAME
+                ": cannot tell whether a broker uses '%s': '%s': %s; choose another file\n",
+                to->path, lock, strerror(errno));
+        return true;
+    }
+    fprintf(stderr,
+            "hearsay " NAME ": '%s' is the log of a broker: 'hearsay restore' replaces it\n",
+            to->path);
+    return true;
+}
+
+int
+cli_backup(int argc, char **argv)
+{
+    struct options   o;
+    struct data_file from, copy;
+    struct new_file  to;
+    char             temp[PATH_MAX], text[200];
+    int              code = options_parse(&o, &usage, argc, argv);
+    if (code >= 0)
+        return code;
+    if (o.operand_count == 0) {
+        fprintf(stderr, "hearsay " NAME ": name the file to write (hearsay " NAME " --help)\n");
+        return EXIT_USAGE;
+    }
+    bool        is_pipe = strcmp(o.operand[0], "-") == 0, quiet = options_flag(&o, "quiet");
+    const char *path = is_pipe ? temp : o.operand[0];
+    if (is_pipe && !choose_temp(temp))
+        return EXIT_USAGE;
+    if (!data_open(&from, NAME, options_text(&o, "data"), quiet))
+        return EXIT_ERROR;
+    bool ok = new_file_open(&to, NAME, path, options_flag(&o, "force"));
+    if (ok) {
+        to.is_quiet = quiet;
+        ok          = !is_in_use(&to) && data_take(&copy, &from, &to, options_flag(&o, "damaged"));
+        ok          = ok && (is_pipe ? pour(to.fd, quiet) : new_file_finish(&to));
+        new_file_close(&to);
+    }
+    data_close(&from);
+    if (ok && !quiet)
+        fprintf(stderr, "%s: %s\n", is_pipe ? "backup" : o.operand[0], data_describe(&copy, text));
+    return ok ? EXIT_OK : EXIT_ERROR;
+}

@@ -1,0 +1,496 @@
+/* `hearsay copy`: the messages of one cluster go to another one, each once.
+ *
+ * A copy gets an id of its own, so its meta says which message it is of ("copy-of").  The new
+ * cluster is the only place where it is kept what was copied: each run first reads that there, and
+ * keeps a bit for each message of the old log. */
+#include "base/check.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "base/size.h"
+#include "base/publish_member.h"
+#include "cli/cli.h"
+#include "cli/args/place.h"
+#include "cli/print/progress.h"
+#include "cli/data/source.h"
+#include "cli/stop.h"
+#include "cli/data/target.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define NAME "copy"
+#define OF TARGET_COPY_OF
+#define TIME "copy-time"
+
+static const struct option_row rows[] = {
+    {"from", OPTION_TEXT, NULL, "URL", "the broker that has the messages"},
+    {"to", OPTION_TEXT, NULL, "URL", "the broker that gets them"},
+    {"topic", OPTION_LIST, NULL, "FILTER",
+     "topics to copy: + matches one level, # the rest; repeatable [all topics]"},
+    {"from-credentials", OPTION_TEXT, NULL, "FILE",
+     "log in at --from with the line of FILE: name:password, or a generated secret"},
+    {"to-credentials", OPTION_TEXT, NULL, "FILE", "the same for --to"},
+    {"cafile", OPTION_TEXT, NULL, "FILE",
+     "trust brokers at https:// with a certificate that this one signed"},
+    {"follow", OPTION_FLAG, NULL, "", "then copy each new message, until Ctrl-C"},
+    {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
+};
+static const struct command_line usage = {
+    .name     = NAME,
+    .operands = "",
+    .about =
+        "Copies all messages from one cluster to another, in the order of the broker's log, then\n"
+        "reads them there and compares their number and contents. If it was interrupted, or to\n"
+        "copy what was published since, run it again: it continues where it stopped. Run one at a\n"
+        "time.\n\n"
+        "With --follow it goes on with new messages until it is stopped, and begins again by "
+        "itself\n"
+        "when a broker fails. So clients can move while both clusters run.\n\n"
+        "Copies get new ids and times; the old ones are in their meta: " OF " and " TIME ".",
+    .examples = "  hearsay copy --from http://old:3000 --to http://new:3000\n",
+    CLI_ROWS(rows),
+};
+
+struct id {
+    uint64_t stream, seq;
+};
+/* Of messages in whatever order. */
+struct sum {
+    uint64_t count, high, low;
+};
+
+struct copy {
+    const struct options *o;
+    struct source         from, to;
+    struct target         out;
+    struct progress       progress;
+    uint8_t             **is_there; /* for each stream of the old log: a bit for each message */
+    struct id            *lone; /* retained messages that were copied, and that the old log has no
+                               more; sorted */
+    size_t     lone_count;
+    struct sum theirs, ours; /* what the old log has; the copies of that */
+    uint64_t   twice;        /* copies of a message that was copied before */
+    uint64_t   found;        /* all copies that were read from --to */
+    uint64_t   number;       /* of the message that is sent */
+    struct buf line, text;
+    bool       has_begun, is_interrupted; /* both brokers answered; then one failed */
+};
+
+/* ---- what a message says ---- */
+
+/* Of texts as they were before they became JSON: another release may write that in another way. */
+static void
+add_text(struct buf *to, struct str key, const struct json_value *value)
+{
+    uint8_t   *room;
+    struct str text;
+    CHECK(buf_add(to, key) == ERR_OK && buf_add(to, STR("\0")) == ERR_OK);
+    CHECK(buf_room(to, value->raw.n + 1, &room) == ERR_OK);
+    if (json_text(value, room, &text) && text.n > 0)
+        memmove(room, text.p, text.n);
+    else if (value->kind != JSON_KIND_STRING && value->raw.n > 0)
+        memcpy(room, value->raw.p, text.n = value->raw.n);
+    room[text.n] = '\0';
+    buf_grew(to, text.n + 1);
+}
+
+static bool
+is_mark(struct str key)
+{
+    return str_eq(key, STR(OF)) || str_eq(key, STR(TIME));
+}
+
+/* The members that a copy takes over as they are: NULL stands for one that readers do not see, and
+ * for meta, to which the marks are added. */
+static const char *const carried[] = {
+    "topic",
+    "body",
+    "body_base64",
+#define PUBLISH_MEMBER(id, kind, kept, header, line, ...)                                          \
+    (kept) && PUBLISH_##id != PUBLISH_META ? (line) : NULL,
+#include "base/publish.def"
+#undef PUBLISH_MEMBER
+};
+enum { CARRIED = sizeof carried / sizeof *carried };
+
+/* NULL: it has none. */
+static const struct json_value *
+meta_of(const struct source_message *m, struct view *meta)
+{
+    const struct json_value *value = view_get(&m->view, "meta");
+    return value && value->kind == JSON_KIND_OBJECT && view_open(meta, value->raw) ? value : NULL;
+}
+
+static void
+add_sum(struct copy *c, struct sum *sum, const struct source_message *m)
+{
+    struct view    meta;
+    struct hash128 hash;
+    uint64_t       half[2];
+    buf_reset(&c->text);
+    for (size_t i = 0; i < CARRIED; i++)
+        if (carried[i] && view_get(&m->view, carried[i]))
+            add_text(&c->text, str_of(carried[i]), view_get(&m->view, carried[i]));
+    for (uint32_t i = 0; meta_of(m, &meta) && i < meta.all.count; i++)
+        if (!is_mark(meta.all.at[i].key))
+            add_text(&c->text, meta.all.at[i].key, &meta.all.at[i].value);
+    const struct str text = buf_str(&c->text);
+    hash                  = hash128(&text, 1);
+    memcpy(half, hash.b, sizeof half);
+    sum->count++;
+    sum->high += half[0];
+    sum->low += half[1];
+}
+
+/* ---- what was copied before ---- */
+
+static int
+compare_ids(const void *a, const void *b)
+{
+    const struct id *x = a, *y = b;
+    int              streams = (x->stream > y->stream) - (x->stream < y->stream);
+    return streams != 0 ? streams : (x->seq > y->seq) - (x->seq < y->seq);
+}
+
+static void
+add_lone(struct copy *c, struct id id)
+{
+    if ((c->lone_count & (c->lone_count - 1)) == 0) /* at each power of two */
+        c->lone = mem_resize(c->lone, (2 * c->lone_count + 1) * sizeof *c->lone);
+    c->lone[c->lone_count++] = id;
+}
+
+/* NULL: the old log does not have the message, or it came there after the start. */
+static uint8_t *
+find_bit(struct copy *c, struct id id, unsigned *bit)
+{
+    const struct source_stream *at = source_stream(&c->from, id.stream);
+    if (!at || id.seq <= at->floor || id.seq > at->head)
+        return NULL;
+    uint8_t **bits  = &c->is_there[at - c->from.stream];
+    uint64_t  place = id.seq - at->floor - 1;
+    if (!*bits)
+        *bits = mem_new(size_clamp((at->head - at->floor) / 8 + 1));
+    *bit = 1U << (place % 8);
+    return &(*bits)[place / 8];
+}
+
+static bool
+is_copied(struct copy *c, struct id id)
+{
+    unsigned       bit;
+    const uint8_t *byte = find_bit(c, id, &bit);
+    if (byte)
+        return *byte & bit;
+    return c->lone && bsearch(&id, c->lone, c->lone_count, sizeof id, compare_ids);
+}
+
+/* m is a copy of it. */
+static void
+take_copy(struct copy *c, struct id id, const struct source_message *m)
+{
+    unsigned bit;
+    uint8_t *byte = find_bit(c, id, &bit);
+    c->found++;
+    if (!byte)
+        add_lone(c, id);
+    else if (*byte & bit)
+        c->twice++;
+    else {
+        *byte = (uint8_t)(*byte | bit);
+        add_sum(c, &c->ours, m);
+    }
+}
+
+/* Reads what the new cluster has, as far as it was not read yet. */
+static int
+read_copies(struct copy *c, const char *doing)
+{
+    struct source_message m;
+    struct view           meta;
+    struct id             id;
+    uint64_t              count = 0;
+    int                   code;
+    progress_init(&c->progress, !options_flag(c->o, "quiet"));
+    while (source_next(&c->to, &m, &code)) {
+        progress_share(&c->progress, doing, ++count, c->to.expected);
+        if (!meta_of(&m, &meta) || !source_id(view_get(&meta, OF), &id.stream, &id.seq))
+            continue;
+        take_copy(c, id, &m);
+    }
+    progress_clear(&c->progress);
+    if (c->lone)
+        qsort(c->lone, c->lone_count, sizeof *c->lone, compare_ids);
+    return code;
+}
+
+/* A broker answers GET /topics only after its current commit.  Asking twice also covers the next
+ * commit, which holds the messages that arrived during the first. */
+static int
+wait_for_commits(struct copy *c)
+{
+    const struct hearsay_pair param = {"limit", "1"};
+    struct view               list;
+    int                       code = -1;
+    for (int i = 0; i < 2 && code < 0; i++)
+        code = view_ask_topics(&list, c->to.h, NAME, &param, 1, false);
+    return code < 0 ? EXIT_OK : code;
+}
+
+/* The broker may still be storing the last request of a killed run, in several commits, so this
+ * reads until no more copies appear.  The rounds are limited because a copy from another cluster
+ * may run at the same time. */
+static int
+read_earlier_copies(struct copy *c)
+{
+    enum { ROUNDS_MAX = 16 };
+    const char *doing  = "reading what was copied";
+    int         code   = read_copies(c, doing);
+    uint64_t    before = UINT64_MAX;
+    for (int round = 0; code == EXIT_OK && c->found != before && round < ROUNDS_MAX; round++) {
+        before = c->found;
+        code   = wait_for_commits(c);
+        if (code == EXIT_OK)
+            code = source_again(&c->to);
+        if (code == EXIT_OK)
+            code = read_copies(c, doing);
+    }
+    return code;
+}
+
+/* ---- copying ---- */
+
+static void
+put(struct buf *to, struct str text)
+{
+    CHECK(buf_add(to, text) == ERR_OK);
+}
+
+static void
+put_member(struct buf *to, struct str key, const struct json_value *value)
+{
+    bool is_text = value->kind == JSON_KIND_STRING;
+    put(to, to->p[to->start + to->n - 1] == '{' ? STR("\"") : STR(",\""));
+    put(to, key);
+    put(to, is_text ? STR("\":\"") : STR("\":"));
+    put(to, value->raw);
+    put(to, is_text ? STR("\"") : STR(""));
+}
+
+/* As a line to POST /topics.  Of a copy of a copy the first time stays. */
+static struct str
+write_line(struct copy *c, const struct source_message *m)
+{
+    struct view meta;
+    bool        has_meta = meta_of(m, &meta) != NULL;
+    buf_reset(&c->line);
+    put(&c->line, STR("{"));
+    for (size_t i = 0; i < CARRIED; i++)
+        if (carried[i] && view_get(&m->view, carried[i]))
+            put_member(&c->line, str_of(carried[i]), view_get(&m->view, carried[i]));
+    put(&c->line, STR(",\"meta\":{"));
+    for (uint32_t i = 0; has_meta && i < meta.all.count; i++)
+        if (!is_mark(meta.all.at[i].key))
+            put_member(&c->line, meta.all.at[i].key, &meta.all.at[i].value);
+    put_member(&c->line, STR(OF), view_get(&m->view, "id"));
+    const struct json_value *time = has_meta ? view_get(&meta, TIME) : NULL;
+    put_member(&c->line, STR(TIME), time ? time : view_get(&m->view, "time"));
+    put(&c->line, STR("}}"));
+    return buf_str(&c->line);
+}
+
+static int
+copy_all(struct copy *c)
+{
+    struct source_message m;
+    uint64_t              count = 0;
+    int                   code, sent = EXIT_OK;
+    progress_init(&c->progress, !options_flag(c->o, "quiet"));
+    while (sent == EXIT_OK && source_next(&c->from, &m, &code)) {
+        if (source_has(&c->from, m.stream, m.seq))
+            add_sum(c, &c->theirs, &m);
+        if (!is_copied(c, (struct id){m.stream, m.seq}))
+            sent = target_put(&c->out, ++c->number, write_line(c, &m));
+        progress_share(&c->progress, "copying", ++count, c->from.expected);
+    }
+    progress_clear(&c->progress);
+    if (sent == EXIT_OK)
+        sent = target_flush(&c->out);
+    return sent != EXIT_OK ? sent : code;
+}
+
+/* Until a signal comes.  What an earlier run copied beyond the heads is among `lone`. */
+static int
+copy_new(struct copy *c)
+{
+    struct source_message m;
+    uint64_t              before = c->out.published, missing = c->from.missing;
+    int                   code = EXIT_OK, sent = EXIT_OK;
+    stop_catch();
+    if (!options_flag(c->o, "quiet"))
+        fprintf(stderr, "copying new messages, until Ctrl-C\n");
+    while (code == EXIT_OK && stop_signal() == 0) {
+        code = source_follow(&c->from);
+        while (code == EXIT_OK && sent == EXIT_OK && source_next(&c->from, &m, &code))
+            if (!is_copied(c, (struct id){m.stream, m.seq}))
+                sent = target_put(&c->out, ++c->number, write_line(c, &m));
+        code = sent != EXIT_OK ? sent : code != EXIT_OK ? code : target_flush(&c->out);
+        if (c->from.missing > missing)
+            fprintf(stderr,
+                    "hearsay " NAME
+                    ": messages that were removed or lost before they could be read: %llu\n",
+                    (unsigned long long)(c->from.missing - missing));
+        missing = c->from.missing;
+    }
+    if (!options_flag(c->o, "quiet"))
+        fprintf(stderr, "%llu new messages copied\n",
+                (unsigned long long)(c->out.published - before));
+    return code;
+}
+
+/* ---- both brokers ---- */
+
+/* NULL: the reason was said. */
+static struct hearsay *
+open_broker(const struct options *o, const char *option, const char *login)
+{
+    struct cli_place   place;
+    struct credentials c;
+    char               text[PLACE_TEXT_BYTES];
+    const char        *url = options_text(o, option), *file = options_text(o, login);
+    const char        *why = url ? place_read(str_of(url), &place) : "it is missing";
+    struct hearsay    *h   = why ? NULL : hearsay_open(place_text(&place, text));
+    if (!h) {
+        fprintf(stderr, "hearsay " NAME ": --%s %s: %s (hearsay " NAME " --help)\n", option,
+                url ? url : "URL", why ? why : "that is not a broker");
+        return NULL;
+    }
+    if (place.tls)
+        hearsay_set_tls(h, options_text(o, "cafile"));
+    bool ok = !file || (credentials_file(&c, file, login, NAME) &&
+                        hearsay_set_login(h, c.user, c.password) == HEARSAY_OK);
+    if (file)
+        explicit_bzero(&c, sizeof c);
+    if (ok)
+        return h;
+    hearsay_close(h);
+    return NULL;
+}
+
+static int
+compare(const struct copy *c)
+{
+    const struct sum *a = &c->theirs, *b = &c->ours;
+    bool              same = a->count == b->count && a->high == b->high && a->low == b->low;
+    if (c->from.missing > 0)
+        fprintf(stderr,
+                "hearsay " NAME ": messages that were removed or lost before they could be read: "
+                "%llu\n",
+                (unsigned long long)c->from.missing);
+    if (!same) {
+        fprintf(stderr,
+                "hearsay " NAME ": --from has %llu messages, and --to has copies of %llu%s; look "
+                "for refused messages above, and for rules of --to that remove or do not store "
+                "messages\n",
+                (unsigned long long)a->count, (unsigned long long)b->count,
+                a->count == b->count ? " with other contents" : "");
+        return EXIT_ERROR;
+    }
+    if (c->twice > 0)
+        fprintf(stderr, "hearsay " NAME ": messages that --to has twice: %llu\n",
+                (unsigned long long)c->twice);
+    if (!options_flag(c->o, "quiet"))
+        fprintf(stderr, "%llu copied now; %llu messages are the same at both (digest %016llx)\n",
+                (unsigned long long)c->out.published, (unsigned long long)a->count,
+                (unsigned long long)(a->high ^ a->low));
+    return c->out.failed > 0 ? EXIT_ERROR : EXIT_OK;
+}
+
+static int
+run(struct copy *c, struct hearsay *from, struct hearsay *to)
+{
+    struct option_value same = {0}; /* topics that the new cluster will have */
+    int                 code = source_open(&c->from, NAME, from, options_value(c->o, "topic"));
+    for (unsigned i = 0; i < c->from.filter_count; i++)
+        same.text[same.count++] = c->from.filter[i];
+    if (code == EXIT_OK)
+        code = source_open(&c->to, NAME, to, &same);
+    if (code == EXIT_OK && c->from.stream_count > 0 &&
+        source_stream(&c->to, c->from.stream[0].id)) {
+        fprintf(stderr, "hearsay " NAME ": --from and --to are of one cluster, where each broker "
+                        "has all messages\n");
+        return EXIT_USAGE;
+    }
+    c->has_begun = code == EXIT_OK;
+    c->is_there  = mem_new((c->from.stream_count + 1) * sizeof *c->is_there);
+    if (code == EXIT_OK)
+        code = read_earlier_copies(c);
+    if (code == EXIT_OK)
+        code = copy_all(c);
+    if (code == EXIT_OK)
+        code = source_again(&c->to);
+    if (code == EXIT_OK)
+        code = read_copies(c, "comparing");
+    int verdict = code == EXIT_OK ? compare(c) : code;
+    if (code == EXIT_OK && options_flag(c->o, "follow"))
+        code = copy_new(c);
+    c->is_interrupted = code != EXIT_OK;
+    return code != EXIT_OK ? code : c->out.failed > 0 ? EXIT_ERROR : verdict;
+}
+
+static void
+free_copy(struct copy *c)
+{
+    size_t streams = c->from.stream_count;
+    source_close(&c->from);
+    source_close(&c->to);
+    target_fini(&c->out);
+    buf_fini(&c->line);
+    buf_fini(&c->text);
+    for (size_t i = 0; c->is_there && i < streams; i++)
+        mem_free(c->is_there[i]);
+    mem_free(c->is_there);
+    mem_free(c->lone);
+}
+
+/* After a failure only the new cluster knows what it has, so the next run reads that again. */
+static int
+run_until_done(const struct options *o, struct hearsay *from, struct hearsay *to)
+{
+    enum { AGAIN_MS = 2000 };
+    for (bool has_begun = false;; poll(NULL, 0, AGAIN_MS)) {
+        struct copy c = {.o = o};
+        target_init(&c.out, NAME, to, "message");
+        buf_init(&c.line, 0);
+        buf_init(&c.text, 0);
+        int code  = run(&c, from, to);
+        has_begun = has_begun || c.has_begun;
+        free_copy(&c);
+        if (!c.is_interrupted)
+            return code;
+        bool goes_on = has_begun && options_flag(o, "follow") && stop_signal() == 0;
+        fprintf(stderr, "hearsay " NAME ": %s\n",
+                goes_on ? "trying again in 2 s" : "stopped; run it again to continue");
+        if (!goes_on)
+            return code;
+    }
+}
+
+int
+cli_copy(int argc, char **argv)
+{
+    struct options  o;
+    struct hearsay *to   = NULL;
+    int             code = options_parse(&o, &usage, argc, argv);
+    if (code >= 0)
+        return code;
+    struct hearsay *from = open_broker(&o, "from", "from-credentials");
+    if (from)
+        to = open_broker(&o, "to", "to-credentials");
+    code = to ? run_until_done(&o, from, to) : EXIT_USAGE;
+    hearsay_close(to);
+    hearsay_close(from);
+    return code;
+}

@@ -1,0 +1,207 @@
+#include "cli/data/data_file.h"
+
+#include "base/big_endian.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <time.h>
+#include <unistd.h>
+
+/* ---- while it is read ---- */
+
+static void
+on_fault(void *ctx, const char *line)
+{
+    struct data_file *d = ctx;
+    progress_clear(&d->progress);
+    fprintf(stderr, "hearsay %s: %s: %s\n", d->command, d->path, line);
+}
+
+static void
+on_progress(void *ctx, uint64_t done, uint64_t total)
+{
+    struct data_file *d = ctx;
+    progress_share(&d->progress, d->doing, done, total);
+}
+
+static struct whole_watch
+watch(struct data_file *d, const char *doing)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_REALTIME, &t);
+    d->doing = doing;
+    progress_init(&d->progress, !d->is_quiet);
+    return (struct whole_watch){.fault    = on_fault,
+                                .progress = on_progress,
+                                .ctx      = d,
+                                .now      = {(int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000}};
+}
+
+/* The outcome of a call, with its reason. */
+static bool
+end(struct data_file *d, const char *path, enum err e, struct buf *problem)
+{
+    progress_clear(&d->progress);
+    if (e != ERR_OK)
+        fprintf(stderr, "hearsay %s: %s: %.*s\n", d->command, path, STR_ARG(buf_str(problem)));
+    buf_fini(problem);
+    return e == ERR_OK;
+}
+
+/* ---- what the commands ask for ---- */
+
+bool
+data_open(struct data_file *d, const char *command, const char *given, bool is_quiet)
+{
+    struct stat st;
+    struct buf  problem;
+    size_t      n = strlen(given);
+    *d            = (struct data_file){.command = command, .is_quiet = is_quiet};
+    bool is_there = stat(given, &st) == 0, is_dir = is_there && S_ISDIR(st.st_mode);
+    if (!is_there && errno == ENOENT && strcmp(given, DATA_FOLDER) == 0) {
+        fprintf(stderr,
+                "hearsay %s: there is no %s here: name the broker's data folder with --data\n",
+                command, given);
+        return false;
+    }
+    if (snprintf(d->path, sizeof d->path, "%s%s", given,
+                 !is_dir                        ? ""
+                 : n > 0 && given[n - 1] == '/' ? "broker.db"
+                                                : "/broker.db") >= (int)sizeof d->path) {
+        fprintf(stderr, "hearsay %s: %s: %s\n", command, given, strerror(ENAMETOOLONG));
+        return false;
+    }
+    buf_init(&problem, 0);
+    return end(d, d->path, whole_open(&d->whole, d->path, WHOLE_SHARED, &problem), &problem);
+}
+
+void
+data_close(struct data_file *d)
+{
+    whole_close(d->whole);
+    d->whole = NULL;
+}
+
+bool
+data_check(struct data_file *d)
+{
+    struct buf               problem;
+    const struct whole_watch w = watch(d, "checking");
+    buf_init(&problem, 0);
+    return end(d, d->path, whole_check(d->whole, &w, &d->found, &problem), &problem);
+}
+
+/* ---- copies ---- */
+
+/* Better now than when the disk is full, which would stop a broker, too. */
+static bool
+has_room(const struct data_file *from, const struct new_file *to)
+{
+    struct statvfs fs;
+    uint64_t       want = whole_bytes(from->whole);
+    if (fstatvfs(to->fd, &fs) != 0 || (uint64_t)fs.f_bavail * fs.f_frsize >= want)
+        return true;
+    fprintf(stderr,
+            "hearsay %s: cannot write '%s': it takes %llu MiB, and its disk has %llu; free some "
+            "space, or choose another disk\n",
+            to->command, to->path, (unsigned long long)(want >> 20),
+            (unsigned long long)(((uint64_t)fs.f_bavail * fs.f_frsize) >> 20));
+    return false;
+}
+
+static bool
+copy(struct data_file *from, const struct new_file *to)
+{
+    struct buf               problem;
+    const struct whole_watch w = watch(from, "copying");
+    buf_init(&problem, 0);
+    return end(from, to->path, whole_copy(from->whole, to->temp, &w, &problem), &problem);
+}
+
+/* By what the head of an SQLite file says of its pages; 0: not known. */
+static uint64_t
+file_bytes(const uint8_t *head, size_t n)
+{
+    if (n < 32 || memcmp(head, "SQLite format 3", 16) != 0)
+        return 0;
+    return be_get(head + 16, 2) * be_get(head + 28, 4);
+}
+
+static bool
+copy_input(const struct new_file *to)
+{
+    static uint8_t  block[1 << 16];
+    struct progress progress;
+    uint64_t        done = 0, total = 0;
+    ssize_t         n;
+    progress_init(&progress, !to->is_quiet);
+    while ((n = read(STDIN_FILENO, block, sizeof block)) > 0) {
+        total = done == 0 ? file_bytes(block, (size_t)n) : total;
+        done += (uint64_t)n;
+        for (ssize_t at = 0, put; at < n; at += put) {
+            put = write(to->fd, block + at, (size_t)(n - at));
+            if (put <= 0) {
+                progress_clear(&progress);
+                fprintf(stderr, "hearsay %s: cannot write '%s': %s\n", to->command, to->path,
+                        strerror(errno));
+                return false;
+            }
+        }
+        progress_share(&progress, "reading", done, total);
+    }
+    progress_clear(&progress);
+    if (n < 0)
+        fprintf(stderr, "hearsay %s: cannot read standard input: %s\n", to->command,
+                strerror(errno));
+    return n == 0;
+}
+
+/* What was copied is read again: a fault would otherwise be found on the day of the restore. */
+bool
+data_take(struct data_file *d, struct data_file *from, struct new_file *to, bool damaged)
+{
+    struct buf problem;
+    if (from ? !has_room(from, to) || !copy(from, to) : !copy_input(to))
+        return false;
+    *d = (struct data_file){.command = to->command, .is_quiet = to->is_quiet};
+    snprintf(d->path, sizeof d->path, "%s", from ? from->path : "standard input");
+    buf_init(&problem, 0);
+    bool is = end(d, d->path, whole_open(&d->whole, to->temp, WHOLE_ALONE, &problem), &problem) &&
+              data_check(d);
+    data_close(d);
+    if (is && d->found.faults > 0)
+        fprintf(stderr, "hearsay %s: faults in the log: %llu; %s\n", to->command,
+                (unsigned long long)d->found.faults,
+                damaged ? "the copy has them, too"
+                        : "nothing was written; --damaged writes it all the same");
+    return is && (d->found.faults == 0 || damaged);
+}
+
+/* ---- for people ---- */
+
+static const char *
+show_time(struct wall at, char text[24])
+{
+    time_t    seconds = at.ms / 1000;
+    struct tm tm;
+    if (!gmtime_r(&seconds, &tm) || strftime(text, 24, "%Y-%m-%d %H:%M:%S", &tm) == 0)
+        return "?";
+    return text;
+}
+
+const char *
+data_describe(const struct data_file *d, char text[200])
+{
+    const struct whole_found *f = &d->found;
+    char                      first[24], last[24];
+    int n = snprintf(text, 200, "%llu message%s in %llu topic%s", (unsigned long long)f->messages,
+                     f->messages == 1 ? "" : "s", (unsigned long long)f->topics,
+                     f->topics == 1 ? "" : "s");
+    if (f->messages > 0)
+        snprintf(text + n, 200 - (size_t)n, ", from %s to %s UTC", show_time(f->first, first),
+                 show_time(f->last, last));
+    return text;
+}

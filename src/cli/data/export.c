@@ -1,0 +1,249 @@
+/* `hearsay export`: all messages of a broker, as lines of JSON or as a table. */
+#include "base/check.h"
+#include "base/mem.h"
+#include "base/utf8.h"
+#include "cli/cli.h"
+#include "cli/data/new_file.h"
+#include "cli/print/plain.h"
+#include "cli/print/progress.h"
+#include "cli/data/source.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define NAME "export"
+
+static const struct option_row rows[] = {
+    CLI_BROKER_ROWS,
+    {"topic", OPTION_LIST, NULL, "FILTER",
+     "topics to export: + matches one level, # the rest; repeatable [all topics]"},
+    {"csv", OPTION_FLAG, NULL, "", "write a table for spreadsheets instead; it cannot be imported"},
+    {"force", OPTION_FLAG, NULL, "", "replace FILE if it exists"},
+    {"quiet", OPTION_FLAG, NULL, "", "write only problems to standard error"},
+};
+static const struct command_line usage = {
+    .name     = NAME,
+    .operands = "[FILE]",
+    .about = "Writes all messages that the broker has to FILE or standard output: a JSON object\n"
+             "on each line, in the order of its log. 'hearsay import' publishes them again. FILE\n"
+             "appears when it is complete. What is published meanwhile is left out.",
+    .operands_max = 1,
+    .examples     = "  hearsay export messages.ndjson\n"
+                    "  hearsay export --topic 'sensors/#' --csv > sensors.csv\n",
+    CLI_ROWS(rows),
+};
+
+enum { OUT_BYTES = 64 << 10 };
+
+struct sink {
+    const struct new_file *file; /* NULL: standard output */
+    bool                   is_terminal;
+    struct buf             out;
+};
+
+/* False: the reason was said. */
+static bool
+flush(struct sink *s)
+{
+    struct str rest = buf_str(&s->out);
+    while (s->file && rest.n > 0) {
+        ssize_t n = write(s->file->fd, rest.p, rest.n);
+        if (n < 0 && errno != EINTR) {
+            fprintf(stderr, "hearsay " NAME ": cannot write '%s': %s\n", s->file->path,
+                    strerror(errno));
+            return false;
+        }
+        rest = str_cut(rest, n > 0 ? (size_t)n : 0, rest.n);
+    }
+    bool ok = s->file || cli_write(NAME, rest);
+    buf_reset(&s->out);
+    return ok;
+}
+
+static void
+put(struct sink *s, struct str text)
+{
+    CHECK(buf_add(&s->out, text) == ERR_OK);
+}
+
+/* ---- as JSON ---- */
+
+/* The same text; what controls a terminal is written as \u009b. */
+static void
+put_json(struct sink *s, struct str json)
+{
+    size_t done = 0;
+    for (size_t i = 0, n = 1; i < json.n; i += n, n = 1) {
+        uint32_t c = json.p[i];
+        if (c < 0x7f)
+            continue;
+        n = utf8_decode(str_cut(json, i, json.n), &c);
+        n = n > 0 ? n : 1;
+        if (!plain_is_control(c))
+            continue;
+        put(s, str_cut(json, done, i));
+        CHECK(buf_addf(&s->out, "\\u%04x", (unsigned)c) == ERR_OK);
+        done = i + n;
+    }
+    put(s, str_cut(json, done, json.n));
+}
+
+/* ---- as a table ---- */
+
+static const char *const column[] = {"time", "topic", "id", "type", "body", "body_base64"};
+enum { COLUMNS = sizeof column / sizeof *column };
+
+/* "-21.5" */
+static bool
+is_number(struct str text)
+{
+    char number[32], *end;
+    snprintf(number, sizeof number, "%.*s", STR_ARG(text));
+    (void)strtod(number, &end);
+    return strspn(number, "+-.0123456789e") == text.n && end == number + text.n;
+}
+
+/* A spreadsheet would run it.  The last four are for Japanese ones. */
+static bool
+is_formula(struct str cell)
+{
+    static const char *const begins[] = {"=", "+", "-", "@", "|", "%", "＝", "＋", "－", "＠"};
+    cell                              = str_trim(cell);
+    for (size_t i = 0; i < sizeof begins / sizeof *begins; i++)
+        if (str_starts(cell, str_of(begins[i])))
+            return !is_number(cell);
+    return false;
+}
+
+/* Where a comma is part of numbers, spreadsheets take a semicolon for the end of a cell, and quotes
+ * behind the first cell for text: then a line ends at each newline, too. */
+static size_t
+cell_bytes(struct str text)
+{
+    size_t n = 0;
+    while (n < text.n && text.p[n] != ';' && text.p[n] != '\t' && text.p[n] != '\r' &&
+           text.p[n] != '\n')
+        n++;
+    return n;
+}
+
+static void
+put_cell(struct sink *s, struct str cell)
+{
+    put(s, is_formula(cell) ? STR("'") : STR(""));
+    for (size_t end; cell.n > 0; cell = str_cut(cell, end + 1, cell.n)) {
+        end = str_index(cell, '"');
+        put(s, str_cut(cell, 0, end));
+        put(s, end < cell.n ? STR("\"\"") : STR(""));
+    }
+}
+
+static void
+put_field(struct sink *s, const struct json_value *value)
+{
+    struct str text = {0};
+    struct buf plain;
+    uint8_t   *room = value ? mem_new(value->raw.n + 1) : NULL;
+    buf_init(&plain, 0);
+    if (value && json_text(value, room, &text)) {
+        plain_add(&plain, text, PLAIN_TEXT);
+        text = buf_str(&plain);
+        put(s, STR("\""));
+        for (size_t n; text.n > 0; text = str_cut(text, n + 1, text.n)) {
+            n = cell_bytes(text);
+            put_cell(s, str_cut(text, 0, n));
+            put(s, str_cut(text, n, n + 1));
+        }
+        put(s, STR("\""));
+    }
+    buf_fini(&plain);
+    mem_free(room);
+}
+
+static void
+put_row(struct sink *s, const struct view *message)
+{
+    for (size_t i = 0; i < COLUMNS; i++) {
+        put(s, i > 0 ? STR(",") : STR(""));
+        if (message)
+            put_field(s, view_get(message, column[i]));
+        else
+            put(s, str_of(column[i]));
+    }
+    put(s, STR("\r\n"));
+}
+
+/* ---- all of them ---- */
+
+static int
+write_all(struct source *from, struct sink *to, const struct options *o)
+{
+    struct source_message m;
+    struct progress       p;
+    uint64_t              count = 0;
+    int                   code;
+    bool                  ok = true, csv = options_flag(o, "csv");
+    progress_init(&p, !options_flag(o, "quiet") && !to->is_terminal);
+    if (csv)
+        put_row(to, NULL);
+    while (ok && source_next(from, &m, &code)) {
+        if (csv)
+            put_row(to, &m.view);
+        else {
+            put_json(to, m.json);
+            put(to, STR("\n"));
+        }
+        ok = to->out.n < OUT_BYTES || flush(to);
+        progress_share(&p, "exporting", ++count, from->expected);
+    }
+    ok = ok && flush(to);
+    progress_clear(&p);
+    if (!ok)
+        return EXIT_ERROR;
+    if (code == EXIT_OK && !options_flag(o, "quiet"))
+        fprintf(stderr, "%llu message%s exported\n", (unsigned long long)count,
+                count == 1 ? "" : "s");
+    if (code == EXIT_OK && from->missing > 0)
+        fprintf(stderr,
+                "hearsay " NAME ": messages that were removed or lost before they could be read: "
+                "%llu\n",
+                (unsigned long long)from->missing);
+    return code;
+}
+
+int
+cli_export(int argc, char **argv)
+{
+    struct options  o;
+    struct source   from;
+    struct new_file file;
+    struct sink     to   = {0};
+    int             code = options_parse(&o, &usage, argc, argv);
+    if (code >= 0)
+        return code;
+    bool            has_file = o.operand_count > 0 && strcmp(o.operand[0], "-") != 0;
+    struct hearsay *h        = cli_open(&o, NAME);
+    if (!h)
+        return EXIT_USAGE;
+    if (has_file && !new_file_open(&file, NAME, o.operand[0], options_flag(&o, "force"))) {
+        hearsay_close(h);
+        return EXIT_ERROR;
+    }
+    buf_init(&to.out, 0);
+    to.file        = has_file ? &file : NULL;
+    to.is_terminal = !has_file && isatty(STDOUT_FILENO);
+    code           = source_open(&from, NAME, h, options_value(&o, "topic"));
+    if (code == EXIT_OK)
+        code = write_all(&from, &to, &o);
+    if (code == EXIT_OK && has_file && !new_file_finish(&file))
+        code = EXIT_ERROR;
+    if (has_file)
+        new_file_close(&file);
+    source_close(&from);
+    buf_fini(&to.out);
+    hearsay_close(h);
+    return code;
+}

@@ -1,0 +1,331 @@
+/* `hearsay import`: the retained messages of another MQTT broker, such as Mosquitto, are published
+ * here as its clients had published them, with all properties.  What this broker knows of a topic
+ * already is newer, and stays.  A file of messages is import_lines.c's. */
+#include "cli/cli.h"
+#include "cli/data/import_lines.h"
+#include "cli/data/mqtt_link.h"
+
+#include "base/hash.h"
+#include "base/map.h"
+#include "base/mem.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define NAME "import"
+
+static const struct option_row rows[] = {
+    {"from", OPTION_TEXT, NULL, "URL", "the other broker: mqtt://HOST[:PORT], or mqtts:// for TLS"},
+    {"from-credentials", OPTION_TEXT, NULL, "FILE",
+     "log in there with the line of FILE: name:password"},
+    {"from-cafile", OPTION_TEXT, NULL, "FILE",
+     "trust that broker if this certificate signed its own"},
+    {"topic", OPTION_LIST, NULL, "FILTER", "with --from: only topics that match; may be repeated"},
+    {"replace", OPTION_FLAG, NULL, "",
+     "with --from: also replace retained messages that are here already"},
+    {"skip", OPTION_NUMBER, "0", "N", "begin after line N of FILE, to continue an import"},
+    {"quiet", OPTION_FLAG, NULL, "", "write only problems to standard error"},
+    {"timeout", OPTION_TIME, "10s", "TIME", "how long to wait for an answer"},
+    {"host", OPTION_TEXT, "localhost", "NAME", "this broker's host, or URL"},
+    {"port", OPTION_NUMBER, "3000", "N", "this broker's port"},
+    {"cafile", OPTION_TEXT, NULL, "FILE",
+     "use TLS, and trust brokers with a certificate that this one signed"},
+    CREDENTIALS_ROWS,
+};
+static const struct command_line usage = {
+    .name     = NAME,
+    .operands = "[FILE]",
+    .about = "Publishes the messages in FILE or standard input, in their order: one JSON object\n"
+             "on each line, as 'hearsay export' writes them. They get new ids and times. Done\n"
+             "twice, it publishes them twice: 'hearsay copy' does not.\n\n"
+             "With --from, it copies the retained messages of another MQTT broker, such as\n"
+             "Mosquitto. Topics that have one here keep it, so this may be repeated.",
+    .operands_max = 1,
+    .examples     = "  hearsay import messages.ndjson\n"
+                    "  hearsay import --from mqtt://old.lan\n"
+                    "  hearsay import --from mqtt://old.lan -t 'home/#' -t 'garage/#'\n",
+    CLI_ROWS(rows),
+};
+
+enum {
+    PACKETS_BYTES_MAX = 1 << 30, /* of all retained messages of a broker */
+    OUTSTANDING       = 1000,
+    OUT_BYTES         = 1 << 20, /* that wait for the socket, beside one message */
+};
+
+struct copy {
+    struct mqtt_link here;
+    uint64_t         ms;
+    struct map       known; /* topics that have a retained message here */
+    uint64_t         sent, answered, copied, kept, refused;
+    uint16_t         id;
+};
+
+/* ---- packets of retained messages, one behind the other ---- */
+
+/* False: that was the last one, or the broker sent nonsense; then some are left. */
+static bool
+take_packet(struct str *packets, uint8_t version, struct mqtt_packet *p)
+{
+    size_t used;
+    if (packets->n == 0 || mqtt_get(*packets, version, packets->n, p, &used) != ERR_OK ||
+        p->type != MQTT_PUBLISH)
+        return false;
+    *packets = str_cut(*packets, used, packets->n);
+    return true;
+}
+
+static bool
+is_topic(const void *value, const void *key)
+{
+    return str_eq(*(const struct str *)value, *(const struct str *)key);
+}
+
+static bool
+is_known(const struct copy *c, struct str topic)
+{
+    return map_find(&c->known, hash64(topic), is_topic, &topic);
+}
+
+static void
+know(struct copy *c, struct str topic)
+{
+    struct str *s = mem_new(sizeof *s + topic.n);
+    memcpy(s + 1, topic.p, topic.n);
+    *s = (struct str){(const uint8_t *)(s + 1), topic.n};
+    map_add(&c->known, hash64(topic), s);
+}
+
+static void
+forget_known(struct copy *c)
+{
+    size_t at = 0;
+    for (struct str *s; (s = map_next(&c->known, &at));)
+        mem_free(s);
+    map_fini(&c->known);
+}
+
+static bool
+read_retained(struct mqtt_link *l, const struct options *o, uint64_t ms, struct buf *packets)
+{
+    static const char *const   all[]  = {"#"};
+    const struct option_value *topics = options_value(o, "topic");
+    return topics->count > 0 ? mqtt_link_retained(l, topics->text, topics->count, ms, packets)
+                             : mqtt_link_retained(l, all, 1, ms, packets);
+}
+
+/* ---- here ---- */
+
+static int
+fail(const char *broker, const struct mqtt_link *l, const char *login)
+{
+    fprintf(stderr, "hearsay " NAME ": %s: %s%s%s\n", broker, l->text, l->wants_login ? ": " : "",
+            l->wants_login ? login : "");
+    return l->wants_login ? EXIT_REFUSED : l->is_reached ? EXIT_ERROR : EXIT_UNREACHABLE;
+}
+
+static int
+fail_here(const struct copy *c)
+{
+    return fail("this broker", &c->here, "--user NAME, or --credentials FILE");
+}
+
+/* Which topics have a retained message here.  The exit code. */
+static int
+ask_known(struct copy *c, const struct options *o)
+{
+    struct buf         packets;
+    struct mqtt_packet p;
+    buf_init(&packets, PACKETS_BYTES_MAX);
+    bool       ok   = read_retained(&c->here, o, c->ms, &packets);
+    struct str rest = buf_str(&packets);
+    while (ok && take_packet(&rest, c->here.version, &p))
+        if (!is_known(c, p.publish.topic))
+            know(c, p.publish.topic);
+    buf_fini(&packets);
+    return ok ? EXIT_OK : fail_here(c);
+}
+
+/* Until there are at most so many outstanding. */
+static int
+take_answers(struct copy *c, uint64_t most)
+{
+    while (c->sent - c->answered > most) {
+        struct mqtt_answer a;
+        if (mqtt_link_next(&c->here, c->ms, &a) != ERR_OK)
+            return fail_here(c);
+        if (a.first >> 4 != MQTT_PUBACK)
+            continue;
+        uint8_t reason = a.body.n > 2 ? a.body.p[2] : 0;
+        c->answered++;
+        c->copied += reason < 0x80;
+        if (reason >= 0x80 && c->refused++ == 0)
+            fprintf(stderr, "hearsay " NAME ": this broker refuses a message: %s\n",
+                    mqtt_reason_text(reason));
+    }
+    return EXIT_OK;
+}
+
+static void
+put_message(struct copy *c, const struct mqtt_packet *p)
+{
+    c->id                    = c->id == UINT16_MAX ? 1 : c->id + 1;
+    const struct mqtt_sent s = {.qos        = 1,
+                                .retain     = true,
+                                .id         = c->id,
+                                .topic      = p->publish.topic,
+                                .payload    = p->publish.payload,
+                                .properties = p->properties};
+    mqtt_put_publish(&c->here.out, c->here.version, &s);
+    c->sent++;
+}
+
+static int
+copy_all(struct copy *c, struct str packets, uint8_t version, bool replaces)
+{
+    struct mqtt_packet p;
+    int                code = EXIT_OK;
+    while (code == EXIT_OK && take_packet(&packets, version, &p)) {
+        if (!replaces && is_known(c, p.publish.topic)) {
+            c->kept++;
+            continue;
+        }
+        uint64_t left = c->sent - c->answered;
+        code          = take_answers(c, c->here.out.n > OUT_BYTES ? left - 1 : OUTSTANDING - 1);
+        if (code == EXIT_OK)
+            put_message(c, &p);
+    }
+    if (code == EXIT_OK)
+        code = take_answers(c, 0);
+    if (code != EXIT_OK || packets.n == 0)
+        return code;
+    fprintf(stderr, "hearsay " NAME ": the other broker sent something that is no message\n");
+    return EXIT_ERROR;
+}
+
+/* ---- there ---- */
+
+/* The login of the other broker stands in a file: HEARSAY_PASSWORD is for this one. */
+static bool
+read_login(struct credentials *login, const struct options *o)
+{
+    struct options there = *o;
+    const char    *file  = options_text(o, "from-credentials");
+    *login               = (struct credentials){0};
+    if (!file)
+        return true;
+    options_set(&there, "credentials", file);
+    options_set(&there, "user", NULL);
+    return credentials_read(login, &there, NAME);
+}
+
+static int
+read_there(const struct options *o, uint64_t ms, struct buf *packets, uint8_t *version)
+{
+    struct cli_place   place;
+    struct credentials login;
+    struct mqtt_link   there;
+    const char        *from = options_text(o, "from");
+    const char        *why  = place_read(str_of(from), &place);
+    if (why)
+        fprintf(stderr, "hearsay " NAME ": --from '%s': %s\n", from, why);
+    if (why || !read_login(&login, o))
+        return EXIT_USAGE;
+    bool ok = mqtt_link_open(&there, &place, options_text(o, "from-cafile"), &login, ms) &&
+              read_retained(&there, o, ms, packets);
+    int code = ok ? EXIT_OK : fail(from, &there, "--from-credentials FILE");
+    *version = there.version;
+    mqtt_link_close(&there);
+    explicit_bzero(&login, sizeof login);
+    return code;
+}
+
+static void
+say_counts(const struct copy *c)
+{
+    fprintf(stderr, "hearsay " NAME ": %llu retained %s copied", (unsigned long long)c->copied,
+            c->copied == 1 ? "message" : "messages");
+    if (c->refused > 0)
+        fprintf(stderr, ", %llu refused", (unsigned long long)c->refused);
+    if (c->kept > 0)
+        fprintf(stderr, "; %llu left out, since their topics have one here (--replace)",
+                (unsigned long long)c->kept);
+    fprintf(stderr, "\n");
+}
+
+/* The old broker's messages have been read. */
+static int
+copy(struct copy *c, const struct options *o, const struct cli_place *place,
+     const struct credentials *login, struct str packets, uint8_t version)
+{
+    if (!mqtt_link_open(&c->here, place, options_text(o, "cafile"), login, c->ms))
+        return fail_here(c);
+    bool replaces = options_flag(o, "replace");
+    int  code     = replaces ? EXIT_OK : ask_known(c, o);
+    if (code == EXIT_OK) {
+        code = copy_all(c, packets, version, replaces);
+        say_counts(c);
+    }
+    return code == EXIT_OK && c->refused > 0 ? EXIT_REFUSED : code;
+}
+
+static int
+run(const struct options *o, const struct cli_place *place, const struct credentials *login)
+{
+    struct copy c = {.ms = (uint64_t)options_ms(o, "timeout")};
+    struct buf  packets;
+    uint8_t     version;
+    buf_init(&packets, PACKETS_BYTES_MAX);
+    map_init(&c.known);
+    int code = read_there(o, c.ms, &packets, &version);
+    if (code == EXIT_OK) {
+        code = copy(&c, o, place, login, buf_str(&packets), version);
+        mqtt_link_close(&c.here);
+    }
+    forget_known(&c);
+    buf_fini(&packets);
+    return code;
+}
+
+static int
+read_file(const struct options *o, const struct cli_place *place, const struct credentials *login)
+{
+    int             code = EXIT_USAGE;
+    struct hearsay *h    = cli_open_at(o, NAME, place);
+    if (h && login->password && hearsay_set_login(h, login->user, login->password) != HEARSAY_OK)
+        fprintf(stderr, "hearsay " NAME ": %s\n", hearsay_text(h));
+    else if (h)
+        code = import_lines(o, h);
+    hearsay_close(h);
+    return code;
+}
+
+int
+cli_import(int argc, char **argv)
+{
+    struct options     o;
+    struct cli_place   place;
+    struct credentials login;
+    int                code = options_parse(&o, &usage, argc, argv);
+    if (code >= 0)
+        return code;
+    bool is_file = !options_text(&o, "from");
+    if (is_file ? o.operand_count == 0 && isatty(STDIN_FILENO) : o.operand_count > 0) {
+        fprintf(stderr, "hearsay " NAME ": name a file, or another MQTT broker with --from "
+                        "mqtt://HOST\n");
+        return EXIT_USAGE;
+    }
+    if (is_file &&
+        (options_value(&o, "topic")->flags > 0 || options_value(&o, "replace")->flags > 0)) {
+        fprintf(stderr,
+                "hearsay " NAME ": --topic and --replace belong to --from; for some topics of "
+                "a file, use 'hearsay export --topic'\n");
+        return EXIT_USAGE;
+    }
+    if (!cli_place(&o, NAME, &place) || !credentials_read(&login, &o, NAME))
+        return EXIT_USAGE;
+    code = is_file ? read_file(&o, &place, &login) : run(&o, &place, &login);
+    explicit_bzero(&login, sizeof login);
+    return code;
+}

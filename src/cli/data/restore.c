@@ -1,0 +1,171 @@
+/* `hearsay restore`: a backup becomes the log of a broker. */
+#include "cli/cli.h"
+#include "cli/data/data_file.h"
+#include "io/lockdir.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define NAME "restore"
+
+enum { RETENTION_DAYS = 30, DAY_S = 24 * 3600, LOG_MODE = 0640 };
+
+static const struct option_row rows[] = {
+    {"data", OPTION_TEXT, DATA_FOLDER, "DIR", "data folder of the broker, which must be stopped"},
+    {"force", OPTION_FLAG, NULL, "", "replace the log that is there"},
+    {"damaged", OPTION_FLAG, NULL, "", "restore even if the backup is damaged"},
+    {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
+};
+static const struct command_line usage = {
+    .name     = NAME,
+    .operands = "FILE",
+    .about = "Checks a backup, or what standard input brings if FILE is -, and puts it into the\n"
+             "broker's data folder. Then start the broker. It numbers new messages in a stream\n"
+             "of their own, so that they never contradict what other brokers hold, and gets\n"
+             "from these what the backup lacks. Never start one backup as two brokers.",
+    .operands_max = 1,
+    .examples     = "  hearsay restore --data /var/lib/hearsay/data /backup/broker.db\n"
+                    "  ssh host 'cat broker.db' | hearsay restore -\n",
+    CLI_ROWS(rows),
+};
+
+/* Root's own files would keep the broker from starting.  A folder that root has to make belongs to
+ * whom the one around it belongs. */
+static enum err
+take_folder(const char *dir, bool is_new, int *lock, struct buf *problem)
+{
+    struct stat st;
+    char        parent[PATH_MAX];
+    enum err    e = lockdir_take(dir, lock, problem);
+    if (e != ERR_OK || geteuid() != 0)
+        return e;
+    snprintf(parent, sizeof parent, "%s/..", dir);
+    if (stat(is_new ? parent : dir, &st) != 0 || fchown(*lock, st.st_uid, st.st_gid) != 0 ||
+        (is_new && lchown(dir, st.st_uid, st.st_gid) != 0))
+        fprintf(stderr, "hearsay " NAME ": the owner of '%s' stays root: %s\n", dir,
+                strerror(errno));
+    return e;
+}
+
+/* A folder that was made for nothing.  Whoever starts here meanwhile keeps it: it is not empty. */
+static void
+remove_folder(const char *dir)
+{
+    char lock[PATH_MAX];
+    int  n = snprintf(lock, sizeof lock, "%s/lock", dir);
+    if (n < (int)sizeof lock && unlink(lock) == 0)
+        (void)rmdir(dir);
+}
+
+static bool
+give_away(const char *dir, int file)
+{
+    struct stat st;
+    return fchmod(file, LOG_MODE) == 0 &&
+           (geteuid() != 0 || (stat(dir, &st) == 0 && fchown(file, st.st_uid, st.st_gid) == 0));
+}
+
+static bool
+fail(const struct new_file *to, int error)
+{
+    fprintf(stderr, "hearsay " NAME ": cannot write '%s': %s\n", to->path,
+            error == EBUSY ? "another program (a sqlite3 shell?) reads the old one: close that"
+                           : strerror(error));
+    return false;
+}
+
+/* A WAL that is left without its file has messages, too.  False: says why it has to stay. */
+static bool
+may_remove_wal(const char *wal)
+{
+    struct stat st;
+    int         error = stat(wal, &st) == 0 ? 0 : errno;
+    if (error == ENOENT || (error == 0 && st.st_size == 0))
+        return true;
+    if (error == 0)
+        fprintf(stderr, "hearsay " NAME ": '%s' has messages; --force removes it\n", wal);
+    else
+        fprintf(stderr,
+                "hearsay " NAME ": cannot tell whether '%s' has messages: %s; --force removes it\n",
+                wal, strerror(error));
+    return false;
+}
+
+/* The lock is held. */
+static bool
+put(const struct options *o, const char *dir, struct data_file *d)
+{
+    struct data_file from;
+    struct new_file  to;
+    char             path[PATH_MAX], wal[PATH_MAX];
+    struct stat      st;
+    bool             is_input = strcmp(o->operand[0], "-") == 0, force = options_flag(o, "force");
+    snprintf(path, sizeof path, "%s/broker.db", dir); /* the lock beside it has a longer path */
+    snprintf(wal, sizeof wal, "%s/broker.db-wal", dir);
+    if (!force && stat(path, &st) != 0 && !may_remove_wal(wal))
+        return false;
+    if (!is_input && !data_open(&from, NAME, o->operand[0], options_flag(o, "quiet")))
+        return false;
+    bool ok = new_file_open(&to, NAME, path, force);
+    if (ok) {
+        to.is_quiet = options_flag(o, "quiet");
+        ok          = data_take(d, is_input ? NULL : &from, &to, options_flag(o, "damaged")) &&
+             (give_away(dir, to.fd) || fail(&to, errno));
+        int error = ok ? whole_retire(to.path) : 0;
+        ok        = ok && (error == 0 || fail(&to, error)) && new_file_finish(&to);
+        new_file_close(&to);
+    }
+    if (!is_input)
+        data_close(&from);
+    return ok;
+}
+
+static void
+report(const struct data_file *d, const char *dir)
+{
+    char text[200];
+    fprintf(stderr, "restored to %s: %s\n", dir, data_describe(d, text));
+    fprintf(stderr,
+            "Start the broker. It begins a new stream, so no number is used twice, and gets "
+            "later messages from the other brokers, if there are any.\n");
+    if (d->found.messages > 0 && time(NULL) - d->found.first.ms / 1000 > RETENTION_DAYS * DAY_S)
+        fprintf(stderr,
+                "An hour after the start, it removes messages older than --retention (%d days by "
+                "default): set a longer one to keep them.\n",
+                RETENTION_DAYS);
+}
+
+int
+cli_restore(int argc, char **argv)
+{
+    struct options   o;
+    struct data_file d;
+    struct buf       problem;
+    int              lock, code = options_parse(&o, &usage, argc, argv);
+    if (code >= 0)
+        return code;
+    if (o.operand_count == 0) {
+        fprintf(stderr, "hearsay " NAME ": name the backup (hearsay " NAME " --help)\n");
+        return EXIT_USAGE;
+    }
+    const char *dir    = options_text(&o, "data");
+    bool        is_new = access(dir, F_OK) != 0 && errno == ENOENT;
+    buf_init(&problem, 0);
+    if (take_folder(dir, is_new, &lock, &problem) != ERR_OK) {
+        fprintf(stderr, "hearsay " NAME ": %.*s\n", STR_ARG(buf_str(&problem)));
+        buf_fini(&problem);
+        return EXIT_ERROR;
+    }
+    buf_fini(&problem);
+    bool ok = put(&o, dir, &d);
+    if (!ok && is_new)
+        remove_folder(dir);
+    lockdir_release(lock);
+    if (ok && !options_flag(&o, "quiet"))
+        report(&d, dir);
+    return ok ? EXIT_OK : EXIT_ERROR;
+}

@@ -1,0 +1,139 @@
+#include "cli/data/target.h"
+
+#include "base/check.h"
+#include "cli/cli.h"
+#include "cli/print/view.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { LINES_MAX = 1000, BYTES_MAX = 1 << 20 };
+
+void
+target_init(struct target *t, const char *command, struct hearsay *h, const char *what)
+{
+    *t = (struct target){.command = command, .h = h, .what = what};
+    buf_init(&t->lines, 0);
+}
+
+void
+target_fini(struct target *t)
+{
+    buf_fini(&t->lines);
+}
+
+/* ---- answers ---- */
+
+/* A disk that is full, or a broker that stops: what follows would fail, too. */
+static bool
+is_passing(uint64_t status)
+{
+    return status == 503 || status == 507;
+}
+
+/* A copy by the id that its message has where it is from, others by their number. */
+static void
+say_refused(struct target *t, uint64_t number, struct str sent, const struct view *answer)
+{
+    struct view message, meta;
+    struct buf  text;
+    buf_init(&text, 0);
+    if (view_open(&message, sent) && view_get(&message, "meta") &&
+        view_open(&meta, view_get(&message, "meta")->raw) && view_get(&meta, TARGET_COPY_OF))
+        view_show(view_get(&meta, TARGET_COPY_OF), &text);
+    else
+        buf_sayf(&text, "%llu", (unsigned long long)number);
+    buf_sayf(&text, " was not stored: ");
+    view_show(view_get(answer, "detail"), &text);
+    fprintf(stderr, "hearsay %s: %s %.*s\n", t->command, t->what, STR_ARG(buf_str(&text)));
+    buf_fini(&text);
+}
+
+static struct str
+next_line(struct str *rest)
+{
+    size_t     end  = str_index(*rest, '\n');
+    struct str line = str_cut(*rest, 0, end);
+    *rest           = str_cut(*rest, end + 1, rest->n);
+    return line;
+}
+
+/* One line for each message, in their order.  t->first moves behind those that need not be sent
+ * again. */
+static int
+take_answers(struct target *t, struct str body)
+{
+    struct view answer;
+    uint64_t    status, seen = 0, done = 0;
+    int         code = EXIT_OK;
+    struct str  sent = buf_str(&t->lines), line, one;
+    for (; body.n > 0 && seen < t->count; seen++) {
+        line   = next_line(&body);
+        one    = next_line(&sent);
+        status = 0;
+        if (!view_open(&answer, line))
+            break;
+        if (view_get(&answer, "status") && json_u64(view_get(&answer, "status"), &status) &&
+            status >= 300) {
+            if (code == EXIT_OK) /* behind a full disk, all are refused for the same reason */
+                say_refused(t, t->first + seen, one, &answer);
+            t->failed++;
+            code = is_passing(status) ? EXIT_REFUSED : code;
+        } else
+            t->published++;
+        if (status == 202) /* the line had "acks" */
+            fprintf(stderr,
+                    "hearsay %s: %s %" PRIu64
+                    " is stored, but with fewer copies than its \"acks\" asks for\n",
+                    t->command, t->what, t->first + seen);
+        done += code == EXIT_OK;
+    }
+    if (seen < t->count) {
+        fprintf(stderr, "hearsay %s: the broker did not answer for %s %" PRIu64 "\n", t->command,
+                t->what, t->first + seen);
+        code = EXIT_ERROR;
+    }
+    t->first += done;
+    return code;
+}
+
+/* ---- requests ---- */
+
+int
+target_flush(struct target *t)
+{
+    const struct hearsay_request r = {.method     = "POST",
+                                      .path       = "/topics",
+                                      .type       = "application/x-ndjson",
+                                      .body       = buf_str(&t->lines).p,
+                                      .body_bytes = t->lines.n};
+    const char                  *body;
+    size_t                       n;
+    if (t->count == 0)
+        return EXIT_OK;
+    enum hearsay_status status = hearsay_send(t->h, &r, &body, &n);
+    int code = status == HEARSAY_OK ? take_answers(t, (struct str){(const uint8_t *)body, n})
+                                    : cli_fail(t->command, t->h, status);
+    if (status == HEARSAY_UNCERTAIN)
+        fprintf(stderr, "hearsay %s: some of %s %llu to %llu may be stored\n", t->command, t->what,
+                (unsigned long long)t->first, (unsigned long long)(t->first + t->count - 1));
+    t->count = 0;
+    buf_reset(&t->lines);
+    return code;
+}
+
+int
+target_put(struct target *t, uint64_t number, struct str object)
+{
+    int code = EXIT_OK;
+    if (t->count > 0 && (t->count == LINES_MAX || t->lines.n + object.n > BYTES_MAX ||
+                         number != t->first + t->count))
+        code = target_flush(t);
+    if (code != EXIT_OK)
+        return code;
+    if (t->count == 0)
+        t->first = number;
+    t->count++;
+    CHECK(buf_add(&t->lines, object) == ERR_OK && buf_add(&t->lines, STR("\n")) == ERR_OK);
+    return EXIT_OK;
+}

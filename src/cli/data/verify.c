@@ -1,0 +1,61 @@
+/* `hearsay verify`: is a broker.db as it was written? */
+#include "cli/cli.h"
+#include "cli/data/data_file.h"
+
+#include <stdio.h>
+
+#define NAME "verify"
+
+static const struct option_row rows[] = {
+    {"data", OPTION_TEXT, DATA_FOLDER, "DIR", "data folder of the broker, where no FILE is given"},
+    {"quiet", OPTION_FLAG, NULL, "", "write only problems"},
+};
+static const struct command_line usage = {
+    .name     = NAME,
+    .operands = "[FILE]",
+    .about    = "Checks a broker.db or a backup: the file's structure, every message against its\n"
+                "digest, and the order, the numbers and the chains of the log. Each fault is\n"
+                "reported with its place, and the exit code is 1. The broker may be running.\n\n"
+                "In the file of an older broker, for which Hearsay-Meta-Message-Expiry was plain\n"
+                "meta, it also counts the messages that this version would hide as expired.",
+    .operands_max = 1,
+    .examples     = "  hearsay verify --data /var/lib/hearsay/data\n"
+                    "  hearsay verify backup.db\n",
+    CLI_ROWS(rows),
+};
+
+int
+cli_verify(int argc, char **argv)
+{
+    struct options   o;
+    struct data_file d;
+    char             text[200];
+    int              code = options_parse(&o, &usage, argc, argv);
+    if (code >= 0)
+        return code;
+    bool quiet = options_flag(&o, "quiet");
+    bool is_read =
+        data_open(&d, NAME, o.operand_count > 0 ? o.operand[0] : options_text(&o, "data"), quiet) &&
+        data_check(&d);
+    data_close(&d);
+    if (!is_read)
+        return EXIT_ERROR;
+    if (d.found.expiring > 0)
+        fprintf(stderr,
+                "hearsay " NAME ": warning: this version would hide %llu message%s as expired now, "
+                "and %llu more later: the older broker that wrote this file took "
+                "Hearsay-Meta-Message-Expiry for plain meta, but it is a lifetime in seconds. If "
+                "you need them, publish them again without that header before you upgrade\n",
+                (unsigned long long)d.found.expired, d.found.expired == 1 ? "" : "s",
+                (unsigned long long)(d.found.expiring - d.found.expired));
+    if (d.found.faults > 0) {
+        fprintf(stderr,
+                "hearsay " NAME ": %s: faults found: %llu. A broker repairs what other brokers "
+                "still have; one that is alone needs a backup (hearsay restore)\n",
+                d.path, (unsigned long long)d.found.faults);
+        return EXIT_ERROR;
+    }
+    if (!quiet)
+        printf("%s: %s; no damage\n", d.path, data_describe(&d, text));
+    return cli_finish(NAME);
+}

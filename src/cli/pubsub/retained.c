@@ -1,0 +1,81 @@
+#include "cli/pubsub/retained.h"
+
+#include "base/check.h"
+#include "cli/print/view.h"
+#include "client/page.h"
+
+#include <stdio.h>
+
+enum { PATH_BYTES = TOPIC_BYTES_MAX + 20, NOT_FOUND = 404 };
+
+static void
+keep(struct buf *to, const char *text)
+{
+    buf_reset(to);
+    CHECK(buf_addf(to, "%s%c", text, '\0') == ERR_OK);
+}
+
+/* Where the following page begins, zero-terminated; empty: there is none. */
+static void
+read_next(struct str answer, struct buf *next)
+{
+    struct view all;
+    struct str  text;
+    uint8_t    *room;
+    buf_reset(next);
+    const struct json_value *value = view_open(&all, answer) ? view_get(&all, "next") : NULL;
+    if (!value)
+        return;
+    CHECK(buf_room(next, value->raw.n + 1, &room) == ERR_OK);
+    if (!json_text(value, room, &text))
+        return;
+    memmove(room, text.p, text.n);
+    room[text.n] = '\0';
+    buf_grew(next, text.n + 1);
+}
+
+/* Of one answer.  False: it is none, or no more are wanted. */
+static bool
+take_page(struct page *p, struct str answer, retained_take *take, void *data)
+{
+    struct hearsay_message m;
+    const char            *why;
+    if (page_start(p, answer, &why) != ERR_OK)
+        return false;
+    while (page_message(p, &m, &why) == ERR_OK)
+        if (!take(data, &m))
+            return false;
+    return true;
+}
+
+enum hearsay_status
+retained_read(struct hearsay *h, const char *filter, retained_take *take, void *data,
+              struct buf *cursor)
+{
+    char                path[PATH_BYTES];
+    struct page         page;
+    struct buf          next;
+    const char         *body;
+    size_t              n;
+    enum hearsay_status status;
+    bool                more = true;
+    if ((size_t)snprintf(path, sizeof path, "/retained/%s", filter) >= sizeof path)
+        return HEARSAY_INVALID;
+    page_init(&page);
+    buf_init(&next, 0);
+    keep(cursor, "");
+    do {
+        struct hearsay_pair from = {"from", (const char *)buf_str(&next).p};
+        status                   = hearsay_get(h, path, &from, next.n > 0, &body, &n);
+        if (status != HEARSAY_OK)
+            break;
+        struct str answer = {(const uint8_t *)body, n};
+        more              = take_page(&page, answer, take, data);
+        read_next(answer, &next);
+        if (cursor->n <= 1) /* of the first page: what changes meanwhile comes again */
+            keep(cursor, (const char *)buf_str(&page.cursor).p);
+    } while (more && next.n > 0);
+    buf_fini(&next);
+    page_fini(&page);
+    return status == HEARSAY_REFUSED && hearsay_http_status(h) == NOT_FOUND ? HEARSAY_OK : status;
+}

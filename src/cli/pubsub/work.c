@@ -1,0 +1,405 @@
+/* `hearsay work`: a command for each message that a work group gives to this worker (docs/WORK.md).
+ *
+ * A signal that ends the program waits while a command runs.  Its message is kept by asking for
+ * more time, over the same connection; when that ends, others get the message. */
+#include "base/check.h"
+#include "base/hash.h"
+#include "base/limits.h"
+#include "cli/cli.h"
+#include "cli/pubsub/execute.h"
+#include "cli/print/plain.h"
+#include "cli/print/view.h"
+#include "client/page.h"
+
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#define NAME "work"
+
+enum {
+    JOBS_MAX     = 64,
+    EXTEND_MS    = 5000,  /* how often more time is asked for, unless leases are short */
+    FIRST_MS     = 30,    /* a command that ends by then needs no more time */
+    ANSWER_MS    = 45000, /* a worker waits for 30 s */
+    RETRY_S      = 1,
+    FORM_BYTES   = 4096,
+    GROUP_BYTES  = 128,
+    GROUP_LONG   = 59, /* a longer name has no room for ".dead" */
+    META_MAX     = 64,
+    SAY_BYTES    = 512, /* beside a topic */
+    EX_TEMP_FAIL = 75,  /* as sysexits.h has it */
+};
+
+static const struct option_row rows[] = {
+    CLI_BROKER_ROWS,
+    {"group", OPTION_TEXT, NULL, "NAME", "the work group"},
+    {"topic", OPTION_TEXT, NULL, "FILTER",
+     "make the group if it is new: it gets what is published there from now on"},
+    {"ordered-by", OPTION_NUMBER, NULL, "N",
+     "with --topic: do messages in order if their topics share the first N levels"},
+    {"jobs", OPTION_NUMBER, "1", "N", "run up to N commands at a time"},
+    {"retry-dead", OPTION_FLAG, NULL, "",
+     "send messages that had no attempts left back to the group, and end"},
+    {"quiet", OPTION_FLAG, NULL, "", "do not say which commands have failed"},
+};
+static const struct command_line usage = {
+    .name     = NAME,
+    .operands = "-- COMMAND [ARGUMENT...]",
+    .about = "Shares the messages of a work group with other workers, and runs COMMAND for each.\n"
+             "The message is its standard input; MESSAGE_TOPIC, MESSAGE_ID, MESSAGE_TYPE and\n"
+             "MESSAGE_ATTEMPT are in its environment. If it exits with 0, the message is done;\n"
+             "with 75, it comes again later; else it has failed, and comes again until it has\n"
+             "no attempts left. SIGTERM lets running commands finish.",
+    .operands_max = OPERANDS_MAX - 1,
+    .examples     = "  hearsay work --group resize --topic 'images/#' -- ./resize.sh\n"
+                    "  hearsay work --group resize --retry-dead\n",
+    CLI_ROWS(rows),
+};
+
+struct worker {
+    const struct options *options;
+    struct hearsay       *h;
+    char                  group[GROUP_BYTES];
+    char                 *words[OPERANDS_MAX];
+};
+
+/* A line.  Names and topics in it are from outside: a terminal would obey what controls it. */
+static void __attribute__((format(printf, 1, 2))) say_line(const char *format, ...)
+{
+    char       text[TOPIC_BYTES_MAX + SAY_BYTES];
+    struct buf plain;
+    va_list    ap;
+    va_start(ap, format);
+    vsnprintf(text, sizeof text, format, ap);
+    va_end(ap);
+    buf_init(&plain, 0);
+    plain_add(&plain, str_of(text), PLAIN_LINE);
+    fprintf(stderr, "hearsay " NAME ": %.*s\n", STR_ARG(buf_str(&plain)));
+    buf_fini(&plain);
+}
+
+/* ---- requests ---- */
+
+/* `verb`: "" or "/take"...; `form` as the body of a form. */
+static enum hearsay_status
+call(const struct worker *w, const char *verb, const char *form, struct str *answer)
+{
+    char        path[GROUP_BYTES + 20];
+    const char *body = "";
+    size_t      n    = 0;
+    snprintf(path, sizeof path, "/groups/%s%s", w->group, verb);
+    const struct hearsay_request r = {.method     = "POST",
+                                      .path       = path,
+                                      .type       = "application/x-www-form-urlencoded",
+                                      .body       = form,
+                                      .body_bytes = strlen(form)};
+    enum hearsay_status          s = hearsay_send(w->h, &r, &body, &n);
+    *answer                        = (struct str){(const uint8_t *)body, n};
+    return s;
+}
+
+/* "topic=" and the filter, percent-encoded. */
+static bool
+make_group(const struct worker *w, const char *topic, const char *start)
+{
+    char       form[FORM_BYTES];
+    size_t     n = (size_t)snprintf(form, sizeof form, "start=%s&topic=", start);
+    struct str answer;
+    for (; *topic != '\0' && n < sizeof form - 4; topic++)
+        n += (size_t)snprintf(form + n, sizeof form - n, "%%%02X", (unsigned char)*topic);
+    enum hearsay_status s = call(w, "", form, &answer);
+    if (s != HEARSAY_OK)
+        cli_fail(NAME, w->h, s);
+    return s == HEARSAY_OK;
+}
+
+/* ---- a message ---- */
+
+/* Three times in each lease, as the group has it now. */
+static long
+extend_every_ms(const struct worker *w)
+{
+    char        path[GROUP_BYTES + 20];
+    const char *body = "";
+    size_t      n    = 0;
+    struct view all;
+    uint64_t    ms = 0;
+    snprintf(path, sizeof path, "/groups/%s", w->group);
+    const struct hearsay_request r = {.method = "GET", .path = path};
+    if (hearsay_send(w->h, &r, &body, &n) == HEARSAY_OK &&
+        view_open(&all, (struct str){(const uint8_t *)body, n}) && view_get(&all, "lease_ms") &&
+        str_to_u64(view_get(&all, "lease_ms")->raw, &ms) && ms / 3 < EXTEND_MS)
+        return (long)(ms / 3);
+    return EXTEND_MS;
+}
+
+static void
+wait_for(const struct worker *w, pid_t pid, const char *form, int *status)
+{
+    struct str answer;
+    sigset_t   child;
+    long       every = 0;
+    sigemptyset(&child);
+    sigaddset(&child, SIGCHLD);
+    while (waitpid(pid, status, WNOHANG) == 0) {
+        long                  ms   = every > 0 ? every : FIRST_MS;
+        const struct timespec next = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000};
+        if (sigtimedwait(&child, NULL, &next) >= 0)
+            continue;
+        (void)call(w, "/extend", form, &answer); /* the end tells whether it was in vain */
+        if (every == 0)
+            every = extend_every_ms(w);
+    }
+}
+
+/* After a lost connection, another worker may have the message: only "done" concerns it then. */
+static void
+work_on(const struct worker *w, const struct hearsay_message *m, const char *attempt)
+{
+    char       why[EXECUTE_WHY_BYTES], form[80], done[48], id[40];
+    struct str answer;
+    int        status = -1;
+    snprintf(id, sizeof id, "%s", m->id);
+    snprintf(done, sizeof done, "id=%s", id);
+    snprintf(form, sizeof form, "%s&attempt=%s", done, attempt);
+    setenv("MESSAGE_ATTEMPT", attempt, 1);
+    pid_t pid = execute_start(w->words, m, why);
+    if (pid == 0) { /* a misspelt command is no fault of the messages: they keep their attempts */
+        (void)call(w, "/later", form, &answer);
+        say_line("%s: %s", w->words[0], why);
+        _exit(EXIT_ERROR);
+    }
+    wait_for(w, pid, form, &status);
+    execute_ended(status, why);
+    bool        is_late = WIFEXITED(status) && WEXITSTATUS(status) == EX_TEMP_FAIL;
+    const char *verb    = status == 0 ? "/done" : is_late ? "/later" : "/fail";
+    if (status != 0 && !is_late && !options_flag(w->options, "quiet"))
+        say_line("%s has failed (attempt %s): %s", id, attempt, why);
+    if (call(w, verb, status == 0 ? done : form, &answer) != HEARSAY_OK)
+        say_line("%s comes again: %s", id, hearsay_text(w->h));
+}
+
+/* What it was given up for is not said once more. */
+static bool
+send_back(const struct worker *w, const struct hearsay_message *m)
+{
+    const char         *group = options_text(w->options, "group"), *was = "";
+    char                topic[TOPIC_BYTES_MAX + GROUP_BYTES], form[64];
+    struct hearsay_pair meta[META_MAX];
+    size_t              count = 0;
+    struct str          answer;
+    for (size_t i = 0; i < m->meta_count && count < META_MAX; i++) {
+        if (strcmp(m->meta[i].name, "dead-topic") == 0)
+            was = m->meta[i].value;
+        if (strncmp(m->meta[i].name, "dead-", 5) != 0)
+            meta[count++] = m->meta[i];
+    }
+    snprintf(topic, sizeof topic, "$again/%s/%s", group, was);
+    snprintf(form, sizeof form, "id=%s", m->id);
+    const struct hearsay_publish p = {.topic      = topic,
+                                      .body       = m->body,
+                                      .body_bytes = m->body_bytes,
+                                      .type       = m->type,
+                                      .meta       = meta,
+                                      .meta_count = count};
+    struct hearsay_receipt       r;
+    enum hearsay_status          s = hearsay_publish(w->h, &p, &r);
+    if (s == HEARSAY_OK) {
+        say_line("%s is sent back", was);
+        s = call(w, "/done", form, &answer);
+    }
+    if (s != HEARSAY_OK)
+        cli_fail(NAME, w->h, s);
+    return s == HEARSAY_OK;
+}
+
+/* False: the answer is none, or the reason was said. */
+static bool
+take_answer(const struct worker *w, struct str answer)
+{
+    struct page            page;
+    struct buf             text;
+    struct hearsay_message m;
+    struct view            all, one;
+    struct json_value      item;
+    const char            *why;
+    char                   attempt[24] = "1";
+    page_init(&page);
+    buf_init(&text, 0);
+    /* A page has a cursor: there is none here. */
+    CHECK(buf_addf(&text, "%.*s,\"cursor\":\"\"}", (int)answer.n - 2, (const char *)answer.p) ==
+          ERR_OK);
+    bool ok = page_start(&page, buf_str(&text), &why) == ERR_OK && view_open(&all, buf_str(&text));
+    struct str items = ok ? view_items(view_get(&all, "messages")) : STR("");
+    if (ok && view_next(&items, &item) && view_open(&one, item.raw) && view_get(&one, "attempt"))
+        snprintf(attempt, sizeof attempt, "%.*s", STR_ARG(view_get(&one, "attempt")->raw));
+    ok = ok && page_message(&page, &m, &why) == ERR_OK;
+    if (ok && options_flag(w->options, "retry-dead"))
+        ok = send_back(w, &m);
+    else if (ok)
+        work_on(w, &m, attempt);
+    buf_fini(&text);
+    page_fini(&page);
+    return ok;
+}
+
+/* Signals that end the program wait, or come now. */
+static void
+hold_signals(bool hold)
+{
+    sigset_t ends;
+    sigemptyset(&ends);
+    sigaddset(&ends, SIGTERM);
+    sigaddset(&ends, SIGINT);
+    sigaddset(&ends, SIGHUP);
+    sigprocmask(hold ? SIG_BLOCK : SIG_UNBLOCK, &ends, NULL);
+}
+
+/* Until a signal comes, or the broker refuses. */
+static int
+work(struct worker *w)
+{
+    struct str answer;
+    for (;;) {
+        enum hearsay_status s = call(w, "/take", "hold=1", &answer);
+        hold_signals(true);
+        if (s == HEARSAY_OK && answer.n > 2 && !take_answer(w, answer)) {
+            fprintf(stderr, "hearsay " NAME ": the broker's answer makes no sense\n");
+            return EXIT_ERROR;
+        }
+        hold_signals(false);
+        int status = hearsay_http_status(w->h);
+        if (s == HEARSAY_REFUSED && status != 503)
+            return cli_fail(NAME, w->h, s);
+        if (s != HEARSAY_OK)
+            sleep(RETRY_S);
+    }
+}
+
+/* The dead letters have a group of their own, so that each is sent back once. */
+static int
+retry_dead(struct worker *w)
+{
+    char                topic[GROUP_BYTES + 10];
+    struct str          answer;
+    enum hearsay_status s;
+    snprintf(topic, sizeof topic, "$dead/%s/#", w->group);
+    const char *name = options_text(w->options, "group");
+    if (strlen(name) <= GROUP_LONG)
+        snprintf(w->group, sizeof w->group, "%s.dead", name);
+    else
+        snprintf(w->group, sizeof w->group, "%.42s.%016llx.dead", name,
+                 (unsigned long long)hash64(str_of(name)));
+    if (!make_group(w, topic, "earliest"))
+        return EXIT_REFUSED;
+    while ((s = call(w, "/take", "wait=2", &answer)) == HEARSAY_OK && answer.n > 2)
+        if (!take_answer(w, answer))
+            return EXIT_ERROR;
+    return s == HEARSAY_OK ? EXIT_OK : cli_fail(NAME, w->h, s);
+}
+
+/* ---- several ---- */
+
+static int
+run_worker(const struct options *o)
+{
+    struct worker w = {.options = o, .h = cli_open(o, NAME)};
+    if (!w.h)
+        return EXIT_USAGE;
+    for (unsigned i = 0; i < o->operand_count; i++)
+        w.words[i] = (char *)(uintptr_t)o->operand[i];
+    hearsay_set_timeouts(w.h, ANSWER_MS, ANSWER_MS);
+    snprintf(w.group, sizeof w.group, "%s", options_text(o, "group"));
+    const char *topic = options_text(o, "topic"), *order = options_text(o, "ordered-by");
+    char        start[40];
+    int         code = EXIT_REFUSED;
+    snprintf(start, sizeof start, order ? "latest&ordered_by=%s" : "latest", order);
+    if (options_flag(o, "retry-dead"))
+        code = retry_dead(&w);
+    else if (!topic || make_group(&w, topic, start))
+        code = work(&w);
+    hearsay_close(w.h);
+    return code;
+}
+
+/* Each worker is a process; this one passes on what ends them.  The first that gives up ends all,
+ * since the others would, too. */
+static int
+run_workers(const struct options *o, long jobs)
+{
+    pid_t    pid[JOBS_MAX];
+    sigset_t all, before;
+    int      code = EXIT_OK, signal = SIGCHLD, status;
+    sigemptyset(&all);
+    sigaddset(&all, SIGTERM);
+    sigaddset(&all, SIGINT);
+    sigaddset(&all, SIGHUP);
+    sigaddset(&all, SIGCHLD);
+    sigprocmask(SIG_BLOCK, &all, &before);
+    for (long i = 0; i < jobs; i++) {
+        pid[i] = fork();
+        if (pid[i] != 0)
+            continue;
+        prctl(PR_SET_PDEATHSIG, SIGTERM);
+        sigdelset(&before, SIGTERM);
+        sigaddset(&before, SIGCHLD);
+        sigprocmask(SIG_SETMASK, &before, NULL);
+        _exit(run_worker(o));
+    }
+    sigwait(&all, &signal);
+    for (long i = 0; i < jobs; i++)
+        if (pid[i] > 0)
+            kill(pid[i], SIGTERM);
+    for (long i = 0; i < jobs; i++) {
+        if (pid[i] <= 0 || waitpid(pid[i], &status, 0) != pid[i])
+            continue;
+        if (WIFEXITED(status) && WEXITSTATUS(status) != 0)
+            code = WEXITSTATUS(status);
+        if (WIFSIGNALED(status) && !sigismember(&all, WTERMSIG(status))) {
+            fprintf(stderr, "hearsay " NAME ": a worker was ended by signal %d (%s)\n",
+                    WTERMSIG(status), strsignal(WTERMSIG(status)));
+            code = EXIT_ERROR;
+        }
+    }
+    return code;
+}
+
+int
+cli_work(int argc, char **argv)
+{
+    struct options o;
+    int            code = options_parse(&o, &usage, argc, argv);
+    if (code >= 0)
+        return code;
+    long        jobs  = options_number(&o, "jobs");
+    const char *group = options_text(&o, "group");
+    if (group && strpbrk(group, "/?%# ")) { /* it becomes part of a path */
+        fprintf(stderr,
+                "hearsay " NAME ": the name of a group has 1 to 64 letters, digits, '-', "
+                "'_' and '.', which '%s' has not\n",
+                group);
+        return EXIT_USAGE;
+    }
+    if (options_text(&o, "ordered-by") && !options_text(&o, "topic")) {
+        fprintf(stderr,
+                "hearsay " NAME ": --ordered-by needs --topic, since it is for a new group\n");
+        return EXIT_USAGE;
+    }
+    if (options_flag(&o, "retry-dead") && group && o.operand_count == 0)
+        return run_worker(&o);
+    if (!group || o.operand_count == 0 || jobs < 1 || jobs > JOBS_MAX) {
+        fprintf(stderr, "hearsay " NAME ": %s\n",
+                !group                 ? "name the work group: --group NAME"
+                : o.operand_count == 0 ? "write the command behind the options: -- COMMAND"
+                                       : "--jobs must be 1 to 64");
+        return EXIT_USAGE;
+    }
+    return run_workers(&o, jobs);
+}

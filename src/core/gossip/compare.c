@@ -1,0 +1,254 @@
+#include "core/gossip/compare.h"
+
+#include "base/blob.h"
+#include "base/check.h"
+
+#include <string.h>
+
+void
+compare_init(struct compare *c)
+{
+    *c = (struct compare){.until = MONO_NEVER};
+    for (uint32_t i = 0; i < LINKS_MAX; i++)
+        c->at[i].due = MONO_NEVER;
+}
+
+void
+compare_fini(struct compare *c)
+{
+    blob_drop(c->first);
+    c->first = NULL;
+}
+
+static void
+rest(struct compare *c)
+{
+    compare_fini(c);
+    c->state = COMPARE_RESTS;
+    c->until = MONO_NEVER;
+}
+
+void
+compare_link_up(struct compare *c, uint32_t link, bool takes_flags)
+{
+    c->at[link] = (struct compare_link){
+        .is_up = true, .due = MONO_NEVER, .wait_ms = COMPARE_AGAIN_MS, .takes_flags = takes_flags};
+}
+
+void
+compare_introduced(struct compare *c, uint32_t link, struct mono now)
+{
+    struct compare_link *l = &c->at[link];
+    if (!l->is_up || l->listens)
+        return;
+    l->listens = true;
+    l->due     = now;
+}
+
+/* What is being stored is answered, whoever it came from. */
+void
+compare_link_down(struct compare *c, uint32_t link)
+{
+    c->at[link] = (struct compare_link){.due = MONO_NEVER};
+    if (c->link == link)
+        c->is_on_same_link = false;
+    if (c->link == link && c->state == COMPARE_ASKED)
+        rest(c);
+}
+
+static void
+ask_all_by(struct compare *c, struct mono at)
+{
+    for (uint32_t i = 0; i < LINKS_MAX; i++)
+        if (c->at[i].listens)
+            c->at[i].due = mono_min(c->at[i].due, at);
+}
+
+void
+compare_stir(struct compare *c, struct mono now)
+{
+    ask_all_by(c, mono_after(now, COMPARE_SOON_MS));
+}
+
+void
+compare_repeat(struct compare *c, struct mono at)
+{
+    if (c->state == COMPARE_RESTS && !mono_reached(at, compare_deadline(c)))
+        ask_all_by(c, at);
+}
+
+struct mono
+compare_deadline(const struct compare *c)
+{
+    struct mono at = c->until;
+    for (uint32_t i = 0; i < LINKS_MAX && c->state == COMPARE_RESTS; i++)
+        at = mono_min(at, c->at[i].due);
+    return at;
+}
+
+/* ---- asking ---- */
+
+static uint64_t
+read_records(struct compare *c, struct out *out, enum read_start start,
+             const struct record_set *about)
+{
+    struct effect      e    = {.kind = EFFECT_READ};
+    struct record_set *blob = record_set_copy(about);
+    e.read.reader           = COMPARE_READER | ++c->readers;
+    e.read.read             = (struct read){.start = start, .want_ctx = blob};
+    out_add(out, &e);
+    out_drop(out, blob);
+    c->reads++;
+    return e.read.reader;
+}
+
+static void
+read_sums(struct compare *c, const struct intake *in)
+{
+    struct record_set from = {.after = {c->after, c->after_bytes}};
+    c->state               = COMPARE_READS;
+    c->reader              = read_records(c, in->out, READ_SUMS, &from);
+}
+
+/* It is asked again later, or not: there was no difference. */
+static void
+end(struct compare *c, struct mono now, bool again)
+{
+    struct compare_link *l = &c->at[c->link];
+    if (l->is_up && again) {
+        l->due     = mono_min(l->due, mono_after(now, l->wait_ms));
+        l->wait_ms = l->wait_ms < COMPARE_MAX_MS / 2 ? 2 * l->wait_ms : COMPARE_MAX_MS;
+    } else if (l->is_up) {
+        l->wait_ms = COMPARE_AGAIN_MS;
+    }
+    rest(c);
+}
+
+void
+compare_turn(struct compare *c, const struct intake *in)
+{
+    if (c->state == COMPARE_ASKED && mono_reached(in->now, c->until))
+        end(c, in->now, true);
+    for (uint32_t i = 0; i < LINKS_MAX && c->state == COMPARE_RESTS; i++) {
+        struct compare_link *l = &c->at[i];
+        if (!mono_reached(in->now, l->due))
+            continue;
+        l->due             = MONO_NEVER;
+        c->link            = i;
+        c->after_bytes     = 0;
+        c->differs         = false;
+        c->is_on_same_link = true;
+        read_sums(c, in);
+    }
+}
+
+static void
+ask(struct compare *c, const struct intake *in, const struct page *page)
+{
+    if (!page || !c->at[c->link].is_up) {
+        end(c, in->now, true);
+        return;
+    }
+    c->state = COMPARE_ASKED;
+    c->until = mono_after(in->now, COMPARE_ANSWER_MS);
+    out_send(in->out, c->link, &(struct frame){.kind = FRAME_SUMS, .records = *page->records});
+}
+
+static void
+store(struct compare *c, const struct intake *in, struct record_set *set)
+{
+    c->state = COMPARE_STORES;
+    c->until = MONO_NEVER;
+    commits_add(in->c, in->out,
+                &(struct pending){.commit = {.kind = COMMIT_RECORDS, .records = set}});
+}
+
+void
+compare_on_records(struct compare *c, const struct intake *in, uint32_t link,
+                   const struct record_set *answer)
+{
+    struct str after = {c->after, c->after_bytes};
+    if (c->state != COMPARE_ASKED || c->link != link || !str_eq(answer->after, after))
+        return;
+    if (!in->g->disk_works) {
+        end(c, in->now, true);
+        return;
+    }
+    if (!c->first) {
+        c->first =
+            record_set_copy(&(struct record_set){.seen = answer->seen, .seens = answer->seens});
+        c->first_flags = answer->flags;
+    }
+    c->differs |= answer->spans > 0;
+    c->after_bytes = (uint32_t)answer->upto.n;
+    if (answer->upto.n > 0)
+        memcpy(c->after, answer->upto.p, answer->upto.n);
+    store(c, in, record_set_copy(answer));
+}
+
+void
+compare_persisted(struct compare *c, const struct intake *in, enum err err)
+{
+    CHECK(c->state == COMPARE_STORES);
+    if (err != ERR_OK) {
+        end(c, in->now, true);
+    } else if (c->after_bytes > 0) {
+        read_sums(c, in);
+    } else if (c->first) { /* that was the last answer */
+        struct record_set *last = c->first;
+        c->first                = NULL;
+        last->ends              = true;
+        store(c, in, last);
+    } else {
+        c->at[c->link].was_compared = c->is_on_same_link;
+        c->at[c->link].peer_flags   = c->first_flags;
+        end(c, in->now, c->differs);
+    }
+}
+
+/* ---- answering ---- */
+
+void
+compare_on_sums(struct compare *c, const struct intake *in, uint32_t link,
+                const struct record_set *ask)
+{
+    struct compare_link *l = &c->at[link];
+    if (!l->is_up || l->reader != 0 || c->reads >= LINKS_MAX)
+        return;
+    l->reader       = read_records(c, in->out, READ_RECORDS, ask);
+    l->answer_flags = l->takes_flags ? c->own_flags : 0;
+}
+
+/* The page is core's until the next step, as what is sent of it. */
+static void
+answer(struct compare *c, const struct intake *in, uint64_t reader, const struct page *page)
+{
+    for (uint32_t i = 0; i < LINKS_MAX; i++) {
+        if (c->at[i].reader != reader)
+            continue;
+        struct compare_link *l = &c->at[i];
+        l->reader              = 0;
+        if (!page)
+            continue;
+        struct frame frame  = {.kind = FRAME_RECORDS, .records = *page->records};
+        frame.records.flags = l->answer_flags;
+        out_send(in->out, i, &frame);
+        if (page->records->spans > 0)
+            l->due = mono_min(l->due, mono_after(in->now, l->wait_ms));
+    }
+}
+
+void
+compare_on_page(struct compare *c, const struct intake *in, uint64_t reader,
+                const struct page *page)
+{
+    c->reads--;
+    if (page) {
+        blob_keep(page->records);
+        out_drop(in->out, page->records);
+    }
+    if (c->state == COMPARE_READS && c->reader == reader)
+        ask(c, in, page);
+    else
+        answer(c, in, reader, page);
+}

@@ -1,0 +1,68 @@
+#include "core/gossip/gossip_lost.h"
+
+#include "base/blob.h"
+#include "base/trace.h"
+#include "core/log/batch.h"
+#include "core/gossip/gossip_part.h"
+
+/* Stamps rise along a stream: this is the least that the last one can have. */
+static struct batch *
+gap_upto(const struct stream *s, uint64_t seq, struct wall wall)
+{
+    const struct frame_gap f = {.stream = s->id,
+                                .to     = seq,
+                                .stamp  = s->held_stamp + (seq - s->held),
+                                .origin = s->origin.n > 0 ? s->origin : ORIGIN_UNKNOWN};
+    return batch_gap(&f, s->held + 1, wall);
+}
+
+/* Has each linked member told that it has what we have of it, and no more?  Then nothing of it is
+ * on its way. */
+static bool
+is_at_rest(const struct gossip *g, const struct stream *s)
+{
+    for (uint32_t i = 0; i < LINKS_MAX; i++)
+        if (g->link[i].up && s->known[g->link[i].member] != s->held)
+            return false;
+    return s->durable == s->held && list_is_empty(&s->offers);
+}
+
+bool
+lose(const struct intake *in, struct stream *s, uint64_t seq)
+{
+    struct gossip *g = in->g;
+    if (!in->j->names_lost || !in->j->is_whole || s->live || stream_is_closed(s) ||
+        s->held >= seq || !is_at_rest(g, s) || in->c->bytes > COMMITS_BYTES_MAX ||
+        in->c->count >= COMMITS_MAX)
+        return false;
+    uint64_t         count = seq - s->held;
+    struct str       known = origin_shown(s->origin);
+    struct gap_list *gaps  = blob_new(sizeof *gaps + sizeof(struct batch *));
+    gaps->count            = 1;
+    gaps->at[0]            = gap_upto(s, seq, in->j->wall);
+    tracef(TRACE_WARN,
+           "%llu messages of %.*s are lost: messages here depend on them, but no member has them, "
+           "and every member is linked. Subscribers are told of a gap",
+           (unsigned long long)count, STR_ARG(known.n > 0 ? known : STR("an unknown broker")));
+    journal_hand_over(in->j, gaps->at[0]);
+    s->progress = in->now;
+    gossip_judge_lack(g, s, in->now);
+    stream_released(g, s);
+    commits_add(in->c, in->out, &(struct pending){.commit = {.kind = COMMIT_GAPS}, .gaps = gaps});
+    g->gaps_storing++;
+    g->gaps++;
+    return true;
+}
+
+void
+gossip_lose(const struct intake *in)
+{
+    struct stream *s;
+    bool           is_left = false;
+    if (!in->j->is_waived)
+        return;
+    for (uint32_t at = 0; (s = pool_next(&in->j->streams, &at));)
+        is_left |= s->waived > s->held && !lose(in, s, s->waived);
+    in->j->is_waived = is_left;
+    release(in);
+}

@@ -1,0 +1,153 @@
+/* Of core/gossip/gossip.h: streams that peers retired.
+ *
+ * Who was off for long holds some of them still, or has never met them, and would bring back what
+ * is over everywhere else.  So each link begins with them.  They are told to be over where they
+ * ended for the sender: when somebody has more, the sender was cut off, and the stream goes on.
+ *
+ * Peers may keep the newest messages of topics from streams that are retired.  These come with the
+ * first PULL of a link alone, and no vector shows who lacks them.  So who joins, or is told of a
+ * stream that was not all here, notes that it lacks some, pulls once from everybody, and forgets
+ * the note when all members are linked and have sent theirs: one of them may be a joiner, too. */
+#include "core/gossip/gossip.h"
+
+#include "base/blob.h"
+#include "core/gossip/gossip_part.h"
+
+/* After a restart there may be nobody to tell it again.  Of a stream that is all here, nothing can
+ * come back. */
+static void
+note_ended(struct ended_list *news, const struct retired *r, const struct stream *s,
+           uint64_t quiet_ms)
+{
+    if (!s || s->held < r->head)
+        news->at[news->count++] = (struct ended){r->id, r->head, r->stamp, quiet_ms};
+}
+
+static void
+note_lack(struct gossip *g)
+{
+    g->left_out.is_news |= !g->left_out.lacks_retired;
+    g->left_out.lacks_retired = true;
+}
+
+/* Who keeps for longer than the sender goes by its own time. */
+void
+gossip_on_retired(const struct intake *in, const struct frame_retired *retired)
+{
+    if (in->j->retire_ms == 0 || retired->quiet_ms < in->j->retire_ms)
+        return;
+    struct ended_list *news = blob_new(sizeof *news + retired->count * sizeof(struct ended));
+    for (uint32_t i = 0; i < retired->count; i++) {
+        const struct retired *r     = &retired->at[i];
+        struct stream        *s     = journal_find(in->j, r->id);
+        uint64_t              shown = s ? stream_shown(s) : 0;
+        if (!journal_told_retired(in->j, r, shown))
+            continue;
+        note_ended(news, r, s, retired->quiet_ms);
+        if (!s)
+            continue;
+        gossip_judge_lack(in->g, s, in->now);
+        stream_released(in->g, s); /* what waits for more of it waits in vain */
+    }
+    if (news->count > 0)
+        note_lack(in->g);
+    latest_note(in); /* who knows of these streams at the next start is told no news of them */
+    if (news->count > 0 && in->g->disk_works && in->c->count < COMMITS_MAX)
+        commits_add(in->c, in->out,
+                    &(struct pending){.commit = {.kind = COMMIT_ENDED, .ended = news}});
+    else
+        blob_drop(news);
+    release(in);
+}
+
+static void
+send(const struct journal *j, struct out *out, uint32_t link, const struct retired *at, uint32_t n)
+{
+    if (n > 0)
+        out_send(out, link,
+                 &(struct frame){.kind    = FRAME_RETIRED,
+                                 .retired = {.quiet_ms = j->retire_ms, .at = at, .count = n}});
+}
+
+/* So many go before one HEADS, the rest before the next ones: a slow link has other things to do.
+ */
+enum { SLICES_MAX = 16 };
+
+void
+retired_tell(struct gossip_link *l, struct journal *j, struct out *out, uint32_t link)
+{
+    struct retired       *slice = NULL;
+    const struct retired *r     = NULL;
+    uint32_t              n = 0, slices = 0;
+    if (j->retire_ms == 0 || l->retired_told == j->retirements)
+        return;
+    if (l->retired_at == 0)
+        l->retired_upto = j->retirements;
+    while (slices < SLICES_MAX && (r = pool_next(&j->retired, &l->retired_at))) {
+        if (r->serial <= l->retired_told)
+            continue;
+        if (n == 0)
+            slice = arena_take(&out->arena, RETIRED_SLICE_MAX * sizeof *slice);
+        slice[n++] = *r;
+        if (n == RETIRED_SLICE_MAX) {
+            send(j, out, link, slice, n);
+            slices++;
+            n = 0;
+        }
+    }
+    send(j, out, link, slice, n);
+    if (r)
+        return;
+    l->retired_told = l->retired_upto;
+    l->retired_at   = 0;
+}
+
+/* ---- what peers keep of them ---- */
+
+/* Has it nothing yet of what others published?  All that it has comes from one broker at most,
+ * which may be itself. */
+static bool
+is_joiner(const struct journal *j)
+{
+    const struct vector *v     = &j->durable;
+    const struct stream *first = v->count > 0 ? journal_find(j, v->at[0].stream) : NULL;
+    for (uint32_t i = 1; i < v->count; i++)
+        if (!str_eq(journal_find(j, v->at[i].stream)->origin, first->origin))
+            return false;
+    return true;
+}
+
+bool
+retired_pick(struct gossip *g, const struct journal *j, uint32_t *link)
+{
+    for (uint32_t i = next_up(g, 0); j->retire_ms > 0 && i < LINKS_MAX; i = next_up(g, i + 1)) {
+        const struct gossip_link *l = &g->link[i];
+        if (!l->told_all || l->asked)
+            continue;
+        *link = i;
+        if (!g->left_out.lacks_retired && is_joiner(j))
+            note_lack(g);
+        return g->left_out.lacks_retired;
+    }
+    return false;
+}
+
+/* Older releases do not say when all of them came. */
+static bool
+has_sent_all(const struct gossip_link *l)
+{
+    return l->asked && (l->complete || !(l->peer.capabilities & CAN_COMPLETE));
+}
+
+void
+retired_turn(struct gossip *g, const struct gossip_side *side)
+{
+    struct left_outs *all = &g->left_out;
+    if (!all->lacks_retired || !side->all_linked || g->latest_storing > 0 || g->up == 0)
+        return;
+    for (uint32_t i = next_up(g, 0); i < LINKS_MAX; i = next_up(g, i + 1))
+        if (!has_sent_all(&g->link[i]))
+            return;
+    all->lacks_retired = false;
+    all->is_news       = true;
+}

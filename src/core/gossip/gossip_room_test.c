@@ -1,0 +1,172 @@
+/* Long messages for which the disk has no room: their digests are stored, and the texts later. */
+#include "core/log/batch.h"
+#include "core/gossip/gossip_part.h"
+#include "core/types/long.h"
+#include "core/types/types_replaced.h"
+#include "core/types/vector.h"
+#include "tests/gossip_kit.h"
+
+enum { STREAM = 7, LARGE = 1, SMALL, MESSAGES = SMALL };
+enum { LARGE_BYTES = 2000, TOO_LARGE = 1000, SMALL_BYTES = 100, HOUR_MS = 3600000 };
+
+struct lab {
+    struct desk   d;
+    struct batch *b[MESSAGES + 1];
+};
+
+static void
+lab_open(struct lab *l)
+{
+    struct writer w  = writer_of(STREAM);
+    long_above_bytes = SMALL_BYTES;
+    open_desk(&l->d);
+    l->b[LARGE] = write_batch(&w, (struct writing){.body_n = LARGE_BYTES});
+    l->b[SMALL] = write_batch(&w, (struct writing){.body_n = SMALL_BYTES});
+    for (uint32_t i = 0; i < 2; i++) {
+        link_up(&l->d, i);
+        gossip_link_peer(&l->d.g, i,
+                         (struct gossip_peer){STR("peer"), (uint16_t)(3000 + i), CAPABILITIES});
+    }
+    get_heads(&l->d, 0, HEADS_FULL, STREAM, MESSAGES);
+}
+
+static void
+lab_close(struct lab *l)
+{
+    for (int i = 1; i <= MESSAGES; i++)
+        blob_drop(l->b[i]);
+    close_desk(&l->d);
+    long_above_bytes = BATCH_BODY_BYTES_MAX;
+}
+
+/* It comes from the first peer.  How many of its texts go to the store; -1: it does not. */
+static int
+texts_stored(struct lab *l, struct batch *b)
+{
+    clear(&l->d);
+    assert_int_equal(get(&l->d, 0, b, PUSH_PULLED), ERR_OK);
+    for (uint32_t i = 0; i < l->d.out.count; i++)
+        if (l->d.out.at[i].kind == EFFECT_PERSIST)
+            return (int)(b->count - batch_bare(l->d.out.at[i].persist.batch));
+    return -1;
+}
+
+/* Is the large message asked for within so much time? */
+static bool
+asks_within(struct lab *l, uint64_t ms)
+{
+    for (uint64_t gone = 0; gone <= ms; gone += ms / 100) {
+        turn(&l->d);
+        const struct frame *f = sent(&l->d, 0, FRAME_PULL, 0);
+        if (f) {
+            assert_int_equal(vector_seq(&f->pull.have, STREAM), LARGE - 1);
+            return true;
+        }
+        wait_ms(&l->d, ms / 100);
+    }
+    return false;
+}
+
+static void
+comes_at_last(struct lab *l)
+{
+    gossip_room(&l->d.g, TOO_LARGE + 1, l->d.now); /* not enough */
+    assert_false(asks_within(l, HOUR_MS));
+    gossip_room(&l->d.g, SIZE_MAX, l->d.now);
+    assert_true(asks_within(l, REPAIR_WAIT_MS));
+    assert_int_equal(texts_stored(l, again(l->b[LARGE])), 1);
+    commit_all(&l->d);
+    turn(&l->d);
+    assert_int_equal(journal_find(&l->d.j, STREAM)->bare, 0);
+    gossip_room(&l->d.g, TOO_LARGE, l->d.now);
+    gossip_room(&l->d.g, SIZE_MAX, l->d.now);
+    assert_false(asks_within(l, HOUR_MS)); /* it is here */
+}
+
+/* Broken when a message that does not fit keeps out those that do, is fetched again and again,
+ * takes credit along, or does not come when there is room. */
+static void
+small_ones_pass_a_large_one(void **state)
+{
+    struct lab l;
+    (void)state;
+    lab_open(&l);
+    gossip_room(&l.d.g, TOO_LARGE, l.d.now);
+    assert_int_equal(texts_stored(&l, again(l.b[LARGE])), 0);
+    assert_int_equal(texts_stored(&l, again(l.b[SMALL])), 1);
+    commit_all(&l.d);
+    assert_int_equal(l.d.g.link[0].credit_due, batch_cost(l.b[LARGE]) + batch_cost(l.b[SMALL]));
+    assert_int_equal(journal_find(&l.d.j, STREAM)->durable, SMALL);
+    assert_false(asks_within(&l, HOUR_MS));
+    assert_int_equal(repair_deadline(&l.d.g).ms, MONO_NEVER.ms);
+    comes_at_last(&l);
+    lab_close(&l);
+}
+
+/* Broken when a peer is granted credit for what it was not asked for. */
+static void
+what_is_pushed_takes_no_credit(void **state)
+{
+    struct lab l;
+    (void)state;
+    lab_open(&l);
+    gossip_room(&l.d.g, TOO_LARGE, l.d.now);
+    assert_int_equal(get(&l.d, 0, again(l.b[LARGE]), 0), ERR_OK);
+    commit_all(&l.d);
+    assert_int_equal(journal_find(&l.d.j, STREAM)->durable, LARGE);
+    assert_int_equal(l.d.g.link[0].credit_due, 0);
+    lab_close(&l);
+}
+
+/* The digest came from a peer that has no more; the text is asked for. */
+static void
+begin_with_digest(struct lab *l)
+{
+    assert_int_equal(get(&l->d, 1, batch_without_long(l->b[LARGE]), 0), ERR_OK);
+    assert_int_equal(get(&l->d, 1, again(l->b[SMALL]), 0), ERR_OK);
+    commit_all(&l->d);
+    assert_true(asks_within(l, REPAIR_WAIT_MS));
+}
+
+/* Broken when the text of a digest is fetched again and again for a disk that has no room. */
+static void
+a_text_that_comes_too_early_comes_again(void **state)
+{
+    struct lab l;
+    (void)state;
+    lab_open(&l);
+    begin_with_digest(&l);
+    gossip_room(&l.d.g, TOO_LARGE, l.d.now);
+    assert_int_equal(texts_stored(&l, again(l.b[LARGE])), -1);
+    comes_at_last(&l);
+    lab_close(&l);
+}
+
+/* Broken when a disk that refused a text is tried again before it has room. */
+static void
+a_text_that_was_refused_comes_again(void **state)
+{
+    struct lab l;
+    (void)state;
+    lab_open(&l);
+    begin_with_digest(&l);
+    assert_int_equal(texts_stored(&l, again(l.b[LARGE])), 1);
+    struct pending p = commits_take(&l.d.c, l.d.commit_next++);
+    gossip_persisted(&l.d.g, &p, true, l.d.now);
+    blob_drop(p.batch);
+    gossip_room(&l.d.g, TOO_LARGE, l.d.now);
+    comes_at_last(&l);
+    lab_close(&l);
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(small_ones_pass_a_large_one),
+        cmocka_unit_test(what_is_pushed_takes_no_credit),
+        cmocka_unit_test(a_text_that_comes_too_early_comes_again),
+        cmocka_unit_test(a_text_that_was_refused_comes_again),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,367 @@
+/* groups_lease.c - the workers of this broker: who waits, and who has which message for how long.
+ */
+#include "core/groups/groups_part.h"
+
+static bool
+is_leased(const struct group_item *it)
+{
+    return it->lease.next != &it->lease;
+}
+
+static void make_room(struct group *g, uint64_t worker);
+
+/* The coordinator hears that nobody here has it. */
+static void
+tell_ended(struct group *g, struct mark m)
+{
+    CHECK(buf_add(&g->ended, (struct str){(const uint8_t *)&m, sizeof m}) == ERR_OK);
+    g->is_changed    = true;
+    g->all->has_news = true;
+}
+
+void
+lease_end(struct group *g, struct group_item *it)
+{
+    if (!is_leased(it))
+        return;
+    list_remove(&it->lease);
+    g->all->leased--;
+    make_room(g, it->worker);
+    it->is_ending = false;
+    it->worker    = 0;
+    worker_drop(g->all, it->by);
+    it->by = NULL;
+    tell_ended(g, it->mark);
+}
+
+void
+lease_told(struct group *g, struct group_item *it)
+{
+    if (it->is_ending && it->end.next == &it->end)
+        lease_end(g, it);
+}
+
+/* ---- workers that wait ---- */
+
+static void
+say_over(const struct group *g, uint64_t worker)
+{
+    struct group_act *act = groups_do(g->all, GROUP_OVER);
+    act->group            = g->id;
+    act->worker           = worker;
+}
+
+void
+leases_over(struct group *g)
+{
+    LIST_EACH(at, &g->waiters)
+    {
+        say_over(g, LIST_OF(at, struct group_waiter, in)->worker);
+    }
+}
+
+static struct group_waiter *
+find_waiter(const struct group *g, uint64_t worker)
+{
+    const struct group_worker *by = worker_find(g->all, worker);
+    if (!by)
+        return NULL;
+    LIST_EACH(at, &by->waits)
+    {
+        struct group_waiter *w = LIST_OF(at, struct group_waiter, in_worker);
+        if (w->group == g)
+            return w;
+    }
+    return NULL;
+}
+
+/* What a worker has settled does not count, even before that is on disk. */
+static void
+queue_waiter(struct group *g, struct group_waiter *w)
+{
+    uint64_t room = g->options.per_worker > 0 ? g->options.per_worker : w->asked;
+    for (struct list *at                                               = g->leases.next;
+         g->options.per_worker > 0 && room > 0 && at != &g->leases; at = at->next) {
+        const struct group_item *it = LIST_OF(at, struct group_item, lease);
+        room -= it->worker == w->worker && !it->is_ending;
+    }
+    w->want = room < w->asked ? (uint32_t)room : w->asked;
+    list_remove(&w->in);
+    list_push_back(w->want > 0 ? &g->waiters : &g->sated, &w->in);
+    g->free += w->want;
+    g->is_changed    = true;
+    g->all->has_news = true;
+}
+
+/* The worker has one message fewer. */
+static void
+make_room(struct group *g, uint64_t worker)
+{
+    struct group_waiter *w = list_is_empty(&g->sated) ? NULL : find_waiter(g, worker);
+    if (w && w->want == 0)
+        queue_waiter(g, w);
+}
+
+void
+leases_requeue_sated(struct group *g)
+{
+    const struct list *last = g->sated.prev; /* those that stay at their limit go behind it */
+    for (bool is_done = list_is_empty(&g->sated); !is_done;) {
+        is_done = g->sated.next == last;
+        queue_waiter(g, LIST_OF(g->sated.next, struct group_waiter, in));
+    }
+}
+
+void
+group_wait(struct group *g, uint64_t worker, uint32_t want)
+{
+    struct group_waiter *w = mem_new(sizeof *w);
+    w->worker              = worker;
+    w->by                  = worker_keep(g->all, worker);
+    w->since               = g->all->now;
+    w->asked               = want;
+    w->group               = g;
+    list_init(&w->in);
+    list_init(&w->in_worker);
+    list_push_back(&w->by->waits, &w->in_worker);
+    queue_waiter(g, w);
+    if (!g->exists) /* it has ended while what the worker was given last was read */
+        say_over(g, worker);
+}
+
+void
+group_wait_over(struct group *g, uint64_t worker)
+{
+    struct group_waiter *w = find_waiter(g, worker);
+    if (!w)
+        return;
+    g->free -= w->want;
+    list_remove(&w->in);
+    list_remove(&w->in_worker);
+    worker_drop(g->all, w->by);
+    mem_free(w);
+    g->is_changed    = true;
+    g->all->has_news = true;
+}
+
+bool
+group_waits(const struct group *g, uint64_t worker)
+{
+    return find_waiter(g, worker) != NULL;
+}
+
+/* ---- grants ---- */
+
+static void
+end_at(struct group *g, struct group_item *it, struct mono until)
+{
+    it->until          = until;
+    g->all->lease_ends = mono_min(g->all->lease_ends, until);
+}
+
+static void
+lease(struct group *g, struct group_item *it, struct group_worker *by, uint64_t failed)
+{
+    if (failed > it->attempts)
+        it->attempts = failed;
+    by->uses++;
+    it->worker  = by->id;
+    it->by      = by;
+    it->since   = g->all->now;
+    it->attempt = it->attempts + 1;
+    end_at(g, it, mono_after(g->all->now, g->options.lease_ms));
+    list_push_back(&g->leases, &it->lease);
+    g->all->leased++;
+    struct group_act *act = groups_do(g->all, GROUP_GIVE);
+    act->group            = g->id;
+    act->worker           = by->id;
+    act->mark             = it->mark;
+    act->lsn              = it->lsn;
+    act->attempt          = (uint32_t)it->attempt;
+}
+
+/* To the first worker that waits, and to the next one when that one has enough.  What no worker
+ * waits for goes back. */
+static void
+give(struct group *g, struct mark m, uint64_t failed, uint32_t *given)
+{
+    if (!g->exists) /* it has ended meanwhile */
+        return;
+    struct group_item *it      = group_item(g, m);
+    bool               is_done = it ? it->done : vector_has(&g->seen, m);
+    if (!it && is_done)
+        g->is_doubted = true;
+    if (list_is_empty(&g->waiters) || is_done) {
+        tell_ended(g, m);
+        return;
+    }
+    struct group_waiter *w = LIST_OF(g->waiters.next, struct group_waiter, in);
+    it                     = it ? it : group_item_add(g, m);
+    if (is_leased(it))
+        return;
+    lease(g, it, w->by, failed);
+    if (++*given < w->want)
+        return;
+    group_wait_over(g, w->worker);
+    *given = 0;
+}
+
+/* "(ID COUNT (STREAM SEQ ATTEMPTS)...)... " */
+void
+lease_granted(struct groups *gs, struct str text)
+{
+    uint64_t    id, count, failed;
+    struct mark m;
+    while (group_take(&text, &id) && group_take(&text, &count)) {
+        struct group *g     = groups_by_id(gs, id);
+        uint32_t      given = 0;
+        for (; count > 0 && group_take_mark(&text, &m) && group_take(&text, &failed); count--)
+            give(g, m, failed, &given);
+        if (given > 0) /* it got less than it wanted, and goes to work */
+            group_wait_over(g, LIST_OF(g->waiters.next, struct group_waiter, in)->worker);
+    }
+}
+
+/* ---- how leases end ---- */
+
+/* The last attempt has failed: it is published elsewhere before it is done. */
+static void
+bury(struct group *g, const struct group_item *it)
+{
+    struct group_act *act = groups_do(g->all, GROUP_BURY);
+    act->group            = g->id;
+    act->mark             = it->mark;
+    act->attempt          = (uint32_t)it->attempt;
+    act->reason           = it->how.reason;
+}
+
+static bool
+is_last(const struct group *g, const struct group_item *it)
+{
+    return it->how.end == GROUP_FAILED && it->attempt >= g->options.attempts;
+}
+
+/* Should the disk fail, this happens again. */
+static void
+put_down(struct group *g, struct group_item *it)
+{
+    it->is_ending = true;
+    make_room(g, it->worker);
+    end_at(g, it, mono_after(g->all->now, GROUP_SURE_MS));
+    list_remove(&it->end);
+    if (is_last(g, it))
+        bury(g, it);
+    else
+        list_push_back(&g->ends, &it->end);
+}
+
+enum err
+group_settle(struct group *g, struct mark m, const struct group_ending *how, struct mono now)
+{
+    struct group_item *it = group_item(g, m);
+    g->all->now           = now;
+    if (!it || !is_leased(it))
+        return group_is_done(g, m) ? ERR_STALE : ERR_NOTFOUND;
+    if (it->done || how->end == GROUP_BACK) {
+        bool was_done = it->done;
+        lease_end(g, it);
+        group_item_tidy(g, it);
+        return was_done ? ERR_STALE : ERR_OK;
+    }
+    if (how->end == GROUP_FAILED && it->is_ending)
+        return ERR_OK;
+    if (how->end == GROUP_GONE && it->is_ending && is_last(g, it))
+        g->dead--; /* there was nothing to bury */
+    it->how = *how;
+    g->dead += is_last(g, it);
+    g->removed += how->end == GROUP_GONE;
+    put_down(g, it);
+    return ERR_OK;
+}
+
+enum err
+group_extend(struct group *g, struct mark m, uint64_t ms, struct mono now)
+{
+    struct group_item *it = group_item(g, m);
+    if (!it || !is_leased(it) || it->is_ending)
+        return group_is_done(g, m) ? ERR_STALE : ERR_NOTFOUND;
+    end_at(g, it, mono_after(now, ms > 0 ? ms : g->options.lease_ms));
+    return ERR_OK;
+}
+
+bool
+group_is_taken_over(const struct group *g, struct mark m, uint64_t attempt, uint64_t worker)
+{
+    const struct group_item *it = group_item(g, m);
+    return it && is_leased(it) && !it->done &&
+           ((attempt != 0 && attempt != it->attempt) ||
+            (worker != 0 && worker != it->worker && it->attempt > 1));
+}
+
+static void
+fail(struct group *g, struct group_item *it, const char *reason)
+{
+    const struct group_ending how = {GROUP_FAILED, UINT64_MAX, reason};
+    (void)!group_settle(g, it->mark, &how, g->all->now);
+}
+
+void
+group_take_back(struct group *g, uint64_t worker, struct mono since)
+{
+    const struct group_ending back = {GROUP_BACK, 0, NULL};
+    if (!worker_find(g->all, worker))
+        return;
+    LIST_EACH(in, &g->leases)
+    {
+        const struct group_item *it = LIST_OF(in, struct group_item, lease);
+        if (it->worker == worker && mono_reached(it->since, since))
+            (void)!group_settle(g, it->mark, &back, g->all->now);
+    }
+}
+
+void
+groups_worker_left(struct groups *gs, uint64_t worker, struct mono now)
+{
+    size_t at = 0;
+    gs->now   = now;
+    for (struct group *g; worker_find(gs, worker) && (g = groups_next(gs, &at));) {
+        group_wait_over(g, worker);
+        LIST_EACH(in, &g->leases)
+        {
+            struct group_item *it = LIST_OF(in, struct group_item, lease);
+            if (it->worker == worker && !it->is_ending)
+                fail(g, it, "its worker disconnected");
+        }
+    }
+}
+
+void
+group_wrote_nothing(struct group *g)
+{
+    LIST_EACH(at, &g->ends)
+    {
+        list_remove(at);
+        lease_end(g, LIST_OF(at, struct group_item, end));
+    }
+}
+
+/* A turn with news must not look at thousands of leases. */
+void
+leases_tick(struct groups *gs)
+{
+    size_t at = 0;
+    if (!mono_reached(gs->now, gs->lease_ends))
+        return;
+    gs->lease_ends = MONO_NEVER;
+    for (struct group *g; (g = groups_next(gs, &at));)
+        LIST_EACH(in, &g->leases)
+        {
+            struct group_item *it = LIST_OF(in, struct group_item, lease);
+            if (!mono_reached(gs->now, it->until))
+                gs->lease_ends = mono_min(gs->lease_ends, it->until);
+            else if (it->is_ending)
+                put_down(g, it);
+            else
+                fail(g, it, "its lease expired");
+        }
+}

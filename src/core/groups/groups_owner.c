@@ -1,0 +1,89 @@
+#include "core/groups/groups_owner.h"
+
+#include "base/digits.h"
+#include "base/hash.h"
+#include "core/groups/groups_part.h"
+
+#define OWNER_SUFFIX "/owner"
+
+static bool
+has_owner(const struct group *g)
+{
+    return g->owner.generation == g->generation;
+}
+
+struct group_counts
+groups_count_others(const struct groups *gs, struct str name, uint64_t user, struct mono now)
+{
+    struct group_counts counts = {0};
+    uint64_t            id     = hash64(name);
+    size_t              at     = 0;
+    for (const struct group *g; (g = map_next(&gs->by_id, &at));) {
+        bool is_reserved = has_owner(g) && !mono_reached(now, g->owner.reserved_until);
+        if (g->id == id || !(g->exists || is_reserved))
+            continue;
+        counts.all++;
+        counts.owned += user != 0 && has_owner(g) && g->owner.user == user;
+    }
+    return counts;
+}
+
+void
+groups_reserve(struct groups *gs, struct str name, uint64_t user, struct mono now)
+{
+    gs->now         = now;
+    struct group *g = groups_by_id(gs, hash64(name));
+    g->owner        = (struct group_owner){user, g->generation, mono_after(now, GROUP_RESERVED_MS)};
+    if (!g->exists)
+        group_went(g); /* an ended group of this name must not be forgotten meanwhile */
+}
+
+uint64_t
+groups_owner(const struct groups *gs, struct str name)
+{
+    const struct group *g = groups_find(gs, name);
+    return g && has_owner(g) ? g->owner.user : 0;
+}
+
+void
+groups_write_owner(struct groups *gs, struct str name, uint64_t user, struct buf *headers,
+                   struct buf *body)
+{
+    const struct group *g = groups_by_id(gs, hash64(name));
+    buf_sayf(headers, RECORD_LINE GROUP_RECORDS "%016llx" OWNER_SUFFIX "\n",
+             (unsigned long long)g->id);
+    if (user == 0)
+        return;
+    group_put(body, g->generation);
+    group_put(body, user);
+}
+
+static bool
+read_group_id(struct str key, uint64_t *id)
+{
+    struct str rest = str_cut(key, sizeof GROUP_RECORDS - 1, key.n);
+    if (!str_eq(str_cut(rest, DIGITS_HEX64, rest.n), STR(OWNER_SUFFIX)))
+        return false;
+    *id = 0;
+    for (size_t i = 0; i < DIGITS_HEX64; i++) {
+        int digit = digits_hex_value(rest.p[i]);
+        if (digit < 0)
+            return false;
+        *id = *id << 4 | (uint64_t)digit;
+    }
+    return true;
+}
+
+void
+groups_read_owner(struct groups *gs, const struct record *r)
+{
+    struct str body = r->body;
+    uint64_t   id, generation, user;
+    if (!read_group_id(r->key, &id) || !group_take(&body, &generation) || !group_take(&body, &user))
+        return;
+    struct group *g = groups_by_id(gs, id);
+    if (generation < g->owner.generation)
+        return;
+    g->owner.user       = user;
+    g->owner.generation = generation;
+}

@@ -1,0 +1,45 @@
+/* groups_owner.h - which user made a work group, so that no user can take all GROUPS_MAX of them.
+ *
+ * The owner has a record of its own, "group/ID/owner", with the body "GENERATION OWNER".  Older
+ * releases store and replicate it, and otherwise ignore it, since "owner" is not a hex number.  The
+ * record counts only for the generation that it names, so it ends with its group.  A group without
+ * one counts for no user.
+ *
+ * A group exists only when its record is on disk.  Until then, a reservation counts in its place;
+ * otherwise a client could exceed the limits by sending many requests at once.  Other brokers do
+ * not see reservations, so each broker of a cluster can admit a user's limit at the same moment. */
+#ifndef CORE_GROUPS_GROUPS_OWNER_H
+#define CORE_GROUPS_GROUPS_OWNER_H
+
+#include "core/groups/groups.h"
+
+enum {
+    GROUPS_PER_USER_MAX = 100,
+    GROUP_RESERVED_MS   = 30000, /* a reservation whose record never reached the disk ends */
+};
+
+struct group_owner {
+    uint64_t    user; /* a hash of the user's name; 0: none */
+    uint64_t    generation;
+    struct mono reserved_until;
+};
+
+struct group_counts {
+    uint32_t all, owned;
+};
+/* Counts the groups that exist or are reserved, except for the one called `name`. */
+struct group_counts groups_count_others(const struct groups *gs, struct str name, uint64_t user,
+                                        struct mono now);
+/* The record of a new group is on its way to the disk. */
+void groups_reserve(struct groups *gs, struct str name, uint64_t user, struct mono now);
+/* The user who made the group; 0: there is no such group, or it has no owner. */
+uint64_t groups_owner(const struct groups *gs, struct str name);
+
+/* Appends the record that makes `user` the owner of a new group; with 0, the one that deletes it.
+ */
+void groups_write_owner(struct groups *gs, struct str name, uint64_t user, struct buf *headers,
+                        struct buf *body);
+/* For each record that groups_told() gets; it ignores those that name no owner. */
+void groups_read_owner(struct groups *gs, const struct record *r);
+
+#endif

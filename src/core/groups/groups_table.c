@@ -1,0 +1,636 @@
+/* groups_table.c - which messages of a group are done, and the records that say so. */
+#include "core/groups/groups_part.h"
+
+enum { DONE = 1, OPEN = 0 };
+
+/* ---- text ---- */
+
+/* Eight digits at once.  False: they are not all digits. */
+static bool
+read_eight(const uint8_t *p, uint64_t *n)
+{
+    const uint64_t ones = 0x0101010101010101;
+    uint64_t       x    = (uint64_t)p[0] | (uint64_t)p[1] << 8 | (uint64_t)p[2] << 16 |
+                 (uint64_t)p[3] << 24 | (uint64_t)p[4] << 32 | (uint64_t)p[5] << 40 |
+                 (uint64_t)p[6] << 48 | (uint64_t)p[7] << 56;
+    x ^= '0' * ones;
+    if ((x | (x + 6 * ones)) & 0xf0 * ones)
+        return false;
+    x  = (x * 10 + (x >> 8)) & 0x00ff00ff00ff00ff;
+    x  = (x * 100 + (x >> 16)) & 0x0000ffff0000ffff;
+    *n = (x * 10000 + (x >> 32)) & 0xffffffff;
+    return true;
+}
+
+/* Any text, also one that is no number or too large a one. */
+static bool
+take_word(struct str *s, uint64_t *n)
+{
+    size_t end = str_index(*s, ' ');
+    bool   is  = str_to_u64(str_cut(*s, 0, end), n);
+    *s         = str_cut(*s, end + 1, s->n);
+    if (!is)
+        *n = 0;
+    return is;
+}
+
+/* Each message is named in a grant, a report and a record: with take_word() alone, a fifth of the
+ * instructions of a busy group went into reading those numbers. */
+bool
+group_take(struct str *s, uint64_t *n)
+{
+    size_t   at = 0, most = s->n < DIGITS_U64_MAX ? s->n : DIGITS_U64_MAX; /* with the blank */
+    uint64_t value = 0, eight;
+    for (; at + 8 < most && read_eight(s->p + at, &eight); at += 8)
+        value = value * 100000000 + eight;
+    for (; at < most && (uint8_t)(s->p[at] - '0') <= 9; at++)
+        value = value * 10 + (uint8_t)(s->p[at] - '0');
+    if (at == 0 || at == most || s->p[at] != ' ')
+        return take_word(s, n);
+    *s = (struct str){s->p + at + 1, s->n - at - 1};
+    *n = value;
+    return true;
+}
+
+void
+group_put_mark(struct buf *b, struct group_pen *pen, struct mark m)
+{
+    uint8_t *to;
+    if (pen->bytes == 0 || pen->stream != m.stream) {
+        pen->stream             = m.stream;
+        pen->bytes              = digits_u64(pen->text, m.stream);
+        pen->text[pen->bytes++] = ' ';
+    }
+    CHECK(buf_room(b, sizeof pen->text, &to) == ERR_OK);
+    memcpy(to, pen->text, sizeof pen->text);
+    buf_grew(b, pen->bytes);
+    group_put(b, m.seq);
+}
+
+bool
+group_take_mark(struct str *s, struct mark *m)
+{
+    return group_take(s, &m->stream) && group_take(s, &m->seq) && m->stream != 0 &&
+           m->stream <= INT64_MAX && m->seq != 0;
+}
+
+void
+group_put_vector(struct buf *b, const struct vector *v)
+{
+    struct group_pen pen = {0};
+    group_put(b, v->count);
+    for (uint32_t i = 0; i < v->count; i++)
+        group_put_mark(b, &pen, v->at[i]);
+}
+
+bool
+group_take_vector(struct str *s, struct vector *v)
+{
+    uint64_t    count;
+    struct mark m;
+    if (!group_take(s, &count))
+        return false;
+    for (; count > 0; count--)
+        if (!group_take_mark(s, &m) || vector_raise(v, m) != ERR_OK)
+            return false;
+    return true;
+}
+
+/* ---- items ---- */
+
+/* Streams are random numbers, and the factor spreads the messages of one over the table. */
+static uint64_t
+hash_of(struct mark m)
+{
+    uint64_t h = (m.stream + m.seq) * UINT64_C(0x9e3779b97f4a7c15);
+    return h ^ h >> 32;
+}
+
+static bool
+has_mark(const void *item, const void *mark)
+{
+    const struct group_item *it = item;
+    const struct mark       *m  = mark;
+    return it->mark.stream == m->stream && it->mark.seq == m->seq;
+}
+
+/* Lists name messages in the order in which they were read, so most are right behind the last. */
+struct group_item *
+group_item(const struct group *g, struct mark m)
+{
+    struct group_item *it = g->all->found_in == g ? g->all->found : NULL;
+    if (it && !has_mark(it, &m))
+        it = it->all.next != &g->item ? LIST_OF(it->all.next, struct group_item, all) : NULL;
+    if (!it || !has_mark(it, &m))
+        it = map_find(&g->items, hash_of(m), has_mark, &m);
+    g->all->found    = it;
+    g->all->found_in = g;
+    return it;
+}
+
+struct group_item *
+group_item_add(struct group *g, struct mark m)
+{
+    struct group_item *it = group_item(g, m);
+    if (it)
+        return it;
+    it = pool_take(&g->all->items);
+    CHECK(it); /* memory ends first */
+    it->mark = m;
+    list_init(&it->in);
+    list_init(&it->lease);
+    list_init(&it->end);
+    list_init(&it->all);
+    list_init(&it->in_lane);
+    it->lane = &g->unread;
+    list_push_back(&g->item, &it->all);
+    map_add(&g->items, hash_of(m), it);
+    g->open++;
+    g->place[PLACE_NONE].count++;
+    return it;
+}
+
+static void
+drop(struct group *g, struct group_item *it)
+{
+    g->open -= !it->done;
+    office_move(g, it, PLACE_NONE);
+    lane_leave(g, it);
+    g->place[PLACE_NONE].count--;
+    list_remove(&it->in);
+    list_remove(&it->end);
+    list_remove(&it->all);
+    map_remove(&g->items, hash_of(it->mark), it);
+    g->all->found = NULL;
+    pool_give(&g->all->items, it);
+}
+
+void
+group_item_tidy(struct group *g, struct group_item *it)
+{
+    if (it->done && it->lease.next == &it->lease && it->end.next == &it->end &&
+        vector_has(&g->seen, it->mark))
+        drop(g, it);
+}
+
+bool
+group_is_done(const struct group *g, struct mark m)
+{
+    const struct group_item *it = group_item(g, m);
+    return it ? it->done : vector_has(&g->seen, m);
+}
+
+void
+group_clear(struct group *g)
+{
+    LIST_EACH(at, &g->item)
+    {
+        struct group_item *it = LIST_OF(at, struct group_item, all);
+        lease_end(g, it);
+        drop(g, it);
+    }
+    vector_reset(&g->seen);
+    g->ref    = 0;
+    g->behind = 0;
+}
+
+static void
+finish(struct group *g, struct group_item *it)
+{
+    if (it->done)
+        return;
+    it->done = true;
+    g->open--;
+    g->news++;
+    office_sort(g, it);
+    lane_leave(g, it);
+}
+
+/* ---- what records say ---- */
+
+/* "STREAM SEQ STATE ATTEMPTS ".  The state is DONE, OPEN, or the lane of an open message. */
+struct said {
+    struct mark mark;
+    uint64_t    state, attempts;
+};
+
+static bool
+take_said(struct str *body, struct said *s)
+{
+    return group_take_mark(body, &s->mark) && group_take(body, &s->state) &&
+           group_take(body, &s->attempts);
+}
+
+static void
+put_said(struct buf *b, struct group_pen *pen, const struct group_item *it, uint64_t state,
+         uint64_t attempts)
+{
+    group_put_mark(b, pen, it->mark);
+    group_put(b, state);
+    group_put(b, attempts);
+}
+
+/* NULL: it is done, as was known. */
+static struct group_item *
+learn(struct group *g, const struct said *s)
+{
+    struct group_item *it = group_item(g, s->mark);
+    if (!it && vector_has(&g->seen, s->mark))
+        return NULL;
+    bool is_new = !it;
+    it          = it ? it : group_item_add(g, s->mark);
+    if (s->attempts > it->attempts)
+        it->attempts = s->attempts;
+    if (is_new)
+        office_sort(g, it);
+    return it;
+}
+
+/* What `seen` of the record has and it does not list is done. */
+static void
+take_sum(struct group *g, struct str body)
+{
+    struct vector seen;
+    struct said   s;
+    vector_init(&seen);
+    g->round++;
+    if (group_take_vector(&body, &seen)) {
+        while (take_said(&body, &s)) {
+            struct group_item *it = learn(g, &s);
+            if (!it)
+                continue;
+            it->round = g->round;
+            if (s.state == DONE)
+                finish(g, it);
+            else if (s.state != OPEN && !it->done && it->lane == &g->unread)
+                lane_enter(g, it, s.state);
+        }
+        LIST_EACH(at, &g->item)
+        {
+            struct group_item *it = LIST_OF(at, struct group_item, all);
+            if (it->round != g->round && vector_has(&seen, it->mark))
+                finish(g, it);
+        }
+        (void)!vector_merge(&g->seen, &seen); /* without a stream, more is known to be open */
+        if (g->options.ordered_by > 0)
+            lanes_complete(g);
+        LIST_EACH(at, &g->item)
+        {
+            group_item_tidy(g, LIST_OF(at, struct group_item, all));
+        }
+    }
+    vector_fini(&seen);
+}
+
+static void
+take_one(struct group *g, const struct said *s, uint64_t delay, bool is_own)
+{
+    struct group_item *it       = learn(g, s);
+    struct mono        earliest = mono_after(g->all->now, delay);
+    if (!it)
+        return;
+    if (s->state == DONE) {
+        finish(g, it);
+    } else if (it->attempts == s->attempts && it->not_before.ms < earliest.ms) {
+        it->not_before = earliest;
+        g->news++;
+        office_sort(g, it);
+    }
+    if (is_own)
+        lease_told(g, it);
+    group_item_tidy(g, it);
+}
+
+/* "(STREAM SEQ STATE ATTEMPTS NUMBER)... ".  Of a message that is open, the number is the delay
+ * before its next attempt.  Of one that is done, it says how many behind it are done as well. */
+static void
+take_news(struct group *g, struct str body, bool is_own)
+{
+    struct said s;
+    uint64_t    number, room = 2 * (uint64_t)GROUP_LEASES_MAX; /* no broker has so many */
+    while (take_said(&body, &s) && group_take(&body, &number)) {
+        take_one(g, &s, number, is_own);
+        if (s.state != DONE || number == 0 || number > room)
+            continue;
+        g->has_runs = true;
+        for (room -= number; number > 0; number--) {
+            s.mark.seq++;
+            take_one(g, &s, 0, is_own);
+        }
+    }
+}
+
+/* ---- its definition ---- */
+
+/* "GENERATION EXISTS LEASE RETRY ATTEMPTS IN_FLIGHT SINCE START NAME FILTER".  EXISTS is 0, or one
+ * more than `ordered_by`.  IN_FLIGHT has `per_worker` in its upper 32 bits. */
+static void
+take_definition(struct group *g, const struct record *r, struct str body)
+{
+    struct group_options o;
+    uint64_t             exists, since;
+    if (r->lamport < g->lamport || (r->lamport == g->lamport && r->mark.stream < g->mark.stream))
+        return;
+    if (!group_take(&body, &exists) || !group_take(&body, &o.lease_ms) ||
+        !group_take(&body, &o.retry_ms) || !group_take(&body, &o.attempts) ||
+        !group_take(&body, &o.in_flight) || !group_take(&body, &since) ||
+        !group_take_vector(&body, &g->start))
+        return;
+    size_t     end  = str_index(body, ' ');
+    struct str name = str_cut(body, 0, end), filter = str_cut(body, end + 1, body.n);
+    if (!group_name_is_valid(name) || filter.n == 0)
+        return;
+    o.per_worker = o.in_flight >> 32;
+    o.in_flight &= UINT32_MAX;
+    o.ordered_by = exists > 0 ? exists - 1 : 0;
+    if (o.ordered_by != g->options.ordered_by || !str_eq(buf_str(&g->filter), filter)) {
+        g->ref    = 0;
+        g->behind = 0;
+    }
+    g->lamport = r->lamport;
+    g->mark    = r->mark;
+    g->options = o;
+    g->since   = (struct wall){(int64_t)since};
+    memset(g->name, 0, sizeof g->name);
+    memcpy(g->name, name.p, name.n);
+    buf_reset(&g->filter);
+    CHECK(buf_add(&g->filter, filter) == ERR_OK);
+    g->all->count    = g->all->count - g->exists + (exists != 0);
+    g->exists        = exists != 0;
+    g->all->has_news = true;
+    if (g->exists) {
+        list_remove(&g->gone);
+        (void)!vector_merge(&g->seen, &g->start);
+        lanes_complete(g);
+        leases_requeue_sated(g);
+    } else { /* its namesake may begin earlier */
+        vector_reset(&g->start);
+        group_went(g);
+        leases_over(g);
+    }
+}
+
+void
+groups_define(struct groups *gs, const struct group_made *made, struct buf *headers,
+              struct buf *body)
+{
+    uint64_t            id   = hash64(made->name);
+    const struct group *g    = groups_by_id(gs, id);
+    struct vector       none = {0};
+    uint64_t            gen  = g->generation + (made->ends && g->exists);
+    buf_sayf(headers, RECORD_LINE GROUP_RECORDS "%016llx\n", (unsigned long long)id);
+    group_put(body, gen);
+    group_put(body, made->ends ? 0 : 1 + made->options.ordered_by);
+    group_put(body, made->options.lease_ms);
+    group_put(body, made->options.retry_ms);
+    group_put(body, made->options.attempts);
+    group_put(body, made->options.in_flight | made->options.per_worker << 32);
+    group_put(body, (uint64_t)(made->start || !g->exists ? made->since.ms : g->since.ms));
+    group_put_vector(body, made->start ? made->start : made->ends ? &none : &g->start);
+    buf_sayf(body, "%.*s %.*s", STR_ARG(made->name), STR_ARG(made->filter));
+}
+
+/* ---- records ---- */
+
+/* "group/ID/WRITER/N"; what is missing is 0. */
+static bool
+read_key(struct str key, uint64_t part[3], int *parts)
+{
+    key    = str_cut(key, sizeof GROUP_RECORDS - 1, key.n);
+    *parts = 0;
+    while (key.n > 0 && *parts < 3) {
+        size_t end   = str_index(key, '/');
+        part[*parts] = 0;
+        for (size_t i = 0; i < end; i++) {
+            uint8_t c = key.p[i];
+            if (i == 16 || !((c >= '0' && c <= '9') || (c >= 'a' && c <= 'f')))
+                return false;
+            part[*parts] = part[*parts] << 4 | (uint64_t)(c <= '9' ? c - '0' : c - 'a' + 10);
+        }
+        ++*parts;
+        key = str_cut(key, end + 1, key.n);
+    }
+    return *parts > 0 && key.n == 0;
+}
+
+uint64_t
+groups_writer(struct str key)
+{
+    uint64_t part[3];
+    int      parts;
+    return read_key(key, part, &parts) && parts > 1 ? part[1] : 0;
+}
+
+uint64_t
+groups_ended(struct groups *gs, const struct record *r)
+{
+    uint64_t   part[3], generation;
+    int        parts;
+    struct str body = r->body;
+    if (!read_key(r->key, part, &parts) || !group_take(&body, &generation))
+        return 0;
+    const struct group *g = groups_by_id(gs, part[0]);
+    return !g->exists && (parts == 1 || generation < g->generation) ? g->id : 0;
+}
+
+void
+groups_told(struct groups *gs, const struct record *r, struct mono now)
+{
+    uint64_t   part[3], generation;
+    int        parts;
+    struct str body = r->body;
+    if (!read_key(r->key, part, &parts) || !group_take(&body, &generation))
+        return;
+    struct group *g      = groups_by_id(gs, part[0]);
+    bool          is_own = parts > 1 && part[1] == gs->writer;
+    gs->now              = now;
+    (void)!vector_raise(&gs->heads, r->mark);
+    g->told += is_own;
+    if (generation > g->generation) {
+        group_clear(g);
+        vector_reset(&g->start);
+        g->generation = generation;
+    }
+    if (generation < g->generation)
+        return;
+    if (parts == 1)
+        take_definition(g, r, body);
+    else if (parts == 2)
+        take_sum(g, body);
+    else
+        take_news(g, body, is_own);
+}
+
+/* ---- what this broker writes ---- */
+
+/* All that was written before the last sum is in that one's successor, if it is known by then; so
+ * the records behind a sum may take the places of those before the last. */
+static bool
+may_sum_up(const struct group *g, struct mono now)
+{
+    return g->told >= g->barrier || mono_since(now, g->written_at) > GROUP_SURE_MS;
+}
+
+static bool
+wants_sum(const struct group *g, struct mono now)
+{
+    bool is_long = group_is_led(g) && g->news > 0 &&
+                   (g->news >= GROUP_SUM_UP_ITEMS + g->open ||
+                    mono_since(now, g->changed_at) >= GROUP_SUM_UP_MS);
+    /* Soon after a busy time, too: the broker may be started with an older release next. */
+    bool is_calm = group_is_led(g) && mono_since(now, g->written_at) >= GROUP_REPORT_MS;
+    if (g->has_runs && (g->all->has_older || is_calm))
+        return may_sum_up(g, now);
+    if (g->is_doubted && mono_since(now, g->written_at) >= GROUP_REPORT_MS)
+        return may_sum_up(g, now);
+    bool is_large = g->bytes > GROUP_SUM_UP_BYTES + 2 * g->sum_bytes;
+    return (is_long || is_large || g->slot >= GROUP_SLOTS ||
+            (g->is_new && !list_is_empty(&g->ends))) &&
+           may_sum_up(g, now);
+}
+
+bool
+group_hides_runs(const struct group *g)
+{
+    return g->has_runs || (g->sums_runs && !may_sum_up(g, g->all->now));
+}
+
+bool
+group_is_due(const struct group *g, struct mono now)
+{
+    return g->exists && (!list_is_empty(&g->ends) || wants_sum(g, now));
+}
+
+static uint64_t
+delay_of(const struct group *g, const struct group_item *it)
+{
+    uint64_t ms = g->options.retry_ms;
+    if (it->how.delay_ms != UINT64_MAX)
+        return it->how.delay_ms;
+    for (uint64_t n = 1; it->how.end == GROUP_FAILED && n < it->attempt && ms < GROUP_RETRY_MS_MAX;
+         n++)
+        ms *= 2;
+    return ms < GROUP_RETRY_MS_MAX ? ms : GROUP_RETRY_MS_MAX;
+}
+
+static bool
+ends_done(const struct group_item *it)
+{
+    return it->how.end == GROUP_DONE || it->how.end == GROUP_GONE;
+}
+
+/* Is the next to be written the next of its stream, and done? */
+static bool
+run_goes_on(const struct group *g, struct list *at)
+{
+    const struct group_item *it = LIST_OF(at, struct group_item, end);
+    if (at->next == &g->ends)
+        return false;
+    const struct group_item *next = LIST_OF(at->next, struct group_item, end);
+    return !g->all->has_older && ends_done(next) && next->mark.stream == it->mark.stream &&
+           next->mark.seq == it->mark.seq + 1;
+}
+
+static void
+write_news(const struct group *g, struct buf *body)
+{
+    struct group_pen pen = {0};
+    for (struct list *at = g->ends.next; at != &g->ends; at = at->next) {
+        const struct group_item *it   = LIST_OF(at, struct group_item, end);
+        uint64_t                 more = 0;
+        put_said(body, &pen, it, ends_done(it) ? DONE : OPEN,
+                 it->how.end == GROUP_FAILED ? it->attempt : it->attempts);
+        for (; ends_done(it) && run_goes_on(g, at); more++)
+            at = at->next;
+        group_put(body, ends_done(it) ? more : delay_of(g, it));
+    }
+}
+
+/* Nothing has to be said of it, unless `seen` of a sum reaches it. */
+static bool
+is_untouched(const struct group_item *it)
+{
+    return !it->done && it->attempts == 0;
+}
+
+/* Under load, hundreds of messages were read behind the last one that was settled.  The sum ends
+ * before them, and so need not list them: the next coordinator reads them again. */
+static void
+end_before_untouched(const struct group *g, struct vector *all)
+{
+    for (struct list *at = g->item.prev; at != &g->item; at = at->prev) {
+        const struct group_item *it = LIST_OF(at, struct group_item, all);
+        if (!is_untouched(it) || vector_has(&g->seen, it->mark))
+            return;
+        if (vector_has(all, it->mark))
+            CHECK(vector_set(all, (struct mark){it->mark.stream, it->mark.seq - 1}) == ERR_OK);
+    }
+}
+
+static void
+write_sum(const struct group *g, const struct vector *seen, struct buf *body)
+{
+    struct group_pen pen = {0};
+    struct vector    all;
+    bool is_ordered = g->options.ordered_by > 0; /* the list keeps the order for a successor */
+    vector_init(&all);
+    CHECK(vector_copy(&all, &g->seen) == ERR_OK);
+    if (seen)
+        (void)!vector_merge(&all, seen);
+    if (!is_ordered)
+        end_before_untouched(g, &all);
+    group_put_vector(body, &all);
+    LIST_EACH(at, &g->item)
+    {
+        const struct group_item *it = LIST_OF(at, struct group_item, all);
+        if (vector_has(&all, it->mark) ? !it->done : is_ordered || !is_untouched(it))
+            put_said(body, &pen, it, it->done ? DONE : it->lane->id, it->attempts);
+    }
+    vector_fini(&all);
+}
+
+bool
+group_write(struct group *g, const struct vector *seen, struct mono now, struct buf *headers,
+            struct buf *body)
+{
+    g->sums = wants_sum(g, now);
+    buf_sayf(headers, RECORD_LINE GROUP_RECORDS "%016llx/%016llx", (unsigned long long)g->id,
+             (unsigned long long)g->all->writer);
+    if (!g->sums)
+        buf_sayf(headers, "/%x", g->region * (1u << 16) + g->slot);
+    buf_sayf(headers, "\n");
+    group_put(body, g->generation);
+    if (g->sums)
+        write_sum(g, seen, body);
+    else
+        write_news(g, body);
+    g->writing_bytes = body->n;
+    return !g->sums;
+}
+
+void
+group_wrote(struct group *g, struct mono now)
+{
+    g->written++;
+    g->written_at = now;
+    g->is_new     = false;
+    if (g->sums) {
+        g->barrier    = g->written;
+        g->region     = !g->region;
+        g->slot       = 0;
+        g->news       = 0;
+        g->bytes      = 0;
+        g->sum_bytes  = g->writing_bytes;
+        g->changed_at = now;
+        g->is_doubted = false;
+        g->sums_runs  = g->has_runs;
+        g->has_runs   = false;
+        return;
+    }
+    g->slot++;
+    g->bytes += g->writing_bytes;
+    LIST_EACH(at, &g->ends)
+    {
+        list_remove(at);
+    }
+}

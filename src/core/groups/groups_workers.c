@@ -1,0 +1,104 @@
+/* groups_workers.c - who the workers of this broker are, and what they have. */
+#include "core/groups/groups_part.h"
+
+static uint64_t
+hash_of(uint64_t id)
+{
+    return hash64((struct str){(const uint8_t *)&id, sizeof id});
+}
+
+static bool
+has_id(const void *worker, const void *id)
+{
+    return ((const struct group_worker *)worker)->id == *(const uint64_t *)id;
+}
+
+struct group_worker *
+worker_find(const struct groups *gs, uint64_t id)
+{
+    return map_find(&gs->workers, hash_of(id), has_id, &id);
+}
+
+struct group_worker *
+worker_keep(struct groups *gs, uint64_t id)
+{
+    struct group_worker *w = worker_find(gs, id);
+    if (!w) {
+        w     = mem_new(sizeof *w);
+        w->id = id;
+        list_init(&w->waits);
+        map_add(&gs->workers, hash_of(id), w);
+    }
+    w->uses++;
+    return w;
+}
+
+void
+worker_drop(struct groups *gs, struct group_worker *w)
+{
+    if (--w->uses > 0)
+        return;
+    map_remove(&gs->workers, hash_of(w->id), w);
+    mem_free(w);
+}
+
+void
+groups_name_worker(struct groups *gs, uint64_t worker, struct str name)
+{
+    struct group_worker *w = worker_keep(gs, worker);
+    size_t               n = sizeof w->name - 1;
+    while (n > 0 && n < name.n && (name.p[n] & 0xc0) == 0x80) /* not within a letter */
+        n--;
+    name = str_cut(name, 0, n);
+    memset(w->name, 0, sizeof w->name);
+    memcpy(w->name, name.p, name.n);
+    worker_drop(gs, w);
+}
+
+/* ---- what they have ---- */
+
+struct listing {
+    uint64_t           round;
+    uint32_t           count, most;
+    struct group_hand *at;
+};
+
+static void
+list_worker(struct listing *l, struct group_worker *w, struct mono since, uint32_t messages)
+{
+    if (w->round != l->round) {
+        w->round = l->round;
+        w->place = l->count++;
+        if (w->place < l->most)
+            l->at[w->place] = (struct group_hand){str_of(w->name), 0, since};
+    }
+    if (w->place < l->most)
+        l->at[w->place].messages += messages;
+}
+
+uint32_t
+group_hands(struct group *g, struct group_hand *at, uint32_t most)
+{
+    struct listing l = {.round = ++g->all->listings, .most = most, .at = at};
+    LIST_EACH(in, &g->leases)
+    {
+        const struct group_item *it = LIST_OF(in, struct group_item, lease);
+        list_worker(&l, it->by, it->since, 1);
+    }
+    LIST_EACH(in, &g->waiters)
+    {
+        const struct group_waiter *w = LIST_OF(in, struct group_waiter, in);
+        list_worker(&l, w->by, w->since, 0);
+    }
+    return l.count;
+}
+
+bool
+group_holder(const struct group *g, struct mark m, struct group_hand *hand)
+{
+    const struct group_item *it = group_item(g, m);
+    if (!it || !it->by)
+        return false;
+    *hand = (struct group_hand){str_of(it->by->name), 1, it->since};
+    return true;
+}

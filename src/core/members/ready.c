@@ -1,0 +1,208 @@
+#include "core/members/ready.h"
+
+#include "base/trace.h"
+#include "core/types/vector.h"
+
+#define BIT(slot) (UINT32_C(1) << (slot))
+
+void
+ready_init(struct ready *r, const struct ready_config *config, struct mono now)
+{
+    *r = (struct ready){.config   = *config,
+                        .looked   = now,
+                        .progress = now,
+                        .start    = now,
+                        .alone    = now,
+                        .gone     = MONO_NEVER};
+    vector_init(&r->missing);
+}
+
+void
+ready_fini(struct ready *r)
+{
+    vector_fini(&r->missing);
+}
+
+void
+ready_accept_empty(struct ready *r, bool accept)
+{
+    r->config.accept_empty = accept;
+}
+
+/* ---- what is heard ---- */
+
+void
+ready_on_seed(struct ready *r, bool found)
+{
+    r->config.places -= r->config.places > 0;
+    r->is_nameless |= !found;
+}
+
+void
+ready_on_dial_failed(struct ready *r, uint32_t slot, uint64_t took_ms)
+{
+    if (took_ms < READY_QUICK_MS)
+        r->refused |= BIT(slot);
+    else
+        r->refused &= ~BIT(slot);
+}
+
+void
+ready_stalled(struct ready *r, struct mono now)
+{
+    r->alone = r->progress = r->looked = now;
+    r->gone                            = MONO_NEVER;
+}
+
+/* A stream that is not known here is retired, or there is no room for it: nothing of it comes. */
+static bool
+is_here(const struct journal *j, struct mark m)
+{
+    const struct stream *s = journal_find(j, m.stream);
+    return !s || s->live || stream_is_closed(s) || s->durable >= m.seq;
+}
+
+/* Does it hold anything that was published elsewhere?  Who does has met the others. */
+static bool
+has_met_others(const struct journal *j)
+{
+    for (uint32_t i = 0; i < j->durable.count; i++)
+        if (!journal_find(j, j->durable.at[i].stream)->live)
+            return true;
+    return false;
+}
+
+uint64_t
+ready_missing(const struct ready *r, const struct journal *j)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < r->missing.count; i++) {
+        struct mark m = r->missing.at[i];
+        if (!is_here(j, m))
+            count += m.seq - journal_find(j, m.stream)->durable;
+    }
+    return count;
+}
+
+static void
+fall_back(struct ready *r, const struct journal *j, struct mono now)
+{
+    r->is_ready = r->may_fall_back = false;
+    r->count                       = ready_missing(r, j);
+    r->looked = r->progress = now;
+    tracef(TRACE_WARN,
+           "not ready any more: this broker started empty, and a peer has %llu messages that are "
+           "missing here; it is ready again when it has them",
+           (unsigned long long)r->count);
+}
+
+void
+ready_on_heads(struct ready *r, const struct journal *j, const struct frame_heads *heads,
+               struct mono now)
+{
+    bool is_news = !r->is_ready || (r->may_fall_back && !has_met_others(j));
+    for (uint32_t i = 0; is_news && i < heads->count; i++) {
+        struct mark m = {heads->head[i].stream, heads->head[i].head};
+        if (is_here(j, m))
+            continue;
+        enum err e = vector_raise(&r->missing, m);
+        (void)e; /* LIMIT: there is no room for such a stream here either */
+    }
+    if (r->is_ready && r->missing.count > 0 && !r->config.accept_empty)
+        fall_back(r, j, now);
+    if (heads->count > 0)
+        r->may_fall_back = false;
+}
+
+/* ---- time ---- */
+
+/* How long nobody must be linked until there is nobody to wait for. */
+static uint64_t
+patience_ms(const struct ready *r, const struct ready_view *v)
+{
+    bool is_sure = r->config.places == 0 && !r->is_nameless;
+    if (is_sure && v->members == 0)
+        return 0;
+    return is_sure && (v->members & ~r->refused) == 0 ? READY_REFUSED_MS : READY_ALONE_MS;
+}
+
+/* From the end of the list: each mark is looked at again only while it is the last one. */
+static void
+drop_what_came(struct ready *r, const struct journal *j)
+{
+    while (r->missing.count > 0 && is_here(j, r->missing.at[r->missing.count - 1]))
+        r->missing.count--;
+}
+
+static bool
+is_alone(const struct ready *r, const struct ready_view *v, struct mono now)
+{
+    return v->linked == 0 && !r->config.is_refill && r->missing.count == 0 &&
+           mono_reached(now, mono_after(r->alone, patience_ms(r, v)));
+}
+
+/* Whatever is missing of what was announced, nobody has it.  What is being stored may be a part of
+ * it, but does not begin the wait anew: repairs can go on for minutes. */
+static bool
+is_gone(struct ready *r, const struct ready_view *v, struct mono now)
+{
+    if ((v->members & ~v->linked) != 0 || v->lacks || !v->all_told)
+        r->gone = MONO_NEVER;
+    else if (r->gone.ms == MONO_NEVER.ms)
+        r->gone = now;
+    return !v->stores && r->gone.ms != MONO_NEVER.ms &&
+           mono_reached(now, mono_after(r->gone, READY_GONE_MS));
+}
+
+static bool
+is_complete(struct ready *r, const struct ready_view *v, struct mono now)
+{
+    bool none_has_more = is_gone(r, v, now);
+    return v->linked != 0 && v->all_told && v->all_tried &&
+           (r->missing.count == 0 || none_has_more);
+}
+
+static bool
+is_stuck(struct ready *r, const struct ready_view *v, struct mono now)
+{
+    if (!mono_reached(now, mono_after(r->looked, READY_LOOK_MS)))
+        return false;
+    uint64_t count = ready_missing(r, v->journal);
+    if (count < r->count)
+        r->progress = now;
+    r->count  = count;
+    r->looked = now;
+    if (!r->config.has_log || r->config.is_refill ||
+        !mono_reached(now, mono_after(r->progress, READY_STUCK_MS)))
+        return false;
+    tracef(TRACE_WARN,
+           "ready without %llu messages that peers had announced: none of them arrived for %d s. "
+           "Start or reconnect the broker that has them",
+           (unsigned long long)count, READY_STUCK_MS / 1000);
+    return true;
+}
+
+bool
+ready_turn(struct ready *r, const struct ready_view *v, struct mono now)
+{
+    if (r->is_ready)
+        return false;
+    if (v->linked != 0)
+        r->alone = now;
+    drop_what_came(r, v->journal);
+    bool is_accepted = r->config.accept_empty && (!r->config.has_log || r->config.is_refill);
+    if (!is_accepted && !is_alone(r, v, now) && !is_complete(r, v, now) && !is_stuck(r, v, now))
+        return false;
+    r->is_ready      = true;
+    r->may_fall_back = !r->config.has_log && !has_met_others(v->journal);
+    vector_reset(&r->missing);
+    return true;
+}
+
+struct mono
+ready_deadline(const struct ready *r)
+{
+    if (r->is_ready)
+        return MONO_NEVER;
+    return mono_after(r->looked, READY_LOOK_MS);
+}

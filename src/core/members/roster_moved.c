@@ -1,0 +1,194 @@
+/* roster_moved.c - a broker that has another address after a restart.
+ *
+ * The address is a member's identity.  A container, a pod or a machine with DHCP gets a new one
+ * at each start, and what it had before would stay a member that never answers.  So a broker
+ * remembers its last instances, and makes the cluster forget those that it finds there at another
+ * address.  For an instance that it does not remember (its disk was lost) the name counts: a
+ * member that has our name, and was silent for a minute while we had company, is taken for us.
+ *
+ * Both may be wrong: a data folder was copied, two brokers have one name, or another broker got
+ * the address meanwhile.  Therefore the tombstone refuses nobody.  Who is forgotten and runs is a
+ * member again by its next HELLO, or when it reads its own tombstone; and who forgot it goes on
+ * dialling, so that two sides of a cut that took each other's place meet again. */
+#include "core/members/roster_part.h"
+
+#include "core/log/batch.h"
+
+#include <string.h>
+
+/* ---- earlier instances ---- */
+
+bool
+was_us(const struct roster *r, const struct addr *addr, uint64_t nonce)
+{
+    if (nonce == 0 || addr_cmp(addr, &r->slot[ROSTER_SELF].addr) == 0)
+        return false;
+    for (uint32_t i = 0; i < r->past_count; i++)
+        if (r->past[i].nonce == nonce && addr_cmp(&r->past[i].addr, addr) == 0)
+            return true;
+    return false;
+}
+
+static void
+drop_past(struct roster *r, uint32_t at)
+{
+    r->past_count--;
+    memmove(&r->past[at], &r->past[at + 1], (r->past_count - at) * sizeof r->past[0]);
+    r->dirty = true;
+}
+
+/* Of several instances at one address peers remember the last one that they met: the others go
+ * first, so that restarts in one place do not push out the place before. */
+static uint32_t
+least_of_past(const struct roster *r)
+{
+    for (uint32_t i = 0; i < r->past_count; i++)
+        for (uint32_t k = i + 1; k < r->past_count; k++)
+            if (addr_cmp(&r->past[i].addr, &r->past[k].addr) == 0)
+                return i;
+    return 0;
+}
+
+static void
+add_past(struct roster *r, const struct addr *addr, uint64_t nonce)
+{
+    if (r->past_count == INSTANCES_MAX)
+        drop_past(r, least_of_past(r));
+    r->past[r->past_count++] = (struct roster_past){*addr, nonce};
+}
+
+void
+past_init(struct roster *r, const struct recovered *was)
+{
+    const struct roster_member *self = &r->slot[ROSTER_SELF];
+    for (int order = 'a'; order < 'a' + INSTANCES_MAX; order++)
+        for (uint32_t i = 0; was && i < was->member_count; i++) {
+            const struct member_info *m = &was->member[i];
+            if ((m->flags & MEMBER_PAST) && m->host.n == 1 && m->host.p[0] == order)
+                add_past(r, &m->addr, m->nonce);
+        }
+    add_past(r, &self->addr, self->nonce);
+}
+
+void
+past_drop(struct roster *r, const struct addr *addr, uint64_t nonce)
+{
+    for (uint32_t i = 0; i < r->past_count; i++)
+        if (r->past[i].nonce == nonce && addr_cmp(&r->past[i].addr, addr) == 0) {
+            drop_past(r, i);
+            return;
+        }
+}
+
+bool
+roster_has_moved(const struct roster *r)
+{
+    for (uint32_t i = 0; i < r->past_count; i++)
+        if (addr_cmp(&r->past[i].addr, &r->slot[ROSTER_SELF].addr) != 0)
+            return true;
+    return false;
+}
+
+/* ---- names ---- */
+
+static bool
+has_name(const struct roster_member *m, struct str host, uint16_t port)
+{
+    return m->used && m->addr.port == port && m->host_bytes > 0 &&
+           str_eq_nocase(roster_host(m), host);
+}
+
+int
+find_name(const struct roster *r, struct str host, const struct addr *but)
+{
+    for (int i = 0; i < MEMBERS_MAX; i++)
+        if (has_name(&r->slot[i], host, but->port) && addr_cmp(&r->slot[i].addr, but) != 0)
+            return i;
+    return -1;
+}
+
+const struct addr *
+roster_namesake(const struct roster *r)
+{
+    const struct roster_member *self = &r->slot[ROSTER_SELF];
+    int                         at   = find_name(r, roster_host(self), &self->addr);
+    return at < 0 ? NULL : &r->slot[at].addr;
+}
+
+static bool
+is_loopback(const struct addr *a)
+{
+    static const uint8_t one[16] = {[15] = 1};
+    return a->family == 4 ? a->ip[0] == 127 : memcmp(a->ip, one, sizeof one) == 0;
+}
+
+/* An address as text always means the same. */
+static bool
+is_number(struct str host)
+{
+    for (size_t i = 0; i < host.n; i++)
+        if ((host.p[i] < '0' || host.p[i] > '9') && host.p[i] != '.')
+            return str_index(host, ':') < host.n; /* no name has one */
+    return true;
+}
+
+static bool
+is_silent(const struct roster_member *m, struct mono now)
+{
+    return !m->linked && mono_reached(now, m->row.until);
+}
+
+void
+take_place(struct roster *r, struct mono now, const struct roster_instance *who)
+{
+    bool full = roster_count(r) == MEMBERS_MAX;
+    for (uint32_t i = 1; i < MEMBERS_MAX; i++) {
+        const struct roster_member *m = &r->slot[i];
+        if (!has_name(m, who->host, who->addr.port) || addr_cmp(&m->addr, &who->addr) == 0 ||
+            !is_silent(m, now) || (m->nonce != 0 && !full))
+            continue;
+        (void)bury_left(r, i);
+        full = false;
+    }
+}
+
+/* ---- what is to be forgotten ---- */
+
+/* Does it have our name, and was it silent for so long that it must be what we were?  Only what
+ * others can reach counts: every machine has a localhost. */
+static bool
+is_replaced_by_us(const struct roster *r, struct mono now, const struct roster_member *m)
+{
+    const struct roster_member *self = &r->slot[ROSTER_SELF];
+    if (!has_name(m, roster_host(self), self->addr.port) || is_number(roster_host(self)) ||
+        is_loopback(&self->addr) || is_loopback(&m->addr))
+        return false;
+    if (!is_silent(m, now) || roster_linked(r) == 0)
+        return false;
+    uint64_t since = r->company.ms;
+    since          = m->row.until.ms > since ? m->row.until.ms : since;
+    since          = m->linked_until.ms > since ? m->linked_until.ms : since;
+    return mono_reached(now, mono_after((struct mono){since}, ROSTER_REPLACED_MS));
+}
+
+bool
+roster_left_next(struct roster *r, struct mono now, struct member_info *left)
+{
+    for (uint32_t i = 1; i < MEMBERS_MAX; i++) {
+        const struct roster_member *m = &r->slot[i];
+        if (!m->used || m->linked)
+            continue;
+        bool was = was_us(r, &m->addr, m->nonce);
+        if (!was && !is_replaced_by_us(r, now, m))
+            continue;
+        struct addr addr = m->addr;
+        past_drop(r, &addr, m->nonce);
+        uint64_t version = bury_left(r, i);
+        enum err e       = call_add(r, now, &addr, roster_host(&r->slot[ROSTER_SELF]), CALL_LEFT);
+        (void)e; /* of that reason the oldest makes room */
+        *left = (struct member_info){
+            .addr = addr, .version = version, .nonce = NONCE_LEFT, .flags = MEMBER_FORGOTTEN};
+        return true;
+    }
+    return false;
+}

@@ -1,0 +1,109 @@
+/* broker_route.c - frames for a member with which there may be no link: TAKE, GIVE and GROUP. */
+#include "core/broker_part.h"
+
+#include "core/log/batch.h"
+
+/* The link over which a member is reached: its own, or that of a neighbour on the way, but for the
+ * one that asks. */
+static uint32_t
+way_to(const struct broker *b, uint8_t slot, uint32_t except)
+{
+    struct roster_view view;
+    uint32_t           link = link_of(b, slot), near = 1u << slot, linked;
+    if (link < LINKS_MAX)
+        return link;
+    roster_view(&b->roster, b->now, &view);
+    for (uint32_t before = 0; before != near;) {
+        before = near;
+        for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+            near |= before >> i & 1 ? view.at[i].edges & ~(1u << ROSTER_SELF) : 0;
+        linked = near & roster_linked(&b->roster);
+        for (uint32_t i = 1; i < MEMBERS_MAX && linked != 0; i++)
+            if (linked >> i & 1 && (link = link_of(b, (uint8_t)i)) < LINKS_MAX && link != except)
+                return link;
+    }
+    return LINKS_MAX;
+}
+
+/* The frame for a peer without CAN_OWNER.  It gets no user; and instead of a denial it hears that
+ * the client connected here later, which also ends with a refused CONNECT. */
+static struct frame
+without_users(struct frame f)
+{
+    if (f.kind == FRAME_TAKE)
+        f.take.user = (struct client_user){0};
+    if (f.kind == FRAME_GIVE && f.give.what.kind == HANDOVER_DENIED)
+        f.give.what = (struct handover){.kind = HANDOVER_NEWER};
+    return f;
+}
+
+void
+route_send_on(struct broker *b, uint32_t link, const struct frame *f)
+{
+    const struct frame sent = b->link[link].capabilities & CAN_OWNER ? *f : without_users(*f);
+    out_send(&b->out, link, &sent);
+}
+
+/* False: there is no way. */
+static bool
+send_past(struct broker *b, uint32_t except, const struct addr *to, const struct frame *f)
+{
+    int      slot = roster_find(&b->roster, to);
+    uint32_t link = slot > ROSTER_SELF ? way_to(b, (uint8_t)slot, except) : LINKS_MAX;
+    if (link == LINKS_MAX ||
+        !(b->link[link].capabilities & (f->kind == FRAME_GROUP ? CAN_GROUP : CAN_TAKE)))
+        return false;
+    route_send_on(b, link, f);
+    return true;
+}
+
+bool
+route_send(struct broker *b, const struct addr *to, const struct frame *f)
+{
+    return send_past(b, LINKS_MAX, to, f);
+}
+
+/* Nobody reaches the broker that is asked: it has just died, and its clients do not wait for it. */
+static void
+answer_for(struct broker *b, const struct frame_take *t)
+{
+    const struct frame_route back = {t->route.from, t->route.to, 0};
+    if (t->id != 0)
+        route_send(b, &back.to,
+                   &(struct frame){.kind = FRAME_GIVE, .give = {.route = back, .id = t->id}});
+}
+
+static struct frame_route *
+route_of(struct frame *f)
+{
+    return f->kind == FRAME_TAKE   ? &f->take.route
+           : f->kind == FRAME_GIVE ? &f->give.route
+                                   : &f->group.route;
+}
+
+bool
+route_ends(struct broker *b, uint32_t link, const struct frame *f)
+{
+    struct frame        next  = *f;
+    struct frame_route *route = route_of(&next);
+    if (addr_cmp(&route->to, &b->self) == 0)
+        return true;
+    bool is_passed = route->hops++ < ROUTE_HOPS_MAX && send_past(b, link, &route->to, &next);
+    if (!is_passed && f->kind == FRAME_TAKE)
+        answer_for(b, &f->take);
+    else if (f->kind == FRAME_TAKE)
+        b->takeover.passed[b->takeover.passed_next++ % PASSED_MAX] = f->take;
+    return false;
+}
+
+void
+route_answer_passed(struct broker *b, const struct addr *to)
+{
+    for (uint32_t i = 0; i < PASSED_MAX; i++) {
+        struct frame_take *t = &b->takeover.passed[i];
+        if (addr_cmp(&t->route.to, to) != 0)
+            continue;
+        answer_for(b, t);
+        *t = (struct frame_take){0};
+    }
+}

@@ -1,0 +1,714 @@
+/* broker_take.c - clients that move between brokers: takeover.h. */
+#include "core/broker_part.h"
+
+#include "base/blob.h"
+#include "base/check.h"
+#include "core/log/batch.h"
+#include "core/types/page.h"
+#include "core/types/vector.h"
+
+#include <string.h>
+
+void
+takeover_init(struct takeover *t)
+{
+    *t = (struct takeover){0};
+    pool_init(&t->takes, sizeof(struct take), TAKES_MAX);
+    pool_init(&t->gives, sizeof(struct give), TAKES_MAX);
+    pool_init(&t->owned, sizeof(struct owned), TAKES_MAX);
+    map_init(&t->by_key);
+    list_init(&t->asking);
+    list_init(&t->storing);
+    list_init(&t->asked);
+    list_init(&t->publishing);
+    list_init(&t->take_reads);
+    list_init(&t->give_reads);
+    list_init(&t->takes_reading);
+    list_init(&t->gives_reading);
+    spares_init(t);
+}
+
+void
+takeover_fini(struct takeover *t)
+{
+    struct take *take;
+    struct give *give;
+    for (uint32_t at = 0; (take = pool_next(&t->takes, &at));)
+        blob_drop(take->best);
+    for (uint32_t at = 0; (give = pool_next(&t->gives, &at));)
+        blob_drop(give->what);
+    pool_fini(&t->takes);
+    pool_fini(&t->gives);
+    pool_fini(&t->owned);
+    map_fini(&t->by_key);
+    spares_fini(t);
+    blob_drop(t->mine);
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        blob_drop(t->told[i].next);
+        for (uint32_t k = 0; k < TOLD_PROCESSES; k++)
+            blob_drop(t->told[i].sure[k]);
+    }
+}
+
+/* ---- takes ---- */
+
+struct rival {
+    uint64_t           key;
+    struct client_user user;
+};
+
+static bool
+is_rival(const void *take, const void *rival)
+{
+    const struct take  *t = take;
+    const struct rival *r = rival;
+    return t->key == r->key && (t->user.key == r->user.key || t->user.key == 0 || r->user.key == 0);
+}
+
+/* The take that a new connection of this client competes with; or NULL.  A connection of another
+ * user must not end it: the fronts decide between users. */
+static struct take *
+find_rival(const struct takeover *all, uint64_t key, struct client_user user)
+{
+    return map_find(&all->by_key, key, is_rival, &(struct rival){key, user});
+}
+
+static void
+end_take(struct broker *b, struct take *t)
+{
+    blob_drop(t->best);
+    list_remove(&t->in);
+    map_remove(&b->takeover.by_key, t->key, t);
+    pool_give(&b->takeover.takes, t);
+}
+
+static void
+answer_take(struct broker *b, struct take *t, enum err err, struct record_set *records)
+{
+    if (t->best && t->best->stamp >= t->stamp)
+        t->stamp = stamp_tick(&b->clock);
+    struct effect e = {.kind  = EFFECT_TAKEN,
+                       .taken = {t->ref, err, t->stamp, 0, t->is_alone, t->best, records}};
+    if (err == ERR_OK) {
+        const struct owned client = {t->key, t->stamp, t->user};
+        e.taken.take              = owned_add(&b->takeover, &client);
+        owned_tell(b, &client, roster_linked(&b->roster) & ~t->told);
+    }
+    if (t->best) { /* the effect points to it */
+        blob_keep(t->best);
+        out_drop(&b->out, t->best);
+    }
+    out_add(&b->out, &e);
+    end_take(b, t);
+}
+
+/* All have answered, or had their time. */
+static void
+store_take(struct broker *b, struct take *t)
+{
+    t->state = TAKE_STORES;
+    t->until = mono_after(b->now, TAKE_STORE_MS);
+    list_remove(&t->in);
+    list_push_back(&b->takeover.storing, &t->in);
+    b->takeover.changes = 0; /* all may be here already */
+}
+
+/* False: there is no way to it, or it was forgotten meanwhile. */
+static bool
+ask(struct broker *b, const struct take *t, uint8_t slot, uint8_t flags)
+{
+    const struct roster_member *m = roster_member(&b->roster, slot);
+    return m &&
+           route_send(b, &m->addr,
+                      &(struct frame){.kind = FRAME_TAKE,
+                                      .take = {.route = {m->addr, b->self, 0},
+                                               .id    = pool_handle(t),
+                                               .key   = t->key,
+                                               .stamp = t->stamp,
+                                               .user  = t->user,
+                                               .flags = flags | (t->is_clean ? TAKE_CLEAN : 0)}});
+}
+
+enum err
+broker_take(struct broker *b, const struct fact *f)
+{
+    struct takeover *all  = &b->takeover;
+    uint32_t         near = roster_reachable(&b->roster, b->now) | roster_linked(&b->roster);
+    near &= ~(1u << ROSTER_SELF);
+    b->answer.stamp = stamp_tick(&b->clock);
+    if (f->take.is_here || roster_count(&b->roster) == 1 || !broker_may_take(b, b->now)) {
+        const struct owned client = {f->take.key, b->answer.stamp, f->take.user};
+        b->answer.take            = owned_add(all, &client);
+        /* After a cut that has just healed, another broker may have it as well. */
+        if (f->take.is_here && broker_may_take(b, b->now))
+            owned_tell(b, &client, roster_linked(&b->roster));
+        return ERR_NOTFOUND;
+    }
+    struct take *before = find_rival(all, f->take.key, f->take.user);
+    if (before) /* the client has connected once more */
+        answer_take(b, before, ERR_STALE, NULL);
+    struct take *t = pool_take(&all->takes);
+    if (!t)
+        return ERR_LIMIT;
+    t->key      = f->take.key;
+    t->ref      = f->take.ref;
+    t->user     = f->take.user;
+    t->is_clean = f->take.is_clean;
+    t->stamp    = b->answer.stamp;
+    t->until    = mono_after(b->now, TAKE_MS);
+    t->best     = spare_take(b, t->key, t->stamp);
+    if (t->best && t->best->after.stream != 0)
+        t->after[t->after_count++] = t->best->after;
+    CHECK(f->take.records.n <= sizeof t->records);
+    t->records_bytes = (uint8_t)f->take.records.n;
+    if (t->records_bytes > 0)
+        memcpy(t->records, f->take.records.p, t->records_bytes);
+    for (uint32_t slot = 1; slot < MEMBERS_MAX; slot++) {
+        uint8_t flags = all->silent >> slot & 1 ? TAKE_LATE : 0; /* it is not waited for */
+        if (near >> slot & 1 && ask(b, t, (uint8_t)slot, flags))
+            t->asked |= 1u << slot;
+    }
+    t->told     = t->asked;
+    t->is_alone = near & (~t->told | all->silent);
+    t->asked &= ~all->silent;
+    map_add(&all->by_key, t->key, t);
+    list_init(&t->in);
+    list_push_back(&all->asking, &t->in);
+    if (t->asked == 0)
+        store_take(b, t);
+    b->answer.take = pool_handle(t);
+    return ERR_OK;
+}
+
+enum err
+broker_take_drop(struct broker *b, const struct fact *f)
+{
+    struct take *t = pool_find(&b->takeover.takes, f->take_drop);
+    if (owned_drop(&b->takeover, f->take_drop))
+        return ERR_OK;
+    if (t)
+        end_take(b, t);
+    return t ? ERR_OK : ERR_NOTFOUND;
+}
+
+void
+takeover_link_down(struct broker *b, uint32_t link)
+{
+    uint8_t slot = b->link[link].member;
+    route_answer_passed(b, &b->link[link].addr);
+    LIST_EACH(at, &b->takeover.asking)
+    {
+        struct take *t = LIST_OF(at, struct take, in);
+        if (!(t->asked >> slot & 1) || ask(b, t, slot, 0)) /* by a neighbour */
+            continue;
+        t->is_alone = true;
+        t->asked &= ~(1u << slot);
+        if (t->asked == 0)
+            store_take(b, t);
+    }
+}
+
+/* A session outranks a denial: its broker has let go of it, so it would be lost otherwise. */
+static bool
+is_better(const struct handover *a, const struct handover *than)
+{
+    static const uint8_t rank[HANDOVER_KIND_COUNT] = {
+        [HANDOVER_LENT] = 1, [HANDOVER_DENIED] = 2, [HANDOVER_SESSION] = 3, [HANDOVER_NEWER] = 4};
+    return !than || rank[a->kind] > rank[than->kind] ||
+           (a->kind == than->kind && a->stamp > than->stamp);
+}
+
+/* The client is here now, whatever the clocks say. */
+static void
+ask_again(struct broker *b, struct take *t, uint8_t slot)
+{
+    if (t->again++ == TAKE_AGAIN_MAX) {
+        answer_take(b, t, ERR_STALE, NULL);
+        return;
+    }
+    t->stamp = stamp_tick(&b->clock);
+    if (ask(b, t, (uint8_t)slot, 0))
+        return;
+    t->asked &= ~(1u << slot);
+    if (t->asked == 0)
+        store_take(b, t);
+}
+
+static void
+on_give(struct broker *b, const struct frame_give *g)
+{
+    struct takeover       *all  = &b->takeover;
+    const struct handover *what = &g->what;
+    struct take           *t    = pool_find(&all->takes, g->id);
+    int                    slot = roster_find(&b->roster, &g->route.from);
+    if (slot <= ROSTER_SELF)
+        return;
+    all->silent &= ~(1u << slot);
+    stamp_client(&b->clock, what->stamp);
+    if (!t || t->state != TAKE_ASKS)
+        return;
+    if (what->kind == HANDOVER_NEWER) {
+        ask_again(b, t, (uint8_t)slot);
+        return;
+    }
+    t->asked &= ~(1u << slot);
+    /* A neighbour may have said so for a broker that has died. */
+    t->is_alone |= what->kind == HANDOVER_NOTHING && link_of(b, (uint8_t)slot) == LINKS_MAX;
+    if (what->after.stream != 0 && t->after_count < MEMBERS_MAX)
+        t->after[t->after_count++] = what->after;
+    if (what->kind != HANDOVER_NOTHING && is_better(what, t->best)) {
+        blob_drop(t->best);
+        t->best = handover_copy(what);
+    }
+    if (t->asked == 0)
+        store_take(b, t);
+}
+
+/* ---- gives ---- */
+
+static void
+send_give(struct broker *b, struct give *g)
+{
+    if (g->id != 0) /* else nobody waits for it */
+        route_send(
+            b, &g->to,
+            &(struct frame){.kind = FRAME_GIVE,
+                            .give = {.route = {g->to, b->self, 0}, .id = g->id, .what = *g->what}});
+    out_drop(&b->out, g->what);
+    list_remove(&g->in);
+    pool_give(&b->takeover.gives, g);
+}
+
+/* Our client connected later. */
+static void
+refuse(struct broker *b, const struct frame_take *t, uint64_t stamp)
+{
+    const struct addr *to = &t->route.from;
+    route_send(b, to,
+               &(struct frame){.kind = FRAME_GIVE,
+                               .give = {.route = {*to, b->self, 0},
+                                        .id    = t->id,
+                                        .what  = {.kind = HANDOVER_NEWER, .stamp = stamp}}});
+}
+
+/* Both brokers have asked for the client of the other one.  False: ours has won.  Else what it was
+ * given so far is for the other one. */
+static bool
+yield(struct broker *b, struct take *ours, const struct frame_take *t, struct handover **best)
+{
+    int order = addr_cmp(&t->route.from, &b->self);
+    if (t->stamp < ours->stamp || (t->stamp == ours->stamp && order < 0)) {
+        refuse(b, t, ours->stamp);
+        return false;
+    }
+    *best = ours->best;
+    if (*best)
+        blob_keep(*best);
+    answer_take(b, ours, ERR_STALE, NULL);
+    return true;
+}
+
+/* The client is connected there, so whoever asked before was told late as well.  True: the question
+ * itself still waits. */
+static bool
+mark_late(const struct takeover *all, const struct frame_take *t)
+{
+    bool waits = false;
+    LIST_EACH(at, &all->asked)
+    {
+        struct give *g = LIST_OF(at, struct give, in);
+        if (g->key != t->key || g->stamp > t->stamp || g->user.key != t->user.key)
+            continue;
+        g->is_late = true;
+        if (g->id != t->id || addr_cmp(&g->to, &t->route.from) != 0)
+            continue;
+        g->stamp = t->stamp; /* it may have connected there once more */
+        waits    = true;
+    }
+    return waits;
+}
+
+static void
+on_take(struct broker *b, const struct frame_take *t)
+{
+    struct takeover *all  = &b->takeover;
+    struct take     *ours = find_rival(all, t->key, t->user);
+    struct handover *best = NULL;
+    stamp_client(&b->clock, t->stamp);
+    if (t->flags & TAKE_LATE && mark_late(all, t)) /* this process was asleep, or the link */
+        return;
+    if (ours && !yield(b, ours, t, &best))
+        return;
+    if (!best)
+        best = spare_take(b, t->key, t->stamp);
+    struct give *g = pool_take(&all->gives);
+    if (!g) { /* the taker goes on without this broker */
+        blob_drop(best);
+        return;
+    }
+    g->to       = t->route.from;
+    g->id       = t->id;
+    g->key      = t->key;
+    g->stamp    = t->stamp;
+    g->user     = t->user;
+    g->is_clean = t->flags & TAKE_CLEAN;
+    g->is_late  = t->flags & TAKE_LATE;
+    g->what     = best;
+    list_init(&g->in);
+    list_push_back(&all->asked, &g->in);
+}
+
+void
+takeover_stalled(struct broker *b, struct mono now)
+{
+    b->takeover.ask_at = mono_after(now, TAKE_STALL_MS);
+}
+
+/* When all that could be read was: a question may be followed by the word that it is late. */
+static void
+ask_front(struct broker *b)
+{
+    if (!mono_reached(b->now, b->takeover.ask_at))
+        return;
+    LIST_EACH(at, &b->takeover.asked)
+    {
+        struct give *g = LIST_OF(at, struct give, in);
+        /* The front keeps a client with the same stamp: of two brokers only the higher one may. */
+        uint64_t stamp = g->stamp + (addr_cmp(&g->to, &b->self) > 0);
+        list_remove(at);
+        out_add(&b->out, &(struct effect){.kind  = EFFECT_ASKED,
+                                          .asked = {.give     = pool_handle(g),
+                                                    .key      = g->key,
+                                                    .stamp    = stamp,
+                                                    .is_clean = g->is_clean,
+                                                    .is_late  = g->is_late,
+                                                    .user     = g->user}});
+    }
+}
+
+enum err
+broker_give(struct broker *b, const struct fact *f)
+{
+    struct give *g = pool_find(&b->takeover.gives, f->give.give);
+    if (!g || g->state != GIVE_ASKED)
+        return ERR_NOTFOUND;
+    if (is_better(f->give.what, g->what)) {
+        blob_drop(g->what);
+        g->what         = handover_copy(f->give.what);
+        g->lsn          = f->give.lsn;
+        g->is_unlocated = g->what->sent_count > 0;
+    }
+    g->serial = f->give.has_published ? b->own.queue.serial_next - 1 : 0;
+    g->state  = GIVE_STORES;
+    list_push_back(&b->takeover.publishing, &g->in);
+    return ERR_OK;
+}
+
+void
+takeover_frame(struct broker *b, uint32_t link, const struct frame *f)
+{
+    if (!route_ends(b, link, f))
+        return;
+    if (f->kind == FRAME_TAKE)
+        on_take(b, &f->take);
+    else
+        on_give(b, &f->give);
+}
+
+/* ---- places ---- */
+
+/* What a read is to find. */
+struct wanted {
+    uint64_t               lsn;
+    const struct handover *sent; /* NULL: no messages */
+    struct str             records;
+};
+
+/* False: others come first. */
+static bool
+read_places(struct broker *b, uint64_t *reader, const struct wanted *w)
+{
+    struct takeover *all   = &b->takeover;
+    uint32_t         count = w->sent ? w->sent->sent_count : 0;
+    if (all->reads == TAKE_READS_MAX)
+        return false;
+    size_t               bytes = count * sizeof(struct located);
+    struct located_list *list  = blob_new(sizeof *list + bytes + w->records.n);
+    uint8_t             *text  = (uint8_t *)(list->at + count);
+    list->count                = count;
+    list->below                = str_copy(&text, w->records);
+    if (count > 0)
+        memcpy(list->at, w->sent->sent, bytes);
+    struct effect e = {.kind = EFFECT_READ};
+    *reader         = TAKEOVER_READER | ++all->readers;
+    e.read.reader   = *reader;
+    e.read.read     = (struct read){
+            .start = READ_PLACES, .lsn = w->lsn, .lsn_last = b->journal.lsn, .want_ctx = list};
+    out_add(&b->out, &e);
+    out_drop(&b->out, list);
+    all->reads++;
+    return true;
+}
+
+/* The vector just before a place that is in memory.  False: it is not. */
+static bool
+find_seen(struct broker *b, struct give *g)
+{
+    struct vector   v;
+    struct handover h = *g->what;
+    if (g->lsn < b->journal.tail.lsn_first || g->is_unlocated)
+        return false;
+    vector_init(&v);
+    journal_vector_before(&b->journal, g->lsn, &v);
+    h.seen               = v.at;
+    h.seen_count         = v.count;
+    struct handover *all = handover_copy(&h);
+    blob_drop(g->what);
+    g->what = all;
+    vector_fini(&v);
+    return true;
+}
+
+/* What was asked for is on disk: who asked needs the names that all brokers know. */
+static void
+locate_give(struct broker *b, struct give *g)
+{
+    struct handover *h = g->what;
+    if (g->serial > 0 && b->own.stream != 0) {
+        const struct stream *s = journal_find(&b->journal, b->own.stream);
+        if (s && s->durable > 0)
+            h->after = (struct mark){s->id, s->durable};
+    }
+    list_remove(&g->in);
+    if (g->lsn > b->journal.lsn + 1)
+        g->lsn = b->journal.lsn + 1;
+    if (g->lsn > 0)
+        h->seen_stamp = b->journal.stamp;
+    if ((g->lsn == 0 && !g->is_unlocated) || find_seen(b, g)) {
+        send_give(b, g);
+        return;
+    }
+    g->state = GIVE_READS;
+    list_push_back(&b->takeover.give_reads, &g->in);
+}
+
+static void
+give_on_page(struct broker *b, struct give *g, const struct page *page)
+{
+    struct handover h    = *g->what;
+    struct located *sent = arena_take(&b->out.arena, (h.sent_count + 1) * sizeof *sent);
+    for (uint32_t i = 0; i < h.sent_count; i++)
+        sent[i].mark = page->entry[i].mark;
+    h.sent = sent;
+    if (g->lsn > 0) {
+        h.seen       = page->before;
+        h.seen_count = page->before_count;
+    }
+    struct handover *all = handover_copy(&h);
+    blob_drop(g->what);
+    g->what = all;
+    send_give(b, g);
+}
+
+/* A message that is not here yet will come, and must not be taken for one that was seen. */
+static void
+lower_seen(struct mark *seen, uint32_t *count, struct mark m)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < *count; i++) {
+        struct mark at = seen[i];
+        if (at.stream == m.stream && at.seq >= m.seq)
+            at.seq = m.seq - 1;
+        if (at.seq > 0)
+            seen[n++] = at;
+    }
+    *count = n;
+}
+
+static void
+locate_sent(struct broker *b, struct take *t, const struct page *page)
+{
+    struct handover h    = *t->best;
+    struct located *sent = arena_take(&b->out.arena, (h.sent_count + 1) * sizeof *sent);
+    struct mark    *seen = arena_take(&b->out.arena, (h.seen_count + 1) * sizeof *seen);
+    for (uint32_t i = 0; i < h.seen_count; i++)
+        seen[i] = h.seen[i];
+    for (uint32_t i = 0; i < h.sent_count; i++) {
+        sent[i] = (struct located){page->entry[i].lsn, h.sent[i].mark};
+        if (sent[i].lsn == 0 && sent[i].mark.stream != 0)
+            lower_seen(seen, &h.seen_count, sent[i].mark);
+    }
+    h.sent               = sent;
+    h.seen               = seen;
+    struct handover *all = handover_copy(&h); /* its body lies in `best` */
+    blob_drop(t->best);
+    t->best = all;
+}
+
+static void
+take_on_page(struct broker *b, struct take *t, const struct page *page)
+{
+    if (t->best && t->best->sent_count > 0)
+        locate_sent(b, t, page);
+    if (page->records) { /* the effect points to it */
+        blob_keep(page->records);
+        out_drop(&b->out, page->records);
+    }
+    answer_take(b, t, ERR_OK, page->records);
+}
+
+static void
+move(struct list *at, struct list *to)
+{
+    list_remove(at);
+    list_push_back(to, at);
+}
+
+void
+takeover_page(struct broker *b, uint64_t reader, struct page *page)
+{
+    struct takeover *all = &b->takeover;
+    all->reads--;
+    LIST_EACH(at, &all->takes_reading)
+    {
+        struct take *t = LIST_OF(at, struct take, in);
+        if (t->reader != reader)
+            continue;
+        if (page)
+            take_on_page(b, t, page);
+        else
+            move(at, &all->take_reads); /* once more */
+    }
+    LIST_EACH(at, &all->gives_reading)
+    {
+        struct give *g = LIST_OF(at, struct give, in);
+        if (g->reader != reader)
+            continue;
+        if (page)
+            give_on_page(b, g, page);
+        else
+            move(at, &all->give_reads);
+    }
+    page_drop(page);
+}
+
+static void
+begin_reads(struct broker *b)
+{
+    struct takeover *all = &b->takeover;
+    LIST_EACH(at, &all->take_reads)
+    {
+        struct take        *t = LIST_OF(at, struct take, in);
+        const struct wanted w = {.sent = t->best, .records = {t->records, t->records_bytes}};
+        if (!read_places(b, &t->reader, &w))
+            return;
+        move(at, &all->takes_reading);
+    }
+    LIST_EACH(at, &all->give_reads)
+    {
+        struct give        *g = LIST_OF(at, struct give, in);
+        const struct wanted w = {.lsn = g->lsn, .sent = g->what};
+        if (!read_places(b, &g->reader, &w))
+            return;
+        move(at, &all->gives_reading);
+    }
+}
+
+/* ---- time ---- */
+
+static bool
+has(const struct broker *b, struct mark m)
+{
+    return vector_has(&b->journal.durable, m) || journal_retired(&b->journal, m.stream);
+}
+
+/* What was found here stays, so each mark is looked for until it is. */
+static bool
+is_stored(const struct broker *b, struct take *t)
+{
+    uint32_t seen = t->best ? t->best->seen_count : 0;
+    for (; t->stored < t->after_count + seen; t->stored++) {
+        bool        is_after = t->stored < t->after_count;
+        struct mark m = is_after ? t->after[t->stored] : t->best->seen[t->stored - t->after_count];
+        if (!has(b, m))
+            return false;
+    }
+    return true;
+}
+
+static void
+locate_take(struct broker *b, struct take *t)
+{
+    list_remove(&t->in);
+    if (t->records_bytes == 0 && (!t->best || t->best->sent_count == 0)) {
+        answer_take(b, t, ERR_OK, NULL);
+        return;
+    }
+    t->state = TAKE_READS;
+    list_push_back(&b->takeover.take_reads, &t->in);
+}
+
+static void
+end_asking(struct broker *b)
+{
+    struct takeover *all = &b->takeover;
+    while (!list_is_empty(&all->asking)) {
+        struct take *t = LIST_OF(all->asking.next, struct take, in);
+        if (!mono_reached(b->now, t->until))
+            return;
+        for (uint32_t slot = 1; slot < MEMBERS_MAX; slot++)
+            if (t->asked >> slot & 1)
+                ask(b, t, (uint8_t)slot, TAKE_LATE);
+        all->silent |= t->asked;
+        t->is_alone = true;
+        store_take(b, t);
+    }
+}
+
+static void
+end_storing(struct broker *b)
+{
+    struct takeover *all     = &b->takeover;
+    bool             is_news = all->changes != b->journal.changes + 1;
+    all->changes             = b->journal.changes + 1;
+    LIST_EACH(at, &all->storing)
+    {
+        struct take *t       = LIST_OF(at, struct take, in);
+        bool         is_late = mono_reached(b->now, t->until);
+        t->is_alone |= is_late;
+        if (is_late || (is_news && is_stored(b, t)))
+            locate_take(b, t);
+    }
+}
+
+void
+takeover_tick(struct broker *b)
+{
+    struct takeover *all = &b->takeover;
+    ask_front(b);
+    end_asking(b);
+    end_storing(b);
+    LIST_EACH(at, &all->publishing)
+    {
+        struct give *g = LIST_OF(at, struct give, in);
+        if (g->serial <= b->answered)
+            locate_give(b, g);
+    }
+    begin_reads(b);
+    spares_tick(b);
+    owned_tick(b);
+}
+
+struct mono
+takeover_deadline(const struct broker *b)
+{
+    const struct takeover *all = &b->takeover;
+    struct mono            at  = all->announces ? b->now : MONO_NEVER;
+    if (!list_is_empty(&all->asked))
+        at = all->ask_at;
+    if (!list_is_empty(&all->asking))
+        at = mono_min(at, LIST_OF(all->asking.next, struct take, in)->until);
+    if (!list_is_empty(&all->storing))
+        at = mono_min(at, LIST_OF(all->storing.next, struct take, in)->until);
+    return at;
+}

@@ -1,0 +1,180 @@
+#include "core/topics/filters.h"
+
+#include "base/blob.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "core/topics/filter.h"
+
+#include <string.h>
+
+static uint32_t
+slots_for(uint32_t count)
+{
+    uint32_t slots = 4 * FILTERS_FEW;
+    while (slots < 2 * count)
+        slots *= 2;
+    return slots;
+}
+
+#define WILD (UINT32_C(1) << 31)
+
+static uint32_t
+hash_of(struct str text)
+{
+    return (uint32_t)hash64(text) & ~WILD;
+}
+
+/* Its number; f->count: there is none. */
+static uint32_t
+find(const struct filters *f, struct str text)
+{
+    uint32_t hash = f->slots > 0 ? hash_of(text) : 0, at;
+    if (f->slots == 0) {
+        for (at = 0; at < f->count && !str_eq(f->at[at], text); at++)
+            continue;
+        return at;
+    }
+    for (uint32_t i = hash; (at = f->index[i & (f->slots - 1)]) != 0; i++)
+        if (str_eq(f->at[at - 1], text))
+            return at - 1;
+    return f->count;
+}
+
+/* Room for so many, with so many bytes of text, which begins at *text. */
+static struct filters *
+make(uint32_t count, const struct shapes *shapes, size_t bytes, uint8_t **text)
+{
+    uint32_t        slots        = count > FILTERS_FEW ? slots_for(count) : 0;
+    size_t          numbers      = count + slots;
+    size_t          shapes_bytes = shapes->count * sizeof(struct shape);
+    struct filters *f            = blob_new(sizeof *f + count * sizeof(struct str) + shapes_bytes +
+                                            numbers * sizeof(uint32_t) + bytes);
+    f->slots                     = slots;
+    f->shapes = (struct shapes){(struct shape *)(void *)&f->at[count], shapes->count, 0};
+    f->hash   = (uint32_t *)(void *)(f->shapes.at + shapes->count);
+    f->index  = f->hash + count;
+    *text     = (uint8_t *)(f->hash + numbers);
+    if (shapes_bytes > 0)
+        memcpy(f->shapes.at, shapes->at, shapes_bytes);
+    return f;
+}
+
+static void
+put(struct filters *f, uint8_t **to, struct str text, uint32_t hash)
+{
+    uint32_t at = f->count++, i = hash;
+    memcpy(*to, text.p, text.n);
+    f->at[at]   = (struct str){*to, text.n};
+    f->hash[at] = hash;
+    *to += text.n;
+    if (f->slots > 0) {
+        while (f->index[i & (f->slots - 1)] != 0)
+            i++;
+        f->index[i & (f->slots - 1)] = at + 1;
+    }
+    f->wild_count += hash >> 31;
+}
+
+struct filters *
+filters_new(const struct str *filter, uint32_t count)
+{
+    const struct filters       none   = {0};
+    const struct filter_change change = {.add = filter, .add_count = count};
+    return filters_changed(&none, &change);
+}
+
+/* Of the old ones and the new ones; for the caller to free. */
+static struct shapes
+gather_shapes(const struct filters *old, const struct filter_change *change)
+{
+    struct shapes all      = {0};
+    bool          is_known = old->slots > 0 && !shapes_are_stale(&old->shapes, old->wild_count);
+    if (is_known && old->shapes.count > 0) {
+        all.count = all.cap = old->shapes.count;
+        all.at              = mem_new(all.count * sizeof *all.at);
+        memcpy(all.at, old->shapes.at, all.count * sizeof *all.at);
+    }
+    for (uint32_t i = 0; i < old->count && !is_known; i++)
+        if (old->hash[i] & WILD)
+            shapes_add(&all, old->at[i]);
+    for (uint32_t i = 0; i < change->add_count; i++)
+        if (!filter_is_literal(change->add[i]))
+            shapes_add(&all, change->add[i]);
+    return all;
+}
+
+/* What is known of the old ones is not worked out again: a client may add thousands one by one. */
+struct filters *
+filters_changed(const struct filters *old, const struct filter_change *change)
+{
+    uint32_t      count   = old->count + change->add_count;
+    bool         *is_gone = mem_new(old->count + 1); /* and one for what is not there */
+    struct shapes shapes  = {0};
+    size_t        bytes   = 0;
+    uint8_t      *text;
+    for (uint32_t i = 0; i < change->drop_count; i++)
+        is_gone[find(old, change->drop[i])] = true;
+    for (uint32_t i = 0; i < old->count; i++)
+        bytes += old->at[i].n;
+    for (uint32_t i = 0; i < change->add_count; i++)
+        bytes += change->add[i].n;
+    if (count > FILTERS_FEW)
+        shapes = gather_shapes(old, change);
+    struct filters *f = make(count, &shapes, bytes, &text);
+    for (uint32_t i = 0; i < old->count; i++)
+        if (!is_gone[i])
+            put(f, &text, old->at[i], old->hash[i]);
+    for (uint32_t i = 0; i < change->add_count; i++) {
+        struct str add = change->add[i];
+        if (!filters_have(old, add))
+            put(f, &text, add, hash_of(add) | (filter_is_literal(add) ? 0 : WILD));
+    }
+    mem_free(is_gone);
+    mem_free(shapes.at);
+    return f;
+}
+
+bool
+filters_are_same(const struct filters *a, const struct filters *b)
+{
+    if (a == b)
+        return true;
+    if (a->count != b->count)
+        return false;
+    for (uint32_t i = 0; i < a->count; i++)
+        if (!str_eq(a->at[i], b->at[i]))
+            return false;
+    return true;
+}
+
+bool
+filters_have(const struct filters *f, struct str filter)
+{
+    return find(f, filter) < f->count;
+}
+
+/* Not inlined: a few filters need no room for a text. */
+static __attribute__((noinline)) bool
+many_match(const struct filters *f, struct str topic)
+{
+    uint8_t text[SHAPED_BYTES_MAX];
+    if (find(f, topic) < f->count)
+        return true;
+    for (uint32_t i = 0; i < f->shapes.count; i++) {
+        struct str filter = shape_filter(&f->shapes.at[i], topic, text);
+        if (filter.n > 0 && find(f, filter) < f->count)
+            return true;
+    }
+    return false;
+}
+
+bool
+filters_match(const struct filters *f, struct str topic)
+{
+    if (f->slots > 0)
+        return many_match(f, topic);
+    for (uint32_t i = 0; i < f->count; i++)
+        if (filter_match(f->at[i], topic))
+            return true;
+    return false;
+}

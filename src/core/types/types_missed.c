@@ -1,0 +1,131 @@
+#include "core/types/types_missed.h"
+
+#include "base/mem.h"
+
+#include <string.h>
+
+void
+missed_fini(struct missed_set *s)
+{
+    mem_free(s->at);
+    *s = (struct missed_set){0};
+}
+
+/* The first range of the stream that begins there or behind. */
+static uint32_t
+place_from(const struct missed_set *s, uint64_t stream, uint64_t first)
+{
+    uint32_t low = 0, high = s->count;
+    while (low < high) {
+        uint32_t             mid = low + (high - low) / 2;
+        const struct missed *m   = &s->at[mid];
+        if (m->stream < stream || (m->stream == stream && m->first < first))
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return low;
+}
+
+uint32_t
+missed_place(const struct missed_set *s, uint64_t stream)
+{
+    return place_from(s, stream, 0);
+}
+
+static bool
+is_of(const struct missed_set *s, uint32_t i, uint64_t stream)
+{
+    return i < s->count && s->at[i].stream == stream;
+}
+
+/* How far a peer's rows represented it. */
+static uint64_t
+told_of(const struct missed_set *s, uint64_t stream)
+{
+    uint32_t i = missed_place(s, stream);
+    return is_of(s, i, stream) && s->at[i].first == 0 ? s->at[i].last : 0;
+}
+
+/* In the place of `count` ranges from i on. */
+static void
+replace(struct missed_set *s, uint32_t i, uint32_t count, const struct missed *m)
+{
+    if (s->count == s->cap) {
+        s->cap = s->cap * 2 + 16;
+        s->at  = mem_resize(s->at, s->cap * sizeof *s->at);
+    }
+    memmove(&s->at[i + 1], &s->at[i + count], (s->count - i - count) * sizeof *s->at);
+    s->at[i] = *m;
+    s->count += 1 - count;
+}
+
+void
+missed_append(struct missed_set *s, const struct missed *m)
+{
+    replace(s, s->count, 0, m);
+}
+
+bool
+missed_add(struct missed_set *s, uint64_t stream, uint64_t first, uint64_t last)
+{
+    struct missed m     = {stream, first, last};
+    uint64_t      told  = told_of(s, stream);
+    uint32_t      count = 0;
+    if (last <= told)
+        return false;
+    if (first <= told)
+        m.first = told + 1;
+    uint32_t i         = place_from(s, stream, m.first);
+    bool     has_below = i > 0 && s->at[i - 1].stream == stream && s->at[i - 1].first > 0;
+    if (has_below && (s->at[i - 1].last + 1 >= m.first || s->count >= MISSED_RANGES_MAX)) {
+        m.first = s->at[--i].first;
+        if (s->at[i].last >= last)
+            return false;
+    }
+    for (; is_of(s, i + count, stream) && s->at[i + count].first <= m.last + 1; count++)
+        if (s->at[i + count].last > m.last)
+            m.last = s->at[i + count].last;
+    replace(s, i, count, &m);
+    return true;
+}
+
+bool
+missed_represent(struct missed_set *s, struct mark upto, uint64_t head)
+{
+    const struct missed told  = {upto.stream, 0, upto.seq};
+    uint32_t            i     = missed_place(s, upto.stream);
+    uint32_t            count = 0;
+    if (upto.seq <= missed_upto(s, upto.stream, head))
+        return false;
+    while (is_of(s, i + count, upto.stream) && s->at[i + count].last <= upto.seq)
+        count++;
+    if (is_of(s, i + count, upto.stream) && s->at[i + count].first <= upto.seq)
+        s->at[i + count].first = upto.seq + 1;
+    replace(s, i, count, &told);
+    return true;
+}
+
+uint64_t
+missed_upto(const struct missed_set *s, uint64_t stream, uint64_t head)
+{
+    uint32_t i    = place_from(s, stream, 1);
+    uint64_t told = told_of(s, stream);
+    if (is_of(s, i, stream))
+        return s->at[i].first - 1;
+    return told > head ? told : head;
+}
+
+bool
+missed_is_told(const struct missed_set *s, struct mark m)
+{
+    return m.seq <= told_of(s, m.stream);
+}
+
+bool
+missed_is_seen(const struct missed_set *s, struct mark m, uint64_t head)
+{
+    uint32_t i         = place_from(s, m.stream, m.seq + 1);
+    bool     is_missed = i > 0 && s->at[i - 1].stream == m.stream && s->at[i - 1].last >= m.seq;
+    return missed_is_told(s, m) || (m.seq <= head && !is_missed);
+}

@@ -1,0 +1,30 @@
+#include "core/types/types_take.h"
+
+#include "base/blob.h"
+
+#include <string.h>
+
+/* Copies to *at, which moves behind it; of nothing, NULL. */
+static const void *
+lay(uint8_t **at, const void *from, size_t bytes)
+{
+    void *to = *at;
+    if (bytes == 0)
+        return NULL;
+    memcpy(to, from, bytes);
+    *at += bytes;
+    return to;
+}
+
+struct handover *
+handover_copy(const struct handover *h)
+{
+    size_t           seen = h->seen_count * sizeof *h->seen, sent = h->sent_count * sizeof *h->sent;
+    struct handover *copy = blob_new(sizeof *copy + seen + sent + h->body.n);
+    uint8_t         *at   = (uint8_t *)(copy + 1);
+    *copy                 = *h;
+    copy->seen            = lay(&at, h->seen, seen);
+    copy->sent            = lay(&at, h->sent, sent);
+    copy->body.p          = lay(&at, h->body.p, h->body.n);
+    return copy;
+}

@@ -1,0 +1,78 @@
+#include "core/types/types_text.h"
+
+#include "base/digits.h"
+
+struct str
+origin_shown(struct str origin)
+{
+    return str_eq(origin, ORIGIN_UNKNOWN) ? STR("") : origin;
+}
+
+size_t
+mark_text(struct mark m, char text[MARK_TEXT_BYTES])
+{
+    digits_hex64(text, m.stream);
+    text[DIGITS_HEX64] = '-';
+    size_t n           = DIGITS_HEX64 + 1;
+    n += digits_u64(text + n, m.seq);
+    text[n] = '\0';
+    return n;
+}
+
+/* RFC 5952: lower case, no leading zeros, the longest run of zero groups (two or
+ * more, the first of equals) as "::". */
+static char *
+put_ip6(char *at, const uint8_t ip[16])
+{
+    unsigned group[8], run_at = 8, run_n = 1;
+    for (unsigned i = 0; i < 8; i++)
+        group[i] = (unsigned)ip[2 * i] << 8 | ip[2 * i + 1];
+    for (unsigned i = 0; i < 8; i++) {
+        unsigned n = 0;
+        while (i + n < 8 && group[i + n] == 0)
+            n++;
+        if (n > run_n) {
+            run_at = i;
+            run_n  = n;
+        }
+    }
+    for (unsigned i = 0; i < 8; i++) {
+        if (i == run_at) {
+            *at++ = ':';
+            *at++ = ':';
+            i += run_n - 1;
+            continue;
+        }
+        if (i > 0 && i != run_at + run_n)
+            *at++ = ':';
+        bool begun = false;
+        for (int shift = 12; shift >= 0; shift -= 4) {
+            unsigned nibble = group[i] >> shift & 15;
+            if (nibble > 0 || begun || shift == 0) {
+                *at++ = "0123456789abcdef"[nibble];
+                begun = true;
+            }
+        }
+    }
+    return at;
+}
+
+void
+addr_text(const struct addr *a, char text[ADDR_TEXT_BYTES])
+{
+    char *at = text;
+    if (a->family == 6) {
+        *at++ = '[';
+        at    = put_ip6(at, a->ip);
+        *at++ = ']';
+    } else {
+        for (int i = 0; i < 4; i++) {
+            at += digits_u64(at, a->ip[i]);
+            if (i < 3)
+                *at++ = '.';
+        }
+    }
+    *at++ = ':';
+    at += digits_u64(at, a->port);
+    *at = '\0';
+}

@@ -1,0 +1,534 @@
+#include "front/mqtt/cluster/wills.h"
+
+#include "base/digits.h"
+#include "base/mem.h"
+#include "codec/base64.h"
+#include "codec/json.h"
+#include "codec/wire.h"
+#include "core/types/types_record.h"
+#include "front/mqtt/mqtt.h"
+#include "front/render.h"
+
+#include <string.h>
+
+enum {
+    LOST_MS     = 10000, /* a broker that is out of reach for so long has died */
+    AT_ONCE     = 50,    /* wills in a second: thousands of devices may be gone */
+    LOOK_S      = 10,    /* between two looks that find nothing to send */
+    STALL_MS    = 2500,  /* without a tick: the process stood still, */
+    STALLED_MS  = 3000,  /* ... and hears of others by then */
+    DOUBT_S     = 30,    /* after a cut; a look each DOUBT_TICKS */
+    DOUBT_TICKS = 5,
+    BIRTH_BYTES = 4096,
+    KNOWN_MAX   = 1 << 20, /* wills of other brokers' clients; that of a further one is delivered */
+    KNOWN_MS    = 60000,   /* after their ends, for subscribers that are behind */
+};
+
+/* ---- records ---- */
+
+static void
+write_line(struct buf *out, const struct mqtt_session *s)
+{
+    render(out, STR(RECORD_LINE MQTT_WILLS));
+    mqtt_render_id(out, s->hash);
+    render(out, STR("/"));
+    mqtt_render_id(out, s->will_id);
+    render(out, STR("\n"));
+}
+
+static void
+write_member(struct buf *out, const char *name, struct str text)
+{
+    render(out, str_of(name));
+    render_text(out, text);
+}
+
+/* Of the key of a record; *client: its hash. */
+static uint64_t
+read_key(struct str key, uint64_t *client)
+{
+    uint64_t part[2] = {0};
+    for (size_t i = STR(MQTT_WILLS).n, k = 0; i < key.n; i++)
+        if (key.p[i] == '/')
+            k = 1;
+        else
+            part[k] = part[k] << 4 | (uint64_t)(digits_hex_value(key.p[i]) & 15);
+    *client = part[0];
+    return part[1];
+}
+
+/* The session whose will has this record, if it is one of this broker; or NULL. */
+static struct mqtt_session *
+find_willing(const struct mqtt_home *h, struct str key)
+{
+    uint64_t             client, id = read_key(key, &client);
+    struct mqtt_session *s = mqtt_session_of(h, client);
+    return s && s->will && s->will_id == id ? s : NULL;
+}
+
+/* False: not now. */
+static bool
+publish_will(struct mqtt_home *h, struct mqtt_session *s)
+{
+    struct buf             *line = &h->text, *body = &h->payload;
+    const struct kept_will *w = s->will;
+    buf_reset(line);
+    buf_reset(body);
+    write_line(line, s);
+    write_member(body, "{\"client\":", s->client);
+    write_member(body, ",\"topic\":", w->topic);
+    render(body, STR(",\"delay\":"));
+    render_u64(body, w->delay_s);
+    write_member(body, ",\"user\":", w->user);
+    write_member(body, ",\"headers\":", w->headers);
+    render(body, STR(",\"body\":\""));
+    CHECK(base64_encode(body, w->body) == ERR_OK);
+    render(body, STR("\"}"));
+    return mqtt_publish_record(h, buf_str(line), buf_str(body));
+}
+
+void
+mqtt_will_keep(struct mqtt_session *s)
+{
+    struct mqtt_home *h = server_mqtt(s->server);
+    if (!server_has_others(s->server))
+        return;
+    if (s->will_id == 0)
+        s->will_id = mqtt_random(h) | 1;
+    list_push_back(&h->wills.due, &s->willing);
+    mqtt_promises_soon(h);
+}
+
+void
+mqtt_will_over(struct mqtt_session *s, bool is_sent)
+{
+    struct mqtt_home *h = server_mqtt(s->server);
+    list_remove(&s->willing);
+    if (s->is_willed) {
+        write_line(&h->promises.over, s);
+        if (is_sent)
+            render(&h->promises.over, STR(WILL_SENT_LINE));
+        mqtt_promise_note_end(s, s->will_id);
+        mqtt_promises_soon(h);
+    }
+    s->will_id   = 0;
+    s->is_willed = false;
+}
+
+bool
+mqtt_wills_write(struct mqtt_home *h, uint32_t *left)
+{
+    LIST_EACH(at, &h->wills.due)
+    {
+        struct mqtt_session *s = LIST_OF(at, struct mqtt_session, willing);
+        if (*left == 0 || !publish_will(h, s))
+            return false;
+        (*left)--;
+        list_remove(at);
+        s->is_willed = true;
+    }
+    return true;
+}
+
+void
+mqtt_home_willed(struct mqtt_home *h, struct str key)
+{
+    uint64_t             client, id = read_key(key, &client);
+    struct mqtt_session *s = mqtt_session_of(h, client);
+    if (!s || !s->will || s->will_id != 0) {
+        mqtt_promise_drop(h, key);
+        return;
+    }
+    s->will_id   = id;
+    s->is_willed = true;
+}
+
+struct mono
+mqtt_wills_from(struct mqtt_home *h)
+{
+    struct mqtt_wills *w   = &h->wills;
+    struct mono        now = server_now(h->server);
+    if (w->tended.ms > 0 && mono_since(now, w->tended) > STALL_MS && server_has_others(h->server))
+        w->from = mono_after(now, STALLED_MS);
+    w->tended = now;
+    return w->from;
+}
+
+/* ---- of clients that never left ---- */
+
+void
+mqtt_will_birth(struct mqtt_session *s, struct str headers, struct str body)
+{
+    const struct kept_will birth = {.headers = headers, .body = body};
+    mem_free(s->birth);
+    s->birth       = headers.n + body.n <= BIRTH_BYTES ? mqtt_will_new(&birth) : NULL;
+    s->birth_stamp = server_stamp(s->server) + 1;
+}
+
+bool
+mqtt_will_is_ahead(const struct mqtt_session *s, uint64_t stamp)
+{
+    const struct mqtt_home *h = server_mqtt(s->server);
+    return (s->birth_stamp > 0 ? s->birth_stamp : h->wills.start_stamp) > stamp;
+}
+
+static bool
+is_of(const void *will, const void *client)
+{
+    return ((const struct known_will *)will)->client == *(const uint64_t *)client;
+}
+
+static struct known_will *
+find_known(const struct mqtt_home *h, uint64_t client)
+{
+    return map_find(&h->wills.known, client, is_of, &client);
+}
+
+static void
+forget_known(struct mqtt_home *h, struct known_will *w)
+{
+    map_remove(&h->wills.known, w->client, w);
+    list_remove(&w->ending);
+    mem_free(w);
+}
+
+/* A client came to another broker, with a will. */
+static void
+know_will(struct mqtt_home *h, const struct record *r)
+{
+    uint64_t           client, id = read_key(r->key, &client);
+    struct known_will *w = find_known(h, client);
+    if (r->origin.n == 0 || (!w && h->wills.known.count >= KNOWN_MAX))
+        return;
+    if (!w) {
+        w         = mem_new(sizeof *w);
+        w->client = client;
+        list_init(&w->ending);
+        map_add(&h->wills.known, client, w);
+    }
+    list_remove(&w->ending);
+    w->id     = id;
+    w->origin = mqtt_know_origin(h, r->origin);
+}
+
+static void
+end_known(struct mqtt_home *h, struct str key)
+{
+    uint64_t           client, id = read_key(key, &client);
+    struct known_will *w = find_known(h, client);
+    if (!w || w->id != id || !list_is_empty(&w->ending))
+        return;
+    w->ends = mono_after(server_now(h->server), KNOWN_MS);
+    list_push_back(&h->wills.ending, &w->ending);
+}
+
+static void
+forget_ended(struct mqtt_home *h)
+{
+    LIST_EACH(at, &h->wills.ending)
+    {
+        struct known_will *w = LIST_OF(at, struct known_will, ending);
+        if (!mono_reached(server_now(h->server), w->ends))
+            return;
+        forget_known(h, w);
+    }
+}
+
+bool
+mqtt_will_is_wrong(const struct mqtt_home *h, const struct said *said)
+{
+    if (said->will == 0)
+        return false;
+    const struct mqtt_session *s = mqtt_session_of(h, said->publisher);
+    const struct known_will   *w = find_known(h, said->publisher);
+    return (s && s->conn && s->will_id == said->will) ||
+           (w && w->id == said->will &&
+            !server_is_lost(h->server, str_of(mqtt_origin(h, w->origin)), 0));
+}
+
+/* What the client said last on its will's topic.  False: not now. */
+static bool
+publish_birth(struct mqtt_home *h, struct mqtt_session *s)
+{
+    const struct kept_will *b = s->birth;
+    if (!b)
+        return true;
+    const struct publish_args args = {
+        .topic = s->will->topic, .headers = b->headers, .body = b->body, .keep = true};
+    s->birth_stamp = server_stamp(h->server) + 1; /* its client may have left long ago */
+    return server_publish_own(h->server, &args) == ERR_OK;
+}
+
+static void
+say_again(struct mqtt_home *h, struct mqtt_session *s)
+{
+    if (publish_birth(h, s))
+        mqtt_will_keep(s);
+    else
+        h->wills.doubts = DOUBT_S; /* at the next look */
+}
+
+/* A client may go to the other side of a network cut.  Its former broker then sends the will of the
+ * old connection, which gets here when the cut has healed, behind what the client said since. */
+void
+mqtt_will_came(struct mqtt_session *s, bool is_alone)
+{
+    s->came       = server_now(s->server);
+    s->came_alone = is_alone || server_is_lost(s->server, STR(""), 0);
+}
+
+/* It takes seconds until a broker counts as lost. */
+static void
+doubt_those_who_came(struct mqtt_home *h)
+{
+    size_t at = 0;
+    for (struct mqtt_session *s; (s = map_next(&h->sessions, &at));)
+        s->came_alone |= s->conn && mono_since(server_now(h->server), s->came) < LOST_MS;
+}
+
+/* The will with this record was sent, or mqtt_will_is_ahead(), and it is not that of this
+ * connection. */
+static void
+correct_old_will(struct mqtt_home *h, struct str key)
+{
+    uint64_t             client, id = read_key(key, &client);
+    struct mqtt_session *s = mqtt_session_of(h, client);
+    if (!s || !s->conn || !s->will || s->will_id == id || !s->came_alone)
+        return;
+    s->owes_birth = !publish_birth(h, s);
+    if (s->owes_birth)
+        h->wills.doubts = DOUBT_S; /* at the next look */
+}
+
+void
+mqtt_home_will_told(struct mqtt_home *h, const struct record *r, struct str headers)
+{
+    bool is_sent =
+        str_eq(str_cut(headers, str_index(headers, '\n') + 1, headers.n), STR(WILL_SENT_LINE));
+    struct mqtt_session *s = find_willing(h, r->key);
+    if (r->body.n > 0 && !str_eq(r->origin, server_origin(h->server)))
+        know_will(h, r);
+    if (r->body.n > 0)
+        return;
+    end_known(h, r->key);
+    if (!s && is_sent && !str_eq(r->origin, server_origin(h->server)))
+        correct_old_will(h, r->key);
+    if (!s || !list_is_empty(&s->willing))
+        return;
+    s->is_willed = false;
+    if (s->conn)
+        say_again(h, s);
+    else
+        mqtt_session_drop_will(s);
+}
+
+static void
+on_doubted(void *ctx, const struct record_set *records)
+{
+    struct mqtt_home *h    = ctx;
+    struct buf       *line = &h->payload;
+    size_t            at   = 0;
+    h->wills.is_looking    = false;
+    for (struct mqtt_session *s; records && (s = map_next(&h->sessions, &at));) {
+        if (s->owes_birth && s->conn && s->will)
+            s->owes_birth = !publish_birth(h, s);
+        if (!s->conn || !s->will || s->will_id == 0 || !list_is_empty(&s->willing))
+            continue;
+        buf_reset(line);
+        write_line(line, s);
+        struct str key = str_cut(buf_str(line), STR(RECORD_LINE).n, line->n - 1);
+        if (!record_set_find(records, key))
+            say_again(h, s);
+    }
+}
+
+/* A broker is back that may have taken this one for dead. */
+static bool
+has_doubts(struct mqtt_home *h)
+{
+    struct mqtt_wills *w       = &h->wills;
+    bool               is_lost = server_is_lost(h->server, STR(""), LOST_MS);
+    bool               misses  = server_is_lost(h->server, STR(""), 0);
+    if (misses && !w->missed)
+        doubt_those_who_came(h);
+    w->missed = misses;
+    if (w->had_lost && !is_lost)
+        w->doubts = DOUBT_S;
+    w->had_lost = is_lost;
+    w->doubts -= w->doubts > 0;
+    return w->doubts > 0 && w->doubts % DOUBT_TICKS == 0;
+}
+
+/* ---- of brokers that died ---- */
+
+/* Texts of a record, and memory for them. */
+struct found {
+    struct kept_will will;
+    struct str       client;
+    uint8_t         *room;
+};
+
+static struct str
+take_text(const struct json_members *m, struct str name, uint8_t **room)
+{
+    const struct json_value *v = json_member(m, name);
+    struct str               text;
+    if (!v || !json_text(v, *room, &text))
+        return (struct str){0};
+    *room += v->raw.n;
+    return text;
+}
+
+/* False: it makes no sense. */
+static bool
+read_will(const struct record *r, struct found *f)
+{
+    struct json_members m;
+    const char         *why;
+    uint64_t            delay = 0;
+    f->room                   = mem_new(r->body.n + 1);
+    uint8_t *room             = f->room;
+    if (json_parse(r->body, &m, &why) != ERR_OK)
+        return false;
+    const struct json_value *body = json_member(&m, STR("body"));
+    const struct json_value *wait = json_member(&m, STR("delay"));
+    f->client                     = take_text(&m, STR("client"), &room);
+    f->will.topic                 = take_text(&m, STR("topic"), &room);
+    f->will.user                  = take_text(&m, STR("user"), &room);
+    f->will.headers               = take_text(&m, STR("headers"), &room);
+    f->will.delay_s               = wait && json_u64(wait, &delay) ? (uint32_t)delay : 0;
+    return mqtt_topic_refusal(f->will.topic) == 0 && f->will.headers.n <= HEADERS_BYTES_MAX &&
+           headers_are_text(f->will.headers) && body &&
+           base64_decode(body->raw, room, &f->will.body) == ERR_OK;
+}
+
+/* The record goes, too.  False: not now. */
+static bool
+send_found(struct mqtt_home *h, const struct record *r, const struct found *f)
+{
+    uint64_t client, id = read_key(r->key, &client);
+    buf_reset(&h->text);
+    headers_write_will(&h->text, f->will.headers, client, id);
+    const struct publish_args args = {
+        .topic = f->will.topic, .headers = buf_str(&h->text), .body = f->will.body, .keep = true};
+    const struct login who = {.user = f->will.user, .client = f->client};
+    if (server_may_publish_as(h->server, &who, args.topic) &&
+        server_publish_own(h->server, &args) == ERR_BUSY)
+        return false;
+    mqtt_promise_drop(h, r->key);
+    render(&h->promises.over, STR(WILL_SENT_LINE));
+    return true;
+}
+
+static bool
+is_will(const struct record *r)
+{
+    return str_starts(r->key, STR(MQTT_WILLS));
+}
+
+enum err
+mqtt_wills_settle(struct mqtt_home *h, const struct record_set *records, bool is_clean)
+{
+    for (uint32_t i = 0; records && i < records->rows; i++) {
+        const struct record *r    = &records->row[i];
+        struct found         f    = {0};
+        bool                 done = true;
+        if (!is_will(r) || find_willing(h, r->key)) /* its session here sees to that */
+            continue;
+        if (mqtt_promise_is_ending(h, r->key))
+            continue;
+        if (read_will(r, &f) && (is_clean || f.will.delay_s == 0))
+            done = send_found(h, r, &f);
+        else
+            mqtt_promise_drop(h, r->key);
+        mem_free(f.room);
+        if (!done)
+            return ERR_BUSY; /* those that were sent may be sent twice */
+    }
+    return ERR_OK;
+}
+
+/* Is its client connected here, and was before the will could be sent? */
+static bool
+is_back(const struct mqtt_home *h, const struct record *r)
+{
+    uint64_t client;
+    read_key(r->key, &client);
+    const struct mqtt_session *s = mqtt_session_of(h, client);
+    return s && s->conn;
+}
+
+/* Is the will due?  *delayed: not yet. */
+static bool
+is_due(const struct mqtt_home *h, const struct record *r, const struct found *f)
+{
+    return server_is_lost(h->server, r->origin, LOST_MS + f->will.delay_s * UINT64_C(1000));
+}
+
+static void
+on_found(void *ctx, const struct record_set *records)
+{
+    struct mqtt_home *h    = ctx;
+    uint32_t          sent = 0;
+    h->wills.is_looking    = false;
+    for (uint32_t i = 0; records && i < records->rows && sent < AT_ONCE; i++) {
+        const struct record *r = &records->row[i];
+        struct found         f = {0};
+        if (server_is_lost(h->server, r->origin, LOST_MS) && read_will(r, &f) && is_due(h, r, &f)) {
+            if (is_back(h, r))
+                mqtt_promise_drop(h, r->key);
+            else if (!send_found(h, r, &f))
+                i = records->rows;
+            sent++;
+        }
+        mem_free(f.room);
+    }
+    h->wills.rest = sent > 0 ? 1 : LOOK_S;
+}
+
+/* The first other broker came: now there is somebody who could send them. */
+static void
+keep_all(struct mqtt_home *h)
+{
+    size_t at = 0;
+    for (struct mqtt_session *s; (s = map_next(&h->sessions, &at));)
+        if (s->conn && s->will && s->will_id == 0)
+            mqtt_will_keep(s);
+}
+
+void
+mqtt_wills_tend(struct mqtt_home *h)
+{
+    struct mqtt_wills *w          = &h->wills;
+    bool               doubt      = has_doubts(h);
+    bool               has_others = server_has_others(h->server);
+    mqtt_wills_from(h);
+    forget_ended(h);
+    if (has_others && !w->had_others)
+        keep_all(h);
+    w->had_others = has_others;
+    w->rest -= w->rest > 0;
+    if (w->is_looking)
+        return;
+    bool is_due   = w->rest == 0 && w->had_lost && server_leads(h->server);
+    w->is_looking = doubt || is_due;
+    if (w->is_looking)
+        server_read_records(h->server, STR(MQTT_WILLS), doubt ? on_doubted : on_found, h);
+}
+
+void
+mqtt_wills_init(struct mqtt_home *h)
+{
+    list_init(&h->wills.due);
+    list_init(&h->wills.ending);
+    map_init(&h->wills.known);
+}
+
+void
+mqtt_wills_fini(struct mqtt_home *h)
+{
+    size_t at = 0;
+    for (struct known_will *w; (w = map_next(&h->wills.known, &at));)
+        mem_free(w);
+    map_fini(&h->wills.known);
+}

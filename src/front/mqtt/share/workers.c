@@ -1,0 +1,114 @@
+#include "front/mqtt/share/workers.h"
+
+#include "base/hash.h"
+#include "front/groups.h"
+#include "front/mqtt/mqtt.h"
+
+bool
+mqtt_is_work(const struct mqtt_share *s)
+{
+    struct str name, filter;
+    return mqtt_share_split(s->name, &name, &filter) && server_has_group(s->server, name, filter);
+}
+
+static uint64_t
+group_of(struct str share)
+{
+    struct str name, filter;
+    return mqtt_share_split(share, &name, &filter) ? hash64(name) : 0;
+}
+
+/* The client's wish for messages of this group; NULL: it has none. */
+static const struct wish *
+find_wish(const struct mqtt_session *s, uint64_t group)
+{
+    for (uint32_t i = 0; s && i < s->shared.count; i++)
+        if (group_of(s->shared.at[i]->filter) == group &&
+            mqtt_share_works(s, s->shared.at[i]->filter))
+            return s->shared.at[i];
+    return NULL;
+}
+
+/* ---- messages ---- */
+
+static uint32_t
+count_flights(const struct flights *f, uint64_t group)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < f->cap; i++)
+        count += f->at[i].id != 0 && f->at[i].group == group;
+    return count;
+}
+
+/* Nobody knows which of several it works on first, so it gets several only if it says how many. */
+static uint32_t
+most_of(const struct mqtt_conn *m)
+{
+    return m->quota_max < UINT16_MAX ? m->quota_max : 1;
+}
+
+static bool on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt);
+
+/* A session may be older than what its client may read now. */
+static void
+wait_for_more(struct conn *c, const struct mqtt_session *s, struct str share)
+{
+    const struct mqtt_conn *m = conn_state(c);
+    struct str              name, filter;
+    if (!mqtt_is_free(c) || !conn_has_room(c) || !mqtt_share_split(share, &name, &filter) ||
+        !conn_may_read_all(c, filter))
+        return;
+    uint32_t has = count_flights(&s->flights, hash64(name));
+    if (has < most_of(m))
+        server_group_work(c, name, s->client, most_of(m) - has, on_given);
+}
+
+/* The client may have left meanwhile, or have no more room. */
+static bool
+on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt)
+{
+    const struct mqtt_conn *m    = conn_state(c);
+    const struct wish      *w    = find_wish(m->session, group);
+    struct group_ending     how  = {GROUP_BACK, UINT64_MAX, NULL};
+    enum err                sent = ERR_BUSY;
+    if (!e) {
+        if (w)
+            wait_for_more(c, m->session, w->filter);
+        return false;
+    }
+    if (w && mqtt_is_free(c))
+        sent = mqtt_send_work(c, e, w, group, attempt);
+    if (sent == ERR_OK && w->qos > 0)
+        return true;
+    if (sent == ERR_OK)
+        how.end = GROUP_DONE;
+    if (sent == ERR_STALE)
+        how.end = GROUP_GONE;
+    if (sent == ERR_LIMIT)
+        how = (struct group_ending){GROUP_FAILED, UINT64_MAX,
+                                    "it is longer than its MQTT client takes"};
+    server_group_settle(c, group, e->mark, attempt, &how);
+    return sent != ERR_BUSY;
+}
+
+void
+mqtt_work_wait(const struct mqtt_session *member, struct str share)
+{
+    if (member->conn)
+        wait_for_more(member->conn, member, share);
+}
+
+void
+mqtt_work_quit(const struct mqtt_session *member, struct str share)
+{
+    if (member->conn) /* what is on its way goes back when it comes */
+        (void)server_group_leave(member->conn, group_of(share));
+}
+
+void
+mqtt_work_acknowledged(struct conn *c, const struct flight *f, uint8_t reason)
+{
+    const struct group_ending how = {reason < MQTT_UNSPECIFIED ? GROUP_DONE : GROUP_FAILED,
+                                     UINT64_MAX, "its MQTT client refused it"};
+    server_group_settle(c, f->group, f->mark, f->attempt, &how);
+}

@@ -1,0 +1,216 @@
+/* login.c - does a secret fit?  What takes long is found out on a thread of its own, once, and
+ * remembered as a digest: devices come back with the same password again and again. */
+#include "server/access/access.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+
+#include <string.h>
+
+struct login_job {
+    uint64_t conn;
+    char     digest[SECRET_HASH_BYTES], hash[SECRET_HASH_BYTES];
+    uint8_t  secret[SECRET_PASSWORD_BYTES_MAX];
+    size_t   secret_n;
+    uint32_t iterations;
+    bool     is_right;
+};
+
+/* ---- waiting ---- */
+
+void
+login_wait(struct conn *c, struct mono until)
+{
+    struct access *a = c->server->access;
+    conn_brake(c, BRAKE_LOGIN, true);
+    c->login_at = until;
+    if (c->login_wait.next == &c->login_wait)
+        list_push_back(&a->waits, &c->login_wait);
+    if (a->wake.slot == 0)
+        loop_timer_set(a->server->loop, &a->wake,
+                       mono_after(server_now(a->server), LOGINS_AGAIN_MS));
+}
+
+static void
+go_on(struct conn *c)
+{
+    list_remove(&c->login_wait);
+    conn_brake(c, BRAKE_LOGIN, false);
+    conn_again(c);
+}
+
+static void
+on_wake(void *ctx)
+{
+    struct access *a     = ctx;
+    struct mono    now   = server_now(a->server);
+    uint32_t       woken = 0;
+    LIST_EACH(node, &a->waits)
+    {
+        struct conn *c = LIST_OF(node, struct conn, login_wait);
+        if (!mono_reached(now, c->login_at))
+            continue;
+        go_on(c);
+        if (++woken == LOGINS_WAKE_MAX)
+            break;
+    }
+    if (!list_is_empty(&a->waits))
+        loop_timer_set(a->server->loop, &a->wake,
+                       mono_after(now, woken == LOGINS_WAKE_MAX ? 1 : LOGINS_AGAIN_MS));
+}
+
+/* ---- what is known ---- */
+
+static struct checked_set *
+set_of(const struct access *a, const char *digest)
+{
+    return &a->verdicts[hash64(str_of(digest)) % VERDICTS_SETS];
+}
+
+/* NULL: it was not checked lately. */
+static const struct checked *
+find_verdict(const struct access *a, const char *digest)
+{
+    const struct checked_set *set = set_of(a, digest);
+    for (int i = 0; i < VERDICTS_WAYS; i++)
+        if (strcmp(set->at[i].digest, digest) == 0)
+            return &set->at[i];
+    return NULL;
+}
+
+static void
+keep_verdict(const struct access *a, const struct login_job *j)
+{
+    struct checked_set *set = set_of(a, j->digest);
+    if (find_verdict(a, j->digest))
+        return;
+    memmove(&set->at[1], &set->at[0], sizeof *set - sizeof set->at[0]);
+    memcpy(set->at[0].digest, j->digest, VERDICT_BYTES);
+    set->at[0].is_right = j->is_right;
+}
+
+/* ---- on a thread of its own ---- */
+
+/* Hundreds of devices that share a password may come back at once. */
+static const struct login_job *
+find_same(void *const *job, uint32_t count, const struct login_job *of)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        const struct login_job *j = job[i];
+        if (strcmp(j->digest, of->digest) == 0)
+            return j;
+    }
+    return NULL;
+}
+
+static void
+run(void *ctx, void *const *job, uint32_t count)
+{
+    (void)ctx;
+    for (uint32_t i = 0; i < count; i++) {
+        struct login_job       *j      = job[i];
+        const struct login_job *same   = find_same(job, i, j);
+        const struct str        secret = {j->secret, j->secret_n};
+        j->is_right                    = same ? same->is_right : secret_is(str_of(j->hash), secret);
+        explicit_bzero(j->secret, sizeof j->secret);
+    }
+}
+
+static void
+done(void *ctx, void *job)
+{
+    struct access    *a = ctx;
+    struct login_job *j = job;
+    struct conn      *c = pool_find(&a->server->conns, j->conn);
+    keep_verdict(a, j);
+    a->hashing -= j->iterations;
+    mem_free(j);
+    if (c && !conn_is_closing(c))
+        go_on(c);
+}
+
+static enum err
+begin(struct conn *c, const struct login_job *of)
+{
+    struct access *a = c->server->access;
+    if (!a->hasher)
+        a->hasher = worker_start(&(struct worker_config){.loop     = a->server->loop,
+                                                         .name     = "logins",
+                                                         .jobs_max = LOGINS_MAX,
+                                                         .run      = run,
+                                                         .done     = done,
+                                                         .ctx      = a});
+    bool              is_full = a->hashing > 0 && a->hashing + of->iterations > LOGINS_ITERATIONS;
+    struct login_job *j       = mem_new(sizeof *j);
+    *j                        = *of;
+    if (!is_full && worker_give(a->hasher, j) == ERR_OK) {
+        a->hashing += of->iterations;
+        login_wait(c, MONO_NEVER);
+    } else {
+        explicit_bzero(j, sizeof *j);
+        mem_free(j);
+        login_wait(c, server_now(a->server));
+    }
+    return ERR_BUSY;
+}
+
+static enum err
+check_slowly(struct conn *c, const struct user *u, struct str secret)
+{
+    struct access   *a = c->server->access;
+    struct login_job j = {.conn = pool_handle(c), .secret_n = secret.n};
+    struct buf       text;
+    if (secret.n == 0 || secret.n > sizeof j.secret)
+        return ERR_REFUSED;
+    buf_init(&text, 0);
+    buf_sayf(&text, "%s %s ", a->salt, u->hash);
+    CHECK(buf_add(&text, secret) == ERR_OK);
+    secret_digest(buf_str(&text), j.digest);
+    explicit_bzero(text.p, text.cap);
+    buf_fini(&text);
+    if (!a->verdicts)
+        a->verdicts = mem_new(VERDICTS_SETS * sizeof *a->verdicts);
+    const struct checked *v = find_verdict(a, j.digest);
+    if (v)
+        return v->is_right ? ERR_OK : ERR_REFUSED;
+    j.iterations = secret_iterations(str_of(u->hash));
+    memcpy(j.hash, u->hash, sizeof u->hash);
+    memcpy(j.secret, secret.p, secret.n);
+    enum err e = begin(c, &j);
+    explicit_bzero(&j, sizeof j);
+    return e;
+}
+
+enum err
+login_check(struct conn *c, const struct user *u, struct str secret)
+{
+    struct str hash = str_of(u->hash);
+    switch (secret_kind_of(hash)) {
+    case SECRET_NONE:
+        return ERR_REFUSED;
+    case SECRET_QUICK:
+        return secret_is(hash, secret) ? ERR_OK : ERR_REFUSED;
+    case SECRET_SLOW:
+        break;
+    }
+    return check_slowly(c, u, secret);
+}
+
+/* ---- life ---- */
+
+void
+logins_init(struct access *a)
+{
+    char hash[SECRET_HASH_BYTES];
+    secret_make(a->salt, hash);
+    list_init(&a->waits);
+    a->wake = (struct loop_timer){.fire = on_wake, .ctx = a};
+}
+
+void
+logins_fini(struct access *a)
+{
+    if (a->hasher)
+        worker_stop(a->hasher);
+    mem_free(a->verdicts);
+}

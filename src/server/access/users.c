@@ -1,0 +1,475 @@
+#include "server/access/users.h"
+
+#include "base/blob.h"
+#include "base/digits.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "base/utf8.h"
+#include "codec/json.h"
+#include "codec/json_write.h"
+#include "core/topics/filter.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* ---- one ---- */
+
+struct user *
+user_new(uint64_t id)
+{
+    struct user *u = mem_new(sizeof *u);
+    u->refs        = 1;
+    u->id          = id;
+    return u;
+}
+
+struct user *
+user_copy(const struct user *u)
+{
+    struct user *copy = mem_new(sizeof *copy);
+    *copy             = *u;
+    copy->refs        = 1;
+    for (int i = 0; i < USER_LISTS; i++)
+        if (copy->may[i])
+            blob_keep(copy->may[i]);
+    return copy;
+}
+
+void
+user_keep(struct user *u)
+{
+    u->refs++;
+}
+
+void
+user_drop(struct user *u)
+{
+    if (!u || --u->refs > 0)
+        return;
+    for (int i = 0; i < USER_LISTS; i++)
+        blob_drop(u->may[i]);
+    mem_free(u);
+}
+
+static bool
+have_same_filters(const struct filters *a, const struct filters *b)
+{
+    return a && b ? filters_are_same(a, b) : a == b;
+}
+
+bool
+user_is_same(const struct user *a, const struct user *b)
+{
+    if (!a || !b)
+        return a == b;
+    return a->role == b->role && a->is_damaged == b->is_damaged && strcmp(a->name, b->name) == 0 &&
+           strcmp(a->hash, b->hash) == 0 &&
+           have_same_filters(a->may[MAY_PUBLISH], b->may[MAY_PUBLISH]) &&
+           have_same_filters(a->may[MAY_SUBSCRIBE], b->may[MAY_SUBSCRIBE]);
+}
+
+/* ---- what is said of it ---- */
+
+static const char *const role_name[ROLE_COUNT] = {"", "monitor", "admin"};
+static const char *const member_name[]         = {"name", "hash", "role", "publish", "subscribe"};
+
+struct str
+user_member_name(enum user_member m)
+{
+    return str_of(member_name[m]);
+}
+
+const char *
+user_name_problem(struct str name)
+{
+    if (name.n == 0 || name.n > USER_NAME_BYTES_MAX)
+        return "a user name has 1 to 64 bytes";
+    if (!utf8_is_valid(name))
+        return "a user name must be UTF-8";
+    for (size_t i = 0; i < name.n; i++)
+        if (name.p[i] < ' ' || name.p[i] == 0x7f || name.p[i] == ':')
+            return "a user name must not contain ':' or control characters";
+    return NULL;
+}
+
+/* A text without escapes longer than what `to` takes; false: it is none. */
+static bool
+take_text(const struct json_value *v, char *to, size_t room)
+{
+    uint8_t    plain[6 * USER_HASH_BYTES_MAX];
+    struct str text;
+    if (v->raw.n > sizeof plain || !json_text(v, plain, &text) || text.n > room ||
+        memchr(text.p, '\0', text.n))
+        return false;
+    memset(to, 0, room);
+    memcpy(to, text.p, text.n);
+    return true;
+}
+
+static const char *
+take_role(struct user *u, const struct json_value *v)
+{
+    for (int i = 0; i < ROLE_COUNT; i++)
+        if (json_text_is(v, str_of(role_name[i]))) {
+            u->role = (enum user_role)i;
+            return NULL;
+        }
+    return "the role of a user is \"admin\", \"monitor\", or \"\"";
+}
+
+static const char *
+take_filters(struct user *u, enum user_list list, const struct json_value *v)
+{
+    struct str        filter[USER_FILTERS_MAX], rest;
+    uint8_t           room[USER_FILTERS_MAX * TOPIC_BYTES_MAX], *at = room;
+    struct json_value item;
+    uint32_t          n = 0;
+    if (v->kind != JSON_KIND_ARRAY)
+        return "the filters of a user are a list, such as [\"sensors/#\"]";
+    for (rest = json_items(v); json_items_next(&rest, &item); n++) {
+        if (n == USER_FILTERS_MAX)
+            return "a user has at most 32 filters to publish and 32 to subscribe";
+        if (item.raw.n > (size_t)(room + sizeof room - at) || !json_text(&item, at, &filter[n]))
+            return "a filter must be a text of at most 512 bytes";
+        const char *problem = client_filter_problem(filter[n]);
+        if (problem)
+            return problem;
+        at += item.raw.n;
+    }
+    blob_drop(u->may[list]);
+    u->may[list] = n > 0 ? filters_new(filter, n) : NULL;
+    return NULL;
+}
+
+const char *
+user_take(struct user *u, struct str object)
+{
+    struct json_members      m;
+    const struct json_value *v;
+    const char              *why = NULL;
+    if (json_parse(object, &m, &why) != ERR_OK)
+        return why;
+    if ((v = json_given(&m, STR("name"))) && !take_text(v, u->name, USER_NAME_BYTES_MAX))
+        return "a user name has 1 to 64 bytes";
+    if (v && (why = user_name_problem(str_of(u->name))))
+        return why;
+    if ((v = json_given(&m, STR("hash"))) && !take_text(v, u->hash, USER_HASH_BYTES_MAX))
+        return "the hash of a secret is a text of at most 199 bytes";
+    if ((v = json_given(&m, STR("role"))) && (why = take_role(u, v)))
+        return why;
+    if ((v = json_given(&m, STR("publish"))) && (why = take_filters(u, MAY_PUBLISH, v)))
+        return why;
+    if ((v = json_given(&m, STR("subscribe"))) && (why = take_filters(u, MAY_SUBSCRIBE, v)))
+        return why;
+    return NULL;
+}
+
+static void
+render(struct buf *out, struct str s)
+{
+    CHECK(buf_add(out, s) == ERR_OK);
+}
+
+static void
+render_filters(const struct filters *f, struct buf *out)
+{
+    render(out, STR("["));
+    for (uint32_t i = 0; f && i < f->count; i++) {
+        render(out, i > 0 ? STR(",") : STR(""));
+        CHECK(json_add_text(out, f->at[i]) == ERR_OK);
+    }
+    render(out, STR("]"));
+}
+
+void
+user_render(const struct user *u, enum user_member m, struct buf *out)
+{
+    const char *const text[] = {u->name, u->hash, role_name[u->role]};
+    render(out, STR("\""));
+    render(out, user_member_name(m));
+    render(out, STR("\":"));
+    if (m < USER_PUBLISH)
+        CHECK(json_add_text(out, str_of(text[m])) == ERR_OK);
+    else
+        render_filters(u->may[m == USER_SUBSCRIBE], out);
+}
+
+/* ---- what it may do ---- */
+
+static bool
+has_name(struct str filter)
+{
+    for (size_t i = 0; i + 1 < filter.n; i++)
+        if (filter.p[i] == '%' && (filter.p[i + 1] == 'u' || filter.p[i + 1] == 'c'))
+            return true;
+    return false;
+}
+
+static bool
+is_one_level(struct str name)
+{
+    return name.n > 0 && str_index(name, '/') == name.n && filter_is_literal(name);
+}
+
+/* False: it matches nothing.  A name in front must not lead to what begins with '$'. */
+static bool
+put_names(struct str filter, struct str user, struct str client, struct buf *out)
+{
+    for (size_t i = 0; i < filter.n; i++) {
+        bool is_name = has_name(str_cut(filter, i, i + 2));
+        if (!is_name) {
+            render(out, str_cut(filter, i, i + 1));
+            continue;
+        }
+        struct str name = filter.p[++i] == 'u' ? user : client;
+        if (!is_one_level(name) || (out->n == 0 && name.p[0] == '$'))
+            return false;
+        render(out, name);
+    }
+    return out->n <= TOPIC_BYTES_MAX && !client_filter_problem(buf_str(out));
+}
+
+struct filters *
+user_filters(const struct user *u, enum user_list list, struct str client)
+{
+    const struct filters *f = u->may[list];
+    struct str            filter[USER_FILTERS_MAX];
+    struct buf            text[USER_FILTERS_MAX];
+    struct filters       *found = NULL;
+    uint32_t              n = 0, named = 0;
+    for (uint32_t i = 0; f && i < f->count; i++) {
+        filter[n] = f->at[i];
+        if (has_name(f->at[i])) {
+            buf_init(&text[named], 0);
+            bool reaches = put_names(f->at[i], str_of(u->name), client, &text[named]);
+            filter[n]    = buf_str(&text[named++]);
+            if (!reaches)
+                continue;
+        }
+        n++;
+    }
+    if (named == 0 && f)
+        blob_keep(found = u->may[list]);
+    else if (n > 0)
+        found = filters_new(filter, n);
+    while (named > 0)
+        buf_fini(&text[--named]);
+    return found;
+}
+
+/* ---- out of records ---- */
+
+void
+user_key(uint64_t id, char key[USER_KEY_BYTES])
+{
+    const size_t at = sizeof USER_RECORDS - 1;
+    memcpy(key, USER_RECORDS, at);
+    digits_hex64(key + at, id);
+    key[at + DIGITS_HEX64] = '\0';
+}
+
+bool
+user_id_of(struct str key, uint64_t *id)
+{
+    const size_t at = sizeof USER_RECORDS - 1;
+    *id             = 0;
+    if (!str_starts(key, STR(USER_RECORDS)) || key.n < at + DIGITS_HEX64 ||
+        (key.n > at + DIGITS_HEX64 && key.p[at + DIGITS_HEX64] != '/'))
+        return false;
+    for (size_t i = at; i < at + DIGITS_HEX64; i++) {
+        int d = digits_hex_value(key.p[i]);
+        if (d < 0)
+            return false;
+        *id = *id << 4 | (uint64_t)d;
+    }
+    return true;
+}
+
+/* A name lets the operator list and remove the user. */
+static void
+disable_damaged(struct user *u)
+{
+    u->role = ROLE_NONE;
+    memset(u->hash, 0, sizeof u->hash);
+    for (int i = 0; i < USER_LISTS; i++) {
+        blob_drop(u->may[i]);
+        u->may[i] = NULL;
+    }
+    u->is_nameless = u->name[0] == '\0';
+    if (u->is_nameless)
+        snprintf(u->name, sizeof u->name, "damaged-%016llx", (unsigned long long)u->id);
+}
+
+void
+user_reader_end(struct user_reader *r)
+{
+    struct user *u = r->user;
+    r->user        = NULL;
+    if (u && u->is_damaged)
+        disable_damaged(u);
+    if (u && u->name[0] != '\0')
+        r->found(r->ctx, u);
+    else
+        user_drop(u);
+}
+
+void
+user_reader_take(struct user_reader *r, const struct record *record)
+{
+    uint64_t id;
+    if (record->body.n == 0 || !user_id_of(record->key, &id))
+        return;
+    bool is_first = record->key.n == USER_KEY_BYTES - 1;
+    if (!r->user || r->user->id != id) {
+        user_reader_end(r);
+        r->user = user_new(id);
+    }
+    if (is_first) {
+        r->user->lamport = record->lamport;
+        r->user->mark    = record->mark;
+    }
+    /* Of a record that a later release wrote, what is understood counts. */
+    (void)user_take(r->user, record->body);
+}
+
+/* The damage may have hit the key, so one wrong byte in its prefix is allowed. */
+static bool
+is_like_user_key(struct str key)
+{
+    const struct str prefix = STR(USER_RECORDS);
+    size_t           same   = 0;
+    for (size_t i = 0; i < prefix.n && i < key.n; i++)
+        same += key.p[i] == prefix.p[i];
+    return same + 1 >= prefix.n;
+}
+
+/* A row keeps its position when its key is damaged.  A row with a longer key than that of a first
+ * record therefore belongs to the user before it, whatever id it shows. */
+bool
+user_reader_take_damaged(struct user_reader *r, struct str key)
+{
+    uint64_t id;
+    if (!is_like_user_key(key))
+        return false;
+    if (!r->user || key.n == USER_KEY_BYTES - 1) {
+        user_reader_end(r);
+        r->user = user_new(user_id_of(key, &id) ? id : hash64(key));
+    }
+    r->user->is_damaged = true;
+    return true;
+}
+
+/* ---- all of them ---- */
+
+void
+users_init(struct users *all)
+{
+    *all = (struct users){0};
+}
+
+void
+users_fini(struct users *all)
+{
+    size_t at = 0;
+    for (struct user *u; (u = map_next(&all->by_id, &at));)
+        user_drop(u);
+    map_fini(&all->by_id);
+    map_fini(&all->by_name);
+    map_fini(&all->by_hash);
+}
+
+static bool
+is_id(const void *value, const void *key)
+{
+    return ((const struct user *)value)->id == *(const uint64_t *)key;
+}
+
+struct user *
+users_find_id(const struct users *all, uint64_t id)
+{
+    return map_find(&all->by_id, id, is_id, &id);
+}
+
+struct newest {
+    struct str   name;
+    struct user *user;
+};
+
+/* By (lamport, stream, seq), as records are. */
+static bool
+is_newer(const struct user *a, const struct user *b)
+{
+    if (a->lamport != b->lamport)
+        return a->lamport > b->lamport;
+    return a->mark.stream != b->mark.stream ? a->mark.stream > b->mark.stream
+                                            : a->mark.seq > b->mark.seq;
+}
+
+/* Never says yes, so that it sees all. */
+static bool
+see(const void *value, const void *key)
+{
+    struct newest *n = *(struct newest *const *)key;
+    struct user   *u = (struct user *)(uintptr_t)value;
+    if (str_eq(str_of(u->name), n->name) && (!n->user || is_newer(u, n->user)))
+        n->user = u;
+    return false;
+}
+
+struct user *
+users_find(const struct users *all, struct str name)
+{
+    struct newest found = {name, NULL}, *key = &found;
+    (void)map_find(&all->by_name, hash64(name), see, &key);
+    return found.user;
+}
+
+struct hash_of {
+    const struct users *all;
+    struct str          hash;
+};
+
+/* Of two with one name, the secret of the older one opens nothing. */
+static bool
+is_hash(const void *value, const void *key)
+{
+    const struct user    *u  = value;
+    const struct hash_of *of = key;
+    return str_eq(str_of(u->hash), of->hash) && users_find(of->all, str_of(u->name)) == u;
+}
+
+struct user *
+users_find_hash(const struct users *all, struct str hash)
+{
+    const struct hash_of of = {all, hash};
+    return map_find(&all->by_hash, hash64(hash), is_hash, &of);
+}
+
+/* Thousands may have none: all in one place of the map, each would be slower to add. */
+static bool
+has_hash(const struct user *u)
+{
+    return u->hash[0] != '\0';
+}
+
+void
+users_put(struct users *all, uint64_t id, struct user *u)
+{
+    struct user *old = users_find_id(all, id);
+    if (old) {
+        map_remove(&all->by_id, id, old);
+        map_remove(&all->by_name, hash64(str_of(old->name)), old);
+        if (has_hash(old))
+            map_remove(&all->by_hash, hash64(str_of(old->hash)), old);
+        all->nameless_count -= old->is_nameless;
+        user_drop(old);
+    }
+    if (u) {
+        all->nameless_count += u->is_nameless;
+        map_add(&all->by_id, id, u);
+        map_add(&all->by_name, hash64(str_of(u->name)), u);
+        if (has_hash(u))
+            map_add(&all->by_hash, hash64(str_of(u->hash)), u);
+    }
+    all->has_anonymous = users_find(all, STR(USER_ANONYMOUS)) != NULL;
+}

@@ -1,0 +1,116 @@
+#include "server/config/config_users.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "base/trace.h"
+#include "codec/json_write.h"
+#include "io/secret.h"
+#include "server/access/users.h"
+
+#define HEAD "[user"
+
+bool
+config_users_is_head(struct str line)
+{
+    return str_starts(line, STR(HEAD " ")) || str_starts(line, STR(HEAD "\t")) ||
+           str_starts(line, STR(HEAD "\"")) || str_starts(line, STR(HEAD "]"));
+}
+
+const char *
+config_users_head(struct config_users *u, struct str line)
+{
+    struct str rest = str_trim(str_cut(line, sizeof HEAD - 1, line.n));
+    struct str name = str_cut(rest, 1, 1 + str_index(str_cut(rest, 1, rest.n), '"'));
+    struct str end  = str_cut(rest, 1 + name.n, rest.n);
+    struct str more = str_trim(str_cut(end, 2, end.n));
+    if (!str_starts(rest, STR("\"")) || !str_starts(end, STR("\"]")) ||
+        (more.n > 0 && more.p[0] != ';' && more.p[0] != '#'))
+        return "write [user \"NAME\"]";
+    const char *wrong = user_name_problem(name);
+    if (wrong)
+        return wrong;
+    for (uint32_t i = 0; i < u->count; i++)
+        if (u->at[i]->id == hash64(name))
+            return "this user has a section already: remove one of them";
+    u->at           = mem_resize(u->at, (u->count + 1) * sizeof(struct user *));
+    u->at[u->count] = user_new(hash64(name));
+    memcpy(u->at[u->count++]->name, name.p, name.n);
+    return NULL;
+}
+
+/* As a change over HTTP would say it, so that the same rules hold. */
+static const char *
+take_member(struct user *user, enum user_member member, struct str value)
+{
+    bool                  is_list = member >= USER_PUBLISH;
+    const struct filters *before  = is_list ? user->may[member - USER_PUBLISH] : NULL;
+    struct json_writer    w;
+    struct buf            object;
+    buf_init(&object, 0);
+    json_write_begin(&w, &object);
+    json_write_open(&w, '{');
+    json_write_key(&w, user_member_name(member));
+    if (is_list)
+        json_write_open(&w, '[');
+    for (uint32_t i = 0; before && i < before->count; i++)
+        json_write_text(&w, before->at[i]);
+    json_write_text(&w, value);
+    if (is_list)
+        json_write_close(&w, ']');
+    json_write_close(&w, '}');
+    const char *wrong =
+        json_write_end(&w) == ERR_OK ? user_take(user, buf_str(&object)) : "it is not UTF-8";
+    buf_fini(&object);
+    return wrong;
+}
+
+const char *
+config_users_line(struct config_users *u, struct str name, struct str value)
+{
+    if (u->count == 0)
+        return "write [user \"NAME\"] before it";
+    for (int member = USER_HASH; member < USER_MEMBERS; member++) {
+        if (!str_eq_nocase(name, user_member_name((enum user_member)member)))
+            continue;
+        if (member == USER_HASH && secret_kind_of(text_value(value)) == SECRET_NONE)
+            return "write sha256: and the SHA-256 of a random secret in hex, or what "
+                   "mosquitto_passwd writes behind the name";
+        return take_member(u->at[u->count - 1], (enum user_member)member, text_value(value));
+    }
+    return "the settings of a user are hash, role, publish and subscribe";
+}
+
+static bool
+has_client_id_rule(const struct user *user)
+{
+    for (int list = 0; list < USER_LISTS; list++)
+        for (uint32_t i = 0; user->may[list] && i < user->may[list]->count; i++)
+            if (str_holds(user->may[list]->at[i], STR("%c")))
+                return true;
+    return false;
+}
+
+void
+config_users_warn(const struct config_users *u)
+{
+    for (uint32_t i = 0; i < u->count; i++) {
+        if (!has_client_id_rule(u->at[i]))
+            continue;
+        tracef(TRACE_WARN,
+               "[user \"%s\"] has a filter with %%c: a client chooses its own id, so the user can "
+               "use these topics of any client id, and read their history; to keep devices apart, "
+               "give each its own user and write %%u",
+               u->at[i]->name);
+        return; /* a file may have thousands of such users */
+    }
+}
+
+void
+config_users_free(struct config_users *u)
+{
+    for (uint32_t i = 0; i < u->count; i++)
+        user_drop(u->at[i]);
+    mem_free(u->at);
+    *u = (struct config_users){0};
+}

@@ -1,0 +1,255 @@
+#include "server/config/config_value.h"
+
+#include "base/check.h"
+#include "base/host.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "io/resolve.h"
+#include "front/http/hosts.h"
+#include "front/http/origin.h"
+#include "server/config/peers_file.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { LIST_BYTES_MAX = 8 << 10 };
+
+/* Milliseconds; nothing needs no unit. */
+static bool
+parse_time(const char *text, uint64_t *ms)
+{
+    return text_to_ms(str_of(text), ms) || (str_to_u64(str_of(text), ms) && *ms == 0);
+}
+
+static bool
+parse_level(struct str text, uint8_t *level)
+{
+    static const char *const name[] = {"error", "warn", "info", "debug"};
+    if (str_eq_nocase(text, STR("warning"))) /* as lines of it say */
+        text = STR("warn");
+    for (unsigned i = 0; i < sizeof name / sizeof *name; i++) {
+        if (str_eq_nocase(text, str_of(name[i]))) {
+            *level = (uint8_t)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* "info", or "info,store=debug,http=error": a level for all, or of one part. */
+static bool
+parse_levels(const char *text, struct trace_levels *levels)
+{
+    struct str rest = str_of(text);
+    memset(levels->of, TRACE_INFO, sizeof levels->of);
+    do {
+        size_t     end    = str_index(rest, ',');
+        struct str item   = str_trim(str_cut(rest, 0, end));
+        size_t     equals = str_index(item, '=');
+        bool       all = equals == item.n, known = false;
+        uint8_t    level;
+        if (!parse_level(all ? item : str_trim(str_cut(item, equals + 1, item.n)), &level))
+            return false;
+        for (unsigned i = 0; i < TRACE_MODULES; i++) {
+            if (all ||
+                str_eq_nocase(str_trim(str_cut(item, 0, equals)), str_of(trace_module_name[i]))) {
+                levels->of[i] = level;
+                known         = true;
+            }
+        }
+        if (!known)
+            return false;
+        rest = str_cut(rest, end + 1, rest.n);
+    } while (rest.n > 0);
+    return true;
+}
+
+static bool
+parse_format(const char *text, enum trace_format *format)
+{
+    *format = str_eq_nocase(str_of(text), STR("json")) ? TRACE_JSON : TRACE_TEXT;
+    return *format == TRACE_JSON || str_eq_nocase(str_of(text), STR("text"));
+}
+
+/* An IPv6 address has more than one colon. */
+static bool
+host_is_alone(const char *text)
+{
+    const char *colon = strchr(text, ':');
+    return !colon || strchr(colon + 1, ':');
+}
+
+static const char *
+host_text_problem(const char *text)
+{
+    struct endpoint e;
+    if (strlen(text) > HOST_BYTES_MAX)
+        return "it is longer than 255 bytes";
+    if (*text == '\0')
+        return "give a name or an IP address";
+    if (host_problem(str_of(text)))
+        return host_problem(str_of(text));
+    if (strpbrk(text, "/, \"[]"))
+        return "give a name or an IP address (of IPv6 without brackets)";
+    if (endpoint_parse(str_of(text), 0, &e) != ERR_OK)
+        return host_is_alone(text) ? NULL : "give only the host: the port is set with --port";
+    return endpoint_is_one_host(&e)
+               ? NULL
+               : "that is not the address of one machine, so others cannot reach this broker "
+                 "there; to listen at all addresses, use --bind 0.0.0.0";
+}
+
+/* Of the items of --join or --listen; names are looked up later. */
+static const char *
+places_problem(struct str list, bool is_listen, struct config_wrong *why)
+{
+    struct peer_place place;
+    struct str        item;
+    const char       *wrong;
+    uint64_t          port;
+    while (str_next_item(&list, &item)) {
+        enum err e = ERR_OK;
+        if (!is_listen)
+            e = peer_join_parse(item, &place, &wrong);
+        else if (!str_to_u64(item, &port))
+            e = peer_place_parse(item, &place, &wrong);
+        else if (port < 1 || port > UINT16_MAX) {
+            e     = ERR_INVALID;
+            wrong = "the port is out of range (1 to 65535)";
+        }
+        if (e == ERR_OK)
+            continue;
+        snprintf(why->text, sizeof why->text, "%s; write %s", wrong,
+                 is_listen ? "a port, or an address of this machine and a port, such as "
+                             "10.0.0.1:1883"
+                           : "host:port");
+        return why->text;
+    }
+    return NULL;
+}
+
+static const char *
+text_problem(const struct config_row *r, const char *text, struct config_wrong *why)
+{
+    for (const char *at = text; *at; at++)
+        if ((unsigned char)*at < ' ' || *at == 0x7f)
+            return "it contains a control character";
+    if (strcmp(r->name, "host") == 0)
+        return host_text_problem(text);
+    if (strcmp(r->name, "bind") == 0 && !host_is_alone(text))
+        return "give only an address: the port is set with --port";
+    if (strcmp(r->name, "bind") == 0)
+        return host_problem(str_of(text));
+    if (strcmp(r->name, "cluster") == 0 && (*text == '\0' || strlen(text) > CLUSTER_BYTES_MAX))
+        return "it must have 1 to 64 bytes";
+    if (strcmp(r->name, "cors") == 0)
+        return origins_problem(str_of(text));
+    if (strcmp(r->name, "allowed-hosts") == 0)
+        return hosts_problem(str_of(text));
+    if (strcmp(r->name, "join") == 0 || strcmp(r->name, "listen") == 0)
+        return places_problem(str_of(text), r->name[0] == 'l', why);
+    return NULL;
+}
+
+const char *
+config_text_set(char **value, bool append, const char *text)
+{
+    size_t old = append && *value ? strlen(*value) : 0, n = strlen(text);
+    if (old + n > LIST_BYTES_MAX)
+        return "it is too long";
+    char *joined = mem_new(old + n + 2);
+    if (old > 0) {
+        memcpy(joined, *value, old);
+        joined[old++] = ',';
+    }
+    memcpy(joined + old, text, n + 1);
+    mem_free(*value);
+    *value = joined;
+    return NULL;
+}
+
+/* In the units of its kind; false: not such a value. */
+static bool
+parse_number(enum config_kind kind, const char *text, uint64_t *n)
+{
+    switch (kind) {
+    case PORT:
+    case COUNT:
+        return str_to_u64(str_of(text), n);
+    case SIZE:
+        return text_to_bytes(str_of(text), n);
+    case TIME:
+        return parse_time(text, n);
+    case TEXT:
+    case LIST:
+    case LEVELS:
+    case FORMAT:
+    case FLAG:
+        break;
+    }
+    return false;
+}
+
+/* NULL, or what is wrong; `why` is room for it. */
+static const char *
+set_number(const struct config_row *r, const char *text, uint64_t *n, struct config_wrong *why)
+{
+    static const char *const form[] = {
+        [PORT]  = "a port must be a number",
+        [COUNT] = "it must be a number",
+        [SIZE]  = "a size must be a number of bytes, or end in K, M or G",
+        [TIME]  = "a time must be 0, or a number with ms, s, m, h or d",
+    };
+    uint64_t least, most;
+    bool     has_least = parse_number(r->kind, r->least, &least);
+    bool     has_most  = parse_number(r->kind, r->most, &most);
+    CHECK(has_least && has_most); /* ours */
+    bool has_auto = strcmp(r->fallback, "auto") == 0;
+    if (has_auto && strcmp(text, "auto") == 0) {
+        *n = CONFIG_AUTO;
+        return NULL;
+    }
+    if (!parse_number(r->kind, text, n))
+        snprintf(why->text, sizeof why->text, "%s%s", form[r->kind], has_auto ? ", or auto" : "");
+    else if (*n < least || *n > most)
+        snprintf(why->text, sizeof why->text, "it must be from %s to %s", r->least, r->most);
+    else
+        return NULL;
+    return why->text;
+}
+
+const char *
+config_value_set(struct config *c, const struct config_row *r, bool append, const char *text,
+                 struct config_wrong *why)
+{
+    void       *value = (char *)c + r->value;
+    const char *bad;
+    uint64_t    n;
+    switch (r->kind) {
+    case TEXT:
+    case LIST: {
+        const char *wrong = text_problem(r, text, why);
+        return wrong ? wrong : config_text_set(value, append && r->kind == LIST, text);
+    }
+    case PORT:
+        bad = set_number(r, text, &n, why);
+        if (!bad)
+            *(uint16_t *)value = (uint16_t)n;
+        return bad;
+    case SIZE:
+    case COUNT:
+    case TIME:
+        return set_number(r, text, value, why);
+    case LEVELS:
+        return parse_levels(text, value)
+                   ? NULL
+                   : "a level must be error, warn, info or debug; for one part (core, store, io, "
+                     "server, http, json, peer, others) write info,store=debug";
+    case FORMAT:
+        return parse_format(text, value) ? NULL : "it must be text or json";
+    case FLAG:
+        return text_to_flag(str_of(text), value) ? NULL : "it must be yes or no";
+    }
+    return "impossible";
+}

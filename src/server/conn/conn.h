@@ -1,0 +1,94 @@
+/* conn.h - one socket and the protocol spoken on it.
+ *
+ * The first byte that is not blank picks the front.  Reading stops while any brake
+ * is on: the front's own, publishing is BUSY, or too much output waits. */
+#ifndef SERVER_CONN_CONN_H
+#define SERVER_CONN_CONN_H
+
+#include "base/list.h"
+#include "io/sock.h"
+#include "front/front.h"
+
+enum {
+    CONN_ROOM_BYTES   = 256 << 10, /* more output waiting: no more deliveries; or more than */
+    CONN_ROOM_SHARE   = 32,        /* such a part of what is left of DELIVERY_BYTES_MAX */
+    CONN_ANSWER_SHARE = 4,         /* such a part of what is left of ANSWERS_BYTES_MAX */
+    CONN_OUTPUT_BYTES = 1 << 20,   /* more output waiting: nothing more is read */
+    CONN_IDLE_MS      = 75000,     /* without a first byte; who has to log in has less */
+    CONN_FLUSH_MS     = 5000,
+};
+
+enum conn_brake {
+    BRAKE_FRONT  = 1,
+    BRAKE_BUSY   = 2,
+    BRAKE_OUTPUT = 4,
+    BRAKE_INPUT  = 8,
+    BRAKE_LOGIN  = 16
+};
+
+/* Of publishes that are not stored, behind one that is and has no answer yet: a ring. */
+struct kept_answer {
+    uint64_t       ref, serial; /* it leaves behind the answer to `serial` */
+    struct outcome outcome;
+};
+struct kept_answers {
+    struct kept_answer *at;
+    uint32_t            cap, first, count;
+};
+
+struct conn {
+    struct server      *server;
+    uint64_t            number; /* since the start, from 1 */
+    struct sock        *sock;
+    const struct front *front;                /* NULL: no byte yet */
+    void               *state;                /* the front's */
+    struct list         again, busy, recheck; /* in the server's lists of these names */
+    bool                is_slow; /* the socket did not take at once what was delivered last */
+    struct list         subs, stalled, waits;
+    uint64_t            take;  /* by server_take(); 0: none */
+    struct shift       *shift; /* it waits for messages of a work group, or of more; or NULL */
+    bool                works; /* what it has of one goes back when it leaves */
+    uint32_t            sub_count;
+    unsigned            brakes;
+    bool                shakes; /* hands, with TLS */
+    bool                ended, touched;
+    uint8_t             first;  /* a byte that may begin two protocols: the next one tells; or 0 */
+    size_t              unsent; /* counted in server.unsent */
+    size_t              held;   /* counted in server.held */
+    size_t              input;  /* counted in server.input */
+    struct list         input_wait;
+    bool                owes;  /* resume() is called when a long body left */
+    uint32_t            longs; /* such that were written */
+    struct loop_timer   deadline;
+    uint64_t            serial; /* of its last publish that is stored; 0: none */
+    struct kept_answers kept;
+    struct user        *user;           /* with a reference; NULL: nobody, who may do everything */
+    struct filters     *may[2];         /* enum user_list; see server/access/users.h */
+    uint64_t            login_hash;     /* by which it became that user; 0: none */
+    struct list         login_wait;     /* in access.waits */
+    struct mono         login_at;       /* not before */
+    struct loop_timer   login_deadline; /* runs while conn_needs_login() */
+    bool                is_logging_in;  /* the front has a login whose check is not finished */
+    bool                is_login_overdue;
+};
+
+/* For listener_config. */
+void conn_on_accepted(void *server, struct sock *sock);
+/* A conn that dials; `front` gets its bytes.  NULL: no more sockets. */
+struct conn *conn_dial(struct server *s, const struct endpoint *to, const struct front *front,
+                       uint32_t timeout_ms);
+/* From now on another protocol. */
+void conn_become(struct conn *c, const struct front *front);
+void conn_brake(struct conn *c, enum conn_brake brake, bool on);
+/* A publish got BUSY: the front goes on when there is room for more. */
+void server_wait_busy(struct conn *c);
+/* Call the front with kept bytes. */
+void conn_resume_front(struct conn *c);
+/* Starts or stops the time limit for a login (front/stranger.h), after a front has taken input. */
+void conn_watch_login(struct conn *c);
+/* Long answers that wait to be read are held against UNSENT_BYTES_MAX; parcels are not. */
+void conn_count_unsent(struct conn *c);
+/* Output left or may have left: is there room for what stalled? */
+void conn_recheck(struct conn *c);
+
+#endif

@@ -1,0 +1,118 @@
+/* conn_long.c - long bodies on their way to clients.
+ *
+ * Clients that get the same message share its memory, also when each read it from disk.  What all
+ * of them hold is limited: beyond LONG_BYTES_MAX and the newest messages, the client that has taken
+ * nothing for longest is closed.  It may come back, and goes on where it was. */
+#include "server/conn/conn.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "base/size.h"
+#include "base/trace.h"
+#include "front/pieces.h"
+#include "server/server_private.h"
+
+enum {
+    LONG_BYTES_MAX = 256 << 20, /* twice as much before somebody is closed who still takes some */
+    STALLED_MS     = 10000,
+};
+
+struct long_source {
+    struct sock_source source;
+    struct list        in_server; /* whoever took nothing for longest is first */
+    struct mono        taken;
+    struct conn       *conn;
+    struct pieces      pieces;
+};
+
+#define SOURCE(node) LIST_OF(node, struct long_source, in_server)
+
+static void
+note_progress(struct long_source *l)
+{
+    struct server *s = l->conn->server;
+    list_remove(&l->in_server);
+    list_push_back(&s->longs, &l->in_server);
+    l->taken = server_now(s);
+}
+
+static enum err
+next_piece(struct sock_source *of, struct str *piece)
+{
+    struct long_source *l = (struct long_source *)of;
+    note_progress(l);
+    enum err e = pieces_next(&l->pieces, piece);
+    of->left   = pieces_left(&l->pieces);
+    return e;
+}
+
+static void
+drop_source(struct sock_source *of)
+{
+    struct long_source *l = (struct long_source *)of;
+    list_remove(&l->in_server);
+    pieces_fini(&l->pieces);
+    mem_free(l);
+}
+
+/* The same message as somebody else has it already. */
+static struct long_body
+find_shared(const struct server *s, const struct long_body *body)
+{
+    struct long_body shared = *body;
+    LIST_EACH(at, &s->longs)
+    {
+        const struct long_body *have = &SOURCE(at)->pieces.body;
+        if (body->mark.stream == 0 || have->mark.stream != body->mark.stream ||
+            have->mark.seq != body->mark.seq)
+            continue;
+        shared.bytes = have->bytes;
+        shared.blob  = have->blob;
+        break;
+    }
+    return shared;
+}
+
+static void
+make_room(struct server *s)
+{
+    size_t used = blob_bytes_used(), most = size_of_cache(s->config->tail_bytes) + LONG_BYTES_MAX;
+    if (used <= most || list_is_empty(&s->longs))
+        return;
+    struct long_source *l = SOURCE(s->longs.next);
+    if (used <= most + LONG_BYTES_MAX && mono_since(server_now(s), l->taken) < STALLED_MS)
+        return;
+    struct trace_about before = conn_about(l->conn, 0);
+    tracef(TRACE_WARN,
+           "a client that does not read a large message is closed, since others wait for "
+           "the memory that it takes");
+    trace_about(before);
+    conn_close(l->conn);
+    list_remove(&l->in_server); /* the next one has its turn */
+}
+
+void
+conn_write_long(struct conn *c, const struct long_body *body)
+{
+    struct server      *s      = c->server;
+    struct long_source *l      = mem_new(sizeof *l);
+    struct long_body    shared = find_shared(s, body);
+    l->source =
+        (struct sock_source){.next = next_piece, .drop = drop_source, .left = body->bytes.n};
+    l->conn = c;
+    list_init(&l->in_server);
+    note_progress(l);
+    pieces_init(&l->pieces, &shared);
+    sock_write_source(c->sock, &l->source);
+    c->longs++;
+    make_room(s);
+}
+
+bool
+conn_owes_long(struct conn *c)
+{
+    if (!sock_has_source(c->sock))
+        return false;
+    c->owes = true;
+    return true;
+}

@@ -1,0 +1,149 @@
+/* What is written of work groups: core/groups/groups.h makes the records. */
+#include "base/hash.h"
+#include "core/groups/groups_owner.h"
+#include "core/types/vector.h"
+#include "front/access.h"
+#include "server/dispatch/server_readers.h"
+
+bool
+server_may_group(const struct server *s)
+{
+    return broker_may_group(s->broker, server_now(s));
+}
+
+bool
+server_may_limit_workers(const struct server *s)
+{
+    return broker_all_know_runs(s->broker, server_now(s));
+}
+
+void
+server_group_told(struct server *s, const struct record *r)
+{
+    groups_told(server_groups(s), r, server_now(s));
+    groups_read_owner(server_groups(s), r);
+    leftovers_told(&s->groups->leftovers, r);
+    server_groups_wake(s);
+}
+
+static enum err
+write_one(struct server *s, struct conn *c, struct group *g, uint64_t ref, bool *is_news)
+{
+    struct buf    headers, body;
+    struct vector seen;
+    buf_init(&headers, 0);
+    buf_init(&body, 0);
+    vector_init(&seen);
+    bool has_place = server_group_place(s, g, &seen);
+    *is_news       = group_write(g, has_place ? &seen : NULL, server_now(s), &headers, &body);
+    const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
+                                      .headers = buf_str(&headers),
+                                      .body    = buf_str(&body),
+                                      .keep    = true};
+    enum err e = c && *is_news ? server_publish(c, &args, ref) : server_publish_own(s, &args);
+    if (e == ERR_OK)
+        group_wrote(g, server_now(s));
+    else if (e == ERR_FULL)
+        group_wrote_nothing(g);
+    vector_fini(&seen);
+    buf_fini(&headers);
+    buf_fini(&body);
+    return e;
+}
+
+/* Where the disk fails, or this broker stops, the write says so. */
+bool
+server_group_has_room(struct conn *c)
+{
+    const struct server *s = c->server;
+    bool                 has =
+        broker_can_publish(s->broker) || !broker_disk_works(s->broker) || s->life != LIFE_SERVING;
+    if (!has)
+        server_wait_busy(c);
+    return has;
+}
+
+enum err
+server_group_write(struct conn *c, struct group *g, uint64_t ref)
+{
+    struct server *s       = c->server;
+    bool           is_news = false;
+    enum err       e       = ERR_OK;
+    server_groups_wake(s);
+    while (e == ERR_OK && !is_news) {
+        if (!group_is_due(g, server_now(s)))
+            return ERR_NOTFOUND;
+        e = write_one(s, c, g, ref, &is_news);
+    }
+    if (e == ERR_BUSY) /* maybe for what is written in nobody's name */
+        server_wait_busy(c);
+    return e;
+}
+
+void
+server_group_write_all(struct server *s, struct group *g)
+{
+    bool is_news;
+    while (group_is_due(g, server_now(s)))
+        if (write_one(s, NULL, g, 0, &is_news) != ERR_OK)
+            return; /* in the next turn, or when the disk works again */
+}
+
+uint64_t
+server_group_owner(const struct conn *c)
+{
+    return conn_has_right(c, RIGHT_ADMIN) ? 0 : hash64(conn_user(c)) | 1;
+}
+
+static enum err
+write_owner(struct server *s, struct str group, uint64_t user)
+{
+    struct buf headers, body;
+    buf_init(&headers, 0);
+    buf_init(&body, 0);
+    groups_write_owner(server_groups(s), group, user, &headers, &body);
+    const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
+                                      .headers = buf_str(&headers),
+                                      .body    = buf_str(&body),
+                                      .keep    = true};
+    enum err                  e    = server_publish_own(s, &args);
+    buf_fini(&headers);
+    buf_fini(&body);
+    return e;
+}
+
+static enum err
+write_definition(struct conn *c, const struct group_made *made, uint64_t ref)
+{
+    struct buf headers, body;
+    buf_init(&headers, 0);
+    buf_init(&body, 0);
+    groups_define(server_groups(c->server), made, &headers, &body);
+    const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
+                                      .headers = buf_str(&headers),
+                                      .body    = buf_str(&body),
+                                      .keep    = true};
+    enum err                  e    = server_publish(c, &args, ref);
+    buf_fini(&headers);
+    buf_fini(&body);
+    return e;
+}
+
+/* The owner is written first, so that no crash leaves a group that counts for nobody. */
+enum err
+server_define_group(struct conn *c, const struct group_made *made, uint64_t ref)
+{
+    struct server *s      = c->server;
+    bool           is_new = !groups_find(server_groups(s), made->name);
+    uint64_t       user   = is_new ? server_group_owner(c) : 0;
+    enum err       e      = user != 0 ? write_owner(s, made->name, user) : ERR_OK;
+    if (e == ERR_BUSY)
+        server_wait_busy(c);
+    if (e == ERR_OK)
+        e = write_definition(c, made, ref);
+    if (e == ERR_OK && is_new)
+        groups_reserve(server_groups(s), made->name, user, server_now(s));
+    if (e == ERR_OK && made->ends && groups_owner(server_groups(s), made->name) != 0)
+        (void)write_owner(s, made->name, 0); /* if the record stays, it counts for nothing */
+    return e;
+}

@@ -1,0 +1,312 @@
+#include "server/embedded/server_store.h"
+
+#include "base/blob.h"
+#include "base/check.h"
+#include "base/mem.h"
+#include "core/takeover/takeover.h"
+#include "io/clock.h"
+#include "server/access/gate.h"
+
+enum {
+    STORE_JOBS_MAX = 1 << 16, /* core bounds what it hands out far below */
+    /* Core hands out no more, with one for a sweep; and those of give_reader(). */
+    READ_JOBS_MAX   = READS_MAX + TAKE_READS_MAX + 2 * LINKS_MAX + 4 + STANDING_JOBS_MAX,
+    STORE_LINGER_US = 30,
+};
+
+struct store_job *
+store_job_new(enum job_kind kind)
+{
+    struct store_job *j = mem_new(sizeof *j);
+    j->kind             = kind;
+    return j;
+}
+
+void
+store_job_give(struct server *s, struct store_job *j)
+{
+    CHECK(worker_give(s->store_worker, j) == ERR_OK);
+}
+
+/* ---- on the store's thread ---- */
+
+struct wall
+store_job_now(struct server *s)
+{
+    struct clocks c = clocks_now();
+    return store_time(s->store, &c);
+}
+
+static void
+run_tend(struct server *s, struct tend_job *j)
+{
+    store_job_now(s);                            /* a clock that was set is met within a second */
+    if (!j->is_tidy || !store_is_tidy(s->store)) /* retention may have run since */
+        j->is_tidy = store_tend(s->store, j->idle) && j->idle;
+    store_set_reserve(s->store, s->reserve_bytes);
+    server_keep_newest(s, j->rules);
+    store_look(s->store);
+    j->disk = *store_disk(s->store);
+}
+
+static void
+run_store(void *ctx, void *const *job, uint32_t count)
+{
+    struct server      *s = ctx;
+    struct commit_group group;
+    group.count = group.messages = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct store_job *j = job[i];
+        if (j->kind != JOB_COMMIT && j->kind != JOB_LATEST)
+            group_commit(s, &group);
+        switch (j->kind) {
+        case JOB_COMMIT:
+            group_add(s, &group, &j->commit);
+            break;
+        case JOB_TEND:
+            run_tend(s, &j->tend);
+            break;
+        case JOB_TOPICS:
+            run_topics(s, &j->topics);
+            break;
+        case JOB_RETAIN:
+            run_retain(s, &j->retain);
+            break;
+        case JOB_LATEST: /* behind the commits */
+            break;
+        }
+    }
+    group_commit(s, &group);
+    run_latest(s, job, count);
+}
+
+static void
+after_store(void *ctx)
+{
+    store_after_commit(((struct server *)ctx)->store);
+}
+
+static bool
+is_slow_job(const void *job)
+{
+    enum job_kind kind = ((const struct store_job *)job)->kind;
+    return kind == JOB_TEND || kind == JOB_RETAIN;
+}
+
+/* ---- on the reader's thread ---- */
+
+static void
+run_reads(void *ctx, void *const *job, uint32_t count)
+{
+    struct server *s = ctx;
+    for (uint32_t i = 0; i < count; i++) {
+        struct read_job *j = job[i];
+        switch (j->kind) {
+        case READS_LOG:
+            run_read(s, j);
+            break;
+        case READS_STANDING:
+            run_standing(s, j);
+            break;
+        case READS_NOTHING:
+            store_reader_rest(s->reader);
+            break;
+        case READS_HEAP:
+            loop_trim_heap();
+            break;
+        case READS_WORK:
+            j->work->run(j->work);
+            break;
+        }
+    }
+}
+
+/* ---- on the loop's thread ---- */
+
+static void
+give_reader(struct server *s, enum read_kind kind)
+{
+    struct read_job *j = mem_new(sizeof *j);
+    j->kind            = kind;
+    CHECK(worker_give(s->read_worker, j) == ERR_OK);
+}
+
+static void
+on_tend_done(struct server *s, struct tend_job *j)
+{
+    blob_drop(j->rules);
+    /* Subscribers that are still catching up would have to read from the disk, each for itself. */
+    bool is_read           = s->out.from_log != s->out.from_log_tended;
+    s->out.from_log_tended = s->out.from_log;
+    if (j->idle && !s->is_tidy && !is_read && s->life != LIFE_CLOSED) {
+        server_step(s, &(struct fact){.kind = FACT_IDLE});
+        delivering_clear(&s->out);
+        loop_trim(s->loop);
+        if (!s->heap_is_trimmed)
+            give_reader(s, READS_HEAP);
+        s->heap_is_trimmed = true;
+    }
+    s->is_tidy = j->is_tidy && !is_read && s->counters.commits == s->commits_tended;
+    server_looked(s, &j->disk);
+    if (s->life != LIFE_CLOSED)
+        server_watch(s);
+}
+
+static void
+on_store_job_done(void *ctx, void *job)
+{
+    struct server    *s = ctx;
+    struct store_job *j = job;
+    switch (j->kind) {
+    case JOB_COMMIT:
+        on_commit_done(s, &j->commit);
+        break;
+    case JOB_TEND:
+        on_tend_done(s, &j->tend);
+        break;
+    case JOB_TOPICS:
+        on_topics_done(s, &j->topics);
+        break;
+    case JOB_RETAIN:
+        on_retain_done(s, &j->retain);
+        break;
+    case JOB_LATEST:
+        if (!on_latest_done(s, j))
+            return;
+        break;
+    }
+    mem_free(j);
+}
+
+static void
+on_read_job_done(void *ctx, void *job)
+{
+    struct read_job *j = job;
+    if (j->kind == READS_LOG)
+        on_read_done(ctx, j);
+    else if (j->kind == READS_STANDING)
+        on_standing_done(ctx, j);
+    else if (j->kind == READS_HEAP)
+        ((struct server *)ctx)->heap_is_trimmed = false;
+    else if (j->kind == READS_WORK)
+        j->work->done(j->work);
+    mem_free(j);
+}
+
+struct freeing {
+    struct work work;
+    struct buf  memory;
+};
+
+static void
+run_freeing(struct work *w)
+{
+    buf_fini(&((struct freeing *)w)->memory);
+}
+
+static void
+on_freed(struct work *w)
+{
+    mem_free(w);
+}
+
+void
+server_free_buf(struct server *s, struct buf *b)
+{
+    if (b->cap <= WORK_BYTES || s->life == LIFE_CLOSED) {
+        buf_clear_free(b);
+        return;
+    }
+    struct freeing *f = mem_new(sizeof *f);
+    f->work           = (struct work){run_freeing, on_freed};
+    f->memory         = *b;
+    buf_init(b, f->memory.limit);
+    server_work(s, &f->work);
+}
+
+void
+server_work(struct server *s, struct work *w)
+{
+    struct read_job *j = mem_new(sizeof *j);
+    j->kind            = READS_WORK;
+    j->work            = w;
+    if (worker_give(s->read_worker, j) == ERR_OK)
+        return;
+    mem_free(j); /* too much waits there: then it is done here */
+    w->run(w);
+    w->done(w);
+}
+
+/* Each second: others may fill the disk while nothing is published. */
+void
+server_on_tend(void *ctx)
+{
+    struct server    *s = ctx;
+    struct store_job *j = store_job_new(JOB_TEND);
+    j->tend.idle        = s->counters.commits == s->commits_tended;
+    j->tend.is_tidy     = j->tend.idle && s->is_tidy;
+    j->tend.rules       = s->topic_rules;
+    blob_keep(s->topic_rules);
+    s->commits_tended = s->counters.commits;
+    loop_timer_set(s->loop, &s->tend, mono_after(server_now(s), TEND_MS));
+    store_job_give(s, j);
+    server_tend_tls(s);
+    mqtt_home_tend(s->mqtt);
+    gate_review(s);
+    if (s->counters.reads != s->reads_tended) {
+        s->reads_tended = s->counters.reads;
+        s->reader_rests = false;
+    } else if (!s->reader_rests) {
+        give_reader(s, READS_NOTHING);
+        s->reader_rests = true;
+    }
+}
+
+/* ---- threads ---- */
+
+void
+server_start_reader(struct server *s)
+{
+    s->read_worker = worker_start(&(struct worker_config){.loop     = s->loop,
+                                                          .name     = "reader",
+                                                          .jobs_max = READ_JOBS_MAX,
+                                                          .run      = run_reads,
+                                                          .done     = on_read_job_done,
+                                                          .ctx      = s});
+}
+
+void
+server_start_workers(struct server *s)
+{
+    struct worker_config config = {
+        .loop      = s->loop,
+        .name      = "store",
+        .jobs_max  = STORE_JOBS_MAX,
+        .linger_us = STORE_LINGER_US,
+        .run       = run_store,
+        .done      = on_store_job_done,
+        .is_slow   = is_slow_job,
+        .after     = after_store,
+        .ctx       = s,
+    };
+    s->store_worker = worker_start(&config);
+    loop_timer_set(s->loop, &s->tend, mono_after(server_now(s), TEND_MS));
+    server_on_retain(s);
+    server_start_reader(s);
+}
+
+/* What they still hold is finished, but core is told nothing more: it would ask for more.  Pages of
+ * large messages for slow clients would take seconds each on a busy machine, and go nowhere. */
+void
+server_stop_workers(struct server *s)
+{
+    if (s->store_worker)
+        mqtt_home_rest(s->mqtt);
+    life_enter(&s->life, LIFE_CLOSED);
+    if (s->reader)
+        store_reader_end(s->reader);
+    if (s->read_worker)
+        worker_stop(s->read_worker);
+    if (s->store_worker)
+        worker_stop(s->store_worker);
+}

@@ -1,0 +1,118 @@
+#include "server/peers/peer_queue.h"
+
+#include "base/blob.h"
+#include "base/check.h"
+#include "base/mem.h"
+#include "codec/parts.h"
+
+struct item {
+    struct list in_queue;
+    void       *frame; /* a blob, one reference */
+    struct str  body;  /* follows the frame, or is empty; */
+    void       *blob;  /* ... in here: likewise, or NULL */
+    enum errand why;
+};
+
+void
+peer_queue_init(struct peer_queue *q)
+{
+    *q = (struct peer_queue){0};
+    list_init(&q->items);
+}
+
+static struct parts_frame
+frame_of(const struct item *it)
+{
+    return (struct parts_frame){{it->frame, blob_bytes(it->frame)}, it->body};
+}
+
+static size_t
+bytes_of(const struct parts_frame *f)
+{
+    return f->frame.n + f->body.n;
+}
+
+static void
+drop(struct item *it)
+{
+    list_remove(&it->in_queue);
+    blob_drop(it->frame);
+    blob_drop(it->blob);
+    mem_free(it);
+}
+
+void
+peer_queue_fini(struct peer_queue *q)
+{
+    LIST_EACH(at, &q->items)
+    {
+        drop(LIST_OF(at, struct item, in_queue));
+    }
+    peer_queue_init(q);
+}
+
+static void
+add(struct peer_queue *q, struct item with)
+{
+    struct item *it = mem_new(sizeof *it);
+    *it             = with;
+    blob_keep(it->frame);
+    if (it->blob)
+        blob_keep(it->blob);
+    list_push_back(&q->items, &it->in_queue);
+    struct parts_frame f = frame_of(it);
+    q->bytes += bytes_of(&f);
+}
+
+void
+peer_queue_add(struct peer_queue *q, void *frame, enum errand why)
+{
+    add(q, (struct item){.frame = frame, .why = why});
+}
+
+void
+peer_queue_add_long(struct peer_queue *q, void *frame, struct str body, void *blob, enum errand why)
+{
+    CHECK(q->slices);
+    add(q, (struct item){.frame = frame, .body = body, .blob = blob, .why = why});
+}
+
+bool
+peer_queue_take(struct peer_queue *q, size_t slice_bytes, struct buf *out)
+{
+    if (list_is_empty(&q->items))
+        return false;
+    struct item       *it     = LIST_OF(q->items.next, struct item, in_queue);
+    struct parts_frame f      = frame_of(it);
+    size_t             before = q->at;
+    if (q->slices && bytes_of(&f) > WIRE_HEAD_BYTES + SLICE_BYTES_MAX) {
+        if (!parts_cut(out, &f, slice_bytes, &q->at)) {
+            q->bytes -= q->at - before;
+            return true;
+        }
+    } else {
+        CHECK(buf_add(out, f.frame) == ERR_OK);
+    }
+    q->bytes -= bytes_of(&f) - before;
+    q->at = 0;
+    drop(it);
+    return true;
+}
+
+void
+peer_queue_withdraw(struct peer_queue *q, enum errand why, struct buf *out)
+{
+    LIST_EACH(node, &q->items)
+    {
+        struct item       *it   = LIST_OF(node, struct item, in_queue);
+        struct parts_frame f    = frame_of(it);
+        size_t             sent = node == q->items.next ? q->at : 0;
+        if (it->why != why)
+            continue;
+        if (sent > 0)
+            parts_give_up(out, &f, sent);
+        q->at -= sent;
+        q->bytes -= bytes_of(&f) - sent;
+        drop(it);
+    }
+}

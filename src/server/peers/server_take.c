@@ -1,0 +1,282 @@
+/* server_take.c - clients that move between brokers: core/takeover/takeover.h.  Core counts on the
+ * fronts to say what they have of a client, and tells them what others had. */
+#include "server/peers/server_take.h"
+
+#include "base/blob.h"
+#include "base/check.h"
+#include "base/mem.h"
+#include "core/log/batch.h"
+#include "core/members/bully.h"
+#include "core/log/journal.h"
+#include "core/types/page.h"
+#include "core/members/roster.h"
+#include "core/takeover/takeover.h"
+#include "core/types/types_record.h"
+#include "core/types/vector.h"
+#include "front/work.h"
+#include "server/dispatch/server_delays.h"
+#include "server/dispatch/server_groups.h"
+
+#include <string.h>
+
+/* ---- a client came ---- */
+
+enum err
+embedded_take(struct conn *c, const struct take_args *args, uint64_t *stamp)
+{
+    const struct fact fact = {
+        .kind = FACT_TAKE,
+        .take = {args->key, pool_handle(c), args->records, args->is_clean, args->is_here,
+                 args->user},
+    };
+    struct fact_answer a = server_step(c->server, &fact);
+    *stamp               = a.stamp;
+    c->take              = a.id;
+    return a.err;
+}
+
+void
+server_taken(struct server *s, const struct effect *e)
+{
+    struct conn       *c     = pool_find(&s->conns, e->taken.ref);
+    const struct taken taken = {e->taken.stamp, e->taken.what, e->taken.records, e->taken.is_alone};
+    if (!c)
+        return;
+    c->take = e->taken.take;
+    if (!conn_is_closing(c))
+        mqtt_taken(c, e->taken.err, &taken);
+}
+
+void
+server_take_drop(struct conn *c)
+{
+    const struct fact fact = {.kind = FACT_TAKE_DROP, .take_drop = c->take};
+    if (c->take != 0)
+        server_step(c->server, &fact);
+    c->take = 0;
+}
+
+/* ---- a client came to another broker ---- */
+
+struct question {
+    uint64_t         give;
+    struct departure departure;
+};
+
+void
+server_asked(struct server *s, const struct effect *e)
+{
+    const struct question q = {
+        e->asked.give,
+        {e->asked.key, e->asked.stamp, e->asked.is_clean, e->asked.is_late, e->asked.user}};
+    CHECK(buf_add(&s->asked, (struct str){(const uint8_t *)&q, sizeof q}) == ERR_OK);
+}
+
+void
+server_answer_asked(struct server *s)
+{
+    size_t count = s->asked.n / sizeof(struct question);
+    for (; count > 0; count--) {
+        struct question    q;
+        struct left_behind left = {0};
+        memcpy(&q, buf_str(&s->asked).p, sizeof q);
+        buf_consume(&s->asked, sizeof q);
+        if (mqtt_home_depart(s->mqtt, &q.departure, &left) == ERR_BUSY) {
+            CHECK(buf_add(&s->asked, (struct str){(const uint8_t *)&q, sizeof q}) == ERR_OK);
+            loop_again(s->loop);
+            continue;
+        }
+        const struct fact fact = {.kind = FACT_GIVE,
+                                  .give = {q.give, left.lsn, left.has_published, &left.what}};
+        server_step(s, &fact);
+    }
+}
+
+/* ---- where clients go on if a broker dies ---- */
+
+struct str
+embedded_origin(const struct server *s)
+{
+    return broker_origin(s->broker);
+}
+
+uint64_t
+embedded_nonce(const struct server *s)
+{
+    return roster_member(broker_roster(s->broker), ROSTER_SELF)->nonce;
+}
+
+bool
+embedded_has_others(const struct server *s)
+{
+    return roster_count(broker_roster(s->broker)) > 1;
+}
+
+/* At a start the log is read at once: nobody else does so yet. */
+static bool
+read_vector(struct server *s, uint64_t lsn, struct vector *seen)
+{
+    const struct read read = {
+        .start = READ_PLACES, .lsn = lsn, .lsn_last = broker_journal(s->broker)->lsn};
+    struct page *page;
+    if (s->read_worker || store_read(s->reader, &read, &page) != ERR_OK)
+        return false;
+    enum err e = ERR_OK;
+    for (uint32_t i = 0; i < page->before_count && e == ERR_OK; i++)
+        e = vector_raise(seen, page->before[i]);
+    page_drop(page);
+    return e == ERR_OK;
+}
+
+bool
+embedded_vector_at(struct server *s, uint64_t lsn, struct vector *seen, uint64_t *stamp)
+{
+    const struct journal *j = broker_journal(s->broker);
+    *stamp                  = j->stamp;
+    if (lsn < j->tail.lsn_first || lsn > j->lsn + 1)
+        return lsn > 0 && read_vector(s, lsn, seen);
+    journal_vector_before(j, lsn, seen);
+    return true;
+}
+
+bool
+server_tell_place(struct server *s, uint64_t lsn)
+{
+    return server_step(s, &(struct fact){.kind = FACT_PLACE, .place = lsn}).err == ERR_OK;
+}
+
+bool
+server_spare(struct server *s, const struct client_spare *spare)
+{
+    return server_step(s, &(struct fact){.kind = FACT_SPARE, .spare = *spare}).err == ERR_OK;
+}
+
+uint64_t
+embedded_link_ups(const struct server *s)
+{
+    return broker_gossip(s->broker)->link_ups;
+}
+
+bool
+server_place_told(const struct server *s, const struct record *r, uint64_t nonce,
+                  struct vector *seen, uint64_t *stamp)
+{
+    return broker_place_told(s->broker, r, nonce, seen, stamp);
+}
+
+/* ---- wills of brokers that died ---- */
+
+/* A publish with QoS 2, which its client may send once more to another broker? */
+static bool
+is_unfinished(const struct msg *m)
+{
+    const struct str of = STR(HEADERS_RECEIVED);
+    return m->headers.n > of.n && memmem(m->headers.p, m->headers.n, of.p, of.n);
+}
+
+static bool
+is_told(const struct msg *m)
+{
+    struct str key;
+    return topic_is_internal(m->topic) && record_of(m->headers, &key) == RECORD_PUT &&
+           (str_starts(key, STR(MQTT_WILLS)) || str_starts(key, STR(MQTT_SHARES)) ||
+            str_starts(key, STR(GROUP_RECORDS)) || str_starts(key, STR(DELAY_RECORDS)));
+}
+
+void
+records_note(const struct commit *c, bool is_alone, struct buf *places)
+{
+    for (uint32_t i = 0; c->kind == COMMIT_BATCH && i < c->batch->count; i++) {
+        const struct msg *m = &c->batch->msg[i];
+        if (is_told(m) || (!is_alone && is_unfinished(m)))
+            CHECK(buf_add(places, (struct str){(const uint8_t *)&i, sizeof i}) == ERR_OK);
+    }
+}
+
+static void
+tell_record(struct server *s, const struct record *r, struct str headers, uint64_t lsn)
+{
+    if (str_starts(r->key, STR(MQTT_SHARES)))
+        mqtt_home_shared(s->mqtt, r, lsn);
+    else if (str_starts(r->key, STR(MQTT_WILLS)))
+        mqtt_home_will_told(s->mqtt, r, headers);
+    else if (str_starts(r->key, STR(GROUP_RECORDS)))
+        server_group_told(s, r);
+    else if (str_starts(r->key, STR(DELAY_RECORDS)))
+        server_delay_told(s, r);
+}
+
+void
+server_tell_records(struct server *s, const struct commit *c, struct str places, uint64_t lsn)
+{
+    const struct batch  *b = c->batch;
+    const struct stream *st =
+        places.n > 0 ? journal_find(broker_journal(s->broker), b->stream) : NULL;
+    for (size_t at = 0; at < places.n; at += sizeof(uint32_t)) {
+        uint32_t      i;
+        struct record r = {0};
+        memcpy(&i, places.p + at, sizeof i);
+        if (!topic_is_internal(b->msg[i].topic)) {
+            mqtt_home_published(s->mqtt, &b->msg[i], b->lamport_first + i);
+            continue;
+        }
+        record_of(b->msg[i].headers, &r.key);
+        r.mark    = (struct mark){b->stream, b->first + i};
+        r.lamport = b->lamport_first + i;
+        r.body    = b->msg[i].body;
+        r.origin  = st ? st->origin : STR("");
+        tell_record(s, &r, b->msg[i].headers, lsn + i);
+    }
+    for (uint32_t i = 0; c->kind == COMMIT_RECORDS && i < c->records->rows; i++)
+        tell_record(s, &c->records->row[i], STR(""), lsn);
+}
+
+struct records_job {
+    struct work          work;
+    struct server       *server;
+    struct located_list *wanted;
+    struct page         *page;
+    records_found       *found;
+    void                *ctx;
+};
+
+static void
+run_records(struct work *w)
+{
+    struct records_job *j    = (struct records_job *)w;
+    const struct read   read = {.start = READ_PLACES, .want_ctx = j->wanted};
+    if (store_read(j->server->reader, &read, &j->page) != ERR_OK)
+        j->page = NULL;
+}
+
+static void
+on_records(struct work *w)
+{
+    struct records_job *j = (struct records_job *)w;
+    if (j->server->life != LIFE_CLOSED)
+        j->found(j->ctx, j->page ? j->page->records : NULL);
+    page_drop(j->page);
+    blob_drop(j->wanted);
+    mem_free(j);
+}
+
+void
+server_read_records(struct server *s, struct str prefixes, records_found *found, void *ctx)
+{
+    struct records_job *j = mem_new(sizeof *j);
+    j->work               = (struct work){run_records, on_records};
+    j->server             = s;
+    j->found              = found;
+    j->ctx                = ctx;
+    j->wanted             = blob_new(sizeof *j->wanted + prefixes.n);
+    uint8_t *text         = (uint8_t *)(j->wanted + 1);
+    j->wanted->below      = str_copy(&text, prefixes);
+    server_work(s, &j->work);
+}
+
+bool
+embedded_leads(const struct server *s)
+{
+    struct token token = bully_token(broker_bully(s->broker));
+    return token.epoch > 0 && addr_cmp(&token.addr, &s->facts.self) == 0;
+}

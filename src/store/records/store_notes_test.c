@@ -1,0 +1,93 @@
+/* What a broker remembers for itself: sessions of MQTT are found by it after a restart. */
+#include "tests/store_kit.h"
+
+#include "core/types/types_notes.h"
+
+static void
+commit_notes(struct disk *d, const struct note *note, uint32_t count)
+{
+    struct buf bytes;
+    buf_init(&bytes, 0);
+    for (uint32_t i = 0; i < count; i++)
+        notes_add(&bytes, &note[i]);
+    struct note_list *list = blob_new(sizeof *list + bytes.n);
+    list->bytes            = bytes.n;
+    memcpy(list->at, buf_str(&bytes).p, bytes.n);
+    buf_fini(&bytes);
+    struct commit_result r;
+    disk_commit(d, &(struct commit){.kind = COMMIT_NOTES, .notes = list}, 1, 1, &r);
+    assert_int_equal(r.err, ERR_OK);
+    blob_drop(list);
+}
+
+static void
+write_down(void *ctx, struct str key, struct str body)
+{
+    char  *text = ctx;
+    size_t n    = strlen(text);
+    for (size_t i = 0; i < key.n; i++)
+        snprintf(text + n++, 2, "%c", key.p[i] ? key.p[i] : '.');
+    snprintf(text + n, 100 - n, "=%.*s ", STR_ARG(body));
+}
+
+static void
+assert_notes(struct disk *d, const char *wanted)
+{
+    char text[100] = "";
+    assert_int_equal(store_notes(d->s, write_down, text), ERR_OK);
+    assert_string_equal(text, wanted);
+}
+
+/* Broken when a session comes back with filters that its client gave up, or not at all. */
+static void
+the_last_word_counts(void **state)
+{
+    struct disk d;
+    (void)state;
+    disk_open(&d, false);
+    commit_notes(&d,
+                 (struct note[]){{NOTE_PUT, STR("a\0"), STR("1")},
+                                 {NOTE_PUT, STR("a\0x"), STR("2")},
+                                 {NOTE_PUT, STR("a\0xy"), STR("3")},
+                                 {NOTE_PUT, STR("ab\0"), STR("4")}},
+                 4);
+    commit_notes(
+        &d, (struct note[]){{NOTE_PUT, STR("a\0"), STR("5")}, {NOTE_DROP, STR("a\0x"), STR("")}},
+        2);
+    disk_stop(&d);
+    disk_start(&d);
+    assert_notes(&d, "a.=5 a.xy=3 ab.=4 ");
+    commit_notes(
+        &d,
+        (struct note[]){{NOTE_DROP_ALL, STR("a\0"), STR("")}, {NOTE_PUT, STR("a\0z"), STR("6")}},
+        2);
+    assert_notes(&d, "a.z=6 ab.=4 ");
+    disk_close(&d);
+}
+
+/* Broken when a flipped bit gives a client another place in the log. */
+static void
+a_damaged_note_counts_as_none(void **state)
+{
+    struct disk d;
+    (void)state;
+    disk_open(&d, false);
+    commit_notes(
+        &d, (struct note[]){{NOTE_PUT, STR("a"), STR("1")}, {NOTE_PUT, STR("b"), STR("2")}}, 2);
+    disk_stop(&d);
+    disk_execute(&d, "UPDATE notes SET body = x'33' WHERE key = x'61'");
+    disk_start(&d);
+    kit_quiet();
+    assert_notes(&d, "b=2 ");
+    disk_close(&d);
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_last_word_counts),
+        cmocka_unit_test(a_damaged_note_counts_as_none),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

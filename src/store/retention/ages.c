@@ -1,0 +1,365 @@
+#include "store/retention/ages.h"
+
+#include "base/trace.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* ---- spans ---- */
+
+static uint64_t
+end_of(const struct age_spans *s)
+{
+    return s->count > 0 ? s->at[s->count - 1].upto : 0;
+}
+
+/* Behind the last one nothing is to be added. */
+static int64_t
+add_at(const struct age_spans *s, uint64_t lsn)
+{
+    uint32_t low = 0, high = s->count;
+    while (low < high) {
+        uint32_t mid = low + (high - low) / 2;
+        if (s->at[mid].upto < lsn)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return low < s->count ? s->at[low].add_ms : 0;
+}
+
+/* The two neighbours that differ least become one: as young as the younger. */
+static void
+join_two(struct age_spans *s)
+{
+    uint32_t at    = 0;
+    int64_t  least = INT64_MAX;
+    for (uint32_t i = 0; i + 1 < s->count; i++) {
+        int64_t differ = llabs(s->at[i].add_ms - s->at[i + 1].add_ms);
+        if (differ < least) {
+            least = differ;
+            at    = i;
+        }
+    }
+    if (s->at[at].add_ms > s->at[at + 1].add_ms)
+        s->at[at + 1].add_ms = s->at[at].add_ms;
+    s->count--;
+    memmove(&s->at[at], &s->at[at + 1], (s->count - at) * sizeof *s->at);
+}
+
+/* Neighbours that are equal are one, and the last adds something. */
+static void
+tidy(struct age_spans *s)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < s->count; i++) {
+        if (n > 0 && s->at[n - 1].add_ms == s->at[i].add_ms)
+            n--;
+        s->at[n++] = s->at[i];
+    }
+    while (n > 0 && s->at[n - 1].add_ms == 0)
+        n--;
+    s->count = n;
+    while (s->count > AGE_SPANS_MAX)
+        join_two(s);
+}
+
+static void
+append(struct age_spans *s, uint64_t upto, int64_t add_ms)
+{
+    if (upto > end_of(s))
+        s->at[s->count++] = (struct age_span){upto, add_ms};
+}
+
+static void
+cut(struct age_spans *s, uint64_t lsn)
+{
+    while (s->count > 1 && s->at[s->count - 2].upto >= lsn)
+        s->count--;
+    if (end_of(s) > lsn)
+        s->at[s->count - 1].upto = lsn;
+    if (lsn == 0)
+        s->count = 0;
+}
+
+static void
+forget(struct age_spans *s, uint64_t lsn)
+{
+    uint32_t n = 0;
+    while (n < s->count && s->at[n].upto < lsn)
+        n++;
+    s->count -= n;
+    memmove(s->at, s->at + n, s->count * sizeof *s->at);
+}
+
+/* ---- the clock ---- */
+
+static int64_t
+settles_ms(const struct ages *a)
+{
+    return a->settles_ms > 0 ? (int64_t)a->settles_ms - 1 : AGE_SETTLES_MS;
+}
+
+/* From now on it says so much more, and none of that has passed for what is in the log. */
+static void
+set(struct ages *a, uint64_t lsn, int64_t ms)
+{
+    for (uint32_t i = 0; i < a->clock.count; i++)
+        a->clock.at[i].add_ms += ms;
+    append(&a->clock, lsn, ms);
+    tidy(&a->clock);
+    a->is_dirty = true;
+}
+
+static void
+tell(struct wall from, struct wall to, const char *what, const char *instead)
+{
+    char was[WALL_TEXT_BYTES], is[WALL_TEXT_BYTES];
+    wall_text(from, was);
+    wall_text(to, is);
+    tracef(TRACE_WARN,
+           "%s %s %s %s: retention uses the time that really passed, so no message is removed "
+           "because of this. If %s is wrong, set the clock and check NTP (timedatectl)",
+           what, was, instead, is, is);
+}
+
+/* Who wrote what came since `noted`?  An earlier release that ran meanwhile notes nothing, and
+ * nobody knows how its clock stood to ours.  When the last row was written, or a later time.
+ * `newest` is by the clock of `noted`: a row keeps the time of the clock before it was set. */
+static struct wall
+last_of(struct ages *a, uint64_t lsn, struct wall newest)
+{
+    int64_t since = newest.ms - a->noted.ms;
+    if (a->noted_lsn == lsn)
+        return since > 0 ? newest : a->noted;
+    if (a->noted_lsn > 0 && since >= 0 && since <= 2 * AGE_NOTED_MS)
+        return newest;
+    if (a->noted_lsn > 0 && a->noted_lsn < lsn)
+        set(a, a->noted_lsn, since);
+    a->was_synced = false;
+    return newest;
+}
+
+/* The time that the process was off does not count, or not yet. */
+static void
+begin(struct ages *a, const struct clocks *c, uint64_t lsn, struct wall newest)
+{
+    a->has_begun = true;
+    a->began_ms  = c->boot_ms;
+    a->ahead_ms  = c->wall.ms - (int64_t)c->boot_ms;
+    if (lsn == 0)
+        return;
+    struct wall last = last_of(a, lsn, ages_moved(a, lsn, newest));
+    int64_t     off  = c->wall.ms - last.ms;
+    if (llabs(off) < AGE_STEP_MS)
+        return;
+    set(a, lsn, off);
+    if (off > 0 && a->was_synced)
+        a->off = (struct age_span){lsn, off};
+    if (off < -AGE_JUMP_MS)
+        tell(last, c->wall, "the log was written until", "and the clock says");
+}
+
+static void
+jump(struct ages *a, struct wall from, struct wall to, uint64_t lsn)
+{
+    int64_t by      = to.ms - from.ms;
+    bool    was_off = llabs(a->jumped_ms) >= AGE_JUMP_MS;
+    a->ahead_ms += by;
+    a->jumped_ms += by;
+    set(a, lsn, by);
+    a->off.add_ms -= llabs(by); /* so much of it may be wrong */
+    if (llabs(by) < AGE_JUMP_MS)
+        return;
+    a->off.add_ms = 0;
+    if (!was_off || llabs(a->jumped_ms) >= AGE_JUMP_MS)
+        tell(from, to, "the clock was set from", "to");
+    else
+        tracef(TRACE_INFO, "the clock was set back to where it was before");
+}
+
+/* The process runs for an hour: did the time before it pass? */
+static void
+settle(struct ages *a)
+{
+    for (uint32_t i = 0; a->is_synced && a->off.add_ms > 0 && i < a->clock.count; i++)
+        if (a->clock.at[i].upto <= a->off.upto)
+            a->clock.at[i].add_ms -= a->off.add_ms;
+    tidy(&a->clock);
+    a->is_dirty = true;
+    a->off      = (struct age_span){0};
+}
+
+struct wall
+ages_now(struct ages *a, const struct clocks *c, uint64_t lsn, struct wall newest)
+{
+    a->is_synced = c->is_synced;
+    if (!a->has_begun)
+        begin(a, c, lsn, newest);
+    struct wall now = {(int64_t)c->boot_ms + a->ahead_ms};
+    if (llabs(c->wall.ms - now.ms) >= AGE_STEP_MS) {
+        jump(a, now, c->wall, lsn);
+        now = c->wall;
+    }
+    if (a->off.upto > 0 && (int64_t)(c->boot_ms - a->began_ms) >= settles_ms(a))
+        settle(a);
+    a->now = now;
+    return now;
+}
+
+void
+ages_restart(struct ages *a)
+{
+    *a = (struct ages){.clock      = a->clock,
+                       .pulled     = a->pulled,
+                       .noted      = a->noted,
+                       .noted_lsn  = a->noted_lsn,
+                       .was_synced = a->was_synced,
+                       .settles_ms = a->settles_ms};
+}
+
+/* ---- ages ---- */
+
+struct wall
+ages_moved(const struct ages *a, uint64_t lsn, struct wall row)
+{
+    return (struct wall){row.ms + add_at(&a->clock, lsn)};
+}
+
+struct wall
+ages_came(const struct ages *a, uint64_t lsn, struct wall row)
+{
+    return (struct wall){row.ms + add_at(&a->clock, lsn) + add_at(&a->pulled, lsn)};
+}
+
+struct wall
+ages_guess(const struct ages *a, uint64_t lsn, struct wall row)
+{
+    bool is_known = a->was_synced || a->noted_lsn == 0;
+    return is_known ? ages_moved(a, lsn, row) : (struct wall){INT64_MAX / 4};
+}
+
+/* Who pulls gets the log of another broker, so ages fall slowly, and one span serves for many. */
+static bool
+fits_the_last(struct ages *a, uint64_t first, int64_t add_ms)
+{
+    int64_t far = a->run_ms - a->run_ms / 16 + 100;
+    return a->run_ms < 0 && first == end_of(&a->pulled) + 1 && add_ms <= far;
+}
+
+void
+ages_add(struct ages *a, uint64_t first, uint64_t last, uint64_t age_ms)
+{
+    struct age_spans *s      = &a->pulled;
+    int64_t           add_ms = age_ms < INT64_MAX / 4 ? -(int64_t)age_ms : -INT64_MAX / 4;
+    if (add_ms == 0 || first <= end_of(s))
+        return;
+    if (fits_the_last(a, first, add_ms)) { /* written with the next span, or within a minute */
+        struct age_span *run = &s->at[s->count - 1];
+        run->upto            = last;
+        run->add_ms          = add_ms > run->add_ms ? add_ms : run->add_ms;
+        return;
+    }
+    append(s, first - 1, 0);
+    append(s, last, add_ms);
+    tidy(s);
+    a->run_ms   = add_ms;
+    a->is_dirty = true;
+}
+
+/* ---- on disk ---- */
+
+bool
+ages_note(struct ages *a, struct wall now, uint64_t lsn)
+{
+    int64_t since = now.ms - a->noted.ms;
+    if (!a->has_begun || lsn == 0)
+        return false;
+    if (!a->is_dirty && a->is_synced == a->was_synced && since >= 0 && since < AGE_NOTED_MS &&
+        a->noted_lsn > 0)
+        return false;
+    a->noted      = now;
+    a->noted_lsn  = lsn;
+    a->was_synced = a->is_synced;
+    a->is_dirty   = true;
+    return true;
+}
+
+bool
+ages_tick(struct ages *a, uint64_t lsn)
+{
+    int64_t since = a->now.ms - a->noted.ms;
+    a->is_dirty |= since < 0 || since >= settles_ms(a);
+    return a->is_dirty && ages_note(a, a->now, lsn);
+}
+
+void
+ages_cut(struct ages *a, uint64_t lsn)
+{
+    cut(&a->clock, lsn);
+    cut(&a->pulled, lsn);
+    a->run_ms = 0;
+}
+
+void
+ages_forget(struct ages *a, uint64_t lsn)
+{
+    forget(&a->clock, lsn);
+    forget(&a->pulled, lsn);
+}
+
+size_t
+ages_text(const struct ages *a, char text[AGES_TEXT_BYTES])
+{
+    int n = snprintf(text, AGES_TEXT_BYTES, "%" PRId64 " %" PRIu64 " %d", a->noted.ms, a->noted_lsn,
+                     a->was_synced);
+    for (uint32_t i = 0; i < a->clock.count; i++)
+        n += snprintf(text + n, AGES_TEXT_BYTES - (size_t)n, " %" PRIu64 ":%" PRId64,
+                      a->clock.at[i].upto, a->clock.at[i].add_ms);
+    for (uint32_t i = 0; i < a->pulled.count; i++)
+        n += snprintf(text + n, AGES_TEXT_BYTES - (size_t)n, " %" PRIu64 "-%" PRId64,
+                      a->pulled.at[i].upto, -a->pulled.at[i].add_ms);
+    return (size_t)n;
+}
+
+/* NULL: something else stands there. */
+static const char *
+read_span(struct ages *a, const char *at)
+{
+    char             *end;
+    uint64_t          upto = strtoull(at, &end, 10);
+    struct age_spans *s    = *end == ':' ? &a->clock : &a->pulled;
+    if ((*end != ':' && *end != '-') || upto <= end_of(s) || s->count == AGE_SPANS_MAX)
+        return NULL;
+    const char *number = end + 1;
+    int64_t     ms     = strtoll(number, &end, 10);
+    s->at[s->count++]  = (struct age_span){upto, s == &a->clock ? ms : -ms};
+    return end > number && llabs(ms) <= INT64_MAX / 4 ? end : NULL;
+}
+
+enum err
+ages_read(struct ages *a, struct str text)
+{
+    char copy[AGES_TEXT_BYTES + 1];
+    int  used = 0, synced = 0;
+    *a = (struct ages){0};
+    if (text.n > AGES_TEXT_BYTES)
+        return ERR_CORRUPT;
+    memcpy(copy, text.p, text.n);
+    copy[text.n]   = 0;
+    const char *at = copy;
+    if (sscanf(copy, "%" SCNd64 " %" SCNu64 " %d%n", &a->noted.ms, &a->noted_lsn, &synced, &used) ==
+        3)
+        at += used;
+    else
+        at = NULL;
+    a->was_synced = synced == 1;
+    while (at && *at == ' ')
+        at = read_span(a, at + 1);
+    if (at && *at == 0)
+        return ERR_OK;
+    *a = (struct ages){0};
+    return ERR_CORRUPT;
+}

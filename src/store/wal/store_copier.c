@@ -1,0 +1,233 @@
+/* store_copier.c - copies the WAL into the file on a thread of its own, beside commits.
+ *
+ * To copy some MiB takes tens of milliseconds, mostly until the disk has the file, and no publish
+ * should wait for that.  But a WAL begins anew only when all of it was copied, and while commits go
+ * on there is always a bit more.  So the thread copies in rounds, each shorter than the one before,
+ * and the store's thread copies the rest between two commits: see tend_under_load().
+ *
+ *     RESTS -> COPIES    the store's thread asks
+ *     COPIES -> COPIED   all that was committed before is in the file, or a reader was in the way
+ *     COPIED -> COPIES   much was committed meanwhile: another round
+ *     COPIED -> RESTS    the store's thread is about to copy the rest
+ *
+ * It writes in pieces, with pauses (store_pace.h).  The more the WAL has grown since the first
+ * round began, the larger the pieces: under a heavy load, the thread has to finish before the WAL
+ * is full.  While the store's thread waits for it, there are no pauses.
+ *
+ * The thread must never begin while all of the WAL is copied already: if a commit begins the WAL
+ * anew at that moment, SQLite before 3.51.3 may lose commits (sqlite.org/wal.html#walresetbug).  So
+ * it is asked only when much was committed since either thread began to copy last, beyond what that
+ * copied, and after a start the store's thread is the first. */
+#include "store/wal/store_room.h"
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "store/wal/store_pace.h"
+
+#include <fcntl.h>
+#include <signal.h>
+
+enum {
+    ROUNDS_MAX      = 4,
+    PAGES_FEW       = 64, /* beside those of one commit: so many take the store's thread no time */
+    PIECE_BYTES_MIN = 64 << 10,
+    PIECE_PARTS     = 8, /* a piece grows by an eighth of the WAL's growth */
+};
+
+enum copier_state { COPIER_RESTS, COPIER_COPIES, COPIER_COPIED, COPIER_ENDS };
+
+struct copier {
+    pthread_t       thread;
+    pthread_mutex_t lock;
+    pthread_cond_t  changed;
+    _Atomic int     state; /* enum copier_state; changed under the lock */
+    sqlite3        *db;
+    struct pace     pace;
+    uint32_t        rounds; /* since it rested */
+    uint32_t        began;  /* frames that the WAL had then */
+    uint32_t        seen;   /* COPIED: frames that the WAL had in the last round */
+};
+
+static void
+enter(struct copier *c, enum copier_state next)
+{
+    pthread_mutex_lock(&c->lock);
+    c->state = next;
+    pthread_cond_broadcast(&c->changed);
+    pthread_mutex_unlock(&c->lock);
+}
+
+static void
+wait_while(struct copier *c, enum copier_state state)
+{
+    pthread_mutex_lock(&c->lock);
+    while (c->state == (int)state)
+        pthread_cond_wait(&c->changed, &c->lock);
+    pthread_mutex_unlock(&c->lock);
+}
+
+static void
+wait_for_copy(struct copier *c)
+{
+    c->pace.piece_bytes = PACE_NO_PAUSE;
+    wait_while(c, COPIER_COPIES);
+}
+
+/* What is asked of the thread: COPIES or ENDS. */
+static enum copier_state
+wait_for_request(struct copier *c)
+{
+    pthread_mutex_lock(&c->lock);
+    while (c->state == COPIER_RESTS || c->state == COPIER_COPIED)
+        pthread_cond_wait(&c->changed, &c->lock);
+    enum copier_state asked = (enum copier_state)c->state;
+    pthread_mutex_unlock(&c->lock);
+    return asked;
+}
+
+/* SQLite syncs the file only if nothing was committed meanwhile.  Without this, the store's thread
+ * would wait for the disk to take all that was copied here. */
+static int
+sync_file(sqlite3 *db)
+{
+    sqlite3_file *file = NULL;
+    int           rc   = sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &file);
+    return rc == SQLITE_OK ? file->pMethods->xSync(file, SQLITE_SYNC_NORMAL) : rc;
+}
+
+/* A failure costs nothing: the store's thread copies more.  A failed sync ends the process. */
+static void *
+copy(void *arg)
+{
+    struct copier *c = arg;
+    while (wait_for_request(c) == COPIER_COPIES) {
+        int seen = -1;
+        int rc   = sqlite3_wal_checkpoint_v2(c->db, NULL, SQLITE_CHECKPOINT_PASSIVE, &seen, NULL);
+        if (rc == SQLITE_OK)
+            rc = sync_file(c->db);
+        c->seen = rc == SQLITE_OK && seen >= 0 ? (uint32_t)seen : UINT32_MAX;
+        if (rc != SQLITE_OK && rc != SQLITE_BUSY) {
+            enum err e = sql_failed(c->db, rc, "checkpoint");
+            (void)e;
+        }
+        enter(c, COPIER_COPIED);
+    }
+    return NULL;
+}
+
+/* Signals are the loop's alone. */
+static void
+start_thread(struct copier *c)
+{
+    sigset_t all, before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    CHECK(pthread_create(&c->thread, NULL, copy, c) == 0);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    pthread_setname_np(c->thread, "copier");
+}
+
+void
+store_copy_beside(struct store *s, store_sleep *sleep_us)
+{
+    struct copier *c = mem_new(sizeof *c);
+    int rc = sqlite3_open_v2(s->path, &c->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
+    enum err e = rc == SQLITE_OK ? ERR_OK : sql_failed(c->db, rc, "open for copying");
+    if (e == ERR_OK) {
+        sqlite3_extended_result_codes(c->db, 1);
+        /* A connection that has read nothing takes the file for one without WAL. */
+        e = sql_exec(c->db, "PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;"
+                            "PRAGMA mmap_size = 0; PRAGMA cache_size = 0;"
+                            "PRAGMA trusted_schema = OFF; PRAGMA schema_version");
+    }
+    if (e != ERR_OK) { /* then commits wait for it, as they do without */
+        sqlite3_close(c->db);
+        mem_free(c);
+        return;
+    }
+    /* Closing any descriptor of the file drops SQLite's locks, so close_db() closes it last. */
+    s->file_fd = open(s->path, O_RDONLY | O_CLOEXEC);
+    if (s->file_fd > 0)
+        pace_begin(&c->pace, c->db, s->file_fd, sleep_us);
+    pthread_mutex_init(&c->lock, NULL);
+    pthread_cond_init(&c->changed, NULL);
+    c->state = COPIER_COPIED;
+    c->seen  = UINT32_MAX;
+    start_thread(c);
+    s->copier = c;
+}
+
+void
+copier_end(struct store *s)
+{
+    struct copier *c = s->copier;
+    if (!c)
+        return;
+    wait_for_copy(c);
+    enter(c, COPIER_ENDS);
+    pthread_join(c->thread, NULL);
+    sqlite3_close(c->db);
+    pthread_mutex_destroy(&c->lock);
+    pthread_cond_destroy(&c->changed);
+    mem_free(c);
+    s->copier = NULL;
+}
+
+void
+copier_keep_up(struct store *s)
+{
+    struct copier *c = s->copier;
+    if (!c)
+        return;
+    uint64_t ahead      = s->wal_pages > c->began ? s->wal_pages - c->began : 0;
+    c->pace.piece_bytes = PIECE_BYTES_MIN + ahead * STORE_PAGE_BYTES / PIECE_PARTS;
+}
+
+bool
+copier_begin(struct store *s)
+{
+    if (!s->copier)
+        return false;
+    if (s->copier->state != COPIER_RESTS)
+        return true;
+    s->copier->rounds = 1;
+    s->copier->began  = s->wal_pages;
+    copier_keep_up(s);
+    enter(s->copier, COPIER_COPIES);
+    return true;
+}
+
+bool
+copier_go_on(struct store *s)
+{
+    struct copier *c = s->copier;
+    CHECK(copier_has_copied(s));
+    if (c->rounds >= ROUNDS_MAX || s->wal_pages < c->seen ||
+        s->wal_pages - c->seen <= PAGES_FEW + s->wal_last)
+        return false;
+    c->rounds++;
+    enter(c, COPIER_COPIES);
+    return true;
+}
+
+bool
+copier_has_copied(const struct store *s)
+{
+    return s->copier && s->copier->state == COPIER_COPIED;
+}
+
+void
+copier_wait(const struct store *s)
+{
+    if (s->copier)
+        wait_for_copy(s->copier);
+}
+
+void
+copier_settle(struct store *s)
+{
+    if (!s->copier || s->copier->state == COPIER_RESTS)
+        return;
+    wait_for_copy(s->copier);
+    enter(s->copier, COPIER_RESTS);
+}
