@@ -149,8 +149,8 @@ an_answer_carries_its_flags(void **state)
     (void)state;
     struct wire_scratch scratch;
     wire_scratch_init(&scratch);
-    for (uint8_t flags = 0; flags <= (RECORDS_WAITING | RECORDS_LOOKING); flags++) {
-        struct frame f = {.kind = FRAME_RECORDS, .records = {.flags = flags}}, back;
+    for (int flags = 0; flags <= (RECORDS_WAITING | RECORDS_LOOKING); flags++) {
+        struct frame f = {.kind = FRAME_RECORDS, .records = {.flags = (uint8_t)flags}}, back;
         struct buf   out;
         size_t       used;
         buf_init(&out, 0);

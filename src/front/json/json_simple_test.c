@@ -6,47 +6,49 @@
 
 #define PUBLISH(text) "{\"type\":\"publish\",\"topic\":\"a/b\",\"message\":\"" text "\"}"
 
+/* The first three make a usual publish. */
+static const char *const member[] = {
+    "\"type\":\"publish\"",
+    "\"topic\":\"a/b\"",
+    "\"message\":\"m\"",
+    "\"ack\":true",
+    "\"message\":\"{\\\"a\\\":\\u00e4}\"",
+    "\"topic\":\"a\\/b\"",
+    "\"topic\":\"\\u0023\"",
+    "\"ref\":\"\\n\"",
+    "\"ack\":1",
+    "\"ref\":\"r\"",
+    "\"ref\":17",
+    "\"ref\":false",
+    "\"lamport_timestamp\":5",
+    "\"lamport_timestamp\":9007199254740992",
+    "\"topic\":\"a/#\"",
+    "\"topic\":\"$hearsay/x\"",
+    "\"topic\":7",
+    "\"message\":true",
+    "\"retain\":true",
+    "\"retain\":1",
+    "\"expire\":\"90s\"",
+    "\"expire\":\"soon\"",
+    "\"expire\":5",
+    "\"after\":\"c\\u0041\"",
+    "\"after\":\"\"",
+    "\"message_base64\":\"/+8A\"",
+    "\"message_base64\":\"\\/+8A\"",
+    "\"message_base64\":\"AB\"",
+    "\"other\":\"x\"",
+#define PUBLISH_MEMBER(id, kind, kept, header, line, socket, ...)                                  \
+    "\"" socket "\":\"2s\"", "\"" line "\":2",
+#include "base/publish.def"
+#undef PUBLISH_MEMBER
+    "\"type\":\"subscribe\"",
+};
+
 /* Broken if the quick way takes a publish that the full one refuses, or reads it differently. */
 static void
 a_simple_publish_means_what_any_request_does(void **state)
 {
     (void)state;
-    static const char *const member[] = {
-        "\"type\":\"publish\"",
-        "\"topic\":\"a/b\"",
-        "\"message\":\"m\"",
-        "\"ack\":true",
-        "\"message\":\"{\\\"a\\\":\\u00e4}\"",
-        "\"topic\":\"a\\/b\"",
-        "\"topic\":\"\\u0023\"",
-        "\"ref\":\"\\n\"",
-        "\"ack\":1",
-        "\"ref\":\"r\"",
-        "\"ref\":17",
-        "\"ref\":false",
-        "\"lamport_timestamp\":5",
-        "\"lamport_timestamp\":9007199254740992",
-        "\"topic\":\"a/#\"",
-        "\"topic\":\"$hearsay/x\"",
-        "\"topic\":7",
-        "\"message\":true",
-        "\"retain\":true",
-        "\"retain\":1",
-        "\"expire\":\"90s\"",
-        "\"expire\":\"soon\"",
-        "\"expire\":5",
-        "\"after\":\"c\\u0041\"",
-        "\"after\":\"\"",
-        "\"message_base64\":\"/+8A\"",
-        "\"message_base64\":\"\\/+8A\"",
-        "\"message_base64\":\"AB\"",
-        "\"other\":\"x\"",
-#define PUBLISH_MEMBER(id, kind, kept, header, line, socket, ...)                                  \
-    "\"" socket "\":\"2s\"", "\"" line "\":2",
-#include "base/publish.def"
-#undef PUBLISH_MEMBER
-        "\"type\":\"subscribe\"",
-    };
     struct prng r     = {3};
     uint32_t    taken = 0;
     struct buf  text, room;

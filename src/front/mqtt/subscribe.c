@@ -1,10 +1,11 @@
 /* SUBSCRIBE and UNSUBSCRIBE.  All filters of a client are one subscription of the server, so a
  * message is delivered once however many of them match. */
-#include "front/mqtt/mqtt.h"
+#include "front/mqtt/subscribe.h"
 
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
+#include "front/mqtt/mqtt.h"
 
 enum {
     FILTERS_TURN = 250,  /* of one packet; then others come first */
