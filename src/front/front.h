@@ -24,12 +24,13 @@
 #include "core/types/types_ask.h"
 #include "core/types/types_store.h"
 #include "front/cluster.h"
+#include "front/encoded_output.h"
+#include "front/faces.h"
 #include "front/feature.h"
 #include "front/limit.h"
 #include "front/long_body.h"
 #include "front/mqtt_home.h"
 #include "front/publish.h"
-#include "front/runs.h"
 #include "front/shared.h"
 #include "io/loop.h"
 
@@ -104,8 +105,9 @@ struct front {
     /* All that is in conn_out() leaves now, and may be written anew in there; the next time there
      * is none of it.  For a protocol within another.  May be NULL. */
     void (*leaving)(struct conn *c, struct buf *out);
-    /* May the run leave now, unseen by leaving()?  Else it is copied to conn_out().  NULL: yes. */
-    bool (*may_share)(struct conn *c, struct run *run);
+    /* May the output leave now, unseen by leaving()?  Else it is copied to conn_out().  NULL: yes.
+     */
+    bool (*may_share)(struct conn *c, struct encoded_output *output);
     /* By conn_finish(): the last that can be written.  May be NULL. */
     void (*finishing)(struct conn *c);
     /* ... Free the state.  Subscriptions and awaits have ended by themselves. */

@@ -407,7 +407,7 @@ look_alike(const struct mqtt_conn *m)
 static uint64_t
 write_alike(struct conn *c, const struct entry *e)
 {
-    return send_entry(c, conn_state(c), e) ? 1 : RUN_ALONE;
+    return send_entry(c, conn_state(c), e) ? 1 : ENCODED_OUTPUT_PRIVATE;
 }
 
 /* All that there is; false: this client needs bytes of its own. */

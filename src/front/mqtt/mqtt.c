@@ -390,12 +390,12 @@ front_leaving(struct conn *c, struct buf *out)
 }
 
 static bool
-front_may_share(struct conn *c, struct run *run)
+front_may_share(struct conn *c, struct encoded_output *output)
 {
     const struct mqtt_conn *m = conn_state(c);
-    if (parcel_size(run->bytes) < SHARED_BODY_BYTES || !mqtt_may_share(m))
+    if (parcel_size(output->bytes) < SHARED_BODY_BYTES || !mqtt_may_share(m))
         return false;
-    mqtt_sys_count_run(mqtt_home_of(c), m->version, run);
+    mqtt_sys_count_run(mqtt_home_of(c), m->version, output);
     return true;
 }
 

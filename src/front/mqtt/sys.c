@@ -264,20 +264,20 @@ mqtt_sys_count_publish(struct mqtt_home *h, size_t bytes, size_t body_bytes)
 }
 
 void
-mqtt_sys_count_run(struct mqtt_home *h, uint8_t version, struct run *run)
+mqtt_sys_count_run(struct mqtt_home *h, uint8_t version, struct encoded_output *output)
 {
     struct mqtt_traffic *t = &h->sys.traffic;
-    if (run->packets == 0) {
+    if (output->packets == 0) {
         uint64_t packets = t->publishes_sent, payload = t->publish_bytes_sent;
-        mqtt_sys_count_sent(h, version, parcel_bytes(run->bytes));
-        run->packets       = t->publishes_sent - packets;
-        run->payload_bytes = t->publish_bytes_sent - payload;
+        mqtt_sys_count_sent(h, version, parcel_bytes(output->bytes));
+        output->packets       = t->publishes_sent - packets;
+        output->payload_bytes = t->publish_bytes_sent - payload;
         return;
     }
-    t->bytes_sent += parcel_size(run->bytes);
-    t->messages_sent += run->packets;
-    t->publishes_sent += run->packets;
-    t->publish_bytes_sent += run->payload_bytes;
+    t->bytes_sent += parcel_size(output->bytes);
+    t->messages_sent += output->packets;
+    t->publishes_sent += output->packets;
+    t->publish_bytes_sent += output->payload_bytes;
 }
 
 void

@@ -43,6 +43,6 @@ void mqtt_sys_count_sent(struct mqtt_home *h, uint8_t version, struct str packet
 /* The same of one PUBLISH that is not encoded yet. */
 void mqtt_sys_count_publish(struct mqtt_home *h, size_t bytes, size_t body_bytes);
 /* The same of a run, whose packets are counted only for the first client. */
-void mqtt_sys_count_run(struct mqtt_home *h, uint8_t version, struct run *run);
+void mqtt_sys_count_run(struct mqtt_home *h, uint8_t version, struct encoded_output *output);
 
 #endif

@@ -180,13 +180,13 @@ deliver_again(struct conn *c, struct sub *sub, enum face face, uint64_t *note)
     if (!run || run->expires.ms <= s->wall.ms)
         return false;
     /* A shared run takes no more memory, so it need not fit; a copy does, also one for TLS. */
-    bool fits = parcel_size(run->bytes) <= conn_room(c) || run->messages + run->gaps == 1;
+    bool fits = parcel_size(run->output.bytes) <= conn_room(c) || run->messages + run->gaps == 1;
     if (!fits && sock_has_tls(c->sock))
         return false;
-    if (!c->front->may_share || c->front->may_share(c, run))
-        conn_write_parcel(c, run->bytes);
+    if (!c->front->may_share || c->front->may_share(c, &run->output))
+        conn_write_parcel(c, run->output.bytes);
     else if (fits)
-        conn_write(c, parcel_bytes(run->bytes));
+        conn_write(c, parcel_bytes(run->output.bytes));
     else
         return false;
     broker_move(s->broker, sub->session, &run->to, run->messages);
@@ -270,7 +270,7 @@ encode_run(struct conn *c, struct sub *sub, struct run *run, entry_renderer *ren
             break;
         uint64_t note = write_entry(c, sub, run->face, &e, render_entry);
         run->note     = note != 0 ? note : run->note;
-        is_shared     = is_shared && note != RUN_ALONE;
+        is_shared     = is_shared && note != ENCODED_OUTPUT_PRIVATE;
         is_whole      = count_entry(run, &e, &block);
     }
     c->server->out.is_recording = false;

@@ -3,7 +3,7 @@
 #ifndef SERVER_CONN_SERVER_DELIVER_H
 #define SERVER_CONN_SERVER_DELIVER_H
 
-#include "front/runs.h"
+#include "server/conn/runs.h"
 
 struct delivering {
     struct runs   runs;

@@ -1,4 +1,4 @@
-#include "front/runs.h"
+#include "server/conn/runs.h"
 
 #include "tests/broker_kit.h"
 
@@ -80,14 +80,14 @@ found_by_who_can_take_it(void **state)
     assert_null(find(&l, l.who[1], FACE_JSON));
     const struct run *run = find(&l, l.who[1], FACE_SSE);
     assert_non_null(run);
-    assert_int_equal(parcel_size(run->bytes), 1000);
+    assert_int_equal(parcel_size(run->output.bytes), 1000);
     assert_int_equal(run->messages, 2);
 
     broker_move(l.d.b, l.who[1], &run->to, run->messages);
     deliver(&l, l.who[0], FACE_SSE, 1, LARGE);
     run = find(&l, l.who[1], FACE_SSE);
     assert_non_null(run);
-    assert_int_equal(parcel_size(run->bytes), LARGE);
+    assert_int_equal(parcel_size(run->output.bytes), LARGE);
     close_lab(&l);
 }
 
@@ -105,7 +105,7 @@ memory_is_bounded(void **state)
         size_t held = 0;
         deliver(&l, l.who[0], FACE_JSON, 1, LARGE);
         for (uint32_t k = 0; k < RUNS_MAX; k++)
-            held += l.runs.at[k].bytes ? parcel_size(l.runs.at[k].bytes) : 0;
+            held += l.runs.at[k].output.bytes ? parcel_size(l.runs.at[k].output.bytes) : 0;
         assert_int_equal(held, l.runs.held);
         assert_true(held <= RUNS_BYTES_MAX);
     }

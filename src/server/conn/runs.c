@@ -1,4 +1,4 @@
-#include "front/runs.h"
+#include "server/conn/runs.h"
 
 #include "base/check.h"
 
@@ -18,7 +18,7 @@ runs_clear(struct runs *r)
     for (uint32_t i = 0; i < RUNS_MAX; i++) {
         place_fini(&r->at[i].from);
         place_fini(&r->at[i].to);
-        parcel_drop(r->at[i].bytes);
+        parcel_drop(r->at[i].output.bytes);
     }
     runs_init(r);
 }
@@ -42,9 +42,9 @@ drop_bytes(struct runs *r, struct run *run)
 {
     r->number[run - r->at] = 0;
     r->held -= run->held_bytes;
-    parcel_drop(run->bytes);
-    run->bytes      = NULL;
-    run->held_bytes = 0;
+    parcel_drop(run->output.bytes);
+    run->output.bytes = NULL;
+    run->held_bytes   = 0;
 }
 
 struct run *
@@ -53,9 +53,9 @@ run_begin(struct runs *r, struct broker *b, uint64_t session, enum face face)
     struct run *run = &r->at[r->next];
     drop_bytes(r, run);
     run->messages = run->gaps = 0;
-    run->note = run->packets = run->payload_bytes = 0;
-    run->face                                     = face;
-    run->expires                                  = (struct wall){INT64_MAX};
+    run->note = run->output.packets = run->output.payload_bytes = 0;
+    run->face                                                   = face;
+    run->expires                                                = (struct wall){INT64_MAX};
     return broker_place(b, session, &run->from) ? run : NULL;
 }
 
@@ -65,8 +65,8 @@ run_end(struct runs *r, struct run *run, struct broker *b, uint64_t session, str
     if (parcel_size(bytes) > RUNS_BYTES_MAX || !broker_place(b, session, &run->to))
         return;
     parcel_keep(bytes);
-    run->bytes      = bytes;
-    run->held_bytes = parcel_size(bytes);
+    run->output.bytes = bytes;
+    run->held_bytes   = parcel_size(bytes);
     r->held += run->held_bytes;
     r->number[run - r->at] = place_number(&run->from);
     for (uint32_t i = 1; r->held > RUNS_BYTES_MAX && i < RUNS_MAX; i++)

@@ -5,11 +5,12 @@
  * once for each face and set of filters, not once for each subscriber.
  *
  * The newest RUNS_MAX of them are kept, RUNS_BYTES_MAX of memory at most. */
-#ifndef FRONT_RUNS_H
-#define FRONT_RUNS_H
+#ifndef SERVER_CONN_RUNS_H
+#define SERVER_CONN_RUNS_H
 
 #include "core/broker.h"
 #include "core/delivery/place.h"
+#include "front/encoded_output.h"
 #include "front/faces.h"
 
 enum {
@@ -19,20 +20,16 @@ enum {
     RUNS_BYTES_MAX = 4 << 20,  /* that is a lot only where messages are large */
 };
 
-/* The note of an entry whose bytes are for this subscriber alone, and with them its run. */
-#define RUN_ALONE UINT64_MAX
-
 struct run {
-    enum face      face;
-    struct place   from, to;
-    struct parcel *bytes;      /* NULL: none */
-    size_t         held_bytes; /* what they count for in runs.held */
-    uint64_t       note;       /* the face's own, of its last entry; and when that was published: */
-    uint64_t       lsn;        /* UINT64_MAX: it is live */
-    struct wall    wall;
-    struct wall    expires; /* the first message that does; INT64_MAX: none */
-    uint32_t       messages, gaps;
-    uint64_t       packets, payload_bytes; /* of MQTT; 0: not counted yet */
+    enum face             face;
+    struct place          from, to;
+    struct encoded_output output;
+    size_t                held_bytes; /* what its bytes count for in runs.held */
+    uint64_t    note; /* the face's own, of its last entry; and when that was published: */
+    uint64_t    lsn;  /* UINT64_MAX: it is live */
+    struct wall wall;
+    struct wall expires; /* the first message that does; INT64_MAX: none */
+    uint32_t    messages, gaps;
 };
 
 struct runs {
