@@ -103,5 +103,7 @@ enum err embedded_latest(struct conn *c, struct str topic, uint64_t ref);
 void server_answer(struct server *s, const struct asker *who, const struct outcome *o);
 /* The thread for server_work(). */
 void server_start_reader(struct server *s);
+/* Lets that thread, and the store's if there is one, finish their jobs, and ends them. */
+void server_stop_workers(struct server *s);
 
 #endif

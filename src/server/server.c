@@ -10,10 +10,12 @@
 #include "io/lockdir.h"
 #include "io/notify.h"
 #include "server/access/gate.h"
+#include "server/embedded/embedded.h"
 #include "server/keys.h"
 #include "server/access/server_access.h"
 #include "server/dispatch/server_delays.h"
 #include "server/dispatch/server_groups.h"
+#include "server/peers/peers.h"
 #include "server/server_notify.h"
 #include "server/peers/server_take.h"
 
@@ -54,15 +56,16 @@ id_of(const struct fact *fact, const struct effects *fx)
 struct fact_answer
 server_step(struct server *s, const struct fact *fact)
 {
-    CHECK(!s->in_effects);
+    CHECK(!s->embedded->in_effects);
     if (s->life == LIFE_CLOSED) /* the threads are gone: nothing could be carried out */
         return (struct fact_answer){.err = ERR_REFUSED};
     if (fact->kind != FACT_PUBLISH) /* that is dated at the end of the turn */
         s->wall = wall_now();
-    struct effects     fx = broker_step(s->broker, server_now(s), s->wall, fact);
+    struct effects     fx = broker_step(s->embedded->broker, server_now(s), s->wall, fact);
     struct fact_answer a  = {fx.err, id_of(fact, &fx), fx.stamp, fx.live};
     if (fact->kind == FACT_PUBLISH && a.err == ERR_OK)
-        askers_add(a.live ? &s->live_askers : &s->askers, a.id, s->asking);
+        askers_add(a.live ? &s->embedded->live_askers : &s->embedded->askers, a.id,
+                   s->embedded->asking);
     if (fact->kind != FACT_TURN)
         s->dirty = true;
     loop_touch(s->loop);
@@ -113,13 +116,13 @@ static void
 resume_again(struct server *s)
 {
     struct list taken;
-    take_list(&taken, &s->again);
+    take_list(&taken, &s->conns.again);
     while (!list_is_empty(&taken) && has_time(s, RESUME_US)) {
         struct conn *c = CONN_OF(taken.next, again);
         list_remove(&c->again);
         conn_resume_front(c);
     }
-    give_back(&s->again, &taken);
+    give_back(&s->conns.again, &taken);
 }
 
 /* Reading goes on only where the front did not say BUSY once more: what it keeps
@@ -127,11 +130,12 @@ resume_again(struct server *s)
 static void
 resume_busy(struct server *s)
 {
-    if (list_is_empty(&s->busy) || s->live_is_late || !(s->answered || s->engine->can_publish(s)))
+    if (list_is_empty(&s->conns.busy) || s->live_is_late ||
+        !(s->answered || s->engine->can_publish(s)))
         return;
     struct list taken;
     s->answered = false;
-    take_list(&taken, &s->busy);
+    take_list(&taken, &s->conns.busy);
     while (!list_is_empty(&taken) && has_time(s, RESUME_US)) {
         struct conn *c = CONN_OF(taken.next, busy);
         list_remove(&c->busy);
@@ -140,7 +144,7 @@ resume_busy(struct server *s)
             conn_brake(c, BRAKE_BUSY, false);
     }
     s->answered = s->answered || !list_is_empty(&taken);
-    give_back(&s->busy, &taken);
+    give_back(&s->conns.busy, &taken);
 }
 
 static void
@@ -170,7 +174,7 @@ static void
 recheck_room(struct server *s)
 {
     struct list taken;
-    take_list(&taken, &s->recheck);
+    take_list(&taken, &s->conns.recheck);
     while (!list_is_empty(&taken) && has_time(s, PULL_US)) {
         struct conn *c = CONN_OF(taken.next, recheck);
         list_remove(&c->recheck);
@@ -190,7 +194,7 @@ recheck_room(struct server *s)
         s->live_is_late |= waits_for_live(CONN_OF(taken.next, recheck));
         loop_again(s->loop);
     }
-    give_back(&s->recheck, &taken);
+    give_back(&s->conns.recheck, &taken);
 }
 
 static void
@@ -210,7 +214,7 @@ deliver(struct server *s)
 {
     uint64_t session, ref;
     while (has_time(s, PULL_US) && s->engine->next_ready(s, &session, &ref)) {
-        struct sub *sub = pool_find(&s->subs, ref);
+        struct sub *sub = pool_find(&s->conns.subs, ref);
         if (!sub)
             server_group_ready(s, ref);
         if (sub && sub->session == session && !conn_is_closing(sub->conn) &&
@@ -230,8 +234,8 @@ static void stop_if_drained(struct server *s);
 static bool
 is_unfinished(const struct server *s)
 {
-    return s->dirty || (s->groups && server_groups_wait(s)) || !list_is_empty(&s->again) ||
-           (s->answered && !list_is_empty(&s->busy));
+    return s->dirty || (s->dispatch.groups && server_groups_wait(s)) ||
+           !list_is_empty(&s->conns.again) || (s->answered && !list_is_empty(&s->conns.busy));
 }
 
 /* What clients published is sealed in the next turn where this one was long. */
@@ -256,7 +260,7 @@ on_turn(void *ctx)
         resume_busy(s);
     }
     recheck_room(s);
-    s->hastened = s->receipts = 0;
+    s->hastened = s->embedded->receipts = 0;
     deliver(s); /* first what the last turn had no time for: publishers add to it */
     /* In a long turn, what is published still leaves. */
     if (s->share.limit_us == 0)
@@ -265,7 +269,7 @@ on_turn(void *ctx)
         peer_dials_failed(s);
         resume_again(s);
         resume_busy(s);
-        if (s->groups)
+        if (s->dispatch.groups)
             server_groups_turn(s);
         if (s->dirty && !is_put_off(s)) {
             s->dirty = false;
@@ -280,7 +284,7 @@ on_turn(void *ctx)
     bool is_late = !has_time(s, 0); /* to deliver all that is there */
     if (is_unfinished(s) || is_late)
         loop_again(s->loop);
-    push_cache_clear(&s->cache);
+    push_cache_clear(&s->peers->cache);
     if (life_is_ending(s->life) && !is_late)
         stop_if_drained(s);
     loop_timer_set(s->loop, &s->deadline, s->engine->deadline(s));
@@ -308,7 +312,7 @@ stop_if_drained(struct server *s)
     if (s->counters.conns_open == 0)
         loop_stop(s->loop);
     uint32_t at = 0;
-    for (struct conn *c; (c = pool_next(&s->conns, &at));)
+    for (struct conn *c; (c = pool_next(&s->conns.pool, &at));)
         conn_finish(c);
 }
 
@@ -395,7 +399,7 @@ take_options(struct server *s)
     trace_as(s->config);
     server_store_options(s);
     take_facts(s);
-    for (struct conn *c; (c = pool_next(&s->conns, &at));)
+    for (struct conn *c; (c = pool_next(&s->conns.pool, &at));)
         if (c->front && c->front->options)
             c->front->options(c);
     s->engine->options(s);
@@ -494,21 +498,21 @@ take_data_dir(struct server *s, struct buf *problem)
         buf_sayf(problem, "--data is too long; choose a shorter path");
         return ERR_INVALID;
     }
-    return lockdir_take(s->data_dir, &s->lock_fd, problem);
+    return lockdir_take(s->data_dir, &s->embedded->lock_fd, problem);
 }
 
 static void
 recall_record(void *ctx, const struct record *r)
 {
     struct server *s = ctx;
-    mqtt_home_promised(s->mqtt, r, str_eq(r->origin, broker_origin(s->broker)));
+    mqtt_home_promised(s->mqtt, r, str_eq(r->origin, broker_origin(s->embedded->broker)));
 }
 
 static void
 recall_will(void *ctx, const struct record *r)
 {
     struct server *s = ctx;
-    if (str_eq(r->origin, broker_origin(s->broker)))
+    if (str_eq(r->origin, broker_origin(s->embedded->broker)))
         mqtt_home_willed(s->mqtt, r->key);
     else
         mqtt_home_will_told(s->mqtt, r, STR(""));
@@ -534,17 +538,17 @@ recall_note(void *ctx, struct str key, struct str body)
 static void
 recall_sessions(struct server *s)
 {
-    struct header_search search = {.origin = broker_origin(s->broker)};
-    enum err             e      = store_notes(s->store, recall_note, s);
+    struct header_search search = {.origin = broker_origin(s->embedded->broker)};
+    enum err             e      = store_notes(s->embedded->store, recall_note, s);
     search.lsn                  = mqtt_home_search(s->mqtt, &search.text);
     if (e == ERR_OK && search.lsn > 0)
-        e = store_find_headers(s->store, &search, mqtt_home_found, s->mqtt);
+        e = store_find_headers(s->embedded->store, &search, mqtt_home_found, s->mqtt);
     if (e == ERR_OK)
-        e = store_promises_each(s->store, STR(MQTT_RECORDS), recall_record, s);
+        e = store_promises_each(s->embedded->store, STR(MQTT_RECORDS), recall_record, s);
     if (e == ERR_OK)
-        e = store_promises_each(s->store, STR(MQTT_WILLS), recall_will, s);
+        e = store_promises_each(s->embedded->store, STR(MQTT_WILLS), recall_will, s);
     if (e == ERR_OK)
-        e = store_promises_each(s->store, STR(MQTT_SHARES), recall_share, s);
+        e = store_promises_each(s->embedded->store, STR(MQTT_SHARES), recall_share, s);
     if (e != ERR_OK)
         tracef(TRACE_WARN,
                "not all MQTT sessions could be read from the disk: %s. Check the disk; clients "
@@ -562,32 +566,32 @@ recover(struct server *s, struct buf *problem)
             .cluster       = s->facts.cluster,
             .reserve_bytes = s->config->disk_reserve,
     };
-    enum err e = store_open(&s->store, &sc, &recovered, problem);
+    enum err e = store_open(&s->embedded->store, &sc, &recovered, problem);
     if (e != ERR_OK)
         return e;
-    server_keep_newest(s, s->topic_rules);
-    e = store_reader_open(&s->reader, s->store);
+    server_keep_newest(s, s->embedded->topic_rules);
+    e = store_reader_open(&s->embedded->reader, s->embedded->store);
     if (e != ERR_OK) {
         buf_sayf(problem, "the log in '%s' cannot be read: %s", s->data_dir, err_text(e));
         return e;
     }
-    store_copy_beside(s->store, thread_sleep_us);
-    s->refilling            = store_is_rebuilding(s->store);
+    store_copy_beside(s->embedded->store, thread_sleep_us);
+    s->embedded->refilling  = store_is_rebuilding(s->embedded->store);
     struct broker_config bc = {
         .cluster     = s->facts.cluster,
         .self        = s->facts.self,
         .host        = s->facts.host,
         .nonce       = entropy_u64(),
         .seed        = entropy_u64(),
-        .retire_ms   = s->retire_ms,
+        .retire_ms   = s->embedded->retire_ms,
         .recovered   = recovered,
-        .is_refill   = s->refilling,
+        .is_refill   = s->embedded->refilling,
         .is_newcomer = gate_open(s, recovered),
-        .places      = s->seed_count,
+        .places      = s->peers->seed_count,
         .names_lost  = true,
         .options     = core_options(s->config),
     };
-    s->broker = broker_new(&bc, server_now(s));
+    s->embedded->broker = broker_new(&bc, server_now(s));
     server_groups_open(s, bc.nonce);
     server_delays_open(s);
     access_open(s);
@@ -614,7 +618,8 @@ embedded_open(struct server *s, struct buf *problem)
         e = recover(s, problem);
     if (e != ERR_OK)
         return e;
-    struct store_disk seen = *store_disk(s->store); /* from here on it is the store's thread's */
+    struct store_disk seen =
+        *store_disk(s->embedded->store); /* from here on it is the store's thread's */
     server_listen_local(s);
     server_start_workers(s);
     server_looked(s, &seen);
@@ -629,40 +634,22 @@ make(struct config *config)
     struct server *s = mem_new(sizeof *s);
     s->config        = config;
     s->engine        = engine_of(config);
-    s->disk.has_room = true;
-    s->lock_fd       = -1;
     s->loop          = loop_new();
     s->facts.cluster = str_of(config->cluster);
     s->facts.host    = str_of(config->host);
     s->facts.version = str_of(config->version);
-    s->retire_ms     = server_retire_ms(config);
     s->facts.started = server_now(s);
     s->deadline      = (struct loop_timer){.fire = on_broker_deadline, .ctx = s};
-    s->tend          = (struct loop_timer){.fire = server_on_tend, .ctx = s};
-    s->retain        = (struct loop_timer){.fire = server_on_retain, .ctx = s};
-    s->retry         = (struct loop_timer){.fire = server_on_retry, .ctx = s};
     s->stop          = (struct loop_timer){.fire = on_stop_late, .ctx = s};
+    s->embedded      = embedded_new(s);
+    s->peers         = peers_new(s);
     s->mqtt          = mqtt_home_new(s);
     s->access        = access_new(s);
     take_facts(s);
     server_store_options(s);
-    pool_init(&s->conns, sizeof(struct conn), CONNS_MAX + LINKS_MAX);
-    pool_init(&s->subs, sizeof(struct sub), SESSIONS_MAX);
-    pool_init(&s->waits, sizeof(struct wait), AWAITS_MAX);
-    list_init(&s->again);
-    list_init(&s->busy);
-    list_init(&s->recheck);
-    list_init(&s->parked);
-    input_init(s);
-    list_init(&s->longs);
-    wire_scratch_init(&s->scratch);
-    buf_init(&s->cache.bytes, 0);
-    delivering_init(&s->out, s->facts.cluster);
+    connections_init(s);
     s->keys = keys_new();
     s->wall = wall_now();
-    buf_init(&s->live_answers, 0);
-    buf_init(&s->asked, 0);
-    buf_init(&s->refusal, 0);
     return s;
 }
 
@@ -741,30 +728,17 @@ server_free(struct server *s)
     loop_set_turn(s->loop, NULL, NULL);
     server_close_listeners(s);
     if (s->read_worker) { /* it was open */
-        for (struct conn *c; (c = pool_next(&s->conns, &at));)
+        for (struct conn *c; (c = pool_next(&s->conns.pool, &at));)
             conn_close(c);
     }
     loop_free(s->loop);
-    push_cache_clear(&s->cache);
-    buf_fini(&s->cache.bytes);
-    delivering_clear(&s->out);
     keys_free(s->keys);
     s->engine->free(s);
-    if (s->lock_fd >= 0)
-        lockdir_release(s->lock_fd);
-    wire_scratch_fini(&s->scratch);
+    embedded_free(s->embedded);
     mqtt_home_free(s->mqtt);
     access_free(s->access);
-    tls_keys_free(s->tls);
-    pool_fini(&s->conns);
-    pool_fini(&s->subs);
-    pool_fini(&s->waits);
-    mem_free(s->askers.at);
-    mem_free(s->live_askers.at);
-    buf_fini(&s->live_answers);
-    buf_fini(&s->asked);
-    buf_fini(&s->refusal);
-    blob_drop(s->topic_rules);
+    peers_free(s->peers);
+    connections_fini(&s->conns);
     mem_free(s);
 }
 
@@ -773,7 +747,7 @@ server_free(struct server *s)
 void
 server_listening(const struct server *s, struct endpoint *e)
 {
-    listener_at(s->listener[0], e);
+    listener_at(s->conns.listener[0], e);
 }
 
 const char *

@@ -8,6 +8,7 @@
 #include "front/access.h"
 #include "front/take.h"
 #include "io/clock.h"
+#include "server/embedded/embedded.h"
 #include "server/keys.h"
 
 #include <string.h>
@@ -32,7 +33,7 @@ publish(struct server *s, const struct publish_args *args, struct asker asker)
     fact.publish.stamp   = args->stamp;
     fact.publish.keep    = args->keep;
     fact.publish.memory  = args->memory;
-    s->asking            = asker;
+    s->embedded->asking  = asker;
     return server_step(s, &fact);
 }
 
@@ -66,7 +67,7 @@ server_wait_busy(struct conn *c)
 {
     conn_brake(c, BRAKE_BUSY, true);
     if (c->busy.next == &c->busy)
-        list_push_back(&c->server->busy, &c->busy);
+        list_push_back(&c->server->conns.busy, &c->busy);
 }
 
 enum err
@@ -117,8 +118,8 @@ server_publish(struct conn *c, const struct publish_args *args, uint64_t ref)
 struct str
 embedded_origin_of(const struct server *s, struct mark m)
 {
-    const struct stream *st = journal_find(broker_journal(s->broker), m.stream);
-    return st ? st->origin : broker_origin(s->broker);
+    const struct stream *st = journal_find(broker_journal(s->embedded->broker), m.stream);
+    return st ? st->origin : broker_origin(s->embedded->broker);
 }
 
 enum err
@@ -143,7 +144,7 @@ server_own_publishes(const struct server *s)
 static bool
 drop_parked(struct server *s, const struct sub *but)
 {
-    LIST_EACH(node, &s->parked)
+    LIST_EACH(node, &s->conns.parked)
     {
         struct sub *sub = LIST_OF(node, struct sub, parked);
         if (sub == but)
@@ -157,8 +158,8 @@ drop_parked(struct server *s, const struct sub *but)
 static struct sub *
 take_sub(struct server *s, const struct sub *but)
 {
-    struct sub *sub = pool_take(&s->subs);
-    return sub || !drop_parked(s, but) ? sub : pool_take(&s->subs);
+    struct sub *sub = pool_take(&s->conns.subs);
+    return sub || !drop_parked(s, but) ? sub : pool_take(&s->conns.subs);
 }
 
 /* Where a filter reaches further than its user may read, each message is looked at. */
@@ -173,9 +174,9 @@ enum err
 server_subscribe(struct conn *c, const struct subscribe_args *args, uint64_t ref, struct sub **out)
 {
     struct server *s = c->server;
-    if (c->sub_count >= SUBSCRIPTIONS_PER_CONN || s->unsent > UNSENT_BYTES_MAX)
+    if (c->sub_count >= SUBSCRIPTIONS_PER_CONN || s->conns.unsent > UNSENT_BYTES_MAX)
         return ERR_LIMIT;
-    struct sub *parked = pool_find(&s->subs, args->parked);
+    struct sub *parked = pool_find(&s->conns.subs, args->parked);
     struct sub *sub    = take_sub(s, parked);
     if (!sub)
         return ERR_LIMIT;
@@ -183,7 +184,7 @@ server_subscribe(struct conn *c, const struct subscribe_args *args, uint64_t ref
     if (e == ERR_LIMIT && drop_parked(s, parked)) /* its session may be what is missing */
         e = s->engine->subscribe(c, sub, args, parked);
     if (e != ERR_OK) {
-        pool_give(&s->subs, sub);
+        pool_give(&s->conns.subs, sub);
         return e;
     }
     if (parked)
@@ -209,7 +210,7 @@ server_unsubscribe(struct conn *c, struct sub *sub)
     list_remove(&sub->stalled);
     list_remove(&sub->parked);
     c->sub_count--;
-    pool_give(&s->subs, sub);
+    pool_give(&s->conns.subs, sub);
     s->engine->unsubscribe(s, session);
 }
 
@@ -229,7 +230,7 @@ sub_lsn(const struct sub *sub)
 uint64_t
 embedded_lsn(const struct server *s)
 {
-    return broker_journal(s->broker)->lsn + 1;
+    return broker_journal(s->embedded->broker)->lsn + 1;
 }
 
 uint64_t
@@ -237,7 +238,7 @@ server_park(struct conn *c, struct sub *sub)
 {
     struct server *s = c->server;
     list_remove(&sub->stalled);
-    list_push_back(&s->parked, &sub->parked);
+    list_push_back(&s->conns.parked, &sub->parked);
     sub->until = mono_after(server_now(s), PARK_MS);
     return pool_handle(sub);
 }
@@ -245,7 +246,7 @@ server_park(struct conn *c, struct sub *sub)
 void
 server_unpark(struct server *s)
 {
-    LIST_EACH(node, &s->parked)
+    LIST_EACH(node, &s->conns.parked)
     {
         struct sub *sub = LIST_OF(node, struct sub, parked);
         if (!mono_reached(server_now(s), sub->until))
@@ -275,7 +276,7 @@ sub_is_late(const struct sub *sub)
 bool
 embedded_cursor(struct conn *c, struct sub *sub, struct vector *cursor, uint64_t *stamp)
 {
-    return broker_cursor(c->server->broker, sub->session, cursor, stamp);
+    return broker_cursor(c->server->embedded->broker, sub->session, cursor, stamp);
 }
 
 /* ---- wait ---- */
@@ -283,22 +284,22 @@ embedded_cursor(struct conn *c, struct sub *sub, struct vector *cursor, uint64_t
 void
 server_wait_over(struct server *s, struct wait *w)
 {
-    s->copies_waiting -= w->copies;
+    s->embedded->copies_waiting -= w->copies;
     list_remove(&w->in_conn);
-    pool_give(&s->waits, w);
+    pool_give(&s->conns.waits, w);
 }
 
 enum err
 embedded_await(struct conn *c, const struct await_args *args, uint64_t ref)
 {
     struct server *s = c->server;
-    struct wait   *w = pool_take(&s->waits);
+    struct wait   *w = pool_take(&s->conns.waits);
     if (!w)
         return ERR_LIMIT;
     w->conn   = c;
     w->ref    = ref;
     w->copies = args->kind == AWAIT_COPIES;
-    s->copies_waiting += w->copies;
+    s->embedded->copies_waiting += w->copies;
     list_init(&w->in_conn);
     list_push_back(&c->waits, &w->in_conn);
     uint64_t    handle = pool_handle(w);
@@ -316,7 +317,7 @@ embedded_await(struct conn *c, const struct await_args *args, uint64_t ref)
             },
     };
     struct fact_answer a = server_step(s, &fact);
-    w                    = pool_find(&s->waits, handle); /* gone: it was reached at once */
+    w                    = pool_find(&s->conns.waits, handle); /* gone: it was reached at once */
     if (w && a.err != ERR_OK) {
         server_wait_over(s, w);
     } else if (w) {
@@ -356,39 +357,39 @@ server_wall(const struct server *s)
 const struct vector *
 embedded_vector(const struct server *s)
 {
-    return broker_vector(s->broker);
+    return broker_vector(s->embedded->broker);
 }
 
 uint64_t
 embedded_stamp(const struct server *s)
 {
-    return broker_stamp(s->broker);
+    return broker_stamp(s->embedded->broker);
 }
 
 bool
 embedded_has(const struct server *s, struct mark m)
 {
-    return vector_has(broker_vector(s->broker), m) ||
-           journal_retired(broker_journal(s->broker), m.stream);
+    return vector_has(broker_vector(s->embedded->broker), m) ||
+           journal_retired(broker_journal(s->embedded->broker), m.stream);
 }
 
 void
 embedded_drop_retired(const struct server *s, struct vector *cursor, uint64_t stamp)
 {
-    journal_drop_retired(broker_journal(s->broker), cursor, stamp);
+    journal_drop_retired(broker_journal(s->embedded->broker), cursor, stamp);
 }
 
 bool
 embedded_stores(const struct server *s, struct str topic)
 {
-    return broker_stores(s->broker, topic);
+    return broker_stores(s->embedded->broker, topic);
 }
 
 bool
 embedded_has_copies(const struct server *s, const struct outcome *of, int wanted, uint32_t *copies)
 {
-    return broker_has_copies(s->broker, &(struct copies_ask){of->mark, wanted, of->is_long},
-                             copies);
+    return broker_has_copies(s->embedded->broker,
+                             &(struct copies_ask){of->mark, wanted, of->is_long}, copies);
 }
 
 struct server_counters
@@ -411,11 +412,11 @@ server_facts(const struct server *s)
 struct server_totals
 embedded_totals(const struct server *s)
 {
-    const struct journal *j = broker_journal(s->broker);
+    const struct journal *j = broker_journal(s->embedded->broker);
     return (struct server_totals){
         .messages = j->lsn + 1 - j->lsn_first,
-        .bytes    = s->disk.file_bytes,
-        .retained = s->disk.standing,
+        .bytes    = s->embedded->disk.file_bytes,
+        .retained = s->embedded->disk.standing,
         .sockets  = server_listened(s).accepted,
     };
 }
@@ -436,17 +437,17 @@ server_timer(struct server *s, struct loop_timer *timer, struct mono at)
 struct hosts_told *
 server_hosts_told(struct server *s)
 {
-    return &s->hosts_told;
+    return &s->conns.hosts_told;
 }
 
 bool
 server_is_rebuilding(const struct server *s)
 {
-    return s->refilling;
+    return s->embedded->refilling;
 }
 
 struct readiness
 embedded_readiness(const struct server *s)
 {
-    return broker_readiness(s->broker, server_now(s));
+    return broker_readiness(s->embedded->broker, server_now(s));
 }

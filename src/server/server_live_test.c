@@ -15,6 +15,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "server/core_access.h"
 #include "tests/spend.h"
 #include "tests/unit.h"
 
@@ -223,7 +224,7 @@ publishers_wait_for_deliveries(void **state)
         turn();
         while (recv(lab.subscriber, received, sizeof received, MSG_DONTWAIT) > 0)
             ;
-        n       = broker_live(lab.server->broker);
+        n       = broker_live(server_broker(lab.server));
         highest = n.waiting_bytes > highest ? n.waiting_bytes : highest;
     }
     assert_true(n.published >= MESSAGES);

@@ -7,6 +7,7 @@
 #include "core/log/journal.h"
 #include "core/members/roster.h"
 #include "front/render.h"
+#include "server/embedded/embedded.h"
 
 static void
 render_seconds(struct buf *out, uint64_t us)
@@ -31,7 +32,7 @@ render_histogram(struct buf *out, const char *name, const struct durations *h)
 void
 server_render_metrics(const struct server *s, struct buf *out)
 {
-    const struct broker       *b     = s->broker;
+    const struct broker       *b     = s->embedded->broker;
     const struct server_facts *facts = server_facts(s);
     struct server_counters     n     = server_counters(s);
     struct mqtt_counts         mqtt  = mqtt_home_counts(s->mqtt);

@@ -6,6 +6,7 @@
 #include "io/entropy.h"
 #include "io/marker.h"
 #include "server/access/access.h"
+#include "server/core_access.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -32,7 +33,7 @@ enum gate_state
 gate_state(const struct server *s)
 {
     const struct access *a = s->access;
-    if (s->broker && broker_is_newcomer(s->broker))
+    if (server_broker(s) && broker_is_newcomer(server_broker(s)))
         return GATE_WAITING;
     bool is_closed = a->users.has_anonymous || s->config->require_login || a->gate.closed.is_set ||
                      a->is_incomplete || a->users.nameless_count > 0;
@@ -97,8 +98,8 @@ has_met_a_peer(const struct server *s, const struct recovered *recovered)
 bool
 gate_open(struct server *s, const struct recovered *recovered)
 {
-    struct gate *g      = &s->access->gate;
-    bool         is_new = s->refilling || (recovered->lsn == 0 && !has_met_a_peer(s, recovered));
+    struct gate *g = &s->access->gate;
+    bool is_new = server_is_rebuilding(s) || (recovered->lsn == 0 && !has_met_a_peer(s, recovered));
     read_closed_marker(s, g);
     g->joining.is_set = marker_read(s->data_dir, JOINING_MARKER, NULL);
     /* Without a key, a stranger could pose as a peer and end the wait. */
@@ -127,7 +128,7 @@ review_markers(struct server *s)
         g->anonymous_id = anonymous->id;
         g->is_removed   = false;
         set_marker(&g->closed, true);
-    } else if (g->is_removed && !is_waiting && broker_has_caught_up(s->broker)) {
+    } else if (g->is_removed && !is_waiting && broker_has_caught_up(server_broker(s))) {
         g->is_removed = false;
         set_marker(&g->closed, false);
     }
@@ -156,9 +157,9 @@ write_command(const struct server *s, const char *verb, struct buf *out)
 static bool
 listens_beyond_loopback(const struct server *s)
 {
-    for (uint32_t i = 0; i < s->listener_count; i++) {
+    for (uint32_t i = 0; i < s->conns.listener_count; i++) {
         struct endpoint at;
-        listener_at(s->listener[i], &at);
+        listener_at(s->conns.listener[i], &at);
         if (at.family != 0 && !endpoint_is_loopback(&at)) /* 0: the local socket */
             return true;
     }

@@ -121,7 +121,7 @@ done(void *ctx, void *job)
 {
     struct access    *a = ctx;
     struct login_job *j = job;
-    struct conn      *c = pool_find(&a->server->conns, j->conn);
+    struct conn      *c = pool_find(&a->server->conns.pool, j->conn);
     keep_verdict(a, j);
     a->hashing -= j->iterations;
     mem_free(j);

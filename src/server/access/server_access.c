@@ -71,7 +71,7 @@ on_sweep(void *ctx)
     struct conn   *c = NULL;
     if (a->swept == 0)
         a->has_changed = false;
-    for (uint32_t n = 0; n < USERS_SWEEP_CONNS && (c = pool_next(&s->conns, &a->swept)); n++)
+    for (uint32_t n = 0; n < USERS_SWEEP_CONNS && (c = pool_next(&s->conns.pool, &a->swept)); n++)
         if (c->user == a->undecided) { /* it was served nothing so far, so it may stay */
             access_enter(c);
         } else if (c->front && c->front->ousted && !conn_is_closing(c) && is_outdated(a, c)) {

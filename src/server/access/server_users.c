@@ -6,6 +6,7 @@
 #include "base/trace.h"
 #include "io/entropy.h"
 #include "server/access/access.h"
+#include "server/core_access.h"
 
 #include <stdlib.h>
 
@@ -235,7 +236,7 @@ server_change_user(struct conn *c, const struct user_change *change, uint64_t re
     *why                    = user_name_problem(change->name);
     if (*why)
         return ERR_INVALID;
-    if (!broker_may_restrict(c->server->broker, server_now(c->server)))
+    if (!broker_may_restrict(server_broker(c->server), server_now(c->server)))
         return ERR_REFUSED;
     if (change->remove && str_eq(change->name, STR(USER_ANONYMOUS)))
         return remove_anonymous(c, ref, answers);

@@ -11,6 +11,8 @@
 #include "base/mem.h"
 #include "base/trace.h"
 #include "server/access/access.h"
+#include "server/core_access.h"
+#include "server/peers/peers.h"
 
 struct user_news {
     uint64_t          id;
@@ -55,7 +57,8 @@ void
 access_load_users(struct server *s)
 {
     struct user_reader reader = {.found = on_user_loaded, .ctx = s->access};
-    enum err e = store_promises_audit(s->store, STR(USER_RECORDS), on_record_loaded, &reader);
+    enum err           e =
+        store_promises_audit(server_store(s), STR(USER_RECORDS), on_record_loaded, &reader);
     if (e != ERR_OK && reader.user)
         reader.user->is_damaged = true;
     user_reader_end(&reader);
@@ -108,7 +111,7 @@ read_user(struct server *s, uint64_t id, struct user_news **news)
     struct user_news  *n      = push_news(news, id);
     struct user_reader reader = {.found = on_user_read, .ctx = n};
     user_key(id, key);
-    enum err e = store_promises_audit(s->store, str_of(key), on_record_read, &reader);
+    enum err e = store_promises_audit(server_store(s), str_of(key), on_record_read, &reader);
     if (e != ERR_OK) {
         user_drop(reader.user);
         reader.user             = user_new(id);

@@ -6,6 +6,7 @@
 #include "front/access.h"
 #include "server/access/server_access.h"
 #include "server/dispatch/server_groups.h"
+#include "server/peers/peers.h"
 #include "server/peers/server_take.h"
 
 enum { REQUEST_US = 5 }; /* roughly, for share_is_over() */
@@ -41,11 +42,11 @@ static const struct sock_events conn_events = {
 static struct conn *
 make(struct server *s)
 {
-    struct conn *c = pool_take(&s->conns);
+    struct conn *c = pool_take(&s->conns.pool);
     if (!c)
         return NULL;
     c->server   = s;
-    c->number   = ++s->conns_made;
+    c->number   = ++s->conns.made;
     c->deadline = (struct loop_timer){.fire = on_deadline, .ctx = c};
     list_init(&c->again);
     list_init(&c->busy);
@@ -68,17 +69,17 @@ unmake(struct conn *c)
     list_remove(&c->again);
     list_remove(&c->busy);
     list_remove(&c->recheck);
-    s->unsent -= c->unsent;
-    s->held -= c->held;
+    s->conns.unsent -= c->unsent;
+    s->conns.held -= c->held;
     input_forget(c);
-    s->handshakes -= c->shakes;
+    s->conns.handshakes -= c->shakes;
     list_remove(&c->login_wait);
     access_leave(c);
     s->counters.conns_open--;
     for (; c->kept.count > 0; c->kept.count--) /* messages to live topics */
         mqtt_home_answered(s->mqtt, c->kept.at[c->kept.first++ & (c->kept.cap - 1)].ref, ERR_OK);
     mem_free(c->kept.at);
-    pool_give(&s->conns, c);
+    pool_give(&s->conns.pool, c);
 }
 
 void
@@ -173,7 +174,7 @@ conn_count_unsent(struct conn *c)
 {
     size_t own = sock_unshared_bytes(c->sock);
     size_t now = own < CONN_ROOM_BYTES || c->front == &front_peer ? 0 : own;
-    c->server->unsent += now - c->unsent;
+    c->server->conns.unsent += now - c->unsent;
     c->unsent = now;
     sock_count(c->sock);
 }
@@ -307,7 +308,7 @@ feed(struct conn *c, struct str s)
 static void
 end_handshake(struct conn *c)
 {
-    c->server->handshakes -= c->shakes;
+    c->server->conns.handshakes -= c->shakes;
     c->shakes = false;
 }
 
@@ -324,18 +325,18 @@ feed_first(struct conn *c)
 static bool
 begin_tls(struct conn *c, struct str s)
 {
-    if (c->front || c->touched || s.p[0] != TLS_HANDSHAKE || !c->server->tls)
+    if (c->front || c->touched || s.p[0] != TLS_HANDSHAKE || !c->server->conns.tls)
         return false;
     touch(c);
-    if (c->server->handshakes >= c->server->handshakes_max) {
+    if (c->server->conns.handshakes >= c->server->conns.handshakes_max) {
         c->server->counters.conns_over_limit++;
         conn_close(c); /* each takes 40 KiB, and nothing can be said before its end */
         return true;
     }
     c->shakes = true;
-    c->server->handshakes++;
+    c->server->conns.handshakes++;
     c->server->counters.conns_tls++;
-    sock_begin_tls(c->sock, c->server->tls, s);
+    sock_begin_tls(c->sock, c->server->conns.tls, s);
     return true;
 }
 
@@ -445,7 +446,7 @@ void
 conn_recheck(struct conn *c)
 {
     if (c->recheck.next == &c->recheck)
-        list_push_back(&c->server->recheck, &c->recheck);
+        list_push_back(&c->server->conns.recheck, &c->recheck);
 }
 
 static void
@@ -574,7 +575,7 @@ conn_send_blank(struct conn *c)
 static size_t
 waiting_bytes(const struct server *s)
 {
-    size_t all = sock_unsent_bytes(s->loop), kept = delivering_kept_bytes(&s->out);
+    size_t all = sock_unsent_bytes(s->loop), kept = delivering_kept_bytes(&s->conns.out);
     return all > kept ? all - kept : 0;
 }
 
@@ -600,7 +601,7 @@ conn_has_room(const struct conn *c)
 void
 conn_hold(struct conn *c, size_t bytes)
 {
-    c->server->held += bytes - c->held;
+    c->server->conns.held += bytes - c->held;
     c->held = bytes;
 }
 
@@ -608,7 +609,7 @@ conn_hold(struct conn *c, size_t bytes)
 size_t
 conn_answer_room(const struct conn *c)
 {
-    size_t taken = waiting_bytes(c->server) + c->server->held;
+    size_t taken = waiting_bytes(c->server) + c->server->conns.held;
     return taken < ANSWERS_BYTES_MAX ? (ANSWERS_BYTES_MAX - taken) / CONN_ANSWER_SHARE : 0;
 }
 
@@ -634,7 +635,7 @@ void
 conn_again(struct conn *c)
 {
     if (c->again.next == &c->again)
-        list_push_back(&c->server->again, &c->again);
+        list_push_back(&c->server->conns.again, &c->again);
     loop_touch(c->server->loop);
 }
 

@@ -32,7 +32,7 @@ note_progress(struct long_source *l)
 {
     struct server *s = l->conn->server;
     list_remove(&l->in_server);
-    list_push_back(&s->longs, &l->in_server);
+    list_push_back(&s->conns.longs, &l->in_server);
     l->taken = server_now(s);
 }
 
@@ -60,7 +60,7 @@ static struct long_body
 find_shared(const struct server *s, const struct long_body *body)
 {
     struct long_body shared = *body;
-    LIST_EACH(at, &s->longs)
+    LIST_EACH(at, &s->conns.longs)
     {
         const struct long_body *have = &SOURCE(at)->pieces.body;
         if (body->mark.stream == 0 || have->mark.stream != body->mark.stream ||
@@ -77,9 +77,9 @@ static void
 make_room(struct server *s)
 {
     size_t used = blob_bytes_used(), most = size_of_cache(s->config->tail_bytes) + LONG_BYTES_MAX;
-    if (used <= most || list_is_empty(&s->longs))
+    if (used <= most || list_is_empty(&s->conns.longs))
         return;
-    struct long_source *l = SOURCE(s->longs.next);
+    struct long_source *l = SOURCE(s->conns.longs.next);
     if (used <= most + LONG_BYTES_MAX && mono_since(server_now(s), l->taken) < STALLED_MS)
         return;
     struct trace_about before = conn_about(l->conn, 0);

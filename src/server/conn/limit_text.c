@@ -11,7 +11,7 @@ _Static_assert(SUBSCRIPTIONS_PER_CONN == 64 && SESSIONS_MAX == 131072 &&
 const char *
 server_limit_text(const struct conn *c, enum server_limit limit)
 {
-    bool unsent = c->server->unsent > UNSENT_BYTES_MAX;
+    bool unsent = c->server->conns.unsent > UNSENT_BYTES_MAX;
     if (limit == LIMIT_SUBSCRIPTIONS && c->sub_count >= SUBSCRIPTIONS_PER_CONN)
         return "a connection may have 64 subscriptions: close some, or use one filter for many "
                "topics";

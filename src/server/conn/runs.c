@@ -1,6 +1,7 @@
 #include "server/conn/runs.h"
 
 #include "base/check.h"
+#include "core/broker.h"
 
 void
 runs_init(struct runs *r)

@@ -8,10 +8,11 @@
 #ifndef SERVER_CONN_RUNS_H
 #define SERVER_CONN_RUNS_H
 
-#include "core/broker.h"
 #include "core/delivery/place.h"
 #include "front/encoded_output.h"
 #include "front/faces.h"
+
+struct broker;
 
 enum {
     RUNS_MAX       = 128,

@@ -5,6 +5,7 @@
 #include "core/types/vector.h"
 #include "front/access.h"
 #include "front/render.h"
+#include "server/core_access.h"
 #include "server/server_private.h"
 
 typedef uint64_t entry_renderer(struct conn *c, const struct entry *e);
@@ -83,7 +84,7 @@ count_delivery(struct server *s, const struct sub *sub, uint64_t lsn, struct wal
                uint32_t messages)
 {
     int64_t ms = s->wall.ms - published.ms;
-    s->out.from_log += lsn != UINT64_MAX;
+    s->conns.out.from_log += lsn != UINT64_MAX;
     if (lsn > sub->since)
         durations_add(&s->counters.delivery, ms > 0 ? (uint64_t)ms * 1000 : 0, messages);
 }
@@ -120,7 +121,7 @@ conn_write_parcel(struct conn *c, struct parcel *p)
 bool
 conn_may_write_slice(const struct conn *c, struct str bytes, const void *blob)
 {
-    return blob && !c->server->out.is_recording && sock_takes_slice(c->sock, bytes, blob);
+    return blob && !c->server->conns.out.is_recording && sock_takes_slice(c->sock, bytes, blob);
 }
 
 void
@@ -132,7 +133,7 @@ conn_write_slice(struct conn *c, struct str bytes, void *blob)
 struct parcel *
 conn_draft(struct conn *c, parcel_encoder *encode)
 {
-    return c->server->out.is_recording ? NULL : sock_draft(c->sock, encode);
+    return c->server->conns.out.is_recording ? NULL : sock_draft(c->sock, encode);
 }
 
 bool
@@ -151,7 +152,7 @@ is_same_entry(const struct entry *a, const struct entry *b)
 struct parcel *
 conn_page_start(struct conn *c, const struct entry *e)
 {
-    struct delivering *d = &c->server->out;
+    struct delivering *d = &c->server->conns.out;
     if (!d->page.parcel || !is_same_entry(&d->page.of, e)) {
         struct buf text;
         buf_init(&text, 0);
@@ -176,7 +177,7 @@ deliver_again(struct conn *c, struct sub *sub, enum face face, uint64_t *note)
     struct server *s = c->server;
     if (!conn_has_room(c) || conn_is_closing(c))
         return false;
-    struct run *run = runs_find(&s->out.runs, s->broker, sub->session, face);
+    struct run *run = runs_find(&s->conns.out.runs, server_broker(s), sub->session, face);
     if (!run || run->expires.ms <= s->wall.ms)
         return false;
     /* A shared run takes no more memory, so it need not fit; a copy does, also one for TLS. */
@@ -189,7 +190,7 @@ deliver_again(struct conn *c, struct sub *sub, enum face face, uint64_t *note)
         conn_write(c, parcel_bytes(run->output.bytes));
     else
         return false;
-    broker_move(s->broker, sub->session, &run->to, run->messages);
+    broker_move(server_broker(s), sub->session, &run->to, run->messages);
     s->counters.deliveries += run->messages;
     s->counters.gaps += run->gaps;
     count_delivery(s, sub, run->lsn, run->wall, run->messages);
@@ -232,7 +233,7 @@ static uint64_t
 write_ordinary(struct conn *c, struct sub *sub, enum face face, const struct entry *e,
                struct parcel *draft)
 {
-    struct delivering *d = &c->server->out;
+    struct delivering *d = &c->server->conns.out;
     struct faced       f = {.face = face, .entry = e, .tag = d->tag};
     if (e->live == 0) {
         CHECK(server_cursor(c, sub, &d->vector, &f.stamp)); /* it was pulled from there */
@@ -260,9 +261,9 @@ encode_run(struct conn *c, struct sub *sub, struct run *run, entry_renderer *ren
 {
     size_t   before = conn_out(c)->n;
     bool     more = true, is_shared = bytes != NULL, is_whole = false;
-    uint64_t block              = 0;
-    uint32_t longs              = c->longs; /* a long body is not among the bytes */
-    c->server->out.is_recording = is_shared;
+    uint64_t block                    = 0;
+    uint32_t longs                    = c->longs; /* a long body is not among the bytes */
+    c->server->conns.out.is_recording = is_shared;
     while (!is_whole && c->longs == longs && (!bytes || conn_out(c)->n - before < RUN_BYTES)) {
         struct entry e;
         more = server_pull(c, sub, &e);
@@ -273,8 +274,8 @@ encode_run(struct conn *c, struct sub *sub, struct run *run, entry_renderer *ren
         is_shared     = is_shared && note != ENCODED_OUTPUT_PRIVATE;
         is_whole      = count_entry(run, &e, &block);
     }
-    c->server->out.is_recording = false;
-    struct buf *out             = conn_out(c);
+    c->server->conns.out.is_recording = false;
+    struct buf *out                   = conn_out(c);
     if (is_shared && c->longs == longs && out->n > before)
         *bytes = parcel_of(str_cut(buf_str(out), before, out->n));
     return more;
@@ -316,22 +317,23 @@ draft_run(struct conn *c, struct sub *sub, struct run *run, entry_renderer *rend
 uint64_t
 server_deliver(struct conn *c, struct sub *sub, enum face face, entry_renderer *render_entry)
 {
-    struct server *s      = c->server;
-    uint64_t       note   = 0;
-    bool           alone  = !s->broker || broker_sessions(s->broker) == 1 || sub->is_checked;
-    bool           drafts = face_is_text(face) && threads_are_in_use(s->loop);
+    struct server *s    = c->server;
+    uint64_t       note = 0;
+    bool alone  = !server_broker(s) || broker_sessions(server_broker(s)) == 1 || sub->is_checked;
+    bool drafts = face_is_text(face) && threads_are_in_use(s->loop);
     for (bool more = true; more;) {
         if (!alone && deliver_again(c, sub, face, &note))
             continue;
-        struct run *shared = alone ? NULL : run_begin(&s->out.runs, s->broker, sub->session, face);
-        struct run  own    = {.face = face};
-        struct run *run    = shared ? shared : &own;
+        struct run *shared =
+            alone ? NULL : run_begin(&s->conns.out.runs, server_broker(s), sub->session, face);
+        struct run     own     = {.face = face};
+        struct run    *run     = shared ? shared : &own;
         struct parcel *bytes   = NULL;
         uint64_t       expired = s->counters.expired;
         more = (drafts ? draft_run : encode_run)(c, sub, run, render_entry, shared ? &bytes : NULL);
         note = run->note != 0 ? run->note : note;
         if (bytes && s->counters.expired == expired) /* else it went further than its counts say */
-            run_end(&s->out.runs, run, s->broker, sub->session, bytes);
+            run_end(&s->conns.out.runs, run, server_broker(s), sub->session, bytes);
         parcel_drop(bytes);
     }
     return note;

@@ -25,26 +25,27 @@ is_large(const struct conn *c)
 static void
 begin_turn(struct server *s, struct conn *c)
 {
-    s->input_turn = c;
-    loop_timer_set(s->loop, &s->input_end, mono_after(server_now(s), INPUT_TURN_MS));
+    s->conns.input_turn = c;
+    loop_timer_set(s->loop, &s->conns.input_end, mono_after(server_now(s), INPUT_TURN_MS));
 }
 
 static void
 end_turn(struct server *s)
 {
-    s->input_turn = NULL;
-    loop_timer_stop(s->loop, &s->input_end);
+    s->conns.input_turn = NULL;
+    loop_timer_stop(s->loop, &s->conns.input_end);
 }
 
 /* There is room, or nobody has a turn: the next one is read again. */
 static void
 go_on(struct server *s)
 {
-    if (list_is_empty(&s->input_waits) || (s->input > INPUT_BYTES_MAX && s->input_turn))
+    if (list_is_empty(&s->conns.input_waits) ||
+        (s->conns.input > INPUT_BYTES_MAX && s->conns.input_turn))
         return;
-    struct conn *c = WAITING(s->input_waits.next);
+    struct conn *c = WAITING(s->conns.input_waits.next);
     list_remove(&c->input_wait);
-    if (s->input > INPUT_BYTES_MAX)
+    if (s->conns.input > INPUT_BYTES_MAX)
         begin_turn(s, c);
     conn_brake(c, BRAKE_INPUT, false);
 }
@@ -53,13 +54,13 @@ static void
 on_turn_over(void *ctx)
 {
     struct server *s = ctx;
-    struct conn   *c = s->input_turn;
+    struct conn   *c = s->conns.input_turn;
     if (c->brakes != 0) { /* it waits for us */
         begin_turn(s, c);
         return;
     }
     end_turn(s);
-    if (s->input > INPUT_BYTES_MAX) {
+    if (s->conns.input > INPUT_BYTES_MAX) {
         tracef(TRACE_WARN, "a client that sends a large request too slowly is closed, since others "
                            "wait for the memory that it takes");
         conn_close(c);
@@ -70,8 +71,8 @@ on_turn_over(void *ctx)
 void
 input_init(struct server *s)
 {
-    list_init(&s->input_waits);
-    s->input_end = (struct loop_timer){.fire = on_turn_over, .ctx = s};
+    list_init(&s->conns.input_waits);
+    s->conns.input_end = (struct loop_timer){.fire = on_turn_over, .ctx = s};
 }
 
 void
@@ -80,18 +81,18 @@ input_count(struct conn *c, size_t bytes)
     struct server *s = c->server;
     if (bytes == c->input)
         return;
-    s->input += bytes - c->input;
+    s->conns.input += bytes - c->input;
     c->input = bytes;
-    if (is_large(c) && s->input > INPUT_BYTES_MAX && s->input_turn != c) {
-        if (!s->input_turn) {
+    if (is_large(c) && s->conns.input > INPUT_BYTES_MAX && s->conns.input_turn != c) {
+        if (!s->conns.input_turn) {
             begin_turn(s, c);
         } else if (list_is_empty(&c->input_wait)) {
-            list_push_back(&s->input_waits, &c->input_wait);
+            list_push_back(&s->conns.input_waits, &c->input_wait);
             conn_brake(c, BRAKE_INPUT, true);
         }
         return;
     }
-    if (s->input_turn == c && !is_large(c))
+    if (s->conns.input_turn == c && !is_large(c))
         end_turn(s);
     go_on(s);
 }
@@ -100,9 +101,9 @@ void
 input_forget(struct conn *c)
 {
     list_remove(&c->input_wait);
-    if (c->server->input_turn == c)
+    if (c->server->conns.input_turn == c)
         end_turn(c->server);
-    c->server->input -= c->input;
+    c->server->conns.input -= c->input;
     c->input = 0;
     go_on(c->server);
 }

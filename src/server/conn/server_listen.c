@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "codec/http_write.h"
+#include "server/config/peers_file.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -41,9 +42,9 @@ is_name(struct str host)
 static enum err
 open_one(struct server *s, const struct listener_config *l, struct buf *problem)
 {
-    enum err e = listener_open(&s->listener[s->listener_count], l, problem);
+    enum err e = listener_open(&s->conns.listener[s->conns.listener_count], l, problem);
     if (e == ERR_OK)
-        s->listener_count++;
+        s->conns.listener_count++;
     return e;
 }
 
@@ -56,7 +57,7 @@ open_localhost(struct server *s, const struct listener_config *main)
     const struct endpoint  home = {.family = 4, .ip = {127, 0, 0, 1}};
     struct endpoint        at;
     struct buf             problem;
-    listener_at(s->listener[0], &at);
+    listener_at(s->conns.listener[0], &at);
     if (l.all || s->config->bind[0] != '\0' || !is_name(s->facts.host) ||
         (at.family == 4 && memcmp(at.ip, home.ip, sizeof home.ip) == 0))
         return;
@@ -144,11 +145,11 @@ server_listen(struct server *s, uint64_t files, struct buf *problem)
         buf_sayf(problem, "--bind '%s' is no address (%s); give one of this machine", c->bind, why);
         return ERR_INVALID;
     }
-    s->handshakes_max = l.socks_max / 4 * 3;
-    if (s->handshakes_max > HANDSHAKES_MAX)
-        s->handshakes_max = HANDSHAKES_MAX;
-    write_refusal(&s->refusal, l.socks_max);
-    l.refusal  = buf_str(&s->refusal);
+    s->conns.handshakes_max = l.socks_max / 4 * 3;
+    if (s->conns.handshakes_max > HANDSHAKES_MAX)
+        s->conns.handshakes_max = HANDSHAKES_MAX;
+    write_refusal(&s->conns.refusal, l.socks_max);
+    l.refusal  = buf_str(&s->conns.refusal);
     enum err e = open_one(s, &l, problem);
     if (e == ERR_OK)
         open_localhost(s, &l);
@@ -167,7 +168,7 @@ server_listen_local(struct server *s)
         .loop      = s->loop,
         .path      = path,
         .socks_max = CONNS_MAX + LOCAL_CONNS_MAX,
-        .refusal   = buf_str(&s->refusal),
+        .refusal   = buf_str(&s->conns.refusal),
         .accepted  = conn_on_accepted,
         .ctx       = s,
     };
@@ -184,9 +185,9 @@ server_listen_local(struct server *s)
 struct listener_counts
 server_listened(const struct server *s)
 {
-    struct listener_counts sum = s->listened;
-    for (uint32_t i = 0; i < s->listener_count; i++) {
-        struct listener_counts one = listener_counts(s->listener[i]);
+    struct listener_counts sum = s->conns.listened;
+    for (uint32_t i = 0; i < s->conns.listener_count; i++) {
+        struct listener_counts one = listener_counts(s->conns.listener[i]);
         sum.accepted += one.accepted;
         sum.over_limit += one.over_limit;
         sum.out_of_files += one.out_of_files;
@@ -197,7 +198,7 @@ server_listened(const struct server *s)
 void
 server_close_listeners(struct server *s)
 {
-    s->listened = server_listened(s);
-    while (s->listener_count > 0)
-        listener_close(s->listener[--s->listener_count]);
+    s->conns.listened = server_listened(s);
+    while (s->conns.listener_count > 0)
+        listener_close(s->conns.listener[--s->conns.listener_count]);
 }

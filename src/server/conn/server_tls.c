@@ -33,11 +33,11 @@ plan_sweep(struct tls_watch *w, int64_t due_s)
 bool
 server_trusts_client(const struct conn *c)
 {
-    int64_t until_s = sock_client_until_s(c->sock, c->server->tls);
+    int64_t until_s = sock_client_until_s(c->sock, c->server->conns.tls);
     if (until_s == TLS_NO_CERTIFICATE)
         return false;
     int64_t now_s = wall_now_s();
-    plan_sweep(&c->server->tls_watch, until_s > now_s ? until_s : now_s);
+    plan_sweep(&c->server->conns.tls_watch, until_s > now_s ? until_s : now_s);
     return until_s > now_s;
 }
 
@@ -63,17 +63,17 @@ static void
 on_sweep(void *ctx)
 {
     struct server    *s     = ctx;
-    struct tls_watch *w     = &s->tls_watch;
+    struct tls_watch *w     = &s->conns.tls_watch;
     int64_t           now_s = wall_now_s();
     for (uint32_t work = 0; work < SWEEP_WORK_MAX; work++) {
-        struct conn *c = pool_next(&s->conns, &w->sweep_index);
+        struct conn *c = pool_next(&s->conns.pool, &w->sweep_index);
         if (!c)
             return;
         if (conn_is_closing(c))
             continue;
-        if (!sock_client_is_checked(c->sock, s->tls))
+        if (!sock_client_is_checked(c->sock, s->conns.tls))
             work += VERIFY_WORK;
-        int64_t until_s = sock_client_until_s(c->sock, s->tls);
+        int64_t until_s = sock_client_until_s(c->sock, s->conns.tls);
         if (until_s > now_s)
             plan_sweep(w, until_s);
         else if (until_s != TLS_NO_CERTIFICATE)
@@ -86,7 +86,7 @@ on_sweep(void *ctx)
 static void
 start_sweep(struct server *s)
 {
-    struct tls_watch *w = &s->tls_watch;
+    struct tls_watch *w = &s->conns.tls_watch;
     w->sweep.fire       = on_sweep;
     w->sweep.ctx        = s;
     w->sweep_index      = 0;
@@ -135,17 +135,17 @@ server_load_tls(struct server *s, struct buf *problem)
     if (e != ERR_OK)
         return e;
     int64_t now_s = wall_now_s();
-    if (s->tls && keys && c->tls_cert[0] != '\0' && tls_keys_expire_s(keys) <= now_s &&
-        tls_keys_expire_s(s->tls) > now_s) {
+    if (s->conns.tls && keys && c->tls_cert[0] != '\0' && tls_keys_expire_s(keys) <= now_s &&
+        tls_keys_expire_s(s->conns.tls) > now_s) {
         buf_sayf(problem, "tls-cert: the certificate in '%s' has expired; renew it", c->tls_cert);
         tls_keys_free(keys);
         return ERR_INVALID;
     }
-    if (s->tls)
+    if (s->conns.tls)
         start_sweep(s);
-    tls_keys_free(s->tls);
-    s->tls                      = keys;
-    s->tls_watch.cert_warned_at = s->tls_watch.crl_warned_at = (struct mono){0};
+    tls_keys_free(s->conns.tls);
+    s->conns.tls                      = keys;
+    s->conns.tls_watch.cert_warned_at = s->conns.tls_watch.crl_warned_at = (struct mono){0};
     return ERR_OK;
 }
 
@@ -162,8 +162,8 @@ may_warn(const struct server *s, struct mono *warned_at)
 static void
 warn_of_certificate(struct server *s, int64_t now_s)
 {
-    int64_t left_s = tls_keys_expire_s(s->tls) - now_s;
-    if (left_s > WARNED_S || !may_warn(s, &s->tls_watch.cert_warned_at))
+    int64_t left_s = tls_keys_expire_s(s->conns.tls) - now_s;
+    if (left_s > WARNED_S || !may_warn(s, &s->conns.tls_watch.cert_warned_at))
         return;
     if (left_s <= 0)
         tracef(TRACE_ERROR,
@@ -180,8 +180,8 @@ warn_of_certificate(struct server *s, int64_t now_s)
 static void
 warn_of_revocation_list(struct server *s, int64_t now_s)
 {
-    struct tls_watch     *w      = &s->tls_watch;
-    struct tls_crl_period period = tls_keys_crl_period(s->tls);
+    struct tls_watch     *w      = &s->conns.tls_watch;
+    struct tls_crl_period period = tls_keys_crl_period(s->conns.tls);
     const char *file   = period.is_in_client_ca ? s->config->tls_client_ca : s->config->tls_crl;
     int64_t     left_s = period.end_s - now_s;
     if (left_s > WARNED_S || (left_s > 0 && left_s > (period.end_s - period.begin_s) / 4))
@@ -207,11 +207,11 @@ warn_of_revocation_list(struct server *s, int64_t now_s)
 void
 server_tend_tls(struct server *s)
 {
-    const struct tls_watch *w     = &s->tls_watch;
+    const struct tls_watch *w     = &s->conns.tls_watch;
     int64_t                 now_s = wall_now_s();
     if (w->sweep_due_s != 0 && w->sweep_due_s <= now_s && w->sweep.slot == 0)
         start_sweep(s);
-    if (!s->tls || s->config->tls_cert[0] == '\0')
+    if (!s->conns.tls || s->config->tls_cert[0] == '\0')
         return;
     warn_of_certificate(s, now_s);
     warn_of_revocation_list(s, now_s);

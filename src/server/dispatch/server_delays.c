@@ -22,6 +22,7 @@
 #include "front/take.h"
 #include "front/users.h"
 #include "io/entropy.h"
+#include "server/core_access.h"
 #include "server/keys.h"
 #include "server/access/server_access.h"
 #include "server/dispatch/server_groups.h"
@@ -180,7 +181,7 @@ read_message(struct str text, int64_t *due_ms, struct publish_args *args)
 void
 server_delay_told(struct server *s, const struct record *r)
 {
-    struct delays      *all = s->delays;
+    struct delays      *all = s->dispatch.delays;
     struct publish_args args;
     int64_t             due_ms;
     uint64_t            id;
@@ -214,11 +215,11 @@ recall(void *ctx, const struct record *r)
 void
 server_delays_open(struct server *s)
 {
-    s->delays         = mem_new(sizeof *s->delays);
-    s->delays->server = s;
-    map_init(&s->delays->by_id);
-    list_init(&s->delays->due);
-    if (store_promises_each(s->store, STR(DELAY_RECORDS), recall, s) != ERR_OK)
+    s->dispatch.delays         = mem_new(sizeof *s->dispatch.delays);
+    s->dispatch.delays->server = s;
+    map_init(&s->dispatch.delays->by_id);
+    list_init(&s->dispatch.delays->due);
+    if (store_promises_each(server_store(s), STR(DELAY_RECORDS), recall, s) != ERR_OK)
         tracef(TRACE_WARN, "messages that are to be published later could not be read from the "
                            "disk: check it");
 }
@@ -226,34 +227,34 @@ server_delays_open(struct server *s)
 void
 server_delays_close(struct server *s)
 {
-    if (!s->delays)
+    if (!s->dispatch.delays)
         return;
-    while (s->delays->ahead > 0) {
-        struct delay *d = pop(s->delays);
+    while (s->dispatch.delays->ahead > 0) {
+        struct delay *d = pop(s->dispatch.delays);
         if (!d->is_gone)
-            map_remove(&s->delays->by_id, d->id, d);
+            map_remove(&s->dispatch.delays->by_id, d->id, d);
         mem_free(d);
     }
-    LIST_EACH(at, &s->delays->due)
+    LIST_EACH(at, &s->dispatch.delays->due)
     {
         mem_free(LIST_OF(at, struct delay, in));
     }
-    map_fini(&s->delays->by_id);
-    mem_free(s->delays->heap);
-    mem_free(s->delays);
-    s->delays = NULL;
+    map_fini(&s->dispatch.delays->by_id);
+    mem_free(s->dispatch.delays->heap);
+    mem_free(s->dispatch.delays);
+    s->dispatch.delays = NULL;
 }
 
 bool
 server_has_delays(const struct server *s)
 {
-    return s->delays->by_id.count > 0;
+    return s->dispatch.delays->by_id.count > 0;
 }
 
 bool
 server_publishes_delayed(const struct server *s)
 {
-    return s->delays->ending > 0;
+    return s->dispatch.delays->ending > 0;
 }
 
 /* ---- a message comes ---- */
@@ -261,7 +262,8 @@ server_publishes_delayed(const struct server *s)
 bool
 server_may_delay(const struct server *s)
 {
-    return s->delays->by_id.count < DELAYS_MAX && s->delays->bytes < DELAYS_BYTES_MAX;
+    return s->dispatch.delays->by_id.count < DELAYS_MAX &&
+           s->dispatch.delays->bytes < DELAYS_BYTES_MAX;
 }
 
 static void
@@ -477,7 +479,7 @@ read_due(struct delays *all)
 void
 server_delays_turn(struct server *s, bool may_publish)
 {
-    struct delays *all = s->delays;
+    struct delays *all = s->dispatch.delays;
     int64_t        now = server_wall(s).ms;
     if (stood_still(all))
         all->rests_until = mono_after(server_now(s), HEAR_MS);

@@ -37,6 +37,18 @@ static struct {
 
 /* ---- what the delays ask for ---- */
 
+struct broker *
+server_broker(UNUSED const struct server *s)
+{
+    return NULL;
+}
+
+struct store *
+server_store(UNUSED const struct server *s)
+{
+    return NULL;
+}
+
 bool
 conn_may_publish(UNUSED const struct conn *c, UNUSED struct str topic)
 {

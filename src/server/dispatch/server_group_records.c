@@ -3,18 +3,19 @@
 #include "core/groups/groups_owner.h"
 #include "core/types/vector.h"
 #include "front/access.h"
+#include "server/core_access.h"
 #include "server/dispatch/server_readers.h"
 
 bool
 server_may_group(const struct server *s)
 {
-    return broker_may_group(s->broker, server_now(s));
+    return broker_may_group(server_broker(s), server_now(s));
 }
 
 bool
 server_may_limit_workers(const struct server *s)
 {
-    return broker_all_know_runs(s->broker, server_now(s));
+    return broker_all_know_runs(server_broker(s), server_now(s));
 }
 
 void
@@ -22,7 +23,7 @@ server_group_told(struct server *s, const struct record *r)
 {
     groups_told(server_groups(s), r, server_now(s));
     groups_read_owner(server_groups(s), r);
-    leftovers_told(&s->groups->leftovers, r);
+    leftovers_told(&s->dispatch.groups->leftovers, r);
     server_groups_wake(s);
 }
 
@@ -56,8 +57,8 @@ bool
 server_group_has_room(struct conn *c)
 {
     const struct server *s = c->server;
-    bool                 has =
-        broker_can_publish(s->broker) || !broker_disk_works(s->broker) || s->life != LIFE_SERVING;
+    bool has = broker_can_publish(server_broker(s)) || !broker_disk_works(server_broker(s)) ||
+               s->life != LIFE_SERVING;
     if (!has)
         server_wait_busy(c);
     return has;

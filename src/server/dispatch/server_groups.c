@@ -16,6 +16,7 @@
 #include "core/types/types_text.h"
 #include "core/types/vector.h"
 #include "io/entropy.h"
+#include "server/core_access.h"
 #include "server/dispatch/server_delays.h"
 #include "server/dispatch/server_readers.h"
 #include "server/dispatch/server_workers.h"
@@ -36,25 +37,25 @@ enum {
 struct crew *
 server_groups_crew(const struct server *s)
 {
-    return &s->groups->crew;
+    return &s->dispatch.groups->crew;
 }
 
 struct groups *
 server_groups(const struct server *s)
 {
-    return s->groups->groups;
+    return s->dispatch.groups->groups;
 }
 
 bool
 server_groups_wait(const struct server *s)
 {
-    return s->groups->has_news;
+    return s->dispatch.groups->has_news;
 }
 
 void
 server_groups_wake(struct server *s)
 {
-    s->groups->has_news = true;
+    s->dispatch.groups->has_news = true;
     loop_touch(s->loop);
 }
 
@@ -62,7 +63,7 @@ static void
 on_tick(void *ctx)
 {
     struct server *s = ctx;
-    LIST_EACH(at, &s->groups->all)
+    LIST_EACH(at, &s->dispatch.groups->all)
     {
         recent_tend(&LIST_OF(at, struct reader, in)->recent);
     }
@@ -86,12 +87,12 @@ static void
 recall(void *ctx, const struct record *r)
 {
     struct own_writer *own = ctx;
-    if (str_eq(r->origin, broker_origin(own->server->broker)) && groups_writer(r->key) != 0)
+    if (str_eq(r->origin, broker_origin(server_broker(own->server))) && groups_writer(r->key) != 0)
         own->writer = groups_writer(r->key);
     groups_told(server_groups(own->server), r, server_now(own->server));
     groups_read_owner(server_groups(own->server), r);
     if (groups_writer(r->key) != 0)
-        leftovers_told(&own->server->groups->leftovers, r);
+        leftovers_told(&own->server->dispatch.groups->leftovers, r);
 }
 
 void
@@ -99,7 +100,7 @@ server_groups_open(struct server *s, uint64_t nonce)
 {
     struct group_home *h   = mem_new(sizeof *h);
     struct own_writer  own = {.server = s};
-    s->groups              = h;
+    s->dispatch.groups     = h;
     h->groups              = groups_new(&s->facts.self, nonce, entropy_u64() | 1, has_mark, s);
     h->tick                = (struct loop_timer){.fire = on_tick, .ctx = s};
     pool_init(&h->readers, sizeof(struct reader), READERS_MAX);
@@ -107,7 +108,7 @@ server_groups_open(struct server *s, uint64_t nonce)
     list_init(&h->awake);
     server_workers_open(s);
     leftovers_init(&h->leftovers, s);
-    if (store_promises_each(s->store, STR(GROUP_RECORDS), recall, &own) != ERR_OK)
+    if (store_promises_each(server_store(s), STR(GROUP_RECORDS), recall, &own) != ERR_OK)
         tracef(TRACE_WARN, "the work groups could not be read from the disk: check it. Messages "
                            "that were finished may be handed out again");
     groups_go_on(h->groups, own.writer);
@@ -124,7 +125,7 @@ reader_end(struct server *s, struct reader *r)
     list_remove(&r->awake);
     mem_free(r->wanted);
     recent_clear(&r->recent);
-    pool_give(&s->groups->readers, r);
+    pool_give(&s->dispatch.groups->readers, r);
     if (fact.unsubscribe.session != 0)
         server_step(s, &fact);
 }
@@ -132,19 +133,19 @@ reader_end(struct server *s, struct reader *r)
 void
 server_groups_close(struct server *s)
 {
-    if (!s->groups)
+    if (!s->dispatch.groups)
         return;
     server_workers_close(s);
-    leftovers_fini(&s->groups->leftovers);
-    groups_free(s->groups->groups);
-    LIST_EACH(at, &s->groups->all)
+    leftovers_fini(&s->dispatch.groups->leftovers);
+    groups_free(s->dispatch.groups->groups);
+    LIST_EACH(at, &s->dispatch.groups->all)
     {
         mem_free(LIST_OF(at, struct reader, in)->wanted);
         recent_clear(&LIST_OF(at, struct reader, in)->recent);
     }
-    pool_fini(&s->groups->readers);
-    mem_free(s->groups);
-    s->groups = NULL;
+    pool_fini(&s->dispatch.groups->readers);
+    mem_free(s->dispatch.groups);
+    s->dispatch.groups = NULL;
 }
 
 /* Where dead letters are published that a group is to have once more. */
@@ -170,17 +171,17 @@ reader_restore_topic(const struct group *g, struct entry *e)
 struct reader *
 reader_new(struct server *s, uint64_t group, enum reader_kind kind)
 {
-    struct reader *r = pool_take(&s->groups->readers);
+    struct reader *r = pool_take(&s->dispatch.groups->readers);
     if (!r)
         return NULL;
     r->kind         = kind;
     r->group        = group;
     r->until        = mono_after(server_now(s), READ_MS);
-    r->recent.bytes = &s->groups->recent_bytes;
+    r->recent.bytes = &s->dispatch.groups->recent_bytes;
     list_init(&r->in);
     list_init(&r->awake);
-    list_push_back(&s->groups->all, &r->in);
-    list_push_back(&s->groups->awake, &r->awake);
+    list_push_back(&s->dispatch.groups->all, &r->in);
+    list_push_back(&s->dispatch.groups->awake, &r->awake);
     return r;
 }
 
@@ -203,7 +204,8 @@ reader_begin(struct server *s, struct reader *r, const struct vector *from, stru
         fact.subscribe.from  = since.ms != 0 ? FROM_SINCE : FROM_EARLIEST;
         fact.subscribe.since = since;
     }
-    if (lsn > 0 && tail_at(&broker_journal(s->broker)->tail, lsn)) { /* it need not be looked for */
+    if (lsn > 0 &&
+        tail_at(&broker_journal(server_broker(s))->tail, lsn)) { /* it need not be looked for */
         fact.subscribe.from = FROM_LSN;
         fact.subscribe.lsn  = lsn;
     }
@@ -215,31 +217,33 @@ reader_begin(struct server *s, struct reader *r, const struct vector *from, stru
 void
 server_group_ready(struct server *s, uint64_t ref)
 {
-    struct reader *r = ref & READER_REF ? pool_find(&s->groups->readers, ref & ~READER_REF) : NULL;
+    struct reader *r =
+        ref & READER_REF ? pool_find(&s->dispatch.groups->readers, ref & ~READER_REF) : NULL;
     if (!r)
         return;
     r->is_at_end = false;
     list_remove(&r->awake);
-    list_push_back(&s->groups->awake, &r->awake);
-    s->groups->has_news = true;
+    list_push_back(&s->dispatch.groups->awake, &r->awake);
+    s->dispatch.groups->has_news = true;
 }
 
 /* In the next turn. */
 static void
 go_on(struct server *s)
 {
-    s->groups->has_news = true;
+    s->dispatch.groups->has_news = true;
     loop_again(s->loop);
 }
 
 bool
 reader_pull(struct server *s, struct reader *r, struct entry *e)
 {
-    enum err err = share_is_over(&s->share, 1) ? ERR_LIMIT : broker_pull(s->broker, r->session, e);
+    enum err err =
+        share_is_over(&s->share, 1) ? ERR_LIMIT : broker_pull(server_broker(s), r->session, e);
     if (err == ERR_OK)
         return true;
     if (err == ERR_LIMIT) {
-        broker_stall(s->broker, r->session);
+        broker_stall(server_broker(s), r->session);
         go_on(s);
         return false;
     }
@@ -257,7 +261,7 @@ reader_pull(struct server *s, struct reader *r, struct entry *e)
 struct reader *
 reader_of(const struct server *s, struct group *g)
 {
-    return pool_find(&s->groups->readers, *group_ref(g));
+    return pool_find(&s->dispatch.groups->readers, *group_ref(g));
 }
 
 /* Whoever made the group may read what its filter says: no other topic comes as a dead letter. */
@@ -297,11 +301,13 @@ read_group(struct server *s, struct reader *r, struct group *g)
     if (wanted == 0 && r->kind == COUNTS_GROUP)
         go_on(s);
     if (wanted == 0)
-        broker_stall(s->broker, r->session);
-    const struct reader *reader  = reader_of(s, g);
-    const struct reader *counter = reader ? pool_find(&s->groups->readers, reader->worker) : NULL;
+        broker_stall(server_broker(s), r->session);
+    const struct reader *reader = reader_of(s, g);
+    const struct reader *counter =
+        reader ? pool_find(&s->dispatch.groups->readers, reader->worker) : NULL;
     if (reader && counter && reader->is_at_end && counter->is_at_end &&
-        broker_lsn(s->broker, reader->session) == broker_lsn(s->broker, counter->session))
+        broker_lsn(server_broker(s), reader->session) ==
+            broker_lsn(server_broker(s), counter->session))
         group_is_read(g);
 }
 
@@ -370,7 +376,7 @@ server_group_place(const struct server *s, struct group *g, struct vector *seen)
 {
     const struct reader *r = reader_of(s, g);
     uint64_t             stamp;
-    return r && group_is_led(g) && broker_cursor(s->broker, r->session, seen, &stamp);
+    return r && group_is_led(g) && broker_cursor(server_broker(s), r->session, seen, &stamp);
 }
 
 /* ---- turns ---- */
@@ -378,7 +384,7 @@ server_group_place(const struct server *s, struct group *g, struct vector *seen)
 static void
 read_all(struct server *s, bool counts)
 {
-    LIST_EACH(at, &s->groups->awake)
+    LIST_EACH(at, &s->dispatch.groups->awake)
     {
         struct reader *r = LIST_OF(at, struct reader, awake);
         struct group  *g = groups_by_id(server_groups(s), r->group);
@@ -397,14 +403,14 @@ is_office(const struct server *s, const struct reader *r, struct group *g)
 {
     const struct reader *now = reader_of(s, g);
     return group_is_led(g) && groups_find(server_groups(s), group_name(g)) && now &&
-           (now == r || pool_find(&s->groups->readers, now->worker) == r);
+           (now == r || pool_find(&s->dispatch.groups->readers, now->worker) == r);
 }
 
 /* Offices that are over, and messages that never came. */
 static void
 tidy(struct server *s)
 {
-    LIST_EACH(at, &s->groups->all)
+    LIST_EACH(at, &s->dispatch.groups->all)
     {
         struct reader *r = LIST_OF(at, struct reader, in);
         if (r->kind == READS_GROUP || r->kind == COUNTS_GROUP) {
@@ -420,7 +426,7 @@ tidy(struct server *s)
 void
 server_groups_turn(struct server *s)
 {
-    struct group_home *h = s->groups;
+    struct group_home *h = s->dispatch.groups;
     struct addr        members[MEMBERS_MAX];
     if (!h->has_news)
         return;
@@ -440,11 +446,12 @@ server_groups_turn(struct server *s)
     const struct groups_view v = {.is_asked   = is_asked,
                                   .holds_back = server_publishes_delayed(s),
                                   .now        = server_now(s),
-                                  .token      = bully_token(broker_bully(s->broker)),
+                                  .token      = bully_token(broker_bully(server_broker(s))),
                                   .count      = server_groups_near(s, members),
                                   .at         = members,
-                                  .has_older  = !broker_all_know_runs(s->broker, server_now(s)),
-                                  .is_full    = !broker_disk_works(s->broker)};
+                                  .has_older =
+                                      !broker_all_know_runs(server_broker(s), server_now(s)),
+                                  .is_full = !broker_disk_works(server_broker(s))};
     if (!server_may_group(s))
         return;
     tidy(s);
@@ -463,5 +470,5 @@ server_groups_turn(struct server *s)
     }
     read_all(s, true); /* workers come first */
     h->has_news = h->has_news || round == ROUNDS;
-    server_delays_turn(s, groups_rule(h->groups) && broker_has_caught_up(s->broker));
+    server_delays_turn(s, groups_rule(h->groups) && broker_has_caught_up(server_broker(s)));
 }

@@ -3,6 +3,7 @@
 #define SERVER_DISPATCH_SERVER_GROUPS_H
 
 #include "front/groups.h"
+#include "server/core_access.h"
 #include "server/server_private.h"
 
 /* Reads what the log knows of them. */

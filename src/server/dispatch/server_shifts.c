@@ -10,6 +10,7 @@
 #include "core/log/journal.h"
 #include "core/types/types_expiry.h"
 #include "core/types/vector.h"
+#include "server/core_access.h"
 
 enum {
     RUN_MAX  = 256,  /* messages of one reader */
@@ -42,7 +43,7 @@ settle(struct server *s, const struct reader *r, struct mark m, enum group_end e
     const struct group_ending how = {end, 0, NULL};
     struct group             *g   = groups_by_id(server_groups(s), r->group);
     (void)!group_settle(g, m, &how, server_now(s)); /* its lease may have ended */
-    s->groups->has_news = true;
+    s->dispatch.groups->has_news = true;
 }
 
 /* NULL: it does not wait for any of them.  group 0: of the only one for which it does. */
@@ -65,7 +66,7 @@ take_shift(struct shift *shift)
         at = &(*at)->next;
     *at = shift->next;
     group_wait_over(groups_by_id(server_groups(c->server), shift->group), pool_handle(c));
-    c->server->groups->has_news = true;
+    c->server->dispatch.groups->has_news = true;
 }
 
 static void
@@ -80,7 +81,7 @@ end_shift(struct shift *shift)
 static struct shift *
 shift_of(const struct server *s, const struct reader *r)
 {
-    const struct conn *c  = pool_find(&s->conns, r->worker);
+    const struct conn *c  = pool_find(&s->conns.pool, r->worker);
     struct shift      *at = find_shift(c, r->group);
     return at && at->serial == r->shift && !conn_is_closing(c) ? at : NULL;
 }
@@ -180,7 +181,8 @@ static void
 give_recent(struct server *s, struct reader *r)
 {
     struct reader       *office = reader_of(s, groups_by_id(server_groups(s), r->group));
-    const struct stream *stream = journal_find(broker_journal(s->broker), r->wanted->mark.stream);
+    const struct stream *stream =
+        journal_find(broker_journal(server_broker(s)), r->wanted->mark.stream);
     for (struct wanted *w; office && stream && (w = next_wanted(r)) && !is_full(s, r);) {
         const struct entry *found = recent_find(&office->recent, w->lsn);
         if (!found)
@@ -277,7 +279,7 @@ shift_add(struct server *s, struct reader *next, const struct group_act *act)
     if (!goes_along(next, act))
         shift_start_run(s, next);
     if (next->count == 0) {
-        const struct shift *shift = find_shift(pool_find(&s->conns, act->worker), act->group);
+        const struct shift *shift = find_shift(pool_find(&s->conns.pool, act->worker), act->group);
         next->shift               = shift ? shift->serial : 0;
         next->kind                = act->kind == GROUP_GIVE ? READS_RUN : READS_DEAD;
         next->group               = act->group;
@@ -296,7 +298,7 @@ shift_add(struct server *s, struct reader *next, const struct group_act *act)
 void
 shift_over(const struct server *s, const struct group_act *act)
 {
-    const struct conn *c     = pool_find(&s->conns, act->worker);
+    const struct conn *c     = pool_find(&s->conns.pool, act->worker);
     struct shift      *shift = find_shift(c, act->group);
     if (shift && shift->left == 0 && !conn_is_closing(c))
         end_shift(shift);
@@ -310,7 +312,7 @@ queue_shift(const struct shift *shift)
     struct conn *c = shift->conn;
     group_wait(groups_by_id(server_groups(c->server), shift->group), pool_handle(c), shift->want);
     server_name_worker(c);
-    c->server->groups->has_news = true;
+    c->server->dispatch.groups->has_news = true;
 }
 
 void
@@ -321,7 +323,7 @@ server_group_wait(struct conn *c, struct group *g, uint32_t want, bool is_bound,
     *shift   = (struct shift){.next     = c->shift,
                               .conn     = c,
                               .group    = group_id(g),
-                              .serial   = ++c->server->groups->shifts,
+                              .serial   = ++c->server->dispatch.groups->shifts,
                               .want     = want,
                               .is_whole = true,
                               .since    = server_now(c->server),
@@ -390,7 +392,7 @@ server_group_leave(struct conn *c, uint64_t group)
 static void
 take_unread(struct server *s, uint64_t worker)
 {
-    LIST_EACH(at, &s->groups->all)
+    LIST_EACH(at, &s->dispatch.groups->all)
     {
         struct reader *r = LIST_OF(at, struct reader, in);
         if (r->kind == READS_RUN && r->worker == worker)
@@ -417,6 +419,6 @@ server_group_drop(struct conn *c)
     if (c->works)
         groups_worker_left(server_groups(s), pool_handle(c), server_now(s));
     c->works = false;
-    if (s->groups)
-        s->groups->has_news = true;
+    if (s->dispatch.groups)
+        s->dispatch.groups->has_news = true;
 }

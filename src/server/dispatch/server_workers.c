@@ -9,6 +9,7 @@
 #include "front/access.h"
 #include "front/take.h"
 #include "io/resolve.h"
+#include "server/core_access.h"
 #include "server/dispatch/server_groups.h"
 #include "server/access/users.h"
 
@@ -168,7 +169,7 @@ server_group_settle(struct conn *c, uint64_t group, struct mark m, uint32_t atte
 uint32_t
 server_groups_near(const struct server *s, struct addr at[MEMBERS_MAX])
 {
-    const struct roster *r     = broker_roster(s->broker);
+    const struct roster *r     = broker_roster(server_broker(s));
     uint32_t             count = 0;
     uint32_t near = roster_reachable(r, server_now(s)) | roster_linked(r) | 1u << ROSTER_SELF;
     for (uint32_t i = 0; i < MEMBERS_MAX; i++)
@@ -266,7 +267,7 @@ ask(struct server *s, struct question *q)
 static void
 tell(struct server *s, struct question *q)
 {
-    struct conn *c = pool_find(&s->conns, q->conn);
+    struct conn *c = pool_find(&s->conns.pool, q->conn);
     list_remove(&q->in);
     if (c && !conn_is_closing(c))
         q->found(c, q->crew);

@@ -1,10 +1,57 @@
 /* embedded.c - the engine that is part of the broker: core and the store, behind engine.h. */
-#include "server/server_private.h"
+#include "server/embedded/embedded.h"
 
+#include "base/blob.h"
+#include "base/mem.h"
 #include "core/log/journal.h"
 #include "core/types/vector.h"
+#include "io/lockdir.h"
 #include "server/dispatch/server_delays.h"
 #include "server/dispatch/server_groups.h"
+#include "server/peers/peers.h"
+
+struct embedded *
+embedded_new(struct server *s)
+{
+    struct embedded *e = mem_new(sizeof *e);
+    e->disk.has_room   = true;
+    e->lock_fd         = -1;
+    e->retire_ms       = server_retire_ms(s->config);
+    e->tend            = (struct loop_timer){.fire = server_on_tend, .ctx = s};
+    e->retain          = (struct loop_timer){.fire = server_on_retain, .ctx = s};
+    buf_init(&e->live_answers, 0);
+    return e;
+}
+
+void
+embedded_free(struct embedded *e)
+{
+    if (e->lock_fd >= 0)
+        lockdir_release(e->lock_fd);
+    mem_free(e->askers.at);
+    mem_free(e->live_askers.at);
+    buf_fini(&e->live_answers);
+    blob_drop(e->topic_rules);
+    mem_free(e);
+}
+
+struct broker *
+server_broker(const struct server *s)
+{
+    return s->embedded->broker;
+}
+
+struct store *
+server_store(const struct server *s)
+{
+    return s->embedded->store;
+}
+
+struct store_reader *
+server_store_reader(const struct server *s)
+{
+    return s->embedded->reader;
+}
 
 /* ---- life ---- */
 
@@ -51,7 +98,7 @@ turn(struct server *s)
 static struct mono
 deadline(const struct server *s)
 {
-    return broker_deadline(s->broker);
+    return broker_deadline(s->embedded->broker);
 }
 
 static void
@@ -64,7 +111,7 @@ static bool
 is_drained(struct server *s)
 {
     bool patient = mono_since(server_now(s), s->stop_began) < STOP_PATIENCE_MS;
-    if (!broker_is_drained(s->broker) || (s->copies_waiting > 0 && patient) ||
+    if (!broker_is_drained(s->embedded->broker) || (s->embedded->copies_waiting > 0 && patient) ||
         (server_waits_for_others(s) && patient))
         return false;
     server_condemn(s);
@@ -76,18 +123,18 @@ free_parts(struct server *s)
 {
     server_delays_close(s);
     server_groups_close(s);
-    if (s->broker)
-        broker_free(s->broker);
-    if (s->reader)
-        store_reader_close(s->reader);
-    if (s->store)
-        store_close(s->store);
+    if (s->embedded->broker)
+        broker_free(s->embedded->broker);
+    if (s->embedded->reader)
+        store_reader_close(s->embedded->reader);
+    if (s->embedded->store)
+        store_close(s->embedded->store);
 }
 
 static bool
 can_publish(const struct server *s)
 {
-    return broker_can_publish(s->broker);
+    return broker_can_publish(s->embedded->broker);
 }
 
 /* ---- subscribe ---- */
@@ -114,7 +161,7 @@ subscribe(struct conn *c, struct sub *sub, const struct subscribe_args *args,
     };
     struct fact_answer a = server_step(c->server, &fact);
     sub->session         = a.id;
-    sub->since           = broker_journal(c->server->broker)->lsn;
+    sub->since           = broker_journal(c->server->embedded->broker)->lsn;
     return a.err;
 }
 
@@ -127,37 +174,37 @@ unsubscribe(struct server *s, uint64_t session)
 static enum err
 change_filters(struct server *s, uint64_t session, const struct filter_change *change)
 {
-    return broker_change_filters(s->broker, session, change);
+    return broker_change_filters(s->embedded->broker, session, change);
 }
 
 static uint64_t
 session_lsn_of(const struct server *s, uint64_t session)
 {
-    return broker_lsn(s->broker, session);
+    return broker_lsn(s->embedded->broker, session);
 }
 
 static bool
 next_ready(struct server *s, uint64_t *session, uint64_t *ref)
 {
-    return broker_ready(s->broker, session, ref);
+    return broker_ready(s->embedded->broker, session, ref);
 }
 
 static enum err
 pull(struct server *s, uint64_t session, struct entry *entry)
 {
-    return broker_pull(s->broker, session, entry);
+    return broker_pull(s->embedded->broker, session, entry);
 }
 
 static void
 stall(struct server *s, uint64_t session)
 {
-    broker_stall(s->broker, session);
+    broker_stall(s->embedded->broker, session);
 }
 
 static bool
 has_live(const struct server *s, uint64_t session)
 {
-    return broker_has_live(s->broker, session);
+    return broker_has_live(s->embedded->broker, session);
 }
 
 enum err

@@ -21,7 +21,7 @@ group_add(struct server *s, struct commit_group *g, struct commit_job *j)
 {
     g->job[g->count++] = j;
     g->messages += messages_of(&j->commit);
-    if (g->count == GROUP_MAX || (s->retains && g->messages >= RETAINING_MESSAGES))
+    if (g->count == GROUP_MAX || (s->embedded->retains && g->messages >= RETAINING_MESSAGES))
         group_commit(s, g);
 }
 
@@ -31,10 +31,10 @@ commit_retain(struct server *s, const struct commit *commit, uint32_t count,
               struct commit_result *result, struct commit_job *last)
 {
     struct retention policy = retention_of(s);
-    last->carried = store_commit_retain(s->store, commit, count, store_job_now(s), result, &policy,
-                                        &last->retained);
+    last->carried = store_commit_retain(s->embedded->store, commit, count, store_job_now(s), result,
+                                        &policy, &last->retained);
     if (last->carried)
-        s->retains = last->retained && last->retained->more;
+        s->embedded->retains = last->retained && last->retained->more;
 }
 
 void
@@ -47,10 +47,10 @@ group_commit(struct server *s, struct commit_group *g)
     for (uint32_t i = 0; i < g->count; i++)
         commit[i] = g->job[i]->commit;
     uint64_t began = mono_us_now();
-    if (s->retains)
+    if (s->embedded->retains)
         commit_retain(s, commit, g->count, result, g->job[g->count - 1]);
     else
-        store_commit(s->store, commit, g->count, store_job_now(s), result);
+        store_commit(s->embedded->store, commit, g->count, store_job_now(s), result);
     g->job[0]->took_us = mono_us_now() - began;
     for (uint32_t i = 0; i < g->count; i++) {
         g->job[i]->result = result[i];
@@ -60,7 +60,7 @@ group_commit(struct server *s, struct commit_group *g)
         records_note(&commit[i], g->job[i]->is_alone, &g->job[i]->records);
     }
     g->job[0]->leads = true;
-    g->job[0]->disk  = *store_disk(s->store);
+    g->job[0]->disk  = *store_disk(s->embedded->store);
     g->count = g->messages = 0;
 }
 
@@ -76,7 +76,7 @@ server_persist(struct server *s, const struct commit *commit)
         j->commit.commit.notes = keys_note(s->keys, commit->batch, s->wall);
     buf_init(&j->commit.records, 0);
     s->counters.commits++;
-    s->is_tidy = false;
+    s->embedded->is_tidy = false;
     store_job_give(s, j);
 }
 

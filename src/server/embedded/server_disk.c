@@ -8,14 +8,16 @@
 
 #include "base/trace.h"
 #include "core/gossip/gossip.h"
+#include "server/embedded/embedded.h"
 
 /* ---- room ---- */
 
 void
 server_looked(struct server *s, const struct store_disk *disk)
 {
-    bool turned = disk->has_room != s->disk.has_room || disk->too_large != s->disk.too_large;
-    s->disk     = *disk;
+    bool turned = disk->has_room != s->embedded->disk.has_room ||
+                  disk->too_large != s->embedded->disk.too_large;
+    s->embedded->disk           = *disk;
     s->counters.disk_free_bytes = disk->free_bytes;
     s->counters.retained        = disk->standing;
     s->counters.file_bytes      = disk->file_bytes;
@@ -30,7 +32,8 @@ server_looked(struct server *s, const struct store_disk *disk)
 static bool
 others_have_all(const struct server *s, bool but_live)
 {
-    return gossip_is_covered(broker_gossip(s->broker), broker_journal(s->broker), but_live);
+    return gossip_is_covered(broker_gossip(s->embedded->broker),
+                             broker_journal(s->embedded->broker), but_live);
 }
 
 void
@@ -48,7 +51,7 @@ server_on_broken_file(struct server *s)
 static void
 watch_file(struct server *s)
 {
-    if (s->disk.is_corrupt || broker_gossip(s->broker)->repairs.futile)
+    if (s->embedded->disk.is_corrupt || broker_gossip(s->embedded->broker)->repairs.futile)
         server_on_broken_file(s);
     if (s->life != LIFE_BROKEN || !others_have_all(s, true))
         return;
@@ -67,7 +70,8 @@ server_waits_for_others(const struct server *s)
 void
 server_condemn(struct server *s)
 {
-    if (s->life == LIFE_FAILING && others_have_all(s, false) && store_condemn(s->store) == ERR_OK)
+    if (s->life == LIFE_FAILING && others_have_all(s, false) &&
+        store_condemn(s->embedded->store) == ERR_OK)
         life_enter(&s->life, LIFE_CONDEMNED);
 }
 
@@ -82,23 +86,23 @@ server_failed(const struct server *s)
 static void
 watch_rebuild(struct server *s)
 {
-    if (!s->refilling)
+    if (!s->embedded->refilling)
         return;
     if (s->config->accept_empty)
         tracef(TRACE_WARN, "broker.db was corrupt: serving without the missing messages, because "
                            "of --accept-empty");
-    else if (broker_has_caught_up(s->broker))
+    else if (broker_has_caught_up(s->embedded->broker))
         tracef(TRACE_INFO, "broker.db has been filled again from the other brokers");
     else
         return;
-    store_rebuilt(s->store);
-    s->refilling = false;
+    store_rebuilt(s->embedded->store);
+    s->embedded->refilling = false;
 }
 
 void
 server_rebuild_begins(struct server *s)
 {
-    if (s->refilling && !s->config->accept_empty)
+    if (s->embedded->refilling && !s->config->accept_empty)
         tracef(TRACE_WARN, "broker.db was corrupt: this broker is not ready until another one has "
                            "returned its messages; with --accept-empty yes it is ready at once");
     if (s->config->accept_empty)

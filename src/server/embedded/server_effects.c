@@ -3,7 +3,9 @@
  * What an effect points to is borrowed until the next step, so nothing in here may
  * step: fronts only write, and what fails at once is told to core in the next turn. */
 #include "server/dispatch/server_groups.h"
+#include "server/embedded/embedded.h"
 #include "server/keys.h"
+#include "server/peers/peers.h"
 #include "server/peers/server_take.h"
 
 #include "base/blob.h"
@@ -70,7 +72,7 @@ answer_kept(struct conn *c, uint64_t serial)
 static void
 answer_one(struct server *s, struct asker who, uint64_t serial, const struct outcome *o)
 {
-    struct conn *c = pool_find(&s->conns, who.conn);
+    struct conn *c = pool_find(&s->conns.pool, who.conn);
     if (who.conn == 0 && !o->live) {
         s->counters.own_answered++;
         if (o->err != ERR_OK)
@@ -82,14 +84,15 @@ answer_one(struct server *s, struct asker who, uint64_t serial, const struct out
         c->front->missed(c, who.ref, o);
     if (!c || conn_is_closing(c))
         return;
-    if (o->live && who.behind >= s->askers.first && s->askers.first < s->askers.next) {
+    if (o->live && who.behind >= s->embedded->askers.first &&
+        s->embedded->askers.first < s->embedded->askers.next) {
         keep(&c->kept, (struct kept_answer){who.ref, who.behind, *o});
         return;
     }
     c->front->answer(c, who.ref, o);
     if (!o->live)
         answer_kept(c, serial);
-    if (s->receipts++ < RECEIPTS_MAX)
+    if (s->embedded->receipts++ < RECEIPTS_MAX)
         sock_overtake(c->sock);
 }
 
@@ -103,7 +106,7 @@ server_answer(struct server *s, const struct asker *who, const struct outcome *o
 static void
 answer(struct server *s, const struct effect *e)
 {
-    struct askers *a = e->answer.live ? &s->live_askers : &s->askers;
+    struct askers *a = e->answer.live ? &s->embedded->live_askers : &s->embedded->askers;
     struct outcome o = {.err = e->answer.err, .mark = e->answer.mark, .live = e->answer.live};
     uint64_t       n = e->answer.count;
     CHECK(e->answer.serial == a->first && n <= a->next - a->first);
@@ -128,15 +131,15 @@ static void
 answer_later(struct server *s, const struct effect *e)
 {
     struct str bytes = {(const uint8_t *)e, sizeof *e};
-    CHECK(buf_add(&s->live_answers, bytes) == ERR_OK);
+    CHECK(buf_add(&s->embedded->live_answers, bytes) == ERR_OK);
 }
 
 void
 server_answer_live(struct server *s)
 {
     struct effect e;
-    for (; s->live_answers.n > 0; buf_consume(&s->live_answers, sizeof e)) {
-        memcpy(&e, buf_str(&s->live_answers).p, sizeof e);
+    for (; s->embedded->live_answers.n > 0; buf_consume(&s->embedded->live_answers, sizeof e)) {
+        memcpy(&e, buf_str(&s->embedded->live_answers).p, sizeof e);
         answer(s, &e);
     }
 }
@@ -144,7 +147,7 @@ server_answer_live(struct server *s)
 static void
 awaited(struct server *s, const struct effect *e)
 {
-    struct wait *w = pool_find(&s->waits, e->awaited.ref);
+    struct wait *w = pool_find(&s->conns.waits, e->awaited.ref);
     if (!w)
         return;
     struct conn *c   = w->conn;
@@ -211,8 +214,8 @@ carry_out(struct server *s, const struct effect *e)
 void
 server_carry_out(struct server *s, const struct effects *fx)
 {
-    s->in_effects = true;
+    s->embedded->in_effects = true;
     for (uint32_t i = 0; i < fx->count; i++)
         carry_out(s, &fx->at[i]);
-    s->in_effects = false;
+    s->embedded->in_effects = false;
 }

@@ -36,13 +36,13 @@ add_topic(void *ctx, struct str name, uint64_t count, uint64_t newest_lsn)
 void
 run_topics(struct server *s, struct topics_job *j)
 {
-    store_topics(s->store, add_topic, j);
+    store_topics(s->embedded->store, add_topic, j);
 }
 
 void
 on_topics_done(struct server *s, struct topics_job *j)
 {
-    struct conn              *c        = pool_find(&s->conns, j->conn);
+    struct conn              *c        = pool_find(&s->conns.pool, j->conn);
     const struct topic_found *found    = (const void *)(j->found.p + j->found.start);
     struct topic_list         list     = {.count = (uint32_t)(j->found.n / sizeof *found)};
     struct topic_row         *row      = mem_new((list.count + 1) * sizeof *row);
@@ -56,7 +56,7 @@ on_topics_done(struct server *s, struct topics_job *j)
     }
     list.at    = row;
     list.count = readable;
-    s->topics_waiting--;
+    s->embedded->topics_waiting--;
     if (c && !conn_is_closing(c)) {
         c->front->topics(c, j->ref, &list);
         conn_count_unsent(c);
@@ -70,14 +70,14 @@ enum err
 server_topics(struct conn *c, uint64_t ref)
 {
     struct server *s = c->server;
-    if (s->topics_waiting >= TOPICS_JOBS_MAX || s->unsent > UNSENT_BYTES_MAX)
+    if (s->embedded->topics_waiting >= TOPICS_JOBS_MAX || s->conns.unsent > UNSENT_BYTES_MAX)
         return ERR_BUSY;
     struct store_job *j = store_job_new(JOB_TOPICS);
     j->topics.conn      = pool_handle(c);
     j->topics.ref       = ref;
     buf_init(&j->topics.names, 0);
     buf_init(&j->topics.found, 0);
-    s->topics_waiting++;
+    s->embedded->topics_waiting++;
     store_job_give(s, j);
     return ERR_OK;
 }
@@ -98,7 +98,7 @@ run_latest(struct server *s, void *const *job, uint32_t count)
             continue;
         j->err = ERR_BUSY;
         if (asked++ < LATEST_GROUP_MAX && bytes < LATEST_BYTES_MAX)
-            j->err = store_latest(s->store, buf_str(&j->topic), &j->page);
+            j->err = store_latest(s->embedded->store, buf_str(&j->topic), &j->page);
         if (j->err == ERR_OK)
             bytes += j->page->entry->body.n;
     }
@@ -108,7 +108,7 @@ bool
 on_latest_done(struct server *s, struct store_job *of)
 {
     struct latest_job *j     = &of->latest;
-    struct conn       *c     = pool_find(&s->conns, j->conn);
+    struct conn       *c     = pool_find(&s->conns.pool, j->conn);
     bool               wants = c && !conn_is_closing(c);
     if (j->err == ERR_BUSY && wants && s->life != LIFE_CLOSED) {
         store_job_give(s, of);
@@ -116,9 +116,9 @@ on_latest_done(struct server *s, struct store_job *of)
     }
     if (j->err == ERR_OK && entry_is_expired(j->page->entry, server_wall(s)))
         j->err = ERR_NOTFOUND;
-    if (j->err == ERR_OK && s->unsent > UNSENT_BYTES_MAX)
+    if (j->err == ERR_OK && s->conns.unsent > UNSENT_BYTES_MAX)
         j->err = ERR_BUSY;
-    s->latest_waiting--;
+    s->embedded->latest_waiting--;
     if (wants) {
         c->front->latest(c, j->ref, j->err, j->err == ERR_OK ? j->page->entry : NULL);
         conn_count_unsent(c);
@@ -132,14 +132,14 @@ enum err
 embedded_latest(struct conn *c, struct str topic, uint64_t ref)
 {
     struct server *s = c->server;
-    if (s->latest_waiting >= LATEST_JOBS_MAX || s->unsent > UNSENT_BYTES_MAX)
+    if (s->embedded->latest_waiting >= LATEST_JOBS_MAX || s->conns.unsent > UNSENT_BYTES_MAX)
         return ERR_BUSY;
     struct store_job *j = store_job_new(JOB_LATEST);
     j->latest.conn      = pool_handle(c);
     j->latest.ref       = ref;
     buf_init(&j->latest.topic, TOPIC_BYTES_MAX);
     CHECK(buf_add(&j->latest.topic, topic) == ERR_OK);
-    s->latest_waiting++;
+    s->embedded->latest_waiting++;
     store_job_give(s, j);
     return ERR_OK;
 }
@@ -166,7 +166,7 @@ server_read(struct server *s, uint64_t reader, const struct read *read)
 void
 run_read(struct server *s, struct read_job *j)
 {
-    j->err = store_read(s->reader, &j->read, &j->page);
+    j->err = store_read(s->embedded->reader, &j->read, &j->page);
     if (j->err != ERR_OK)
         j->page = NULL;
 }

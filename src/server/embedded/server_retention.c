@@ -57,7 +57,7 @@ keeps_newest(const void *ctx, struct str topic)
 void
 server_keep_newest(struct server *s, const struct topic_rules *rules)
 {
-    store_keep_newest(s->store, keeps_newest, rules);
+    store_keep_newest(s->embedded->store, keeps_newest, rules);
 }
 
 /* ---- on the store's thread ---- */
@@ -65,18 +65,19 @@ server_keep_newest(struct server *s, const struct topic_rules *rules)
 struct retention
 retention_of(struct server *s)
 {
-    return (struct retention){
-        .age_ms = s->retain_ms, .bytes = s->retain_bytes, .retire_ms = s->retire_ms};
+    return (struct retention){.age_ms    = s->embedded->retain_ms,
+                              .bytes     = s->embedded->retain_bytes,
+                              .retire_ms = s->embedded->retire_ms};
 }
 
 void
 run_retain(struct server *s, struct retain_job *j)
 {
     struct retention policy = retention_of(s);
-    s->retains              = !j->alone;
+    s->embedded->retains    = !j->alone;
     if (!j->alone)
         return;
-    enum err failed = store_retain(s->store, &policy, store_job_now(s), &j->retained);
+    enum err failed = store_retain(s->embedded->store, &policy, store_job_now(s), &j->retained);
     (void)failed; /* told; tried again when its time comes */
 }
 
@@ -99,7 +100,7 @@ static void
 retain_in(struct server *s, uint64_t ms)
 {
     if (s->life != LIFE_CLOSED)
-        loop_timer_set(s->loop, &s->retain, mono_after(server_now(s), ms));
+        loop_timer_set(s->loop, &s->embedded->retain, mono_after(server_now(s), ms));
 }
 
 /* Core is told.  True: there is more to take. */
@@ -117,7 +118,7 @@ tell_retained(struct server *s, struct retained *retained)
 void
 on_retain_carried(struct server *s, struct retained *retained)
 {
-    s->retain_waits = false;
+    s->embedded->retain_waits = false;
     if (!tell_retained(s, retained))
         retain_in(s, retain_every(s->config));
 }
@@ -140,12 +141,12 @@ on_retain_done(struct server *s, struct retain_job *j)
 void
 server_on_retain(void *ctx)
 {
-    struct server    *s     = ctx;
-    struct store_job *j     = store_job_new(JOB_RETAIN);
-    bool              quiet = s->counters.commits == s->commits_retained;
-    j->retain.alone         = quiet || s->retain_waits;
-    s->retain_waits         = !j->retain.alone;
-    s->commits_retained     = s->counters.commits;
+    struct server    *s           = ctx;
+    struct store_job *j           = store_job_new(JOB_RETAIN);
+    bool              quiet       = s->counters.commits == s->embedded->commits_retained;
+    j->retain.alone               = quiet || s->embedded->retain_waits;
+    s->embedded->retain_waits     = !j->retain.alone;
+    s->embedded->commits_retained = s->counters.commits;
     store_job_give(s, j);
 }
 
@@ -161,11 +162,11 @@ server_retire_ms(const struct config *c)
 void
 server_store_options(struct server *s)
 {
-    s->retain_ms     = s->config->retention;
-    s->retain_bytes  = s->config->retention_bytes;
-    s->reserve_bytes = s->config->disk_reserve;
-    blob_drop(s->topic_rules);
-    s->topic_rules = copy_rules(&s->config->topics);
-    if (s->store_worker)
+    s->embedded->retain_ms     = s->config->retention;
+    s->embedded->retain_bytes  = s->config->retention_bytes;
+    s->embedded->reserve_bytes = s->config->disk_reserve;
+    blob_drop(s->embedded->topic_rules);
+    s->embedded->topic_rules = copy_rules(&s->config->topics);
+    if (s->embedded->store_worker)
         retain_in(s, 0);
 }

@@ -57,7 +57,7 @@ run_standing(struct server *s, struct read_job *j)
                                  .want      = want_topic,
                                  .ctx       = &j->standing,
                                  .bytes_max = j->standing.bytes_max};
-    j->err                    = store_standing(s->reader, &read, &j->page, &j->standing.next);
+    j->err = store_standing(s->embedded->reader, &read, &j->page, &j->standing.next);
     if (j->err != ERR_OK)
         j->page = NULL;
 }
@@ -68,7 +68,7 @@ give_job(struct server *s, const struct standing_job *job)
     struct read_job *j = mem_new(sizeof *j);
     j->kind            = READS_STANDING;
     j->standing        = *job;
-    s->standing_waiting++;
+    s->embedded->standing_waiting++;
     s->counters.reads++;
     CHECK(worker_give(s->read_worker, j) == ERR_OK);
 }
@@ -81,11 +81,11 @@ void
 on_standing_done(struct server *s, struct read_job *j)
 {
     struct standing_job *of        = &j->standing;
-    struct conn         *c         = pool_find(&s->conns, of->conn);
+    struct conn         *c         = pool_find(&s->conns.pool, of->conn);
     bool                 is_asked  = c && !conn_is_closing(c) && s->life != LIFE_CLOSED;
     struct str           next      = buf_str(&of->next);
     bool                 is_hidden = is_asked && next.n > 0 && !conn_may_read(c, next);
-    s->standing_waiting--;
+    s->embedded->standing_waiting--;
     if (j->err == ERR_CORRUPT)
         server_on_broken_file(s);
     if (j->err == ERR_OK && is_hidden && j->page->count == 0) {
@@ -114,7 +114,7 @@ enum err
 embedded_standing(struct conn *c, struct str filter, struct str from, size_t bytes, uint64_t ref)
 {
     struct server *s = c->server;
-    if (s->standing_waiting >= STANDING_JOBS_MAX || s->unsent > UNSENT_BYTES_MAX)
+    if (s->embedded->standing_waiting >= STANDING_JOBS_MAX || s->conns.unsent > UNSENT_BYTES_MAX)
         return ERR_BUSY;
     struct standing_job job = {.conn = pool_handle(c), .ref = ref, .bytes_max = bytes};
     if (!conn_may_read_all(c, filter)) {

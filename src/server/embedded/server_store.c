@@ -25,7 +25,7 @@ store_job_new(enum job_kind kind)
 void
 store_job_give(struct server *s, struct store_job *j)
 {
-    CHECK(worker_give(s->store_worker, j) == ERR_OK);
+    CHECK(worker_give(s->embedded->store_worker, j) == ERR_OK);
 }
 
 /* ---- on the store's thread ---- */
@@ -34,19 +34,19 @@ struct wall
 store_job_now(struct server *s)
 {
     struct clocks c = clocks_now();
-    return store_time(s->store, &c);
+    return store_time(s->embedded->store, &c);
 }
 
 static void
 run_tend(struct server *s, struct tend_job *j)
 {
-    store_job_now(s);                            /* a clock that was set is met within a second */
-    if (!j->is_tidy || !store_is_tidy(s->store)) /* retention may have run since */
-        j->is_tidy = store_tend(s->store, j->idle) && j->idle;
-    store_set_reserve(s->store, s->reserve_bytes);
+    store_job_now(s); /* a clock that was set is met within a second */
+    if (!j->is_tidy || !store_is_tidy(s->embedded->store)) /* retention may have run since */
+        j->is_tidy = store_tend(s->embedded->store, j->idle) && j->idle;
+    store_set_reserve(s->embedded->store, s->embedded->reserve_bytes);
     server_keep_newest(s, j->rules);
-    store_look(s->store);
-    j->disk = *store_disk(s->store);
+    store_look(s->embedded->store);
+    j->disk = *store_disk(s->embedded->store);
 }
 
 static void
@@ -83,7 +83,7 @@ run_store(void *ctx, void *const *job, uint32_t count)
 static void
 after_store(void *ctx)
 {
-    store_after_commit(((struct server *)ctx)->store);
+    store_after_commit(((struct server *)ctx)->embedded->store);
 }
 
 static bool
@@ -109,7 +109,7 @@ run_reads(void *ctx, void *const *job, uint32_t count)
             run_standing(s, j);
             break;
         case READS_NOTHING:
-            store_reader_rest(s->reader);
+            store_reader_rest(s->embedded->reader);
             break;
         case READS_HEAP:
             loop_trim_heap();
@@ -136,17 +136,18 @@ on_tend_done(struct server *s, struct tend_job *j)
 {
     blob_drop(j->rules);
     /* Subscribers that are still catching up would have to read from the disk, each for itself. */
-    bool is_read           = s->out.from_log != s->out.from_log_tended;
-    s->out.from_log_tended = s->out.from_log;
-    if (j->idle && !s->is_tidy && !is_read && s->life != LIFE_CLOSED) {
+    bool is_read                 = s->conns.out.from_log != s->conns.out.from_log_tended;
+    s->conns.out.from_log_tended = s->conns.out.from_log;
+    if (j->idle && !s->embedded->is_tidy && !is_read && s->life != LIFE_CLOSED) {
         server_step(s, &(struct fact){.kind = FACT_IDLE});
-        delivering_clear(&s->out);
+        delivering_clear(&s->conns.out);
         loop_trim(s->loop);
-        if (!s->heap_is_trimmed)
+        if (!s->embedded->heap_is_trimmed)
             give_reader(s, READS_HEAP);
-        s->heap_is_trimmed = true;
+        s->embedded->heap_is_trimmed = true;
     }
-    s->is_tidy = j->is_tidy && !is_read && s->counters.commits == s->commits_tended;
+    s->embedded->is_tidy =
+        j->is_tidy && !is_read && s->counters.commits == s->embedded->commits_tended;
     server_looked(s, &j->disk);
     if (s->life != LIFE_CLOSED)
         server_watch(s);
@@ -187,7 +188,7 @@ on_read_job_done(void *ctx, void *job)
     else if (j->kind == READS_STANDING)
         on_standing_done(ctx, j);
     else if (j->kind == READS_HEAP)
-        ((struct server *)ctx)->heap_is_trimmed = false;
+        ((struct server *)ctx)->embedded->heap_is_trimmed = false;
     else if (j->kind == READS_WORK)
         j->work->done(j->work);
     mem_free(j);
@@ -243,22 +244,22 @@ server_on_tend(void *ctx)
 {
     struct server    *s = ctx;
     struct store_job *j = store_job_new(JOB_TEND);
-    j->tend.idle        = s->counters.commits == s->commits_tended;
-    j->tend.is_tidy     = j->tend.idle && s->is_tidy;
-    j->tend.rules       = s->topic_rules;
-    blob_keep(s->topic_rules);
-    s->commits_tended = s->counters.commits;
-    loop_timer_set(s->loop, &s->tend, mono_after(server_now(s), TEND_MS));
+    j->tend.idle        = s->counters.commits == s->embedded->commits_tended;
+    j->tend.is_tidy     = j->tend.idle && s->embedded->is_tidy;
+    j->tend.rules       = s->embedded->topic_rules;
+    blob_keep(s->embedded->topic_rules);
+    s->embedded->commits_tended = s->counters.commits;
+    loop_timer_set(s->loop, &s->embedded->tend, mono_after(server_now(s), TEND_MS));
     store_job_give(s, j);
     server_tend_tls(s);
     mqtt_home_tend(s->mqtt);
     gate_review(s);
-    if (s->counters.reads != s->reads_tended) {
-        s->reads_tended = s->counters.reads;
-        s->reader_rests = false;
-    } else if (!s->reader_rests) {
+    if (s->counters.reads != s->embedded->reads_tended) {
+        s->embedded->reads_tended = s->counters.reads;
+        s->embedded->reader_rests = false;
+    } else if (!s->embedded->reader_rests) {
         give_reader(s, READS_NOTHING);
-        s->reader_rests = true;
+        s->embedded->reader_rests = true;
     }
 }
 
@@ -289,8 +290,8 @@ server_start_workers(struct server *s)
         .after     = after_store,
         .ctx       = s,
     };
-    s->store_worker = worker_start(&config);
-    loop_timer_set(s->loop, &s->tend, mono_after(server_now(s), TEND_MS));
+    s->embedded->store_worker = worker_start(&config);
+    loop_timer_set(s->loop, &s->embedded->tend, mono_after(server_now(s), TEND_MS));
     server_on_retain(s);
     server_start_reader(s);
 }
@@ -300,13 +301,13 @@ server_start_workers(struct server *s)
 void
 server_stop_workers(struct server *s)
 {
-    if (s->store_worker)
+    if (s->embedded->store_worker)
         mqtt_home_rest(s->mqtt);
     life_enter(&s->life, LIFE_CLOSED);
-    if (s->reader)
-        store_reader_end(s->reader);
+    if (s->embedded->reader)
+        store_reader_end(s->embedded->reader);
     if (s->read_worker)
         worker_stop(s->read_worker);
-    if (s->store_worker)
-        worker_stop(s->store_worker);
+    if (s->embedded->store_worker)
+        worker_stop(s->embedded->store_worker);
 }

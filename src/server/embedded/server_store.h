@@ -11,7 +11,7 @@
 #define SERVER_EMBEDDED_SERVER_STORE_H
 
 #include "front/work.h"
-#include "server/server_private.h"
+#include "server/embedded/embedded.h"
 
 enum { STANDING_JOBS_MAX = 1024 };
 

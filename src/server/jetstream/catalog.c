@@ -383,7 +383,7 @@ on_listed(void *ctx, const struct catalog *catalog)
 {
     struct listing   *l  = ctx;
     struct jetstream *js = l->js;
-    struct conn      *c  = pool_find(&js->server->conns, l->conn);
+    struct conn      *c  = pool_find(&js->server->conns.pool, l->conn);
     if (c && !conn_is_closing(c)) {
         js->listed = part_of(catalog, &l->ask);
         if (catalog->err != ERR_OK)
@@ -411,7 +411,7 @@ js_topics_part(struct conn *c, const struct topics_ask *ask, uint64_t *number)
     *number             = 0;
     if (ask->prefix.n > TOPIC_BYTES_MAX || ask->after.n > TOPIC_BYTES_MAX)
         return ERR_INVALID;
-    if (ask->at == 0 && c->server->unsent > UNSENT_BYTES_MAX)
+    if (ask->at == 0 && c->server->conns.unsent > UNSENT_BYTES_MAX)
         return ERR_LIMIT;
     if (ask->at == 0 && !js->was_ready)
         return js_unavailable(js, js->log[0].why);

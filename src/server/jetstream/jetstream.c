@@ -308,12 +308,12 @@ give_memory_back(struct jetstream *js)
     static struct work trimming = {trim_heap, on_trimmed};
     struct server     *s        = js->server;
     uint64_t activity = s->counters.publishes + s->counters.deliveries + blob_bytes_used();
-    if (activity == js->activity && !s->is_tidy) {
-        delivering_clear(&s->out);
+    if (activity == js->activity && !js->is_idle) {
+        delivering_clear(&s->conns.out);
         loop_trim(s->loop);
         server_work(s, &trimming);
     }
-    s->is_tidy   = activity == js->activity;
+    js->is_idle  = activity == js->activity;
     js->activity = activity;
 }
 

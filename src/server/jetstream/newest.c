@@ -70,7 +70,7 @@ free_query(struct query *q)
 static struct conn *
 conn_of(const struct query *q)
 {
-    struct conn *c = pool_find(&q->js->server->conns, q->conn);
+    struct conn *c = pool_find(&q->js->server->conns.pool, q->conn);
     return c && !conn_is_closing(c) ? c : NULL;
 }
 
@@ -303,7 +303,7 @@ new_query(struct conn *c, uint64_t ref, struct query **out)
     for (uint32_t i = 0; i < js->streams; i++)
         if (js->log[i].state == LOG_UNKNOWN)
             return js_unavailable(js, js->log[i].why);
-    if (js->query_count >= QUERIES_MAX || c->server->unsent > UNSENT_BYTES_MAX)
+    if (js->query_count >= QUERIES_MAX || c->server->conns.unsent > UNSENT_BYTES_MAX)
         return ERR_BUSY;
     struct query *q = *out = mem_new(sizeof *q);
     q->js                  = js;

@@ -81,6 +81,7 @@ struct jetstream {
     struct loop_timer tick;
     uint64_t          questions;       /* where a stream stands, so far */
     uint64_t          ticks, activity; /* a sum that changes unless the broker is idle */
+    bool              is_idle;         /* `activity` did not change during the last tick */
     bool              is_linked, was_ready, is_ready;
     size_t            payload_bytes_max;
     char              origin[HOST_BYTES_MAX + 8], linked_with[HOST_BYTES_MAX + 8];

@@ -15,6 +15,7 @@
 #include "core/log/batch.h"
 #include "server/peers/peer_queue.h"
 #include "server/access/server_access.h"
+#include "server/peers/peers.h"
 
 #include <string.h>
 
@@ -94,7 +95,7 @@ static uint32_t
 free_link(const struct server *s)
 {
     uint32_t link = 0;
-    while (link < LINKS_MAX && s->link[link])
+    while (link < LINKS_MAX && s->peers->link[link])
         link++;
     return link;
 }
@@ -102,11 +103,11 @@ free_link(const struct server *s)
 static void
 open_link(struct conn *c, uint32_t link)
 {
-    struct peer   *p    = c->state;
-    struct server *s    = c->server;
-    struct fact    fact = {.kind = FACT_LINK_OPENED, .link = {link, p->dialled, p->addr}};
-    p->link             = link;
-    s->link[link]       = c;
+    struct peer   *p     = c->state;
+    struct server *s     = c->server;
+    struct fact    fact  = {.kind = FACT_LINK_OPENED, .link = {link, p->dialled, p->addr}};
+    p->link              = link;
+    s->peers->link[link] = c;
     s->counters.links_open++;
     sock_set_peer(c->sock, PEER_TIMEOUT_MS);
     conn_deadline(c, MONO_NEVER);
@@ -136,9 +137,9 @@ static void
 complain(struct server *s, const struct endpoint *of, const char *why)
 {
     char text[ENDPOINT_TEXT_BYTES];
-    if (!mono_reached(server_now(s), s->key_told_again))
+    if (!mono_reached(server_now(s), s->peers->key_told_again))
         return;
-    s->key_told_again = mono_after(server_now(s), KEY_TOLD_MS);
+    s->peers->key_told_again = mono_after(server_now(s), KEY_TOLD_MS);
     endpoint_text(of, text);
     tracef(TRACE_WARN, "no link with the broker at %s: %s", text, why);
 }
@@ -167,8 +168,8 @@ void
 peer_users_came(struct server *s)
 {
     for (uint32_t i = 0; i < LINKS_MAX; i++)
-        if (s->link[i] && !conn_is_closing(s->link[i]))
-            refuse_older(s->link[i]);
+        if (s->peers->link[i] && !conn_is_closing(s->peers->link[i]))
+            refuse_older(s->peers->link[i]);
 }
 
 /* What else a frame means to the link itself.  OK: it is core's now. */
@@ -201,7 +202,7 @@ static bool
 tell_some_heads(struct conn *c, const struct frame *frame)
 {
     struct peer *p     = c->state;
-    uint32_t     known = broker_journal(c->server->broker)->streams.used;
+    uint32_t     known = broker_journal(server_broker(c->server))->streams.used;
     struct frame some  = *frame;
     struct fact  fact  = {.kind = FACT_FRAME, .frame = {p->link, &some}};
     if (frame->kind != FRAME_HEADS || frame->heads.count <= p->heads_told ||
@@ -231,13 +232,13 @@ take_frames(struct conn *c, struct str in)
     while (done < in.n && p->state == PEER_LINKED && !conn_is_closing(c)) {
         struct frame frame;
         size_t       used = 0;
-        enum err     e    = wire_decode(str_cut(in, done, in.n), &s->scratch, &frame, &used);
+        enum err     e    = wire_decode(str_cut(in, done, in.n), &s->peers->scratch, &frame, &used);
         if (e == ERR_MORE)
             break;
         if (e == ERR_OK)
-            e = take_frame(p, &s->scratch, &frame);
+            e = take_frame(p, &s->peers->scratch, &frame);
         if (e == ERR_PROTO) {
-            break_link(c, s->scratch.problem);
+            break_link(c, s->peers->scratch.problem);
             break;
         }
         if (e == ERR_OK && frame.kind == FRAME_HELLO && refuse_older(c))
@@ -395,7 +396,7 @@ on_key_refused(const struct conn *c)
     struct server     *s       = c->server;
     struct endpoint    dialled = endpoint_of(&p->addr);
     if (s->config->cluster_key_optional)
-        s->keyless[s->keyless_next++ % LINKS_MAX] = p->addr;
+        s->peers->keyless[s->peers->keyless_next++ % LINKS_MAX] = p->addr;
     else
         complain(s, &dialled,
                  "it does not have the key of this cluster: set the same cluster-key there");
@@ -408,9 +409,9 @@ peer_closed(struct conn *c)
     struct server *s    = c->server;
     struct fact    fact = {.kind = FACT_DIAL_FAILED, .link = {.addr = p->addr}};
     if (p->state == PEER_LINKED || p->state == PEER_BROKEN) {
-        fact.kind        = FACT_LINK_CLOSED;
-        fact.link.link   = p->link;
-        s->link[p->link] = NULL;
+        fact.kind               = FACT_LINK_CLOSED;
+        fact.link.link          = p->link;
+        s->peers->link[p->link] = NULL;
         s->counters.links_open--;
     } else {
         s->counters.dials_failed++;
@@ -451,9 +452,9 @@ static bool
 is_next_plain(struct server *s, const struct addr *addr)
 {
     for (uint32_t i = 0; i < LINKS_MAX && s->config->cluster_key_optional; i++) {
-        if (addr_cmp(&s->keyless[i], addr) != 0)
+        if (addr_cmp(&s->peers->keyless[i], addr) != 0)
             continue;
-        s->keyless[i] = (struct addr){0};
+        s->peers->keyless[i] = (struct addr){0};
         return true;
     }
     return false;
@@ -466,8 +467,8 @@ peer_dial(struct server *s, const struct addr *addr)
     struct conn    *c  = life_is_ending(s->life) ? NULL : conn_dial(s, &to, &front_peer, DIAL_MS);
     s->counters.dials++;
     if (!c) {
-        if (s->dial_failed_count < LINKS_MAX)
-            s->dial_failed[s->dial_failed_count++] = *addr;
+        if (s->peers->dial_failed_count < LINKS_MAX)
+            s->peers->dial_failed[s->peers->dial_failed_count++] = *addr;
         loop_touch(s->loop);
         return;
     }
@@ -476,15 +477,15 @@ peer_dial(struct server *s, const struct addr *addr)
     p->addr        = *addr;
     c->state       = p;
     if (s->config->cluster_key[0] != '\0' && !is_next_plain(s, addr))
-        sock_dial_tls(c->sock, s->tls);
+        sock_dial_tls(c->sock, s->conns.tls);
 }
 
 void
 peer_dials_failed(struct server *s)
 {
-    while (s->dial_failed_count > 0) {
+    while (s->peers->dial_failed_count > 0) {
         struct fact fact = {.kind = FACT_DIAL_FAILED,
-                            .link = {.addr = s->dial_failed[--s->dial_failed_count]}};
+                            .link = {.addr = s->peers->dial_failed[--s->peers->dial_failed_count]}};
         s->counters.dials_failed++;
         server_step(s, &fact);
     }
@@ -579,7 +580,7 @@ queue(struct conn *c, struct str bytes, enum errand why)
 static bool
 encode_batch(struct server *s, const struct frame *frame)
 {
-    struct push_cache *cache = &s->cache;
+    struct push_cache *cache = &s->peers->cache;
     bool               push  = frame->kind == FRAME_PUSH;
     struct batch      *batch = push ? frame->push.batch : frame->live.batch;
     uint8_t            flags = push ? frame->push.flags : 0;
@@ -619,7 +620,7 @@ send_batch(struct conn *c, const struct frame *frame)
 {
     struct server     *s     = c->server;
     struct peer       *p     = c->state;
-    struct push_cache *cache = &s->cache;
+    struct push_cache *cache = &s->peers->cache;
     enum errand        why   = frame->kind == FRAME_LIVE         ? ERRAND_LIVE
                                : frame->push.flags & PUSH_PULLED ? ERRAND_PULLED
                                                                  : ERRAND_PUSH;
@@ -691,7 +692,7 @@ void
 peer_send(struct server *s, uint32_t link, const struct frame *frame)
 {
     CHECK(link < LINKS_MAX);
-    struct conn *c = s->link[link];
+    struct conn *c = s->peers->link[link];
     if (!c || conn_is_closing(c))
         return;
     if (frame->kind == FRAME_PART) {
@@ -713,8 +714,8 @@ void
 peer_close(struct server *s, uint32_t link)
 {
     CHECK(link < LINKS_MAX);
-    if (s->link[link])
-        conn_finish(s->link[link]);
+    if (s->peers->link[link])
+        conn_finish(s->peers->link[link]);
 }
 
 static void

@@ -8,6 +8,7 @@
 #include "core/log/journal.h"
 #include "core/members/roster.h"
 #include "front/take.h"
+#include "server/core_access.h"
 
 #include <string.h>
 
@@ -35,8 +36,8 @@ heard_ms(const struct roster_member *m, struct mono now)
 static struct cluster_member
 member_of(const struct server *s, uint8_t slot)
 {
-    const struct roster        *r     = broker_roster(s->broker);
-    const struct bully         *bully = broker_bully(s->broker);
+    const struct roster        *r     = broker_roster(server_broker(s));
+    const struct bully         *bully = broker_bully(server_broker(s));
     const struct roster_member *m     = roster_member(r, slot);
     struct mono                 now   = server_now(s);
     struct token                token = bully_token(bully);
@@ -52,13 +53,13 @@ member_of(const struct server *s, uint8_t slot)
         .able        = m->row.able && !mono_reached(now, m->row.until),
         .away        = m->away,
         .coordinator = is_coordinator,
-        .records     = broker_knows_records(s->broker, slot),
-        .large       = broker_takes_long(s->broker, slot),
+        .records     = broker_knows_records(server_broker(s), slot),
+        .large       = broker_takes_long(server_broker(s), slot),
         .lag         = CLUSTER_UNKNOWN,
         .heard_ms    = heard_ms(m, now),
     };
     if (m->linked)
-        it.lag = lag_of(broker_journal(s->broker), slot);
+        it.lag = lag_of(broker_journal(server_broker(s)), slot);
     if (self) {
         it.able     = roster_is_able(r, now);
         it.lag      = 0;
@@ -84,7 +85,7 @@ places_of(const struct roster *r, uint32_t slots)
 void
 embedded_cluster(const struct server *s, struct cluster_view *v)
 {
-    const struct broker *b     = s->broker;
+    const struct broker *b     = server_broker(s);
     const struct roster *r     = broker_roster(b);
     struct token         token = bully_token(broker_bully(b));
     int                  slot  = roster_find(r, &token.addr);
@@ -118,13 +119,13 @@ embedded_cluster(const struct server *s, struct cluster_view *v)
 bool
 embedded_may_promise(const struct server *s)
 {
-    return broker_may_record(s->broker, server_now(s));
+    return broker_may_record(server_broker(s), server_now(s));
 }
 
 bool
 embedded_is_member(const struct server *s, struct str text)
 {
-    const struct roster *r = broker_roster(s->broker);
+    const struct roster *r = broker_roster(server_broker(s));
     struct addr          addr;
     return server_find_member(s, text, &addr) && roster_find(r, &addr) >= 0;
 }
@@ -132,7 +133,7 @@ embedded_is_member(const struct server *s, struct str text)
 bool
 server_find_member(const struct server *s, struct str text, struct addr *addr)
 {
-    const struct roster *r = broker_roster(s->broker);
+    const struct roster *r = broker_roster(server_broker(s));
     struct endpoint      e;
     uint64_t             port;
     size_t               colon = text.n;
@@ -168,7 +169,7 @@ is_origin_of(const struct roster_member *m, struct str origin)
 bool
 embedded_is_lost(const struct server *s, struct str origin, uint64_t ms)
 {
-    const struct roster *r         = broker_roster(s->broker);
+    const struct roster *r         = broker_roster(server_broker(s));
     struct mono          now       = server_now(s);
     uint64_t             up        = mono_since(now, s->facts.started);
     uint32_t             reachable = roster_reachable(r, now);

@@ -15,6 +15,7 @@
 #include "base/trace.h"
 #include "core/members/roster.h"
 #include "io/file.h"
+#include "server/peers/peers.h"
 
 #include <limits.h>
 #include <string.h>
@@ -33,11 +34,11 @@ static struct seed *
 add_spare(struct server *s, uint16_t port)
 {
     struct seed *spare = NULL;
-    for (uint32_t i = 0; i < s->seed_count; i++)
-        if (!s->seed[i].named && !s->seed[i].asking)
-            spare = &s->seed[i];
-    if (!spare && s->seed_count < SEEDS_MAX)
-        spare = &s->seed[s->seed_count++];
+    for (uint32_t i = 0; i < s->peers->seed_count; i++)
+        if (!s->peers->seed[i].named && !s->peers->seed[i].asking)
+            spare = &s->peers->seed[i];
+    if (!spare && s->peers->seed_count < SEEDS_MAX)
+        spare = &s->peers->seed[s->peers->seed_count++];
     if (spare)
         *spare = (struct seed){.server = s, .port = port};
     return spare;
@@ -47,9 +48,9 @@ add_spare(struct server *s, uint16_t port)
 static struct seed *
 seed_for(struct server *s, const struct peer_place *place)
 {
-    for (uint32_t i = 0; i < s->seed_count; i++)
-        if (same_place(&s->seed[i], place))
-            return &s->seed[i];
+    for (uint32_t i = 0; i < s->peers->seed_count; i++)
+        if (same_place(&s->peers->seed[i], place))
+            return &s->peers->seed[i];
     return add_spare(s, place->port);
 }
 
@@ -82,7 +83,7 @@ load_file(struct server *s, struct buf *problem)
     const char        *why  = "";
     struct peer_places places;
     struct buf         text;
-    s->has_peers_file = false;
+    s->peers->has_peers_file = false;
     buf_init(&text, PEERS_FILE_BYTES_MAX);
     enum err e = file_read(path, &text, &why);
     if (e == ERR_NOTFOUND && !s->config->given.peers) {
@@ -97,8 +98,8 @@ load_file(struct server *s, struct buf *problem)
         e = peers_parse(buf_str(&text), path, &places, problem);
         for (uint32_t i = 0; e == ERR_OK && i < places.count; i++)
             add_seed(s, &places.at[i], false);
-        s->has_peers_file = e == ERR_OK;
-        s->listed         = e == ERR_OK ? places.count : 0;
+        s->peers->has_peers_file = e == ERR_OK;
+        s->peers->listed         = e == ERR_OK ? places.count : 0;
     }
     buf_fini(&text);
     return e;
@@ -113,9 +114,9 @@ server_tell_peers_file(const struct server *s)
         folder[0] = '\0';
     if (folder[0] == '\0')
         slash = "";
-    if (s->has_peers_file)
+    if (s->peers->has_peers_file)
         tracef(TRACE_INFO, "peers file %s%s%s: it names %u broker%s", folder, slash, path,
-               s->listed, s->listed == 1 ? "" : "s");
+               s->peers->listed, s->peers->listed == 1 ? "" : "s");
     else if (s->config->join[0] == '\0')
         tracef(TRACE_INFO,
                "there is no peers file %s%s%s: name other brokers there, or with --join", folder,
@@ -144,16 +145,16 @@ enum err
 server_load_seeds(struct server *s, struct buf *problem)
 {
     struct seed was[SEEDS_MAX];
-    memcpy(was, s->seed, sizeof was);
-    uint32_t count = s->seed_count;
+    memcpy(was, s->peers->seed, sizeof was);
+    uint32_t count = s->peers->seed_count;
     for (uint32_t i = 0; i < count; i++)
-        s->seed[i].named = s->seed[i].join = false;
+        s->peers->seed[i].named = s->peers->seed[i].join = false;
     enum err e = load_file(s, problem);
     if (e == ERR_OK)
         e = load_joins(s, problem);
     if (e != ERR_OK) {
-        memcpy(s->seed, was, sizeof was);
-        s->seed_count = count;
+        memcpy(s->peers->seed, was, sizeof was);
+        s->peers->seed_count = count;
     }
     return e;
 }
@@ -161,8 +162,8 @@ server_load_seeds(struct server *s, struct buf *problem)
 static bool
 is_any_unresolved(const struct server *s)
 {
-    for (uint32_t i = 0; i < s->seed_count; i++)
-        if (s->seed[i].named && !s->seed[i].found)
+    for (uint32_t i = 0; i < s->peers->seed_count; i++)
+        if (s->peers->seed[i].named && !s->peers->seed[i].found)
             return true;
     return false;
 }
@@ -171,7 +172,7 @@ static void
 set_retry(struct server *s)
 {
     uint64_t wait_ms = is_any_unresolved(s) ? RESOLVE_RETRY_MS : MOVED_MS;
-    loop_timer_set(s->loop, &s->retry, mono_after(server_now(s), wait_ms));
+    loop_timer_set(s->loop, &s->peers->retry, mono_after(server_now(s), wait_ms));
 }
 
 static void
@@ -199,8 +200,8 @@ on_found(void *ctx, const struct endpoint *e)
 static void
 ask(struct server *s, bool all)
 {
-    for (uint32_t i = 0; i < s->seed_count; i++) {
-        struct seed *seed = &s->seed[i];
+    for (uint32_t i = 0; i < s->peers->seed_count; i++) {
+        struct seed *seed = &s->peers->seed[i];
         if (!seed->named || seed->asking || (seed->found && !all))
             continue;
         seed->asking = true;
@@ -230,7 +231,7 @@ ask_for_lost(struct server *s, uint8_t slot)
 {
     const struct roster_member *m = NULL;
     for (; slot < MEMBERS_MAX && !is_lost(m); slot++)
-        m = roster_member(broker_roster(s->broker), slot);
+        m = roster_member(broker_roster(server_broker(s)), slot);
     struct seed *seed = is_lost(m) ? add_spare(s, m->addr.port) : NULL;
     if (!seed)
         return;
@@ -258,7 +259,7 @@ on_lost_found(void *ctx, const struct endpoint *e)
     if (life_is_ending(s->life))
         return;
     for (uint8_t i = ROSTER_SELF + 1; i < MEMBERS_MAX; i++) {
-        const struct roster_member *m = roster_member(broker_roster(s->broker), i);
+        const struct roster_member *m = roster_member(broker_roster(server_broker(s)), i);
         if (!is_lost(m) || m->addr.port != seed->port || !str_eq(roster_host(m), fact.seed.host))
             continue;
         struct endpoint was = endpoint_of(&m->addr);
@@ -275,8 +276,8 @@ on_lost_found(void *ctx, const struct endpoint *e)
 static bool
 may_ask_for_lost(const struct server *s)
 {
-    for (uint32_t i = 0; i < s->seed_count; i++) {
-        const struct seed *seed = &s->seed[i];
+    for (uint32_t i = 0; i < s->peers->seed_count; i++) {
+        const struct seed *seed = &s->peers->seed[i];
         if (seed->named ? !seed->found && !seed->told : seed->asking)
             return false;
     }

@@ -16,6 +16,7 @@
 #include "front/work.h"
 #include "server/dispatch/server_delays.h"
 #include "server/dispatch/server_groups.h"
+#include "server/peers/peers.h"
 
 #include <string.h>
 
@@ -38,7 +39,7 @@ embedded_take(struct conn *c, const struct take_args *args, uint64_t *stamp)
 void
 server_taken(struct server *s, const struct effect *e)
 {
-    struct conn       *c     = pool_find(&s->conns, e->taken.ref);
+    struct conn       *c     = pool_find(&s->conns.pool, e->taken.ref);
     const struct taken taken = {e->taken.stamp, e->taken.what, e->taken.records, e->taken.is_alone};
     if (!c)
         return;
@@ -69,20 +70,20 @@ server_asked(struct server *s, const struct effect *e)
     const struct question q = {
         e->asked.give,
         {e->asked.key, e->asked.stamp, e->asked.is_clean, e->asked.is_late, e->asked.user}};
-    CHECK(buf_add(&s->asked, (struct str){(const uint8_t *)&q, sizeof q}) == ERR_OK);
+    CHECK(buf_add(&s->peers->asked, (struct str){(const uint8_t *)&q, sizeof q}) == ERR_OK);
 }
 
 void
 server_answer_asked(struct server *s)
 {
-    size_t count = s->asked.n / sizeof(struct question);
+    size_t count = s->peers->asked.n / sizeof(struct question);
     for (; count > 0; count--) {
         struct question    q;
         struct left_behind left = {0};
-        memcpy(&q, buf_str(&s->asked).p, sizeof q);
-        buf_consume(&s->asked, sizeof q);
+        memcpy(&q, buf_str(&s->peers->asked).p, sizeof q);
+        buf_consume(&s->peers->asked, sizeof q);
         if (mqtt_home_depart(s->mqtt, &q.departure, &left) == ERR_BUSY) {
-            CHECK(buf_add(&s->asked, (struct str){(const uint8_t *)&q, sizeof q}) == ERR_OK);
+            CHECK(buf_add(&s->peers->asked, (struct str){(const uint8_t *)&q, sizeof q}) == ERR_OK);
             loop_again(s->loop);
             continue;
         }
@@ -97,19 +98,19 @@ server_answer_asked(struct server *s)
 struct str
 embedded_origin(const struct server *s)
 {
-    return broker_origin(s->broker);
+    return broker_origin(server_broker(s));
 }
 
 uint64_t
 embedded_nonce(const struct server *s)
 {
-    return roster_member(broker_roster(s->broker), ROSTER_SELF)->nonce;
+    return roster_member(broker_roster(server_broker(s)), ROSTER_SELF)->nonce;
 }
 
 bool
 embedded_has_others(const struct server *s)
 {
-    return roster_count(broker_roster(s->broker)) > 1;
+    return roster_count(broker_roster(server_broker(s))) > 1;
 }
 
 /* At a start the log is read at once: nobody else does so yet. */
@@ -117,9 +118,9 @@ static bool
 read_vector(struct server *s, uint64_t lsn, struct vector *seen)
 {
     const struct read read = {
-        .start = READ_PLACES, .lsn = lsn, .lsn_last = broker_journal(s->broker)->lsn};
+        .start = READ_PLACES, .lsn = lsn, .lsn_last = broker_journal(server_broker(s))->lsn};
     struct page *page;
-    if (s->read_worker || store_read(s->reader, &read, &page) != ERR_OK)
+    if (s->read_worker || store_read(server_store_reader(s), &read, &page) != ERR_OK)
         return false;
     enum err e = ERR_OK;
     for (uint32_t i = 0; i < page->before_count && e == ERR_OK; i++)
@@ -131,7 +132,7 @@ read_vector(struct server *s, uint64_t lsn, struct vector *seen)
 bool
 embedded_vector_at(struct server *s, uint64_t lsn, struct vector *seen, uint64_t *stamp)
 {
-    const struct journal *j = broker_journal(s->broker);
+    const struct journal *j = broker_journal(server_broker(s));
     *stamp                  = j->stamp;
     if (lsn < j->tail.lsn_first || lsn > j->lsn + 1)
         return lsn > 0 && read_vector(s, lsn, seen);
@@ -154,14 +155,14 @@ server_spare(struct server *s, const struct client_spare *spare)
 uint64_t
 embedded_link_ups(const struct server *s)
 {
-    return broker_gossip(s->broker)->link_ups;
+    return broker_gossip(server_broker(s))->link_ups;
 }
 
 bool
 server_place_told(const struct server *s, const struct record *r, uint64_t nonce,
                   struct vector *seen, uint64_t *stamp)
 {
-    return broker_place_told(s->broker, r, nonce, seen, stamp);
+    return broker_place_told(server_broker(s), r, nonce, seen, stamp);
 }
 
 /* ---- wills of brokers that died ---- */
@@ -211,7 +212,7 @@ server_tell_records(struct server *s, const struct commit *c, struct str places,
 {
     const struct batch  *b = c->batch;
     const struct stream *st =
-        places.n > 0 ? journal_find(broker_journal(s->broker), b->stream) : NULL;
+        places.n > 0 ? journal_find(broker_journal(server_broker(s)), b->stream) : NULL;
     for (size_t at = 0; at < places.n; at += sizeof(uint32_t)) {
         uint32_t      i;
         struct record r = {0};
@@ -245,7 +246,7 @@ run_records(struct work *w)
 {
     struct records_job *j    = (struct records_job *)w;
     const struct read   read = {.start = READ_PLACES, .want_ctx = j->wanted};
-    if (store_read(j->server->reader, &read, &j->page) != ERR_OK)
+    if (store_read(server_store_reader(j->server), &read, &j->page) != ERR_OK)
         j->page = NULL;
 }
 
@@ -277,6 +278,6 @@ server_read_records(struct server *s, struct str prefixes, records_found *found,
 bool
 embedded_leads(const struct server *s)
 {
-    struct token token = bully_token(broker_bully(s->broker));
+    struct token token = bully_token(broker_bully(server_broker(s)));
     return token.epoch > 0 && addr_cmp(&token.addr, &s->facts.self) == 0;
 }

@@ -3,6 +3,7 @@
 #define SERVER_PEERS_SERVER_TAKE_H
 
 #include "front/take.h"
+#include "server/core_access.h"
 #include "server/server_private.h"
 
 void server_taken(struct server *s, const struct effect *e);

@@ -1,0 +1,31 @@
+#include "server/conn/connections.h"
+
+#include "server/server_private.h"
+
+void
+connections_init(struct server *s)
+{
+    struct connections *all = &s->conns;
+    pool_init(&all->pool, sizeof(struct conn), CONNS_MAX + LINKS_MAX);
+    pool_init(&all->subs, sizeof(struct sub), SESSIONS_MAX);
+    pool_init(&all->waits, sizeof(struct wait), AWAITS_MAX);
+    list_init(&all->again);
+    list_init(&all->busy);
+    list_init(&all->recheck);
+    list_init(&all->parked);
+    list_init(&all->longs);
+    input_init(s);
+    delivering_init(&all->out, s->facts.cluster);
+    buf_init(&all->refusal, 0);
+}
+
+void
+connections_fini(struct connections *all)
+{
+    delivering_clear(&all->out);
+    tls_keys_free(all->tls);
+    pool_fini(&all->pool);
+    pool_fini(&all->subs);
+    pool_fini(&all->waits);
+    buf_fini(&all->refusal);
+}

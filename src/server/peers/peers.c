@@ -1,0 +1,24 @@
+#include "server/peers/peers.h"
+
+#include "base/mem.h"
+
+struct peers *
+peers_new(struct server *s)
+{
+    struct peers *all = mem_new(sizeof *all);
+    all->retry        = (struct loop_timer){.fire = server_on_retry, .ctx = s};
+    wire_scratch_init(&all->scratch);
+    buf_init(&all->cache.bytes, 0);
+    buf_init(&all->asked, 0);
+    return all;
+}
+
+void
+peers_free(struct peers *all)
+{
+    push_cache_clear(&all->cache);
+    buf_fini(&all->cache.bytes);
+    wire_scratch_fini(&all->scratch);
+    buf_fini(&all->asked);
+    mem_free(all);
+}
