@@ -164,7 +164,7 @@ tell(struct node *n, const struct line *l)
 {
     const struct record r = {
         .key = str_of(l->key), .mark = l->mark, .lamport = l->lamport, .body = buf_str(&l->body)};
-    groups_told(n->groups, &r, (struct mono){w->now});
+    groups_on_record(n->groups, &r, (struct mono){w->now});
 }
 
 static void
@@ -201,9 +201,9 @@ commit(struct node *n)
         store(n, l);
         if (!l->key || strlen(l->key) < sizeof "group/0123456789abcdef/0123456789abcdef")
             continue;
-        group_take(&body, &number);
-        while (group_take_mark(&body, &m) && group_take(&body, &state) &&
-               group_take(&body, &number) && group_take(&body, &number))
+        group_parse_number(&body, &number);
+        while (group_parse_mark(&body, &m) && group_parse_number(&body, &state) &&
+               group_parse_number(&body, &number) && group_parse_number(&body, &number))
             for (uint64_t k = 0; state == 1 && k <= number; k++) /* a run */
                 acknowledge(&w->stream[m.stream].at[m.seq - 1 + k], l->mark);
     }
@@ -279,7 +279,7 @@ start(uint32_t i)
     n->token       = (struct token){.epoch = n->token.epoch}; /* as on its disk */
     n->groups      = groups_new(&n->addr, n->nonce, n->writer, node_has, n);
     if (n->nonce % 2 == 0)
-        n->groups->few = 0; /* it says what has changed, however little it has */
+        n->groups->few_leases = 0; /* it says what has changed, however little it has */
     /* The newest record of each key is what a disk has. */
     uint64_t writer   = n->writer;
     n->groups->writer = 0;
@@ -293,7 +293,7 @@ start(uint32_t i)
         if (is_newest)
             tell(n, n->log[k]);
     }
-    groups_go_on(n->groups, writer);
+    groups_resume_writer(n->groups, writer);
     for (uint32_t k = 0; k < WORKERS; k++)
         n->person[k] = (struct person){.id = ++w->person};
 }
@@ -322,7 +322,7 @@ crash(uint32_t i)
 }
 
 static void
-send(uint32_t i, struct group_act *act)
+send(uint32_t i, struct group_action *act)
 {
     uint32_t to = (uint32_t)act->to.port - 3000u;
     if (!(near(i) >> to & 1)) {
@@ -373,7 +373,7 @@ comes_too_early(struct mark m)
 }
 
 static void
-given(struct node *n, uint32_t i, const struct group_act *act)
+given(struct node *n, uint32_t i, const struct group_action *act)
 {
     const struct line *l = &w->stream[act->mark.stream].at[act->mark.seq - 1];
     must(!l->acknowledged || !node_has(n, l->by), 24,
@@ -426,10 +426,10 @@ work(struct node *n, struct person *p, struct group *g)
     }
     if (is_busy)
         return;
-    if (!group_waits(g, p->id))
+    if (!group_is_waiting(g, p->id))
         group_wait(g, p->id, 1 + any(4));
     else if (any(200) == 0)
-        group_wait_over(g, p->id);
+        group_cancel_wait(g, p->id);
 }
 
 /* ---- a turn ---- */
@@ -439,7 +439,7 @@ read_log(struct node *n, struct group *g)
 {
     struct wall since;
     char        topic[24];
-    if (!group_is_led(g)) {
+    if (!group_is_dispatched_here(g)) {
         n->is_reading = false;
         return;
     }
@@ -449,15 +449,15 @@ read_log(struct node *n, struct group *g)
         CHECK(vector_copy(&n->start, group_start(g, &since)) == ERR_OK);
         CHECK(vector_copy(&n->place, &n->start) == ERR_OK);
     }
-    for (uint32_t wanted = group_wanted(g); wanted > 0 && n->read < n->log_count;) {
+    for (uint32_t wanted = group_wanted_count(g); wanted > 0 && n->read < n->log_count;) {
         const struct line *l = n->log[n->read++];
         CHECK(vector_raise(&n->place, l->mark) == ERR_OK);
         if (l->key || vector_has(&n->start, l->mark))
             continue;
         snprintf(topic, sizeof topic, "%llu/x", (unsigned long long)kind_of(l->mark));
-        group_read(g, l->mark, (struct wall){(int64_t)w->now}, str_of(topic), 0);
+        group_on_message(g, l->mark, (struct wall){(int64_t)w->now}, str_of(topic), 0);
         if (--wanted == 0)
-            wanted = group_wanted(g);
+            wanted = group_wanted_count(g);
     }
 }
 
@@ -465,7 +465,7 @@ static void
 write_records(struct node *n, struct group *g)
 {
     const struct mono now = {w->now};
-    while (group_is_due(g, now)) {
+    while (group_is_write_due(g, now)) {
         struct buf headers, body;
         struct str key;
         char       text[GROUP_KEY_BYTES];
@@ -475,7 +475,7 @@ write_records(struct node *n, struct group *g)
         CHECK(record_of(buf_str(&headers), &key) == RECORD_PUT && key.n < sizeof text);
         snprintf(text, sizeof text, "%.*s", STR_ARG(key));
         publish(n, text, buf_str(&body));
-        group_wrote(g, now);
+        group_on_written(g, now);
         buf_fini(&headers);
         buf_fini(&body);
     }
@@ -484,8 +484,8 @@ write_records(struct node *n, struct group *g)
 static void
 act(struct node *n, uint32_t i)
 {
-    struct group_act a;
-    while (groups_act(n->groups, &a)) {
+    struct group_action a;
+    while (groups_next_action(n->groups, &a)) {
         const struct group_ending done = {GROUP_DONE, 0, NULL};
         if (a.kind == GROUP_SEND) {
             send(i, &a);
@@ -494,7 +494,7 @@ act(struct node *n, uint32_t i)
         buf_fini(&a.text);
         if (a.kind == GROUP_GIVE)
             given(n, i, &a);
-        else if (a.kind == GROUP_BURY)
+        else if (a.kind == GROUP_DEAD_LETTER)
             (void)!group_settle(group_at(n), a.mark, &done, (struct mono){w->now});
     }
 }
@@ -508,7 +508,7 @@ take_parcels(struct node *n)
         if (p->due > w->now)
             continue;
         list_remove(&p->in);
-        groups_frame(n->groups, &p->from, buf_str(&p->text), (struct mono){w->now});
+        groups_on_frame(n->groups, &p->from, buf_str(&p->text), (struct mono){w->now});
         buf_fini(&p->text);
         mem_free(p);
     }
@@ -606,11 +606,11 @@ look_for_idlers(void)
     for (uint32_t i = 0; i < NODES; i++) {
         const struct group *g = w->node[i].is_up ? group_at(&w->node[i]) : NULL;
         waits                 = waits || (g && g->free > 0);
-        if (!g || !group_is_led(g))
+        if (!g || !group_is_dispatched_here(g))
             continue;
-        uint64_t later = g->place[PLACE_WAITS].count + g->place[PLACE_HELD].count;
-        is_ready       = is_ready || g->place[PLACE_READY].count > 0 ||
-                   (later == 0 && g->place[PLACE_BEHIND].count > 0);
+        uint64_t later = g->state[ITEM_DELAYED].count + g->state[ITEM_HELD].count;
+        is_ready       = is_ready || g->state[ITEM_READY].count > 0 ||
+                   (later == 0 && g->state[ITEM_BLOCKED].count > 0);
     }
     if (!waits || !is_ready || !is_whole())
         w->idle_since = w->now;
@@ -702,12 +702,13 @@ lose_broker(void)
 static void
 make_group(void)
 {
-    const struct group_made made = {.name    = STR("g"),
-                                    .filter  = STR("#"),
-                                    .options = {LEASE_MS, 50, 5, 20, .ordered_by = w->is_ordered}};
-    struct buf              headers, body;
-    struct str              key;
-    char                    text[GROUP_KEY_BYTES];
+    const struct group_definition made = {
+        .name    = STR("g"),
+        .filter  = STR("#"),
+        .options = {LEASE_MS, 50, 5, 20, .ordered_by = w->is_ordered}};
+    struct buf headers, body;
+    struct str key;
+    char       text[GROUP_KEY_BYTES];
     buf_init(&headers, 0);
     buf_init(&body, 0);
     groups_define(w->node[0].groups, &made, &headers, &body);

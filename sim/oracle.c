@@ -6,7 +6,7 @@
 #include "core/broker_part.h"
 #include "core/gossip/gossip.h"
 #include "core/types/types_record.h"
-#include "core/types/types_standing.h"
+#include "core/types/types_retained.h"
 #include "core/types/vector.h"
 #include "sim/oracle_part.h"
 
@@ -329,7 +329,7 @@ newest(const struct sim *s, uint32_t i, struct str topic, bool stands)
             for (uint32_t m = 0; st->batch[n].had != 0 && m < b->count; m++) {
                 struct rank it = {b->lamport_first + m, {st->id, b->first + m}};
                 if (str_eq(b->msg[m].topic, topic) && is_above(&it, &best) &&
-                    (!stands || headers_stand(b->msg[m].headers)))
+                    (!stands || headers_have_retain(b->msg[m].headers)))
                     best = it;
             }
         }

@@ -304,7 +304,7 @@ nothing_waits_at(struct sim *s, uint32_t i)
     sim_must(s, b->gossip.held_back.used == 0 && b->gossip.offers.used == 0,
              "L7: something is held back", i);
     sim_must(s, s->damaged || list_is_empty(&b->gossip.lacking), "L7: something is lacked", i);
-    uint32_t compared = b->compare.state == COMPARE_STORES;
+    uint32_t compared = b->compare.state == COMPARE_STORING;
     sim_must(s, b->commits.count == compared && b->own.queue.count == 0,
              "L7: something is not stored", i);
     sim_must(s, b->awaits.pool.used == 0, "L7: somebody waits for copies, or a cursor", i);

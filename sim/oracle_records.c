@@ -9,7 +9,7 @@
 
 enum { RECORDS_MS = 60000 }; /* asked again a few times, each later than the one before */
 
-/* What server/access/users.h and front/mqtt/cluster/promises.h write: a few records below a key
+/* What server/access/users.h and front/mqtt/cluster/records.h write: a few records below a key
  * that is used once, changed and deleted, and then its end, at any broker and on any side of a cut.
  */
 void

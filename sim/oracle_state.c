@@ -178,7 +178,7 @@ check_memory(struct sim *s, uint32_t i, const struct broker *b)
         used += batch_bytes(tail_item(&j->tail, k)->batch);
     sim_must(s, used == j->tail.bytes, "S18: the tail is not as large as it says", i);
     uint32_t reads = b->gossip.reads + b->sessions.reads + b->compare.reads + b->takeover.reads +
-                     (b->sessions.sweep.state == SWEEP_READS);
+                     (b->sessions.sweep.state == SWEEP_READING);
     sim_must(s,
              b->sessions.reads <= READS_MAX && b->gossip.reads <= LINKS_MAX + 1 &&
                  b->compare.reads <= LINKS_MAX + 1,

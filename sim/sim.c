@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "core/log/batch.h"
-#include "core/types/long.h"
+#include "core/types/types_large.h"
 #include "core/types/page.h"
 #include "core/types/vector.h"
 #include "sim/oracle_part.h"
@@ -240,7 +240,7 @@ sim_new(const struct sim_config *config)
     s->config.commit_ms  = config->commit_ms > 0 ? config->commit_ms : 2;
     s->config.tail_bytes = config->tail_bytes > 0 ? config->tail_bytes : 1 << 20;
     s->prng              = (struct prng){config->seed};
-    long_above_bytes     = config->long_bytes > 0 ? config->long_bytes : BATCH_BODY_BYTES_MAX;
+    large_above_bytes    = config->long_bytes > 0 ? config->long_bytes : BATCH_BODY_BYTES_MAX;
     s->now_ms            = 1000000;
     buf_init(&s->story, 0);
     buf_init(&s->headers, HEADERS_BYTES_MAX);

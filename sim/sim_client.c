@@ -1,9 +1,9 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "core/log/batch.h"
-#include "core/types/long.h"
+#include "core/types/types_large.h"
 #include "core/types/types_record.h"
-#include "core/types/types_standing.h"
+#include "core/types/types_retained.h"
 #include "core/types/vector.h"
 #include "sim/oracle.h"
 #include "sim/oracle_part.h"
@@ -44,7 +44,7 @@ hand_in(struct sim *s, struct sim_publish *p)
 {
     struct broker *b       = s->node[p->node].broker;
     struct str     headers = p->record[0] ? str_of(p->record)
-                             : p->stands  ? STR(STANDING_HEADER)
+                             : p->stands  ? STR(RETAIN_HEADER)
                                           : buf_str(&s->headers);
     see(&p->past, broker_vector(b));
     struct effects effects = broker_step(
@@ -193,7 +193,7 @@ client_await(struct sim *s, uint32_t i)
                                  .await = {.kind     = AWAIT_COPIES,
                                            .mark     = p->mark,
                                            .copies   = p->wanted,
-                                           .is_long  = body_is_long(strlen(p->body)),
+                                           .is_long  = body_is_large(strlen(p->body)),
                                            .deadline = {s->now_ms + p->wait_ms},
                                            .ref      = s->stored[k]}});
     }

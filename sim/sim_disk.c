@@ -3,7 +3,7 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "core/types/long.h"
+#include "core/types/types_large.h"
 #include "core/types/page.h"
 #include "core/types/vector.h"
 #include "sim/oracle_part.h"
@@ -192,7 +192,7 @@ void
 sim_room_for_small(struct sim *s, uint32_t i)
 {
     sim_tell(s, "%s has disk for small messages alone", s->node[i].host);
-    node_step(s, i, &(struct fact){.kind = FACT_ROOM, .room = {true, long_above_bytes + 1}});
+    node_step(s, i, &(struct fact){.kind = FACT_ROOM, .room = {true, large_above_bytes + 1}});
     node_turn(s, i);
 }
 

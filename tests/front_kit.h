@@ -14,7 +14,7 @@
 #include "base/trace.h"
 #include "codec/mqtt.h"
 #include "core/topics/filter.h"
-#include "core/types/types_notes.h"
+#include "core/types/types_local_state.h"
 #include "core/types/types_record.h"
 #include "core/types/vector.h"
 #include "front/access.h"
@@ -47,7 +47,7 @@ struct conn {
     void          *state;
     struct buf     out, left; /* being written; what the client can read */
     struct mono    deadline;
-    bool           is_again, is_over, is_paused;
+    bool           is_resending, is_over, is_paused;
     uint64_t       question; /* for retained messages; 0: none */
     const char    *user;     /* NULL: it has not logged in */
 };
@@ -58,24 +58,24 @@ struct lab_answer {
 };
 
 struct server {
-    struct mqtt_home    *mqtt;
-    struct server_facts  facts;
-    char                 origin[16];
-    struct lab_message  *log[LAB_LOG];
-    uint32_t             count, told; /* messages; so many of them MQTT has heard of */
-    uint64_t             stream, seq, stamp;
-    uint64_t             place; /* that was told */
-    struct vector        has;
-    struct conn          conn[LAB_CONNS];
-    struct sub           sub[LAB_SUBS];
-    struct loop_timer   *timer[LAB_TIMERS];
-    struct lab_answer    answer[LAB_LOG];
-    uint32_t             answers, notes, kept_count;
-    struct note_list    *note[8];   /* being written */
-    struct note          kept[256]; /* by no order; the key's memory holds the body, too */
-    bool                 is_dead;
-    bool                 is_full, is_slow; /* its own publishes are lost, or take for ever */
-    struct own_publishes own;
+    struct mqtt_server      *mqtt;
+    struct server_facts      facts;
+    char                     origin[16];
+    struct lab_message      *log[LAB_LOG];
+    uint32_t                 count, told; /* messages; so many of them MQTT has heard of */
+    uint64_t                 stream, seq, stamp;
+    uint64_t                 place; /* that was told */
+    struct vector            has;
+    struct conn              conn[LAB_CONNS];
+    struct sub               sub[LAB_SUBS];
+    struct loop_timer       *timer[LAB_TIMERS];
+    struct lab_answer        answer[LAB_LOG];
+    uint32_t                 answers, notes, kept_count;
+    struct local_state_list *note[8];   /* being written */
+    struct local_state       kept[256]; /* by no order; the key's memory holds the body, too */
+    bool                     is_dead;
+    bool                     is_full, is_slow; /* its own publishes are lost, or take for ever */
+    struct own_publishes     own;
 };
 
 static struct {
@@ -83,13 +83,13 @@ static struct {
     uint32_t       brokers;
     struct mono    now;
     bool           asks; /* CONNECT waits until the test calls mqtt_taken() */
-    bool spares;         /* a peer is linked, and answers when the test calls mqtt_home_spared() */
-    struct client_spare spare; /* the last one, without what it points to */
-    uint32_t            spares_sent;
-    bool                has_older;   /* brokers, which do not know records */
-    bool                is_behind;   /* brokers have just started */
-    bool                is_alone;    /* none has met another one yet */
-    enum user_status    user_status; /* of every user */
+    bool spares; /* a peer is linked, and answers when the test calls mqtt_server_on_replicated() */
+    struct client_replica spare; /* the last one, without what it points to */
+    uint32_t              spares_sent;
+    bool                  has_older;   /* brokers, which do not know records */
+    bool                  is_behind;   /* brokers have just started */
+    bool                  is_alone;    /* none has met another one yet */
+    enum user_status      user_status; /* of every user */
 } lab;
 
 /* ---- the log ---- */
@@ -231,7 +231,7 @@ server_pull(struct conn *c, struct sub *u, struct entry *e)
 }
 
 uint64_t
-server_deliver(struct conn *c, struct sub *u, enum face face,
+server_deliver(struct conn *c, struct sub *u, enum output_format face,
                uint64_t (*render)(struct conn *c, const struct entry *e))
 {
     struct entry e;
@@ -312,7 +312,7 @@ server_lsn(const struct server *s)
     return s->count + 1;
 }
 
-struct mqtt_home *
+struct mqtt_server *
 server_mqtt(const struct server *s)
 {
     return s->mqtt;
@@ -404,15 +404,15 @@ server_take(struct conn *c, const struct take_args *args, uint64_t *stamp)
 }
 
 bool
-server_tell_place(struct server *s, uint64_t lsn)
+server_announce_checkpoint(struct server *s, uint64_t lsn)
 {
     s->place = lsn;
     return true;
 }
 
 bool
-server_place_told(const struct server *s, const struct record *r, uint64_t nonce,
-                  struct vector *seen, uint64_t *stamp)
+server_find_checkpoint(const struct server *s, const struct record *r, uint64_t nonce,
+                       struct vector *seen, uint64_t *stamp)
 {
     (void)s;
     (void)r;
@@ -423,7 +423,7 @@ server_place_told(const struct server *s, const struct record *r, uint64_t nonce
 }
 
 bool
-server_spare(struct server *s, const struct client_spare *spare)
+server_send_qos2_replica(struct server *s, const struct client_replica *spare)
 {
     (void)s;
     lab.spare      = *spare;
@@ -499,7 +499,7 @@ lab_answer_standing(struct conn *c)
 
 /* On disk in the next turn. */
 void
-server_note(struct server *s, struct note_list *list)
+server_note(struct server *s, struct local_state_list *list)
 {
     assert_true(s->notes < 8);
     s->note[s->notes++] = list;
@@ -508,15 +508,15 @@ server_note(struct server *s, struct note_list *list)
 static int
 lab_by_key(const void *a, const void *b)
 {
-    return str_compare(((const struct note *)a)->key, ((const struct note *)b)->key);
+    return str_compare(((const struct local_state *)a)->key, ((const struct local_state *)b)->key);
 }
 
 static void
-lab_drop_notes(struct server *s, const struct note *n)
+lab_drop_notes(struct server *s, const struct local_state *n)
 {
     for (uint32_t i = 0; i < s->kept_count; i++)
-        if (n->kind == NOTE_DROP_ALL ? str_starts(s->kept[i].key, n->key)
-                                     : str_eq(s->kept[i].key, n->key)) {
+        if (n->kind == LOCAL_STATE_DROP_ALL ? str_starts(s->kept[i].key, n->key)
+                                            : str_eq(s->kept[i].key, n->key)) {
             mem_free((void *)(uintptr_t)s->kept[i].key.p);
             s->kept[i--] = s->kept[--s->kept_count];
         }
@@ -526,15 +526,15 @@ static void
 lab_write_notes(struct server *s)
 {
     for (uint32_t i = 0; i < s->notes; i++) {
-        struct str  rest = {s->note[i]->at, s->note[i]->bytes};
-        struct note n;
-        while (notes_next(&rest, &n)) {
+        struct str         rest = {s->note[i]->at, s->note[i]->bytes};
+        struct local_state n;
+        while (local_state_next(&rest, &n)) {
             uint8_t *to = mem_new(n.key.n + n.body.n + 1);
             lab_drop_notes(s, &n);
             n.key  = lab_copy(&to, n.key);
             n.body = lab_copy(&to, n.body);
             assert_true(s->kept_count < 256);
-            if (n.kind == NOTE_PUT)
+            if (n.kind == LOCAL_STATE_PUT)
                 s->kept[s->kept_count++] = n;
             else
                 mem_free((void *)(uintptr_t)n.key.p);
@@ -639,7 +639,7 @@ conn_write(struct conn *c, struct str s)
 }
 
 void
-conn_write_long(struct conn *c, const struct long_body *body)
+conn_write_large(struct conn *c, const struct large_body *body)
 {
     conn_write(c, body->bytes);
 }
@@ -694,7 +694,7 @@ conn_unpause(struct conn *c)
 void
 conn_again(struct conn *c)
 {
-    c->is_again = true;
+    c->is_resending = true;
 }
 
 void

@@ -24,7 +24,7 @@ lab_close(struct conn *c)
     c->server = NULL;
 }
 
-/* As server_tell_records(). */
+/* As server_dispatch_records(). */
 static void
 lab_tell_records(struct server *s)
 {
@@ -32,16 +32,16 @@ lab_tell_records(struct server *s)
         const struct entry *e = &s->log[s->told++]->entry;
         struct record       r = {
                   .mark = e->mark, .lamport = e->lamport, .origin = e->origin, .body = e->body};
-        if (memmem(e->headers.p, e->headers.n, HEADERS_RECEIVED, strlen(HEADERS_RECEIVED)))
-            mqtt_home_published(
+        if (memmem(e->headers.p, e->headers.n, MQTT_QOS2_MARKER, strlen(MQTT_QOS2_MARKER)))
+            mqtt_server_on_qos2_stored(
                 s->mqtt, &(struct msg){.topic = e->topic, .headers = e->headers, .body = e->body},
                 e->lamport);
         if (!topic_is_internal(e->topic) || record_of(e->headers, &r.key) != RECORD_PUT)
             continue;
         if (str_starts(r.key, STR(MQTT_SHARES)))
-            mqtt_home_shared(s->mqtt, &r, e->lsn);
+            mqtt_server_on_share_record(s->mqtt, &r, e->lsn);
         else if (str_starts(r.key, STR(MQTT_WILLS)))
-            mqtt_home_will_told(s->mqtt, &r, e->headers);
+            mqtt_server_on_will_record(s->mqtt, &r, e->headers);
     }
 }
 
@@ -49,8 +49,8 @@ static void
 lab_turn_conn(struct conn *c)
 {
     lab_answer_standing(c);
-    if (c->is_again && !c->is_over) {
-        c->is_again = false;
+    if (c->is_resending && !c->is_over) {
+        c->is_resending = false;
         if (front_mqtt.resume(c) != ERR_OK)
             c->is_over = true;
     }
@@ -70,12 +70,12 @@ lab_turn(struct server *s)
             if (s->answer[i].conn)
                 front_mqtt.answer(s->answer[i].conn, s->answer[i].ref, &(struct outcome){0});
             else
-                mqtt_home_answered(s->mqtt, s->answer[i].ref, ERR_OK);
+                mqtt_server_on_late_answer(s->mqtt, s->answer[i].ref, ERR_OK);
         s->answers = 0;
         lab_write_notes(s);
         for (uint32_t notes = s->notes; notes > 0; notes--) {
             s->notes = 0;
-            mqtt_home_noted(s->mqtt, ERR_OK);
+            mqtt_server_on_saved(s->mqtt, ERR_OK);
         }
         lab_tell_records(s);
         for (uint32_t i = 0; i < LAB_TIMERS; i++) {
@@ -127,7 +127,7 @@ lab_wait(uint32_t seconds)
         lab.now.ms += 1000;
         for (uint32_t i = 0; i < lab.brokers; i++)
             if (!lab.broker[i]->is_dead) {
-                mqtt_home_tend(lab.broker[i]->mqtt);
+                mqtt_server_tick(lab.broker[i]->mqtt);
                 lab_turn(lab.broker[i]);
             }
         lab_spread();
@@ -156,8 +156,8 @@ lab_open(uint32_t brokers)
              .message_bytes = 1 << 20,
              .mqtt          = {1 << 20, 1 << 18, 1000, 1000, 100, 5000, 3600},
         };
-        s->mqtt = mqtt_home_new(s);
-        mqtt_home_recalled(s->mqtt);
+        s->mqtt = mqtt_server_new(s);
+        mqtt_server_finish_restore(s->mqtt);
     }
 }
 
@@ -170,13 +170,13 @@ lab_recall_records(void *ctx, const struct record_set *set)
         const struct record *r      = &set->row[i];
         bool                 is_own = str_eq(r->origin, str_of(s->origin));
         if (str_starts(r->key, STR(MQTT_SHARES)))
-            mqtt_home_shared(s->mqtt, r, 0);
+            mqtt_server_on_share_record(s->mqtt, r, 0);
         else if (!str_starts(r->key, STR(MQTT_WILLS)))
-            mqtt_home_promised(s->mqtt, r, is_own);
+            mqtt_server_restore_record(s->mqtt, r, is_own);
         else if (is_own)
-            mqtt_home_willed(s->mqtt, r->key);
+            mqtt_server_restore_will_record(s->mqtt, r->key);
         else
-            mqtt_home_will_told(s->mqtt, r, STR(""));
+            mqtt_server_on_will_record(s->mqtt, r, STR(""));
     }
 }
 
@@ -197,7 +197,7 @@ lab_restart(struct server *s)
             server_unsubscribe(u->conn, u);
     for (; s->notes > 0; s->notes--)
         blob_drop(s->note[s->notes - 1]);
-    mqtt_home_free(s->mqtt);
+    mqtt_server_free(s->mqtt);
     memset(s->timer, 0, sizeof s->timer);
     s->answers = 0;
     s->told    = s->count;
@@ -205,19 +205,19 @@ lab_restart(struct server *s)
     s->own           = (struct own_publishes){0};
     s->seq           = 0;
     s->facts.started = lab.now;
-    s->mqtt          = mqtt_home_new(s);
+    s->mqtt          = mqtt_server_new(s);
     qsort(s->kept, s->kept_count, sizeof *s->kept, lab_by_key);
     for (uint32_t i = 0; i < s->kept_count; i++)
-        mqtt_home_recall(s->mqtt, s->kept[i].key, s->kept[i].body);
+        mqtt_server_restore_state(s->mqtt, s->kept[i].key, s->kept[i].body);
     struct str text;
-    uint64_t   from = mqtt_home_search(s->mqtt, &text);
+    uint64_t   from = mqtt_server_scan_from(s->mqtt, &text);
     for (uint64_t i = from; from > 0 && i <= s->count; i++)
         if (memmem(s->log[i - 1]->entry.headers.p, s->log[i - 1]->entry.headers.n, text.p, text.n))
-            mqtt_home_found(s->mqtt, i, s->log[i - 1]->entry.headers);
+            mqtt_server_restore_publish(s->mqtt, i, s->log[i - 1]->entry.headers);
     server_read_records(s, STR(MQTT_RECORDS), lab_recall_records, s);
     server_read_records(s, STR(MQTT_WILLS), lab_recall_records, s);
     server_read_records(s, STR(MQTT_SHARES), lab_recall_records, s);
-    mqtt_home_recalled(s->mqtt);
+    mqtt_server_finish_restore(s->mqtt);
 }
 
 static void
@@ -228,7 +228,7 @@ lab_shut(void)
         for (struct conn *c = s->conn; c < s->conn + LAB_CONNS; c++)
             if (c->server)
                 lab_close(c);
-        mqtt_home_free(s->mqtt);
+        mqtt_server_free(s->mqtt);
         for (uint32_t k = 0; k < s->notes; k++)
             blob_drop(s->note[k]);
         for (uint32_t k = 0; k < s->kept_count; k++)

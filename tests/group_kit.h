@@ -43,7 +43,7 @@ office_record(struct office *o, struct buf *headers, struct buf *body)
     CHECK(record_of(buf_str(headers), &r.key) == RECORD_PUT);
     o->record_bytes += body->n;
     for (uint32_t i = 0; i < o->brokers; i++)
-        groups_told(o->at[i], &r, o->now);
+        groups_on_record(o->at[i], &r, o->now);
     buf_fini(headers);
     buf_fini(body);
 }
@@ -51,7 +51,7 @@ office_record(struct office *o, struct buf *headers, struct buf *body)
 static inline void
 office_open(struct office *o, uint32_t brokers)
 {
-    const struct group_made made = {
+    const struct group_definition made = {
         .name = STR("g"), .filter = STR("t"), .options = {30000, 1000, 10, 1000}};
     struct buf headers, body;
     *o = (struct office){.brokers = brokers, .now = {1000}};
@@ -80,12 +80,12 @@ office_write(struct office *o, uint32_t broker)
     struct mark   place = {OFFICE_STREAM, o->read};
     struct vector seen  = {.at = &place, .count = o->read > 0};
     struct buf    headers, body;
-    if (!group_is_due(g, o->now))
+    if (!group_is_write_due(g, o->now))
         return false;
     buf_init(&headers, 0);
     buf_init(&body, 0);
     group_write(g, broker == 0 ? &seen : NULL, o->now, &headers, &body);
-    group_wrote(g, o->now);
+    group_on_written(g, o->now);
     office_record(o, &headers, &body);
     return true;
 }
@@ -100,12 +100,12 @@ office_turn(struct office *o, uint32_t broker)
                                      .at        = o->addr,
                                      .is_full   = o->is_full,
                                      .has_older = o->has_older};
-    struct group_act         act;
+    struct group_action      act;
     bool                     any = false;
     groups_turn(o->at[broker], &view);
-    for (; groups_act(o->at[broker], &act); any = true) {
+    for (; groups_next_action(o->at[broker], &act); any = true) {
         if (act.kind == GROUP_SEND)
-            groups_frame(o->at[act.to.port], &o->addr[broker], buf_str(&act.text), o->now);
+            groups_on_frame(o->at[act.to.port], &o->addr[broker], buf_str(&act.text), o->now);
         if (act.kind == GROUP_GIVE) {
             CHECK(o->gives < OFFICE_GIVEN_MAX);
             o->given[o->gives++] = act.mark;
@@ -122,10 +122,10 @@ office_run(struct office *o)
     for (bool any = true; any;) {
         struct group *g = office_group(o, 0);
         any             = false;
-        for (uint32_t n = group_wanted(g); n > 0 && o->read < o->published; n--, any = true) {
+        for (uint32_t n = group_wanted_count(g); n > 0 && o->read < o->published; n--, any = true) {
             o->read++;
-            group_read(g, (struct mark){OFFICE_STREAM, o->read}, (struct wall){1}, STR("t"),
-                       o->read);
+            group_on_message(g, (struct mark){OFFICE_STREAM, o->read}, (struct wall){1}, STR("t"),
+                             o->read);
         }
         for (uint32_t i = 0; i < o->brokers; i++) {
             any = office_turn(o, i) || any;

@@ -24,7 +24,7 @@ is_plain_byte(struct str s)
 
 /* Some containers have a number for a name, which is longer than any address. */
 static bool
-is_long_name(struct str s)
+is_numeric_name(struct str s)
 {
     uint64_t n;
     return s.n > 0 && s.p[0] != '0' && (!str_to_u64(s, &n) || n > UINT32_MAX);
@@ -48,7 +48,7 @@ host_problem(struct str host)
         plain = plain && is_plain_byte(part);
         rest  = str_cut(rest, dot + 1, rest.n);
     }
-    if (parts == 0 || (parts == 1 && is_long_name(host)))
+    if (parts == 0 || (parts == 1 && is_numeric_name(host)))
         return NULL;
     if (parts == 1)
         return "a number alone is not a host: write host:port, such as localhost:3001";

@@ -15,7 +15,7 @@ struct parcel {
     pthread_mutex_t lock; /* held while it is encoded */
     parcel_encoder *encode;
     size_t          estimate, counted; /* counted: in bytes_used */
-    struct buf      notes, blobs;      /* blobs: a void * for each reference */
+    struct buf      entries, blobs;    /* blobs: a void * for each reference */
     void           *last_blob;
 };
 
@@ -37,7 +37,7 @@ parcel_draft(parcel_encoder *encode)
     atomic_init(&p->refs, 1);
     pthread_mutex_init(&p->lock, NULL);
     buf_init(&p->bytes, 0);
-    buf_init(&p->notes, 0);
+    buf_init(&p->entries, 0);
     buf_init(&p->blobs, 0);
     p->encode = encode;
     return p;
@@ -55,7 +55,7 @@ parcel_of(struct str bytes)
 }
 
 uint8_t *
-parcel_note(struct parcel *p, size_t bytes, size_t encoded_bytes, void *blob)
+parcel_add_entry(struct parcel *p, size_t bytes, size_t encoded_bytes, void *blob)
 {
     uint8_t *room;
     if (blob && blob != p->last_blob) {
@@ -63,8 +63,8 @@ parcel_note(struct parcel *p, size_t bytes, size_t encoded_bytes, void *blob)
         p->last_blob = blob;
         CHECK(buf_add(&p->blobs, (struct str){(const uint8_t *)&blob, sizeof blob}) == ERR_OK);
     }
-    CHECK(buf_room(&p->notes, bytes, &room) == ERR_OK);
-    buf_grew(&p->notes, bytes);
+    CHECK(buf_room(&p->entries, bytes, &room) == ERR_OK);
+    buf_grew(&p->entries, bytes);
     p->estimate += encoded_bytes;
     if (p->estimate - p->counted >= COUNTED_STEP_BYTES)
         count_memory(p);
@@ -86,7 +86,7 @@ drop_draft(struct parcel *p)
         blob_drop(blob);
     }
     buf_fini(&p->blobs);
-    buf_fini(&p->notes);
+    buf_fini(&p->entries);
 }
 
 void
@@ -115,7 +115,7 @@ parcel_bytes(struct parcel *p)
     pthread_mutex_lock(&p->lock);
     if (!p->is_encoded) {
         buf_reserve(&p->bytes, p->estimate);
-        p->encode(buf_str(&p->notes), &p->bytes);
+        p->encode(buf_str(&p->entries), &p->bytes);
         drop_draft(p);
         count_memory(p);
         p->is_encoded = true;

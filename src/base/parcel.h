@@ -11,7 +11,7 @@
 struct parcel;
 
 /* Appends to `out` what the notes stand for.  Runs on any thread, so it uses nothing else. */
-typedef void parcel_encoder(struct str notes, struct buf *out);
+typedef void parcel_encoder(struct str entries, struct buf *out);
 
 /* Both have one reference.  The first holds a copy of the bytes. */
 struct parcel *parcel_of(struct str bytes);
@@ -19,7 +19,7 @@ struct parcel *parcel_draft(parcel_encoder *encode);
 
 /* By the maker of a draft: room for `bytes` more of notes, which stand for about `encoded_bytes`.
  * `blob` (base/blob.h), or NULL, is kept until they are encoded. */
-uint8_t *parcel_note(struct parcel *p, size_t bytes, size_t encoded_bytes, void *blob);
+uint8_t *parcel_add_entry(struct parcel *p, size_t bytes, size_t encoded_bytes, void *blob);
 
 bool parcel_is_draft_of(const struct parcel *p, parcel_encoder *encode);
 

@@ -38,7 +38,7 @@ first_label(const struct parsed *p)
 }
 
 size_t
-parsed_take(struct parsed *p, parse_ahead *parse, struct str in, void *result)
+parsed_take(struct parsed *p, preparse_fn *parse, struct str in, void *result)
 {
     if (!p || p->by.parse != parse || in.n == 0 ||
         !(buf_holds(p->input, in) || buf_holds(&p->texts, in)))

@@ -12,11 +12,11 @@
 struct parsed;
 
 /* Runs on any thread, and uses nothing but its arguments. */
-typedef void parse_ahead(struct str bytes, struct parsed *p);
+typedef void preparse_fn(struct str bytes, struct parsed *p);
 
 /* What the loop tells the thread. */
 struct parser {
-    parse_ahead *parse;      /* NULL: the thread only reads */
+    preparse_fn *parse;      /* NULL: the thread only reads */
     size_t       skip_bytes; /* the rest of a request that has begun */
     uint8_t      version;    /* of the protocol */
 };
@@ -36,6 +36,6 @@ uint8_t *parsed_room(struct parsed *p, size_t bytes);
 void parsed_add(struct parsed *p, struct str request, const void *result, size_t bytes);
 /* If `parse` has a result for the request at the front of `in`: copies it to `result`, and returns
  * the length of the request.  Else 0, also where `p` is NULL.  Earlier results are forgotten. */
-size_t parsed_take(struct parsed *p, parse_ahead *parse, struct str in, void *result);
+size_t parsed_take(struct parsed *p, preparse_fn *parse, struct str in, void *result);
 
 #endif

@@ -15,17 +15,17 @@ text_is_wide(struct str s)
 }
 
 const char *
-text_open(struct str *text)
+text_skip_bom(struct str *text)
 {
     if (text_is_wide(*text))
         return "it is in UTF-16: save it as UTF-8";
-    if (str_starts(*text, STR(TEXT_MARK)))
-        *text = str_cut(*text, sizeof TEXT_MARK - 1, text->n);
+    if (str_starts(*text, STR(TEXT_BOM)))
+        *text = str_cut(*text, sizeof TEXT_BOM - 1, text->n);
     return NULL;
 }
 
 bool
-text_line(struct str *rest, struct str *line)
+text_next_line(struct str *rest, struct str *line)
 {
     if (rest->n == 0)
         return false;
@@ -61,7 +61,7 @@ blank_at_end(struct str s)
 }
 
 struct str
-text_value(struct str s)
+text_clean_value(struct str s)
 {
     static const struct {
         const char *open, *close;
@@ -83,12 +83,12 @@ text_value(struct str s)
 }
 
 bool
-text_item(struct str *list, struct str *item)
+text_next_item(struct str *list, struct str *item)
 {
     while (list->p) {
         size_t comma = str_index(*list, ','), line = str_index(*list, '\n');
         size_t end = comma < line ? comma : line;
-        *item      = text_value(str_cut(*list, 0, end));
+        *item      = text_clean_value(str_cut(*list, 0, end));
         *list      = end < list->n ? str_cut(*list, end + 1, list->n) : (struct str){NULL, 0};
         if (item->n > 0 || end == comma)
             return true; /* one that is empty is a mistake; a line that is, is none */

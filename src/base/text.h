@@ -1,30 +1,31 @@
 /* text.h - text as editors, spreadsheets and shells save it.
  *
  * A file may begin with a byte order mark, and its lines may end in CR LF, or in CR alone.  Whoever
- * reads lines through text_open() and text_line() sees what the clean file would show.  What is no
- * UTF-8 is left to the parsers; UTF-16 is named, as nothing in it would make sense to them. */
+ * reads lines through text_skip_bom() and text_next_line() sees what the clean file would show.
+ * What is no UTF-8 is left to the parsers; UTF-16 is named, as nothing in it would make sense to
+ * them. */
 #ifndef BASE_TEXT_H
 #define BASE_TEXT_H
 
 #include "base/str.h"
 
-#define TEXT_MARK "\xef\xbb\xbf" /* the byte order mark U+FEFF in UTF-8 */
+#define TEXT_BOM "\xef\xbb\xbf" /* the byte order mark U+FEFF in UTF-8 */
 
 /* Takes a byte order mark off the front.  NULL, or why the text cannot be read. */
-const char *text_open(struct str *text);
+const char *text_skip_bom(struct str *text);
 /* Is it UTF-16 or UTF-32, with a byte order mark or, as far as two letters tell, without? */
 bool text_is_wide(struct str text);
 /* The next line, without its end.  False: there is none. */
-bool text_line(struct str *rest, struct str *line);
+bool text_next_line(struct str *rest, struct str *line);
 
 /* What stands in s, as people type a value: without blanks, NO-BREAK SPACEs and ends of lines
  * around it, and without one pair of quotes around that: "a b", 'a b', or those that word
  * processors make of them.  What is within quotes stays as it is, and so does what has more of
  * them. */
-struct str text_value(struct str s);
-/* Takes the next item off the front of a list, as text_value() cleans it.  Commas or ends of lines
- * separate items, as in a block of YAML.  False: there is none, and list->p is NULL. */
-bool text_item(struct str *list, struct str *item);
+struct str text_clean_value(struct str s);
+/* Takes the next item off the front of a list, as text_clean_value() cleans it.  Commas or ends of
+ * lines separate items, as in a block of YAML.  False: there is none, and list->p is NULL. */
+bool text_next_item(struct str *list, struct str *item);
 
 /* A time with its unit, as milliseconds: 500ms, 5s, 1m, 2h, 30d, 1w, 1.5h, 1h30m, "30 days",
  * "10 minutes".  False: it is none, as a bare number, or too long, or parts of a millisecond. */

@@ -28,14 +28,14 @@ a_mark_and_wide_text_are_known(void **state)
     };
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
         struct str  text = row[i].text;
-        const char *why  = text_open(&text);
+        const char *why  = text_skip_bom(&text);
         assert_int_equal(row[i].wide, why && strstr(why, "UTF-16"));
         assert_true(str_eq(text, row[i].text));
     }
-    struct str marked = STR(TEXT_MARK TEXT_MARK "a"), cut = STR("\xef\xbb");
-    assert_null(text_open(&marked));
-    assert_true(str_eq(marked, STR(TEXT_MARK "a"))); /* one belongs to the file */
-    assert_null(text_open(&cut));
+    struct str marked = STR(TEXT_BOM TEXT_BOM "a"), cut = STR("\xef\xbb");
+    assert_null(text_skip_bom(&marked));
+    assert_true(str_eq(marked, STR(TEXT_BOM "a"))); /* one belongs to the file */
+    assert_null(text_skip_bom(&cut));
     assert_int_equal(cut.n, 2);
 }
 
@@ -48,10 +48,10 @@ lines_end_as_they_do_anywhere(void **state)
                                        "a\n\r\nb"};
     for (size_t i = 0; i < sizeof text / sizeof *text; i++) {
         struct str rest = str_of(text[i]), line;
-        assert_true(text_line(&rest, &line) && str_eq(line, STR("a")));
-        assert_true(text_line(&rest, &line) && line.n == 0);
-        assert_true(text_line(&rest, &line) && str_eq(line, STR("b")));
-        assert_false(text_line(&rest, &line));
+        assert_true(text_next_line(&rest, &line) && str_eq(line, STR("a")));
+        assert_true(text_next_line(&rest, &line) && line.n == 0);
+        assert_true(text_next_line(&rest, &line) && str_eq(line, STR("b")));
+        assert_false(text_next_line(&rest, &line));
     }
 }
 
@@ -81,7 +81,7 @@ values_lose_what_is_around_them(void **state)
         {"text/plain; charset=\"utf-8\"", "text/plain; charset=\"utf-8\""},
     };
     for (size_t i = 0; i < sizeof row / sizeof *row; i++)
-        if (!str_eq(text_value(str_of(row[i][0])), str_of(row[i][1])))
+        if (!str_eq(text_clean_value(str_of(row[i][0])), str_of(row[i][1])))
             fail_msg("%s", row[i][0]);
 }
 

@@ -57,7 +57,7 @@ take_time(struct str *at, struct tm *day, int *ms)
 
 /* Z, +01:00; the seconds that it is ahead of UTC. */
 static bool
-take_zone(struct str *at, int *ahead)
+take_zone(struct str *at, int *offset_s)
 {
     int  hours, minutes;
     bool west = at->n > 0 && at->p[0] == '-';
@@ -68,15 +68,15 @@ take_zone(struct str *at, int *ahead)
     take_word(at, STR(":"));
     if (!take_number(at, 2, 59, &minutes))
         return false;
-    *ahead = (hours * 60 + minutes) * 60 * (west ? -1 : 1);
+    *offset_s = (hours * 60 + minutes) * 60 * (west ? -1 : 1);
     return true;
 }
 
 bool
-when_read(struct str s, struct wall now, struct wall *when)
+when_parse(struct str s, struct wall now, struct wall *when)
 {
     time_t    seconds = (time_t)(now.ms / MS);
-    int       ms = 0, ahead = 0;
+    int       ms = 0, offset_s = 0;
     struct tm day;
     localtime_r(&seconds, &day);
     day.tm_hour = day.tm_min = day.tm_sec = 0;
@@ -98,15 +98,15 @@ when_read(struct str s, struct wall now, struct wall *when)
     if (has_time && !take_time(&s, &day, &ms))
         return false;
     bool is_local = s.n == 0;
-    if (!is_local && (!take_zone(&s, &ahead) || s.n > 0))
+    if (!is_local && (!take_zone(&s, &offset_s) || s.n > 0))
         return false;
-    seconds = is_local ? mktime(&day) : timegm(&day) - ahead;
+    seconds = is_local ? mktime(&day) : timegm(&day) - offset_s;
     *when   = (struct wall){(int64_t)seconds * MS + ms};
     return true;
 }
 
 bool
-when_is_moment(struct str text)
+when_has_zone(struct str text)
 {
     bool has_zone = text.n > 0 && (text.p[text.n - 1] | 0x20) == 'z';
     for (size_t i = sizeof "2026-01-02T"; i < text.n; i++)

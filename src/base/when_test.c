@@ -30,7 +30,7 @@ reads_moments(void **state)
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
         struct wall when;
         char        text[WALL_TEXT_BYTES];
-        if (!when_read(str_of(row[i].text), now, &when))
+        if (!when_parse(str_of(row[i].text), now, &when))
             fail_msg("%s", row[i].text);
         wall_text(when, text);
         assert_string_equal(text, row[i].is);
@@ -64,7 +64,7 @@ refuses_others(void **state)
     };
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
         struct wall when;
-        if (when_read(str_of(row[i]), now, &when))
+        if (when_parse(str_of(row[i]), now, &when))
             fail_msg("%s", row[i]);
     }
 }

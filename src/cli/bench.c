@@ -141,12 +141,12 @@ write_login(const struct credentials *c, struct buf *head, struct buf *line)
 
 /* False: the reason was said. */
 static bool
-take_login(struct load *l, const struct options *o, const struct cli_place *place)
+take_login(struct load *l, const struct options *o, const struct broker_address *place)
 {
     static struct credentials c;
     static struct buf         head, line;
-    char                      text[PLACE_TEXT_BYTES];
-    struct hearsay           *broker  = hearsay_open(place_text(place, text));
+    char                      text[BROKER_ADDRESS_TEXT_BYTES];
+    struct hearsay           *broker  = hearsay_open(broker_address_text(place, text));
     bool                      is_read = credentials_read_for(&c, o, NAME, broker);
     hearsay_close(broker);
     if (!is_read)
@@ -169,9 +169,9 @@ take_login(struct load *l, const struct options *o, const struct cli_place *plac
 static int
 prepare(struct load *l, struct roles *roles, const struct options *o)
 {
-    static struct cli_place place;
-    static char             port[8];
-    bool                    reads = strcmp(options_text(o, "subscribe"), "none") != 0;
+    static struct broker_address place;
+    static char                  port[8];
+    bool                         reads = strcmp(options_text(o, "subscribe"), "none") != 0;
     if (!is_bounded(o) || !take_topic(l, options_text(o, "topic")) || !cli_place(o, NAME, &place) ||
         !take_login(l, o, &place))
         return EXIT_USAGE;

@@ -105,7 +105,7 @@ cli_broker(int argc, char **argv)
 {
     struct config config;
     struct buf    problem;
-    if (broker_explains(argc, argv))
+    if (broker_manual_print(argc, argv))
         return cli_finish("broker");
     buf_init(&problem, 0);
     enum config_do what = config_load(&config, argc, argv, getenv, &problem);

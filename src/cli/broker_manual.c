@@ -10,20 +10,20 @@
 
 #define CONFIG_PAGE_FLAG "--help=conf"
 
-static const struct option_row more[] = {
+static const struct option_row extra_rows[] = {
     {"check-config", OPTION_FLAG, NULL, "", "check the options and the peers file, then exit"},
     {"version", OPTION_FLAG, NULL, "", "print the version"},
 };
-enum { MORE = sizeof more / sizeof *more };
+enum { EXTRA_ROWS = sizeof extra_rows / sizeof *extra_rows };
 
 /* The broker reads its options itself (server/config/config.c): this is their description alone. */
 static void
-describe(struct command_line *c, struct option_row to[CONFIG_ROWS + MORE])
+describe_broker(struct command_line *c, struct option_row to[CONFIG_ROWS + EXTRA_ROWS])
 {
     for (unsigned i = 0; i < CONFIG_ROWS; i++)
         to[i] = (struct option_row){row[i].name, row[i].kind == LIST ? OPTION_LIST : OPTION_TEXT,
                                     row[i].fallback, row[i].shape, row[i].help};
-    memcpy(to + CONFIG_ROWS, more, sizeof more);
+    memcpy(to + CONFIG_ROWS, extra_rows, sizeof extra_rows);
     *c = (struct command_line){
         .name      = "broker",
         .operands  = "",
@@ -32,7 +32,7 @@ describe(struct command_line *c, struct option_row to[CONFIG_ROWS + MORE])
                      "the peers file; hearsay.conf(5) says which options change at once.",
         .examples  = "  hearsay broker --port 3001 --join localhost:3000\n",
         .row       = to,
-        .row_count = CONFIG_ROWS + MORE,
+        .row_count = CONFIG_ROWS + EXTRA_ROWS,
     };
 }
 
@@ -96,12 +96,12 @@ print_config_page(void)
 }
 
 bool
-broker_explains(int argc, char **argv)
+broker_manual_print(int argc, char **argv)
 {
-    struct option_row   rows[CONFIG_ROWS + MORE];
+    struct option_row   rows[CONFIG_ROWS + EXTRA_ROWS];
     struct command_line c;
     const char         *asked = argc > 1 ? argv[1] : "";
-    describe(&c, rows);
+    describe_broker(&c, rows);
     if (strcmp(asked, MANUAL_FLAG) == 0)
         manual_command(&c);
     else if (strcmp(asked, CONFIG_PAGE_FLAG) == 0)

@@ -6,6 +6,6 @@
 #include <stdbool.h>
 
 /* Was one of these asked for, instead of a broker?  Then it is printed. */
-bool broker_explains(int argc, char **argv);
+bool broker_manual_print(int argc, char **argv);
 
 #endif

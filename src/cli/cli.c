@@ -14,9 +14,9 @@
 #include <unistd.h>
 
 bool
-cli_place(const struct options *o, const char *command, struct cli_place *place)
+cli_place(const struct options *o, const char *command, struct broker_address *place)
 {
-    const char *host = options_text(o, "host"), *why = place_read(str_of(host), place);
+    const char *host = options_text(o, "host"), *why = broker_address_parse(str_of(host), place);
     char        source[OPTION_SOURCE_BYTES];
     long        port    = options_number(o, "port");
     bool        by_flag = options_value(o, "port")->flags > 0;
@@ -29,7 +29,7 @@ cli_place(const struct options *o, const char *command, struct cli_place *place)
         return false;
     }
     if (place->port == 0 && !by_flag)
-        place->port = place->usual_port;
+        place->port = place->scheme_port;
     if (place->port > 0 && !by_flag)
         return true;
     if (port < 1 || port > UINT16_MAX) {
@@ -45,18 +45,18 @@ cli_place(const struct options *o, const char *command, struct cli_place *place)
 static bool
 read_list(const struct options *o, const char *command, const char *list, struct buf *to)
 {
-    struct str rest = text_value(str_of(list)), one;
-    while (text_item(&rest, &one)) {
-        struct cli_place place;
-        char             source[OPTION_SOURCE_BYTES], text[PLACE_TEXT_BYTES];
-        const char      *why = one.n > 0 ? place_read(one, &place)
-                                         : "a broker is missing between two commas, or at an end";
+    struct str rest = text_clean_value(str_of(list)), one;
+    while (text_next_item(&rest, &one)) {
+        struct broker_address place;
+        char                  source[OPTION_SOURCE_BYTES], text[BROKER_ADDRESS_TEXT_BYTES];
+        const char           *why = one.n > 0 ? broker_address_parse(one, &place)
+                                              : "a broker is missing between two commas, or at an end";
         if (why) {
             fprintf(stderr, "hearsay %s: %s '%s': %s\n", command,
                     options_source(o, "broker", source), list, why);
             return false;
         }
-        buf_sayf(to, "%s%s", to->n > 0 ? "," : "", place_text(&place, text));
+        buf_sayf(to, "%s%s", to->n > 0 ? "," : "", broker_address_text(&place, text));
     }
     CHECK(buf_add(to, STR("\0")) == ERR_OK);
     return true;
@@ -105,17 +105,17 @@ open_list(const struct options *o, const char *command, const char *list)
 }
 
 struct hearsay *
-cli_open_at(const struct options *o, const char *command, const struct cli_place *place)
+cli_open_at(const struct options *o, const char *command, const struct broker_address *place)
 {
-    char text[PLACE_TEXT_BYTES];
-    return open_text(o, command, place_text(place, text));
+    char text[BROKER_ADDRESS_TEXT_BYTES];
+    return open_text(o, command, broker_address_text(place, text));
 }
 
 struct hearsay *
 cli_open(const struct options *o, const char *command)
 {
-    const char      *broker = options_text(o, "broker");
-    struct cli_place place;
+    const char           *broker = options_text(o, "broker");
+    struct broker_address place;
     bool by_place = options_value(o, "host")->flags > 0 || options_value(o, "port")->flags > 0;
 
     if (by_place && options_value(o, "broker")->flags > 0) {

@@ -5,7 +5,7 @@
 #include "base/str.h"
 #include "cli/args/credentials.h"
 #include "cli/args/options.h"
-#include "cli/args/place.h"
+#include "cli/args/broker_address.h"
 #include "hearsay.h"
 
 enum {
@@ -33,10 +33,10 @@ enum {
 
 /* The broker that --host and --port name; in --host localhost:3001 the port is there already.  The
  * host is without brackets, and there is a port.  False: they name none, the reason was said. */
-bool cli_place(const struct options *o, const char *command, struct cli_place *place);
+bool cli_place(const struct options *o, const char *command, struct broker_address *place);
 /* That one, without a login.  NULL: as below. */
 struct hearsay *cli_open_at(const struct options *o, const char *command,
-                            const struct cli_place *place);
+                            const struct broker_address *place);
 /* NULL: the options do not name a broker; the reason was said, the exit code is EXIT_USAGE. */
 struct hearsay *cli_open(const struct options *o, const char *command);
 /* "", or how to log in, for the end of a line that says what a broker has refused. */

@@ -85,7 +85,7 @@ fill(struct lines *l, enum lines_wait wait)
     struct pollfd p = {.fd = l->fd, .events = POLLIN};
     if (l->ended)
         return ERR_NOTFOUND;
-    if (wait == LINES_WAIT ? !stop_or_input(l->fd) : poll(&p, 1, 0) == 0)
+    if (wait == LINES_WAIT ? !stop_wait_for_input(l->fd) : poll(&p, 1, 0) == 0)
         return ERR_MORE;
     static uint8_t raw[READ_BYTES];
     CHECK(buf_room(&l->in, READ_BYTES, &room) == ERR_OK);

@@ -1,6 +1,6 @@
 #include "base/mem.h"
 #include "cli/cli.h"
-#include "cli/print/shade.h"
+#include "cli/print/colour.h"
 #include "cli/print/table.h"
 
 #include <poll.h>
@@ -158,7 +158,7 @@ put_warning(const struct view *all)
 {
     if (!view_get(all, "warning"))
         return;
-    printf("%swarning%s      ", shade(SHADE_BAD), shade(SHADE_END));
+    printf("%swarning%s      ", colour_escape(COLOUR_BAD), colour_escape(COLOUR_RESET));
     put("%.*s\n", view_get(all, "warning"));
 }
 
@@ -171,8 +171,8 @@ put_head(const struct view *all)
     put_member(all, "self", "?");
     put(" in cluster '%.*s', ", view_get(all, "cluster"));
     if (view_get(all, "ready") && json_bool(view_get(all, "ready"), &ready))
-        printf("%s%s%s", ready ? "" : shade(SHADE_BAD), ready ? "ready" : "NOT READY",
-               ready ? "" : shade(SHADE_END));
+        printf("%s%s%s", ready ? "" : colour_escape(COLOUR_BAD), ready ? "ready" : "NOT READY",
+               ready ? "" : colour_escape(COLOUR_RESET));
     put_missing(all);
     if (open_engine(all, &engine)) {
         putchar('\n');
@@ -232,7 +232,7 @@ show(struct hearsay *h, bool json, bool clear)
     int         code = view_ask(&all, h, NAME, "/cluster", json);
     if (code >= 0 || json)
         return code;
-    printf("%s", clear ? shade_clear() : "");
+    printf("%s", clear ? colour_clear_screen() : "");
     put_head(&all);
     putchar('\n');
     table_print(view_items(view_get(&all, "members")), column, sizeof column / sizeof *column);
@@ -278,7 +278,7 @@ watch(struct hearsay *h, bool json)
     for (bool again = false; code < 0; poll(NULL, 0, WATCH_MS)) {
         if (!is_there(h, &was_there, &code))
             continue;
-        if (again && !json && *shade_clear() == '\0')
+        if (again && !json && *colour_clear_screen() == '\0')
             putchar('\n');
         code  = show(h, json, true);
         again = true;

@@ -31,7 +31,7 @@ stop_signal(void)
 }
 
 bool
-stop_or_input(int fd)
+stop_wait_for_input(int fd)
 {
     struct pollfd p = {.fd = fd, .events = POLLIN};
     sigset_t      held, before;

@@ -10,6 +10,6 @@ void stop_catch(void);
 int stop_signal(void);
 /* Until there is something to read, or the end of it.  False: a signal came, also if it did so just
  * before, when a read would wait for ever. */
-bool stop_or_input(int fd);
+bool stop_wait_for_input(int fd);
 
 #endif

@@ -55,8 +55,8 @@ brokers_parse(struct brokers *b, struct str list)
 {
     struct str one;
     *b   = (struct brokers){0};
-    list = text_value(list);
-    while (text_item(&list, &one)) {
+    list = text_clean_value(list);
+    while (text_next_item(&list, &one)) {
         if (b->count == BROKERS_MAX)
             return ERR_LIMIT;
         enum err e = parse_one(&b->at[b->count], one);

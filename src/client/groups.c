@@ -45,7 +45,7 @@ hearsay_group(struct hearsay *h, const char *group, const struct hearsay_pair *p
 
 /* The answer stays as it is while other calls use the line. */
 static enum hearsay_status
-read_given(struct hearsay *h, struct hearsay_message *m)
+parse_taken_message(struct hearsay *h, struct hearsay_message *m)
 {
     struct buf  body = h->pub.body;
     const char *why  = "the answer has no message";
@@ -63,7 +63,7 @@ read_given(struct hearsay *h, struct hearsay_message *m)
 
 /* One that is lost with its connection goes to another worker: so it may be asked for again. */
 static enum hearsay_status
-take(struct hearsay *h, const char *path, int wait_s, struct hearsay_message *m)
+request_message(struct hearsay *h, const char *path, int wait_s, struct hearsay_message *m)
 {
     char                      wait[16];
     const struct hearsay_pair param[] = {{"wait", wait}, {"hold", "1"}};
@@ -76,7 +76,7 @@ take(struct hearsay *h, const char *path, int wait_s, struct hearsay_message *m)
     enum hearsay_status status = handle_call(h, &what, &body, &n);
     if (status == HEARSAY_OK)
         return h->http_status == 204 ? handle_say(h, HEARSAY_TIMEOUT, "no message came in time")
-                                     : read_given(h, m);
+                                     : parse_taken_message(h, m);
     if (status == HEARSAY_REFUSED && h->http_status == 503) { /* another may be ready */
         line_close(&h->pub);
         (void)brokers_failed(&h->pub.brokers, mono_now());
@@ -93,7 +93,7 @@ hearsay_take(struct hearsay *h, const char *group, int wait_s, struct hearsay_me
         return HEARSAY_INVALID;
     if (wait_s < 0 || wait_s > WAIT_S_MAX)
         return handle_say(h, HEARSAY_INVALID, "a worker can wait for 0 to 60 seconds");
-    enum hearsay_status status = take(h, path, wait_s, m);
+    enum hearsay_status status = request_message(h, path, wait_s, m);
     if (status == HEARSAY_OK)
         snprintf(h->given_group, sizeof h->given_group, "%s", group);
     if (status == HEARSAY_OK && attempt)

@@ -408,7 +408,7 @@ json_parse(struct str object, struct json_members *m, const char **why)
     m->count    = 0;
     /* Mostly there is nothing to take off: neither a mark nor UTF-16 begins so. */
     bool is_plain = object.n > 1 && object.p[0] == '{' && object.p[1] != '\0';
-    *why          = is_plain ? NULL : text_open(&p.in);
+    *why          = is_plain ? NULL : text_skip_bom(&p.in);
     if (*why)
         return ERR_INVALID;
     skip_blanks(&p);

@@ -162,16 +162,16 @@ void mqtt_properties_end(struct mqtt_writer *w);
 void mqtt_end(struct mqtt_writer *w);
 
 /* A PUBLISH in one piece, which a broker writes more often than all others. */
-struct mqtt_sent {
+struct mqtt_outgoing {
     uint8_t    qos;
     bool       dup, retain;
-    bool       is_long;          /* somebody else writes the payload behind the rest */
+    bool       is_large;         /* somebody else writes the payload behind the rest */
     uint16_t   id;               /* QoS 1 and 2 */
     struct str topic, payload;   /* the topic has 65535 bytes at most */
     struct str properties, more; /* as they stand in a packet, one behind the other */
 };
-size_t mqtt_publish_bytes(uint8_t version, const struct mqtt_sent *s);
-void   mqtt_put_publish(struct buf *out, uint8_t version, const struct mqtt_sent *s);
+size_t mqtt_publish_bytes(uint8_t version, const struct mqtt_outgoing *s);
+void   mqtt_put_publish(struct buf *out, uint8_t version, const struct mqtt_outgoing *s);
 
 /* PUBACK, PUBREC, PUBREL, PUBCOMP: the short form where there is nothing to say. */
 void mqtt_put_ack(struct buf *out, uint8_t version, enum mqtt_type type, uint16_t id,

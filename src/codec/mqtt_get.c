@@ -39,14 +39,14 @@ static const struct property_rule rule[PROPERTY_IDS] = {
 
 struct reader {
     struct str in;
-    uint8_t    wrong; /* 0, or the reason: the first one stays */
+    uint8_t    error; /* 0, or the reason: the first one stays */
 };
 
 static void
-fail(struct reader *r, uint8_t reason)
+set_error(struct reader *r, uint8_t reason)
 {
-    if (r->wrong == 0)
-        r->wrong = reason;
+    if (r->error == 0)
+        r->error = reason;
     r->in.n = 0;
 }
 
@@ -54,7 +54,7 @@ static struct str
 read_bytes(struct reader *r, size_t n)
 {
     if (r->in.n < n) {
-        fail(r, MQTT_MALFORMED);
+        set_error(r, MQTT_MALFORMED);
         return (struct str){r->in.p, 0};
     }
     struct str s = {r->in.p, n};
@@ -93,7 +93,7 @@ read_varint(struct reader *r)
     uint32_t value = 0;
     size_t   used  = 0;
     if (varint_get(r->in, &value, &used) != ERR_OK) {
-        fail(r, MQTT_MALFORMED);
+        set_error(r, MQTT_MALFORMED);
         return 0;
     }
     read_bytes(r, used);
@@ -112,7 +112,7 @@ read_text(struct reader *r)
 {
     struct str s = read_binary(r);
     if (!utf8_is_valid(s) || (s.n > 0 && memchr(s.p, 0, s.n)))
-        fail(r, MQTT_MALFORMED);
+        set_error(r, MQTT_MALFORMED);
     return s;
 }
 
@@ -124,7 +124,7 @@ read_name(struct reader *r)
     struct str s = read_text(r);
     for (size_t i = 0; i < s.n; i++)
         if (s.p[i] < 0x20 || s.p[i] == 0x7F || (s.p[i] == 0xC2 && i + 1 < s.n && s.p[i + 1] < 0xA0))
-            fail(r, MQTT_MALFORMED);
+            set_error(r, MQTT_MALFORMED);
     return s;
 }
 
@@ -140,20 +140,20 @@ read_topic(struct reader *r)
 {
     struct str s = read_text(r);
     if (has_wildcard(s))
-        fail(r, MQTT_MALFORMED);
+        set_error(r, MQTT_MALFORMED);
     return s;
 }
 
 /* ... and in a filter each stands alone in its level, '#' in the last one. */
 static struct str
-read_wildcards(struct reader *r)
+read_filter_text(struct reader *r)
 {
     struct str s = read_text(r);
     for (size_t i = 0; i < s.n; i++) {
         bool begins = i == 0 || s.p[i - 1] == '/', ends = i + 1 == s.n;
         if ((s.p[i] == '#' && !(begins && ends)) ||
             (s.p[i] == '+' && !(begins && (ends || s.p[i + 1] == '/'))))
-            fail(r, MQTT_MALFORMED);
+            set_error(r, MQTT_MALFORMED);
     }
     return s;
 }
@@ -165,12 +165,12 @@ read_value(struct reader *r, enum mqtt_kind kind, struct mqtt_property *p)
 {
     switch (kind) {
     case KIND_NONE:
-        fail(r, MQTT_MALFORMED);
+        set_error(r, MQTT_MALFORMED);
         break;
     case KIND_BOOL:
         p->number = read_number(r, 1);
         if (p->number > 1)
-            fail(r, MQTT_PROTOCOL_ERROR);
+            set_error(r, MQTT_PROTOCOL_ERROR);
         break;
     case KIND_U16:
     case KIND_U16_ABOVE_0:
@@ -194,10 +194,10 @@ read_value(struct reader *r, enum mqtt_kind kind, struct mqtt_property *p)
         p->text = read_text(r);
         break;
     }
-    bool must_count =
+    bool must_be_positive =
         kind == KIND_U16_ABOVE_0 || kind == KIND_U32_ABOVE_0 || kind == KIND_VARINT_ABOVE_0;
-    if (must_count && p->number == 0)
-        fail(r, MQTT_PROTOCOL_ERROR);
+    if (must_be_positive && p->number == 0)
+        set_error(r, MQTT_PROTOCOL_ERROR);
 }
 
 static const struct property_rule *
@@ -222,18 +222,18 @@ read_properties(struct reader *r, enum mqtt_type of)
     while (in.in.n > 0) {
         struct mqtt_property        p;
         const struct property_rule *is = read_property(&in, &p);
-        if (in.wrong != 0)
+        if (in.error != 0)
             break;
         if (p.id == MQTT_RESPONSE_TOPIC && (p.text.n == 0 || has_wildcard(p.text)))
-            fail(&in, MQTT_PROTOCOL_ERROR);
+            set_error(&in, MQTT_PROTOCOL_ERROR);
         if (!(is->packets & (1u << of)))
-            fail(&in, is_filters ? MQTT_MALFORMED : MQTT_PROTOCOL_ERROR);
+            set_error(&in, is_filters ? MQTT_MALFORMED : MQTT_PROTOCOL_ERROR);
         else if (!is->many && seen & (UINT64_C(1) << p.id))
-            fail(&in, MQTT_PROTOCOL_ERROR);
+            set_error(&in, MQTT_PROTOCOL_ERROR);
         seen |= UINT64_C(1) << p.id;
     }
-    if (in.wrong != 0)
-        fail(r, in.wrong);
+    if (in.error != 0)
+        set_error(r, in.error);
     return all;
 }
 
@@ -245,7 +245,7 @@ mqtt_property_next(struct str *properties, struct mqtt_property *p)
         return false;
     read_property(&r, p);
     *properties = r.in;
-    return r.wrong == 0;
+    return r.error == 0;
 }
 
 bool
@@ -276,8 +276,8 @@ read_version(struct reader *r, struct mqtt_connect *c)
     struct str name  = read_binary(r);
     uint8_t    level = (uint8_t)read_number(r, 1);
     bool       old = str_eq(name, STR("MQIsdp")), known = old || str_eq(name, STR("MQTT"));
-    if (r->wrong != 0 || !known) {
-        fail(r, MQTT_MALFORMED);
+    if (r->error != 0 || !known) {
+        set_error(r, MQTT_MALFORMED);
         return;
     }
     c->is_bridge = level & VERSION_BRIDGE;
@@ -286,7 +286,7 @@ read_version(struct reader *r, struct mqtt_connect *c)
         return;
     /* An answer in a version that such a client may know. */
     c->version = c->version < MQTT_5 ? MQTT_3_1_1 : MQTT_5;
-    fail(r, MQTT_UNSUPPORTED_VERSION);
+    set_error(r, MQTT_UNSUPPORTED_VERSION);
 }
 
 static void
@@ -294,7 +294,7 @@ read_will(struct reader *r, const struct mqtt_connect *c, uint8_t flags, struct 
 {
     *w = (struct mqtt_will){.qos = (flags >> 3) & 3, .retain = flags & CONNECT_RETAIN};
     if (w->qos > 2 || (!c->has_will && (w->qos > 0 || w->retain)))
-        fail(r, MQTT_MALFORMED);
+        set_error(r, MQTT_MALFORMED);
     if (!c->has_will)
         return;
     if (c->version == MQTT_5)
@@ -302,7 +302,7 @@ read_will(struct reader *r, const struct mqtt_connect *c, uint8_t flags, struct 
     w->topic   = read_topic(r);
     w->payload = read_binary(r);
     if (w->topic.n == 0)
-        fail(r, MQTT_MALFORMED);
+        set_error(r, MQTT_MALFORMED);
 }
 
 /* 3.1 has no reserved one. */
@@ -330,32 +330,32 @@ read_connect(struct reader *r, struct mqtt_packet *p, uint8_t header)
 {
     struct mqtt_connect *c = &p->connect;
     read_version(r, c);
-    uint8_t flags   = (uint8_t)read_number(r, 1);
-    c->clean        = flags & CONNECT_CLEAN;
-    c->has_will     = flags & CONNECT_WILL;
-    c->has_user     = flags & CONNECT_USER;
-    c->has_password = flags & CONNECT_PASSWORD;
-    c->keep_alive_s = (uint16_t)read_number(r, 2);
-    bool is_none    = r->wrong == MQTT_MALFORMED || (header != 0 && c->version != MQTT_3_1);
-    if (is_none || !flags_are_allowed(c, flags))
-        fail(r, MQTT_MALFORMED);
+    uint8_t flags       = (uint8_t)read_number(r, 1);
+    c->clean            = flags & CONNECT_CLEAN;
+    c->has_will         = flags & CONNECT_WILL;
+    c->has_user         = flags & CONNECT_USER;
+    c->has_password     = flags & CONNECT_PASSWORD;
+    c->keep_alive_s     = (uint16_t)read_number(r, 2);
+    bool has_bad_header = r->error == MQTT_MALFORMED || (header != 0 && c->version != MQTT_3_1);
+    if (has_bad_header || !flags_are_allowed(c, flags))
+        set_error(r, MQTT_MALFORMED);
     if (c->version == MQTT_5)
         p->properties = c->properties = read_properties(r, MQTT_CONNECT);
     struct mqtt_property method;
     if (mqtt_property_find(c->properties, MQTT_AUTH_DATA, &method) &&
         !mqtt_property_find(c->properties, MQTT_AUTH_METHOD, &method))
-        fail(r, MQTT_PROTOCOL_ERROR);
-    uint8_t before = r->wrong;
+        set_error(r, MQTT_PROTOCOL_ERROR);
+    uint8_t before = r->error;
     c->client      = read_text(r);
-    if (before == 0 && r->wrong != 0 && c->client.n > 0)
-        r->wrong = MQTT_CLIENT_ID_INVALID;
+    if (before == 0 && r->error != 0 && c->client.n > 0)
+        r->error = MQTT_CLIENT_ID_INVALID;
     read_will(r, c, flags, &c->will);
     read_login(r, c);
     if (r->in.n > 0)
-        fail(r, MQTT_MALFORMED);
+        set_error(r, MQTT_MALFORMED);
     /* No code of 3.1.1 says "malformed", and who sends half a head may speak anything. */
-    bool has_code = c->version == MQTT_5 || r->wrong == MQTT_UNSUPPORTED_VERSION;
-    if (r->wrong != 0 && (is_none || !has_code))
+    bool has_code = c->version == MQTT_5 || r->error == MQTT_UNSUPPORTED_VERSION;
+    if (r->error != 0 && (has_bad_header || !has_code))
         c->version = 0;
 }
 
@@ -365,9 +365,10 @@ static void
 read_id(struct reader *r, struct mqtt_packet *p)
 {
     p->id = (uint16_t)read_number(r, 2);
-    if (r->wrong == 0 && p->id == 0)
-        fail(r, p->type == MQTT_SUBSCRIBE || p->type == MQTT_UNSUBSCRIBE ? MQTT_MALFORMED
-                                                                         : MQTT_PROTOCOL_ERROR);
+    if (r->error == 0 && p->id == 0)
+        set_error(r, p->type == MQTT_SUBSCRIBE || p->type == MQTT_UNSUBSCRIBE
+                         ? MQTT_MALFORMED
+                         : MQTT_PROTOCOL_ERROR);
 }
 
 static void
@@ -376,16 +377,16 @@ read_publish(struct reader *r, struct mqtt_packet *p, uint8_t flags, uint8_t ver
     struct mqtt_publish *m = &p->publish;
     *m = (struct mqtt_publish){.qos = (flags >> 1) & 3, .dup = flags & 8, .retain = flags & 1};
     if (m->qos > 2 || (m->qos == 0 && m->dup))
-        fail(r, MQTT_MALFORMED);
+        set_error(r, MQTT_MALFORMED);
     m->topic = read_topic(r);
     if (m->qos > 0)
         read_id(r, p);
     if (version == MQTT_5)
         p->properties = read_properties(r, MQTT_PUBLISH);
     struct mqtt_property alias;
-    if (r->wrong == 0 && m->topic.n == 0 &&
+    if (r->error == 0 && m->topic.n == 0 &&
         !mqtt_property_find(p->properties, MQTT_TOPIC_ALIAS, &alias))
-        fail(r, version == MQTT_5 ? MQTT_PROTOCOL_ERROR : MQTT_MALFORMED);
+        set_error(r, version == MQTT_5 ? MQTT_PROTOCOL_ERROR : MQTT_MALFORMED);
     m->payload = read_bytes(r, r->in.n);
 }
 
@@ -408,8 +409,8 @@ read_ack(struct reader *r, struct mqtt_packet *p, uint8_t version)
     p->reason = (uint8_t)read_number(r, 1);
     if (r->in.n > 0)
         p->properties = read_properties(r, p->type);
-    if (r->wrong == 0 && !is_ack_reason(p->type, p->reason))
-        fail(r, MQTT_PROTOCOL_ERROR);
+    if (r->error == 0 && !is_ack_reason(p->type, p->reason))
+        set_error(r, MQTT_PROTOCOL_ERROR);
 }
 
 static void
@@ -427,9 +428,9 @@ enum { OPTION_QOS = 0x03, OPTION_NO_LOCAL = 0x04, OPTION_AS_PUBLISHED = 0x08, OP
 static void
 read_filter(struct reader *r, bool has_options, struct mqtt_filter *f)
 {
-    *f = (struct mqtt_filter){.text = read_wildcards(r)};
+    *f = (struct mqtt_filter){.text = read_filter_text(r)};
     if (f->text.n == 0)
-        fail(r, MQTT_MALFORMED);
+        set_error(r, MQTT_MALFORMED);
     if (!has_options)
         return;
     uint8_t options        = (uint8_t)read_number(r, 1);
@@ -438,7 +439,7 @@ read_filter(struct reader *r, bool has_options, struct mqtt_filter *f)
     f->retain_as_published = options & OPTION_AS_PUBLISHED;
     f->retain_handling     = options >> 4;
     if (f->qos > 2 || f->retain_handling > 2)
-        fail(r, MQTT_MALFORMED);
+        set_error(r, MQTT_MALFORMED);
 }
 
 static void
@@ -452,11 +453,11 @@ read_filters(struct reader *r, struct mqtt_packet *p, uint8_t version)
         struct mqtt_filter f;
         read_filter(r, p->type == MQTT_SUBSCRIBE, &f);
         if (version < MQTT_5 && (f.no_local || f.retain_as_published || f.retain_handling > 0))
-            fail(r, MQTT_MALFORMED);
+            set_error(r, MQTT_MALFORMED);
         if (f.no_local && str_starts(f.text, STR("$share/"))) /* section 3.8.3.1 */
-            fail(r, MQTT_PROTOCOL_ERROR);
+            set_error(r, MQTT_PROTOCOL_ERROR);
         if (++p->filter_count > MQTT_FILTERS_MAX)
-            fail(r, MQTT_QUOTA_EXCEEDED);
+            set_error(r, MQTT_QUOTA_EXCEEDED);
     } while (r->in.n > 0);
 }
 
@@ -468,14 +469,14 @@ mqtt_filter_next(const struct mqtt_packet *p, struct str *filters, struct mqtt_f
         return false;
     read_filter(&r, p->type == MQTT_SUBSCRIBE, f);
     *filters = r.in;
-    return r.wrong == 0;
+    return r.error == 0;
 }
 
 /* ---- a packet ---- */
 
 /* May a client send it, with these flags, at this time? */
 static uint8_t
-problem_of_header(enum mqtt_type type, uint8_t flags, uint8_t version)
+header_problem(enum mqtt_type type, uint8_t flags, uint8_t version)
 {
     const uint32_t of_clients = IN(CONNECT) | IN(PUBLISH) | IN(PUBACK) | IN(PUBREC) | IN(PUBREL) |
                                 IN(PUBCOMP) | IN(SUBSCRIBE) | IN(UNSUBSCRIBE) | IN(PINGREQ) |
@@ -523,11 +524,11 @@ read_body(struct reader *r, struct mqtt_packet *p, uint8_t flags, uint8_t versio
         break;
     }
     if (r->in.n > 0)
-        fail(r, MQTT_MALFORMED);
+        set_error(r, MQTT_MALFORMED);
 }
 
 static enum err
-refuse(struct mqtt_packet *p, uint8_t reason)
+refuse_packet(struct mqtt_packet *p, uint8_t reason)
 {
     p->reason = reason;
     return ERR_PROTO;
@@ -541,14 +542,14 @@ mqtt_get(struct str in, uint8_t version, size_t bytes_max, struct mqtt_packet *p
     if (in.n == 0)
         return ERR_MORE;
     p->type       = (enum mqtt_type)(in.p[0] >> 4);
-    uint8_t flags = in.p[0] & 0x0F, problem = problem_of_header(p->type, flags, version);
+    uint8_t flags = in.p[0] & 0x0F, problem = header_problem(p->type, flags, version);
     if (problem != 0)
-        return refuse(p, problem);
+        return refuse_packet(p, problem);
     uint32_t body  = 0;
     size_t   bytes = 0;
     enum err e     = varint_get(str_cut(in, 1, in.n), &body, &bytes);
     if (e != ERR_OK)
-        return e == ERR_MORE ? e : refuse(p, MQTT_MALFORMED);
+        return e == ERR_MORE ? e : refuse_packet(p, MQTT_MALFORMED);
     size_t whole = 1 + bytes + body;
     if (whole > bytes_max) {
         p->reason = MQTT_PACKET_TOO_LARGE;
@@ -559,5 +560,5 @@ mqtt_get(struct str in, uint8_t version, size_t bytes_max, struct mqtt_packet *p
         return ERR_MORE;
     struct reader r = {str_cut(in, 1 + bytes, whole), 0};
     read_body(&r, p, flags, version);
-    return r.wrong == 0 ? ERR_OK : refuse(p, r.wrong);
+    return r.error == 0 ? ERR_OK : refuse_packet(p, r.error);
 }

@@ -38,7 +38,7 @@ mqtt_put_text(struct mqtt_writer *w, struct str text)
 }
 
 static void
-keep_length(struct mqtt_writer *w)
+reserve_length(struct mqtt_writer *w)
 {
     static const uint8_t room[LENGTH_BYTES_MAX];
     mqtt_put_bytes(w, (struct str){room, sizeof room});
@@ -62,7 +62,7 @@ mqtt_begin(struct mqtt_writer *w, struct buf *out, uint8_t version, enum mqtt_ty
 {
     *w = (struct mqtt_writer){.out = out, .begin = out->n, .version = version};
     mqtt_put_u8(w, (uint8_t)((unsigned)type << 4 | flags));
-    keep_length(w);
+    reserve_length(w);
 }
 
 void
@@ -80,7 +80,7 @@ mqtt_properties_begin(struct mqtt_writer *w)
     if (w->version < MQTT_5)
         return;
     w->properties = w->out->n;
-    keep_length(w);
+    reserve_length(w);
 }
 
 void
@@ -94,7 +94,7 @@ mqtt_properties_end(struct mqtt_writer *w)
 
 /* How many bytes a number of this property has; 0: a variable one. */
 static size_t
-bytes_of(enum mqtt_property_id id)
+property_bytes(enum mqtt_property_id id)
 {
     switch ((unsigned)id) {
     case MQTT_SUBSCRIPTION_ID:
@@ -120,7 +120,7 @@ mqtt_put_number(struct mqtt_writer *w, enum mqtt_property_id id, uint32_t value)
     if (w->version < MQTT_5)
         return;
     uint8_t b[1 + LENGTH_BYTES_MAX] = {(uint8_t)id};
-    size_t  n                       = bytes_of(id);
+    size_t  n                       = property_bytes(id);
     be_put(b + 1, value, n);
     if (n == 0)
         n = varint_put(b + 1, value);
@@ -151,7 +151,7 @@ struct publish_sizes {
 };
 
 static struct publish_sizes
-sizes_of(uint8_t version, const struct mqtt_sent *s)
+measure_publish(uint8_t version, const struct mqtt_outgoing *s)
 {
     size_t properties = s->properties.n + s->more.n;
     size_t rest       = 2 + s->topic.n + (s->qos > 0 ? 2 : 0) + s->payload.n;
@@ -161,9 +161,9 @@ sizes_of(uint8_t version, const struct mqtt_sent *s)
 }
 
 size_t
-mqtt_publish_bytes(uint8_t version, const struct mqtt_sent *s)
+mqtt_publish_bytes(uint8_t version, const struct mqtt_outgoing *s)
 {
-    size_t rest = sizes_of(version, s).rest;
+    size_t rest = measure_publish(version, s).rest;
     return 1 + varint_bytes(rest) + rest;
 }
 
@@ -176,10 +176,10 @@ put_str(uint8_t *to, struct str s)
 }
 
 void
-mqtt_put_publish(struct buf *out, uint8_t version, const struct mqtt_sent *s)
+mqtt_put_publish(struct buf *out, uint8_t version, const struct mqtt_outgoing *s)
 {
-    struct publish_sizes size = sizes_of(version, s);
-    struct str           body = s->is_long ? (struct str){NULL, 0} : s->payload;
+    struct publish_sizes size = measure_publish(version, s);
+    struct str           body = s->is_large ? (struct str){NULL, 0} : s->payload;
     size_t               n    = 1 + varint_bytes(size.rest) + size.rest - s->payload.n + body.n;
     uint8_t             *to;
     CHECK(s->topic.n <= UINT16_MAX && size.rest < 1u << 28 && buf_room(out, n, &to) == ERR_OK);

@@ -456,17 +456,17 @@ a_publish_in_one_piece_is_the_same(void **state)
     (void)state;
     struct prng rng = {19};
     for (int i = 0; i < 2000; i++) {
-        uint8_t                version = (uint8_t)(MQTT_3_1_1 + prng_below(&rng, 2));
-        const struct mqtt_sent s       = {.qos        = (uint8_t)prng_below(&rng, 3),
-                                          .dup        = prng_below(&rng, 2) > 0,
-                                          .retain     = prng_below(&rng, 2) > 0,
-                                          .id         = (uint16_t)prng_next(&rng),
-                                          .topic      = random_bytes(&rng, 300),
-                                          .payload    = random_bytes(&rng, 20000),
-                                          .properties = random_bytes(&rng, 200),
-                                          .more       = random_bytes(&rng, 200)};
-        struct buf             parts, whole;
-        struct mqtt_writer     w;
+        uint8_t                    version = (uint8_t)(MQTT_3_1_1 + prng_below(&rng, 2));
+        const struct mqtt_outgoing s       = {.qos        = (uint8_t)prng_below(&rng, 3),
+                                              .dup        = prng_below(&rng, 2) > 0,
+                                              .retain     = prng_below(&rng, 2) > 0,
+                                              .id         = (uint16_t)prng_next(&rng),
+                                              .topic      = random_bytes(&rng, 300),
+                                              .payload    = random_bytes(&rng, 20000),
+                                              .properties = random_bytes(&rng, 200),
+                                              .more       = random_bytes(&rng, 200)};
+        struct buf                 parts, whole;
+        struct mqtt_writer         w;
         buf_init(&parts, 0);
         buf_init(&whole, 0);
         mqtt_begin(&w, &parts, version, MQTT_PUBLISH,
@@ -487,8 +487,8 @@ a_publish_in_one_piece_is_the_same(void **state)
         assert_int_equal(whole.n, parts.n);
         assert_memory_equal(buf_str(&whole).p, buf_str(&parts).p, whole.n);
         buf_reset(&whole);
-        struct mqtt_sent head = s;
-        head.is_long          = true; /* the payload goes behind it */
+        struct mqtt_outgoing head = s;
+        head.is_large             = true; /* the payload goes behind it */
         mqtt_put_publish(&whole, version, &head);
         assert_int_equal(whole.n + s.payload.n, parts.n);
         assert_memory_equal(buf_str(&whole).p, buf_str(&parts).p, whole.n);

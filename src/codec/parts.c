@@ -25,7 +25,7 @@ parts_trim(struct parts *p)
 }
 
 static enum err
-refuse(struct wire_scratch *s, const char *problem)
+refuse_part(struct wire_scratch *s, const char *problem)
 {
     s->problem = problem;
     return ERR_PROTO;
@@ -41,7 +41,7 @@ parts_add(struct parts *p, const struct frame_part *part, struct wire_scratch *s
         p->total = part->total;
     }
     if (part->kind != p->kind || part->total != p->total || part->at != p->payload.n)
-        return refuse(s, "a part that does not follow the one before");
+        return refuse_part(s, "a part that does not follow the one before");
     if (part->flags & PART_GIVEN_UP) {
         p->kind = 0;
         return ERR_MORE;
@@ -57,18 +57,18 @@ parts_add(struct parts *p, const struct frame_part *part, struct wire_scratch *s
 }
 
 static size_t
-total(const struct parts_frame *f)
+payload_bytes(const struct parts_frame *f)
 {
     return f->frame.n - WIRE_HEAD_BYTES + f->body.n;
 }
 
 static void
-put(struct buf *out, const struct parts_frame *f, uint8_t flags, size_t at, struct str bytes)
+put_part(struct buf *out, const struct parts_frame *f, uint8_t flags, size_t at, struct str bytes)
 {
     struct frame part = {.kind = FRAME_PART,
                          .part = {.flags = flags,
                                   .kind  = f->frame.p[KIND_AT],
-                                  .total = total(f),
+                                  .total = payload_bytes(f),
                                   .at    = at,
                                   .bytes = bytes}};
     CHECK(wire_encode(out, &part) == ERR_OK);
@@ -81,13 +81,13 @@ parts_cut(struct buf *out, const struct parts_frame *f, size_t bytes_max, size_t
     struct str bytes   = *at < payload.n
                              ? str_cut(payload, *at, *at + bytes_max)
                              : str_cut(f->body, *at - payload.n, *at - payload.n + bytes_max);
-    put(out, f, 0, *at, bytes);
+    put_part(out, f, 0, *at, bytes);
     *at += bytes.n;
-    return *at == total(f);
+    return *at == payload_bytes(f);
 }
 
 void
 parts_give_up(struct buf *out, const struct parts_frame *f, size_t at)
 {
-    put(out, f, PART_GIVEN_UP, at, (struct str){0});
+    put_part(out, f, PART_GIVEN_UP, at, (struct str){0});
 }

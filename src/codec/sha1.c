@@ -7,7 +7,7 @@
 enum { BLOCK_BYTES = 64, WORDS = 5, STEPS = 80, LENGTH_BYTES = 8 };
 
 static uint32_t
-turn(uint32_t x, int bits)
+rotate_left(uint32_t x, int bits)
 {
     return x << bits | x >> (32 - bits);
 }
@@ -19,14 +19,14 @@ add_block(uint32_t h[WORDS], const uint8_t *block)
     for (int i = 0; i < BLOCK_BYTES / 4; i++)
         w[i] = (uint32_t)be_get(block + 4 * i, 4);
     for (int i = BLOCK_BYTES / 4; i < STEPS; i++)
-        w[i] = turn(w[i - 3] ^ w[i - 8] ^ w[i - 14] ^ w[i - 16], 1);
+        w[i] = rotate_left(w[i - 3] ^ w[i - 8] ^ w[i - 14] ^ w[i - 16], 1);
     for (int i = 0; i < STEPS; i++) {
         uint32_t f    = i < 20   ? ((b & c) | (~b & d)) + 0x5a827999
                         : i < 40 ? (b ^ c ^ d) + 0x6ed9eba1
                         : i < 60 ? ((b & c) | (b & d) | (c & d)) + 0x8f1bbcdc
                                  : (b ^ c ^ d) + 0xca62c1d6;
-        uint32_t next = turn(a, 5) + f + e + w[i];
-        e = d, d = c, c = turn(b, 30), b = a, a = next;
+        uint32_t next = rotate_left(a, 5) + f + e + w[i];
+        e = d, d = c, c = rotate_left(b, 30), b = a, a = next;
     }
     h[0] += a, h[1] += b, h[2] += c, h[3] += d, h[4] += e;
 }

@@ -86,7 +86,7 @@ broker_new(const struct broker_config *config, struct mono now)
                &(struct ready_config){.has_log      = b->journal.lsn > 0,
                                       .is_refill    = config->is_refill,
                                       .accept_empty = config->options.accept_empty,
-                                      .places       = config->places},
+                                      .seeds        = config->places},
                now);
     newcomer_init(&b->newcomer, config->is_newcomer, config->places, now);
     b->compare.own_flags = config->is_newcomer ? RECORDS_WAITING | RECORDS_LOOKING : 0;
@@ -148,7 +148,7 @@ on_publish(struct broker *b, const struct fact *f)
         .topic = f->publish.topic, .headers = f->publish.headers, .body = f->publish.body};
     if (b->stopping)
         return ERR_REFUSED;
-    bool stored = rules_apply(&b->rules, &m) || f->publish.keep || headers_stand(m.headers);
+    bool stored = rules_apply(&b->rules, &m) || f->publish.keep || headers_have_retain(m.headers);
     if (stored && (!broker_disk_works(b) || m.body.n >= b->gossip.too_large))
         return ERR_FULL;
     struct queue *q = stored ? &b->own.queue : &b->live;
@@ -433,7 +433,7 @@ on_page(struct broker *b, const struct fact *f)
     }
     uint64_t until = first_hoped_for(b, &in, f->page.page);
     if (f->page.reader == SWEEP_READER) {
-        sweep_page(&b->sessions, f->page.page);
+        sweep_on_page(&b->sessions, f->page.page);
         return ERR_OK;
     }
     if (until > 0) {

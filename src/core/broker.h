@@ -12,7 +12,7 @@
 
 #include "base/err.h"
 #include "core/types/types.h"
-#include "core/types/types_ask.h"
+#include "core/types/types_request.h"
 #include "core/types/types_frame.h"
 #include "core/types/types_options.h"
 #include "core/types/types_store.h"
@@ -60,7 +60,7 @@ enum fact_kind {
     FACT_RETAINED,  /* a step of retention is on disk */
     FACT_ROOM,      /* free disk fell below the reserve, or is above it again */
     FACT_OPTIONS,   /* the operator changed what can change */
-    FACT_TAKE,      /* a client connected; out: see struct client_came */
+    FACT_TAKE,      /* a client connected; out: see struct client_connected */
     FACT_TAKE_DROP, /* it left, before or after TAKEN */
     FACT_GIVE,      /* after ASKED */
     FACT_PLACE,     /* the clients here have all that lies before it: see takeover.h */
@@ -144,9 +144,9 @@ struct fact {
         struct {
             struct addr addr;
         } forget;
-        struct client_came           take;
+        struct client_connected      take;
         struct client_given          give;
-        struct client_spare          spare;
+        struct client_replica        spare;
         uint64_t                     take_drop; /* effects.take */
         uint64_t                     place;     /* an lsn */
         struct frame_group           group;     /* `to` and text; borrowed */
@@ -172,7 +172,7 @@ enum effect_kind {
     EFFECT_TAKEN,
     EFFECT_ASKED, /* GIVE must follow */
     EFFECT_SPARED,
-    EFFECT_GROUP, /* for groups_frame() */
+    EFFECT_GROUP, /* for groups_on_frame() */
 };
 
 struct effect {
@@ -207,10 +207,10 @@ struct effect {
             bool     reached;
             uint32_t copies;
         } awaited;
-        struct client_taken  taken;
-        struct client_asked  asked;
-        struct client_spared spared;
-        struct frame_group   group;
+        struct client_taken       taken;
+        struct client_asked       asked;
+        struct client_replica_ack spared;
+        struct frame_group        group;
     };
 };
 

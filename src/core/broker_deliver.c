@@ -174,7 +174,7 @@ deliver_read(struct broker *b)
         return; /* nearly always */
     struct effect   e = {.kind = EFFECT_READ};
     struct session *s;
-    sweep_call_in(&b->sessions);
+    sweep_gather_readers(&b->sessions);
     while ((s = sessions_next_read(&b->sessions, &b->journal, &e.read.read))) {
         e.read.reader = pool_handle(s);
         out_add(&b->out, &e);

@@ -283,7 +283,7 @@ on_refuse(struct broker *b, uint32_t i, const struct frame *f)
 static void
 on_members(struct broker *b, uint32_t i, const struct frame *f)
 {
-    compare_introduced(&b->compare, i, b->now);
+    compare_on_introduced(&b->compare, i, b->now);
     takeover_introduced(b, i);
     cluster_members(b, i, &f->members);
     gossip_hold_heads(&b->gossip, i, false);

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "core/gossip/gossip.h"
 #include "core/log/journal.h"
-#include "core/types/types_standing.h"
+#include "core/types/types_retained.h"
 #include "tests/broker_kit.h"
 
 enum { A = 3000, B = 3002 };
@@ -453,7 +453,7 @@ what_is_to_stay_is_stored(void **state)
     (void)state;
     struct desk d;
     struct fact f = {.kind    = FACT_PUBLISH,
-                     .publish = {.topic = STR("live/a"), .headers = STR(STANDING_HEADER)}};
+                     .publish = {.topic = STR("live/a"), .headers = STR(RETAIN_HEADER)}};
     open_ruled(&d, NULL);
     assert_int_equal(step(&d, &f), ERR_OK);
     assert_false(d.last.live);

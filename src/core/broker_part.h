@@ -9,7 +9,7 @@
  *   broker_ready.c    may clients be sent here?  And what the operator is told
  *   broker_records.c  records: who knows them, and when they are compared
  *   broker_take.c     clients that move between brokers
- *   broker_place.c    where they go on when their broker dies
+ *   broker_checkpoint.c    where they go on when their broker dies
  *   broker_owned.c    those that are connected here
  *   broker_group.c    what brokers say of work groups
  *
@@ -231,7 +231,7 @@ void        takeover_stalled(struct broker *b, struct mono now);
 void        takeover_tick(struct broker *b);
 struct mono takeover_deadline(const struct broker *b);
 
-/* ---- broker_spare.c ---- */
+/* ---- broker_qos2_replica.c ---- */
 
 void     spares_init(struct takeover *t);
 void     spares_fini(struct takeover *t);

@@ -20,7 +20,7 @@ readiness_dial_failed(struct broker *b, const struct addr *addr)
 }
 
 static bool
-have_all_told(const struct gossip *g)
+have_all_announced(const struct gossip *g)
 {
     for (uint32_t i = 0; i < LINKS_MAX; i++)
         if (g->link[i].up && !g->link[i].told_all)
@@ -36,13 +36,13 @@ readiness_tick(struct broker *b)
         return;
     roster_view(&b->roster, b->now, &roster);
     const struct ready_view view = {
-        .journal   = &b->journal,
-        .members   = roster_members(&b->roster) & ~(1u << ROSTER_SELF),
-        .linked    = roster.linked,
-        .all_tried = roster.all_tried,
-        .all_told  = have_all_told(&b->gossip),
-        .lacks     = gossip_lack(&b->gossip) > 0,
-        .stores    = b->commits.carriers > b->commits.own,
+        .journal       = &b->journal,
+        .members       = roster_members(&b->roster) & ~(1u << ROSTER_SELF),
+        .linked        = roster.linked,
+        .all_tried     = roster.all_tried,
+        .all_announced = have_all_announced(&b->gossip),
+        .lacks         = gossip_lack(&b->gossip) > 0,
+        .stores        = b->commits.carriers > b->commits.own,
     };
     if (ready_turn(&b->ready, &view, b->now))
         readiness_tell(b);
@@ -101,7 +101,7 @@ broker_has_caught_up(const struct broker *b)
 /* A link across a cut is up until it was silent for long: who was not heard just now is not there.
  */
 static bool
-is_everybody_here(const struct broker *b)
+are_all_members_linked(const struct broker *b)
 {
     for (uint32_t slot = ROSTER_SELF + 1; slot < MEMBERS_MAX; slot++) {
         const struct roster_member *m = roster_member(&b->roster, (uint8_t)slot);
@@ -109,7 +109,7 @@ is_everybody_here(const struct broker *b)
             return false;
     }
     return b->ready.is_ready && !b->ready.is_nameless && broker_disk_works(b) &&
-           have_all_told(&b->gossip);
+           have_all_announced(&b->gossip);
 }
 
 void
@@ -118,14 +118,14 @@ look_for_lost(struct broker *b)
     if (!mono_reached(b->now, b->lost_look))
         return;
     b->lost_look = mono_after(b->now, REPORT_LOOK_MS);
-    if (!is_everybody_here(b) || b->whole_links != b->gossip.link_ups) {
+    if (!are_all_members_linked(b) || b->whole_links != b->gossip.link_ups) {
         b->whole       = b->now;
         b->whole_links = b->gossip.link_ups;
     }
     b->journal.is_whole = mono_since(b->now, b->whole) >= WHOLE_MS;
     if (b->journal.is_whole) {
         const struct intake in = broker_intake(b);
-        gossip_lose(&in);
+        gossip_declare_waived_lost(&in);
     }
 }
 
@@ -133,7 +133,7 @@ look_for_lost(struct broker *b)
 
 /* Members whose last link was closed since nothing came over it.  Its slot still says when. */
 static uint32_t
-find_silent(const struct broker *b)
+find_silent_members(const struct broker *b)
 {
     struct mono heard[MEMBERS_MAX] = {{0}};
     uint32_t    silent             = 0;
@@ -155,7 +155,7 @@ report_changes(struct broker *b)
     if (b->said_goodbye || !report_is_due(&b->report, b->now))
         return; /* after a goodbye the others end the links */
     const struct report_view view = {.roster   = &b->roster,
-                                     .silent   = find_silent(b),
+                                     .silent   = find_silent_members(b),
                                      .accepted = bully_token(&b->bully),
                                      .is_led   = bully_has_coordinator(&b->bully)};
     report_turn(&b->report, &view, b->now);

@@ -34,7 +34,7 @@ has_record(const struct batch *b)
 }
 
 static void
-note_gone(struct broker *b, uint64_t stamp)
+raise_gone_stamp(struct broker *b, uint64_t stamp)
 {
     if (stamp > b->gone_stamp)
         b->gone_stamp = stamp;
@@ -44,12 +44,12 @@ void
 records_retained(struct broker *b, const struct retained *r)
 {
     for (uint32_t i = 0; i < r->count; i++)
-        note_gone(b, r->floor[i].stamp);
+        raise_gone_stamp(b, r->floor[i].stamp);
 }
 
 /* May the message that deleted one of these records be gone already?  Then the record is back. */
 static bool
-comes_late(const struct broker *b, const struct pending *p)
+has_late_record(const struct broker *b, const struct pending *p)
 {
     const struct batch *it     = p->batch;
     bool                is_new = p->commit.kind == COMMIT_BATCH; /* not a copy that mends ours */
@@ -61,11 +61,11 @@ records_persisted(struct broker *b, const struct pending *p, enum err err)
 {
     const struct intake in = broker_intake(b);
     for (uint32_t i = 0; err == ERR_OK && p->gaps && i < p->gaps->count; i++)
-        note_gone(b, batch_stamp(p->gaps->at[i]));
+        raise_gone_stamp(b, batch_stamp(p->gaps->at[i]));
     if (p->commit.kind == COMMIT_RECORDS)
         compare_persisted(&b->compare, &in, err);
-    else if (err == ERR_OK && (p->gaps || comes_late(b, p)))
-        compare_stir(&b->compare, b->now);
+    else if (err == ERR_OK && (p->gaps || has_late_record(b, p)))
+        compare_schedule_soon(&b->compare, b->now);
 }
 
 /* Who never had a link with us counts as one that can, since its neighbours do not tell. */
@@ -90,11 +90,11 @@ broker_takes_long(const struct broker *b, uint8_t slot)
 }
 
 static bool
-all_near_can(const struct broker *b, struct mono now, uint32_t what)
+all_reachable_can(const struct broker *b, struct mono now, uint32_t what)
 {
-    uint32_t near = roster_reachable(&b->roster, now) | roster_linked(&b->roster);
+    uint32_t reachable = roster_reachable(&b->roster, now) | roster_linked(&b->roster);
     for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++)
-        if (near & 1u << slot && !member_can(b, (uint8_t)slot, what))
+        if (reachable & 1u << slot && !member_can(b, (uint8_t)slot, what))
             return false;
     return true;
 }
@@ -102,29 +102,29 @@ all_near_can(const struct broker *b, struct mono now, uint32_t what)
 bool
 broker_may_record(const struct broker *b, struct mono now)
 {
-    return all_near_can(b, now, CAN_RECORDS);
+    return all_reachable_can(b, now, CAN_RECORDS);
 }
 
 bool
 broker_may_take(const struct broker *b, struct mono now)
 {
-    return all_near_can(b, now, CAN_RECORDS | CAN_TAKE);
+    return all_reachable_can(b, now, CAN_RECORDS | CAN_TAKE);
 }
 
 bool
 broker_may_group(const struct broker *b, struct mono now)
 {
-    return all_near_can(b, now, CAN_RECORDS | CAN_GROUP);
+    return all_reachable_can(b, now, CAN_RECORDS | CAN_GROUP);
 }
 
 bool
 broker_all_know_runs(const struct broker *b, struct mono now)
 {
-    return all_near_can(b, now, CAN_RUNS);
+    return all_reachable_can(b, now, CAN_RUNS);
 }
 
 bool
 broker_may_restrict(const struct broker *b, struct mono now)
 {
-    return all_near_can(b, now, CAN_RECORDS | CAN_USERS);
+    return all_reachable_can(b, now, CAN_RECORDS | CAN_USERS);
 }

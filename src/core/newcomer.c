@@ -28,9 +28,9 @@ broker_is_newcomer(const struct broker *b)
 static bool
 is_looking(const struct broker *b)
 {
-    uint32_t near = roster_reachable(&b->roster, b->now) | roster_linked(&b->roster);
+    uint32_t reachable = roster_reachable(&b->roster, b->now) | roster_linked(&b->roster);
     return b->newcomer.listens_until.ms != MONO_NEVER.ms || !b->newcomer.has_all_addresses ||
-           (roster_members(&b->roster) & ~near) != 0;
+           (roster_members(&b->roster) & ~reachable) != 0;
 }
 
 static bool

@@ -17,7 +17,7 @@ struct server;
 struct login {
     struct str user, secret; /* both empty: none.  Without a user: a secret that was generated */
     struct str client;       /* what an MQTT client calls itself */
-    struct str said;         /* where requests repeat it: the text that it was read from */
+    struct str text;         /* where requests repeat it: the text that it was read from */
 };
 /* From now on the conn is that user's.  REFUSED: it is not, and neither is it "anonymous".  BUSY:
  * keep the request and stop parsing; resume() follows, and then ask again with the same.
@@ -32,7 +32,7 @@ MUST_USE enum err conn_login(struct conn *c, const struct login *l);
 bool              conn_is_undecided(const struct conn *c);
 MUST_USE enum err conn_decide(struct conn *c);
 /* It logged in with this very text, and is still that user's. */
-bool       conn_has_said(const struct conn *c, struct str said);
+bool       conn_has_login_text(const struct conn *c, struct str text);
 struct str conn_user(const struct conn *c);
 bool       conn_is_local(const struct conn *c);     /* from a loopback address */
 bool       conn_is_anonymous(const struct conn *c); /* it has not logged in */

@@ -3,7 +3,7 @@
 #define FRONT_CLUSTER_H
 
 #include "base/limits.h"
-#include "core/types/types_ask.h"
+#include "core/types/types_request.h"
 #include "core/types/types.h"
 
 #define CLUSTER_UNKNOWN UINT64_MAX /* of `lag` and `heard_ms` */

@@ -21,22 +21,22 @@
 #include "base/err.h"
 #include "base/parsed.h"
 #include "core/types/types.h"
-#include "core/types/types_ask.h"
+#include "core/types/types_request.h"
 #include "core/types/types_store.h"
 #include "front/cluster.h"
 #include "front/encoded_output.h"
-#include "front/faces.h"
+#include "front/output_format.h"
 #include "front/feature.h"
-#include "front/limit.h"
-#include "front/long_body.h"
-#include "front/mqtt_home.h"
+#include "front/limit_text.h"
+#include "front/large_body.h"
+#include "front/mqtt_server.h"
 #include "front/publish.h"
-#include "front/shared.h"
+#include "front/shared_output.h"
 #include "io/loop.h"
 
 struct server;
 struct conn;
-struct hosts_told;
+struct hosts_logged;
 struct sub;
 
 struct topic_row {
@@ -190,9 +190,10 @@ uint64_t sub_ref(const struct sub *sub);
  * has no room; ready() will be called again. */
 bool server_pull(struct conn *c, struct sub *sub, struct entry *entry);
 /* Pull all that there is, in the bytes of a face.  `render` writes one entry to conn_out(), unless
- * faces.h does, and answers with a note; but what it wrote for another who stood in the same place
- * is written again without it.  The last note that is not 0; of SSE and NDJSON, a cursor_note(). */
-uint64_t server_deliver(struct conn *c, struct sub *sub, enum face face,
+ * output_format.h does, and answers with a note; but what it wrote for another who stood in the
+ * same place is written again without it.  The last note that is not 0; of SSE and NDJSON, a
+ * cursor_note(). */
+uint64_t server_deliver(struct conn *c, struct sub *sub, enum output_format face,
                         uint64_t (*render)(struct conn *c, const struct entry *e));
 /* The last pull ended because more has to be read from disk. */
 bool sub_is_reading(const struct sub *sub);
@@ -285,7 +286,7 @@ struct server_facts { /* what does not change while the server runs, but the las
 struct mono                server_now(const struct server *s);
 struct wall                server_wall(const struct server *s);
 const struct server_facts *server_facts(const struct server *s);
-struct hosts_told *server_hosts_told(struct server *s); /* for the protocol that has names */
+struct hosts_logged *server_hosts_told(struct server *s); /* for the protocol that has names */
 /* A timer that no conn owns (io/loop.h); everything may be called when it fires. */
 void server_timer(struct server *s, struct loop_timer *timer, struct mono at);
 /* Append what GET /metrics says. */

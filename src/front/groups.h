@@ -20,7 +20,8 @@ bool server_may_limit_workers(const struct server *s);
  * administrator or the broker is open, and only GROUPS_MAX applies. */
 uint64_t server_group_owner(const struct conn *c);
 /* Makes, changes or ends a group: answer(ref) follows.  Errors as for server_publish(). */
-MUST_USE enum err server_define_group(struct conn *c, const struct group_made *made, uint64_t ref);
+MUST_USE enum err server_define_group(struct conn *c, const struct group_definition *made,
+                                      uint64_t ref);
 
 /* A message of a group, borrowed for the call; or NULL: that was all.  False: no more fit. */
 typedef bool group_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt);
@@ -33,25 +34,25 @@ void server_group_wait(struct conn *c, struct group *g, uint32_t want, bool is_b
 bool server_group_leave(struct conn *c, uint64_t group);
 bool server_group_awaits(const struct conn *c, const struct group *g);
 /* Its client, which is gone, never saw what given() brought since then. */
-void server_group_unseen(struct conn *c, uint64_t group, struct mono since);
+void server_group_return_unseen(struct conn *c, uint64_t group, struct mono since);
 
-enum { GROUP_CREW_MAX = 100, GROUP_BROKER_BYTES = HOST_BYTES_MAX + 8 };
+enum { GROUP_WORKERS_SHOWN_MAX = 100, GROUP_BROKER_BYTES = HOST_BYTES_MAX + 8 };
 
-struct group_crew_worker {
+struct group_worker_info {
     char        name[GROUP_WORKER_BYTES], broker[GROUP_BROKER_BYTES];
     uint64_t    messages;
     struct wall since; /* it has the oldest of them, or waits */
 };
 /* The workers of a group, at all brokers that answered within a second. */
-struct group_crew {
+struct group_workers {
     uint64_t                 total;
     uint32_t                 count; /* that are shown */
-    struct group_crew_worker at[GROUP_CREW_MAX];
+    struct group_worker_info at[GROUP_WORKERS_SHOWN_MAX];
 };
-typedef void group_crew_found(struct conn *c, const struct group_crew *crew);
+typedef void group_workers_found(struct conn *c, const struct group_workers *workers);
 /* found() follows, unless the conn ends.  `of`: only who has this message; or NULL. */
 void server_find_workers(struct conn *c, const struct group *g, const struct mark *of,
-                         group_crew_found *found);
+                         group_workers_found *found);
 /* For group_is_taken_over(); 0: the conn does not keep what it takes, so it may speak for anybody.
  */
 uint64_t server_group_worker(const struct conn *c);

@@ -7,9 +7,9 @@
 #include "codec/json_write.h"
 
 void
-pieces_init(struct pieces *p, const struct long_body *body)
+pieces_init(struct pieces *p, const struct large_body *body)
 {
-    *p = (struct pieces){.body = *body, .state = body->name ? PIECES_LOOK : PIECES_TELL};
+    *p = (struct pieces){.body = *body, .state = body->name ? PIECES_SCAN : PIECES_BODY};
     buf_init(&p->text, 0);
     buf_init(&p->chunk, 0);
     blob_keep(body->blob);
@@ -25,7 +25,7 @@ pieces_fini(struct pieces *p)
 
 /* So many bytes from `at` on, or a few less: no character is cut. */
 static struct str
-cut(const struct pieces *p, size_t bytes)
+next_whole_characters(const struct pieces *p, size_t bytes)
 {
     enum { CONTINUES_MAX = 3 };
     struct str all = p->body.bytes;
@@ -37,16 +37,16 @@ cut(const struct pieces *p, size_t bytes)
 
 /* Says whether that is known now. */
 static bool
-look(struct pieces *p)
+scan_for_utf8(struct pieces *p)
 {
-    struct str next = cut(p, LOOK_BYTES);
+    struct str next = next_whole_characters(p, PIECES_SCAN_BYTES);
     p->is_text      = utf8_is_valid(next);
     p->at += next.n;
     return !p->is_text || p->at == p->body.bytes.n;
 }
 
 static void
-add(struct buf *out, struct str s)
+append_text(struct buf *out, struct str s)
 {
     CHECK(buf_add(out, s) == ERR_OK);
 }
@@ -65,32 +65,32 @@ static struct str
 begin_member(struct pieces *p)
 {
     buf_reset(&p->text);
-    add(&p->text, STR(",\""));
-    add(&p->text, str_of(p->body.name));
-    add(&p->text, p->is_text ? STR("\":\"") : STR("_base64\":\""));
+    append_text(&p->text, STR(",\""));
+    append_text(&p->text, str_of(p->body.name));
+    append_text(&p->text, p->is_text ? STR("\":\"") : STR("_base64\":\""));
     return buf_str(&p->text);
 }
 
 /* Of a string in JSON, without its quotes. */
 static struct str
-tell_member(struct pieces *p)
+encode_member_piece(struct pieces *p)
 {
-    struct str next =
-        p->is_text ? cut(p, PIECE_BYTES) : str_cut(p->body.bytes, p->at, p->at + PIECE_BYTES);
-    bool ends = p->at + next.n == p->body.bytes.n;
+    struct str next = p->is_text ? next_whole_characters(p, PIECE_BYTES)
+                                 : str_cut(p->body.bytes, p->at, p->at + PIECE_BYTES);
+    bool       ends = p->at + next.n == p->body.bytes.n;
     buf_reset(&p->text);
     CHECK((p->is_text ? json_add_text(&p->text, next) : base64_encode(&p->text, next)) == ERR_OK);
     p->at += next.n;
     if (!p->is_text && ends)
-        add(&p->text, STR("\""));
+        append_text(&p->text, STR("\""));
     return str_cut(buf_str(&p->text), p->is_text, p->text.n - (p->is_text && !ends));
 }
 
 static struct str
-tell(struct pieces *p)
+next_body_piece(struct pieces *p)
 {
     if (p->body.name)
-        return tell_member(p);
+        return encode_member_piece(p);
     struct str next = str_cut(p->body.bytes, p->at, p->at + PIECE_BYTES);
     p->at += next.n;
     return next;
@@ -100,22 +100,22 @@ enum err
 pieces_next(struct pieces *p, struct str *piece)
 {
     switch (p->state) {
-    case PIECES_LOOK:
-        if (look(p)) {
+    case PIECES_SCAN:
+        if (scan_for_utf8(p)) {
             p->at    = 0;
             p->state = PIECES_NAME;
         }
         return ERR_MORE;
     case PIECES_NAME:
         *piece   = frame_piece(p, begin_member(p));
-        p->state = PIECES_TELL;
+        p->state = PIECES_BODY;
         return ERR_OK;
-    case PIECES_TELL:
-        *piece = frame_piece(p, tell(p));
+    case PIECES_BODY:
+        *piece = frame_piece(p, next_body_piece(p));
         if (p->at == p->body.bytes.n)
-            p->state = PIECES_OVER;
+            p->state = PIECES_DONE;
         return ERR_OK;
-    case PIECES_OVER:
+    case PIECES_DONE:
         break;
     }
     return ERR_STALE;
@@ -124,5 +124,5 @@ pieces_next(struct pieces *p, struct str *piece)
 size_t
 pieces_left(const struct pieces *p)
 {
-    return p->body.bytes.n - (p->state == PIECES_TELL || p->state == PIECES_OVER ? p->at : 0);
+    return p->body.bytes.n - (p->state == PIECES_BODY || p->state == PIECES_DONE ? p->at : 0);
 }

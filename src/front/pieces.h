@@ -10,24 +10,24 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "front/long_body.h"
+#include "front/large_body.h"
 
 enum {
-    PIECE_BYTES = 48 << 10, /* of the body; a multiple of three, as base64 wants it */
-    LOOK_BYTES  = 512 << 10,
+    PIECE_BYTES       = 48 << 10, /* of the body; a multiple of three, as base64 wants it */
+    PIECES_SCAN_BYTES = 512 << 10,
 };
 
-enum pieces_state { PIECES_LOOK, PIECES_NAME, PIECES_TELL, PIECES_OVER };
+enum pieces_state { PIECES_SCAN, PIECES_NAME, PIECES_BODY, PIECES_DONE };
 
 struct pieces {
-    struct long_body  body; /* of the blob one reference */
+    struct large_body body; /* of the blob one reference */
     enum pieces_state state;
     size_t            at;
     bool              is_text;
     struct buf        text, chunk;
 };
 
-void pieces_init(struct pieces *p, const struct long_body *body);
+void pieces_init(struct pieces *p, const struct large_body *body);
 void pieces_fini(struct pieces *p);
 
 /* OK    *piece is the next one, borrowed until the next call.

@@ -15,7 +15,7 @@ struct outcome {
     struct mark mark;
     uint64_t    lamport;
     bool        live;        /* its topic is not stored: it was delivered, and has no mark */
-    bool        is_long;     /* not every member may take it: for AWAIT_COPIES */
+    bool        is_large;    /* not every member may take it: for AWAIT_COPIES */
     bool        is_repeated; /* of an earlier publish with the same key */
 };
 
@@ -24,7 +24,7 @@ struct publish_args {
     uint64_t    stamp;                /* 0: none */
     struct buf *memory;               /* NULL, or where `body` lies: taken over if that is long */
     bool        keep;                 /* stored even if its topic is not; what stands for it is so
-                                       * anyway: core/types/types_standing.h */
+                                       * anyway: core/types/types_retained.h */
     struct str      key;              /* empty: none; else by PUBLISH_KEY_BYTES_MAX */
     struct outcome *first;            /* with a key: filled when STALE or INVALID comes back */
 };

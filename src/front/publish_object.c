@@ -53,7 +53,7 @@ publish_object_has_headers(const struct publish_object *object)
 
 /* Can it be a part of a stored line "name: value"? */
 static bool
-is_plain(struct str s, bool is_name)
+fits_header_line(struct str s, bool is_name)
 {
     for (size_t i = 0; i < s.n; i++)
         if (s.p[i] < ' ' || s.p[i] == 0x7f || (is_name && (s.p[i] == ':' || s.p[i] == ' ')))
@@ -66,7 +66,7 @@ add_header(struct buf *headers, struct str prefix, struct str name, const struct
            uint8_t *room)
 {
     struct str value;
-    if (!json_text(v, room, &value) || !is_plain(value, false))
+    if (!json_text(v, room, &value) || !fits_header_line(value, false))
         return false;
     render(headers, prefix);
     render(headers, name);
@@ -92,7 +92,7 @@ add_meta(struct buf *headers, const struct json_value *meta, enum publish_path p
         if (path == PUBLISH_BY_SOCKET && value->kind != JSON_KIND_ARRAY &&
             value->kind != JSON_KIND_OBJECT && value->kind != JSON_KIND_STRING)
             *value = (struct json_value){.kind = JSON_KIND_STRING, .raw = value->raw};
-        if (!is_plain(name, true) ||
+        if (!fits_header_line(name, true) ||
             !add_header(headers, STR("meta-"), name, value, room + escaped))
             return false;
     }

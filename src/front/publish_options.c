@@ -35,7 +35,7 @@ publish_options_read(struct publish_options *o, enum publish_member member, stru
         return str_to_ms(value, &o->delay_ms) && o->delay_ms > 0 && o->delay_ms <= DELAY_MS_MAX;
     case PUBLISH_AT: /* a moment has a date and an offset, so the present does not matter */
         o->has_at = true;
-        return when_is_moment(value) && when_read(value, (struct wall){0}, &o->at);
+        return when_has_zone(value) && when_parse(value, (struct wall){0}, &o->at);
     case PUBLISH_KEY:
         o->key = value;
         return value.n > 0 && value.n <= PUBLISH_KEY_BYTES_MAX;

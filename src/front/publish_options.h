@@ -9,7 +9,7 @@
 #include "base/publish_member.h"
 #include "codec/http.h"
 #include "core/types/types_expiry.h"
-#include "core/types/types_standing.h"
+#include "core/types/types_retained.h"
 #include "front/delays.h"
 
 enum { PUBLISH_TIMEOUT_MS = 5000 }; /* the default wait for copies */
@@ -43,7 +43,7 @@ publish_options_write(const struct publish_options *o, struct buf *headers)
     if (o->expire_s > 0)
         expiry_write(headers, o->expire_s);
     if (o->retain)
-        CHECK(buf_add(headers, STR(STANDING_HEADER)) == ERR_OK);
+        CHECK(buf_add(headers, STR(RETAIN_HEADER)) == ERR_OK);
 }
 
 static inline bool

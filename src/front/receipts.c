@@ -2,14 +2,14 @@
 
 #include "codec/http_write.h"
 #include "front/front.h"
-#include "front/shared.h"
+#include "front/shared_output.h"
 
 enum { ACK_BYTES = 90, LINE_BYTES = 130 }; /* roughly, without their texts */
 
 /* ---- JSON sockets ---- */
 
 /* The ref follows. */
-struct ack_note {
+struct ack_draft_entry {
     struct mark mark;
     uint64_t    lamport;
     enum causal causal;
@@ -17,14 +17,14 @@ struct ack_note {
 };
 
 static void
-encode_acks(struct str notes, struct buf *out)
+encode_acks(struct str entries, struct buf *out)
 {
-    while (notes.n > 0) {
-        struct ack_note n;
-        memcpy(&n, notes.p, sizeof n);
+    while (entries.n > 0) {
+        struct ack_draft_entry n;
+        memcpy(&n, entries.p, sizeof n);
         size_t end = sizeof n + n.ref_bytes;
-        render_ack(out, n.mark, n.lamport, n.causal, str_cut(notes, sizeof n, end));
-        notes = str_cut(notes, end, notes.n);
+        render_ack(out, n.mark, n.lamport, n.causal, str_cut(entries, sizeof n, end));
+        entries = str_cut(entries, end, entries.n);
     }
 }
 
@@ -37,8 +37,8 @@ receipts_write_ack(struct conn *c, struct mark m, uint64_t lamport, enum causal 
         render_ack(conn_out(c), m, lamport, causal, ref);
         return;
     }
-    const struct ack_note n  = {m, lamport, causal, (uint32_t)ref.n};
-    uint8_t              *at = parcel_note(draft, sizeof n + ref.n, ACK_BYTES + ref.n, NULL);
+    const struct ack_draft_entry n = {m, lamport, causal, (uint32_t)ref.n};
+    uint8_t *at = parcel_add_entry(draft, sizeof n + ref.n, ACK_BYTES + ref.n, NULL);
     str_copy(&at, (struct str){(const uint8_t *)&n, sizeof n});
     str_copy(&at, ref);
 }
@@ -46,7 +46,7 @@ receipts_write_ack(struct conn *c, struct mark m, uint64_t lamport, enum causal 
 /* ---- NDJSON ---- */
 
 /* The origin and the cursor follow. */
-struct line_note {
+struct line_draft_entry {
     struct receipt receipt;
     bool           is_chunked;
 };
@@ -60,18 +60,18 @@ encode_line(struct buf *out, const struct receipt *r, bool is_chunked, struct bu
 }
 
 static void
-encode_lines(struct str notes, struct buf *out)
+encode_lines(struct str entries, struct buf *out)
 {
     struct buf scratch;
     buf_init(&scratch, 0);
-    while (notes.n > 0) {
-        struct line_note n;
-        struct receipt  *r = &n.receipt;
-        memcpy(&n, notes.p, sizeof n);
-        r->origin.p = notes.p + sizeof n;
+    while (entries.n > 0) {
+        struct line_draft_entry n;
+        struct receipt         *r = &n.receipt;
+        memcpy(&n, entries.p, sizeof n);
+        r->origin.p = entries.p + sizeof n;
         r->cursor.p = r->origin.p + r->origin.n;
         encode_line(out, r, n.is_chunked, &scratch);
-        notes = str_cut(notes, sizeof n + r->origin.n + r->cursor.n, notes.n);
+        entries = str_cut(entries, sizeof n + r->origin.n + r->cursor.n, entries.n);
     }
     buf_fini(&scratch);
 }
@@ -84,9 +84,9 @@ receipts_write_line(struct conn *c, const struct receipt *r, bool is_chunked, st
         encode_line(conn_out(c), r, is_chunked, scratch);
         return;
     }
-    const struct line_note n          = {*r, is_chunked};
-    size_t                 text_bytes = r->origin.n + r->cursor.n;
-    uint8_t *at = parcel_note(draft, sizeof n + text_bytes, LINE_BYTES + text_bytes, NULL);
+    const struct line_draft_entry n          = {*r, is_chunked};
+    size_t                        text_bytes = r->origin.n + r->cursor.n;
+    uint8_t *at = parcel_add_entry(draft, sizeof n + text_bytes, LINE_BYTES + text_bytes, NULL);
     str_copy(&at, (struct str){(const uint8_t *)&n, sizeof n});
     str_copy(&at, r->origin);
     str_copy(&at, r->cursor);

@@ -1,7 +1,7 @@
 /* receipts.h - answers to publishes that come in a stream: on a JSON socket, or as NDJSON.
  *
  * One commit answers hundreds of them at once.  A busy loop only notes what they say, and the
- * connection's thread encodes them (front/shared.h). */
+ * connection's thread encodes them (front/shared_output.h). */
 #ifndef FRONT_RECEIPTS_H
 #define FRONT_RECEIPTS_H
 

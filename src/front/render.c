@@ -4,7 +4,7 @@
 #include "base/digits.h"
 #include "codec/base64.h"
 #include "codec/json_write.h"
-#include "core/types/types_standing.h"
+#include "core/types/types_retained.h"
 #include "core/types/types_text.h"
 
 /* Every LIMIT is far below what these buffers take: a refusal is our own bug. */
@@ -118,7 +118,7 @@ type_and_meta(struct buf *out, struct str headers)
     }
     if (meta)
         render(out, STR("}"));
-    if (headers_stand(headers))
+    if (headers_have_retain(headers))
         render(out, STR(",\"retain\":true"));
 }
 

@@ -8,7 +8,7 @@
 #include "core/types/types_take.h"
 
 struct conn;
-struct mqtt_home;
+struct mqtt_server;
 struct server;
 
 /* ---- a client came here ---- */
@@ -35,25 +35,25 @@ struct taken {
  * connected to another broker meanwhile.  As answer() of a front: it only writes. */
 void mqtt_taken(struct conn *c, enum err err, const struct taken *taken);
 
-/* ---- a client came to another broker: front/mqtt/cluster/depart.c ---- */
+/* ---- a client came to another broker: front/mqtt/cluster/handover.c ---- */
 
-struct departure {
+struct handover_request {
     uint64_t           key, stamp; /* ... at this Lamport time */
     bool               is_clean;   /* its session ends */
     bool               is_late;    /* it is connected there: no will is sent */
     struct client_user user;
 };
 /* What is left of it here; borrowed until the next call. */
-struct left_behind {
+struct handover_reply {
     struct handover what;          /* messages by their lsns */
     uint64_t        lsn;           /* its place in this log; 0: what.seen is */
     bool            has_published; /* what concerns it, such as its will */
 };
 /* BUSY: ask again soon. */
-MUST_USE enum err mqtt_home_depart(struct mqtt_home *h, const struct departure *d,
-                                   struct left_behind *left);
+MUST_USE enum err mqtt_server_hand_over(struct mqtt_server *h, const struct handover_request *d,
+                                        struct handover_reply *reply);
 
-/* ---- where clients go on if a broker dies: front/mqtt/cluster/places.h ---- */
+/* ---- where clients go on if a broker dies: front/mqtt/cluster/checkpoint.h ---- */
 
 /* Of records whose keys begin like one of these lines; NULL: they cannot be read.  Borrowed. */
 typedef void records_found(void *ctx, const struct record_set *records);
@@ -80,14 +80,15 @@ bool server_has_others(const struct server *s);
 MUST_USE bool server_vector_at(struct server *s, uint64_t lsn, struct vector *seen,
                                uint64_t *stamp);
 /* Other brokers hear of it.  False: not now. */
-MUST_USE bool server_tell_place(struct server *s, uint64_t lsn);
-/* Others keep it in case this one dies; mqtt_home_spared() follows.  False: nobody is linked. */
-MUST_USE bool server_spare(struct server *s, const struct client_spare *spare);
+MUST_USE bool server_announce_checkpoint(struct server *s, uint64_t lsn);
+/* Others keep it in case this one dies; mqtt_server_on_replicated() follows.  False: nobody is
+ * linked. */
+MUST_USE bool server_send_qos2_replica(struct server *s, const struct client_replica *spare);
 /* Rises when a link opens: that peer has no spares yet. */
 uint64_t server_link_ups(const struct server *s);
 /* What the process with this nonce told that wrote the record; 0: it does not say which.  False:
  * nothing is known. */
-MUST_USE bool server_place_told(const struct server *s, const struct record *r, uint64_t nonce,
-                                struct vector *seen, uint64_t *stamp);
+MUST_USE bool server_find_checkpoint(const struct server *s, const struct record *r, uint64_t nonce,
+                                     struct vector *seen, uint64_t *stamp);
 
 #endif

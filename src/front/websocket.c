@@ -44,7 +44,7 @@ copy_front(struct str *in, uint8_t *to, size_t n)
 /* ---- what wslay asks for ---- */
 
 static ssize_t
-give_bytes(wslay_event_context_ptr frames, uint8_t *to, size_t n, int flags, void *websocket)
+supply_input(wslay_event_context_ptr frames, uint8_t *to, size_t n, int flags, void *websocket)
 {
     struct websocket *w = websocket;
     (void)flags;
@@ -56,8 +56,8 @@ give_bytes(wslay_event_context_ptr frames, uint8_t *to, size_t n, int flags, voi
 }
 
 static ssize_t
-take_answer(wslay_event_context_ptr frames, const uint8_t *bytes, size_t n, int flags,
-            void *websocket)
+collect_output(wslay_event_context_ptr frames, const uint8_t *bytes, size_t n, int flags,
+               void *websocket)
 {
     struct websocket *w = websocket;
     (void)frames;
@@ -97,8 +97,8 @@ struct websocket *
 websocket_new(void)
 {
     static const struct wslay_event_callbacks callbacks = {
-        .recv_callback                = give_bytes,
-        .send_callback                = take_answer,
+        .recv_callback                = supply_input,
+        .send_callback                = collect_output,
         .on_frame_recv_start_callback = on_frame,
         .on_frame_recv_chunk_callback = on_payload,
     };
@@ -118,7 +118,7 @@ websocket_free(struct websocket *w)
 }
 
 enum err
-websocket_take(struct websocket *w, struct str in, struct buf *payload, struct buf *out)
+websocket_receive(struct websocket *w, struct str in, struct buf *payload, struct buf *out)
 {
     w->in      = in;
     w->payload = payload;
@@ -139,16 +139,16 @@ websocket_find_next(const struct websocket *w, size_t *rest_bytes)
 }
 
 static ssize_t
-give_input(uint8_t *to, size_t n, int flags, void *in)
+supply_frame_input(uint8_t *to, size_t n, int flags, void *in)
 {
     (void)flags;
     return ((struct str *)in)->n > 0 ? copy_front(in, to, n) : -1;
 }
 
 size_t
-websocket_open_frames(struct str in, struct buf *payload)
+websocket_unwrap_frames(struct str in, struct buf *payload)
 {
-    static const struct wslay_frame_callbacks callbacks = {.recv_callback = give_input};
+    static const struct wslay_frame_callbacks callbacks = {.recv_callback = supply_frame_input};
     wslay_frame_context_ptr                   frames;
     struct wslay_frame_iocb                   frame;
     size_t                                    used = 0, whole = payload->n;

@@ -16,15 +16,15 @@ void              websocket_free(struct websocket *w);
 /* Take all of `in`.  What the frames held is appended to `payload`, what is to be answered to
  * `out`. REFUSED: the other side has ended it, or broke a rule, which `out` says; what came before
  * is in `payload`. */
-MUST_USE enum err websocket_take(struct websocket *w, struct str in, struct buf *payload,
-                                 struct buf *out);
+MUST_USE enum err websocket_receive(struct websocket *w, struct str in, struct buf *payload,
+                                    struct buf *out);
 /* True: a new message begins behind the next *rest_bytes, which may be 0.  False: that place
  * is not known yet. */
 bool websocket_find_next(const struct websocket *w, size_t *rest_bytes);
 /* On any thread, where a message begins.  Appends the payloads of the whole, binary messages of one
  * frame each at the front of `in`, and returns their length.  The caller keeps those bytes from
- * websocket_take(). */
-size_t websocket_open_frames(struct str in, struct buf *payload);
+ * websocket_receive(). */
+size_t websocket_unwrap_frames(struct str in, struct buf *payload);
 /* Make one frame of what stands in `out` from `at` on. */
 void websocket_frame(struct buf *out, size_t at);
 /* The same of one of which so many bytes follow. */

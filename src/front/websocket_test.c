@@ -55,8 +55,9 @@ payloads_make_a_stream_however_they_are_cut(void **state)
     for (size_t cut = 0; cut <= all.n; cut++) {
         buf_reset(&f->payload);
         buf_reset(&f->out);
-        assert_int_equal(websocket_take(f->w, str_cut(all, 0, cut), &f->payload, &f->out), ERR_OK);
-        assert_int_equal(websocket_take(f->w, str_cut(all, cut, all.n), &f->payload, &f->out),
+        assert_int_equal(websocket_receive(f->w, str_cut(all, 0, cut), &f->payload, &f->out),
+                         ERR_OK);
+        assert_int_equal(websocket_receive(f->w, str_cut(all, cut, all.n), &f->payload, &f->out),
                          ERR_OK);
         assert_bytes(&f->payload, STR("abcd"));
         assert_bytes(&f->out, STR("\x8a\x01p"));
@@ -98,20 +99,20 @@ frames_may_be_opened_elsewhere(void **state)
     buf_init(&sent, 0);
     for (int i = 0; i < 2000; i++)
         add_random_frame(&sent, &r, &is_in_message);
-    assert_int_equal(websocket_take(alone->w, buf_str(&sent), &alone->payload, &alone->out),
+    assert_int_equal(websocket_receive(alone->w, buf_str(&sent), &alone->payload, &alone->out),
                      ERR_OK);
     for (size_t at = 0, n; at < sent.n; at += n) {
         n             = 1 + (size_t)prng_below(&r, prng_below(&r, 2) ? 8 : 30000);
         struct str in = str_cut(buf_str(&sent), at, at + n);
         if (websocket_find_next(helped->w, &rest_bytes) && rest_bytes < in.n) {
-            assert_int_equal(websocket_take(helped->w, str_cut(in, 0, rest_bytes), &helped->payload,
-                                            &helped->out),
+            assert_int_equal(websocket_receive(helped->w, str_cut(in, 0, rest_bytes),
+                                               &helped->payload, &helped->out),
                              ERR_OK);
-            size_t used = websocket_open_frames(str_cut(in, rest_bytes, in.n), &helped->payload);
+            size_t used = websocket_unwrap_frames(str_cut(in, rest_bytes, in.n), &helped->payload);
             in          = str_cut(in, rest_bytes + used, in.n);
             opened += used;
         }
-        assert_int_equal(websocket_take(helped->w, in, &helped->payload, &helped->out), ERR_OK);
+        assert_int_equal(websocket_receive(helped->w, in, &helped->payload, &helped->out), ERR_OK);
     }
     assert_bytes(&helped->payload, buf_str(&alone->payload));
     assert_int_equal(helped->out.n, alone->out.n);
@@ -130,7 +131,7 @@ broken_frames_are_not_opened_elsewhere(void **state)
                                  STR("\xc2\x81" MASK "a"), STR("\x81\x81" MASK "a"),
                                  STR("\x80\x81" MASK "a"), STR("\x82\xfe\0\x01" MASK "a")};
     for (size_t i = 0; i < sizeof broken / sizeof *broken; i++)
-        assert_int_equal(websocket_open_frames(broken[i], &f->payload), 0);
+        assert_int_equal(websocket_unwrap_frames(broken[i], &f->payload), 0);
     assert_int_equal(f->payload.n, 0);
 }
 
@@ -140,7 +141,7 @@ masks_are_taken_off(void **state)
 {
     struct fixture *f = *state;
     assert_int_equal(
-        websocket_take(f->w, STR("\x82\x85\1\2\3\4\x69\x67\x6f\x68\x6e"), &f->payload, &f->out),
+        websocket_receive(f->w, STR("\x82\x85\1\2\3\4\x69\x67\x6f\x68\x6e"), &f->payload, &f->out),
         ERR_OK);
     assert_bytes(&f->payload, STR("hello"));
 }
@@ -150,9 +151,9 @@ static void
 text_ends_it(void **state)
 {
     struct fixture *f = *state;
-    assert_int_equal(websocket_take(f->w,
-                                    STR("\x82\x81" MASK "a\x81\x81" MASK "b\x82\x81" MASK "c"),
-                                    &f->payload, &f->out),
+    assert_int_equal(websocket_receive(f->w,
+                                       STR("\x82\x81" MASK "a\x81\x81" MASK "b\x82\x81" MASK "c"),
+                                       &f->payload, &f->out),
                      ERR_REFUSED);
     assert_bytes(&f->payload, STR("a"));
     assert_bytes(&f->out, STR("\x88\x02\x03\xeb"));
@@ -163,7 +164,7 @@ static void
 an_end_is_answered_once(void **state)
 {
     struct fixture *f = *state;
-    assert_int_equal(websocket_take(f->w, STR("\x88\x82" MASK "\x03\xe8"), &f->payload, &f->out),
+    assert_int_equal(websocket_receive(f->w, STR("\x88\x82" MASK "\x03\xe8"), &f->payload, &f->out),
                      ERR_REFUSED);
     websocket_end(f->w, &f->out);
     assert_bytes(&f->out, STR("\x88\x02\x03\xe8"));
@@ -188,7 +189,7 @@ broken_frames_end_it(void **state)
         open_fixture(state);
         struct fixture *f     = *state;
         struct str      bytes = {(const uint8_t *)wrong[i].bytes, wrong[i].n};
-        assert_int_equal(websocket_take(f->w, bytes, &f->payload, &f->out), ERR_REFUSED);
+        assert_int_equal(websocket_receive(f->w, bytes, &f->payload, &f->out), ERR_REFUSED);
         assert_int_equal(f->payload.n, 0);
         close_fixture(state);
     }

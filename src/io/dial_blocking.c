@@ -181,7 +181,7 @@ dial_unix(struct dial *d, const char *path)
 static enum err
 take_sealed(struct dial *d, struct str bytes, struct buf *in)
 {
-    enum err e = tls_dial_take(d->tls, bytes, in, &d->sealed);
+    enum err e = tls_dial_receive(d->tls, bytes, in, &d->sealed);
     if (e == ERR_LIMIT)
         return failed(d, e, "the answer is too long");
     if (e == ERR_STALE)
@@ -217,7 +217,7 @@ seal_some(struct dial *d, struct buf *out)
     if (d->sealed.n > 0 || out->n == 0)
         return ERR_OK;
     struct str piece = str_cut(buf_str(out), 0, out->n < SEALED_BYTES ? out->n : SEALED_BYTES);
-    if (tls_dial_put(d->tls, piece, &d->sealed) != ERR_OK)
+    if (tls_dial_encrypt(d->tls, piece, &d->sealed) != ERR_OK)
         return failed(d, ERR_IO, tls_dial_problem(d->tls));
     buf_consume(out, piece.n);
     return ERR_OK;

@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { ACCEPT_US = 15 }; /* roughly, for share_is_over() */
+enum { ACCEPT_US = 15 }; /* roughly, for budget_is_spent() */
 
 enum {
     BACKLOG      = 1024,
@@ -105,14 +105,14 @@ on_accept_failed(struct listener *ln, int error)
 static void
 on_readable(uv_poll_t *handle, int status, int events)
 {
-    struct listener *ln     = handle->data;
-    struct loop     *l      = ln->config.loop;
-    struct share     share  = turns_share(&l->turns, ACCEPTING_SHARE_US);
-    int              failed = 0;
+    struct listener   *ln     = handle->data;
+    struct loop       *l      = ln->config.loop;
+    struct turn_budget share  = turns_budget(&l->turns, ACCEPTING_SHARE_US);
+    int                failed = 0;
     (void)events;
     (void)status;
     turns_wake(&l->turns);
-    for (int i = 0; i < ACCEPTS_TURN && !share_is_over(&share, ACCEPT_US); i++) {
+    for (int i = 0; i < ACCEPTS_TURN && !budget_is_spent(&share, ACCEPT_US); i++) {
         int fd = accept4(ln->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
             take(ln, fd);

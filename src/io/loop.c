@@ -91,15 +91,15 @@ loop_timer_set(struct loop *l, struct loop_timer *t, struct mono at)
 static void
 on_timer(uv_timer_t *handle)
 {
-    struct loop *l     = handle->data;
-    struct mono  now   = loop_now(l);
-    struct share share = turns_share(&l->turns, TIMERS_SHARE_US);
-    l->timer_at        = UINT64_MAX;
+    struct loop       *l     = handle->data;
+    struct mono        now   = loop_now(l);
+    struct turn_budget share = turns_budget(&l->turns, TIMERS_SHARE_US);
+    l->timer_at              = UINT64_MAX;
     turns_wake(&l->turns);
     /* A timer that its own fire() sets anew for now waits for the next turn. */
     for (uint32_t n = l->heap_count; n > 0 && l->heap_count > 0; n--) {
         struct loop_timer *t = l->heap[0];
-        if (!mono_reached(now, t->at) || share_is_over(&share, TIMER_US))
+        if (!mono_reached(now, t->at) || budget_is_spent(&share, TIMER_US))
             break;
         loop_timer_stop(l, t);
         t->fire(t->ctx);
@@ -161,8 +161,8 @@ leaves_it(struct loop *l)
 static void
 end_turn(struct loop *l)
 {
-    poller_go_on(&l->poller);
-    poller_go_on(&l->newcomers);
+    poller_handle_events(&l->poller);
+    poller_handle_events(&l->newcomers);
     threads_flush(l);
     sock_take_tasks(l);
     threads_flush(l);
@@ -189,7 +189,7 @@ on_prepare(uv_prepare_t *handle)
     if (!leaves_it(l))
         end_turn(l);
     threads_flush(l);
-    threads_judge_load(l);
+    threads_measure_load(l);
     if (l->fired)
         loop_again(l);
     l->fired      = false;

@@ -50,17 +50,17 @@ write_reloading(char text[TEXT_BYTES])
 void
 notify_supervisor(enum notice what)
 {
-    static const char *const says[] = {[NOTICE_OPENING]  = "EXTEND_TIMEOUT_USEC=86400000000",
-                                       [NOTICE_READY]    = "READY=1",
-                                       [NOTICE_STOPPING] = "STOPPING=1",
-                                       [NOTICE_ALIVE]    = "WATCHDOG=1"};
-    const char              *path   = getenv("NOTIFY_SOCKET");
+    static const char *const texts[] = {[NOTICE_OPENING]  = "EXTEND_TIMEOUT_USEC=86400000000",
+                                        [NOTICE_READY]    = "READY=1",
+                                        [NOTICE_STOPPING] = "STOPPING=1",
+                                        [NOTICE_ALIVE]    = "WATCHDOG=1"};
+    const char              *path    = getenv("NOTIFY_SOCKET");
     char                     reloading[TEXT_BYTES];
     if (!path || path[0] == '\0')
         return;
     if (what == NOTICE_RELOADING)
         write_reloading(reloading);
-    const char *text = what == NOTICE_RELOADING ? reloading : says[what];
+    const char *text = what == NOTICE_RELOADING ? reloading : texts[what];
     int         why  = send_text(path, text);
     if (why != 0)
         tracef(TRACE_WARN, "systemd was not told %.*s: NOTIFY_SOCKET=%s: %s",

@@ -9,10 +9,10 @@
 #include <sys/uio.h>
 
 enum {
-    VECTORS_MAX  = 64,        /* of one call, */
-    CALL_BYTES   = 256 << 10, /* ... which gets no further piece behind so many bytes */
-    SEALED_BYTES = 64 << 10,  /* encrypted at once: that cannot be taken back */
-    SLACK_BYTES  = 16 << 10,
+    VECTORS_MAX       = 64,        /* of one call, */
+    CALL_BYTES        = 256 << 10, /* ... which gets no further piece behind so many bytes */
+    ENCRYPT_BYTES_MAX = 64 << 10,  /* encrypted at once: that cannot be taken back */
+    SLACK_BYTES       = 16 << 10,
 };
 
 /* With neither a parcel nor a blob, it stands for the next bytes.n of `own`. */
@@ -149,19 +149,19 @@ list_front(struct outbox *o, struct iovec vector[VECTORS_MAX], size_t bytes_max,
 }
 
 static void
-consume(struct outbox *o, size_t bytes)
+consume_bytes(struct outbox *o, size_t bytes)
 {
     o->bytes -= bytes;
     while (bytes > 0) {
         struct piece *p    = piece_at(o, 0);
-        size_t        gone = bytes < p->bytes.n ? bytes : p->bytes.n;
+        size_t        sent = bytes < p->bytes.n ? bytes : p->bytes.n;
         if (is_own(p))
-            buf_consume(&o->own, gone);
+            buf_consume(&o->own, sent);
         else
-            p->bytes.p += gone;
-        o->slice_bytes -= p->blob ? gone : 0;
-        p->bytes.n -= gone;
-        bytes -= gone;
+            p->bytes.p += sent;
+        o->slice_bytes -= p->blob ? sent : 0;
+        p->bytes.n -= sent;
+        bytes -= sent;
         if (p->bytes.n > 0)
             return;
         parcel_drop(p->parcel);
@@ -189,35 +189,35 @@ send_plain(struct outbox *o, int fd)
     size_t       bytes, taken;
     size_t       count = list_front(o, vector, CALL_BYTES, &bytes);
     enum err     e     = send_vector(fd, vector, count, bytes, &taken);
-    consume(o, taken);
+    consume_bytes(o, taken);
     return e;
 }
 
 static enum err
-send_sealed(struct outbox *o, int fd, struct tls *tls, struct buf *sealed)
+send_encrypted(struct outbox *o, int fd, struct tls *tls, struct buf *ciphertext)
 {
     struct iovec vector[VECTORS_MAX];
-    size_t       bytes, taken, left = SEALED_BYTES;
-    size_t       count = list_front(o, vector, SEALED_BYTES, &bytes);
+    size_t       bytes, taken, left = ENCRYPT_BYTES_MAX;
+    size_t       count = list_front(o, vector, ENCRYPT_BYTES_MAX, &bytes);
     for (size_t i = 0; i < count; i++) {
         struct str text = str_cut((struct str){vector[i].iov_base, vector[i].iov_len}, 0, left);
-        if (tls_put(tls, text, sealed) != ERR_OK)
+        if (tls_encrypt(tls, text, ciphertext) != ERR_OK)
             return ERR_PROTO;
         left -= text.n;
     }
-    consume(o, SEALED_BYTES - left);
-    vector[0]  = (struct iovec){sealed->p + sealed->start, sealed->n};
-    enum err e = send_vector(fd, vector, 1, sealed->n, &taken);
-    buf_consume(sealed, taken);
+    consume_bytes(o, ENCRYPT_BYTES_MAX - left);
+    vector[0]  = (struct iovec){ciphertext->p + ciphertext->start, ciphertext->n};
+    enum err e = send_vector(fd, vector, 1, ciphertext->n, &taken);
+    buf_consume(ciphertext, taken);
     return e;
 }
 
 enum err
-outbox_send(struct outbox *o, int fd, struct tls *tls, struct buf *sealed)
+outbox_send(struct outbox *o, int fd, struct tls *tls, struct buf *ciphertext)
 {
     enum err e = ERR_OK;
     while (e == ERR_OK && o->bytes > 0)
-        e = tls ? send_sealed(o, fd, tls, sealed) : send_plain(o, fd);
+        e = tls ? send_encrypted(o, fd, tls, ciphertext) : send_plain(o, fd);
     return e;
 }
 

@@ -37,7 +37,7 @@ void outbox_join(struct outbox *o, struct outbox *later);
 /* Sends as much as the socket takes.  With `tls`, `sealed` gets what was encrypted and not taken;
  * it has to leave before the next call.
  * OK: all has left.  MORE: the socket is full.  IO, PROTO: the connection is broken. */
-MUST_USE enum err outbox_send(struct outbox *o, int fd, struct tls *tls, struct buf *sealed);
+MUST_USE enum err outbox_send(struct outbox *o, int fd, struct tls *tls, struct buf *ciphertext);
 /* The rest may wait for long, so it is to hold no more memory than it has to. */
 void outbox_shrink(struct outbox *o);
 /* Would a slice keep much more memory alive than a copy takes? */

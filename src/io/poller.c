@@ -5,10 +5,10 @@
 
 #include <unistd.h>
 
-enum { EVENT_US = 5 }; /* roughly, for share_is_over() */
+enum { EVENT_US = 5 }; /* roughly, for budget_is_spent() */
 
 static bool
-fetch(struct poller *p)
+fetch_events(struct poller *p)
 {
     p->next  = 0;
     p->count = epoll_wait(p->fd, p->ready, POLLED_MAX, 0);
@@ -18,9 +18,9 @@ fetch(struct poller *p)
 }
 
 void
-poller_go_on(struct poller *p)
+poller_handle_events(struct poller *p)
 {
-    while (p->next < p->count && !share_is_over(&p->share, EVENT_US)) {
+    while (p->next < p->count && !budget_is_spent(&p->budget, EVENT_US)) {
         struct epoll_event e = p->ready[p->next++];
         if (e.data.ptr)
             sock_on_ready(e.data.ptr, e.events);
@@ -40,20 +40,20 @@ on_ready(uv_poll_t *handle, int status, int events)
     (void)status;
     (void)events;
     turns_wake(&p->loop->turns);
-    poller_go_on(p);
-    while (!poller_has_more(p) && fetch(p)) {
-        poller_go_on(p);
+    poller_handle_events(p);
+    while (!poller_has_more(p) && fetch_events(p)) {
+        poller_handle_events(p);
         if (p->count < POLLED_MAX) /* that was all; whatever came since wakes libuv again */
             break;
     }
 }
 
 void
-poller_open(struct poller *p, struct loop *l, uint32_t share_us)
+poller_open(struct poller *p, struct loop *l, uint32_t budget_us)
 {
-    p->loop     = l;
-    p->share_us = share_us;
-    p->fd       = epoll_create1(EPOLL_CLOEXEC);
+    p->loop      = l;
+    p->budget_us = budget_us;
+    p->fd        = epoll_create1(EPOLL_CLOEXEC);
     CHECK(p->fd >= 0);
     CHECK(uv_poll_init(&l->uv, &p->poll, p->fd) == 0);
     p->poll.data = p;
@@ -70,12 +70,12 @@ poller_close(struct poller *p)
 void
 poller_begin_turn(struct poller *p)
 {
-    p->share = (struct share){.limit_us = p->share_us};
+    p->budget = (struct turn_budget){.limit_us = p->budget_us};
 }
 
 /* An end that came with the last bytes is not reported once more, but with them. */
 static uint32_t
-flagged(uint32_t events)
+epoll_flags(uint32_t events)
 {
     return events == EPOLLIN ? EPOLLIN | EPOLLRDHUP | EPOLLET : events;
 }
@@ -83,15 +83,15 @@ flagged(uint32_t events)
 bool
 poller_watch(struct poller *p, int fd, struct sock *s, uint32_t was, uint32_t events)
 {
-    struct epoll_event e  = {.events = flagged(events), .data = {.ptr = s}};
+    struct epoll_event e  = {.events = epoll_flags(events), .data = {.ptr = s}};
     int                op = was == 0 ? EPOLL_CTL_ADD : events == 0 ? EPOLL_CTL_DEL : EPOLL_CTL_MOD;
     return epoll_ctl(p->fd, op, fd, &e) == 0;
 }
 
 void
-poller_look_again(struct poller *p, int fd, struct sock *s, uint32_t events)
+poller_rearm(struct poller *p, int fd, struct sock *s, uint32_t events)
 {
-    struct epoll_event e = {.events = flagged(events), .data = {.ptr = s}};
+    struct epoll_event e = {.events = epoll_flags(events), .data = {.ptr = s}};
     int                r = epoll_ctl(p->fd, EPOLL_CTL_MOD, fd, &e);
     CHECK(r == 0); /* it is watched */
 }

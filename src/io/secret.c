@@ -30,7 +30,7 @@ struct salted {
 /* How many bytes it stands for; 0: none, more than `max`, or a form that an encoder would not
  * choose. */
 static size_t
-decode(struct str text, uint8_t *to, size_t max)
+decode_base64(struct str text, uint8_t *to, size_t max)
 {
     uint8_t bytes[SALT_BYTES_MAX + 1], again[BASE64_MAX + 1];
     if (text.n == 0 || text.n % 4 != 0 || text.n > BASE64_MAX ||
@@ -66,8 +66,8 @@ read_salted(struct str text, struct salted *to)
                     iterations > SECRET_ITERATIONS_MAX))
         return false;
     to->iterations = (uint32_t)iterations;
-    to->salt_bytes = decode(next_part(&text), to->salt, sizeof to->salt);
-    return to->salt_bytes > 0 && decode(text, to->hash, sizeof to->hash) == sizeof to->hash;
+    to->salt_bytes = decode_base64(next_part(&text), to->salt, sizeof to->salt);
+    return to->salt_bytes > 0 && decode_base64(text, to->hash, sizeof to->hash) == sizeof to->hash;
 }
 
 static bool
@@ -154,7 +154,7 @@ secret_iterations(struct str hash)
 }
 
 bool
-secret_is(struct str hash, struct str password)
+secret_matches(struct str hash, struct str password)
 {
     struct salted s;
     char          digest[SECRET_HASH_BYTES];

@@ -20,7 +20,7 @@ enum {
 
 enum secret_kind {
     SECRET_NONE,  /* no hash */
-    SECRET_QUICK, /* secret_is() takes microseconds */
+    SECRET_QUICK, /* secret_matches() takes microseconds */
     SECRET_SLOW,  /* ... or up to seconds: not on the loop thread */
 };
 
@@ -33,10 +33,10 @@ bool secret_hash(struct str password, char hash[SECRET_HASH_BYTES]);
 void secret_digest(struct str secret, char hash[SECRET_HASH_BYTES]);
 
 enum secret_kind secret_kind_of(struct str hash);
-/* How much work secret_is() has with it: SECRET_ITERATIONS take about 0.1 s. */
+/* How much work secret_matches() has with it: SECRET_ITERATIONS take about 0.1 s. */
 uint32_t secret_iterations(struct str hash);
 /* Is it the hash of this password?  How long that takes depends on neither of their bytes.  No
  * password longer than SECRET_PASSWORD_BYTES_MAX is. */
-bool secret_is(struct str hash, struct str password);
+bool secret_matches(struct str hash, struct str password);
 
 #endif

@@ -28,11 +28,11 @@ hashes_of_other_programs_are_understood(void **state)
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         struct str hash = str_of(known[i].hash);
         assert_int_equal(secret_kind_of(hash), known[i].kind);
-        assert_true(secret_is(hash, STR("open sesame")));
-        assert_false(secret_is(hash, STR("open sesamf")));
-        assert_false(secret_is(hash, STR("open sesam")));
-        assert_false(secret_is(hash, STR("open sesame\n")));
-        assert_false(secret_is(hash, STR("")));
+        assert_true(secret_matches(hash, STR("open sesame")));
+        assert_false(secret_matches(hash, STR("open sesamf")));
+        assert_false(secret_matches(hash, STR("open sesam")));
+        assert_false(secret_matches(hash, STR("open sesame\n")));
+        assert_false(secret_matches(hash, STR("")));
     }
     char digest[SECRET_HASH_BYTES];
     secret_digest(STR("open sesame"), digest);
@@ -53,9 +53,9 @@ made_secrets_differ_and_fit_their_hash(void **state)
     assert_string_not_equal(a, b);
     assert_memory_not_equal(a, a + 16, 16);
     assert_int_equal(secret_kind_of(str_of(hash_a)), SECRET_QUICK);
-    assert_true(secret_is(str_of(hash_a), str_of(a)));
-    assert_false(secret_is(str_of(hash_a), str_of(b)));
-    assert_true(secret_is(str_of(hash_b), str_of(b)));
+    assert_true(secret_matches(str_of(hash_a), str_of(a)));
+    assert_false(secret_matches(str_of(hash_a), str_of(b)));
+    assert_true(secret_matches(str_of(hash_b), str_of(b)));
 }
 
 /* Broken when a stolen record shows which users chose the same password, or is quick to guess. */
@@ -73,9 +73,9 @@ passwords_are_salted_and_slow(void **state)
     assert_string_not_equal(a, b);
     assert_true(str_starts(str_of(a), STR("$7$210000$")));
     assert_int_equal(secret_kind_of(str_of(a)), SECRET_SLOW);
-    assert_true(secret_is(str_of(a), STR("gr\xc3\xbc\xc3\x9f"
-                                         "e")));
-    assert_false(secret_is(str_of(a), STR("grusse")));
+    assert_true(secret_matches(str_of(a), STR("gr\xc3\xbc\xc3\x9f"
+                                              "e")));
+    assert_false(secret_matches(str_of(a), STR("grusse")));
 }
 
 /* Broken when a password has a hash that nobody can log in with, or when one without end keeps the
@@ -91,11 +91,11 @@ passwords_have_a_length(void **state)
     assert_false(secret_hash(STR(""), hash));
     assert_false(secret_hash(more, hash));
     assert_true(secret_hash(most, hash));
-    assert_true(secret_is(str_of(hash), most));
-    assert_false(secret_is(str_of(hash), more));
+    assert_true(secret_matches(str_of(hash), most));
+    assert_false(secret_matches(str_of(hash), more));
     secret_digest(more, hash);
-    assert_false(secret_is(str_of(hash), more));
-    assert_false(secret_is(STR(SHA512), most));
+    assert_false(secret_matches(str_of(hash), more));
+    assert_false(secret_matches(STR(SHA512), most));
 }
 
 /* Broken when a text that is no hash lets somebody in, crashes the broker, or keeps it busy. */
@@ -147,8 +147,8 @@ other_texts_are_no_hashes(void **state)
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         if (secret_kind_of(str_of(bad[i])) != SECRET_NONE)
             fail_msg("taken for a hash: %s", bad[i]);
-        assert_false(secret_is(str_of(bad[i]), STR("open sesame")));
-        assert_false(secret_is(str_of(bad[i]), STR("")));
+        assert_false(secret_matches(str_of(bad[i]), STR("open sesame")));
+        assert_false(secret_matches(str_of(bad[i]), STR("")));
     }
     static const char *const good[] = {PBKDF2, SHA512, SHA256};
     for (size_t i = 0; i < sizeof good / sizeof *good; i++) /* cut anywhere */

@@ -30,7 +30,7 @@ enum {
     BYTES_PER_S_MIN   = 500, /* of a last answer; whoever takes less is closed */
 };
 
-enum { SEND_US = 5, CLOSE_US = 10 }; /* roughly, for share_is_over() */
+enum { SEND_US = 5, CLOSE_US = 10 }; /* roughly, for budget_is_spent() */
 
 #define TO(s) (1u << SOCK_##s)
 static const uint8_t allowed[SOCK_STATE_COUNT] = {
@@ -103,7 +103,7 @@ take_spare(struct loop *l, struct buf *b)
 }
 
 void
-sock_drop_empty(struct loop *l, struct buf *b)
+sock_recycle_buf(struct loop *l, struct buf *b)
 {
     if (b->n > 0 || b->cap <= KEPT_BYTES_MAX)
         return;
@@ -154,15 +154,15 @@ sock_bulk_bytes(const struct sock *s)
 size_t
 sock_pending_bytes(const struct sock *s)
 {
-    return s->out.n + s->bulk.n + s->flight.n + s->sourced_bytes + s->lent_bytes +
+    return s->out.n + s->bulk.n + s->flight.n + s->sourced_bytes + s->task_bytes +
            (s->outbox ? s->outbox->bytes : 0) + (s->draft ? parcel_size(s->draft) : 0);
 }
 
 size_t
 sock_unshared_bytes(const struct sock *s)
 {
-    return s->out.n + s->sourced_bytes + (s->flight_bulk > 0 ? 0 : s->flight.n) + s->lent_unshared +
-           outbox_unshared_bytes(s->outbox);
+    return s->out.n + s->sourced_bytes + (s->flight_bulk > 0 ? 0 : s->flight.n) +
+           s->task_unshared_bytes + outbox_unshared_bytes(s->outbox);
 }
 
 static void
@@ -271,12 +271,12 @@ sock_send_flight(struct sock *s)
     if (s->flight.n > 0 && !try_write(s, buf_str(&s->flight), &taken))
         return false;
     buf_consume(&s->flight, taken);
-    sock_drop_empty(s->loop, &s->flight);
+    sock_recycle_buf(s->loop, &s->flight);
     return true;
 }
 
 void
-sock_go_on_writing(struct sock *s)
+sock_on_writable(struct sock *s)
 {
     if (s->is_crowded) {
         end_crowd(s);
@@ -307,20 +307,20 @@ sock_settle_out(struct sock *s)
 }
 
 bool
-sock_put(struct sock *s, struct str bytes, size_t *taken)
+sock_send_bytes(struct sock *s, struct str bytes, size_t *taken)
 {
-    return s->tls ? sock_seal(s, bytes, taken) : try_write(s, bytes, taken);
+    return s->tls ? sock_send_encrypted(s, bytes, taken) : try_write(s, bytes, taken);
 }
 
 void
 sock_send_buf(struct sock *s, struct buf *b)
 {
     size_t taken;
-    if (!sock_put(s, buf_str(b), &taken))
+    if (!sock_send_bytes(s, buf_str(b), &taken))
         return;
     buf_consume(b, taken);
     if (b->n == 0)
-        sock_drop_empty(s->loop, b);
+        sock_recycle_buf(s->loop, b);
     if (s->tls && s->flight.n > 0)
         sock_begin_flight(s);
     if (s->tls || b->n == 0)
@@ -350,7 +350,7 @@ send_bulk(struct sock *s)
 {
     size_t     count, taken;
     struct str chunk = str_cut(buf_str(&s->bulk), 0, bulk_frames(s, BULK_CHUNK_BYTES, &count));
-    if (s->tls ? !sock_seal(s, chunk, &taken) : !try_write(s, chunk, &taken))
+    if (s->tls ? !sock_send_encrypted(s, chunk, &taken) : !try_write(s, chunk, &taken))
         return;
     size_t end = taken < chunk.n ? bulk_frames(s, taken, &count) : chunk.n;
     if (end < taken) { /* the next one was begun */
@@ -362,7 +362,7 @@ send_bulk(struct sock *s)
         CHECK(buf_add(&s->flight, str_cut(chunk, taken, end)) == ERR_OK);
     buf_consume(&s->bulk_sizes, count * sizeof(uint32_t));
     buf_consume(&s->bulk, end);
-    sock_drop_empty(s->loop, &s->bulk);
+    sock_recycle_buf(s->loop, &s->bulk);
     if (s->flight.n > 0) {
         s->flight_bulk = s->flight.n;
         sock_begin_flight(s);
@@ -407,16 +407,16 @@ static void
 send_pending(struct sock *s)
 {
     sock_end_draft(s);
-    s->is_passed_over = s->task != NULL;
+    s->is_send_deferred = s->task != NULL;
     while (!s->task && !s->writing && (s->state == SOCK_OPEN || s->state == SOCK_FLUSHING)) {
         bool is_ready = !s->tls || tls_is_ready(s->tls);
         if (s->outbox && is_ready) {
-            if (!sock_lend_send(s))
+            if (!sock_offload_send(s))
                 sock_send_outbox(s);
         } else if (sock_has_source(s) && is_ready) {
             sock_send_source(s);
         } else if (s->out.n > 0 && is_ready) {
-            if (!sock_lend_send(s))
+            if (!sock_offload_send(s))
                 send_urgent(s);
         } else if (s->bulk.n > 0 && s->is_crowded) {
             return;
@@ -452,7 +452,7 @@ sock_send_ahead(struct sock *s, struct str next)
     if (s->state != SOCK_OPEN || s->task || sock_pending_bytes(s) > 0 || s->ahead >= next.n)
         return;
     struct str one = str_cut(next, s->ahead, s->ahead + 1);
-    if (s->tls ? sock_seal(s, one, &taken) : try_write(s, one, &taken))
+    if (s->tls ? sock_send_encrypted(s, one, &taken) : try_write(s, one, &taken))
         s->ahead += taken;
     if (s->flight.n > 0)
         sock_begin_flight(s);
@@ -472,8 +472,8 @@ sock_send_blank(struct sock *s)
 bool
 sock_tell_drained(struct sock *s)
 {
-    s->waited         = true;
-    s->is_passed_over = s->task != NULL;
+    s->waited           = true;
+    s->is_send_deferred = s->task != NULL;
     return !list_is_empty(&s->dirty) || s->task;
 }
 
@@ -497,9 +497,9 @@ next_unsent(struct loop *l)
 void
 sock_flush_all(struct loop *l)
 {
-    struct share share = turns_share(&l->turns, SENDING_SHARE_US);
+    struct turn_budget share = turns_budget(&l->turns, SENDING_SHARE_US);
     /* What is written meanwhile comes behind the end, and is sent as well. */
-    while (sock_has_unsent(l) && !share_is_over(&share, SEND_US)) {
+    while (sock_has_unsent(l) && !budget_is_spent(&share, SEND_US)) {
         struct sock *s = next_unsent(l);
         list_remove(&s->dirty);
         sock_pump(s);
@@ -515,7 +515,7 @@ on_time(void *ctx)
     struct sock *s = ctx;
     switch (s->state) {
     case SOCK_OPEN:
-        sock_look(s);
+        sock_check_liveness(s);
         return;
     case SOCK_DIALLING:
         sock_doom(s, ERR_TIMEOUT);
@@ -580,8 +580,8 @@ on_closed(uv_handle_t *handle)
 void
 sock_reap_all(struct loop *l)
 {
-    struct share share = turns_share(&l->turns, CLOSING_SHARE_US);
-    while (!list_is_empty(&l->doomed) && !share_is_over(&share, CLOSE_US)) {
+    struct turn_budget share = turns_budget(&l->turns, CLOSING_SHARE_US);
+    while (!list_is_empty(&l->doomed) && !budget_is_spent(&share, CLOSE_US)) {
         struct sock *s = LIST_OF(l->doomed.next, struct sock, doomed);
         list_remove(&s->doomed);
         list_remove(&s->dirty);
@@ -684,7 +684,7 @@ on_connected(uv_connect_t *req, int status)
     on_open(s);
     sock_mark_dirty(s);
     if (s->tls)
-        sock_take_tls(s, (struct str){0});
+        sock_receive_tls(s, (struct str){0});
     if (s->state == SOCK_OPEN && s->events->opened)
         s->events->opened(s->ctx);
 }

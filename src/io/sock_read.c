@@ -36,7 +36,7 @@ sock_on_end(struct sock *s)
         sock_doom(s, ERR_OK);
         return;
     }
-    sock_look_later(s);
+    sock_schedule_liveness_check(s);
     s->events->ended(s->ctx);
 }
 
@@ -48,7 +48,7 @@ read_some(struct sock *s)
     ssize_t n     = recv(s->fd, bytes, READ_BYTES, 0);
     s->read_bytes = n > 0 ? (uint32_t)n : 0;
     if (n > 0 && s->state == SOCK_OPEN && s->tls)
-        sock_take_tls(s, (struct str){(const uint8_t *)bytes, (size_t)n});
+        sock_receive_tls(s, (struct str){(const uint8_t *)bytes, (size_t)n});
     else if (n > 0 && s->state == SOCK_OPEN)
         s->events->bytes(s->ctx, (struct str){(const uint8_t *)bytes, (size_t)n});
     else if (n == 0)
@@ -60,7 +60,7 @@ read_some(struct sock *s)
 
 /* Most clients that say more than one thing stay. */
 static void
-meet(struct sock *s)
+promote_newcomer(struct sock *s)
 {
     uint32_t events = s->watched;
     if (s->has_spoken) {
@@ -78,9 +78,9 @@ sock_after_read(struct sock *s, uint32_t events, bool is_full)
     if (s->watched & ~wanted_events(s))
         sock_watch(s, wanted_events(s));
     else if ((is_full || events & (EPOLLRDHUP | FAILED)) && s->watched == EPOLLIN)
-        poller_look_again(s->poller, s->fd, s, EPOLLIN);
+        poller_rearm(s->poller, s->fd, s, EPOLLIN);
     if (events & EPOLLIN && s->poller == &s->loop->newcomers)
-        meet(s);
+        promote_newcomer(s);
 }
 
 void
@@ -88,13 +88,13 @@ sock_on_ready(struct sock *s, uint32_t events)
 {
     s->is_hung_up |= (events & EPOLLRDHUP) != 0;
     if (events & (EPOLLOUT | FAILED) && wanted_events(s) & EPOLLOUT)
-        sock_go_on_writing(s);
+        sock_on_writable(s);
     if (s->task) {
         s->missed |= events;
         return;
     }
     bool is_read = events & (EPOLLIN | FAILED) && wanted_events(s) & EPOLLIN;
-    if (!is_read || !sock_lend_read(s, events))
+    if (!is_read || !sock_offload_read(s, events))
         sock_after_read(s, events, is_read && !read_some(s));
 }
 
@@ -109,7 +109,7 @@ sock_pause(struct sock *s)
 {
     s->paused = true;
     if (s->state == SOCK_OPEN)
-        sock_look_later(s);
+        sock_schedule_liveness_check(s);
 }
 
 void

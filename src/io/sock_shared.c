@@ -17,7 +17,7 @@ sock_fill_outbox(struct sock *s)
     if (s->out.n > 0 && !sock_has_source(s)) {
         sock_settle_out(s);
         outbox_add_own(s->outbox, &s->out);
-        sock_drop_empty(s->loop, &s->out);
+        sock_recycle_buf(s->loop, &s->out);
     }
     return s->outbox;
 }
@@ -95,10 +95,10 @@ sock_on_outbox_sent(struct sock *s, enum err e)
     } else if (e != ERR_OK) {
         sock_doom(s, e);
     }
-    sock_drop_empty(s->loop, &s->flight);
+    sock_recycle_buf(s->loop, &s->flight);
     if (o->bytes > 0)
         return;
-    sock_drop_empty(s->loop, &o->own);
+    sock_recycle_buf(s->loop, &o->own);
     if (s->out.cap == 0) {
         s->out = o->own;
         buf_init(&o->own, 0);

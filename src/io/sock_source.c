@@ -85,7 +85,7 @@ send_pieces(struct sock *s, struct sourced *it)
             drop_first(s);
             return false;
         }
-        if (!sock_put(s, piece, &taken))
+        if (!sock_send_bytes(s, piece, &taken))
             return false;
         CHECK(buf_add(&it->bytes, str_cut(piece, taken, piece.n)) == ERR_OK);
         s->sourced_bytes += it->bytes.n;

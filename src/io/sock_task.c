@@ -9,7 +9,7 @@
 enum {
     SMALL_BYTES_MAX = 2048, /* of a read or a send */
     SMALL_JOBS_MAX  = 4,    /* in one turn, that the loop does itself */
-    RETURN_US       = 5,    /* roughly, for share_is_over() */
+    RETURN_US       = 5,    /* roughly, for budget_is_spent() */
 };
 
 /* Links between brokers are few, and their frames overtake each other until the last moment. */
@@ -33,55 +33,55 @@ keeps_small_job(struct sock *s, size_t bytes)
 }
 
 static void
-send_away(struct sock *s, struct task *e)
+submit_task(struct sock *s, struct task *task)
 {
-    e->sock = s;
-    e->tls  = s->tls;
-    s->task = e;
-    threads_add(s->loop, e);
+    task->sock = s;
+    task->tls  = s->tls;
+    s->task    = task;
+    threads_add(s->loop, task);
     sock_watch(s, s->watched & ~(uint32_t)EPOLLOUT); /* that would be reported without end */
 }
 
 bool
-sock_lend_read(struct sock *s, uint32_t events)
+sock_offload_read(struct sock *s, uint32_t events)
 {
     if (!threads_are_in_use(s->loop) || keeps_small_job(s, s->read_bytes))
         return false;
-    struct task *e = new_task(s);
-    if (!e)
+    struct task *task = new_task(s);
+    if (!task)
         return false;
-    e->events = events;
+    task->events = events;
     if (s->events->parser)
-        e->parsed.by = s->events->parser(s->ctx);
-    send_away(s, e);
+        task->parsed.by = s->events->parser(s->ctx);
+    submit_task(s, task);
     return true;
 }
 
 bool
-sock_lend_handshake(struct sock *s, struct str first)
+sock_offload_handshake(struct sock *s, struct str first)
 {
-    struct task *e = first.n <= READ_BYTES ? new_task(s) : NULL;
-    if (!e)
+    struct task *task = first.n <= READ_BYTES ? new_task(s) : NULL;
+    if (!task)
         return false;
-    e->is_given = true;
-    CHECK(buf_add(&e->text, first) == ERR_OK);
-    send_away(s, e);
+    task->is_given = true;
+    CHECK(buf_add(&task->text, first) == ERR_OK);
+    submit_task(s, task);
     return true;
 }
 
 bool
-sock_lend_send(struct sock *s)
+sock_offload_send(struct sock *s)
 {
     if (!threads_are_in_use(s->loop) || keeps_small_job(s, sock_pending_bytes(s)))
         return false;
-    struct task *e = new_task(s);
-    if (!e)
+    struct task *task = new_task(s);
+    if (!task)
         return false;
-    e->outbox        = sock_fill_outbox(s);
-    s->outbox        = NULL;
-    s->lent_bytes    = e->outbox->bytes;
-    s->lent_unshared = outbox_unshared_bytes(e->outbox);
-    send_away(s, e);
+    task->outbox           = sock_fill_outbox(s);
+    s->outbox              = NULL;
+    s->task_bytes          = task->outbox->bytes;
+    s->task_unshared_bytes = outbox_unshared_bytes(task->outbox);
+    submit_task(s, task);
     return true;
 }
 
@@ -101,58 +101,58 @@ sock_parsed(const struct sock *s)
 /* ---- when it has returned ---- */
 
 static void
-finish_send(struct sock *s, struct task *e)
+finish_send(struct sock *s, struct task *task)
 {
     if (s->outbox)
-        outbox_join(e->outbox, s->outbox);
-    s->outbox     = e->outbox;
-    s->lent_bytes = s->lent_unshared = 0;
-    sock_on_outbox_sent(s, e->err);
-    threads_free_task(s->loop, e);
+        outbox_join(task->outbox, s->outbox);
+    s->outbox     = task->outbox;
+    s->task_bytes = s->task_unshared_bytes = 0;
+    sock_on_outbox_sent(s, task->err);
+    threads_free_task(s->loop, task);
 }
 
 /* What was read before the sock was paused waits, as it would have in the kernel. */
 static void
-finish_read(struct sock *s, struct task *e)
+finish_read(struct sock *s, struct task *task)
 {
     struct loop *l = s->loop;
-    s->unread      = s->paused && s->state == SOCK_OPEN ? e : NULL;
+    s->unread      = s->paused && s->state == SOCK_OPEN ? task : NULL;
     if (s->unread)
         return;
-    s->read_bytes = (uint32_t)e->text.n;
-    l->parsed     = &e->parsed;
-    if (e->text.n > 0 && s->state == SOCK_OPEN)
-        s->events->bytes(s->ctx, buf_str(&e->text));
+    s->read_bytes = (uint32_t)task->text.n;
+    l->parsed     = &task->parsed;
+    if (task->text.n > 0 && s->state == SOCK_OPEN)
+        s->events->bytes(s->ctx, buf_str(&task->text));
     l->parsed = NULL;
-    if (e->err == ERR_IO)
+    if (task->err == ERR_IO)
         sock_doom(s, ERR_IO);
-    else if (e->err == ERR_PROTO)
+    else if (task->err == ERR_PROTO)
         sock_refuse_tls(s);
-    else if (e->err == ERR_REFUSED && s->state == SOCK_OPEN && !s->ended)
+    else if (task->err == ERR_REFUSED && s->state == SOCK_OPEN && !s->ended)
         sock_on_end(s);
     sock_read_start(s);
-    sock_after_read(s, e->events, e->is_full);
-    threads_free_task(l, e);
+    sock_after_read(s, task->events, task->is_full);
+    threads_free_task(l, task);
 }
 
 static void
-on_return(struct sock *s, struct task *e)
+on_return(struct sock *s, struct task *task)
 {
-    bool has_sent = e->outbox != NULL, was_passed_over = s->is_passed_over;
-    s->task           = NULL;
-    s->is_passed_over = false;
-    CHECK(buf_add(&s->flight, buf_str(&e->sealed)) == ERR_OK);
+    bool has_sent = task->outbox != NULL, was_passed_over = s->is_send_deferred;
+    s->task             = NULL;
+    s->is_send_deferred = false;
+    CHECK(buf_add(&s->flight, buf_str(&task->ciphertext)) == ERR_OK);
     if (s->state == SOCK_DOOMED) {
-        outbox_free(e->outbox);
-        threads_free_task(s->loop, e);
+        outbox_free(task->outbox);
+        threads_free_task(s->loop, task);
         list_push_back(&s->loop->doomed, &s->doomed);
         return;
     }
     if (has_sent) {
-        finish_send(s, e);
+        finish_send(s, task);
     } else {
-        sock_send_sealed(s);
-        finish_read(s, e);
+        sock_send_tls_output(s);
+        finish_read(s, task);
     }
     if (!has_sent && was_passed_over)
         sock_pump(s);
@@ -170,12 +170,12 @@ sock_take_tasks(struct loop *l)
 {
     if (!threads_have_returned(l))
         return;
-    struct share share = turns_share(&l->turns, RETURNING_SHARE_US);
-    while (threads_have_returned(l) && !share_is_over(&share, RETURN_US)) {
-        struct task *e = threads_take(l);
-        if (e == e->sock->unread)
-            finish_read(e->sock, e);
+    struct turn_budget budget = turns_budget(&l->turns, RETURNING_SHARE_US);
+    while (threads_have_returned(l) && !budget_is_spent(&budget, RETURN_US)) {
+        struct task *task = threads_next_returned(l);
+        if (task == task->sock->unread)
+            finish_read(task->sock, task);
         else
-            on_return(e->sock, e);
+            on_return(task->sock, task);
     }
 }

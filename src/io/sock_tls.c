@@ -4,10 +4,15 @@
 
 #include "base/trace.h"
 
-enum { SEALED_BYTES = 64 << 10, REFUSAL_MS = 1000, TOLD_MS = 60000, CERT_TOLD_MS = 1000 };
+enum {
+    ENCRYPT_BYTES_MAX = 64 << 10,
+    REFUSAL_MS        = 1000,
+    LOG_EVERY_MS      = 60000,
+    CERT_LOG_EVERY_MS = 1000
+};
 
 void
-sock_send_sealed(struct sock *s)
+sock_send_tls_output(struct sock *s)
 {
     if (s->flight.n > 0 && !s->writing && sock_send_flight(s) && s->flight.n > 0)
         sock_begin_flight(s);
@@ -15,7 +20,7 @@ sock_send_sealed(struct sock *s)
 
 /* At most once in so much time: devices and brokers try again and again. */
 static bool
-may_tell(const struct sock *s, struct mono *again, uint64_t ms, char from[ENDPOINT_TEXT_BYTES])
+may_log(const struct sock *s, struct mono *again, uint64_t ms, char from[ENDPOINT_TEXT_BYTES])
 {
     struct mono     now = loop_now(s->loop);
     struct endpoint at;
@@ -29,18 +34,18 @@ may_tell(const struct sock *s, struct mono *again, uint64_t ms, char from[ENDPOI
 
 /* Strangers who look for open ports are not told of each time. */
 static void
-complain(const struct sock *s)
+log_tls_failure(const struct sock *s)
 {
     struct loop *l = s->loop;
     char         from[ENDPOINT_TEXT_BYTES];
     if (tls_refuses_client(s->tls)) {
-        if (may_tell(s, &l->cert_told_again, CERT_TOLD_MS, from))
+        if (may_log(s, &l->cert_told_again, CERT_LOG_EVERY_MS, from))
             tracef(TRACE_WARN, "refused the certificate of the client at %s: %s; %s", from,
                    tls_problem(s->tls), tls_client_remedy(s->tls));
         return;
     }
     if (tls_refuses_broker(s->tls)) {
-        if (may_tell(s, &l->key_told_again, TOLD_MS, from))
+        if (may_log(s, &l->key_told_again, LOG_EVERY_MS, from))
             tracef(TRACE_WARN,
                    "refused the key of the broker at %s: it is not that of this cluster; set the "
                    "same cluster-key at all brokers",
@@ -51,28 +56,28 @@ complain(const struct sock *s)
     tracef(is_due ? TRACE_INFO : TRACE_DEBUG, "a connection with TLS is closed: %s",
            tls_problem(s->tls));
     if (is_due)
-        l->tls_told_again = mono_after(loop_now(l), TOLD_MS);
+        l->tls_told_again = mono_after(loop_now(l), LOG_EVERY_MS);
 }
 
 void
 sock_refuse_tls(struct sock *s)
 {
     sock_wait_for_tls(s);
-    complain(s);
+    log_tls_failure(s);
     s->tls_ended = true; /* the other side was told why */
     sock_finish(s, REFUSAL_MS);
 }
 
 /* What it says comes in one piece, as it does without TLS. */
 void
-sock_take_tls(struct sock *s, struct str bytes)
+sock_receive_tls(struct sock *s, struct str bytes)
 {
     struct buf *text      = &s->loop->text;
     bool        was_ready = tls_is_ready(s->tls);
-    enum err    e         = tls_take(s->tls, bytes, text, &s->flight);
+    enum err    e         = tls_receive(s->tls, bytes, text, &s->flight);
     if (!was_ready && tls_is_ready(s->tls))
         sock_mark_dirty(s); /* what waited for this */
-    sock_send_sealed(s);
+    sock_send_tls_output(s);
     if (text->n > 0 && s->state == SOCK_OPEN)
         s->events->bytes(s->ctx, buf_str(text));
     buf_reset(text);
@@ -87,8 +92,8 @@ sock_begin_tls(struct sock *s, const struct tls_keys *keys, struct str first)
 {
     CHECK(!s->tls);
     s->tls = tls_new(keys);
-    if (!sock_lend_handshake(s, first))
-        sock_take_tls(s, first);
+    if (!sock_offload_handshake(s, first))
+        sock_receive_tls(s, first);
 }
 
 void
@@ -136,10 +141,10 @@ sock_has_tls(const struct sock *s)
 }
 
 bool
-sock_seal(struct sock *s, struct str bytes, size_t *taken)
+sock_send_encrypted(struct sock *s, struct str bytes, size_t *taken)
 {
-    *taken = bytes.n < SEALED_BYTES ? bytes.n : SEALED_BYTES;
-    if (tls_put(s->tls, str_cut(bytes, 0, *taken), &s->flight) == ERR_OK)
+    *taken = bytes.n < ENCRYPT_BYTES_MAX ? bytes.n : ENCRYPT_BYTES_MAX;
+    if (tls_encrypt(s->tls, str_cut(bytes, 0, *taken), &s->flight) == ERR_OK)
         return sock_send_flight(s);
     sock_doom(s, ERR_PROTO);
     return false;
@@ -150,5 +155,5 @@ sock_end_tls(struct sock *s)
 {
     s->tls_ended = true;
     tls_end(s->tls, &s->flight);
-    sock_send_sealed(s);
+    sock_send_tls_output(s);
 }

@@ -16,7 +16,7 @@ enum {
     BATCH_TASKS = 16,
     TASKS_MAX   = 128,  /* of one thread, on their way */
     ALIVE_MAX   = 1024, /* of all, with those that wait for the loop; each may hold 320 KiB */
-    SPARE_MAX   = 32,
+    POOL_MAX    = 32,
     /* The load is the processor time of the loop and the threads together, over a window. */
     WINDOW_MS    = 20,
     BUSY_PERCENT = 90, /* of one core: from here on the threads help ... */
@@ -26,8 +26,8 @@ enum {
      */
     PAYING_PERCENT = 135,
     BURST_PERCENT  = 110, /* the same for sends, which are cheap to hand over */
-    REST_MS_MIN    = 200,
-    REST_MS_MAX    = 3200,
+    BACKOFF_MS_MIN = 200,
+    BACKOFF_MS_MAX = 3200,
 };
 
 struct batch_of_tasks {
@@ -44,7 +44,7 @@ struct thread {
     bool                   has_failed; /* to start */
 };
 
-struct rest {
+struct backoff {
     uint32_t    ms; /* the last one */
     struct mono ends;
 };
@@ -53,9 +53,9 @@ struct threads {
     struct loop *loop;
     bool         is_eager, is_busy, has_gathered, has_few_cores, expects_burst;
     /* Bursts of sends have their own rest: threads may pay off there, and not for other work. */
-    struct rest           rest, burst_rest, *on_trial;
-    struct list           returned, spare;
-    uint32_t              alive, spare_count;
+    struct backoff        backoff, burst_backoff, *on_trial;
+    struct list           returned, pool;
+    uint32_t              alive, pool_count;
     struct threads_counts counts;
     struct mono           window_began;
     uint64_t              window_busy_us; /* of the loop and the threads, when it began */
@@ -78,39 +78,40 @@ own_busy_us(void)
 /* ---- on a connection thread ---- */
 
 static void
-run_read(struct task *e)
+run_read(struct task *task)
 {
     uint8_t    bytes[READ_BYTES];
-    struct str came = {bytes, e->text.n};
-    if (e->is_given) {
-        memcpy(bytes, buf_str(&e->text).p, came.n);
-        buf_reset(&e->text);
+    struct str received = {bytes, task->text.n};
+    if (task->is_given) {
+        memcpy(bytes, buf_str(&task->text).p, received.n);
+        buf_reset(&task->text);
     } else {
-        ssize_t n = recv(e->fd, bytes, sizeof bytes, 0);
+        ssize_t n = recv(task->fd, bytes, sizeof bytes, 0);
         if (n <= 0) {
-            e->err = n == 0 ? ERR_REFUSED : errno == EAGAIN || errno == EINTR ? ERR_OK : ERR_IO;
+            task->err = n == 0 ? ERR_REFUSED : errno == EAGAIN || errno == EINTR ? ERR_OK : ERR_IO;
             return;
         }
-        came.n     = (size_t)n;
-        e->is_full = came.n == sizeof bytes;
+        received.n    = (size_t)n;
+        task->is_full = received.n == sizeof bytes;
     }
-    e->err = e->tls ? tls_take(e->tls, came, &e->text, &e->sealed) : buf_add(&e->text, came);
-    if (e->parsed.by.parse && e->text.n > e->parsed.by.skip_bytes)
-        e->parsed.by.parse(str_cut(buf_str(&e->text), e->parsed.by.skip_bytes, e->text.n),
-                           &e->parsed);
+    task->err = task->tls ? tls_receive(task->tls, received, &task->text, &task->ciphertext)
+                          : buf_add(&task->text, received);
+    if (task->parsed.by.parse && task->text.n > task->parsed.by.skip_bytes)
+        task->parsed.by.parse(
+            str_cut(buf_str(&task->text), task->parsed.by.skip_bytes, task->text.n), &task->parsed);
 }
 
 static void
-run_task(struct threads *all, struct task *e)
+run_task(struct threads *all, struct task *task)
 {
-    if (e->outbox)
-        e->err = outbox_send(e->outbox, e->fd, e->tls, &e->sealed);
+    if (task->outbox)
+        task->err = outbox_send(task->outbox, task->fd, task->tls, &task->ciphertext);
     else
-        run_read(e);
-    if (!e->tls) /* nobody waits for others */
+        run_read(task);
+    if (!task->tls) /* nobody waits for others */
         return;
     pthread_mutex_lock(&all->lock);
-    e->is_done = true;
+    task->is_done = true;
     pthread_cond_signal(&all->done);
     pthread_mutex_unlock(&all->lock);
 }
@@ -180,7 +181,7 @@ start_thread(struct thread *t)
 }
 
 static void
-give_batch(struct thread *t)
+submit_batch(struct thread *t)
 {
     CHECK(worker_give(t->worker, t->gathering) == ERR_OK);
     t->gathering = NULL;
@@ -211,73 +212,74 @@ threads_new_task(struct loop *l, int fd)
     if (!threads_are_in_use(l) || thread_of(all, fd)->tasks == TASKS_MAX ||
         all->alive == ALIVE_MAX || !start_thread(thread_of(all, fd)))
         return NULL;
-    struct task *e;
-    if (all->spare_count > 0) {
-        e = TASK_OF(all->spare.prev);
-        list_remove(&e->in_list);
-        all->spare_count--;
+    struct task *task;
+    if (all->pool_count > 0) {
+        task = TASK_OF(all->pool.prev);
+        list_remove(&task->in_list);
+        all->pool_count--;
     } else {
-        e = mem_new(sizeof *e);
-        buf_init(&e->sealed, 0);
-        buf_init(&e->text, 0);
-        buf_init(&e->parsed.results, 0);
-        buf_init(&e->parsed.texts, 0);
+        task = mem_new(sizeof *task);
+        buf_init(&task->ciphertext, 0);
+        buf_init(&task->text, 0);
+        buf_init(&task->parsed.results, 0);
+        buf_init(&task->parsed.texts, 0);
     }
-    *e = (struct task){
-        .fd     = fd,
-        .sealed = e->sealed,
-        .text   = e->text,
-        .parsed = {.input = &e->text, .results = e->parsed.results, .texts = e->parsed.texts}};
-    list_init(&e->in_list);
+    *task = (struct task){.fd         = fd,
+                          .ciphertext = task->ciphertext,
+                          .text       = task->text,
+                          .parsed     = {.input   = &task->text,
+                                         .results = task->parsed.results,
+                                         .texts   = task->parsed.texts}};
+    list_init(&task->in_list);
     all->alive++;
-    return e;
+    return task;
 }
 
 static void
-free_task(struct task *e)
+free_task(struct task *task)
 {
-    buf_fini(&e->sealed);
-    buf_fini(&e->text);
-    parsed_fini(&e->parsed);
-    mem_free(e);
+    buf_fini(&task->ciphertext);
+    buf_fini(&task->text);
+    parsed_fini(&task->parsed);
+    mem_free(task);
 }
 
 void
-threads_free_task(struct loop *l, struct task *e)
+threads_free_task(struct loop *l, struct task *task)
 {
     struct threads *all = l->threads;
-    if (!e)
+    if (!task)
         return;
-    list_remove(&e->in_list);
+    list_remove(&task->in_list);
     all->alive--;
-    if (all->spare_count == SPARE_MAX) {
-        free_task(e);
+    if (all->pool_count == POOL_MAX) {
+        free_task(task);
         return;
     }
-    buf_reset(&e->sealed);
-    buf_reset(&e->text);
-    buf_reset(&e->parsed.results);
-    buf_reset(&e->parsed.texts);
-    list_push_back(&all->spare, &e->in_list);
-    all->spare_count++;
+    buf_reset(&task->ciphertext);
+    buf_reset(&task->text);
+    buf_reset(&task->parsed.results);
+    buf_reset(&task->parsed.texts);
+    list_push_back(&all->pool, &task->in_list);
+    all->pool_count++;
 }
 
 void
-threads_add(struct loop *l, struct task *e)
+threads_add(struct loop *l, struct task *task)
 {
     struct threads *all = l->threads;
-    struct thread  *t   = thread_of(all, e->fd);
+    struct thread  *t   = thread_of(all, task->fd);
     if (!t->gathering) {
         t->gathering = mem_new(sizeof *t->gathering);
         list_init(&t->gathering->tasks);
     }
-    list_push_back(&t->gathering->tasks, &e->in_list);
-    all->counts.sends += e->outbox != NULL;
-    all->counts.reads += e->outbox == NULL;
+    list_push_back(&t->gathering->tasks, &task->in_list);
+    all->counts.sends += task->outbox != NULL;
+    all->counts.reads += task->outbox == NULL;
     all->has_gathered = true;
     t->tasks++;
     if (++t->gathering->count == BATCH_TASKS)
-        give_batch(t);
+        submit_batch(t);
 }
 
 void
@@ -288,18 +290,18 @@ threads_flush(struct loop *l)
         return;
     for (uint32_t i = 0; i < all->count; i++)
         if (all->at[i].gathering)
-            give_batch(&all->at[i]);
+            submit_batch(&all->at[i]);
     all->has_gathered = false;
 }
 
 void
-threads_wait(struct loop *l, const struct task *e)
+threads_wait(struct loop *l, const struct task *task)
 {
     struct threads *all = l->threads;
-    CHECK(e->tls);
+    CHECK(task->tls);
     threads_flush(l);
     pthread_mutex_lock(&all->lock);
-    while (!e->is_done)
+    while (!task->is_done)
         pthread_cond_wait(&all->done, &all->lock);
     pthread_mutex_unlock(&all->lock);
 }
@@ -311,20 +313,20 @@ threads_have_returned(const struct loop *l)
 }
 
 struct task *
-threads_take(struct loop *l)
+threads_next_returned(struct loop *l)
 {
     if (!threads_have_returned(l))
         return NULL;
-    struct task *e = TASK_OF(l->threads->returned.next);
-    list_remove(&e->in_list);
-    return e;
+    struct task *task = TASK_OF(l->threads->returned.next);
+    list_remove(&task->in_list);
+    return task;
 }
 
 void
-threads_return_again(struct loop *l, struct task *e)
+threads_return_again(struct loop *l, struct task *task)
 {
-    if (list_is_empty(&e->in_list))
-        list_push_back(&l->threads->returned, &e->in_list);
+    if (list_is_empty(&task->in_list))
+        list_push_back(&l->threads->returned, &task->in_list);
     loop_again(l);
 }
 
@@ -336,10 +338,10 @@ threads_expect_burst(struct loop *l)
 }
 
 static void
-begin_rest(struct rest *r, struct mono now)
+begin_backoff(struct backoff *r, struct mono now)
 {
-    r->ms   = r->ms == 0 ? REST_MS_MIN : 2 * r->ms;
-    r->ms   = r->ms < REST_MS_MAX ? r->ms : REST_MS_MAX;
+    r->ms   = r->ms == 0 ? BACKOFF_MS_MIN : 2 * r->ms;
+    r->ms   = r->ms < BACKOFF_MS_MAX ? r->ms : BACKOFF_MS_MAX;
     r->ends = mono_after(now, r->ms);
 }
 
@@ -347,30 +349,30 @@ begin_rest(struct rest *r, struct mono now)
  * thread would only be in the way.  But for a burst of sends, the loop tries the threads at once.
  */
 void
-threads_judge_load(struct loop *l)
+threads_measure_load(struct loop *l)
 {
     struct threads *all = l->threads;
     if (!all || all->count == 0)
         return;
     uint64_t window_ms = mono_since(loop_now(l), all->window_began);
     bool     is_burst =
-        !all->is_busy && all->expects_burst && mono_reached(loop_now(l), all->burst_rest.ends);
+        !all->is_busy && all->expects_burst && mono_reached(loop_now(l), all->burst_backoff.ends);
     all->expects_burst = false;
     if (window_ms < WINDOW_MS && !is_burst)
         return;
     uint64_t busy_us = own_busy_us() + all->counts.busy_us;
     uint64_t percent = is_burst ? 0 : (busy_us - all->window_busy_us) / 10 / window_ms;
     if (!all->is_busy) {
-        all->on_trial = is_burst ? &all->burst_rest : &all->rest;
+        all->on_trial = is_burst ? &all->burst_backoff : &all->backoff;
         all->is_busy =
-            is_burst || (percent >= BUSY_PERCENT && mono_reached(loop_now(l), all->rest.ends));
+            is_burst || (percent >= BUSY_PERCENT && mono_reached(loop_now(l), all->backoff.ends));
     } else if (!all->has_few_cores ||
-               percent >= (all->on_trial == &all->burst_rest ? BURST_PERCENT : PAYING_PERCENT)) {
+               percent >= (all->on_trial == &all->burst_backoff ? BURST_PERCENT : PAYING_PERCENT)) {
         all->is_busy      = percent >= CALM_PERCENT;
         all->on_trial->ms = 0;
     } else {
         all->is_busy = false;
-        begin_rest(all->on_trial, loop_now(l));
+        begin_backoff(all->on_trial, loop_now(l));
     }
     all->window_began   = loop_now(l);
     all->window_busy_us = busy_us;
@@ -421,7 +423,7 @@ threads_open(struct loop *l, uint32_t count, bool is_eager)
     all->is_eager       = is_eager;
     all->has_few_cores  = threads_default_count() < 2;
     list_init(&all->returned);
-    list_init(&all->spare);
+    list_init(&all->pool);
     pthread_mutex_init(&all->lock, NULL);
     pthread_cond_init(&all->done, NULL);
     for (uint32_t i = 0; i < count; i++)
@@ -435,12 +437,12 @@ threads_trim(struct loop *l)
     struct threads *all = l->threads;
     if (!all)
         return;
-    LIST_EACH(at, &all->spare)
+    LIST_EACH(at, &all->pool)
     {
         free_task(TASK_OF(at));
     }
-    list_init(&all->spare);
-    all->spare_count = 0;
+    list_init(&all->pool);
+    all->pool_count = 0;
 }
 
 void

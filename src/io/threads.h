@@ -22,8 +22,8 @@ struct task {
     struct list  in_list; /* private, until it has returned */
     struct sock *sock;    /* for the loop alone */
     int          fd;
-    struct tls  *tls;    /* NULL: plain */
-    struct buf   sealed; /* what TLS has to send, and the socket has not taken */
+    struct tls  *tls;        /* NULL: plain */
+    struct buf   ciphertext; /* what TLS has to send, and the socket has not taken */
     /* Of outbox_send(); or OK, REFUSED (the other side sends no more), IO, PROTO (by TLS). */
     enum err err;
 
@@ -59,18 +59,18 @@ struct threads_counts threads_counts(const struct loop *l);
 /* An empty task for this descriptor's thread; NULL: the loop has to do the work itself. */
 struct task *threads_new_task(struct loop *l, int fd);
 /* It leaves with the next threads_flush(), at the latest. */
-void threads_add(struct loop *l, struct task *e);
+void threads_add(struct loop *l, struct task *task);
 void threads_flush(struct loop *l);
 /* Until the thread is done with it.  It returns as all others do. */
-void threads_wait(struct loop *l, const struct task *e);
+void threads_wait(struct loop *l, const struct task *task);
 /* The next one that has returned; NULL: none has. */
-struct task *threads_take(struct loop *l);
+struct task *threads_next_returned(struct loop *l);
 bool         threads_have_returned(const struct loop *l);
 /* The loop put it aside, and is ready for it now: it returns once more. */
-void threads_return_again(struct loop *l, struct task *e);
-void threads_free_task(struct loop *l, struct task *e); /* NULL is fine */
+void threads_return_again(struct loop *l, struct task *task);
+void threads_free_task(struct loop *l, struct task *task); /* NULL is fine */
 /* Once in each turn: is the loop busy? */
-void threads_judge_load(struct loop *l);
+void threads_measure_load(struct loop *l);
 bool threads_are_eager(const struct loop *l);
 void threads_trim(struct loop *l);
 /* All tasks return, and there are no new ones. */

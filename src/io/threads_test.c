@@ -156,7 +156,7 @@ static struct parcel *
 draft_of(struct str bytes, size_t estimate)
 {
     struct parcel *p = parcel_draft(encode_as_noted);
-    memcpy(parcel_note(p, bytes.n, estimate, NULL), bytes.p, bytes.n);
+    memcpy(parcel_add_entry(p, bytes.n, estimate, NULL), bytes.p, bytes.n);
     return p;
 }
 
@@ -175,7 +175,7 @@ write_to_all(struct prng *r)
     for (struct client *c = lab.client; c < lab.client + CLIENTS; c++) {
         struct parcel *own = way == 4 ? sock_draft(c->sock, encode_as_noted) : NULL;
         if (own)
-            memcpy(parcel_note(own, n, 1 + n / 2, NULL), blob, n);
+            memcpy(parcel_add_entry(own, n, 1 + n / 2, NULL), blob, n);
         else if (way < 2)
             sock_write_parcel(c->sock, p);
         else if (way == 2 && sock_takes_slice(c->sock, bytes, blob))
@@ -244,7 +244,7 @@ a_full_socket_keeps_no_batches(void **state)
         uint8_t         *batch = blob_new(1 << 20);
         const struct str body  = {batch, 1000};
         struct parcel   *p     = parcel_draft(encode_as_noted);
-        memcpy(parcel_note(p, body.n, body.n, batch), body.p, body.n);
+        memcpy(parcel_add_entry(p, body.n, body.n, batch), body.p, body.n);
         sock_write_parcel(s, p);
         parcel_drop(p);
         assert_int_equal(sock_takes_slice(s, body, batch), round == 0);

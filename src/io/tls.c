@@ -67,7 +67,7 @@ on_control(BIO *bio, int what, long number, void *at)
 }
 
 static BIO_METHOD *
-method(void)
+bio_method(void)
 {
     static BIO_METHOD *made;
     if (!made) {
@@ -309,10 +309,10 @@ tls_keys_have_cluster(const struct tls_keys *k)
 }
 
 static struct tls *
-make(SSL_CTX *ctx)
+new_connection(SSL_CTX *ctx)
 {
     struct tls *t   = mem_new(sizeof *t);
-    BIO        *bio = BIO_new(method());
+    BIO        *bio = BIO_new(bio_method());
     t->ssl          = SSL_new(ctx);
     CHECK(t->ssl && bio);
     BIO_set_data(bio, t);
@@ -324,7 +324,7 @@ make(SSL_CTX *ctx)
 struct tls *
 tls_new(const struct tls_keys *k)
 {
-    struct tls *t = make(k->ctx);
+    struct tls *t = new_connection(k->ctx);
     SSL_set_accept_state(t->ssl);
     return t;
 }
@@ -332,7 +332,7 @@ tls_new(const struct tls_keys *k)
 struct tls *
 tls_new_link(const struct tls_keys *k)
 {
-    struct tls *t = make(k->link);
+    struct tls *t = new_connection(k->link);
     SSL_set_connect_state(t->ssl);
     return t;
 }
@@ -350,7 +350,7 @@ tls_is_of_cluster(const struct tls *t)
 }
 
 static bool
-put_name(const ASN1_STRING *text, struct buf *name)
+append_name(const ASN1_STRING *text, struct buf *name)
 {
     unsigned char *utf8 = NULL;
     int            n    = text ? ASN1_STRING_to_UTF8(&utf8, text) : -1;
@@ -361,12 +361,12 @@ put_name(const ASN1_STRING *text, struct buf *name)
 }
 
 static bool
-put_common_name(const X509 *cert, struct buf *name)
+append_common_name(const X509 *cert, struct buf *name)
 {
     const X509_NAME *subject = X509_get_subject_name(cert);
     int              at      = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
     if (at >= 0)
-        (void)put_name(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)), name);
+        (void)append_name(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)), name);
     return true; /* it may be empty, which is nobody's name */
 }
 
@@ -377,13 +377,13 @@ tls_client_name(const struct tls *t, uint32_t i, struct buf *name)
     if (!cert || SSL_get_verify_result(t->ssl) != X509_V_OK)
         return false;
     if (i == 0)
-        return put_common_name(cert, name);
+        return append_common_name(cert, name);
     GENERAL_NAMES *others = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
     bool           is_one = (int)i <= sk_GENERAL_NAME_num(others);
     if (is_one) {
         const GENERAL_NAME *other = sk_GENERAL_NAME_value(others, (int)i - 1);
         if (other->type == GEN_DNS || other->type == GEN_EMAIL || other->type == GEN_URI)
-            (void)put_name(other->d.ia5, name);
+            (void)append_name(other->d.ia5, name);
     }
     GENERAL_NAMES_free(others);
     return is_one;
@@ -434,7 +434,7 @@ tls_refuses_client(const struct tls *t)
 bool
 tls_refuses_broker(const struct tls *t)
 {
-    return SSL_is_server(t->ssl) && tls_psk_is_other(t->ssl);
+    return SSL_is_server(t->ssl) && tls_psk_is_unknown(t->ssl);
 }
 
 const char *
@@ -446,7 +446,7 @@ tls_client_remedy(const struct tls *t)
 }
 
 static enum err
-fail(struct tls *t)
+record_failure(struct tls *t)
 {
     const char *why = tls_refuses_client(t)
                           ? X509_verify_cert_error_string(SSL_get_verify_result(t->ssl))
@@ -457,7 +457,7 @@ fail(struct tls *t)
 }
 
 enum err
-tls_take(struct tls *t, struct str bytes, struct buf *text, struct buf *out)
+tls_receive(struct tls *t, struct str bytes, struct buf *text, struct buf *out)
 {
     enum err e = ERR_MORE;
     t->in      = bytes;
@@ -477,7 +477,7 @@ tls_take(struct tls *t, struct str bytes, struct buf *text, struct buf *out)
         int why = SSL_get_error(t->ssl, done);
         e       = why == SSL_ERROR_WANT_READ     ? ERR_OK
                   : why == SSL_ERROR_ZERO_RETURN ? ERR_REFUSED
-                                                 : fail(t);
+                                                 : record_failure(t);
     }
     t->in  = (struct str){0};
     t->out = NULL;
@@ -485,7 +485,7 @@ tls_take(struct tls *t, struct str bytes, struct buf *text, struct buf *out)
 }
 
 enum err
-tls_put(struct tls *t, struct str text, struct buf *out)
+tls_encrypt(struct tls *t, struct str text, struct buf *out)
 {
     size_t n = 0;
     if (text.n == 0)
@@ -494,7 +494,7 @@ tls_put(struct tls *t, struct str text, struct buf *out)
     ERR_clear_error();
     int done = SSL_write_ex(t->ssl, text.p, text.n, &n);
     t->out   = NULL;
-    return done == 1 ? ERR_OK : fail(t);
+    return done == 1 ? ERR_OK : record_failure(t);
 }
 
 void

@@ -42,7 +42,7 @@ bool tls_keys_have_cluster(const struct tls_keys *k);
 
 /* For the side that accepts. */
 struct tls *tls_new(const struct tls_keys *k);
-/* To another broker of the cluster.  It begins with tls_take() of nothing. */
+/* To another broker of the cluster.  It begins with tls_receive() of nothing. */
 struct tls *tls_new_link(const struct tls_keys *k);
 /* The handshake is over, and text can be put. */
 bool tls_is_ready(const struct tls *t);
@@ -61,9 +61,9 @@ bool tls_client_is_checked(const struct tls *t, const struct tls_keys *k);
 /* What the other side said is appended to `text`, what has to be answered to `out`.
  * REFUSED  it says no more.
  * PROTO    the connection is of no use any more; tls_problem() says why, and `out` tells it. */
-MUST_USE enum err tls_take(struct tls *t, struct str bytes, struct buf *text, struct buf *out);
+MUST_USE enum err tls_receive(struct tls *t, struct str bytes, struct buf *text, struct buf *out);
 /* Once it is ready.  PROTO: nothing can be said any more. */
-MUST_USE enum err tls_put(struct tls *t, struct str text, struct buf *out);
+MUST_USE enum err tls_encrypt(struct tls *t, struct str text, struct buf *out);
 /* Nothing more will be said. */
 void        tls_end(struct tls *t, struct buf *out);
 const char *tls_problem(const struct tls *t);

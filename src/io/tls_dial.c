@@ -37,7 +37,7 @@ struct tls_dial {
 
 /* libssl brings libcrypto along, where the rest is. */
 static bool
-load(struct tls_trust *t)
+load_openssl(struct tls_trust *t)
 {
     t->library = dlopen(LIBRARY, RTLD_NOW | RTLD_LOCAL);
     if (!t->library)
@@ -53,7 +53,7 @@ load(struct tls_trust *t)
 }
 
 static enum err
-trust(struct tls_trust *t, const char *authority, struct buf *problem)
+load_authorities(struct tls_trust *t, const char *authority, struct buf *problem)
 {
     const struct openssl *c = &t->call;
     t->ctx                  = c->SSL_CTX_new(c->TLS_client_method());
@@ -78,7 +78,7 @@ enum err
 tls_trust_load(struct tls_trust **out, const char *authority, struct buf *problem)
 {
     struct tls_trust *t = mem_new(sizeof *t);
-    enum err          e = load(t) ? trust(t, authority, problem) : ERR_INVALID;
+    enum err          e = load_openssl(t) ? load_authorities(t, authority, problem) : ERR_INVALID;
     if (!t->ctx)
         buf_sayf(problem, "TLS needs " LIBRARY ": install OpenSSL 3 (the package libssl3)");
     if (e == ERR_OK)
@@ -181,20 +181,20 @@ tls_dial_is_ready(const struct tls_dial *d)
 }
 
 static void
-take_sealed(struct tls_dial *d, struct buf *sealed)
+drain_ciphertext(struct tls_dial *d, struct buf *ciphertext)
 {
     for (size_t n; (n = d->call->BIO_ctrl_pending(d->out)) > 0;) {
         uint8_t *room;
         n = n < TEXT_BYTES_MAX ? n : TEXT_BYTES_MAX;
-        CHECK(buf_room(sealed, n, &room) == ERR_OK);
+        CHECK(buf_room(ciphertext, n, &room) == ERR_OK);
         int got = d->call->BIO_read(d->out, room, (int)n);
         CHECK(got > 0);
-        buf_grew(sealed, (size_t)got);
+        buf_grew(ciphertext, (size_t)got);
     }
 }
 
 static enum err
-fail(struct tls_dial *d)
+record_failure(struct tls_dial *d)
 {
     const struct openssl *c        = d->call;
     long                  verified = c->SSL_get_verify_result(d->ssl);
@@ -207,7 +207,7 @@ fail(struct tls_dial *d)
 }
 
 enum err
-tls_dial_take(struct tls_dial *d, struct str bytes, struct buf *text, struct buf *sealed)
+tls_dial_receive(struct tls_dial *d, struct str bytes, struct buf *text, struct buf *ciphertext)
 {
     enum err e = ERR_MORE;
     d->call->ERR_clear_error();
@@ -229,18 +229,19 @@ tls_dial_take(struct tls_dial *d, struct str bytes, struct buf *text, struct buf
         else
             e = why == SSL_ERROR_WANT_READ     ? ERR_OK
                 : why == SSL_ERROR_ZERO_RETURN ? ERR_STALE
-                                               : fail(d);
+                                               : record_failure(d);
     }
-    take_sealed(d, sealed);
+    drain_ciphertext(d, ciphertext);
     return e;
 }
 
 enum err
-tls_dial_put(struct tls_dial *d, struct str text, struct buf *sealed)
+tls_dial_encrypt(struct tls_dial *d, struct str text, struct buf *ciphertext)
 {
     size_t n = 0;
     d->call->ERR_clear_error();
-    enum err e = d->call->SSL_write_ex(d->ssl, text.p, text.n, &n) == 1 ? ERR_OK : fail(d);
-    take_sealed(d, sealed);
+    enum err e =
+        d->call->SSL_write_ex(d->ssl, text.p, text.n, &n) == 1 ? ERR_OK : record_failure(d);
+    drain_ciphertext(d, ciphertext);
     return e;
 }

@@ -24,11 +24,11 @@ void             tls_dial_free(struct tls_dial *d); /* NULL is fine */
  * nothing, it begins.
  * STALE  the broker says no more.
  * PROTO  the broker is not to be trusted, or speaks no TLS: tls_dial_problem(). */
-MUST_USE enum err tls_dial_take(struct tls_dial *d, struct str bytes, struct buf *text,
-                                struct buf *sealed);
+MUST_USE enum err tls_dial_receive(struct tls_dial *d, struct str bytes, struct buf *text,
+                                   struct buf *ciphertext);
 /* Can anything be said yet? */
 bool              tls_dial_is_ready(const struct tls_dial *d);
-MUST_USE enum err tls_dial_put(struct tls_dial *d, struct str text, struct buf *sealed);
+MUST_USE enum err tls_dial_encrypt(struct tls_dial *d, struct str text, struct buf *ciphertext);
 const char       *tls_dial_problem(const struct tls_dial *d);
 /* "; what to do about it", or "". */
 const char *tls_dial_advice(const struct tls_dial *d);

@@ -48,13 +48,13 @@ read_secret(struct tls_secret *to, struct str line)
 static const char *
 read_secrets(struct tls_secrets *s, struct str text, unsigned *line_number)
 {
-    const char *wrong = text_open(&text);
+    const char *wrong = text_skip_bom(&text);
     *s                = (struct tls_secrets){0};
     if (wrong)
         return wrong;
     unsigned number = 0;
-    for (struct str line; text_line(&text, &line);) {
-        line = text_value(line);
+    for (struct str line; text_next_line(&text, &line);) {
+        line = text_clean_value(line);
         number++;
         if (line.n == 0 || line.p[0] == '#')
             continue;
@@ -180,7 +180,7 @@ on_use(SSL *ssl, const EVP_MD *hash, const unsigned char **name, size_t *n, SSL_
 }
 
 static void
-keep(SSL_CTX *ctx, const struct tls_secrets *s)
+attach_secrets(SSL_CTX *ctx, const struct tls_secrets *s)
 {
     struct tls_secrets *copy = mem_new(sizeof *copy);
     *copy                    = *s;
@@ -191,21 +191,21 @@ keep(SSL_CTX *ctx, const struct tls_secrets *s)
 void
 tls_psk_accept(SSL_CTX *ctx, const struct tls_secrets *s)
 {
-    keep(ctx, s);
+    attach_secrets(ctx, s);
     SSL_CTX_set_psk_find_session_callback(ctx, on_find);
 }
 
 void
 tls_psk_dial(SSL_CTX *ctx, const struct tls_secrets *s)
 {
-    keep(ctx, s);
+    attach_secrets(ctx, s);
     CHECK(SSL_CTX_set_ciphersuites(ctx, "TLS_AES_128_GCM_SHA256") == 1);
     SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
     SSL_CTX_set_psk_use_session_callback(ctx, on_use);
 }
 
 bool
-tls_psk_is_other(const SSL *ssl)
+tls_psk_is_unknown(const SSL *ssl)
 {
     return SSL_get_app_data(ssl) == mark;
 }

@@ -36,6 +36,6 @@ void tls_psk_dial(SSL_CTX *ctx, const struct tls_secrets *s);
 /* The handshake is over: did the other side know one of them? */
 bool tls_psk_is_proven(const SSL *ssl);
 /* Did it name a key that is none of them? */
-bool tls_psk_is_other(const SSL *ssl);
+bool tls_psk_is_unknown(const SSL *ssl);
 
 #endif

@@ -3,8 +3,8 @@
 #include <time.h>
 
 enum {
-    GLANCE_US    = 5,   /* guessed, between two looks at what passed by the wall: that is cheap */
-    LOOK_US      = 150, /* by the wall, between two looks at the processor time */
+    WALL_READ_US = 5,   /* guessed, between two looks at what passed by the wall: that is cheap */
+    CPU_READ_US  = 150, /* by the wall, between two looks at the processor time */
     SHORT_US     = 250, /* a turn of less needs none */
     SHORT_ALL_US = 500, /* nor do such in a row, up to here ... */
     SHORTS_MAX   = 16,  /* ... and so many: what the system does before each is not theirs */
@@ -76,27 +76,27 @@ turns_is_long(const struct turn_times *t)
     return spent_us() > t->spent_us + t->short_us + TURN_LONG_US;
 }
 
-struct share
-turns_share(const struct turn_times *t, uint32_t limit_us)
+struct turn_budget
+turns_budget(const struct turn_times *t, uint32_t limit_us)
 {
-    return (struct share){.limit_us = turns_is_long(t) ? 0 : limit_us};
+    return (struct turn_budget){.limit_us = turns_is_long(t) ? 0 : limit_us};
 }
 
 /* What passes before the processor time is read first counts whole. */
 bool
-share_is_over(struct share *s, uint32_t guess_us)
+budget_is_spent(struct turn_budget *s, uint32_t guess_us)
 {
     s->guessed_us += guess_us;
-    if (s->is_over || (s->looked_us > 0 && s->guessed_us < GLANCE_US))
+    if (s->is_over || (s->checked_us > 0 && s->guessed_us < WALL_READ_US))
         return s->is_over;
     uint64_t now    = read_us(CLOCK_MONOTONIC);
-    uint64_t before = s->looked_us > 0 ? s->looked_us : now;
+    uint64_t before = s->checked_us > 0 ? s->checked_us : now;
     s->guessed_us   = 0;
-    s->looked_us    = before;
-    if (now - before < LOOK_US)
+    s->checked_us   = before;
+    if (now - before < CPU_READ_US)
         return false;
     uint64_t spent = spent_us();
-    s->looked_us   = now;
+    s->checked_us  = now;
     if (s->begun_us == 0)
         s->begun_us = spent - (now - before);
     s->is_over = spent - s->begun_us >= s->limit_us;

@@ -34,11 +34,11 @@ void turns_wake(struct turn_times *t);
 void turns_next(struct turn_times *t);
 
 /* Of one kind of work, in one turn.  It begins with the first question. */
-struct share {
+struct turn_budget {
     uint32_t limit_us;
     /* private */
     uint32_t guessed_us; /* since the last glance at a clock */
-    uint64_t looked_us;  /* by the wall, when the processor time was read last, or would have been:
+    uint64_t checked_us; /* by the wall, when the processor time was read last, or would have been:
                           * that takes a system call; 0: it has not begun */
     uint64_t begun_us;   /* of processor time; 0: it was not read yet */
     bool     is_over;
@@ -47,9 +47,9 @@ struct share {
  * the next one does. */
 bool turns_is_long(const struct turn_times *t);
 /* In a turn that has taken long already, each kind of work gets as little as it can. */
-struct share turns_share(const struct turn_times *t, uint32_t limit_us);
+struct turn_budget turns_budget(const struct turn_times *t, uint32_t limit_us);
 /* `guess_us`: what was done since the last question, roughly.  Asked before each piece of work, it
- * is over by no more than one piece and GLANCE_US of small ones. */
-bool share_is_over(struct share *s, uint32_t guess_us);
+ * is over by no more than one piece and WALL_READ_US of small ones. */
+bool budget_is_spent(struct turn_budget *s, uint32_t guess_us);
 
 #endif

@@ -58,17 +58,17 @@ a_share_is_over_when_it_is_used_up(void **state)
 {
     /* Broken if one kind of work may take all of a turn, or none of it. */
     (void)state;
-    struct share s = {.limit_us = 50000};
-    assert_false(share_is_over(&s, 1)); /* it begins */
-    assert_false(share_is_over(&s, 200));
+    struct turn_budget s = {.limit_us = 50000};
+    assert_false(budget_is_spent(&s, 1)); /* it begins */
+    assert_false(budget_is_spent(&s, 200));
     spend_us(1000);
-    assert_false(share_is_over(&s, 200));
+    assert_false(budget_is_spent(&s, 200));
     poll(NULL, 0, 100); /* others run */
-    assert_false(share_is_over(&s, 200));
+    assert_false(budget_is_spent(&s, 200));
     spend_us(50000);
-    assert_false(share_is_over(&s, 1)); /* not worth a look at the clock */
-    assert_true(share_is_over(&s, 200));
-    assert_true(share_is_over(&s, 0)); /* and stays so */
+    assert_false(budget_is_spent(&s, 1)); /* not worth a look at the clock */
+    assert_true(budget_is_spent(&s, 200));
+    assert_true(budget_is_spent(&s, 0)); /* and stays so */
 }
 
 int

@@ -151,15 +151,15 @@ take_finished(struct worker *w)
 static void
 hand_back(void *ctx)
 {
-    struct worker *w     = ctx;
-    struct share   share = turns_share(loop_turns(w->config.loop), SHARE_US);
-    w->is_late           = !w->is_late && turns_is_long(loop_turns(w->config.loop));
+    struct worker     *w     = ctx;
+    struct turn_budget share = turns_budget(loop_turns(w->config.loop), SHARE_US);
+    w->is_late               = !w->is_late && turns_is_long(loop_turns(w->config.loop));
     if (w->is_late) { /* only once: with thousands of busy connections, many turns are long */
         loop_wake(w->waker);
         return;
     }
     take_finished(w);
-    while (w->returned < w->returning.count && !share_is_over(&share, JOB_US))
+    while (w->returned < w->returning.count && !budget_is_spent(&share, JOB_US))
         w->config.done(w->config.ctx, w->returning.at[w->returned++]);
     if (w->returned < w->returning.count)
         loop_wake(w->waker); /* the rest, and what was finished since */

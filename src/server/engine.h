@@ -26,7 +26,7 @@ struct engine {
     /* The ports are open, and nobody was accepted yet. */
     enum err (*open)(struct server *s, struct buf *problem);
     /* The loop is about to run, or SIGHUP came: say what operators should know, look for peers. */
-    void (*look_around)(struct server *s, bool is_reload);
+    void (*discover)(struct server *s, bool is_reload);
     /* The options that may change have changed. */
     void (*options)(struct server *s);
     /* All that clients sent in this turn is read, and server.dirty was set. */
@@ -38,7 +38,7 @@ struct engine {
     /* After stop(): every publish has its answer. */
     bool (*is_drained)(struct server *s);
     /* The server closes, also after a failed open(): end all threads.  Conns are closed next. */
-    void (*rest)(struct server *s);
+    void (*stop_threads)(struct server *s);
     /* The conns and the loop are gone. */
     void (*free)(struct server *s);
 
@@ -101,7 +101,7 @@ enum err embedded_latest(struct conn *c, struct str topic, uint64_t ref);
 
 /* What became of a publish that is stored, or was to be. */
 void server_answer(struct server *s, const struct asker *who, const struct outcome *o);
-/* The thread for server_work(). */
+/* The thread for server_start_background_work(). */
 void server_start_reader(struct server *s);
 /* Lets that thread, and the store's if there is one, finish their jobs, and ends them. */
 void server_stop_workers(struct server *s);

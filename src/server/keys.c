@@ -16,13 +16,13 @@ enum {
     DROPS_MAX    = 64, /* notes that go with a new one */
 };
 
-struct key_underway {
+struct key_in_flight {
     struct key key;
     uint64_t   serial;
 };
 
 /* To find one in a map. */
-struct wanted {
+struct key_search {
     const struct keys *in;
     const struct key  *key;
 };
@@ -40,16 +40,16 @@ row_at(const struct keys *k, uint64_t number)
 }
 
 static bool
-is_known(const void *value, const void *wanted)
+matches_known(const void *value, const void *wanted)
 {
-    const struct wanted *w = wanted;
+    const struct key_search *w = wanted;
     return hash128_eq(row_at(w->in, (uint64_t)(uintptr_t)value - 1)->key.name, w->key->name);
 }
 
 static bool
-is_underway(const void *value, const void *key)
+matches_in_flight(const void *value, const void *key)
 {
-    const struct key_underway *u = value;
+    const struct key_in_flight *u = value;
     return hash128_eq(u->key.name, ((const struct key *)key)->name);
 }
 
@@ -57,17 +57,17 @@ struct keys *
 keys_new(void)
 {
     struct keys *k = mem_new(sizeof *k);
-    *k             = (struct keys){.note_first = 1, .note_next = 1};
+    *k             = (struct keys){.entry_first = 1, .entry_next = 1};
     map_init(&k->known);
-    map_init(&k->underway);
+    map_init(&k->in_flight);
     buf_init(&k->headers, 0);
     return k;
 }
 
 static void
-end_underway(struct keys *k, struct key_underway *u)
+end_in_flight(struct keys *k, struct key_in_flight *u)
 {
-    map_remove(&k->underway, hash_of(&u->key), u);
+    map_remove(&k->in_flight, hash_of(&u->key), u);
     mem_free(u);
 }
 
@@ -75,9 +75,9 @@ void
 keys_free(struct keys *k)
 {
     size_t at = 0;
-    for (struct key_underway *u; (u = map_next(&k->underway, &at));)
+    for (struct key_in_flight *u; (u = map_next(&k->in_flight, &at));)
         mem_free(u);
-    map_fini(&k->underway);
+    map_fini(&k->in_flight);
     map_fini(&k->known);
     buf_fini(&k->headers);
     mem_free(k->row);
@@ -133,36 +133,36 @@ forget_first(struct keys *k)
 static void
 forget_old(struct keys *k, struct wall now)
 {
-    while (k->first < k->next && now.ms - row_at(k, k->first)->came.ms >= KEY_MS)
+    while (k->first < k->next && now.ms - row_at(k, k->first)->published.ms >= KEY_MS)
         forget_first(k);
 }
 
 static bool
-is_old(struct wall came, struct wall now)
+is_old(struct wall published, struct wall now)
 {
-    return now.ms - came.ms >= KEY_MS;
+    return now.ms - published.ms >= KEY_MS;
 }
 
 static struct key_row *
 find_known(const struct keys *k, const struct key *key)
 {
-    struct wanted w     = {k, key};
-    void         *value = map_find(&k->known, hash_of(key), is_known, &w);
+    struct key_search w     = {k, key};
+    void             *value = map_find(&k->known, hash_of(key), matches_known, &w);
     return value ? row_at(k, (uint64_t)(uintptr_t)value - 1) : NULL;
 }
 
 /* The first of a key counts.  What came late is old before its turn to go has come: then the next
  * one takes its place, and the note of that place still goes with it. */
 static void
-remember(struct keys *k, const struct key_row *row, struct wall now)
+remember_key(struct keys *k, const struct key_row *row, struct wall now)
 {
     struct key_row *known = find_known(k, &row->key);
-    if (known && is_old(known->came, now)) {
-        uint64_t note = known->note;
-        *known        = *row;
-        known->note   = note;
+    if (known && is_old(known->published, now)) {
+        uint64_t entry = known->entry;
+        *known         = *row;
+        known->entry   = entry;
     }
-    if (known || is_old(row->came, now))
+    if (known || is_old(row->published, now))
         return;
     if (k->next - k->first == KEYS_MAX)
         forget_first(k);
@@ -181,13 +181,13 @@ remember(struct keys *k, const struct key_row *row, struct wall now)
 enum err
 keys_find(struct keys *k, const struct key *key, struct wall now, struct key_row *row)
 {
-    const struct key_underway *u = map_find(&k->underway, hash_of(key), is_underway, key);
-    *row                         = (struct key_row){0};
+    const struct key_in_flight *u = map_find(&k->in_flight, hash_of(key), matches_in_flight, key);
+    *row                          = (struct key_row){0};
     forget_old(k, now);
     if (u)
         return u->key.content == key->content ? ERR_BUSY : ERR_INVALID;
     const struct key_row *known = find_known(k, key);
-    if (!known || is_old(known->came, now))
+    if (!known || is_old(known->published, now))
         return ERR_NOTFOUND;
     *row = *known;
     return known->key.content == key->content ? ERR_OK : ERR_INVALID;
@@ -196,30 +196,31 @@ keys_find(struct keys *k, const struct key *key, struct wall now, struct key_row
 void
 keys_begin(struct keys *k, const struct key *key, uint64_t serial)
 {
-    struct key_underway *u = mem_new(sizeof *u);
-    *u                     = (struct key_underway){*key, serial};
-    map_add(&k->underway, hash_of(key), u);
+    struct key_in_flight *u = mem_new(sizeof *u);
+    *u                      = (struct key_in_flight){*key, serial};
+    map_add(&k->in_flight, hash_of(key), u);
 }
 
 void
 keys_fail(struct keys *k, uint64_t serial, uint64_t count)
 {
-    struct key_underway **failed = mem_new((k->underway.count + 1) * sizeof(struct key_underway *));
-    size_t                at = 0, n = 0;
-    for (struct key_underway *u; (u = map_next(&k->underway, &at));)
+    struct key_in_flight **failed =
+        mem_new((k->in_flight.count + 1) * sizeof(struct key_in_flight *));
+    size_t at = 0, n = 0;
+    for (struct key_in_flight *u; (u = map_next(&k->in_flight, &at));)
         if (u->serial - serial < count)
             failed[n++] = u;
     while (n > 0)
-        end_underway(k, failed[--n]);
+        end_in_flight(k, failed[--n]);
     mem_free(failed);
 }
 
 /* ---- notes ---- */
 
 static void
-note_key(uint8_t to[1 + NUMBER_BYTES], uint64_t number)
+format_entry_key(uint8_t to[1 + NUMBER_BYTES], uint64_t number)
 {
-    to[0] = KEY_NOTE;
+    to[0] = KEY_STATE_PREFIX;
     be_put(to + 1, number, NUMBER_BYTES);
 }
 
@@ -236,30 +237,31 @@ add_row(struct buf *body, const struct key *key, uint64_t seq, uint64_t lamport)
 
 /* Some notes whose keys are forgotten.  Where none is remembered, some may be under way. */
 static void
-drop_notes(struct keys *k, struct buf *list)
+drop_old_entries(struct keys *k, struct buf *list)
 {
-    uint64_t oldest = k->first < k->next ? row_at(k, k->first)->note : 0;
-    for (int i = 0; i < DROPS_MAX && k->note_first < oldest; i++) {
+    uint64_t oldest = k->first < k->next ? row_at(k, k->first)->entry : 0;
+    for (int i = 0; i < DROPS_MAX && k->entry_first < oldest; i++) {
         uint8_t key[1 + NUMBER_BYTES];
-        note_key(key, k->note_first++);
-        notes_add(list, &(struct note){NOTE_DROP, {key, sizeof key}, {NULL, 0}});
+        format_entry_key(key, k->entry_first++);
+        local_state_add(list,
+                        &(struct local_state){LOCAL_STATE_DROP, {key, sizeof key}, {NULL, 0}});
     }
 }
 
-struct note_list *
-keys_note(struct keys *k, const struct batch *b, struct wall now)
+struct local_state_list *
+keys_encode_batch(struct keys *k, const struct batch *b, struct wall now)
 {
     uint8_t    key[1 + NUMBER_BYTES], head[HEAD_BYTES];
     struct buf list, body;
     struct key one;
     /* It may have come late, and the clock of its broker may be ahead. */
-    const struct wall came = b->wall.ms < now.ms ? b->wall : now;
+    const struct wall published = b->wall.ms < now.ms ? b->wall : now;
     buf_init(&body, 0);
     for (uint32_t i = 0; i < b->count; i++) {
         if (b->msg[i].headers.n == 0 || b->msg[i].flags & MSG_DIGEST_ONLY ||
             !read_key(&b->msg[i], &one))
             continue;
-        be_put(be_put(head, (uint64_t)came.ms, NUMBER_BYTES), b->stream, NUMBER_BYTES);
+        be_put(be_put(head, (uint64_t)published.ms, NUMBER_BYTES), b->stream, NUMBER_BYTES);
         if (body.n == 0)
             CHECK(buf_add(&body, (struct str){head, sizeof head}) == ERR_OK);
         add_row(&body, &one, b->first + i, b->lamport_first + i);
@@ -268,11 +270,12 @@ keys_note(struct keys *k, const struct batch *b, struct wall now)
         return NULL;
     forget_old(k, now);
     buf_init(&list, 0);
-    note_key(key, k->note_next++);
-    notes_add(&list, &(struct note){NOTE_PUT, {key, sizeof key}, buf_str(&body)});
-    drop_notes(k, &list);
-    struct note_list *notes = blob_new(sizeof *notes + list.n);
-    notes->bytes            = list.n;
+    format_entry_key(key, k->entry_next++);
+    local_state_add(&list,
+                    &(struct local_state){LOCAL_STATE_PUT, {key, sizeof key}, buf_str(&body)});
+    drop_old_entries(k, &list);
+    struct local_state_list *notes = blob_new(sizeof *notes + list.n);
+    notes->bytes                   = list.n;
     memcpy(notes->at, buf_str(&list).p, list.n);
     buf_fini(&list);
     buf_fini(&body);
@@ -280,46 +283,47 @@ keys_note(struct keys *k, const struct batch *b, struct wall now)
 }
 
 static void
-take_rows(struct keys *k, uint64_t note, struct str body, struct wall now)
+load_rows(struct keys *k, uint64_t entry, struct str body, struct wall now)
 {
     if (body.n < HEAD_BYTES)
         return;
-    struct key_row row = {.came.ms = (int64_t)be_get(body.p, NUMBER_BYTES), .note = note};
+    struct key_row row = {.published.ms = (int64_t)be_get(body.p, NUMBER_BYTES), .entry = entry};
     row.mark.stream    = be_get(body.p + NUMBER_BYTES, NUMBER_BYTES);
     for (body = str_cut(body, HEAD_BYTES, body.n); body.n >= ROW_BYTES;
          body = str_cut(body, ROW_BYTES, body.n)) {
         const uint8_t *at = body.p + sizeof row.key.name.b;
         memcpy(row.key.name.b, body.p, sizeof row.key.name.b);
-        row.key.content        = be_get(at, NUMBER_BYTES);
-        row.mark.seq           = be_get(at + NUMBER_BYTES, NUMBER_BYTES);
-        row.lamport            = be_get(at + 2 * NUMBER_BYTES, NUMBER_BYTES);
-        struct key_underway *u = map_find(&k->underway, hash_of(&row.key), is_underway, &row.key);
+        row.key.content = be_get(at, NUMBER_BYTES);
+        row.mark.seq    = be_get(at + NUMBER_BYTES, NUMBER_BYTES);
+        row.lamport     = be_get(at + 2 * NUMBER_BYTES, NUMBER_BYTES);
+        struct key_in_flight *u =
+            map_find(&k->in_flight, hash_of(&row.key), matches_in_flight, &row.key);
         if (u)
-            end_underway(k, u);
-        remember(k, &row, now);
+            end_in_flight(k, u);
+        remember_key(k, &row, now);
     }
 }
 
 void
-keys_noted(struct keys *k, const struct note_list *list, struct wall now)
+keys_on_stored(struct keys *k, const struct local_state_list *list, struct wall now)
 {
-    struct str  rest = {list->at, list->bytes};
-    struct note n;
+    struct str         rest = {list->at, list->bytes};
+    struct local_state n;
     forget_old(k, now);
-    while (notes_next(&rest, &n))
-        if (n.kind == NOTE_PUT)
-            take_rows(k, be_get(n.key.p + 1, NUMBER_BYTES), n.body, now);
+    while (local_state_next(&rest, &n))
+        if (n.kind == LOCAL_STATE_PUT)
+            load_rows(k, be_get(n.key.p + 1, NUMBER_BYTES), n.body, now);
 }
 
 void
-keys_recall(struct keys *k, struct str key, struct str body, struct wall now)
+keys_restore(struct keys *k, struct str key, struct str body, struct wall now)
 {
     if (key.n != 1 + NUMBER_BYTES)
         return;
     uint64_t number = be_get(key.p + 1, NUMBER_BYTES);
-    if (k->note_next == 1)
-        k->note_first = number;
-    k->note_next = number + 1;
-    take_rows(k, number, body, now);
+    if (k->entry_next == 1)
+        k->entry_first = number;
+    k->entry_next = number + 1;
+    load_rows(k, number, body, now);
     forget_old(k, now);
 }

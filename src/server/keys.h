@@ -10,8 +10,9 @@
  * of messages that came from others.  Two brokers that take the same key before either hears of the
  * other one store both messages.
  *
- * On disk there is a note (core/types/types_notes.h) for each batch that has keys, written in the
- * transaction of that batch.  Notes are numbered, and go when none of their keys is remembered. */
+ * On disk there is a note (core/types/types_local_state.h) for each batch that has keys, written in
+ * the transaction of that batch.  Notes are numbered, and go when none of their keys is remembered.
+ */
 #ifndef SERVER_KEYS_H
 #define SERVER_KEYS_H
 
@@ -19,10 +20,10 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "core/types/types.h"
-#include "core/types/types_notes.h"
+#include "core/types/types_local_state.h"
 
 #define KEY_HEADER "once: "
-#define KEY_NOTE 'k' /* keys of notes begin with it, of no others */
+#define KEY_STATE_PREFIX 'k' /* keys of notes begin with it, of no others */
 
 enum {
     KEYS_MAX       = 500000, /* about 100 bytes of memory each */
@@ -39,17 +40,17 @@ struct key_row {
     struct key  key;
     struct mark mark;
     uint64_t    lamport;
-    struct wall came; /* to the first broker */
-    uint64_t    note;
+    struct wall published; /* to the first broker */
+    uint64_t    entry;
 };
 
 struct keys {
     struct key_row *row; /* a ring: the oldest first */
     uint64_t        first, next;
     size_t          cap;
-    struct map      known;    /* to the number of a row, plus 1 */
-    struct map      underway; /* struct key_underway */
-    uint64_t        note_first, note_next;
+    struct map      known;     /* to the number of a row, plus 1 */
+    struct map      in_flight; /* struct key_underway */
+    uint64_t        entry_first, entry_next;
     struct buf      headers; /* for the caller */
 };
 
@@ -71,10 +72,10 @@ void keys_begin(struct keys *k, const struct key *key, uint64_t serial);
 void keys_fail(struct keys *k, uint64_t serial, uint64_t count);
 
 /* What is to be written with the batch; a blob, or NULL: none of its messages has a key. */
-struct note_list *keys_note(struct keys *k, const struct batch *b, struct wall now);
+struct local_state_list *keys_encode_batch(struct keys *k, const struct batch *b, struct wall now);
 /* That is on disk. */
-void keys_noted(struct keys *k, const struct note_list *list, struct wall now);
+void keys_on_stored(struct keys *k, const struct local_state_list *list, struct wall now);
 /* For each note, at a start: in their order. */
-void keys_recall(struct keys *k, struct str key, struct str body, struct wall now);
+void keys_restore(struct keys *k, struct str key, struct str body, struct wall now);
 
 #endif

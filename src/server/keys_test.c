@@ -15,7 +15,7 @@ key(const char *text, const char *body)
 
 /* A batch of one message that has this key and was published then; what is to be written with it.
  */
-static struct note_list *
+static struct local_state_list *
 seal_late(struct keys *k, const struct key *of, const char *body, uint64_t seq, struct wall wall,
           struct wall at)
 {
@@ -27,18 +27,18 @@ seal_late(struct keys *k, const struct key *of, const char *body, uint64_t seq, 
     const struct msg msg[] = {
         {.topic = STR("x")},
         {.topic = STR("t"), .headers = buf_str(&headers), .body = str_of(body)}};
-    const struct batch b     = {.stream        = 7,
-                                .first         = seq - 1,
-                                .count         = 2,
-                                .lamport_first = 100 + seq,
-                                .msg           = msg,
-                                .wall          = wall};
-    struct note_list  *notes = keys_note(k, &b, at);
+    const struct batch       b     = {.stream        = 7,
+                                      .first         = seq - 1,
+                                      .count         = 2,
+                                      .lamport_first = 100 + seq,
+                                      .msg           = msg,
+                                      .wall          = wall};
+    struct local_state_list *notes = keys_encode_batch(k, &b, at);
     buf_fini(&headers);
     return notes;
 }
 
-static struct note_list *
+static struct local_state_list *
 seal(struct keys *k, const struct key *of, const char *body, uint64_t seq, struct wall at)
 {
     return seal_late(k, of, body, seq, at, at);
@@ -47,9 +47,9 @@ seal(struct keys *k, const struct key *of, const char *body, uint64_t seq, struc
 static void
 store(struct keys *k, const char *text, uint64_t seq, struct wall at)
 {
-    const struct key  one   = key(text, "body");
-    struct note_list *notes = seal(k, &one, "body", seq, at);
-    keys_noted(k, notes, at);
+    const struct key         one   = key(text, "body");
+    struct local_state_list *notes = seal(k, &one, "body", seq, at);
+    keys_on_stored(k, notes, at);
     blob_drop(notes);
 }
 
@@ -65,9 +65,9 @@ the_first_of_a_key_counts(void **state)
     keys_begin(k, &one, 5);
     assert_int_equal(keys_find(k, &one, now, &row), ERR_BUSY);
     assert_int_equal(keys_find(k, &other, now, &row), ERR_INVALID);
-    struct note_list *notes = seal(k, &one, "body", 9, now);
+    struct local_state_list *notes = seal(k, &one, "body", 9, now);
     assert_int_equal(keys_find(k, &one, now, &row), ERR_BUSY);
-    keys_noted(k, notes, now);
+    keys_on_stored(k, notes, now);
     assert_int_equal(keys_find(k, &one, now, &row), ERR_OK);
     assert_true(row.mark.stream == 7 && row.mark.seq == 9 && row.lamport == 110);
     assert_int_equal(keys_find(k, &other, now, &row), ERR_INVALID);
@@ -92,10 +92,10 @@ what_comes_late_is_known_no_longer(void **state)
     (void)state;
     store(k, "b", 2, now);
     for (int64_t ms = 0; ms <= 10; ms += 10) {
-        struct note_list *notes =
+        struct local_state_list *notes =
             seal_late(k, &one, "body", 4, (struct wall){late.ms - 10 + ms}, now);
         keys_begin(k, &one, 1);
-        keys_noted(k, notes, now);
+        keys_on_stored(k, notes, now);
         assert_int_equal(keys_find(k, &one, now, &row), ms == 0 ? ERR_NOTFOUND : ERR_OK);
         blob_drop(notes);
     }
@@ -134,29 +134,29 @@ what_is_no_key_is_left_alone(void **state)
         {.topic = STR("t"), .headers = STR("once: 0123456789abcdef0123456789abcdeg\n")},
         {.topic = STR("t"), .headers = STR("meta-a: 0123456789abcdef0123456789abcdef\n")}};
     (void)state;
-    assert_null(
-        keys_note(k, &(struct batch){.stream = 7, .first = 1, .count = 3, .msg = msg}, now));
-    keys_recall(k, STR("k1"), STR("x"), now);
-    keys_recall(k, STR("k12345678"), STR("x"), now);
+    assert_null(keys_encode_batch(
+        k, &(struct batch){.stream = 7, .first = 1, .count = 3, .msg = msg}, now));
+    keys_restore(k, STR("k1"), STR("x"), now);
+    keys_restore(k, STR("k12345678"), STR("x"), now);
     keys_free(k);
 }
 
 struct disk {
-    struct note at[400];
-    uint32_t    count;
+    struct local_state at[400];
+    uint32_t           count;
 };
 
 static void
-carry_out(struct disk *d, const struct note_list *list)
+carry_out(struct disk *d, const struct local_state_list *list)
 {
-    struct str  rest = {list->at, list->bytes};
-    struct note n;
-    while (notes_next(&rest, &n)) {
+    struct str         rest = {list->at, list->bytes};
+    struct local_state n;
+    while (local_state_next(&rest, &n)) {
         uint32_t i = 0;
         while (i < d->count && !str_eq(d->at[i].key, n.key))
             i++;
-        assert_true((n.kind == NOTE_DROP) == (i < d->count));
-        if (n.kind == NOTE_DROP)
+        assert_true((n.kind == LOCAL_STATE_DROP) == (i < d->count));
+        if (n.kind == LOCAL_STATE_DROP)
             memmove(&d->at[i], &d->at[i + 1], (--d->count - i) * sizeof n);
         else
             d->at[d->count++] = n;
@@ -168,19 +168,19 @@ static void
 notes_bring_them_back(void **state)
 {
     enum { COUNT = 200 };
-    static struct disk d;
-    struct note_list  *list[COUNT + 3];
-    struct keys       *k    = keys_new();
-    uint32_t           next = 0;
-    char               text[16];
-    struct key_row     row;
+    static struct disk       d;
+    struct local_state_list *list[COUNT + 3];
+    struct keys             *k    = keys_new();
+    uint32_t                 next = 0;
+    char                     text[16];
+    struct key_row           row;
     (void)state;
     for (; next < COUNT; next++) {
         snprintf(text, sizeof text, "%u", next);
         const struct key one = key(text, "body");
         list[next]           = seal(k, &one, "body", 2 + next, (struct wall){now.ms + next});
         carry_out(&d, list[next]);
-        keys_noted(k, list[next], (struct wall){now.ms + next});
+        keys_on_stored(k, list[next], (struct wall){now.ms + next});
     }
     assert_int_equal(d.count, COUNT);
     keys_free(k);
@@ -188,7 +188,7 @@ notes_bring_them_back(void **state)
     k                       = keys_new();
     const struct wall later = {now.ms + KEY_MS + 150}; /* 0 to 150 are too old */
     for (uint32_t i = 0; i < d.count; i++)
-        keys_recall(k, d.at[i].key, d.at[i].body, later);
+        keys_restore(k, d.at[i].key, d.at[i].body, later);
     const struct key old = key("150", "body"), young = key("151", "body");
     assert_int_equal(keys_find(k, &old, later, &row), ERR_NOTFOUND);
     assert_int_equal(keys_find(k, &young, later, &row), ERR_OK);
@@ -198,7 +198,7 @@ notes_bring_them_back(void **state)
         const struct key one = key(text, "body");
         list[next]           = seal(k, &one, "body", 2 + next, later);
         carry_out(&d, list[next]);
-        keys_noted(k, list[next], later);
+        keys_on_stored(k, list[next], later);
     }
     assert_int_equal(d.count, COUNT + 3 - 151);
     keys_free(k);

@@ -12,9 +12,9 @@
 #include "server/access/gate.h"
 #include "server/embedded/embedded.h"
 #include "server/keys.h"
-#include "server/access/server_access.h"
-#include "server/dispatch/server_delays.h"
-#include "server/dispatch/server_groups.h"
+#include "server/access/access.h"
+#include "server/dispatch/delays.h"
+#include "server/dispatch/dispatch.h"
 #include "server/peers/peers.h"
 #include "server/server_notify.h"
 #include "server/peers/server_take.h"
@@ -36,7 +36,7 @@ enum {
     LATE_TURNS_MAX = 500, /* without a break, that publishers of live topics wait for deliveries */
 };
 
-/* Roughly, for share_is_over(). */
+/* Roughly, for budget_is_spent(). */
 enum { RESUME_US = 3, PULL_US = 2 };
 
 #define CONN_OF(node, list_name) LIST_OF(node, struct conn, list_name)
@@ -109,7 +109,7 @@ give_back(struct list *to, struct list *taken)
 static bool
 has_time(struct server *s, uint32_t guess_us)
 {
-    return !share_is_over(&s->share, guess_us);
+    return !budget_is_spent(&s->share, guess_us);
 }
 
 static void
@@ -216,7 +216,7 @@ deliver(struct server *s)
     while (has_time(s, PULL_US) && s->engine->next_ready(s, &session, &ref)) {
         struct sub *sub = pool_find(&s->conns.subs, ref);
         if (!sub)
-            server_group_ready(s, ref);
+            dispatch_on_session_ready(s, ref);
         if (sub && sub->session == session && !conn_is_closing(sub->conn) &&
             list_is_empty(&sub->parked))
             deliver_to(sub);
@@ -234,7 +234,7 @@ static void stop_if_drained(struct server *s);
 static bool
 is_unfinished(const struct server *s)
 {
-    return s->dirty || (s->dispatch.groups && server_groups_wait(s)) ||
+    return s->dirty || (s->dispatch.groups && dispatch_has_work(s)) ||
            !list_is_empty(&s->conns.again) || (s->answered && !list_is_empty(&s->conns.busy));
 }
 
@@ -252,7 +252,7 @@ on_turn(void *ctx)
 {
     struct server *s = ctx;
     s->wall          = wall_now();
-    s->share         = turns_share(loop_turns(s->loop), SHARE_US);
+    s->share         = turns_budget(loop_turns(s->loop), SHARE_US);
     s->late_turns    = s->live_is_late ? s->late_turns + 1 : 0;
     s->live_is_late  = false;
     if (s->late_turns == LATE_TURNS_MAX) { /* other brokers may send more than we can deliver */
@@ -264,13 +264,13 @@ on_turn(void *ctx)
     deliver(s); /* first what the last turn had no time for: publishers add to it */
     /* In a long turn, what is published still leaves. */
     if (s->share.limit_us == 0)
-        s->share = turns_share(loop_turns(s->loop), SHARE_US);
+        s->share = turns_budget(loop_turns(s->loop), SHARE_US);
     for (int round = 0; round < ROUNDS_MAX; round++) {
         peer_dials_failed(s);
         resume_again(s);
         resume_busy(s);
         if (s->dispatch.groups)
-            server_groups_turn(s);
+            dispatch_turn(s);
         if (s->dirty && !is_put_off(s)) {
             s->dirty = false;
             s->engine->turn(s);
@@ -288,7 +288,7 @@ on_turn(void *ctx)
     if (life_is_ending(s->life) && !is_late)
         stop_if_drained(s);
     loop_timer_set(s->loop, &s->deadline, s->engine->deadline(s));
-    s->share = (struct share){.limit_us = SHARE_US}; /* of what is delivered meanwhile */
+    s->share = (struct turn_budget){.limit_us = SHARE_US}; /* of what is delivered meanwhile */
 }
 
 /* ---- the end ---- */
@@ -320,7 +320,7 @@ void
 server_begin_stop(struct server *s, enum life why)
 {
     notify_supervisor(NOTICE_STOPPING);
-    mqtt_home_stop(s->mqtt);
+    mqtt_server_stop(s->mqtt);
     life_enter(&s->life, why);
     s->stop_began = server_now(s);
     server_close_listeners(s);
@@ -438,7 +438,7 @@ reload(struct server *s)
 {
     notify_supervisor(NOTICE_RELOADING);
     read_options(s);
-    s->engine->look_around(s, true);
+    s->engine->discover(s, true);
     notify_supervisor(NOTICE_READY);
 }
 
@@ -454,7 +454,7 @@ on_signal(void *ctx, int signum)
 void
 server_run(struct server *s)
 {
-    s->engine->look_around(s, false);
+    s->engine->discover(s, false);
     gate_review(s);
     server_notify_ready(s);
     loop_run(s->loop);
@@ -505,7 +505,7 @@ static void
 recall_record(void *ctx, const struct record *r)
 {
     struct server *s = ctx;
-    mqtt_home_promised(s->mqtt, r, str_eq(r->origin, broker_origin(s->embedded->broker)));
+    mqtt_server_restore_record(s->mqtt, r, str_eq(r->origin, broker_origin(s->embedded->broker)));
 }
 
 static void
@@ -513,25 +513,25 @@ recall_will(void *ctx, const struct record *r)
 {
     struct server *s = ctx;
     if (str_eq(r->origin, broker_origin(s->embedded->broker)))
-        mqtt_home_willed(s->mqtt, r->key);
+        mqtt_server_restore_will_record(s->mqtt, r->key);
     else
-        mqtt_home_will_told(s->mqtt, r, STR(""));
+        mqtt_server_on_will_record(s->mqtt, r, STR(""));
 }
 
 static void
 recall_share(void *ctx, const struct record *r)
 {
-    mqtt_home_shared(((struct server *)ctx)->mqtt, r, 0);
+    mqtt_server_on_share_record(((struct server *)ctx)->mqtt, r, 0);
 }
 
 static void
 recall_note(void *ctx, struct str key, struct str body)
 {
     struct server *s = ctx;
-    if (key.n > 0 && key.p[0] == KEY_NOTE)
-        keys_recall(s->keys, key, body, wall_now());
+    if (key.n > 0 && key.p[0] == KEY_STATE_PREFIX)
+        keys_restore(s->keys, key, body, wall_now());
     else
-        mqtt_home_recall(s->mqtt, key, body);
+        mqtt_server_restore_state(s->mqtt, key, body);
 }
 
 /* What is lost of sessions costs their clients no more than a new session. */
@@ -540,9 +540,9 @@ recall_sessions(struct server *s)
 {
     struct header_search search = {.origin = broker_origin(s->embedded->broker)};
     enum err             e      = store_notes(s->embedded->store, recall_note, s);
-    search.lsn                  = mqtt_home_search(s->mqtt, &search.text);
+    search.lsn                  = mqtt_server_scan_from(s->mqtt, &search.text);
     if (e == ERR_OK && search.lsn > 0)
-        e = store_find_headers(s->embedded->store, &search, mqtt_home_found, s->mqtt);
+        e = store_find_headers(s->embedded->store, &search, mqtt_server_restore_publish, s->mqtt);
     if (e == ERR_OK)
         e = store_promises_each(s->embedded->store, STR(MQTT_RECORDS), recall_record, s);
     if (e == ERR_OK)
@@ -554,7 +554,7 @@ recall_sessions(struct server *s)
                "not all MQTT sessions could be read from the disk: %s. Check the disk; clients "
                "whose sessions are lost have to subscribe again",
                err_text(e));
-    mqtt_home_recalled(s->mqtt);
+    mqtt_server_finish_restore(s->mqtt);
 }
 
 static enum err
@@ -586,14 +586,14 @@ recover(struct server *s, struct buf *problem)
         .retire_ms   = s->embedded->retire_ms,
         .recovered   = recovered,
         .is_refill   = s->embedded->refilling,
-        .is_newcomer = gate_open(s, recovered),
+        .is_newcomer = gate_load(s, recovered),
         .places      = s->peers->seed_count,
         .names_lost  = true,
         .options     = core_options(s->config),
     };
     s->embedded->broker = broker_new(&bc, server_now(s));
-    server_groups_open(s, bc.nonce);
-    server_delays_open(s);
+    dispatch_open(s, bc.nonce);
+    delays_open(s);
     access_open(s);
     recall_sessions(s);
     return ERR_OK;
@@ -613,7 +613,7 @@ embedded_open(struct server *s, struct buf *problem)
 {
     enum err e = take_data_dir(s, problem);
     if (e == ERR_OK && stopped_in_good_order(s))
-        mqtt_home_follow_orderly_stop(s->mqtt);
+        mqtt_server_set_orderly_stop(s->mqtt);
     if (e == ERR_OK)
         e = recover(s, problem);
     if (e != ERR_OK)
@@ -643,7 +643,7 @@ make(struct config *config)
     s->stop          = (struct loop_timer){.fire = on_stop_late, .ctx = s};
     s->embedded      = embedded_new(s);
     s->peers         = peers_new(s);
-    s->mqtt          = mqtt_home_new(s);
+    s->mqtt          = mqtt_server_new(s);
     s->access        = access_new(s);
     take_facts(s);
     server_store_options(s);
@@ -723,8 +723,8 @@ void
 server_free(struct server *s)
 {
     uint32_t at = 0;
-    s->engine->rest(s);
-    access_rest(s->access);
+    s->engine->stop_threads(s);
+    access_stop(s->access);
     loop_set_turn(s->loop, NULL, NULL);
     server_close_listeners(s);
     if (s->read_worker) { /* it was open */
@@ -735,7 +735,7 @@ server_free(struct server *s)
     keys_free(s->keys);
     s->engine->free(s);
     embedded_free(s->embedded);
-    mqtt_home_free(s->mqtt);
+    mqtt_server_free(s->mqtt);
     access_free(s->access);
     peers_free(s->peers);
     connections_fini(&s->conns);

@@ -1,5 +1,5 @@
 /* server_calls.c - what fronts ask of the server (front.h). */
-#include "server/access/server_access.h"
+#include "server/access/access.h"
 
 #include "base/check.h"
 #include "core/log/journal.h"
@@ -49,7 +49,7 @@ use_key(struct conn *c, struct publish_args *args, struct key *key)
     enum err e             = keys_find(s->keys, key, server_wall(s), &row);
     *args->first           = (struct outcome){.mark        = row.mark,
                                               .lamport     = row.lamport,
-                                              .is_long     = args->body.n > BATCH_BODY_BYTES_MAX,
+                                              .is_large    = args->body.n > BATCH_BODY_BYTES_MAX,
                                               .is_repeated = true};
     if (e != ERR_NOTFOUND)
         return e == ERR_OK ? ERR_STALE : e;
@@ -389,7 +389,7 @@ bool
 embedded_has_copies(const struct server *s, const struct outcome *of, int wanted, uint32_t *copies)
 {
     return broker_has_copies(s->embedded->broker,
-                             &(struct copies_ask){of->mark, wanted, of->is_long}, copies);
+                             &(struct copies_ask){of->mark, wanted, of->is_large}, copies);
 }
 
 struct server_counters
@@ -421,7 +421,7 @@ embedded_totals(const struct server *s)
     };
 }
 
-struct mqtt_home *
+struct mqtt_server *
 server_mqtt(const struct server *s)
 {
     return s->mqtt;
@@ -434,7 +434,7 @@ server_timer(struct server *s, struct loop_timer *timer, struct mono at)
         loop_timer_set(s->loop, timer, at);
 }
 
-struct hosts_told *
+struct hosts_logged *
 server_hosts_told(struct server *s)
 {
     return &s->conns.hosts_told;

@@ -35,7 +35,7 @@ server_render_metrics(const struct server *s, struct buf *out)
     const struct broker       *b     = s->embedded->broker;
     const struct server_facts *facts = server_facts(s);
     struct server_counters     n     = server_counters(s);
-    struct mqtt_counts         mqtt  = mqtt_home_counts(s->mqtt);
+    struct mqtt_counts         mqtt  = mqtt_server_counts(s->mqtt);
     struct mono                now   = server_now(s);
 
 #define HEAD(name, type, help)                                                                     \

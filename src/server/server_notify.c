@@ -3,21 +3,22 @@
 #include "io/notify.h"
 #include "server/server_private.h"
 
-enum { SAID_EACH = 2 }; /* times in the span after which it would be ended */
+enum { NOTICES_PER_PERIOD = 2 }; /* times in the span after which it would be ended */
 
 static void
-say_alive(void *ctx)
+notify_alive(void *ctx)
 {
     struct server *s = ctx;
     notify_supervisor(NOTICE_ALIVE);
-    loop_timer_set(s->loop, &s->alive, mono_after(server_now(s), notify_watchdog_ms() / SAID_EACH));
+    loop_timer_set(s->loop, &s->alive,
+                   mono_after(server_now(s), notify_watchdog_ms() / NOTICES_PER_PERIOD));
 }
 
 void
 server_notify_ready(struct server *s)
 {
-    s->alive = (struct loop_timer){.fire = say_alive, .ctx = s};
+    s->alive = (struct loop_timer){.fire = notify_alive, .ctx = s};
     notify_supervisor(NOTICE_READY);
     if (notify_watchdog_ms() > 0)
-        say_alive(s);
+        notify_alive(s);
 }

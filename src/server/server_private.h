@@ -45,12 +45,13 @@ struct server {
     struct embedded      *embedded;  /* embedded/ */
     struct jetstream     *jetstream; /* jetstream/; NULL with the other engine */
     struct config        *config;    /* config/; the loop's alone */
-    struct mqtt_home     *mqtt;      /* front/mqtt/ */
+    struct mqtt_server   *mqtt;      /* front/mqtt/ */
 
-    const struct engine   *engine;
-    struct loop           *loop;
-    struct worker         *read_worker; /* the reader's thread, which also runs server_work() */
-    struct keys           *keys;        /* of publishes */
+    const struct engine *engine;
+    struct loop         *loop;
+    struct worker
+        *read_worker; /* the reader's thread, which also runs server_start_background_work() */
+    struct keys           *keys; /* of publishes */
     struct server_counters counters;
     struct server_facts    facts;
     char                   disk_full[200], message_long[160]; /* texts of the facts */
@@ -61,14 +62,14 @@ struct server {
     struct loop_timer deadline, stop, alive;
 
     /* The current turn. */
-    struct wall  wall;         /* when the engine was told the time last */
-    struct share share;        /* of this turn, for its end */
-    bool         dirty;        /* the engine has news since its last turn() */
-    bool         is_put_off;   /* turn() waits for the next turn */
-    bool         answered;     /* publishes were answered since conns.busy was looked at */
-    bool         live_is_late; /* time or room ran out before all live messages were delivered */
-    uint32_t     late_turns;   /* ... in so many turns, one after another */
-    uint32_t     hastened;     /* deliveries of this turn */
+    struct wall        wall;       /* when the engine was told the time last */
+    struct turn_budget share;      /* of this turn, for its end */
+    bool               dirty;      /* the engine has news since its last turn() */
+    bool               is_put_off; /* turn() waits for the next turn */
+    bool               answered;   /* publishes were answered since conns.busy was looked at */
+    bool     live_is_late; /* time or room ran out before all live messages were delivered */
+    uint32_t late_turns;   /* ... in so many turns, one after another */
+    uint32_t hastened;     /* deliveries of this turn */
 };
 
 /* ---- server.c ---- */

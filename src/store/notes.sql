@@ -1,4 +1,4 @@
--- notes.sql - what this broker remembers for itself (core/types/types_notes.h).  It needs no
+-- notes.sql - what this broker remembers for itself (core/types/types_local_state.h).  It needs no
 -- new schema version: an older release leaves the table alone.
 
 CREATE TABLE IF NOT EXISTS notes (

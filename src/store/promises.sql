@@ -1,5 +1,5 @@
 -- promises.sql - the records that all brokers keep, by their keys: core/types/types_record.h.  It needs
--- no new schema version: an older release leaves the tables alone, and store_promises.c catches up
+-- no new schema version: an older release leaves the tables alone, and store_record_table.c catches up
 -- with what that release wrote.
 
 CREATE TABLE IF NOT EXISTS promises (

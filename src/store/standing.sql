@@ -1,5 +1,5 @@
 -- standing.sql - the message that stands for each topic, which MQTT calls retained.  The table
--- came without a new version: an older release leaves it alone, and store_standing.c catches up
+-- came without a new version: an older release leaves it alone, and store_retained.c catches up
 -- with what that wrote.
 
 CREATE TABLE IF NOT EXISTS standing (

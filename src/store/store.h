@@ -13,7 +13,7 @@
 #include "base/err.h"
 #include "base/buf.h"
 #include "core/types/types_record.h"
-#include "core/types/types_standing.h"
+#include "core/types/types_retained.h"
 #include "core/types/types_store.h"
 
 struct store;

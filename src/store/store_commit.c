@@ -1,14 +1,14 @@
 #include "store/retention/store_ended.h"
 #include "store/retention/store_expired.h"
 #include "store/topics/store_latest.h"
-#include "store/records/store_promises.h"
-#include "store/records/store_notes.h"
-#include "store/topics/store_standing.h"
+#include "store/records/store_record_table.h"
+#include "store/records/store_local_state.h"
+#include "store/topics/store_retained.h"
 
 #include "base/blob.h"
 #include "base/check.h"
 #include "core/types/types_replaced.h"
-#include "core/types/types_standing.h"
+#include "core/types/types_retained.h"
 #include "base/trace.h"
 #include "store/store_marks.h"
 #include "store/wal/store_room.h"
@@ -42,7 +42,7 @@ append_gap(struct store *s, const struct batch *b)
         return err;
     s->lsn = e.lsn;
     segment_add(&s->segment, NULL, &e);
-    promised_miss(s, b->stream, b->first, b->gap_last);
+    record_coverage_add_missed(s, b->stream, b->first, b->gap_last);
     return ERR_OK;
 }
 
@@ -149,7 +149,7 @@ append_message(struct store *s, struct waiting *w, uint32_t i, struct topic *fou
     if (err != ERR_OK)
         return err;
     bool is_plain = topic && !(m->flags & MSG_REPLACED) && !topic->keeps_newest &&
-                    !topic->is_internal && !(m->headers.n > 0 && headers_stand(m->headers));
+                    !topic->is_internal && !(m->headers.n > 0 && headers_have_retain(m->headers));
     w->topic[w->count++] = topic;
     if (!is_plain || w->count == SQL_MESSAGES_ROWS || i + 1 == b->count)
         err = insert_waiting(s, w, is_plain);
@@ -161,7 +161,7 @@ append_message(struct store *s, struct waiting *w, uint32_t i, struct topic *fou
     if (topic)
         topics_count(topic, &e);
     else
-        promised_miss(s, mark.stream, mark.seq, mark.seq);
+        record_coverage_add_missed(s, mark.stream, mark.seq, mark.seq);
     if (is_plain || !topic)
         return ERR_OK;
     if (topic->keeps_newest)
@@ -169,8 +169,8 @@ append_message(struct store *s, struct waiting *w, uint32_t i, struct topic *fou
     if (err != ERR_OK)
         return err;
     if (topic->is_internal)
-        return promises_take(s, b, i, e.lsn);
-    return m->headers.n > 0 ? standing_put(s, topic, b, i, e.lsn) : ERR_OK;
+        return record_table_apply_msg(s, b, i, e.lsn);
+    return m->headers.n > 0 ? retained_msgs_put(s, topic, b, i, e.lsn) : ERR_OK;
 }
 
 void
@@ -223,7 +223,7 @@ append_batch(struct store *s, const struct commit *c, struct wall received)
     if (e != ERR_OK)
         return e;
     streams_append(s, st, b, received);
-    ages_add(&s->ages, s->lsn - batch_lsns(b) + 1, s->lsn, batch_is_gap(b) ? 0 : b->age_ms);
+    ages_add_pulled(&s->ages, s->lsn - batch_lsns(b) + 1, s->lsn, batch_is_gap(b) ? 0 : b->age_ms);
     return segment_close(s);
 }
 
@@ -277,7 +277,7 @@ write_one(struct store *s, const struct commit *c, struct wall received)
     switch (c->kind) {
     case COMMIT_BATCH:
         e = append_batch(s, c, received);
-        return e == ERR_OK && c->notes ? notes_write(s, c->notes) : e;
+        return e == ERR_OK && c->notes ? local_state_write(s, c->notes) : e;
     case COMMIT_GAPS:
         return append_gaps(s, c->gaps, received);
     case COMMIT_ELECTION:
@@ -296,10 +296,10 @@ write_one(struct store *s, const struct commit *c, struct wall received)
     case COMMIT_ENDED:
         return ended_write(s, c->ended);
     case COMMIT_NOTES:
-        return notes_write(s, c->notes);
+        return local_state_write(s, c->notes);
     case COMMIT_RECORDS:
         e = streams_write(s); /* an origin may be asked for */
-        return e == ERR_OK ? promised_take(s, c->records) : e;
+        return e == ERR_OK ? record_table_merge(s, c->records) : e;
     case COMMIT_LATEST:
         return latest_take(s, c->batch);
     case COMMIT_REPAIR:
@@ -472,7 +472,7 @@ transact(struct store *s, const struct commit *commit, uint32_t count, struct wa
     if (e == ERR_OK)
         e = tally_step(s, s->lsn - before);
     if (e == ERR_OK)
-        e = promises_note_news(s);
+        e = record_table_save_if_changed(s);
     if (e == ERR_OK)
         e = time_write(s, received);
     if (e == ERR_OK && rider && !s->wants_reload && !s->disk.is_scarce)

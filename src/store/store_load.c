@@ -1,7 +1,7 @@
 #include "store/retention/store_ended.h"
 #include "store/topics/store_latest.h"
-#include "store/records/store_promises.h"
-#include "store/topics/store_standing.h"
+#include "store/records/store_record_table.h"
+#include "store/topics/store_retained.h"
 #include "store/store_start.h"
 
 #include "base/blob.h"
@@ -76,7 +76,7 @@ take_topic(struct store *s, sqlite3_stmt *q)
     if (sql_u64(q, 0) != s->topics.count + 1 || name.n > TOPIC_BYTES_MAX)
         return ERR_CORRUPT;
     if (str_starts(name, STR(TOPIC_GONE))) {
-        gone_load(&s->topics);
+        topics_load_free_id(&s->topics);
         return ERR_OK;
     }
     struct topic *t = topics_add(&s->topics, name);
@@ -87,7 +87,7 @@ take_topic(struct store *s, sqlite3_stmt *q)
     t->removed = t->removed_row = sql_u64(q, 7);
     if (t->is_internal) /* an older release said which is the newest */
         topics_newest(t, &(struct entry){0});
-    t->is_dirty = gone_is_empty(t); /* a tally has left its id to be freed */
+    t->is_dirty = topics_is_empty(t); /* a tally has left its id to be freed */
     return ERR_OK;
 }
 
@@ -179,7 +179,7 @@ load_numbers(struct store *s)
     if (e == ERR_OK && (in_segments > s->lsn || s->topics.lsn > s->lsn))
         e = ERR_CORRUPT;
     if (e == ERR_OK)
-        e = one_number(s, STANDING_COUNT, &s->standing);
+        e = one_number(s, RETAINED_MSGS_COUNT_SQL, &s->standing);
     s->lsn_first = last > 0 ? first : s->lsn + 1;
     segment_restart(&s->segment, in_segments < s->lsn_first ? s->lsn_first : in_segments + 1);
     return e;
@@ -206,7 +206,7 @@ load_state(struct store *s)
         e = each_row(s, "SELECT lsn, stream, seq, lamport, topic FROM messages WHERE lsn >= ?1",
                      from, take_message);
     if (e == ERR_OK && s->promises)
-        e = promised_load(s);
+        e = record_coverage_load(s);
     s->is_loaded = e == ERR_OK;
     if (e == ERR_OK)
         ages_cut(&s->ages, s->lsn);

@@ -1,7 +1,7 @@
 #include "store/store_start.h"
 #include "store/wal/store_room.h"
-#include "store/records/store_promises.h"
-#include "store/topics/store_standing.h"
+#include "store/records/store_record_table.h"
+#include "store/topics/store_retained.h"
 
 #include "base/check.h"
 #include "base/mem.h"
@@ -112,7 +112,7 @@ static void
 close_db(struct store *s)
 {
     copier_end(s);
-    promises_close(s);
+    record_table_close(s);
     for (int i = 0; i < SQL_COUNT; i++) {
         sqlite3_finalize(s->sql[i]);
         s->sql[i] = NULL;
@@ -173,9 +173,9 @@ attempt(struct store *s, const struct store_config *config, struct buf *problem)
     if (e == ERR_OK)
         e = load_state(s);
     if (e == ERR_OK)
-        e = standing_open(s);
+        e = retained_msgs_open(s);
     if (e == ERR_OK)
-        e = promises_open(s);
+        e = record_table_open(s);
     if (e == ERR_OK)
         e = load_recovered(s);
     if (e != ERR_OK && e != ERR_CORRUPT)

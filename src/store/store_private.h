@@ -160,7 +160,7 @@ struct store {
     struct streams streams;
     struct ages    ages;
     uint64_t       probes;
-    uint64_t       standing, standing_from, standing_upto; /* store_standing.c */
+    uint64_t       standing, standing_from, standing_upto; /* store_retained.c */
     struct buf     scratch;
 
     uint32_t          wal_pages, wal_copied;  /* frames in the WAL, and of them in the file */
@@ -175,7 +175,7 @@ struct store {
     pthread_rwlock_t *turns;  /* a reader's while it reads; ours while the WAL begins anew */
     uint32_t          commits, tends_waited; /* since the last store_tend(), since the snapshot */
     uint64_t          lsn_tended;            /* `lsn` at the last store_tend() */
-    struct promises  *promises;              /* store_promises.c */
+    struct record_table *promises;           /* store_record_table.c */
 
     uint32_t         retired_count;
     struct recovered recovered;

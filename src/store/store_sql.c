@@ -1,4 +1,4 @@
-#include "store/topics/store_standing.h"
+#include "store/topics/store_retained.h"
 
 #include "base/check.h"
 #include "base/trace.h"
@@ -108,7 +108,7 @@ static const char *const text_of[SQL_COUNT] = {
     [SQL_KNOWN_PUT]       = "INSERT INTO vectors(addr, stream, seq) VALUES (?1, ?2, ?3)"
                             " ON CONFLICT(addr, stream) DO UPDATE SET seq = ?3",
     [SQL_KNOWN_DROP]      = "DELETE FROM vectors WHERE addr = ?1 AND stream = ?2",
-    [SQL_STANDING]        = standing_put_text,
+    [SQL_STANDING]        = retained_msgs_put_sql,
     [SQL_STANDS]          = "SELECT length(body) > 0 FROM standing WHERE topic = ?1",
     [SQL_REPLACE]         = "UPDATE messages SET flags = flags | 9, headers = NULL, body = NULL"
                             " WHERE lsn = ?1 AND flags & 1 = 0",

@@ -52,7 +52,7 @@ streams_moved(const struct store *s)
     size_t               place = 0;
     int64_t              last  = INT64_MIN;
     while ((st = map_next(&s->streams.by_id, &place))) {
-        int64_t at = ages_moved(&s->ages, st->lsn, st->received).ms;
+        int64_t at = ages_adjusted(&s->ages, st->lsn, st->received).ms;
         last       = st->lsn > 0 && at > last ? at : last;
     }
     return last;

@@ -29,19 +29,19 @@ check_message(struct message *m)
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct message_place place = {STR("p."), 0, 1, size % 2};
-    struct str           rest  = {data, size}, topic, shown;
-    struct nats_message  in    = {0};
-    struct api_answer    answer;
-    struct buf           again;
-    uint8_t              room[TOPIC_BYTES_MAX];
+    struct stream_partition place = {STR("p."), 0, 1, size % 2};
+    struct str              rest  = {data, size}, topic, shown;
+    struct nats_message     in    = {0};
+    struct api_answer       answer;
+    struct buf              again;
+    uint8_t                 room[TOPIC_BYTES_MAX];
     for (int i = 0; i < NATS_HEADER_COUNT; i++)
         in.header[i] = take_line(&rest);
     in.data = rest;
-    check_message(message_of(&place, &in, 1));
-    api_read(&in, &answer);
+    check_message(message_from_nats(&place, &in, 1));
+    api_parse_reply(&in, &answer);
     if (answer.code == API_OK)
-        check_message(message_of_json(&place, json_member(&answer.all, STR("message"))));
+        check_message(message_from_json(&place, json_member(&answer.all, STR("message"))));
     (void)nats_url_problem(in.header[NATS_HEADER_ID], &shown);
     if (!subject_get(in.header[NATS_HEADER_SUBJECT], room, &topic))
         return 0;

@@ -10,8 +10,8 @@ check_own(void)
 {
     char secret[SECRET_TEXT_BYTES], hash[SECRET_HASH_BYTES];
     secret_make(secret, hash);
-    CHECK(secret_is(str_of(hash), str_of(secret)));
-    CHECK(secret_hash(str_of(secret), hash) && secret_is(str_of(hash), str_of(secret)));
+    CHECK(secret_matches(str_of(hash), str_of(secret)));
+    CHECK(secret_hash(str_of(secret), hash) && secret_matches(str_of(hash), str_of(secret)));
 }
 
 int
@@ -26,11 +26,11 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     if (n == 0)
         check_own();
     CHECK(kind == SECRET_NONE || hash.n < SECRET_HASH_BYTES);
-    if (is_soon && secret_is(hash, password))
+    if (is_soon && secret_matches(hash, password))
         CHECK(kind != SECRET_NONE && password.n <= SECRET_PASSWORD_BYTES_MAX);
     if (password.n <= SECRET_PASSWORD_BYTES_MAX) {
         secret_digest(password, digest);
-        CHECK(secret_is(str_of(digest), password));
+        CHECK(secret_matches(str_of(digest), password));
     }
     return 0;
 }

@@ -25,7 +25,7 @@ take(struct str in, size_t piece)
         struct str part  = str_cut(in, 0, piece);
         uint8_t   *bytes = malloc(part.n);
         memcpy(bytes, part.p, part.n);
-        t.end = websocket_take(w, (struct str){bytes, part.n}, &t.payload, &t.out);
+        t.end = websocket_receive(w, (struct str){bytes, part.n}, &t.payload, &t.out);
         in    = str_cut(in, part.n, in.n);
         free(bytes);
     }

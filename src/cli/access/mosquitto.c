@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { PROBLEMS_SAID = 20 };
+enum { PROBLEMS_PRINTED_MAX = 20 };
 
 /* A line of a file. */
 struct line {
@@ -19,10 +19,10 @@ struct line {
 };
 
 static void __attribute__((format(printf, 3, 4)))
-refuse(struct mosquitto *m, const struct line *l, const char *format, ...)
+refuse_line(struct mosquitto *m, const struct line *l, const char *format, ...)
 {
     va_list ap;
-    if (m->problems++ >= PROBLEMS_SAID)
+    if (m->problems++ >= PROBLEMS_PRINTED_MAX)
         return;
     fprintf(stderr, l->number > 0 ? "%s:%u: " : "%s: ", l->file, l->number);
     va_start(ap, format);
@@ -35,7 +35,7 @@ refuse(struct mosquitto *m, const struct line *l, const char *format, ...)
 static bool
 next_line(struct str *rest, struct line *l)
 {
-    while (text_line(rest, &l->text)) {
+    while (text_next_line(rest, &l->text)) {
         l->number++;
         l->text = str_trim(l->text);
         if (l->text.n > 0 && l->text.p[0] != '#')
@@ -46,20 +46,20 @@ next_line(struct str *rest, struct line *l)
 
 /* False: it is no text; the reason was said. */
 static bool
-open_file(struct mosquitto *m, struct line *l, struct str *text)
+check_encoding(struct mosquitto *m, struct line *l, struct str *text)
 {
-    const char *wrong = text_open(text);
+    const char *wrong = text_skip_bom(text);
     if (!wrong && !utf8_is_valid(*text))
         wrong = "it is not UTF-8: save it as UTF-8";
     if (!wrong && memchr(text->p, '\0', text->n))
         wrong = "it has a zero byte: is it a text?";
     if (wrong)
-        refuse(m, l, "%s", wrong);
+        refuse_line(m, l, "%s", wrong);
     return !wrong;
 }
 
 static const char *
-keep_text(struct mosquitto *m, struct str s)
+copy_text(struct mosquitto *m, struct str s)
 {
     char *copy = arena_take(&m->arena, s.n + 1);
     memcpy(copy, s.p, s.n);
@@ -86,7 +86,7 @@ static struct mosquitto_user *
 add_user(struct mosquitto *m, struct str name)
 {
     struct mosquitto_user *u = arena_take(&m->arena, sizeof *u);
-    u->change.name           = keep_text(m, name);
+    u->change.name           = copy_text(m, name);
     *m->end                  = u;
     m->end                   = &u->next;
     m->count++;
@@ -98,11 +98,12 @@ static bool
 check_name(struct mosquitto *m, const struct line *l, struct str name)
 {
     if (str_eq(name, STR(USER_ANONYMOUS)))
-        refuse(m, l,
-               "'" USER_ANONYMOUS "' stands for callers without a login here: rename the user; "
-               "in an acl_file, their topics stand before the first user");
+        refuse_line(m, l,
+                    "'" USER_ANONYMOUS
+                    "' stands for callers without a login here: rename the user; "
+                    "in an acl_file, their topics stand before the first user");
     else if (name.n == 0 || name.n > USER_NAME_BYTES_MAX)
-        refuse(m, l, "a user name has 1 to %d bytes", USER_NAME_BYTES_MAX);
+        refuse_line(m, l, "a user name has 1 to %d bytes", USER_NAME_BYTES_MAX);
     else
         return true;
     return false;
@@ -110,37 +111,37 @@ check_name(struct mosquitto *m, const struct line *l, struct str name)
 
 /* name:hash */
 static void
-take_password(struct mosquitto *m, const struct line *l)
+parse_password_line(struct mosquitto *m, const struct line *l)
 {
     size_t     colon = str_index(l->text, ':');
     struct str name = str_cut(l->text, 0, colon), hash = str_cut(l->text, colon + 1, l->text.n);
     if (colon == l->text.n)
-        refuse(m, l, "a line is name:hash, as mosquitto_passwd writes it");
+        refuse_line(m, l, "a line is name:hash, as mosquitto_passwd writes it");
     else if (!check_name(m, l, name))
         return;
     else if (find_user(m, name))
-        refuse(m, l, "'%.*s' is there twice: remove one of the lines", STR_ARG(name));
+        refuse_line(m, l, "'%.*s' is there twice: remove one of the lines", STR_ARG(name));
     else if (secret_kind_of(hash) != SECRET_NONE)
-        add_user(m, name)->change.hash = keep_text(m, hash);
+        add_user(m, name)->change.hash = copy_text(m, hash);
     else if (hash.n > 0 && hash.p[0] == '$')
-        refuse(
+        refuse_line(
             m, l,
             "this hash of '%.*s' is not known here; leave the line out, and then: hearsay user add "
             "'%.*s' --password-stdin",
             STR_ARG(name), STR_ARG(name));
     else
-        refuse(m, l, "the password of '%.*s' is not hashed: mosquitto_passwd -U '%s'",
-               STR_ARG(name), l->file);
+        refuse_line(m, l, "the password of '%.*s' is not hashed: mosquitto_passwd -U '%s'",
+                    STR_ARG(name), l->file);
 }
 
 void
-mosquitto_passwords(struct mosquitto *m, const char *file, struct str text)
+mosquitto_read_passwords(struct mosquitto *m, const char *file, struct str text)
 {
     struct line l = {.file = file};
-    if (!open_file(m, &l, &text))
+    if (!check_encoding(m, &l, &text))
         return;
     while (next_line(&text, &l))
-        take_password(m, &l);
+        parse_password_line(m, &l);
 }
 
 /* ---- topics ---- */
@@ -197,8 +198,8 @@ add_filter(struct mosquitto *m, const struct line *l, struct mosquitto_user *u, 
     if (has_filter(f, filter))
         return;
     if (f->count == USER_FILTERS_MAX)
-        refuse(m, l, "'%s' has more than %d topics to %s: join some with + or #", u->change.name,
-               USER_FILTERS_MAX, list == USER_PUBLISH ? "write" : "read");
+        refuse_line(m, l, "'%s' has more than %d topics to %s: join some with + or #",
+                    u->change.name, USER_FILTERS_MAX, list == USER_PUBLISH ? "write" : "read");
     else
         f->at[f->count++] = filter;
 }
@@ -206,7 +207,7 @@ add_filter(struct mosquitto *m, const struct line *l, struct mosquitto_user *u, 
 /* Takes read, write or readwrite off the front; a topic alone is for both.  False: the reason was
  * said. */
 static bool
-take_access(struct mosquitto *m, const struct line *l, struct str *rest, bool may[USER_LISTS])
+parse_access(struct mosquitto *m, const struct line *l, struct str *rest, bool may[USER_LISTS])
 {
     struct str all = *rest, access = next_word(rest);
     bool       is_alone = rest->n == 0, is_both = is_alone || str_eq(access, STR("readwrite"));
@@ -217,27 +218,28 @@ take_access(struct mosquitto *m, const struct line *l, struct str *rest, bool ma
     if (may[USER_PUBLISH] || may[USER_SUBSCRIBE])
         return true;
     if (str_eq(access, STR("deny")))
-        refuse(m, l,
-               "'deny' cannot be kept: users may do here what is listed, and nothing else; list "
-               "the topics that are allowed instead");
+        refuse_line(
+            m, l,
+            "'deny' cannot be kept: users may do here what is listed, and nothing else; list "
+            "the topics that are allowed instead");
     else
-        refuse(m, l, "'%.*s' is none of read, write, readwrite and deny", STR_ARG(access));
+        refuse_line(m, l, "'%.*s' is none of read, write, readwrite and deny", STR_ARG(access));
     return false;
 }
 
 static void
-take_topic(struct mosquitto *m, const struct line *l, struct str rest, struct mosquitto_user *u,
-           bool pattern)
+parse_topic_line(struct mosquitto *m, const struct line *l, struct str rest,
+                 struct mosquitto_user *u, bool pattern)
 {
     bool may[USER_LISTS];
-    if (!take_access(m, l, &rest, may))
+    if (!parse_access(m, l, &rest, may))
         return;
     const char *wrong = filter_problem(rest, pattern);
     if (wrong) {
-        refuse(m, l, "'%.*s': %s", STR_ARG(rest), wrong);
+        refuse_line(m, l, "'%.*s': %s", STR_ARG(rest), wrong);
         return;
     }
-    const char *filter = keep_text(m, rest);
+    const char *filter = copy_text(m, rest);
     for (int list = 0; list < USER_LISTS; list++)
         if (may[list])
             add_filter(m, l, u, (enum user_list)list, filter);
@@ -245,7 +247,7 @@ take_topic(struct mosquitto *m, const struct line *l, struct str rest, struct mo
 
 /* To everybody, but for those that need a user name to those who have none. */
 static void
-spread_patterns(struct mosquitto *m, const struct line *l, const struct mosquitto_user *patterns)
+apply_patterns(struct mosquitto *m, const struct line *l, const struct mosquitto_user *patterns)
 {
     for (struct mosquitto_user *u = m->first; u; u = u->next)
         for (int list = 0; list < USER_LISTS; list++) {
@@ -258,13 +260,13 @@ spread_patterns(struct mosquitto *m, const struct line *l, const struct mosquitt
 }
 
 void
-mosquitto_acls(struct mosquitto *m, const char *file, struct str text)
+mosquitto_read_acls(struct mosquitto *m, const char *file, struct str text)
 {
     struct line            l        = {.file = file};
     struct mosquitto_user  patterns = {.change.name = "pattern"};
     struct mosquitto_user *u        = NULL;
     bool                   is_named = false;
-    if (!open_file(m, &l, &text))
+    if (!check_encoding(m, &l, &text))
         return;
     while (next_line(&text, &l)) {
         struct str rest = l.text, word = next_word(&rest);
@@ -273,23 +275,24 @@ mosquitto_acls(struct mosquitto *m, const char *file, struct str text)
             u        = check_name(m, &l, rest) ? find_user(m, rest) : NULL;
             u        = u ? u : add_user(m, rest);
         } else if (str_eq(word, STR("pattern")))
-            take_topic(m, &l, rest, &patterns, true);
+            parse_topic_line(m, &l, rest, &patterns, true);
         else if (!str_eq(word, STR("topic")))
-            refuse(m, &l,
-                   "'%.*s' is none of user, topic and pattern", /* no hash of a password_file */
-                   STR_ARG(str_cut(word, 0, str_index(word, ':'))));
+            refuse_line(
+                m, &l, "'%.*s' is none of user, topic and pattern", /* no hash of a password_file */
+                STR_ARG(str_cut(word, 0, str_index(word, ':'))));
         else {
             if (!is_named && !u)
                 u = add_user(m, STR(USER_ANONYMOUS));
-            take_topic(m, &l, rest, u, false);
+            parse_topic_line(m, &l, rest, u, false);
         }
     }
     if (!u &&
         patterns.change.may[USER_PUBLISH].count + patterns.change.may[USER_SUBSCRIBE].count == 0 &&
         m->problems == 0)
-        refuse(m, &(struct line){.file = file},
-               "it has no topics, so no user could do anything; leave it out to allow everything");
-    spread_patterns(m, &l, &patterns);
+        refuse_line(
+            m, &(struct line){.file = file},
+            "it has no topics, so no user could do anything; leave it out to allow everything");
+    apply_patterns(m, &l, &patterns);
 }
 
 /* ---- life ---- */

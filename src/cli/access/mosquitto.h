@@ -26,8 +26,8 @@ struct mosquitto {
 void mosquitto_init(struct mosquitto *m);
 void mosquitto_fini(struct mosquitto *m);
 /* `file` names them in messages; `text` is copied. */
-void mosquitto_passwords(struct mosquitto *m, const char *file, struct str text);
+void mosquitto_read_passwords(struct mosquitto *m, const char *file, struct str text);
 /* Once, after the passwords.  All users have lists then. */
-void mosquitto_acls(struct mosquitto *m, const char *file, struct str text);
+void mosquitto_read_acls(struct mosquitto *m, const char *file, struct str text);
 
 #endif

@@ -56,25 +56,25 @@ static void
 users_come_with_their_topics(void **state)
 {
     (void)state;
-    mosquitto_passwords(&m, "p",
-                        STR("\xef\xbb\xbf# ours\r\nlamp:" HASH "\r\n\r\n  door:" HASH " \r\n"
-                            "a user:" HASH));
+    mosquitto_read_passwords(&m, "p",
+                             STR("\xef\xbb\xbf# ours\r\nlamp:" HASH "\r\n\r\n  door:" HASH " \r\n"
+                                 "a user:" HASH));
     assert_string_equal(users(), "lamp has\ndoor has\na user has\n");
     assert_false(m.first->change.may[USER_PUBLISH].is_given);
-    mosquitto_acls(&m, "a",
-                   STR("# for all\n"
-                       "topic read news/#\r\n"
-                       "topic read\n"
-                       "user lamp\n"
-                       "topic lamps/1\n"
-                       "topic  write\tall the lamps \n"
-                       "topic readwrite lamps/1\n"
-                       "pattern read homes/%u/#\n"
-                       "pattern write clients/%c\n"
-                       "user gone\n"
-                       "topic read x\n"
-                       "user a user\n"
-                       "topic readwrite +/x\n"));
+    mosquitto_read_acls(&m, "a",
+                        STR("# for all\n"
+                            "topic read news/#\r\n"
+                            "topic read\n"
+                            "user lamp\n"
+                            "topic lamps/1\n"
+                            "topic  write\tall the lamps \n"
+                            "topic readwrite lamps/1\n"
+                            "pattern read homes/%u/#\n"
+                            "pattern write clients/%c\n"
+                            "user gone\n"
+                            "topic read x\n"
+                            "user a user\n"
+                            "topic readwrite +/x\n"));
     assert_int_equal(m.problems, 0);
     assert_string_equal(
         users(), "lamp has publish lamps/1 all the lamps clients/%c subscribe lamps/1 homes/%u/#\n"
@@ -113,20 +113,20 @@ what_cannot_be_kept_is_refused(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof passwords / sizeof *passwords; i++) {
         begin(NULL);
-        mosquitto_passwords(&m, "p", i == 9 ? STR("a\0b") : str_of(passwords[i]));
+        mosquitto_read_passwords(&m, "p", i == 9 ? STR("a\0b") : str_of(passwords[i]));
         if (m.problems != 1)
             fail_msg("%u problems: %s", m.problems, passwords[i]);
         end(NULL);
     }
     for (size_t i = 0; i < sizeof acls / sizeof *acls; i++) {
         begin(NULL);
-        mosquitto_acls(&m, "a", str_of(acls[i]));
+        mosquitto_read_acls(&m, "a", str_of(acls[i]));
         if (m.problems != 1)
             fail_msg("%u problems: %s", m.problems, acls[i]);
         end(NULL);
     }
     begin(NULL);
-    mosquitto_acls(&m, "a", STR("topic deny a\n\ntopic deny b\ntopic read c\n"));
+    mosquitto_read_acls(&m, "a", STR("topic deny a\n\ntopic deny b\ntopic read c\n"));
     assert_int_equal(m.problems, 2);
 }
 
@@ -139,12 +139,12 @@ a_user_has_32_topics_of_each_kind(void **state)
     (void)state;
     for (int i = 1; i < USER_FILTERS_MAX; i++)
         n += (size_t)snprintf(text + n, sizeof text - n, "topic read a/%d\n", i);
-    mosquitto_acls(&m, "a", (struct str){(const uint8_t *)text, n});
+    mosquitto_read_acls(&m, "a", (struct str){(const uint8_t *)text, n});
     assert_int_equal(m.problems, 0);
     end(NULL);
     begin(NULL);
     n += (size_t)snprintf(text + n, sizeof text - n, "topic write a\npattern read b\n");
-    mosquitto_acls(&m, "a", (struct str){(const uint8_t *)text, n});
+    mosquitto_read_acls(&m, "a", (struct str){(const uint8_t *)text, n});
     assert_int_equal(m.problems, 1);
 }
 

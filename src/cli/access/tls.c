@@ -59,14 +59,14 @@ struct identity {
 };
 
 static bool
-fail(const char *what, const char *path)
+report_file_error(const char *what, const char *path)
 {
     fprintf(stderr, "hearsay " NAME ": cannot %s '%s': %s\n", what, path, strerror(errno));
     return false;
 }
 
 static bool
-fail_to_make(void)
+report_openssl_error(void)
 {
     const char *why = ERR_reason_error_string(ERR_peek_last_error());
     fprintf(stderr, "hearsay " NAME ": no certificate could be made: %s\n",
@@ -75,7 +75,7 @@ fail_to_make(void)
 }
 
 static void
-drop(struct identity *i)
+free_identity(struct identity *i)
 {
     EVP_PKEY_free(i->key);
     X509_free(i->cert);
@@ -86,23 +86,23 @@ drop(struct identity *i)
 
 /* One that exists is somebody's: it is not overwritten. */
 static FILE *
-create(const char *path, mode_t mode)
+create_file(const char *path, mode_t mode)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     if (fd < 0 && errno == EEXIST)
         fprintf(stderr, "hearsay " NAME ": '%s' exists: move it away to make another\n", path);
     else if (fd < 0)
-        fail("write", path);
+        report_file_error("write", path);
     return fd < 0 ? NULL : fdopen(fd, "w");
 }
 
 static bool
-finish(FILE *f, const char *path, bool is_written)
+finish_file(FILE *f, const char *path, bool is_written)
 {
     bool is_flushed = fflush(f) == 0 && fsync(fileno(f)) == 0;
     if (fclose(f) == 0 && is_flushed && is_written)
         return true;
-    fail("write", path);
+    report_file_error("write", path);
     unlink(path);
     return false;
 }
@@ -110,15 +110,15 @@ finish(FILE *f, const char *path, bool is_written)
 static bool
 write_key(const char *path, EVP_PKEY *key)
 {
-    FILE *f = create(path, 0600);
-    return f && finish(f, path, PEM_write_PrivateKey(f, key, NULL, NULL, 0, NULL, NULL) == 1);
+    FILE *f = create_file(path, 0600);
+    return f && finish_file(f, path, PEM_write_PrivateKey(f, key, NULL, NULL, 0, NULL, NULL) == 1);
 }
 
 static bool
 write_cert(const char *path, X509 *cert)
 {
-    FILE *f = create(path, 0644);
-    return f && finish(f, path, PEM_write_X509(f, cert) == 1);
+    FILE *f = create_file(path, 0644);
+    return f && finish_file(f, path, PEM_write_X509(f, cert) == 1);
 }
 
 /* ---- certificates ---- */
@@ -146,8 +146,8 @@ set_serial(X509 *cert)
 
 /* Signed by `issuer`, or by itself where that is NULL.  `names`: as subjectAltName has them. */
 static bool
-make(struct identity *out, enum key_type type, const char *common_name, int days, const char *names,
-     const struct identity *issuer)
+make_identity(struct identity *out, enum key_type type, const char *common_name, int days,
+              const char *names, const struct identity *issuer)
 {
     X509      *cert = X509_new();
     EVP_PKEY  *key  = type == KEY_RSA ? EVP_RSA_gen(RSA_BITS) : EVP_EC_gen("P-256");
@@ -176,12 +176,12 @@ make(struct identity *out, enum key_type type, const char *common_name, int days
            X509_sign(cert, issuer ? issuer->key : key, EVP_sha256()) > 0;
 }
 
-/* Both files, or neither: *is_there says which. */
+/* Both files, or neither: *exists says which. */
 static bool
-load(struct identity *out, const char *cert_path, const char *key_path, bool *is_there)
+load_identity(struct identity *out, const char *cert_path, const char *key_path, bool *exists)
 {
     FILE *cert = fopen(cert_path, "re"), *key = fopen(key_path, "re");
-    *is_there = cert || key;
+    *exists = cert || key;
     if (cert)
         out->cert = PEM_read_X509(cert, NULL, NULL, NULL);
     if (key)
@@ -190,7 +190,7 @@ load(struct identity *out, const char *cert_path, const char *key_path, bool *is
         fclose(cert);
     if (key)
         fclose(key);
-    if (!*is_there || (out->cert && out->key && X509_check_private_key(out->cert, out->key) == 1))
+    if (!*exists || (out->cert && out->key && X509_check_private_key(out->cert, out->key) == 1))
         return true;
     fprintf(stderr,
             "hearsay " NAME ": '%s' and '%s' have to be a certificate and its key: move what is "
@@ -200,24 +200,25 @@ load(struct identity *out, const char *cert_path, const char *key_path, bool *is
 }
 
 static bool
-find_authority(struct identity *out, enum key_type type, const char *dir)
+load_or_make_authority(struct identity *out, enum key_type type, const char *dir)
 {
     char cert[PATH_BYTES], key[PATH_BYTES];
-    bool is_there;
+    bool exists;
     snprintf(cert, sizeof cert, "%s/ca.crt", dir);
     snprintf(key, sizeof key, "%s/ca.key", dir);
-    if (!load(out, cert, key, &is_there))
+    if (!load_identity(out, cert, key, &exists))
         return false;
-    if (is_there && type == KEY_RSA && !EVP_PKEY_is_a(out->key, "RSA"))
+    if (exists && type == KEY_RSA && !EVP_PKEY_is_a(out->key, "RSA"))
         fprintf(stderr,
                 "hearsay " NAME
                 ": warning: the authority '%s' has no RSA key, so a device that knows "
                 "only RSA cannot verify the new certificate; for a new authority, name an empty "
                 "folder with --dir\n",
                 cert);
-    if (is_there)
+    if (exists)
         return true;
-    return (make(out, type, "Hearsay CA", AUTHORITY_DAYS, NULL, NULL) || fail_to_make()) &&
+    return (make_identity(out, type, "Hearsay CA", AUTHORITY_DAYS, NULL, NULL) ||
+            report_openssl_error()) &&
            write_key(key, out->key) && write_cert(cert, out->cert);
 }
 
@@ -269,7 +270,7 @@ list_names(const struct option_value *host, char names[NAMES_BYTES])
 }
 
 static void
-tell(const char *dir, const char *host, const char *cert, const char *key)
+print_next_steps(const char *dir, const char *host, const char *cert, const char *key)
 {
     const char *open = strchr(host, ':') ? "[" : "", *shut = *open ? "]" : "";
     printf("The broker's certificate is %s, and its key %s:\n"
@@ -283,7 +284,7 @@ tell(const char *dir, const char *host, const char *cert, const char *key)
 }
 
 static int
-init(const char *dir, const struct option_value *host, enum key_type type)
+run_init(const char *dir, const struct option_value *host, enum key_type type)
 {
     char            names[NAMES_BYTES], cert[PATH_BYTES], key[PATH_BYTES];
     struct identity authority = {0}, broker = {0};
@@ -300,15 +301,16 @@ init(const char *dir, const struct option_value *host, enum key_type type)
     const char *common_name =
         strlen(host->text[0]) <= ub_common_name ? host->text[0] : "Hearsay broker";
     bool ok =
-        (mkdir(dir, 0755) == 0 || errno == EEXIST || fail("make the folder", dir)) &&
-        find_authority(&authority, type, dir) &&
-        (make(&broker, type, common_name, BROKER_DAYS, names, &authority) || fail_to_make()) &&
+        (mkdir(dir, 0755) == 0 || errno == EEXIST || report_file_error("make the folder", dir)) &&
+        load_or_make_authority(&authority, type, dir) &&
+        (make_identity(&broker, type, common_name, BROKER_DAYS, names, &authority) ||
+         report_openssl_error()) &&
         write_key(key, broker.key) && write_cert(cert, broker.cert);
-    drop(&authority);
-    drop(&broker);
+    free_identity(&authority);
+    free_identity(&broker);
     if (!ok)
         return EXIT_ERROR;
-    tell(dir, host->text[0], cert, key);
+    print_next_steps(dir, host->text[0], cert, key);
     return cli_finish(NAME);
 }
 
@@ -320,8 +322,8 @@ cli_tls(int argc, char **argv)
     if (code >= 0)
         return code;
     if (o.operand_count == 1 && strcmp(o.operand[0], "init") == 0)
-        return init(options_text(&o, "dir"), options_value(&o, "host"),
-                    options_flag(&o, "rsa") ? KEY_RSA : KEY_EC);
+        return run_init(options_text(&o, "dir"), options_value(&o, "host"),
+                        options_flag(&o, "rsa") ? KEY_RSA : KEY_EC);
     fprintf(stderr, "hearsay " NAME ": write 'hearsay tls init --host NAME'\n");
     return EXIT_USAGE;
 }

@@ -57,7 +57,7 @@ static const struct command_line usage = {
 
 /* A variable that is meant for another program must not open a broker. */
 static bool
-is_typed_flag(const struct options *o, const char *name)
+is_given_as_flag(const struct options *o, const char *name)
 {
     return options_value(o, name)->flags > 0 && options_flag(o, name);
 }
@@ -83,7 +83,7 @@ user_warn_of_client_ids(const struct user_change *change)
 
 /* False: the reason was said. */
 static bool
-take_filters(const struct options *o, const char *name, struct user_filters *f)
+read_filters(const struct options *o, const char *name, struct user_filters *f)
 {
     const struct option_value *v = options_value(o, name);
     f->is_given                  = v->count > 0;
@@ -99,7 +99,7 @@ take_filters(const struct options *o, const char *name, struct user_filters *f)
 }
 
 static bool
-take_role(const struct options *o, const char **role)
+read_role(const struct options *o, const char **role)
 {
     *role = options_text(o, "role");
     if (*role && strcmp(*role, "none") == 0)
@@ -115,7 +115,7 @@ static bool
 read_password(const char *name, char hash[SECRET_HASH_BYTES])
 {
     char        text[SECRET_PASSWORD_BYTES_MAX + 3];
-    const char *typed = isatty(STDIN_FILENO) ? credentials_ask(name) : NULL;
+    const char *typed = isatty(STDIN_FILENO) ? credentials_prompt(name) : NULL;
     size_t      n     = typed ? strlen(typed) : 0;
     if (!isatty(STDIN_FILENO))
         n = fread(text, 1, sizeof text, stdin);
@@ -132,10 +132,10 @@ read_password(const char *name, char hash[SECRET_HASH_BYTES])
 
 /* Where a hash comes from.  EXIT_OK, or EXIT_USAGE: the reason was said. */
 static int
-take_secret(const struct options *o, struct user_change *of, bool add,
-            char secret[SECRET_TEXT_BYTES], char hash[SECRET_HASH_BYTES])
+choose_secret(const struct options *o, struct user_change *user, bool add,
+              char secret[SECRET_TEXT_BYTES], char hash[SECRET_HASH_BYTES])
 {
-    bool is_anonymous = strcmp(of->name, USER_ANONYMOUS) == 0;
+    bool is_anonymous = strcmp(user->name, USER_ANONYMOUS) == 0;
     bool is_typed = options_flag(o, "password-stdin"), is_made = options_flag(o, "new-secret");
     if (is_anonymous && (is_typed || is_made)) {
         fprintf(stderr, "hearsay " NAME ": '" USER_ANONYMOUS
@@ -146,44 +146,45 @@ take_secret(const struct options *o, struct user_change *of, bool add,
         fprintf(stderr, "hearsay " NAME ": give --password-stdin or --new-secret, not both\n");
         return EXIT_USAGE;
     }
-    if (is_typed && !read_password(of->name, hash))
+    if (is_typed && !read_password(user->name, hash))
         return EXIT_USAGE;
     if (is_made || (add && !is_typed && !is_anonymous))
         secret_make(secret, hash);
-    of->hash = hash[0] != '\0' ? hash : NULL;
+    user->hash = hash[0] != '\0' ? hash : NULL;
     return EXIT_OK;
 }
 
 /* What somebody has to know who has added or set it.  The exit code. */
 static int
-tell(const struct options *o, const struct user_change *of, bool add, const char *secret)
+report_change(const struct options *o, const struct user_change *user, bool add, const char *secret)
 {
-    int  code    = EXIT_OK;
-    bool has_any = of->role || of->may[USER_PUBLISH].count + of->may[USER_SUBSCRIBE].count > 0;
+    int  code = EXIT_OK;
+    bool has_any =
+        user->role || user->may[USER_PUBLISH].count + user->may[USER_SUBSCRIBE].count > 0;
     if (secret[0] != '\0') {
         printf("%s\n", secret);
         code = cli_finish(NAME);
-        fprintf(stderr, "hearsay " NAME ": this secret of '%s' is shown only now\n", of->name);
+        fprintf(stderr, "hearsay " NAME ": this secret of '%s' is shown only now\n", user->name);
     }
-    if (add && !has_any && strcmp(of->name, USER_ANONYMOUS) != 0) {
-        fprintf(stderr, "hearsay " NAME ": '%s' may do nothing yet: ", of->name);
-        user_suggest(o, "set", of->name, " --publish FILTER --subscribe FILTER");
+    if (add && !has_any && strcmp(user->name, USER_ANONYMOUS) != 0) {
+        fprintf(stderr, "hearsay " NAME ": '%s' may do nothing yet: ", user->name);
+        user_suggest_command(o, "set", user->name, " --publish FILTER --subscribe FILTER");
     }
-    user_warn_of_client_ids(of);
+    user_warn_of_client_ids(user);
     return code;
 }
 
 static int
-change(const struct options *o, const char *name, bool add)
+add_or_set_user(const struct options *o, const char *name, bool add)
 {
-    struct user_change of                        = {.name = name};
+    struct user_change user                      = {.name = name};
     char               secret[SECRET_TEXT_BYTES] = "", hash[SECRET_HASH_BYTES] = "";
-    if (!take_filters(o, "publish", &of.may[USER_PUBLISH]) ||
-        !take_filters(o, "subscribe", &of.may[USER_SUBSCRIBE]) || !take_role(o, &of.role) ||
-        take_secret(o, &of, add, secret, hash) != EXIT_OK)
+    if (!read_filters(o, "publish", &user.may[USER_PUBLISH]) ||
+        !read_filters(o, "subscribe", &user.may[USER_SUBSCRIBE]) || !read_role(o, &user.role) ||
+        choose_secret(o, &user, add, secret, hash) != EXIT_OK)
         return EXIT_USAGE;
-    if (!add && !of.hash && !of.role && !of.may[USER_PUBLISH].is_given &&
-        !of.may[USER_SUBSCRIBE].is_given) {
+    if (!add && !user.hash && !user.role && !user.may[USER_PUBLISH].is_given &&
+        !user.may[USER_SUBSCRIBE].is_given) {
         fprintf(stderr, "hearsay " NAME ": say what to set: --publish, --subscribe, --role, "
                         "--password-stdin or --new-secret\n");
         return EXIT_USAGE;
@@ -191,10 +192,10 @@ change(const struct options *o, const char *name, bool add)
     struct hearsay *h = user_open(o);
     if (!h)
         return EXIT_USAGE;
-    enum hearsay_status status = user_send(h, &of, add);
-    int code = status == HEARSAY_OK ? tell(o, &of, add, secret) : user_fail(h, status);
+    enum hearsay_status status = user_send(h, &user, add);
+    int code = status == HEARSAY_OK ? report_change(o, &user, add, secret) : user_fail(h, status);
     if (status == HEARSAY_OK && add)
-        user_ask_and_warn(o, h);
+        user_fetch_warnings(o, h);
     hearsay_close(h);
     return code;
 }
@@ -210,13 +211,14 @@ static bool
 confirm_opening(const struct options *o)
 {
     char answer[16];
-    if (is_typed_flag(o, "yes") || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
+    if (is_given_as_flag(o, "yes") || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
         return true;
     fprintf(stderr, "Without '" USER_ANONYMOUS "', " OPENS_CLUSTER ".\n"
                     "To take away its rights instead: ");
-    user_suggest(o, "set", USER_ANONYMOUS, " --publish '' --subscribe '' --role none");
+    user_suggest_command(o, "set", USER_ANONYMOUS, " --publish '' --subscribe '' --role none");
     fprintf(stderr, "Remove '" USER_ANONYMOUS "' and open the cluster? [y/N] ");
-    struct str word = fgets(answer, sizeof answer, stdin) ? text_value(str_of(answer)) : STR("");
+    struct str word =
+        fgets(answer, sizeof answer, stdin) ? text_clean_value(str_of(answer)) : STR("");
     if (str_eq_nocase(word, STR("y")) || str_eq_nocase(word, STR("yes")))
         return true;
     fprintf(stderr, "hearsay " NAME ": nothing was removed\n");
@@ -247,7 +249,7 @@ remove_user(const struct options *o, const char *name)
         fprintf(stderr, "hearsay " NAME ": warning: '" USER_ANONYMOUS
                         "' was removed, so " OPENS_CLUSTER "\n");
     if (status == HEARSAY_OK) /* that login may do what the anonymous may */
-        user_ask_and_warn(o, h);
+        user_fetch_warnings(o, h);
     hearsay_close(h);
     return code;
 }
@@ -261,10 +263,10 @@ static const struct table_column column[] = {
 };
 
 static int
-show(const struct options *o, struct str answer, bool as_it_is)
+print_users(const struct options *o, struct str answer, bool as_json)
 {
     struct view all;
-    if (as_it_is)
+    if (as_json)
         return cli_write(NAME, answer) ? EXIT_OK : EXIT_ERROR;
     if (!view_open(&all, answer)) {
         fprintf(stderr, "hearsay " NAME ": the answer is not from a Hearsay broker\n");
@@ -272,12 +274,12 @@ show(const struct options *o, struct str answer, bool as_it_is)
     }
     table_print(view_items(view_get(&all, "users")), column, sizeof column / sizeof *column);
     int code = cli_finish(NAME);
-    user_warn(o, &all);
+    user_print_warnings(o, &all);
     return code;
 }
 
 static int
-list(const struct options *o)
+list_users(const struct options *o)
 {
     const char     *body = NULL;
     size_t          n    = 0;
@@ -286,8 +288,8 @@ list(const struct options *o)
         return EXIT_USAGE;
     enum hearsay_status status = hearsay_get(h, "/users", NULL, 0, &body, &n);
     struct str          answer = {(const uint8_t *)body, n};
-    int                 code =
-        status == HEARSAY_OK ? show(o, answer, options_flag(o, "json")) : user_fail(h, status);
+    int code = status == HEARSAY_OK ? print_users(o, answer, options_flag(o, "json"))
+                                    : user_fail(h, status);
     hearsay_close(h);
     return code;
 }
@@ -296,7 +298,7 @@ list(const struct options *o)
 
 /* Options that change a user go with no other word. */
 static bool
-is_fit(const struct options *o, const char *what)
+check_no_change_options(const struct options *o, const char *what)
 {
     static const char *const only[] = {"publish", "subscribe", "role", "password-stdin",
                                        "new-secret"};
@@ -311,7 +313,7 @@ is_fit(const struct options *o, const char *what)
 
 /* What others call it. */
 static const char *
-own_word(const char *word)
+suggest_subcommand(const char *word)
 {
     static const char *const own[]     = {"add", "set", "remove", "list", "import"};
     static const char *const same[][2] = {
@@ -327,9 +329,9 @@ own_word(const char *word)
 
 /* `word`: one that is no command, or NULL. */
 static int
-say_usage(const char *word)
+print_usage_error(const char *word)
 {
-    const char *near = word ? own_word(word) : NULL;
+    const char *near = word ? suggest_subcommand(word) : NULL;
     if (near)
         fprintf(stderr, "hearsay " NAME ": unknown word '%.40s'; did you mean '%s'?", word, near);
     else
@@ -349,17 +351,17 @@ cli_user(int argc, char **argv)
     const char *name   = o.operand_count > 1 ? o.operand[1] : NULL;
     bool        is_one = o.operand_count == 2 && name[0] != '\0';
     if (strcmp(what, "add") == 0 || strcmp(what, "set") == 0)
-        return is_one ? change(&o, name, what[0] == 'a') : say_usage(NULL);
+        return is_one ? add_or_set_user(&o, name, what[0] == 'a') : print_usage_error(NULL);
     if (strcmp(what, "remove") != 0 && strcmp(what, "list") != 0 && strcmp(what, "import") != 0)
-        return say_usage(what[0] != '\0' ? what : NULL);
-    if (!is_fit(&o, what))
+        return print_usage_error(what[0] != '\0' ? what : NULL);
+    if (!check_no_change_options(&o, what))
         return EXIT_USAGE;
     if (what[0] == 'r' && is_one)
         return remove_user(&o, name);
     if (what[0] == 'l' && o.operand_count == 1)
-        return list(&o);
+        return list_users(&o);
     if (what[0] == 'i' && name)
         return user_import(&o, name, o.operand_count > 2 ? o.operand[2] : NULL,
-                           is_typed_flag(&o, "allow-anonymous"));
-    return say_usage(NULL);
+                           is_given_as_flag(&o, "allow-anonymous"));
+    return print_usage_error(NULL);
 }

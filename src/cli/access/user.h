@@ -32,11 +32,12 @@ enum hearsay_status user_send(struct hearsay *h, const struct user_change *chang
 int user_fail(const struct hearsay *h, enum hearsay_status status);
 /* Says what the broker warns of, and that callers without a login may do everything, where they
  * may; `all`: its answer to GET /users. */
-void user_warn(const struct options *o, const struct view *all);
-void user_ask_and_warn(const struct options *o, struct hearsay *h);
+void user_print_warnings(const struct options *o, const struct view *all);
+void user_fetch_warnings(const struct options *o, struct hearsay *h);
 /* Ends a line on stderr with a command to paste: "hearsay user WHAT NAME", then the options that
  * led to this broker, and `rest`. */
-void user_suggest(const struct options *o, const char *what, const char *name, const char *rest);
+void user_suggest_command(const struct options *o, const char *what, const char *name,
+                          const char *rest);
 
 /* Warns if a filter has %c, which does not keep clients apart.  True: it has warned. */
 bool user_warn_of_client_ids(const struct user_change *change);

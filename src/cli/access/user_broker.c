@@ -18,7 +18,7 @@ enum { PATH_BYTES = 4096, LOCAL_BYTES = 128 };
 
 /* "PORT SECRET": the broker writes the file at each start, for whoever may read its folder. */
 static bool
-read_local(const char *dir, uint16_t *port, char secret[LOCAL_BYTES])
+read_local_admin(const char *dir, uint16_t *port, char secret[LOCAL_BYTES])
 {
     char     path[PATH_BYTES], format[32];
     unsigned n    = 0;
@@ -45,7 +45,7 @@ read_local(const char *dir, uint16_t *port, char secret[LOCAL_BYTES])
 
 /* Options that --data stands for. */
 static bool
-is_alone(const struct options *o)
+check_no_login_options(const struct options *o)
 {
     static const char *const other[] = {"port", "broker", "user", "credentials"};
     for (size_t i = 0; i < sizeof other / sizeof *other; i++)
@@ -60,7 +60,7 @@ is_alone(const struct options *o)
 
 /* A variable is there for the broker, too, and may be meant for it alone. */
 static bool
-is_local(const struct options *o)
+uses_data_folder(const struct options *o)
 {
     static const char *const other[] = {"host", "port", "broker", "user", "credentials"};
     char                     path[PATH_BYTES];
@@ -91,10 +91,10 @@ find_listener(const char *dir, uint16_t port, struct lock_holder *broker)
  * none, and some file systems cannot hold one: then it leads to an address where the kernel says
  * that the broker listens, or else to a host that the command line names. */
 static struct hearsay *
-open_local(const struct options *o, const struct cli_place *named)
+open_local(const struct options *o, const struct broker_address *named)
 {
     const char        *dir = options_text(o, "data");
-    char               socket_path[PATH_BYTES], text[PLACE_TEXT_BYTES];
+    char               socket_path[PATH_BYTES], text[BROKER_ADDRESS_TEXT_BYTES];
     struct lock_holder broker;
     snprintf(socket_path, sizeof socket_path, "%s/local-admin.sock", dir);
     if (local_is_listening(socket_path))
@@ -107,23 +107,23 @@ open_local(const struct options *o, const struct cli_place *named)
         return cli_open_at(o, USER_COMMAND, named);
     if (!is_found)
         return local_open(socket_path); /* its first request fails, and says why */
-    struct cli_place place = {.tls = wants_tls && !broker.is_loopback, .port = named->port};
-    snprintf(place.host, sizeof place.host, "%s", broker.ip);
-    return place.tls ? cli_open_at(o, USER_COMMAND, &place)
-                     : hearsay_open(place_text(&place, text));
+    struct broker_address address = {.tls = wants_tls && !broker.is_loopback, .port = named->port};
+    snprintf(address.host, sizeof address.host, "%s", broker.ip);
+    return address.tls ? cli_open_at(o, USER_COMMAND, &address)
+                       : hearsay_open(broker_address_text(&address, text));
 }
 
 struct hearsay *
 user_open(const struct options *o)
 {
-    struct cli_place place;
-    char             secret[LOCAL_BYTES];
-    if (!is_local(o))
+    struct broker_address address;
+    char                  secret[LOCAL_BYTES];
+    if (!uses_data_folder(o))
         return cli_open(o, USER_COMMAND);
-    if (!is_alone(o) || !cli_place(o, USER_COMMAND, &place) ||
-        !read_local(options_text(o, "data"), &place.port, secret))
+    if (!check_no_login_options(o) || !cli_place(o, USER_COMMAND, &address) ||
+        !read_local_admin(options_text(o, "data"), &address.port, secret))
         return NULL;
-    struct hearsay *h = open_local(o, &place);
+    struct hearsay *h = open_local(o, &address);
     if (h && hearsay_set_login(h, NULL, secret) != HEARSAY_OK) {
         fprintf(stderr, "hearsay " USER_COMMAND ": --data: %s\n", hearsay_text(h));
         hearsay_close(h);
@@ -212,7 +212,7 @@ user_fail(const struct hearsay *h, enum hearsay_status status)
 
 /* As a shell reads it. */
 static void
-print_word(const char *text)
+print_shell_word(const char *text)
 {
     static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
                                 "_-./:,@";
@@ -227,22 +227,22 @@ print_word(const char *text)
 }
 
 void
-user_suggest(const struct options *o, const char *what, const char *name, const char *rest)
+user_suggest_command(const struct options *o, const char *what, const char *name, const char *rest)
 {
-    static const char *const place[] = {"data",   "host", "port",       "broker",
-                                        "cafile", "user", "credentials"};
+    static const char *const forwarded[] = {"data",   "host", "port",       "broker",
+                                            "cafile", "user", "credentials"};
     fprintf(stderr, "hearsay " USER_COMMAND " %s ", what);
-    print_word(name);
-    for (size_t i = 0; i < sizeof place / sizeof *place; i++)
-        if (options_value(o, place[i])->flags > 0) {
-            fprintf(stderr, " --%s ", place[i]);
-            print_word(options_text(o, place[i]));
+    print_shell_word(name);
+    for (size_t i = 0; i < sizeof forwarded / sizeof *forwarded; i++)
+        if (options_value(o, forwarded[i])->flags > 0) {
+            fprintf(stderr, " --%s ", forwarded[i]);
+            print_shell_word(options_text(o, forwarded[i]));
         }
     fprintf(stderr, "%s\n", rest);
 }
 
 void
-user_warn(const struct options *o, const struct view *all)
+user_print_warnings(const struct options *o, const struct view *all)
 {
     const struct json_value *anonymous = view_get(all, "anonymous");
     struct json_value        item;
@@ -258,19 +258,19 @@ user_warn(const struct options *o, const struct view *all)
     if (anonymous && json_text_is(anonymous, STR("all"))) {
         fprintf(stderr, "hearsay " USER_COMMAND
                         ": callers without a login may still do everything; to end that: ");
-        user_suggest(o, "add", USER_ANONYMOUS, "");
+        user_suggest_command(o, "add", USER_ANONYMOUS, "");
     }
 }
 
 void
-user_ask_and_warn(const struct options *o, struct hearsay *h)
+user_fetch_warnings(const struct options *o, struct hearsay *h)
 {
     struct view all;
     const char *body;
     size_t      n;
     if (hearsay_get(h, "/users", NULL, 0, &body, &n) == HEARSAY_OK &&
         view_open(&all, (struct str){(const uint8_t *)body, n}))
-        user_warn(o, &all);
+        user_print_warnings(o, &all);
     else if (hearsay_http_status(h) == 401)
         fprintf(stderr, "hearsay " USER_COMMAND
                         ": from now on, log in as an administrator, or, on the broker's machine, "

@@ -49,11 +49,11 @@ read_users(struct mosquitto *m, const char *passwords, const char *acls)
     buf_init(&text, FILE_BYTES_MAX);
     bool ok = read_file(passwords, &text);
     if (ok)
-        mosquitto_passwords(m, passwords, buf_str(&text));
+        mosquitto_read_passwords(m, passwords, buf_str(&text));
     buf_reset(&text);
     ok = ok && (!acls || read_file(acls, &text));
     if (ok && acls)
-        mosquitto_acls(m, acls, buf_str(&text));
+        mosquitto_read_acls(m, acls, buf_str(&text));
     buf_fini(&text);
     if (ok && m->problems > 0)
         fprintf(stderr, "hearsay " NAME ": nothing was imported: %u %s refused\n", m->problems,
@@ -65,7 +65,7 @@ read_users(struct mosquitto *m, const char *passwords, const char *acls)
 
 /* Without an acl_file, Mosquitto lets every user do everything. */
 static struct user_change
-as_new(const struct mosquitto_user *u, bool has_acls)
+change_for_new_user(const struct mosquitto_user *u, bool has_acls)
 {
     struct user_change all = u->change;
     for (int list = 0; list < USER_LISTS && !has_acls; list++)
@@ -78,9 +78,9 @@ struct counts {
 };
 
 static enum hearsay_status
-send_one(struct hearsay *h, const struct mosquitto_user *u, bool has_acls, struct counts *n)
+send_user(struct hearsay *h, const struct mosquitto_user *u, bool has_acls, struct counts *n)
 {
-    struct user_change new      = as_new(u, has_acls);
+    struct user_change new      = change_for_new_user(u, has_acls);
     bool                may_add = u->change.hash || strcmp(u->change.name, USER_ANONYMOUS) == 0;
     enum hearsay_status status  = HEARSAY_REFUSED;
     if (may_add)
@@ -106,12 +106,12 @@ is_anonymous(const struct mosquitto_user *u)
 }
 
 static enum hearsay_status
-send_named(struct hearsay *h, const struct mosquitto *m, bool has_acls, struct counts *n)
+send_named_users(struct hearsay *h, const struct mosquitto *m, bool has_acls, struct counts *n)
 {
     enum hearsay_status status = HEARSAY_OK;
     for (const struct mosquitto_user *u = m->first; u && status == HEARSAY_OK; u = u->next)
         if (!is_anonymous(u))
-            status = send_one(h, u, has_acls, n);
+            status = send_user(h, u, has_acls, n);
     if (!has_acls && n->added > 0)
         fprintf(stderr, "hearsay " NAME ": the users who were added may publish and read "
                         "everything, as in Mosquitto without an acl_file\n");
@@ -120,14 +120,14 @@ send_named(struct hearsay *h, const struct mosquitto *m, bool has_acls, struct c
 
 /* Gives callers without a login the rights that they have in Mosquitto with allow_anonymous. */
 static enum hearsay_status
-admit_strangers(struct hearsay *h, const struct mosquitto *m, bool has_acls, struct counts *n)
+allow_anonymous(struct hearsay *h, const struct mosquitto *m, bool has_acls, struct counts *n)
 {
     const struct mosquitto_user  unlisted = {.change.name = USER_ANONYMOUS};
     const struct mosquitto_user *u        = m->first;
     while (u && !is_anonymous(u))
         u = u->next;
     unsigned            added  = n->added;
-    enum hearsay_status status = send_one(h, u ? u : &unlisted, has_acls, n);
+    enum hearsay_status status = send_user(h, u ? u : &unlisted, has_acls, n);
     if (status == HEARSAY_OK)
         fprintf(stderr, "hearsay " NAME ": callers without a login ('" USER_ANONYMOUS "') %s\n",
                 u                   ? "may use the topics that the acl_file gives them"
@@ -139,7 +139,7 @@ admit_strangers(struct hearsay *h, const struct mosquitto *m, bool has_acls, str
 
 /* Rights that an operator has given to 'anonymous' in this cluster are left alone. */
 static enum hearsay_status
-refuse_strangers(struct hearsay *h, struct counts *n)
+refuse_anonymous(struct hearsay *h, struct counts *n)
 {
     enum hearsay_status status = user_send(h, &(struct user_change){.name = USER_ANONYMOUS}, true);
     bool                exists = status == HEARSAY_REFUSED && strstr(hearsay_text(h), "(exists)");
@@ -165,9 +165,9 @@ user_import(const struct options *o, const char *passwords, const char *acls, bo
     struct hearsay *h = read_users(&m, passwords, acls) ? user_open(o) : NULL;
     if (h) {
         /* 'anonymous' comes last, since this command may itself run without a login. */
-        enum hearsay_status status = send_named(h, &m, acls, &n);
+        enum hearsay_status status = send_named_users(h, &m, acls, &n);
         if (status == HEARSAY_OK)
-            status = allows_anonymous ? admit_strangers(h, &m, acls, &n) : refuse_strangers(h, &n);
+            status = allows_anonymous ? allow_anonymous(h, &m, acls, &n) : refuse_anonymous(h, &n);
         code = status == HEARSAY_OK ? EXIT_OK : user_fail(h, status);
         fprintf(stderr, "hearsay " NAME ": %u users added, %u changed%s\n", n.added, n.changed,
                 status == HEARSAY_OK ? "" : "; run the command again for the rest");
@@ -176,7 +176,7 @@ user_import(const struct options *o, const char *passwords, const char *acls, bo
             if ((allows_anonymous || !is_anonymous(u)) && user_warn_of_client_ids(&u->change))
                 break;
         if (status == HEARSAY_OK)
-            user_ask_and_warn(o, h);
+            user_fetch_warnings(o, h);
     }
     hearsay_close(h);
     mosquitto_fini(&m);

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { ANSWER_MS = 400, ALL_SECONDS = 1 };
+enum { ANSWER_MS = 400, TOTAL_SECONDS = 1 };
 
 void
 complete_offer(const char *typed, const char *word, const char *help)
@@ -22,7 +22,7 @@ complete_offer(const char *typed, const char *word, const char *help)
 /* ---- topics ---- */
 
 static void
-give_up(int signum)
+exit_on_alarm(int signum)
 {
     (void)signum;
     _exit(EXIT_OK);
@@ -46,7 +46,7 @@ offer_topic(const struct json_value *value, const char *typed)
 }
 
 static void
-ask_topics(struct hearsay *h, const char *typed)
+fetch_topics(struct hearsay *h, const char *typed)
 {
     struct view              *all = mem_new(sizeof *all), *topic = mem_new(sizeof *topic);
     const struct hearsay_pair part[] = {{"limit", "200"}, {"prefix", typed}};
@@ -71,12 +71,12 @@ offer_topics(const struct command_line *c, int count, char **word, const char *t
     static char     name[] = "complete";
     line[0]                = name;
     memcpy(line + 1, word, (size_t)count * sizeof *line);
-    signal(SIGALRM, give_up); /* to look up a name may take long */
-    alarm(ALL_SECONDS);
+    signal(SIGALRM, exit_on_alarm); /* to look up a name may take long */
+    alarm(TOTAL_SECONDS);
     if (freopen("/dev/null", "w", stderr) && options_parse(&o, c, count + 1, line) < 0)
         h = cli_open(&o, "complete");
     if (h)
-        ask_topics(h, typed);
+        fetch_topics(h, typed);
     hearsay_close(h);
     mem_free(line);
 }

@@ -14,7 +14,7 @@ enum { NOT_FOUND = 404 };
 
 /* ---- the file ---- */
 
-static const char is_open[] = "other users of this machine can read it: chmod 600 ";
+static const char open_to_others[] = "other users of this machine can read it: chmod 600 ";
 
 /* Its text into c->room.  NULL, or what is wrong with it. */
 static const char *
@@ -27,7 +27,7 @@ read_file(struct credentials *c, const char *path, size_t *n)
         return strerror(errno);
     const char *wrong = fstat(fd, &seen) < 0     ? strerror(errno)
                         : S_ISDIR(seen.st_mode)  ? "it is a folder"
-                        : seen.st_mode & S_IRWXO ? is_open
+                        : seen.st_mode & S_IRWXO ? open_to_others
                                                  : NULL;
     *n                = 0;
     while (!wrong && *n < sizeof c->room && (got = read(fd, c->room + *n, sizeof c->room - *n)) > 0)
@@ -42,9 +42,9 @@ read_file(struct credentials *c, const char *path, size_t *n)
 static const char *
 find_line(struct str text, struct str *found)
 {
-    const char *wrong = text_open(&text);
+    const char *wrong = text_skip_bom(&text);
     *found            = (struct str){0};
-    for (struct str line; !wrong && text_line(&text, &line);) {
+    for (struct str line; !wrong && text_next_line(&text, &line);) {
         if (str_trim(line).n == 0)
             continue;
         if (found->n > 0)
@@ -58,7 +58,7 @@ find_line(struct str text, struct str *found)
 
 /* Splits the line, in its place. */
 static const char *
-take_line(struct credentials *c, size_t n)
+split_login(struct credentials *c, size_t n)
 {
     struct str  line;
     const char *wrong = n == sizeof c->room
@@ -82,24 +82,25 @@ take_line(struct credentials *c, size_t n)
 }
 
 static bool
-take_file(struct credentials *c, const char *path, const char *source, const char *command)
+load_file(struct credentials *c, const char *path, const char *source, const char *command)
 {
     size_t      n     = 0;
     const char *wrong = read_file(c, path, &n);
     if (!wrong)
-        wrong = take_line(c, n);
+        wrong = split_login(c, n);
     if (!wrong)
         return true;
     fprintf(stderr, "hearsay %s: %s '%s': %s%s\n", command, source, path, wrong,
-            wrong == is_open ? path : "");
+            wrong == open_to_others ? path : "");
     return false;
 }
 
 bool
-credentials_file(struct credentials *c, const char *path, const char *option, const char *command)
+credentials_read_file(struct credentials *c, const char *path, const char *option,
+                      const char *command)
 {
     *c = (struct credentials){0};
-    return take_file(c, path, option, command);
+    return load_file(c, path, option, command);
 }
 
 /* ---- where they are from ---- */
@@ -126,7 +127,7 @@ has_terminal(void)
 }
 
 const char *
-credentials_ask(const char *user)
+credentials_prompt(const char *user)
 {
     char prompt[100];
     if (!has_terminal())
@@ -138,9 +139,9 @@ credentials_ask(const char *user)
 
 /* The same, kept. */
 static const char *
-ask(struct credentials *c, const char *user)
+prompt_and_store(struct credentials *c, const char *user)
 {
-    const char *typed = credentials_ask(user);
+    const char *typed = credentials_prompt(user);
     if (!typed)
         return NULL;
     snprintf(c->room, sizeof c->room, "%s", typed);
@@ -190,7 +191,7 @@ credentials_read_for(struct credentials *c, const struct options *o, const char 
     c->password               = password_variable(c);
     if (user && !user_is_typed && !file && !c->password) {
         if (!strchr(user, ':') && has_terminal() && (!broker || is_restricted(broker)))
-            c->password = ask(c, user);
+            c->password = prompt_and_store(c, user);
         c->user = c->password ? user : NULL;
         return true;
     }
@@ -203,7 +204,7 @@ credentials_read_for(struct credentials *c, const struct options *o, const char 
     }
     if (file && (file_is_typed || !user_is_typed || !c->password)) {
         options_source(o, "credentials", source);
-        if (!take_file(c, file, source, command))
+        if (!load_file(c, file, source, command))
             return false;
         if (file_is_typed && !user_is_typed)
             return true;
@@ -216,7 +217,7 @@ credentials_read_for(struct credentials *c, const struct options *o, const char 
         return true;
     }
     c->user = user;
-    if (!user || c->password || (c->password = ask(c, user)))
+    if (!user || c->password || (c->password = prompt_and_store(c, user)))
         return true;
     fprintf(
         stderr,

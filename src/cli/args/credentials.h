@@ -31,10 +31,10 @@ struct credentials {
 
 /* What somebody types at the terminal, unseen.  NULL: there is no terminal, or it was nothing, or
  * too much; until the next call. */
-const char *credentials_ask(const char *user);
+const char *credentials_prompt(const char *user);
 /* Of a file alone, which an option names.  False: the reason was said. */
-bool credentials_file(struct credentials *c, const char *path, const char *option,
-                      const char *command);
+bool credentials_read_file(struct credentials *c, const char *path, const char *option,
+                           const char *command);
 /* False: the reason was said, the exit code is EXIT_USAGE. */
 bool credentials_read(struct credentials *c, const struct options *o, const char *command);
 /* The same, but a name in HEARSAY_USER leads to a password prompt only if `broker` restricts

@@ -38,16 +38,16 @@ read_time(struct str s, uint64_t *ms_ago)
         return true;
     clock_gettime(CLOCK_REALTIME, &t);
     struct wall now = {(int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000};
-    if (!when_read(s, now, &when) || when.ms > now.ms)
+    if (!when_parse(s, now, &when) || when.ms > now.ms)
         return false;
     *ms_ago = (uint64_t)(now.ms - when.ms);
     return true;
 }
 
 bool
-from_read(struct buf *from, const char *given)
+from_parse(struct buf *from, const char *given)
 {
-    struct str s = text_value(str_of(given));
+    struct str s = text_clean_value(str_of(given));
     uint64_t   ms;
     buf_reset(from);
     if (str_eq_nocase(s, STR("earliest")))

@@ -24,7 +24,7 @@ reads_places(void **state)
     (void)state;
     buf_init(&place, 0);
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
-        if (!from_read(&place, row[i].given))
+        if (!from_parse(&place, row[i].given))
             fail_msg("%s", row[i].given);
         assert_string_equal((const char *)buf_str(&place).p, row[i].place);
     }
@@ -40,7 +40,7 @@ refuses_others(void **state)
     (void)state;
     buf_init(&place, 0);
     for (size_t i = 0; i < sizeof row / sizeof *row; i++)
-        if (from_read(&place, row[i]))
+        if (from_parse(&place, row[i]))
             fail_msg("%s", row[i]);
     buf_fini(&place);
 }

@@ -26,7 +26,7 @@ find_help(const char *name)
 /* ---- roff ---- */
 
 static void
-put_bytes(const char *text, size_t n)
+print_escaped(const char *text, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         if (i == 0 && (text[i] == '.' || text[i] == '\''))
@@ -43,7 +43,7 @@ put_bytes(const char *text, size_t n)
 void
 manual_text(const char *text)
 {
-    put_bytes(text, strlen(text));
+    print_escaped(text, strlen(text));
     putchar('\n');
 }
 
@@ -54,14 +54,14 @@ manual_begin(const char *page, int section, const char *what)
     for (const char *at = page; *at; at++)
         putchar(toupper((unsigned char)*at));
     printf(" %d \"\" \"Hearsay " HEARSAY_VERSION "\" \"Hearsay\"\n.nh\n.ad l\n.SH NAME\n", section);
-    put_bytes(page, strlen(page));
+    print_escaped(page, strlen(page));
     printf(" \\- ");
     manual_text(what);
 }
 
 /* "LAG: ..." explains a word, and begins a paragraph of its own. */
 static bool
-explains(const char *line)
+is_definition(const char *line)
 {
     size_t n = strspn(line, "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
     return n > 1 && line[n] == ':';
@@ -70,22 +70,22 @@ explains(const char *line)
 void
 manual_paragraphs(const char *text)
 {
-    bool as_it_is = false;
+    bool is_verbatim = false;
     for (const char *at = text; *at;) {
-        size_t n     = strcspn(at, "\n");
-        bool   plain = at[0] == ' ';
-        if (plain != as_it_is)
-            printf(plain ? ".PP\n.nf\n" : ".fi\n");
-        if (n == 0 || (!plain && explains(at)))
+        size_t n           = strcspn(at, "\n");
+        bool   is_indented = at[0] == ' ';
+        if (is_indented != is_verbatim)
+            printf(is_indented ? ".PP\n.nf\n" : ".fi\n");
+        if (n == 0 || (!is_indented && is_definition(at)))
             printf(".PP\n");
         if (n > 0) {
-            put_bytes(at, n);
+            print_escaped(at, n);
             putchar('\n');
         }
-        as_it_is = plain;
+        is_verbatim = is_indented;
         at += n + (at[n] == '\n');
     }
-    if (as_it_is)
+    if (is_verbatim)
         printf(".fi\n");
 }
 
@@ -93,16 +93,16 @@ void
 manual_item(const char *name, const char *shape)
 {
     printf(".TP\n\\fB");
-    put_bytes(name, strlen(name));
+    print_escaped(name, strlen(name));
     printf("\\fR%s", *shape ? " \\fI" : "");
-    put_bytes(shape, strlen(shape));
+    print_escaped(shape, strlen(shape));
     printf("%s\n", *shape ? "\\fR" : "");
 }
 
 /* ---- the page of a command ---- */
 
 static void
-put_option(const struct command_line *c, const struct option_row *r)
+print_option(const struct command_line *c, const struct option_row *r)
 {
     char name[200];
     int  n = 0;
@@ -114,13 +114,13 @@ put_option(const struct command_line *c, const struct option_row *r)
     manual_text(r->help);
     if (r->fallback && *r->fallback) {
         printf("(default: ");
-        put_bytes(r->fallback, strlen(r->fallback));
+        print_escaped(r->fallback, strlen(r->fallback));
         printf(")\n");
     }
 }
 
 static void
-put_foreign(const struct command_line *c)
+print_ignored_options(const struct command_line *c)
 {
     if (c->foreign_count == 0)
         return;
@@ -131,7 +131,7 @@ put_foreign(const struct command_line *c)
 }
 
 static void
-put_others(const char *self)
+print_see_also(const char *self)
 {
     printf(".SH SEE ALSO\n.BR hearsay (1)");
     for (size_t i = 0; i < sizeof command / sizeof *command; i++)
@@ -152,10 +152,10 @@ manual_command(const struct command_line *c)
     manual_paragraphs(c->about);
     printf(".SH OPTIONS\n");
     for (unsigned i = 0; i < c->row_count; i++)
-        put_option(c, &c->row[i]);
+        print_option(c, &c->row[i]);
     manual_item("--help", "");
     manual_text("print the options");
-    put_foreign(c);
+    print_ignored_options(c);
     printf(".SH ENVIRONMENT\n");
     manual_text("Every option is also an environment variable: HEARSAY_PORT=3001 for --port 3001. "
                 "An option overrides its variable.");
@@ -165,7 +165,7 @@ manual_command(const struct command_line *c)
         printf(".SH EXAMPLES\n");
         manual_paragraphs(c->examples);
     }
-    put_others(c->name);
+    print_see_also(c->name);
     return cli_finish(c->name);
 }
 

@@ -9,7 +9,7 @@ enum { URL_BYTES_MAX = 2048 };
 /* Where commands look for it (credentials.h), and no longer where others see it: in the words of
  * the command, which are this process's own to write to. */
 static void
-take_password(const char *text)
+hide_password(const char *text)
 {
     setenv("HEARSAY_PASSWORD", text, 1);
     explicit_bzero((char *)(uintptr_t)text, strlen(text));
@@ -29,9 +29,9 @@ cut_at(char **rest, char end)
 
 /* mqtt://ada:secret@localhost:1883/lamps/hall.  False: it is none. */
 static bool
-take_url(struct options *o, const char *given)
+apply_url(struct options *o, const char *given)
 {
-    static char url[URL_BYTES_MAX], place[2 * URL_BYTES_MAX];
+    static char url[URL_BYTES_MAX], address[2 * URL_BYTES_MAX];
     const char *after = strstr(given, "://");
     if (!after || strlen(given) >= sizeof url)
         return false;
@@ -46,20 +46,20 @@ take_url(struct options *o, const char *given)
         char *user = cut_at(&login, ':');
         options_set(o, "user", user ? user : login);
         if (user)
-            take_password(login);
+            hide_password(login);
     }
-    snprintf(place, sizeof place, "%.*s://%s", (int)(after - given), given, host);
-    options_set(o, "host", place);
+    snprintf(address, sizeof address, "%.*s://%s", (int)(after - given), given, host);
+    options_set(o, "host", address);
     if (topic && *topic)
         options_set(o, "topic", topic);
     return true;
 }
 
 bool
-mosquitto_login(struct options *o, const char *command)
+mosquitto_apply_login(struct options *o, const char *command)
 {
     const char *url = options_text(o, "url");
-    if (url && !take_url(o, url)) {
+    if (url && !apply_url(o, url)) {
         fprintf(stderr, "hearsay %s: --url is like mqtt://USER:PASSWORD@HOST:PORT/TOPIC\n",
                 command);
         return false;
@@ -67,6 +67,6 @@ mosquitto_login(struct options *o, const char *command)
     if (url && options_value(o, "url")->flags > 0)
         explicit_bzero((char *)(uintptr_t)url, strlen(url));
     if (options_value(o, "password")->flags > 0)
-        take_password(options_text(o, "password"));
+        hide_password(options_text(o, "password"));
     return true;
 }

@@ -52,6 +52,6 @@
 
 /* Takes --url apart, and takes a password out of sight.  False: the reason was said, the exit code
  * is EXIT_USAGE. */
-bool mosquitto_login(struct options *o, const char *command);
+bool mosquitto_apply_login(struct options *o, const char *command);
 
 #endif

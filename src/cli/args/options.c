@@ -206,7 +206,7 @@ name_variable(const struct option_row *r, char name[OPTION_SOURCE_BYTES])
 static const char *
 clean_variable(struct options *o, const struct option_row *r, const char *text)
 {
-    struct str s = text_value(str_of(text));
+    struct str s = text_clean_value(str_of(text));
     if (s.n == 0 || (r->kind == OPTION_NUMBER && str_holds(s, STR("://"))))
         return NULL;
     if (s.n == strlen(text) || s.n >= sizeof o->room - o->room_used)
@@ -243,7 +243,7 @@ drop_foreign_variables(struct options *o, const struct command_line *c)
             continue;
         const char *expected = wrong_value(r->kind, v->text[0]);
         if (!expected)
-            expected = variable_misfit(c->name, r->name, v->text[0]);
+            expected = variable_check(c->name, r->name, v->text[0]);
         if (!expected && strcmp(c->name, "publish") == 0 && strcmp(r->name, "key") == 0)
             fprintf(stderr, "hearsay publish: warning: HEARSAY_KEY sets --key, so a later publish "
                             "with the same value stores nothing; unset it if it is meant for "

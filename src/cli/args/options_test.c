@@ -132,8 +132,8 @@ reads_places(void **state)
 {
     (void)state;
     /* Broken: a command would act at another broker than was typed. */
-    struct options   o;
-    struct cli_place at;
+    struct options        o;
+    struct broker_address at;
     static const struct {
         const char *host, *port, *want;
         uint16_t    at;

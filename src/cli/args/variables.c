@@ -46,7 +46,7 @@ static bool
 is_moment(const char *text)
 {
     struct wall when;
-    return when_read(str_of(text), (struct wall){INT32_MAX * INT64_C(500)}, &when); /* any day */
+    return when_parse(str_of(text), (struct wall){INT32_MAX * INT64_C(500)}, &when); /* any day */
 }
 
 static bool
@@ -66,7 +66,7 @@ static bool
 is_format(const char *text)
 {
     size_t letters = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ");
-    return !format_stranger(text) && (letters < 3 || text[letters] != '\0');
+    return !format_find_invalid(text) && (letters < 3 || text[letters] != '\0');
 }
 
 /* Scripts keep the path of this program in HEARSAY_EXEC. */
@@ -102,7 +102,7 @@ static const struct {
 };
 
 const char *
-variable_misfit(const char *command, const char *option, const char *text)
+variable_check(const char *command, const char *option, const char *text)
 {
     for (size_t i = 0; i < sizeof check / sizeof *check; i++)
         if (strcmp(command, check[i].command) == 0 && strcmp(option, check[i].option) == 0)

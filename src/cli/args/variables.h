@@ -14,6 +14,6 @@
 bool variable_is_basic(const char *option);
 /* Checks an option whose kind accepts every text.  Returns what the option expects, as in "a time
  * such as 10m", or NULL if the text fits. */
-const char *variable_misfit(const char *command, const char *option, const char *text);
+const char *variable_check(const char *command, const char *option, const char *text);
 
 #endif

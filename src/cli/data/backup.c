@@ -34,7 +34,7 @@ static const struct command_line usage = {
 };
 
 static bool
-pour(int fd, bool quiet)
+send_to_stdout(int fd, bool quiet)
 {
     static uint8_t  block[1 << 16];
     struct progress progress;
@@ -116,17 +116,18 @@ cli_backup(int argc, char **argv)
     const char *path = is_pipe ? temp : o.operand[0];
     if (is_pipe && !choose_temp(temp))
         return EXIT_USAGE;
-    if (!data_open(&from, NAME, options_text(&o, "data"), quiet))
+    if (!data_file_open(&from, NAME, options_text(&o, "data"), quiet))
         return EXIT_ERROR;
     bool ok = new_file_open(&to, NAME, path, options_flag(&o, "force"));
     if (ok) {
         to.is_quiet = quiet;
-        ok          = !is_in_use(&to) && data_take(&copy, &from, &to, options_flag(&o, "damaged"));
-        ok          = ok && (is_pipe ? pour(to.fd, quiet) : new_file_finish(&to));
+        ok = !is_in_use(&to) && data_file_copy(&copy, &from, &to, options_flag(&o, "damaged"));
+        ok = ok && (is_pipe ? send_to_stdout(to.fd, quiet) : new_file_finish(&to));
         new_file_close(&to);
     }
-    data_close(&from);
+    data_file_close(&from);
     if (ok && !quiet)
-        fprintf(stderr, "%s: %s\n", is_pipe ? "backup" : o.operand[0], data_describe(&copy, text));
+        fprintf(stderr, "%s: %s\n", is_pipe ? "backup" : o.operand[0],
+                data_file_describe(&copy, text));
     return ok ? EXIT_OK : EXIT_ERROR;
 }

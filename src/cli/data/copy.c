@@ -1,15 +1,15 @@
 /* `hearsay copy`: the messages of one cluster go to another one, each once.
  *
  * A copy gets an id of its own, so its meta says which message it is of ("copy-of").  The new
- * cluster is the only place where it is kept what was copied: each run first reads that there, and
- * keeps a bit for each message of the old log. */
+ * cluster is the only address where it is kept what was copied: each run first reads that there,
+ * and keeps a bit for each message of the old log. */
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/size.h"
 #include "base/publish_member.h"
 #include "cli/cli.h"
-#include "cli/args/place.h"
+#include "cli/args/broker_address.h"
 #include "cli/print/progress.h"
 #include "cli/data/source.h"
 #include "cli/stop.h"
@@ -66,14 +66,14 @@ struct copy {
     struct source         from, to;
     struct target         out;
     struct progress       progress;
-    uint8_t             **is_there; /* for each stream of the old log: a bit for each message */
-    struct id            *lone; /* retained messages that were copied, and that the old log has no
-                               more; sorted */
-    size_t     lone_count;
-    struct sum theirs, ours; /* what the old log has; the copies of that */
-    uint64_t   twice;        /* copies of a message that was copied before */
-    uint64_t   found;        /* all copies that were read from --to */
-    uint64_t   number;       /* of the message that is sent */
+    uint8_t             **copied_bits; /* for each stream of the old log: a bit for each message */
+    struct id *outside_ids; /* retained messages that were copied, and that the old log has no
+                    more; sorted */
+    size_t     outside_count;
+    struct sum originals, copies; /* what the old log has; the copies of that */
+    uint64_t   duplicates;        /* copies of a message that was copied before */
+    uint64_t   found;             /* all copies that were read from --to */
+    uint64_t   number;            /* of the message that is sent */
     struct buf line, text;
     bool       has_begun, is_interrupted; /* both brokers answered; then one failed */
 };
@@ -97,7 +97,7 @@ add_text(struct buf *to, struct str key, const struct json_value *value)
 }
 
 static bool
-is_mark(struct str key)
+is_copy_meta(struct str key)
 {
     return str_eq(key, STR(OF)) || str_eq(key, STR(TIME));
 }
@@ -134,7 +134,7 @@ add_sum(struct copy *c, struct sum *sum, const struct source_message *m)
         if (carried[i] && view_get(&m->view, carried[i]))
             add_text(&c->text, str_of(carried[i]), view_get(&m->view, carried[i]));
     for (uint32_t i = 0; meta_of(m, &meta) && i < meta.all.count; i++)
-        if (!is_mark(meta.all.at[i].key))
+        if (!is_copy_meta(meta.all.at[i].key))
             add_text(&c->text, meta.all.at[i].key, &meta.all.at[i].value);
     const struct str text = buf_str(&c->text);
     hash                  = hash128(&text, 1);
@@ -155,11 +155,12 @@ compare_ids(const void *a, const void *b)
 }
 
 static void
-add_lone(struct copy *c, struct id id)
+add_outside_id(struct copy *c, struct id id)
 {
-    if ((c->lone_count & (c->lone_count - 1)) == 0) /* at each power of two */
-        c->lone = mem_resize(c->lone, (2 * c->lone_count + 1) * sizeof *c->lone);
-    c->lone[c->lone_count++] = id;
+    if ((c->outside_count & (c->outside_count - 1)) == 0) /* at each power of two */
+        c->outside_ids =
+            mem_resize(c->outside_ids, (2 * c->outside_count + 1) * sizeof *c->outside_ids);
+    c->outside_ids[c->outside_count++] = id;
 }
 
 /* NULL: the old log does not have the message, or it came there after the start. */
@@ -169,12 +170,12 @@ find_bit(struct copy *c, struct id id, unsigned *bit)
     const struct source_stream *at = source_stream(&c->from, id.stream);
     if (!at || id.seq <= at->floor || id.seq > at->head)
         return NULL;
-    uint8_t **bits  = &c->is_there[at - c->from.stream];
-    uint64_t  place = id.seq - at->floor - 1;
+    uint8_t **bits   = &c->copied_bits[at - c->from.stream];
+    uint64_t  offset = id.seq - at->floor - 1;
     if (!*bits)
         *bits = mem_new(size_clamp((at->head - at->floor) / 8 + 1));
-    *bit = 1U << (place % 8);
-    return &(*bits)[place / 8];
+    *bit = 1U << (offset % 8);
+    return &(*bits)[offset / 8];
 }
 
 static bool
@@ -184,29 +185,29 @@ is_copied(struct copy *c, struct id id)
     const uint8_t *byte = find_bit(c, id, &bit);
     if (byte)
         return *byte & bit;
-    return c->lone && bsearch(&id, c->lone, c->lone_count, sizeof id, compare_ids);
+    return c->outside_ids && bsearch(&id, c->outside_ids, c->outside_count, sizeof id, compare_ids);
 }
 
 /* m is a copy of it. */
 static void
-take_copy(struct copy *c, struct id id, const struct source_message *m)
+count_copy(struct copy *c, struct id id, const struct source_message *m)
 {
     unsigned bit;
     uint8_t *byte = find_bit(c, id, &bit);
     c->found++;
     if (!byte)
-        add_lone(c, id);
+        add_outside_id(c, id);
     else if (*byte & bit)
-        c->twice++;
+        c->duplicates++;
     else {
         *byte = (uint8_t)(*byte | bit);
-        add_sum(c, &c->ours, m);
+        add_sum(c, &c->copies, m);
     }
 }
 
 /* Reads what the new cluster has, as far as it was not read yet. */
 static int
-read_copies(struct copy *c, const char *doing)
+read_copies(struct copy *c, const char *activity)
 {
     struct source_message m;
     struct view           meta;
@@ -215,14 +216,14 @@ read_copies(struct copy *c, const char *doing)
     int                   code;
     progress_init(&c->progress, !options_flag(c->o, "quiet"));
     while (source_next(&c->to, &m, &code)) {
-        progress_share(&c->progress, doing, ++count, c->to.expected);
-        if (!meta_of(&m, &meta) || !source_id(view_get(&meta, OF), &id.stream, &id.seq))
+        progress_share(&c->progress, activity, ++count, c->to.expected);
+        if (!meta_of(&m, &meta) || !source_parse_id(view_get(&meta, OF), &id.stream, &id.seq))
             continue;
-        take_copy(c, id, &m);
+        count_copy(c, id, &m);
     }
     progress_clear(&c->progress);
-    if (c->lone)
-        qsort(c->lone, c->lone_count, sizeof *c->lone, compare_ids);
+    if (c->outside_ids)
+        qsort(c->outside_ids, c->outside_count, sizeof *c->outside_ids, compare_ids);
     return code;
 }
 
@@ -246,16 +247,16 @@ static int
 read_earlier_copies(struct copy *c)
 {
     enum { ROUNDS_MAX = 16 };
-    const char *doing  = "reading what was copied";
-    int         code   = read_copies(c, doing);
-    uint64_t    before = UINT64_MAX;
+    const char *activity = "reading what was copied";
+    int         code     = read_copies(c, activity);
+    uint64_t    before   = UINT64_MAX;
     for (int round = 0; code == EXIT_OK && c->found != before && round < ROUNDS_MAX; round++) {
         before = c->found;
         code   = wait_for_commits(c);
         if (code == EXIT_OK)
-            code = source_again(&c->to);
+            code = source_extend(&c->to);
         if (code == EXIT_OK)
-            code = read_copies(c, doing);
+            code = read_copies(c, activity);
     }
     return code;
 }
@@ -263,20 +264,20 @@ read_earlier_copies(struct copy *c)
 /* ---- copying ---- */
 
 static void
-put(struct buf *to, struct str text)
+append_text(struct buf *to, struct str text)
 {
     CHECK(buf_add(to, text) == ERR_OK);
 }
 
 static void
-put_member(struct buf *to, struct str key, const struct json_value *value)
+append_member(struct buf *to, struct str key, const struct json_value *value)
 {
     bool is_text = value->kind == JSON_KIND_STRING;
-    put(to, to->p[to->start + to->n - 1] == '{' ? STR("\"") : STR(",\""));
-    put(to, key);
-    put(to, is_text ? STR("\":\"") : STR("\":"));
-    put(to, value->raw);
-    put(to, is_text ? STR("\"") : STR(""));
+    append_text(to, to->p[to->start + to->n - 1] == '{' ? STR("\"") : STR(",\""));
+    append_text(to, key);
+    append_text(to, is_text ? STR("\":\"") : STR("\":"));
+    append_text(to, value->raw);
+    append_text(to, is_text ? STR("\"") : STR(""));
 }
 
 /* As a line to POST /topics.  Of a copy of a copy the first time stays. */
@@ -286,18 +287,18 @@ write_line(struct copy *c, const struct source_message *m)
     struct view meta;
     bool        has_meta = meta_of(m, &meta) != NULL;
     buf_reset(&c->line);
-    put(&c->line, STR("{"));
+    append_text(&c->line, STR("{"));
     for (size_t i = 0; i < CARRIED; i++)
         if (carried[i] && view_get(&m->view, carried[i]))
-            put_member(&c->line, str_of(carried[i]), view_get(&m->view, carried[i]));
-    put(&c->line, STR(",\"meta\":{"));
+            append_member(&c->line, str_of(carried[i]), view_get(&m->view, carried[i]));
+    append_text(&c->line, STR(",\"meta\":{"));
     for (uint32_t i = 0; has_meta && i < meta.all.count; i++)
-        if (!is_mark(meta.all.at[i].key))
-            put_member(&c->line, meta.all.at[i].key, &meta.all.at[i].value);
-    put_member(&c->line, STR(OF), view_get(&m->view, "id"));
+        if (!is_copy_meta(meta.all.at[i].key))
+            append_member(&c->line, meta.all.at[i].key, &meta.all.at[i].value);
+    append_member(&c->line, STR(OF), view_get(&m->view, "id"));
     const struct json_value *time = has_meta ? view_get(&meta, TIME) : NULL;
-    put_member(&c->line, STR(TIME), time ? time : view_get(&m->view, "time"));
-    put(&c->line, STR("}}"));
+    append_member(&c->line, STR(TIME), time ? time : view_get(&m->view, "time"));
+    append_text(&c->line, STR("}}"));
     return buf_str(&c->line);
 }
 
@@ -310,7 +311,7 @@ copy_all(struct copy *c)
     progress_init(&c->progress, !options_flag(c->o, "quiet"));
     while (sent == EXIT_OK && source_next(&c->from, &m, &code)) {
         if (source_has(&c->from, m.stream, m.seq))
-            add_sum(c, &c->theirs, &m);
+            add_sum(c, &c->originals, &m);
         if (!is_copied(c, (struct id){m.stream, m.seq}))
             sent = target_put(&c->out, ++c->number, write_line(c, &m));
         progress_share(&c->progress, "copying", ++count, c->from.expected);
@@ -356,20 +357,20 @@ copy_new(struct copy *c)
 static struct hearsay *
 open_broker(const struct options *o, const char *option, const char *login)
 {
-    struct cli_place   place;
-    struct credentials c;
-    char               text[PLACE_TEXT_BYTES];
-    const char        *url = options_text(o, option), *file = options_text(o, login);
-    const char        *why = url ? place_read(str_of(url), &place) : "it is missing";
-    struct hearsay    *h   = why ? NULL : hearsay_open(place_text(&place, text));
+    struct broker_address address;
+    struct credentials    c;
+    char                  text[BROKER_ADDRESS_TEXT_BYTES];
+    const char           *url = options_text(o, option), *file = options_text(o, login);
+    const char           *why = url ? broker_address_parse(str_of(url), &address) : "it is missing";
+    struct hearsay       *h   = why ? NULL : hearsay_open(broker_address_text(&address, text));
     if (!h) {
         fprintf(stderr, "hearsay " NAME ": --%s %s: %s (hearsay " NAME " --help)\n", option,
                 url ? url : "URL", why ? why : "that is not a broker");
         return NULL;
     }
-    if (place.tls)
+    if (address.tls)
         hearsay_set_tls(h, options_text(o, "cafile"));
-    bool ok = !file || (credentials_file(&c, file, login, NAME) &&
+    bool ok = !file || (credentials_read_file(&c, file, login, NAME) &&
                         hearsay_set_login(h, c.user, c.password) == HEARSAY_OK);
     if (file)
         explicit_bzero(&c, sizeof c);
@@ -380,9 +381,9 @@ open_broker(const struct options *o, const char *option, const char *login)
 }
 
 static int
-compare(const struct copy *c)
+compare_sums(const struct copy *c)
 {
-    const struct sum *a = &c->theirs, *b = &c->ours;
+    const struct sum *a = &c->originals, *b = &c->copies;
     bool              same = a->count == b->count && a->high == b->high && a->low == b->low;
     if (c->from.missing > 0)
         fprintf(stderr,
@@ -398,9 +399,9 @@ compare(const struct copy *c)
                 a->count == b->count ? " with other contents" : "");
         return EXIT_ERROR;
     }
-    if (c->twice > 0)
+    if (c->duplicates > 0)
         fprintf(stderr, "hearsay " NAME ": messages that --to has twice: %llu\n",
-                (unsigned long long)c->twice);
+                (unsigned long long)c->duplicates);
     if (!options_flag(c->o, "quiet"))
         fprintf(stderr, "%llu copied now; %llu messages are the same at both (digest %016llx)\n",
                 (unsigned long long)c->out.published, (unsigned long long)a->count,
@@ -409,7 +410,7 @@ compare(const struct copy *c)
 }
 
 static int
-run(struct copy *c, struct hearsay *from, struct hearsay *to)
+run_once(struct copy *c, struct hearsay *from, struct hearsay *to)
 {
     struct option_value same = {0}; /* topics that the new cluster will have */
     int                 code = source_open(&c->from, NAME, from, options_value(c->o, "topic"));
@@ -423,17 +424,17 @@ run(struct copy *c, struct hearsay *from, struct hearsay *to)
                         "has all messages\n");
         return EXIT_USAGE;
     }
-    c->has_begun = code == EXIT_OK;
-    c->is_there  = mem_new((c->from.stream_count + 1) * sizeof *c->is_there);
+    c->has_begun   = code == EXIT_OK;
+    c->copied_bits = mem_new((c->from.stream_count + 1) * sizeof *c->copied_bits);
     if (code == EXIT_OK)
         code = read_earlier_copies(c);
     if (code == EXIT_OK)
         code = copy_all(c);
     if (code == EXIT_OK)
-        code = source_again(&c->to);
+        code = source_extend(&c->to);
     if (code == EXIT_OK)
         code = read_copies(c, "comparing");
-    int verdict = code == EXIT_OK ? compare(c) : code;
+    int verdict = code == EXIT_OK ? compare_sums(c) : code;
     if (code == EXIT_OK && options_flag(c->o, "follow"))
         code = copy_new(c);
     c->is_interrupted = code != EXIT_OK;
@@ -449,10 +450,10 @@ free_copy(struct copy *c)
     target_fini(&c->out);
     buf_fini(&c->line);
     buf_fini(&c->text);
-    for (size_t i = 0; c->is_there && i < streams; i++)
-        mem_free(c->is_there[i]);
-    mem_free(c->is_there);
-    mem_free(c->lone);
+    for (size_t i = 0; c->copied_bits && i < streams; i++)
+        mem_free(c->copied_bits[i]);
+    mem_free(c->copied_bits);
+    mem_free(c->outside_ids);
 }
 
 /* After a failure only the new cluster knows what it has, so the next run reads that again. */
@@ -465,7 +466,7 @@ run_until_done(const struct options *o, struct hearsay *from, struct hearsay *to
         target_init(&c.out, NAME, to, "message");
         buf_init(&c.line, 0);
         buf_init(&c.text, 0);
-        int code  = run(&c, from, to);
+        int code  = run_once(&c, from, to);
         has_begun = has_begun || c.has_begun;
         free_copy(&c);
         if (!c.is_interrupted)

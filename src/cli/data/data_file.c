@@ -24,25 +24,25 @@ static void
 on_progress(void *ctx, uint64_t done, uint64_t total)
 {
     struct data_file *d = ctx;
-    progress_share(&d->progress, d->doing, done, total);
+    progress_share(&d->progress, d->activity, done, total);
 }
 
-static struct whole_watch
-watch(struct data_file *d, const char *doing)
+static struct whole_observer
+make_watch(struct data_file *d, const char *activity)
 {
     struct timespec t;
     clock_gettime(CLOCK_REALTIME, &t);
-    d->doing = doing;
+    d->activity = activity;
     progress_init(&d->progress, !d->is_quiet);
-    return (struct whole_watch){.fault    = on_fault,
-                                .progress = on_progress,
-                                .ctx      = d,
-                                .now      = {(int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000}};
+    return (struct whole_observer){.fault    = on_fault,
+                                   .progress = on_progress,
+                                   .ctx      = d,
+                                   .now      = {(int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000}};
 }
 
 /* The outcome of a call, with its reason. */
 static bool
-end(struct data_file *d, const char *path, enum err e, struct buf *problem)
+finish_step(struct data_file *d, const char *path, enum err e, struct buf *problem)
 {
     progress_clear(&d->progress);
     if (e != ERR_OK)
@@ -54,7 +54,7 @@ end(struct data_file *d, const char *path, enum err e, struct buf *problem)
 /* ---- what the commands ask for ---- */
 
 bool
-data_open(struct data_file *d, const char *command, const char *given, bool is_quiet)
+data_file_open(struct data_file *d, const char *command, const char *given, bool is_quiet)
 {
     struct stat st;
     struct buf  problem;
@@ -75,23 +75,24 @@ data_open(struct data_file *d, const char *command, const char *given, bool is_q
         return false;
     }
     buf_init(&problem, 0);
-    return end(d, d->path, whole_open(&d->whole, d->path, WHOLE_SHARED, &problem), &problem);
+    return finish_step(d, d->path, whole_open(&d->whole, d->path, WHOLE_SHARED, &problem),
+                       &problem);
 }
 
 void
-data_close(struct data_file *d)
+data_file_close(struct data_file *d)
 {
     whole_close(d->whole);
     d->whole = NULL;
 }
 
 bool
-data_check(struct data_file *d)
+data_file_check(struct data_file *d)
 {
-    struct buf               problem;
-    const struct whole_watch w = watch(d, "checking");
+    struct buf                  problem;
+    const struct whole_observer w = make_watch(d, "checking");
     buf_init(&problem, 0);
-    return end(d, d->path, whole_check(d->whole, &w, &d->found, &problem), &problem);
+    return finish_step(d, d->path, whole_check(d->whole, &w, &d->found, &problem), &problem);
 }
 
 /* ---- copies ---- */
@@ -113,12 +114,12 @@ has_room(const struct data_file *from, const struct new_file *to)
 }
 
 static bool
-copy(struct data_file *from, const struct new_file *to)
+copy_database(struct data_file *from, const struct new_file *to)
 {
-    struct buf               problem;
-    const struct whole_watch w = watch(from, "copying");
+    struct buf                  problem;
+    const struct whole_observer w = make_watch(from, "copying");
     buf_init(&problem, 0);
-    return end(from, to->path, whole_copy(from->whole, to->temp, &w, &problem), &problem);
+    return finish_step(from, to->path, whole_copy(from->whole, to->temp, &w, &problem), &problem);
 }
 
 /* By what the head of an SQLite file says of its pages; 0: not known. */
@@ -161,23 +162,24 @@ copy_input(const struct new_file *to)
 
 /* What was copied is read again: a fault would otherwise be found on the day of the restore. */
 bool
-data_take(struct data_file *d, struct data_file *from, struct new_file *to, bool damaged)
+data_file_copy(struct data_file *d, struct data_file *from, struct new_file *to, bool accept_damage)
 {
     struct buf problem;
-    if (from ? !has_room(from, to) || !copy(from, to) : !copy_input(to))
+    if (from ? !has_room(from, to) || !copy_database(from, to) : !copy_input(to))
         return false;
     *d = (struct data_file){.command = to->command, .is_quiet = to->is_quiet};
     snprintf(d->path, sizeof d->path, "%s", from ? from->path : "standard input");
     buf_init(&problem, 0);
-    bool is = end(d, d->path, whole_open(&d->whole, to->temp, WHOLE_ALONE, &problem), &problem) &&
-              data_check(d);
-    data_close(d);
+    bool is =
+        finish_step(d, d->path, whole_open(&d->whole, to->temp, WHOLE_ALONE, &problem), &problem) &&
+        data_file_check(d);
+    data_file_close(d);
     if (is && d->found.faults > 0)
         fprintf(stderr, "hearsay %s: faults in the log: %llu; %s\n", to->command,
                 (unsigned long long)d->found.faults,
-                damaged ? "the copy has them, too"
-                        : "nothing was written; --damaged writes it all the same");
-    return is && (d->found.faults == 0 || damaged);
+                accept_damage ? "the copy has them, too"
+                              : "nothing was written; --damaged writes it all the same");
+    return is && (d->found.faults == 0 || accept_damage);
 }
 
 /* ---- for people ---- */
@@ -193,10 +195,10 @@ show_time(struct wall at, char text[24])
 }
 
 const char *
-data_describe(const struct data_file *d, char text[200])
+data_file_describe(const struct data_file *d, char text[200])
 {
-    const struct whole_found *f = &d->found;
-    char                      first[24], last[24];
+    const struct whole_report *f = &d->found;
+    char                       first[24], last[24];
     int n = snprintf(text, 200, "%llu message%s in %llu topic%s", (unsigned long long)f->messages,
                      f->messages == 1 ? "" : "s", (unsigned long long)f->topics,
                      f->topics == 1 ? "" : "s");

@@ -12,24 +12,25 @@
 #define DATA_FOLDER "hearsay-data/localhost-3000" /* of a broker with the default options */
 
 struct data_file {
-    const char        *command;
-    char               path[PATH_MAX];
-    struct whole      *whole; /* NULL: not open */
-    struct whole_found found;
-    const char        *doing; /* "checking" */
-    struct progress    progress;
-    bool               is_quiet; /* no progress */
+    const char         *command;
+    char                path[PATH_MAX];
+    struct whole       *whole; /* NULL: not open */
+    struct whole_report found;
+    const char         *activity; /* "checking" */
+    struct progress     progress;
+    bool                is_quiet; /* no progress */
 };
 
 /* `given`: a broker.db, or the folder that has one.  False: the reason was said. */
-bool data_open(struct data_file *d, const char *command, const char *given, bool is_quiet);
-void data_close(struct data_file *d);
+bool data_file_open(struct data_file *d, const char *command, const char *given, bool is_quiet);
+void data_file_close(struct data_file *d);
 /* Says each fault; how many there are is in d->found.  False: it cannot be read. */
-bool data_check(struct data_file *d);
+bool data_file_check(struct data_file *d);
 /* Copies `from`, or standard input where that is NULL, and checks the copy, which `d` describes
  * then.  With faults it counts only if `damaged`.  False: the reason was said. */
-bool data_take(struct data_file *d, struct data_file *from, struct new_file *to, bool damaged);
+bool data_file_copy(struct data_file *d, struct data_file *from, struct new_file *to,
+                    bool accept_damage);
 /* "1234 messages in 5 topics, from 2026-01-02 03:04:05 to 2026-01-03 04:05:06 UTC" */
-const char *data_describe(const struct data_file *d, char text[200]);
+const char *data_file_describe(const struct data_file *d, char text[200]);
 
 #endif

@@ -46,7 +46,7 @@ struct sink {
 
 /* False: the reason was said. */
 static bool
-flush(struct sink *s)
+flush_output(struct sink *s)
 {
     struct str rest = buf_str(&s->out);
     while (s->file && rest.n > 0) {
@@ -64,7 +64,7 @@ flush(struct sink *s)
 }
 
 static void
-put(struct sink *s, struct str text)
+append_text(struct sink *s, struct str text)
 {
     CHECK(buf_add(&s->out, text) == ERR_OK);
 }
@@ -73,7 +73,7 @@ put(struct sink *s, struct str text)
 
 /* The same text; what controls a terminal is written as \u009b. */
 static void
-put_json(struct sink *s, struct str json)
+append_json(struct sink *s, struct str json)
 {
     size_t done = 0;
     for (size_t i = 0, n = 1; i < json.n; i += n, n = 1) {
@@ -84,11 +84,11 @@ put_json(struct sink *s, struct str json)
         n = n > 0 ? n : 1;
         if (!plain_is_control(c))
             continue;
-        put(s, str_cut(json, done, i));
+        append_text(s, str_cut(json, done, i));
         CHECK(buf_addf(&s->out, "\\u%04x", (unsigned)c) == ERR_OK);
         done = i + n;
     }
-    put(s, str_cut(json, done, json.n));
+    append_text(s, str_cut(json, done, json.n));
 }
 
 /* ---- as a table ---- */
@@ -131,18 +131,18 @@ cell_bytes(struct str text)
 }
 
 static void
-put_cell(struct sink *s, struct str cell)
+append_cell(struct sink *s, struct str cell)
 {
-    put(s, is_formula(cell) ? STR("'") : STR(""));
+    append_text(s, is_formula(cell) ? STR("'") : STR(""));
     for (size_t end; cell.n > 0; cell = str_cut(cell, end + 1, cell.n)) {
         end = str_index(cell, '"');
-        put(s, str_cut(cell, 0, end));
-        put(s, end < cell.n ? STR("\"\"") : STR(""));
+        append_text(s, str_cut(cell, 0, end));
+        append_text(s, end < cell.n ? STR("\"\"") : STR(""));
     }
 }
 
 static void
-put_field(struct sink *s, const struct json_value *value)
+append_field(struct sink *s, const struct json_value *value)
 {
     struct str text = {0};
     struct buf plain;
@@ -151,29 +151,29 @@ put_field(struct sink *s, const struct json_value *value)
     if (value && json_text(value, room, &text)) {
         plain_add(&plain, text, PLAIN_TEXT);
         text = buf_str(&plain);
-        put(s, STR("\""));
+        append_text(s, STR("\""));
         for (size_t n; text.n > 0; text = str_cut(text, n + 1, text.n)) {
             n = cell_bytes(text);
-            put_cell(s, str_cut(text, 0, n));
-            put(s, str_cut(text, n, n + 1));
+            append_cell(s, str_cut(text, 0, n));
+            append_text(s, str_cut(text, n, n + 1));
         }
-        put(s, STR("\""));
+        append_text(s, STR("\""));
     }
     buf_fini(&plain);
     mem_free(room);
 }
 
 static void
-put_row(struct sink *s, const struct view *message)
+append_row(struct sink *s, const struct view *message)
 {
     for (size_t i = 0; i < COLUMNS; i++) {
-        put(s, i > 0 ? STR(",") : STR(""));
+        append_text(s, i > 0 ? STR(",") : STR(""));
         if (message)
-            put_field(s, view_get(message, column[i]));
+            append_field(s, view_get(message, column[i]));
         else
-            put(s, str_of(column[i]));
+            append_text(s, str_of(column[i]));
     }
-    put(s, STR("\r\n"));
+    append_text(s, STR("\r\n"));
 }
 
 /* ---- all of them ---- */
@@ -188,18 +188,18 @@ write_all(struct source *from, struct sink *to, const struct options *o)
     bool                  ok = true, csv = options_flag(o, "csv");
     progress_init(&p, !options_flag(o, "quiet") && !to->is_terminal);
     if (csv)
-        put_row(to, NULL);
+        append_row(to, NULL);
     while (ok && source_next(from, &m, &code)) {
         if (csv)
-            put_row(to, &m.view);
+            append_row(to, &m.view);
         else {
-            put_json(to, m.json);
-            put(to, STR("\n"));
+            append_json(to, m.json);
+            append_text(to, STR("\n"));
         }
-        ok = to->out.n < OUT_BYTES || flush(to);
+        ok = to->out.n < OUT_BYTES || flush_output(to);
         progress_share(&p, "exporting", ++count, from->expected);
     }
-    ok = ok && flush(to);
+    ok = ok && flush_output(to);
     progress_clear(&p);
     if (!ok)
         return EXIT_ERROR;

@@ -55,10 +55,10 @@ enum {
 };
 
 struct copy {
-    struct mqtt_link here;
+    struct mqtt_link target;
     uint64_t         ms;
     struct map       known; /* topics that have a retained message here */
-    uint64_t         sent, answered, copied, kept, refused;
+    uint64_t         sent, answered, copied, skipped, refused;
     uint16_t         id;
 };
 
@@ -66,7 +66,7 @@ struct copy {
 
 /* False: that was the last one, or the broker sent nonsense; then some are left. */
 static bool
-take_packet(struct str *packets, uint8_t version, struct mqtt_packet *p)
+next_publish(struct str *packets, uint8_t version, struct mqtt_packet *p)
 {
     size_t used;
     if (packets->n == 0 || mqtt_get(*packets, version, packets->n, p, &used) != ERR_OK ||
@@ -89,7 +89,7 @@ is_known(const struct copy *c, struct str topic)
 }
 
 static void
-know(struct copy *c, struct str topic)
+add_known(struct copy *c, struct str topic)
 {
     struct str *s = mem_new(sizeof *s + topic.n);
     memcpy(s + 1, topic.p, topic.n);
@@ -98,7 +98,7 @@ know(struct copy *c, struct str topic)
 }
 
 static void
-forget_known(struct copy *c)
+free_known(struct copy *c)
 {
     size_t at = 0;
     for (struct str *s; (s = map_next(&c->known, &at));)
@@ -111,14 +111,14 @@ read_retained(struct mqtt_link *l, const struct options *o, uint64_t ms, struct 
 {
     static const char *const   all[]  = {"#"};
     const struct option_value *topics = options_value(o, "topic");
-    return topics->count > 0 ? mqtt_link_retained(l, topics->text, topics->count, ms, packets)
-                             : mqtt_link_retained(l, all, 1, ms, packets);
+    return topics->count > 0 ? mqtt_link_read_retained(l, topics->text, topics->count, ms, packets)
+                             : mqtt_link_read_retained(l, all, 1, ms, packets);
 }
 
 /* ---- here ---- */
 
 static int
-fail(const char *broker, const struct mqtt_link *l, const char *login)
+report_link_error(const char *broker, const struct mqtt_link *l, const char *login)
 {
     fprintf(stderr, "hearsay " NAME ": %s: %s%s%s\n", broker, l->text, l->wants_login ? ": " : "",
             l->wants_login ? login : "");
@@ -126,35 +126,35 @@ fail(const char *broker, const struct mqtt_link *l, const char *login)
 }
 
 static int
-fail_here(const struct copy *c)
+report_target_error(const struct copy *c)
 {
-    return fail("this broker", &c->here, "--user NAME, or --credentials FILE");
+    return report_link_error("this broker", &c->target, "--user NAME, or --credentials FILE");
 }
 
 /* Which topics have a retained message here.  The exit code. */
 static int
-ask_known(struct copy *c, const struct options *o)
+read_known_topics(struct copy *c, const struct options *o)
 {
     struct buf         packets;
     struct mqtt_packet p;
     buf_init(&packets, PACKETS_BYTES_MAX);
-    bool       ok   = read_retained(&c->here, o, c->ms, &packets);
+    bool       ok   = read_retained(&c->target, o, c->ms, &packets);
     struct str rest = buf_str(&packets);
-    while (ok && take_packet(&rest, c->here.version, &p))
+    while (ok && next_publish(&rest, c->target.version, &p))
         if (!is_known(c, p.publish.topic))
-            know(c, p.publish.topic);
+            add_known(c, p.publish.topic);
     buf_fini(&packets);
-    return ok ? EXIT_OK : fail_here(c);
+    return ok ? EXIT_OK : report_target_error(c);
 }
 
 /* Until there are at most so many outstanding. */
 static int
-take_answers(struct copy *c, uint64_t most)
+wait_for_pubacks(struct copy *c, uint64_t most)
 {
     while (c->sent - c->answered > most) {
-        struct mqtt_answer a;
-        if (mqtt_link_next(&c->here, c->ms, &a) != ERR_OK)
-            return fail_here(c);
+        struct mqtt_on_publish_outcome a;
+        if (mqtt_link_next(&c->target, c->ms, &a) != ERR_OK)
+            return report_target_error(c);
         if (a.first >> 4 != MQTT_PUBACK)
             continue;
         uint8_t reason = a.body.n > 2 ? a.body.p[2] : 0;
@@ -168,16 +168,16 @@ take_answers(struct copy *c, uint64_t most)
 }
 
 static void
-put_message(struct copy *c, const struct mqtt_packet *p)
+send_message(struct copy *c, const struct mqtt_packet *p)
 {
-    c->id                    = c->id == UINT16_MAX ? 1 : c->id + 1;
-    const struct mqtt_sent s = {.qos        = 1,
-                                .retain     = true,
-                                .id         = c->id,
-                                .topic      = p->publish.topic,
-                                .payload    = p->publish.payload,
-                                .properties = p->properties};
-    mqtt_put_publish(&c->here.out, c->here.version, &s);
+    c->id                        = c->id == UINT16_MAX ? 1 : c->id + 1;
+    const struct mqtt_outgoing s = {.qos        = 1,
+                                    .retain     = true,
+                                    .id         = c->id,
+                                    .topic      = p->publish.topic,
+                                    .payload    = p->publish.payload,
+                                    .properties = p->properties};
+    mqtt_put_publish(&c->target.out, c->target.version, &s);
     c->sent++;
 }
 
@@ -186,18 +186,18 @@ copy_all(struct copy *c, struct str packets, uint8_t version, bool replaces)
 {
     struct mqtt_packet p;
     int                code = EXIT_OK;
-    while (code == EXIT_OK && take_packet(&packets, version, &p)) {
+    while (code == EXIT_OK && next_publish(&packets, version, &p)) {
         if (!replaces && is_known(c, p.publish.topic)) {
-            c->kept++;
+            c->skipped++;
             continue;
         }
         uint64_t left = c->sent - c->answered;
-        code          = take_answers(c, c->here.out.n > OUT_BYTES ? left - 1 : OUTSTANDING - 1);
+        code = wait_for_pubacks(c, c->target.out.n > OUT_BYTES ? left - 1 : OUTSTANDING - 1);
         if (code == EXIT_OK)
-            put_message(c, &p);
+            send_message(c, &p);
     }
     if (code == EXIT_OK)
-        code = take_answers(c, 0);
+        code = wait_for_pubacks(c, 0);
     if (code != EXIT_OK || packets.n == 0)
         return code;
     fprintf(stderr, "hearsay " NAME ": the other broker sent something that is no message\n");
@@ -210,89 +210,91 @@ copy_all(struct copy *c, struct str packets, uint8_t version, bool replaces)
 static bool
 read_login(struct credentials *login, const struct options *o)
 {
-    struct options there = *o;
-    const char    *file  = options_text(o, "from-credentials");
-    *login               = (struct credentials){0};
+    struct options source = *o;
+    const char    *file   = options_text(o, "from-credentials");
+    *login                = (struct credentials){0};
     if (!file)
         return true;
-    options_set(&there, "credentials", file);
-    options_set(&there, "user", NULL);
-    return credentials_read(login, &there, NAME);
+    options_set(&source, "credentials", file);
+    options_set(&source, "user", NULL);
+    return credentials_read(login, &source, NAME);
 }
 
 static int
-read_there(const struct options *o, uint64_t ms, struct buf *packets, uint8_t *version)
+read_source_broker(const struct options *o, uint64_t ms, struct buf *packets, uint8_t *version)
 {
-    struct cli_place   place;
-    struct credentials login;
-    struct mqtt_link   there;
-    const char        *from = options_text(o, "from");
-    const char        *why  = place_read(str_of(from), &place);
+    struct broker_address address;
+    struct credentials    login;
+    struct mqtt_link      source;
+    const char           *from = options_text(o, "from");
+    const char           *why  = broker_address_parse(str_of(from), &address);
     if (why)
         fprintf(stderr, "hearsay " NAME ": --from '%s': %s\n", from, why);
     if (why || !read_login(&login, o))
         return EXIT_USAGE;
-    bool ok = mqtt_link_open(&there, &place, options_text(o, "from-cafile"), &login, ms) &&
-              read_retained(&there, o, ms, packets);
-    int code = ok ? EXIT_OK : fail(from, &there, "--from-credentials FILE");
-    *version = there.version;
-    mqtt_link_close(&there);
+    bool ok = mqtt_link_open(&source, &address, options_text(o, "from-cafile"), &login, ms) &&
+              read_retained(&source, o, ms, packets);
+    int code = ok ? EXIT_OK : report_link_error(from, &source, "--from-credentials FILE");
+    *version = source.version;
+    mqtt_link_close(&source);
     explicit_bzero(&login, sizeof login);
     return code;
 }
 
 static void
-say_counts(const struct copy *c)
+print_counts(const struct copy *c)
 {
     fprintf(stderr, "hearsay " NAME ": %llu retained %s copied", (unsigned long long)c->copied,
             c->copied == 1 ? "message" : "messages");
     if (c->refused > 0)
         fprintf(stderr, ", %llu refused", (unsigned long long)c->refused);
-    if (c->kept > 0)
+    if (c->skipped > 0)
         fprintf(stderr, "; %llu left out, since their topics have one here (--replace)",
-                (unsigned long long)c->kept);
+                (unsigned long long)c->skipped);
     fprintf(stderr, "\n");
 }
 
 /* The old broker's messages have been read. */
 static int
-copy(struct copy *c, const struct options *o, const struct cli_place *place,
-     const struct credentials *login, struct str packets, uint8_t version)
+publish_retained(struct copy *c, const struct options *o, const struct broker_address *address,
+                 const struct credentials *login, struct str packets, uint8_t version)
 {
-    if (!mqtt_link_open(&c->here, place, options_text(o, "cafile"), login, c->ms))
-        return fail_here(c);
+    if (!mqtt_link_open(&c->target, address, options_text(o, "cafile"), login, c->ms))
+        return report_target_error(c);
     bool replaces = options_flag(o, "replace");
-    int  code     = replaces ? EXIT_OK : ask_known(c, o);
+    int  code     = replaces ? EXIT_OK : read_known_topics(c, o);
     if (code == EXIT_OK) {
         code = copy_all(c, packets, version, replaces);
-        say_counts(c);
+        print_counts(c);
     }
     return code == EXIT_OK && c->refused > 0 ? EXIT_REFUSED : code;
 }
 
 static int
-run(const struct options *o, const struct cli_place *place, const struct credentials *login)
+import_retained(const struct options *o, const struct broker_address *address,
+                const struct credentials *login)
 {
     struct copy c = {.ms = (uint64_t)options_ms(o, "timeout")};
     struct buf  packets;
     uint8_t     version;
     buf_init(&packets, PACKETS_BYTES_MAX);
     map_init(&c.known);
-    int code = read_there(o, c.ms, &packets, &version);
+    int code = read_source_broker(o, c.ms, &packets, &version);
     if (code == EXIT_OK) {
-        code = copy(&c, o, place, login, buf_str(&packets), version);
-        mqtt_link_close(&c.here);
+        code = publish_retained(&c, o, address, login, buf_str(&packets), version);
+        mqtt_link_close(&c.target);
     }
-    forget_known(&c);
+    free_known(&c);
     buf_fini(&packets);
     return code;
 }
 
 static int
-read_file(const struct options *o, const struct cli_place *place, const struct credentials *login)
+import_file(const struct options *o, const struct broker_address *address,
+            const struct credentials *login)
 {
     int             code = EXIT_USAGE;
-    struct hearsay *h    = cli_open_at(o, NAME, place);
+    struct hearsay *h    = cli_open_at(o, NAME, address);
     if (h && login->password && hearsay_set_login(h, login->user, login->password) != HEARSAY_OK)
         fprintf(stderr, "hearsay " NAME ": %s\n", hearsay_text(h));
     else if (h)
@@ -304,10 +306,10 @@ read_file(const struct options *o, const struct cli_place *place, const struct c
 int
 cli_import(int argc, char **argv)
 {
-    struct options     o;
-    struct cli_place   place;
-    struct credentials login;
-    int                code = options_parse(&o, &usage, argc, argv);
+    struct options        o;
+    struct broker_address address;
+    struct credentials    login;
+    int                   code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
     bool is_file = !options_text(&o, "from");
@@ -323,9 +325,9 @@ cli_import(int argc, char **argv)
                 "a file, use 'hearsay export --topic'\n");
         return EXIT_USAGE;
     }
-    if (!cli_place(&o, NAME, &place) || !credentials_read(&login, &o, NAME))
+    if (!cli_place(&o, NAME, &address) || !credentials_read(&login, &o, NAME))
         return EXIT_USAGE;
-    code = is_file ? read_file(&o, &place, &login) : run(&o, &place, &login);
+    code = is_file ? import_file(&o, &address, &login) : import_retained(&o, &address, &login);
     explicit_bzero(&login, sizeof login);
     return code;
 }

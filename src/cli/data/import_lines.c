@@ -26,7 +26,7 @@ struct import {
 };
 
 static void
-show(struct import *i)
+show_progress(struct import *i)
 {
     if (i->total > 0)
         progress_share(&i->progress, "importing", i->bytes, i->total);
@@ -46,7 +46,7 @@ is_message(struct str line)
 
 /* What people have beside such a file, by its first line.  NULL: it may be one. */
 static const char *
-other_kind(struct str line)
+wrong_file_hint(struct str line)
 {
     if (str_starts(line, STR("SQLite format 3")))
         return "it is a broker.db: 'hearsay restore' puts a backup back";
@@ -58,7 +58,7 @@ other_kind(struct str line)
 }
 
 static int
-read_all(struct import *i, struct lines *in)
+import_all(struct import *i, struct lines *in)
 {
     struct str line;
     int        code = EXIT_OK;
@@ -71,7 +71,7 @@ read_all(struct import *i, struct lines *in)
         }
         if (e == ERR_OK || e == ERR_LIMIT)
             i->number++;
-        const char *other = e == ERR_OK && i->number == 1 ? other_kind(line) : NULL;
+        const char *other = e == ERR_OK && i->number == 1 ? wrong_file_hint(line) : NULL;
         if (other) {
             fprintf(stderr, "hearsay " NAME ": %s\n", other);
             return EXIT_ERROR;
@@ -88,7 +88,7 @@ read_all(struct import *i, struct lines *in)
             i->to.failed++;
         }
         i->bytes += e == ERR_OK ? line.n + 1 : 0;
-        show(i);
+        show_progress(i);
     }
     if (e == ERR_IO)
         fprintf(stderr, "hearsay " NAME ": cannot read the file: %s\n", strerror(errno));
@@ -129,7 +129,7 @@ import_lines(const struct options *o, struct hearsay *h)
     target_init(&i.to, NAME, h, "line");
     i.to.first = i.skip + 1;
     stop_catch();
-    int code = read_all(&i, &in);
+    int code = import_all(&i, &in);
     progress_clear(&i.progress);
     if ((code != EXIT_OK || stop_signal() > 0) && i.to.first > 1)
         fprintf(stderr, "hearsay " NAME ": stopped; to continue after line %llu, add --skip %llu\n",

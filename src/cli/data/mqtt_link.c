@@ -19,7 +19,7 @@ enum {
 
 /* False: it is not complete, or, with *wrong, makes no sense. */
 static bool
-split_packet(struct str in, struct mqtt_answer *a, bool *wrong)
+split_packet(struct str in, struct mqtt_on_publish_outcome *a, bool *wrong)
 {
     uint64_t n     = 0;
     size_t   bytes = varint_get(str_cut(in, 1, 1 + LENGTH_BYTES), &n), at = 1 + bytes;
@@ -27,12 +27,12 @@ split_packet(struct str in, struct mqtt_answer *a, bool *wrong)
     if (bytes == 0 || in.n - at < n)
         return false;
     size_t end = at + (size_t)n;
-    *a         = (struct mqtt_answer){in.p[0], str_cut(in, at, end), str_cut(in, 0, end)};
+    *a = (struct mqtt_on_publish_outcome){in.p[0], str_cut(in, at, end), str_cut(in, 0, end)};
     return true;
 }
 
 enum err
-mqtt_link_next(struct mqtt_link *l, uint64_t ms, struct mqtt_answer *a)
+mqtt_link_next(struct mqtt_link *l, uint64_t ms, struct mqtt_on_publish_outcome *a)
 {
     struct mono deadline = mono_after(mono_now(), ms);
     bool        wrong    = false;
@@ -82,7 +82,7 @@ put_connect(struct mqtt_link *l, const struct credentials *login)
 static enum err
 shake_hands(struct mqtt_link *l, const struct credentials *login, uint64_t ms)
 {
-    struct mqtt_answer a;
+    struct mqtt_on_publish_outcome a;
     put_connect(l, login);
     enum err e = mqtt_link_next(l, ms, &a);
     if (e != ERR_OK)
@@ -109,11 +109,11 @@ shake_hands(struct mqtt_link *l, const struct credentials *login, uint64_t ms)
 }
 
 static enum err
-dial(struct mqtt_link *l, const struct cli_place *place, uint64_t ms)
+open_socket(struct mqtt_link *l, const struct broker_address *address, uint64_t ms)
 {
     enum { MQTT_PORT = 1883 };
-    uint16_t port = place->port > 0 ? place->port : place->usual_port;
-    enum err e    = dial_start(&l->dial, place->host, port > 0 ? port : MQTT_PORT, l->trust, ms);
+    uint16_t port = address->port > 0 ? address->port : address->scheme_port;
+    enum err e    = dial_start(&l->dial, address->host, port > 0 ? port : MQTT_PORT, l->trust, ms);
     while (e == ERR_OK && !dial_is_open(&l->dial)) {
         e = dial_open(&l->dial, mono_after(mono_now(), ms));
         e = e == ERR_MORE ? ERR_OK : e;
@@ -124,7 +124,7 @@ dial(struct mqtt_link *l, const struct cli_place *place, uint64_t ms)
 }
 
 bool
-mqtt_link_open(struct mqtt_link *l, const struct cli_place *place, const char *authority,
+mqtt_link_open(struct mqtt_link *l, const struct broker_address *address, const char *authority,
                const struct credentials *login, uint64_t ms)
 {
     enum err e = ERR_OK;
@@ -132,7 +132,7 @@ mqtt_link_open(struct mqtt_link *l, const struct cli_place *place, const char *a
     dial_init(&l->dial);
     buf_init(&l->in, IN_BYTES_MAX);
     buf_init(&l->out, 0);
-    if (place->tls || authority) {
+    if (address->tls || authority) {
         struct buf problem;
         buf_init(&problem, sizeof l->text - 1);
         e = tls_trust_load(&l->trust, authority, &problem);
@@ -140,7 +140,7 @@ mqtt_link_open(struct mqtt_link *l, const struct cli_place *place, const char *a
         buf_fini(&problem);
     }
     if (e == ERR_OK)
-        e = dial(l, place, ms);
+        e = open_socket(l, address, ms);
     if (e == ERR_OK)
         e = shake_hands(l, login, ms);
     if (e != ERR_STALE)
@@ -151,7 +151,7 @@ mqtt_link_open(struct mqtt_link *l, const struct cli_place *place, const char *a
     buf_reset(&l->out);
     l->taken   = 0;
     l->version = MQTT_3_1_1;
-    return dial(l, place, ms) == ERR_OK && shake_hands(l, login, ms) == ERR_OK;
+    return open_socket(l, address, ms) == ERR_OK && shake_hands(l, login, ms) == ERR_OK;
 }
 
 void
@@ -184,7 +184,7 @@ put_subscribe(struct mqtt_link *l, const char *const *filter, unsigned count)
 
 /* Each filter has a code, at the end of SUBACK. */
 static bool
-has_taken_all(struct mqtt_link *l, struct str suback, const char *const *filter, unsigned count)
+check_suback(struct mqtt_link *l, struct str suback, const char *const *filter, unsigned count)
 {
     for (unsigned i = 0; i < count; i++)
         if (suback.n < 2 + count || suback.p[suback.n - count + i] >= 0x80) {
@@ -195,13 +195,13 @@ has_taken_all(struct mqtt_link *l, struct str suback, const char *const *filter,
 }
 
 bool
-mqtt_link_retained(struct mqtt_link *l, const char *const *filter, unsigned count, uint64_t ms,
-                   struct buf *packets)
+mqtt_link_read_retained(struct mqtt_link *l, const char *const *filter, unsigned count, uint64_t ms,
+                        struct buf *packets)
 {
     enum { RETAIN = 1 };
-    struct mqtt_answer a;
-    struct mono        quiet   = mono_after(mono_now(), ms);
-    bool               is_last = false;
+    struct mqtt_on_publish_outcome a;
+    struct mono                    quiet        = mono_after(mono_now(), ms);
+    bool                           has_pingresp = false;
     put_subscribe(l, filter, count);
     /* What is published meanwhile keeps the line busy, so a deadline ends it. */
     for (struct mono now = mono_now(); !mono_reached(now, quiet); now = mono_now()) {
@@ -211,18 +211,18 @@ mqtt_link_retained(struct mqtt_link *l, const char *const *filter, unsigned coun
         if (e != ERR_OK)
             return false;
         uint8_t type = a.first >> 4;
-        if (type == MQTT_SUBACK && !has_taken_all(l, a.body, filter, count))
+        if (type == MQTT_SUBACK && !check_suback(l, a.body, filter, count))
             return false;
         if (type == MQTT_PUBLISH && (a.first & RETAIN) && buf_add(packets, a.whole) != ERR_OK) {
             snprintf(l->text, sizeof l->text, "its retained messages take more than %zu MiB",
                      packets->limit >> 20);
             return false;
         }
-        is_last |= type == MQTT_PINGRESP;
+        has_pingresp |= type == MQTT_PINGRESP;
         if (type == MQTT_PINGRESP || (type == MQTT_PUBLISH && (a.first & RETAIN)))
-            quiet = mono_after(mono_now(), is_last ? QUIET_MS : ms);
+            quiet = mono_after(mono_now(), has_pingresp ? QUIET_MS : ms);
     }
-    if (!is_last)
+    if (!has_pingresp)
         snprintf(l->text, sizeof l->text, "the broker does not answer");
-    return is_last;
+    return has_pingresp;
 }

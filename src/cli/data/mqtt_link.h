@@ -5,7 +5,7 @@
 #define CLI_DATA_MQTT_LINK_H
 
 #include "cli/args/credentials.h"
-#include "cli/args/place.h"
+#include "cli/args/broker_address.h"
 #include "codec/mqtt.h"
 #include "io/dial_blocking.h"
 
@@ -20,22 +20,23 @@ struct mqtt_link {
 };
 
 /* For mqtt_link_close(), also if it fails.  `authority` NULL: that of the system. */
-bool mqtt_link_open(struct mqtt_link *l, const struct cli_place *place, const char *authority,
-                    const struct credentials *login, uint64_t ms);
+bool mqtt_link_open(struct mqtt_link *l, const struct broker_address *address,
+                    const char *authority, const struct credentials *login, uint64_t ms);
 void mqtt_link_close(struct mqtt_link *l);
 
-struct mqtt_answer {
+struct mqtt_on_publish_outcome {
     uint8_t    first; /* type and flags */
     struct str body;  /* behind the length, until the next call */
     struct str whole;
 };
 /* Sends what is in `out` and takes the next packet.  TIMEOUT: none came in time.  Others end the
  * connection. */
-MUST_USE enum err mqtt_link_next(struct mqtt_link *l, uint64_t ms, struct mqtt_answer *a);
+MUST_USE enum err mqtt_link_next(struct mqtt_link *l, uint64_t ms,
+                                 struct mqtt_on_publish_outcome *a);
 
 /* Appends the PUBLISH packets of all retained messages that match to `packets`.  They are read at
  * once, since a broker drops some of them if its client is slow. */
-bool mqtt_link_retained(struct mqtt_link *l, const char *const *filter, unsigned count, uint64_t ms,
-                        struct buf *packets);
+bool mqtt_link_read_retained(struct mqtt_link *l, const char *const *filter, unsigned count,
+                             uint64_t ms, struct buf *packets);
 
 #endif

@@ -40,7 +40,7 @@ watch_signals(const char *temp)
 /* ---- where it goes ---- */
 
 static bool
-fail(const struct new_file *f, const char *path, const char *what)
+report_write_error(const struct new_file *f, const char *path, const char *what)
 {
     fprintf(stderr, "hearsay %s: cannot write '%s': %s\n", f->command, path, what);
     return false;
@@ -48,7 +48,7 @@ fail(const struct new_file *f, const char *path, const char *what)
 
 /* Its folder without links, and its name there. */
 static bool
-find_place(struct new_file *f, const char *path)
+resolve_path(struct new_file *f, const char *path)
 {
     char        folder[PATH_MAX], real[PATH_MAX];
     const char *slash = strrchr(path, '/');
@@ -56,15 +56,15 @@ find_place(struct new_file *f, const char *path)
     if (realpath(path, f->path))
         return true;
     if (errno != ENOENT)
-        return fail(f, path, strerror(errno));
+        return report_write_error(f, path, strerror(errno));
     snprintf(folder, sizeof folder, "%.*s", slash ? (int)(slash - path) + 1 : 1,
              slash ? path : ".");
     if (!realpath(folder, real))
-        return fail(f, path, strerror(errno));
+        return report_write_error(f, path, strerror(errno));
     if (*name == '\0')
-        return fail(f, path, "it is a folder; add the name of the file");
+        return report_write_error(f, path, "it is a folder; add the name of the file");
     int n = snprintf(f->path, sizeof f->path, "%s/%s", strcmp(real, "/") == 0 ? "" : real, name);
-    return n < (int)sizeof f->path || fail(f, path, strerror(ENAMETOOLONG));
+    return n < (int)sizeof f->path || report_write_error(f, path, strerror(ENAMETOOLONG));
 }
 
 static bool
@@ -72,30 +72,31 @@ may_replace(const struct new_file *f)
 {
     struct stat st;
     if (lstat(f->path, &st) != 0)
-        return errno == ENOENT || fail(f, f->path, strerror(errno));
+        return errno == ENOENT || report_write_error(f, f->path, strerror(errno));
     if (S_ISDIR(st.st_mode))
-        return fail(f, f->path, "it is a folder; add the name of the file");
+        return report_write_error(f, f->path, "it is a folder; add the name of the file");
     if (!S_ISREG(st.st_mode))
-        return fail(f, f->path, "it is not a regular file; '-' stands for standard output");
-    return f->force || fail(f, f->path, "it exists already; --force replaces it");
+        return report_write_error(f, f->path,
+                                  "it is not a regular file; '-' stands for standard output");
+    return f->force || report_write_error(f, f->path, "it exists already; --force replaces it");
 }
 
 /* Empty, and nobody else's: who held the lock may have removed it meanwhile. */
 static bool
-take_temp(struct new_file *f)
+lock_temp(struct new_file *f)
 {
     struct stat here, there;
     f->fd = open(f->temp, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, FILE_MODE);
     if (f->fd < 0)
-        return fail(f, f->path, strerror(errno));
+        return report_write_error(f, f->path, strerror(errno));
     if (flock(f->fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
-        return fail(f, f->path, "another command is writing it");
+        return report_write_error(f, f->path, "another command is writing it");
     if (fstat(f->fd, &here) != 0 || lstat(f->temp, &there) != 0 || here.st_ino != there.st_ino) {
         f->temp[0] = '\0'; /* that one is not ours to remove */
-        return fail(f, f->path, "another command is writing it");
+        return report_write_error(f, f->path, "another command is writing it");
     }
     if (!S_ISREG(here.st_mode) || fchmod(f->fd, FILE_MODE) != 0 || ftruncate(f->fd, 0) != 0)
-        return fail(f, f->temp, "it is another program's: remove it");
+        return report_write_error(f, f->temp, "it is another program's: remove it");
     return true;
 }
 
@@ -103,11 +104,11 @@ bool
 new_file_open(struct new_file *f, const char *command, const char *path, bool force)
 {
     *f = (struct new_file){.command = command, .fd = -1, .force = force};
-    if (!find_place(f, path) || !may_replace(f))
+    if (!resolve_path(f, path) || !may_replace(f))
         return false;
     if (snprintf(f->temp, sizeof f->temp, "%s.hearsay-new", f->path) >= (int)sizeof f->temp)
-        return fail(f, path, strerror(ENAMETOOLONG));
-    if (!take_temp(f)) {
+        return report_write_error(f, path, strerror(ENAMETOOLONG));
+    if (!lock_temp(f)) {
         new_file_close(f);
         return false;
     }
@@ -135,7 +136,7 @@ sync_folder(const struct new_file *f)
 
 /* Of two commands that began without such a file one wins. */
 static int
-put_in_place(const struct new_file *f)
+rename_temp(const struct new_file *f)
 {
     if (f->force)
         return rename(f->temp, f->path);
@@ -146,11 +147,11 @@ put_in_place(const struct new_file *f)
 bool
 new_file_finish(struct new_file *f)
 {
-    if (fsync(f->fd) != 0 || put_in_place(f) != 0)
-        return fail(f, f->path, strerror(errno));
+    if (fsync(f->fd) != 0 || rename_temp(f) != 0)
+        return report_write_error(f, f->path, strerror(errno));
     watch_signals(NULL);
     f->temp[0] = '\0';
-    return sync_folder(f) || fail(f, f->path, strerror(errno));
+    return sync_folder(f) || report_write_error(f, f->path, strerror(errno));
 }
 
 void

@@ -36,7 +36,7 @@ static const struct command_line usage = {
 /* Root's own files would keep the broker from starting.  A folder that root has to make belongs to
  * whom the one around it belongs. */
 static enum err
-take_folder(const char *dir, bool is_new, int *lock, struct buf *problem)
+lock_folder(const char *dir, bool is_new, int *lock, struct buf *problem)
 {
     struct stat st;
     char        parent[PATH_MAX];
@@ -62,7 +62,7 @@ remove_folder(const char *dir)
 }
 
 static bool
-give_away(const char *dir, int file)
+set_owner_and_mode(const char *dir, int file)
 {
     struct stat st;
     return fchmod(file, LOG_MODE) == 0 &&
@@ -70,7 +70,7 @@ give_away(const char *dir, int file)
 }
 
 static bool
-fail(const struct new_file *to, int error)
+report_write_error(const struct new_file *to, int error)
 {
     fprintf(stderr, "hearsay " NAME ": cannot write '%s': %s\n", to->path,
             error == EBUSY ? "another program (a sqlite3 shell?) reads the old one: close that"
@@ -97,7 +97,7 @@ may_remove_wal(const char *wal)
 
 /* The lock is held. */
 static bool
-put(const struct options *o, const char *dir, struct data_file *d)
+install_backup(const struct options *o, const char *dir, struct data_file *d)
 {
     struct data_file from;
     struct new_file  to;
@@ -108,27 +108,27 @@ put(const struct options *o, const char *dir, struct data_file *d)
     snprintf(wal, sizeof wal, "%s/broker.db-wal", dir);
     if (!force && stat(path, &st) != 0 && !may_remove_wal(wal))
         return false;
-    if (!is_input && !data_open(&from, NAME, o->operand[0], options_flag(o, "quiet")))
+    if (!is_input && !data_file_open(&from, NAME, o->operand[0], options_flag(o, "quiet")))
         return false;
     bool ok = new_file_open(&to, NAME, path, force);
     if (ok) {
         to.is_quiet = options_flag(o, "quiet");
-        ok          = data_take(d, is_input ? NULL : &from, &to, options_flag(o, "damaged")) &&
-             (give_away(dir, to.fd) || fail(&to, errno));
-        int error = ok ? whole_retire(to.path) : 0;
-        ok        = ok && (error == 0 || fail(&to, error)) && new_file_finish(&to);
+        ok          = data_file_copy(d, is_input ? NULL : &from, &to, options_flag(o, "damaged")) &&
+             (set_owner_and_mode(dir, to.fd) || report_write_error(&to, errno));
+        int error = ok ? whole_remove_side_files(to.path) : 0;
+        ok        = ok && (error == 0 || report_write_error(&to, error)) && new_file_finish(&to);
         new_file_close(&to);
     }
     if (!is_input)
-        data_close(&from);
+        data_file_close(&from);
     return ok;
 }
 
 static void
-report(const struct data_file *d, const char *dir)
+report_success(const struct data_file *d, const char *dir)
 {
     char text[200];
-    fprintf(stderr, "restored to %s: %s\n", dir, data_describe(d, text));
+    fprintf(stderr, "restored to %s: %s\n", dir, data_file_describe(d, text));
     fprintf(stderr,
             "Start the broker. It begins a new stream, so no number is used twice, and gets "
             "later messages from the other brokers, if there are any.\n");
@@ -155,17 +155,17 @@ cli_restore(int argc, char **argv)
     const char *dir    = options_text(&o, "data");
     bool        is_new = access(dir, F_OK) != 0 && errno == ENOENT;
     buf_init(&problem, 0);
-    if (take_folder(dir, is_new, &lock, &problem) != ERR_OK) {
+    if (lock_folder(dir, is_new, &lock, &problem) != ERR_OK) {
         fprintf(stderr, "hearsay " NAME ": %.*s\n", STR_ARG(buf_str(&problem)));
         buf_fini(&problem);
         return EXIT_ERROR;
     }
     buf_fini(&problem);
-    bool ok = put(&o, dir, &d);
+    bool ok = install_backup(&o, dir, &d);
     if (!ok && is_new)
         remove_folder(dir);
     lockdir_release(lock);
     if (ok && !options_flag(&o, "quiet"))
-        report(&d, dir);
+        report_success(&d, dir);
     return ok ? EXIT_OK : EXIT_ERROR;
 }

@@ -28,7 +28,7 @@ set_text(struct buf *b, struct str text)
 /* ---- streams ---- */
 
 bool
-source_id(const struct json_value *id, uint64_t *stream, uint64_t *seq)
+source_parse_id(const struct json_value *id, uint64_t *stream, uint64_t *seq)
 {
     *stream = 0;
     if (!id || id->kind != JSON_KIND_STRING || id->raw.n < DIGITS_HEX64)
@@ -70,7 +70,7 @@ source_has(const struct source *s, uint64_t stream, uint64_t seq)
 
 /* Where its log ends now.  What was known of the floors stays. */
 static void
-take_heads(struct source *s, const struct view *cluster)
+read_heads(struct source *s, const struct view *cluster)
 {
     struct source_stream *old = s->stream, *all = NULL;
     size_t                count = 0;
@@ -81,8 +81,8 @@ take_heads(struct source *s, const struct view *cluster)
         struct source_stream one = {0};
         uint64_t             unused;
         if (!view_open(&head, item.raw) ||
-            !source_id(view_get(&head, "stream"), &one.id, &unused) || !view_get(&head, "head") ||
-            !json_u64(view_get(&head, "head"), &one.head))
+            !source_parse_id(view_get(&head, "stream"), &one.id, &unused) ||
+            !view_get(&head, "head") || !json_u64(view_get(&head, "head"), &one.head))
             continue;
         const struct source_stream *before = source_stream(s, one.id);
         one.floor                          = before ? before->floor : 0;
@@ -98,15 +98,15 @@ take_heads(struct source *s, const struct view *cluster)
 }
 
 static int
-ask_cluster(struct source *s, struct buf *name)
+fetch_heads(struct source *s, struct buf *name)
 {
     struct view cluster;
     int         code = view_ask(&cluster, s->h, s->command, "/cluster", false);
     if (code >= 0)
         return code;
-    take_heads(s, &cluster);
+    read_heads(s, &cluster);
     s->is_unordered = view_get(&cluster, "engine") != NULL;
-    snprintf(s->at, sizeof s->at, "%s", hearsay_broker(s->h));
+    snprintf(s->broker, sizeof s->broker, "%s", hearsay_broker(s->h));
     if (name)
         view_show(view_get(&cluster, "cluster"), name);
     return EXIT_OK;
@@ -116,7 +116,7 @@ ask_cluster(struct source *s, struct buf *name)
 
 /* '#' matches no topic that begins with '$': each first level of those needs a filter. */
 static int
-add_hidden(struct source *s)
+add_default_filters(struct source *s)
 {
     const struct hearsay_pair param = {"prefix", "$"};
     struct view               all, topic;
@@ -162,8 +162,8 @@ add_hidden(struct source *s)
 /* The answer is ours from then on: other calls use the handle meanwhile.  -1: there is no such
  * path. */
 static int
-ask(struct source *s, const char *path, const struct hearsay_pair *param, size_t count,
-    struct view *all)
+fetch_page(struct source *s, const char *path, const struct hearsay_pair *param, size_t count,
+           struct view *all)
 {
     const char         *body;
     size_t              n;
@@ -181,14 +181,15 @@ ask(struct source *s, const char *path, const struct hearsay_pair *param, size_t
 
 /* Those before the first message say where the log begins. */
 static void
-take_gaps(struct source *s, const struct view *all)
+read_gaps(struct source *s, const struct view *all)
 {
     struct str        rest = view_items(view_get(all, "gaps"));
     struct json_value item;
     struct view       gap;
     while (view_next(&rest, &item)) {
         uint64_t stream, unused, from = 0, to = 0;
-        if (!view_open(&gap, item.raw) || !source_id(view_get(&gap, "stream"), &stream, &unused) ||
+        if (!view_open(&gap, item.raw) ||
+            !source_parse_id(view_get(&gap, "stream"), &stream, &unused) ||
             !view_get(&gap, "from") || !json_u64(view_get(&gap, "from"), &from) ||
             !view_get(&gap, "to") || !json_u64(view_get(&gap, "to"), &to))
             continue;
@@ -228,11 +229,11 @@ read_page(struct source *s)
         param[count++] = (struct hearsay_pair){"filter", s->filter[i]};
     param[count++] = (struct hearsay_pair){"cursor", text_of(&s->cursor)};
     param[count++] = (struct hearsay_pair){"wait", s->follows ? "1" : "0"};
-    int code       = ask(s, "/topics", param, count, &all);
+    int code       = fetch_page(s, "/topics", param, count, &all);
     s->rest        = (struct str){0};
     if (code != EXIT_OK || s->page.n == 0)
         return code;
-    take_gaps(s, &all);
+    read_gaps(s, &all);
     s->rest = view_items(view_get(&all, "messages"));
     if (view_get(&all, "cursor"))
         set_text(&s->cursor, view_get(&all, "cursor")->raw);
@@ -247,9 +248,9 @@ read_retained(struct source *s, bool *more)
     struct view               all;
     struct buf                path;
     buf_init(&path, 0);
-    CHECK(buf_addf(&path, "/retained/%s", s->filter[s->retained_of]) == ERR_OK);
+    CHECK(buf_addf(&path, "/retained/%s", s->filter[s->retained_filter_index]) == ERR_OK);
     CHECK(buf_add(&path, STR("\0")) == ERR_OK);
-    int code = ask(s, text_of(&path), &from, s->next.n > 0 ? 1 : 0, &all);
+    int code = fetch_page(s, text_of(&path), &from, s->next.n > 0 ? 1 : 0, &all);
     buf_fini(&path);
     s->rest = (struct str){0};
     if (code != EXIT_OK) /* older releases have none */
@@ -272,7 +273,7 @@ read_retained(struct source *s, bool *more)
 /* A cursor that has seen the first `count` streams up to their heads.  One that has seen nothing,
  * other than `earliest`, is told what retention has removed. */
 static void
-begin_cursor(struct source *s, size_t count)
+reset_cursor(struct source *s, size_t count)
 {
     struct vector seen = {.at = mem_new((count + 1) * sizeof *seen.at)};
     for (; seen.count < count; seen.count++)
@@ -303,17 +304,17 @@ source_open(struct source *s, const char *command, struct hearsay *h,
         code = EXIT_USAGE;
     }
     if (code == EXIT_OK)
-        code = ask_cluster(s, &cluster);
+        code = fetch_heads(s, &cluster);
     if (code == EXIT_OK && filter->count == 0)
-        code = add_hidden(s);
+        code = add_default_filters(s);
     if (code == EXIT_OK) {
         s->tag = cursor_cluster_tag(buf_str(&cluster));
-        begin_cursor(s, 0);
+        reset_cursor(s, 0);
         code = read_page(s); /* for what it says of the floors */
-        begin_cursor(s, 0);
+        reset_cursor(s, 0);
     }
     if (code == EXIT_OK && s->is_unordered) /* such a broker knows the heads once it has read */
-        code = ask_cluster(s, NULL);
+        code = fetch_heads(s, NULL);
     for (size_t i = 0; i < s->stream_count; i++)
         s->expected += s->stream[i].head - s->stream[i].floor;
     buf_fini(&cluster);
@@ -332,11 +333,11 @@ source_close(struct source *s)
 }
 
 int
-source_again(struct source *s)
+source_extend(struct source *s)
 {
     s->state        = SOURCE_LOG;
     s->is_last_page = false;
-    return ask_cluster(s, NULL);
+    return fetch_heads(s, NULL);
 }
 
 int
@@ -345,7 +346,7 @@ source_follow(struct source *s)
     struct str        rest = s->rest;
     struct json_value item;
     if (!s->follows && s->is_unordered)
-        begin_cursor(s, s->stream_count); /* back to what was passed over */
+        reset_cursor(s, s->stream_count); /* back to what was passed over */
     s->follows = true;
     s->state   = SOURCE_LOG;
     return s->rest.n > 0 && view_next(&rest, &item) ? EXIT_OK : read_page(s);
@@ -367,19 +368,19 @@ turn_page(struct source *s)
         s->state = SOURCE_ENDED;
     if (s->state == SOURCE_RETAINED && !more) {
         buf_reset(&s->next);
-        s->retained_of++;
+        s->retained_filter_index++;
     }
     return code;
 }
 
 /* False: it is left out. */
 static bool
-is_due(struct source *s, const struct source_message *m)
+should_return(struct source *s, const struct source_message *m)
 {
     if (s->state == SOURCE_RETAINED)
         return !source_has(s, m->stream, m->seq);
     const struct source_stream *at = source_stream(s, m->stream);
-    if (s->follows || (at && m->seq <= at->head) || strcmp(s->at, hearsay_broker(s->h)) != 0)
+    if (s->follows || (at && m->seq <= at->head) || strcmp(s->broker, hearsay_broker(s->h)) != 0)
         return true;
     if (s->is_unordered)
         return false;
@@ -397,13 +398,13 @@ source_next(struct source *s, struct source_message *m, int *code)
         if (view_next(&s->rest, &item)) {
             m->json = item.raw;
             if (!view_open(&m->view, item.raw) ||
-                !source_id(view_get(&m->view, "id"), &m->stream, &m->seq))
+                !source_parse_id(view_get(&m->view, "id"), &m->stream, &m->seq))
                 continue;
-            if (is_due(s, m))
+            if (should_return(s, m))
                 return true;
             if (s->state == SOURCE_ENDED)
-                s->rest = before; /* for source_again() */
-        } else if (s->state == SOURCE_RETAINED && s->retained_of == s->filter_count)
+                s->rest = before; /* for source_extend() */
+        } else if (s->state == SOURCE_RETAINED && s->retained_filter_index == s->filter_count)
             s->state = SOURCE_LOG;
         else
             *code = turn_page(s);

@@ -29,13 +29,13 @@ struct source {
     unsigned              filter_count;
     struct source_stream *stream; /* sorted by id */
     size_t                stream_count;
-    struct buf            filters;     /* the texts of those that were not given */
-    struct buf            cursor;      /* behind the page */
-    struct buf            page, next;  /* the answer; where to go on among retained messages */
-    struct str            rest;        /* of the page */
-    unsigned              retained_of; /* the filter whose retained messages are read */
-    char                  at[300];     /* the broker whose streams these are */
-    uint32_t              tag;         /* of its cursors */
+    struct buf            filters;    /* the texts of those that were not given */
+    struct buf            cursor;     /* behind the page */
+    struct buf            page, next; /* the answer; where to go on among retained messages */
+    struct str            rest;       /* of the page */
+    unsigned              retained_filter_index; /* the filter whose retained messages are read */
+    char                  broker[300];           /* the broker whose streams these are */
+    uint32_t              tag;                   /* of its cursors */
     bool                  is_unordered, is_last_page, follows;
     uint64_t              expected, missing; /* messages; gone before they could be read */
     enum source_state { SOURCE_RETAINED, SOURCE_LOG, SOURCE_ENDED } state;
@@ -47,7 +47,7 @@ int source_open(struct source *s, const char *command, struct hearsay *h,
 /* The handle stays. */
 void source_close(struct source *s);
 /* After the end: the log goes on, up to where it is now. */
-int source_again(struct source *s);
+int source_extend(struct source *s);
 /* After the end: the next page of new messages, for which it waits up to a second.  source_next()
  * ends with that page.  The streams stay as they were known. */
 int source_follow(struct source *s);
@@ -60,6 +60,6 @@ const struct source_stream *source_stream(const struct source *s, uint64_t id);
 bool source_has(const struct source *s, uint64_t stream, uint64_t seq);
 
 /* "5f0c6a1b2d3e4f50-17"; false: it is none. */
-bool source_id(const struct json_value *id, uint64_t *stream, uint64_t *seq);
+bool source_parse_id(const struct json_value *id, uint64_t *stream, uint64_t *seq);
 
 #endif

@@ -10,9 +10,9 @@
 enum { LINES_MAX = 1000, BYTES_MAX = 1 << 20 };
 
 void
-target_init(struct target *t, const char *command, struct hearsay *h, const char *what)
+target_init(struct target *t, const char *command, struct hearsay *h, const char *noun)
 {
-    *t = (struct target){.command = command, .h = h, .what = what};
+    *t = (struct target){.command = command, .h = h, .noun = noun};
     buf_init(&t->lines, 0);
 }
 
@@ -26,14 +26,14 @@ target_fini(struct target *t)
 
 /* A disk that is full, or a broker that stops: what follows would fail, too. */
 static bool
-is_passing(uint64_t status)
+is_temporary(uint64_t status)
 {
     return status == 503 || status == 507;
 }
 
 /* A copy by the id that its message has where it is from, others by their number. */
 static void
-say_refused(struct target *t, uint64_t number, struct str sent, const struct view *answer)
+report_refused(struct target *t, uint64_t number, struct str sent, const struct view *answer)
 {
     struct view message, meta;
     struct buf  text;
@@ -45,7 +45,7 @@ say_refused(struct target *t, uint64_t number, struct str sent, const struct vie
         buf_sayf(&text, "%llu", (unsigned long long)number);
     buf_sayf(&text, " was not stored: ");
     view_show(view_get(answer, "detail"), &text);
-    fprintf(stderr, "hearsay %s: %s %.*s\n", t->command, t->what, STR_ARG(buf_str(&text)));
+    fprintf(stderr, "hearsay %s: %s %.*s\n", t->command, t->noun, STR_ARG(buf_str(&text)));
     buf_fini(&text);
 }
 
@@ -61,7 +61,7 @@ next_line(struct str *rest)
 /* One line for each message, in their order.  t->first moves behind those that need not be sent
  * again. */
 static int
-take_answers(struct target *t, struct str body)
+read_answers(struct target *t, struct str body)
 {
     struct view answer;
     uint64_t    status, seen = 0, done = 0;
@@ -76,21 +76,21 @@ take_answers(struct target *t, struct str body)
         if (view_get(&answer, "status") && json_u64(view_get(&answer, "status"), &status) &&
             status >= 300) {
             if (code == EXIT_OK) /* behind a full disk, all are refused for the same reason */
-                say_refused(t, t->first + seen, one, &answer);
+                report_refused(t, t->first + seen, one, &answer);
             t->failed++;
-            code = is_passing(status) ? EXIT_REFUSED : code;
+            code = is_temporary(status) ? EXIT_REFUSED : code;
         } else
             t->published++;
         if (status == 202) /* the line had "acks" */
             fprintf(stderr,
                     "hearsay %s: %s %" PRIu64
                     " is stored, but with fewer copies than its \"acks\" asks for\n",
-                    t->command, t->what, t->first + seen);
+                    t->command, t->noun, t->first + seen);
         done += code == EXIT_OK;
     }
     if (seen < t->count) {
         fprintf(stderr, "hearsay %s: the broker did not answer for %s %" PRIu64 "\n", t->command,
-                t->what, t->first + seen);
+                t->noun, t->first + seen);
         code = EXIT_ERROR;
     }
     t->first += done;
@@ -112,10 +112,10 @@ target_flush(struct target *t)
     if (t->count == 0)
         return EXIT_OK;
     enum hearsay_status status = hearsay_send(t->h, &r, &body, &n);
-    int code = status == HEARSAY_OK ? take_answers(t, (struct str){(const uint8_t *)body, n})
+    int code = status == HEARSAY_OK ? read_answers(t, (struct str){(const uint8_t *)body, n})
                                     : cli_fail(t->command, t->h, status);
     if (status == HEARSAY_UNCERTAIN)
-        fprintf(stderr, "hearsay %s: some of %s %llu to %llu may be stored\n", t->command, t->what,
+        fprintf(stderr, "hearsay %s: some of %s %llu to %llu may be stored\n", t->command, t->noun,
                 (unsigned long long)t->first, (unsigned long long)(t->first + t->count - 1));
     t->count = 0;
     buf_reset(&t->lines);

@@ -10,13 +10,13 @@
 struct target {
     const char     *command;
     struct hearsay *h;
-    const char     *what; /* a message's name before its number: "line" */
+    const char     *noun; /* a message's name before its number: "line" */
     struct buf      lines;
     uint64_t        first, count; /* of those that wait, from 1 on; how many */
     uint64_t        published, failed;
 };
 
-void target_init(struct target *t, const char *command, struct hearsay *h, const char *what);
+void target_init(struct target *t, const char *command, struct hearsay *h, const char *noun);
 void target_fini(struct target *t);
 /* The message of this number; it leaves soon.  EXIT_OK, also where the broker refuses some for
  * good, each of which is said and counted.  Else it stops here: the reason was said, and which

@@ -35,9 +35,10 @@ cli_verify(int argc, char **argv)
         return code;
     bool quiet = options_flag(&o, "quiet");
     bool is_read =
-        data_open(&d, NAME, o.operand_count > 0 ? o.operand[0] : options_text(&o, "data"), quiet) &&
-        data_check(&d);
-    data_close(&d);
+        data_file_open(&d, NAME, o.operand_count > 0 ? o.operand[0] : options_text(&o, "data"),
+                       quiet) &&
+        data_file_check(&d);
+    data_file_close(&d);
     if (!is_read)
         return EXIT_ERROR;
     if (d.found.expiring > 0)
@@ -56,6 +57,6 @@ cli_verify(int argc, char **argv)
         return EXIT_ERROR;
     }
     if (!quiet)
-        printf("%s: %s; no damage\n", d.path, data_describe(&d, text));
+        printf("%s: %s; no damage\n", d.path, data_file_describe(&d, text));
     return cli_finish(NAME);
 }

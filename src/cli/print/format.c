@@ -23,7 +23,7 @@ find_escape(char c)
 }
 
 const char *
-format_stranger(const char *format)
+format_find_invalid(const char *format)
 {
     for (const char *at = format; *at; at++) {
         if (*at != '%' && *at != '\\')
@@ -66,15 +66,16 @@ add_seconds(struct buf *out, const char *time)
 }
 
 static void
-add_letter(struct buf *out, char letter, const struct hearsay_message *m, struct format_case is)
+add_letter(struct buf *out, char letter, const struct hearsay_message *m,
+           struct format_context context)
 {
     const uint8_t *body = m->body;
     switch (letter) {
     case 't':
-        add_text(out, str_of(m->topic), is.plain);
+        add_text(out, str_of(m->topic), context.plain);
         break;
     case 'p':
-        add_body(out, m, is.plain);
+        add_body(out, m, context.plain);
         break;
     case 'x':
     case 'X':
@@ -85,25 +86,25 @@ add_letter(struct buf *out, char letter, const struct hearsay_message *m, struct
         CHECK(buf_addf(out, "%zu", m->body_bytes) == ERR_OK);
         break;
     case 'm':
-        add_text(out, str_of(m->id), is.plain);
+        add_text(out, str_of(m->id), context.plain);
         break;
     case 'C':
-        add_text(out, str_of(m->type ? m->type : ""), is.plain);
+        add_text(out, str_of(m->type ? m->type : ""), context.plain);
         break;
     case 'I':
-        add_text(out, str_of(m->time), is.plain);
+        add_text(out, str_of(m->time), context.plain);
         break;
     case 'U':
         add_seconds(out, m->time);
         break;
     case 'r':
-        CHECK(buf_add(out, is.retained ? STR("1") : STR("0")) == ERR_OK);
+        CHECK(buf_add(out, context.retained ? STR("1") : STR("0")) == ERR_OK);
         break;
     case 'q':
         CHECK(buf_add(out, STR("0")) == ERR_OK);
         break;
     case 'j':
-        add_text(out, (struct str){(const uint8_t *)m->json, m->json_bytes}, is.plain);
+        add_text(out, (struct str){(const uint8_t *)m->json, m->json_bytes}, context.plain);
         break;
     default:
         CHECK(buf_add(out, STR("%")) == ERR_OK);
@@ -112,7 +113,7 @@ add_letter(struct buf *out, char letter, const struct hearsay_message *m, struct
 
 void
 format_add(struct buf *out, const char *format, const struct hearsay_message *m,
-           struct format_case is)
+           struct format_context context)
 {
     for (const char *at = format; *at; at++) {
         size_t n = strcspn(at, "%\\");
@@ -121,14 +122,14 @@ format_add(struct buf *out, const char *format, const struct hearsay_message *m,
         if (*at == '\0')
             return;
         if (*at++ == '%')
-            add_letter(out, *at, m, is);
+            add_letter(out, *at, m, context);
         else
             CHECK(buf_add(out, (struct str){(const uint8_t *)find_escape(*at), 1}) == ERR_OK);
     }
 }
 
 bool
-format_has_end(const char *format)
+format_has_terminator(const char *format)
 {
     bool ends = false;
     for (const char *at = format; *at; at++) {

@@ -15,16 +15,16 @@
     "%r 1 if it was retained, %q QoS (0), %j JSON, %%, \\n, \\t, \\0 and \\\\"
 
 /* Where a message goes, and where it is from. */
-struct format_case {
+struct format_context {
     bool plain;    /* what strangers wrote goes to a terminal */
     bool retained; /* it was published before the subscription */
 };
 
 /* NULL, or what in it stands for nothing: "%y", "\q", "%". */
-const char *format_stranger(const char *format);
+const char *format_find_invalid(const char *format);
 void        format_add(struct buf *out, const char *format, const struct hearsay_message *m,
-                       struct format_case is);
+                       struct format_context context);
 /* Does it say itself how a message ends, with \n, \0 or another one? */
-bool format_has_end(const char *format);
+bool format_has_terminator(const char *format);
 
 #endif

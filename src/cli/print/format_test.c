@@ -19,8 +19,8 @@ check(const char *format, bool plain, struct str want)
 {
     struct buf out;
     buf_init(&out, 0);
-    assert_null(format_stranger(format));
-    format_add(&out, format, &m, (struct format_case){.plain = plain});
+    assert_null(format_find_invalid(format));
+    format_add(&out, format, &m, (struct format_context){.plain = plain});
     if (!str_eq(buf_str(&out), want))
         fail_msg("%s: %.*s", format, STR_ARG(buf_str(&out)));
     buf_fini(&out);
@@ -44,13 +44,15 @@ knows_what_it_does_not_know(void **state)
 {
     (void)state;
     /* Broken: a mistake in a format would be printed with each message, or read beyond its end. */
-    assert_string_equal(format_stranger("%t %y"), "%y");
-    assert_string_equal(format_stranger("\\x"), "\\x");
-    assert_string_equal(format_stranger("%t %"), "%");
-    assert_string_equal(format_stranger("%t \\"), "\\");
-    assert_true(format_has_end("%p\\n") && format_has_end("%p\\0") && format_has_end("%p\n"));
-    assert_false(format_has_end("%p") || format_has_end("\\n%p") || format_has_end(""));
-    assert_false(format_has_end("%p "));
+    assert_string_equal(format_find_invalid("%t %y"), "%y");
+    assert_string_equal(format_find_invalid("\\x"), "\\x");
+    assert_string_equal(format_find_invalid("%t %"), "%");
+    assert_string_equal(format_find_invalid("%t \\"), "\\");
+    assert_true(format_has_terminator("%p\\n") && format_has_terminator("%p\\0") &&
+                format_has_terminator("%p\n"));
+    assert_false(format_has_terminator("%p") || format_has_terminator("\\n%p") ||
+                 format_has_terminator(""));
+    assert_false(format_has_terminator("%p "));
 }
 
 int

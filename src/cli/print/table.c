@@ -1,7 +1,7 @@
 #include "cli/print/table.h"
 
 #include "base/utf8.h"
-#include "cli/print/shade.h"
+#include "cli/print/colour.h"
 
 #include <stdio.h>
 
@@ -33,7 +33,7 @@ print_cell(struct str text, const char *colour, size_t columns, bool right, bool
     size_t fill = columns > width(text) ? columns - width(text) : 0;
     if (right)
         pad(fill);
-    printf("%s%.*s%s", colour, STR_ARG(text), *colour ? shade(SHADE_END) : "");
+    printf("%s%.*s%s", colour, STR_ARG(text), *colour ? colour_escape(COLOUR_RESET) : "");
     if (!right && !last)
         pad(fill);
     if (!last)
@@ -129,8 +129,8 @@ table_print(struct str items, const struct table_column *column, unsigned count)
     CHECK(count <= COLUMNS_MAX);
     measure(items, column, count, widest);
     for (unsigned i = 0; i < count; i++)
-        print_cell(str_of(column[i].title), shade(SHADE_HEAD), widest[i], column[i].right,
-                   i + 1 == count);
+        print_cell(str_of(column[i].title), colour_escape(COLOUR_HEADING), widest[i],
+                   column[i].right, i + 1 == count);
     putchar('\n');
     buf_init(&cell, 0);
     while (view_next(&items, &item)) {
@@ -139,8 +139,8 @@ table_print(struct str items, const struct table_column *column, unsigned count)
         for (unsigned i = 0; i < count; i++) {
             show_cell(&row, &column[i], &cell);
             bool is_bad = column[i].bad && str_eq(buf_str(&cell), str_of(column[i].bad));
-            print_cell(buf_str(&cell), is_bad ? shade(SHADE_BAD) : "", widest[i], column[i].right,
-                       i + 1 == count);
+            print_cell(buf_str(&cell), is_bad ? colour_escape(COLOUR_BAD) : "", widest[i],
+                       column[i].right, i + 1 == count);
         }
         putchar('\n');
     }

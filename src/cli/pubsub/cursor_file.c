@@ -64,10 +64,10 @@ read_cursor(struct cursor_file *f, struct buf *cursor)
     if (got < 0)
         return failed(f, ERR_IO, "cannot read %s: %s", f->path, strerror(errno));
     struct str  text = {room, n};
-    const char *why  = text_open(&text);
+    const char *why  = text_skip_bom(&text);
     if (why)
         return failed(f, ERR_INVALID, "%s cannot be read: %s", f->path, why);
-    text = text_value(text); /* as an editor or a shell has saved it */
+    text = text_clean_value(text); /* as an editor or a shell has saved it */
     n    = text.n;
     memmove(room, text.p, n);
     if (!is_cursor((struct str){room, n}))

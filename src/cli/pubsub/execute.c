@@ -26,7 +26,7 @@ variable(const char *name, const char *value)
 
 /* Does it say what one of the message's own says? */
 static bool
-is_said(char *const own[OWN_VARIABLES], const char *text)
+is_overridden(char *const own[OWN_VARIABLES], const char *text)
 {
     for (size_t i = 0; i < OWN_VARIABLES; i++)
         if (strncmp(text, own[i], strcspn(own[i], "=") + 1) == 0)
@@ -48,7 +48,7 @@ make_environment(const struct hearsay_message *m)
     all[n++]   = variable("MESSAGE_ORIGIN", m->origin);
     all[n++]   = variable("MESSAGE_TYPE", m->type ? m->type : "");
     for (size_t i = 0; i < count; i++)
-        if (!is_said(all, environ[i]))
+        if (!is_overridden(all, environ[i]))
             all[n++] = environ[i];
     all[n] = NULL;
     return all;
@@ -86,7 +86,7 @@ open_body(const struct hearsay_message *m)
 
 /* 0, or an errno. */
 static int
-start(char *const words[], int body, char **environment, pid_t *pid)
+spawn_program(char *const words[], int body, char **environment, pid_t *pid)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t          as;
@@ -113,7 +113,7 @@ execute_start(char *const words[], const struct hearsay_message *m, char why[EXE
         return 0;
     }
     char **environment = make_environment(m);
-    int    problem     = start(words, body, environment, &pid);
+    int    problem     = spawn_program(words, body, environment, &pid);
     free_environment(environment);
     close(body);
     if (problem == 0)
@@ -123,7 +123,7 @@ execute_start(char *const words[], const struct hearsay_message *m, char why[EXE
 }
 
 void
-execute_ended(int status, char why[EXECUTE_WHY_BYTES])
+execute_describe_status(int status, char why[EXECUTE_WHY_BYTES])
 {
     if (WIFSIGNALED(status))
         snprintf(why, EXECUTE_WHY_BYTES, "signal %d (%s)", WTERMSIG(status),
@@ -133,7 +133,7 @@ execute_ended(int status, char why[EXECUTE_WHY_BYTES])
 }
 
 bool
-execute(const char *command, const struct hearsay_message *m, char why[EXECUTE_WHY_BYTES])
+execute_shell(const char *command, const struct hearsay_message *m, char why[EXECUTE_WHY_BYTES])
 {
     char *const words[] = {(char[]){"/bin/sh"}, (char[]){"-c"}, (char[]){"--"},
                            (char *)(uintptr_t)command, NULL};
@@ -143,6 +143,6 @@ execute(const char *command, const struct hearsay_message *m, char why[EXECUTE_W
         return false;
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
         ;
-    execute_ended(status, why);
+    execute_describe_status(status, why);
     return status == 0;
 }

@@ -16,12 +16,13 @@ enum { EXECUTE_WHY_BYTES = 200 };
 
 /* Waits until it has ended.  True: with 0.  Else `why` is "exit code 3", "signal 9 (Killed)", or
  * why it could not be started. */
-bool execute(const char *command, const struct hearsay_message *m, char why[EXECUTE_WHY_BYTES]);
+bool execute_shell(const char *command, const struct hearsay_message *m,
+                   char why[EXECUTE_WHY_BYTES]);
 
 /* Starts a program with its arguments, ended by NULL, that is looked for in PATH.  0: `why` not. */
 pid_t execute_start(char *const words[], const struct hearsay_message *m,
                     char why[EXECUTE_WHY_BYTES]);
 /* How it ended, by its status. */
-void execute_ended(int status, char why[EXECUTE_WHY_BYTES]);
+void execute_describe_status(int status, char why[EXECUTE_WHY_BYTES]);
 
 #endif

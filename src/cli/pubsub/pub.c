@@ -110,7 +110,7 @@ cli_pub(int argc, char **argv)
     int            code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
-    if (!mosquitto_login(&o, NAME))
+    if (!mosquitto_apply_login(&o, NAME))
         return EXIT_USAGE;
     if (!options_text(&o, "topic")) {
         fprintf(stderr, "hearsay " NAME ": name a topic: -t TOPIC\n");

@@ -191,7 +191,7 @@ warn(struct stream *s, const char *what, const char *option, const char *does)
 static struct str
 clean_line(struct stream *s, struct form *f, uint64_t number, struct str line)
 {
-    bool has_mark = number == 1 && str_starts(line, STR(TEXT_MARK));
+    bool has_mark = number == 1 && str_starts(line, STR(TEXT_BOM));
     if (number == 1 && !f->knows_others && text_is_wide(line)) {
         warn(s, "the input is UTF-16, so the lines are split in the wrong places", "utf16",
              "publishes them as UTF-8");
@@ -200,7 +200,7 @@ clean_line(struct stream *s, struct form *f, uint64_t number, struct str line)
     if (has_mark && !f->knows_others)
         warn(s, "the first message begins with a byte order mark", "bom", "removes it");
     if (has_mark && f->bom)
-        line = str_cut(line, sizeof TEXT_MARK - 1, line.n);
+        line = str_cut(line, sizeof TEXT_BOM - 1, line.n);
     if (line.n == 0 || line.p[line.n - 1] != '\r')
         return line;
     if (!f->knows_crlf)

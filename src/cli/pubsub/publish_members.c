@@ -66,7 +66,7 @@ read_at(struct publish_members *m, const struct options *o, const char *at)
     }
     clock_gettime(CLOCK_REALTIME, &t);
     const struct wall now = {(int64_t)t.tv_sec * MS_PER_S + t.tv_nsec / NS_PER_MS};
-    if (!when_read(str_of(at), now, &when) || when.ms < now.ms) {
+    if (!when_parse(str_of(at), now, &when) || when.ms < now.ms) {
         cli_sayf(o, "--at must be a time in the future, such as 14:30 or \"2026-01-02 14:30\"\n");
         return false;
     }

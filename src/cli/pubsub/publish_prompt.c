@@ -21,7 +21,7 @@ publish_can_prompt(void)
 
 /* One read of a terminal is one line.  False: Ctrl-D, or nobody is there any more. */
 static bool
-ask(const struct options *o, struct answer *a, const char *what, const char *fallback)
+prompt_line(const struct options *o, struct answer *a, const char *what, const char *fallback)
 {
     for (;;) {
         ssize_t got;
@@ -52,11 +52,11 @@ publish_prompt(struct hearsay *h, const struct options *o, struct hearsay_publis
     for (;;) {
         char      update[64];
         struct tm now;
-        if (!ask(o, &topic, "Topic", "stocks"))
+        if (!prompt_line(o, &topic, "Topic", "stocks"))
             return code;
         time_t t = time(NULL);
         strftime(update, sizeof update, "Stock update at %H:%M:%S", localtime_r(&t, &now));
-        if (!ask(o, &message, "Message", update))
+        if (!prompt_line(o, &message, "Message", update))
             return code;
         struct str name = str_trim(str_of(topic.text));
         memmove(topic.text, name.p, name.n);

@@ -9,7 +9,7 @@
 enum { PATH_BYTES = TOPIC_BYTES_MAX + 20, NOT_FOUND = 404 };
 
 static void
-keep(struct buf *to, const char *text)
+set_text(struct buf *to, const char *text)
 {
     buf_reset(to);
     CHECK(buf_addf(to, "%s%c", text, '\0') == ERR_OK);
@@ -36,20 +36,20 @@ read_next(struct str answer, struct buf *next)
 
 /* Of one answer.  False: it is none, or no more are wanted. */
 static bool
-take_page(struct page *p, struct str answer, retained_take *take, void *data)
+deliver_page(struct page *p, struct str answer, retained_handler *handler, void *data)
 {
     struct hearsay_message m;
     const char            *why;
     if (page_start(p, answer, &why) != ERR_OK)
         return false;
     while (page_message(p, &m, &why) == ERR_OK)
-        if (!take(data, &m))
+        if (!handler(data, &m))
             return false;
     return true;
 }
 
 enum hearsay_status
-retained_read(struct hearsay *h, const char *filter, retained_take *take, void *data,
+retained_read(struct hearsay *h, const char *filter, retained_handler *handler, void *data,
               struct buf *cursor)
 {
     char                path[PATH_BYTES];
@@ -63,17 +63,17 @@ retained_read(struct hearsay *h, const char *filter, retained_take *take, void *
         return HEARSAY_INVALID;
     page_init(&page);
     buf_init(&next, 0);
-    keep(cursor, "");
+    set_text(cursor, "");
     do {
         struct hearsay_pair from = {"from", (const char *)buf_str(&next).p};
         status                   = hearsay_get(h, path, &from, next.n > 0, &body, &n);
         if (status != HEARSAY_OK)
             break;
         struct str answer = {(const uint8_t *)body, n};
-        more              = take_page(&page, answer, take, data);
+        more              = deliver_page(&page, answer, handler, data);
         read_next(answer, &next);
         if (cursor->n <= 1) /* of the first page: what changes meanwhile comes again */
-            keep(cursor, (const char *)buf_str(&page.cursor).p);
+            set_text(cursor, (const char *)buf_str(&page.cursor).p);
     } while (more && next.n > 0);
     buf_fini(&next);
     page_fini(&page);

@@ -56,7 +56,7 @@ cli_sub(int argc, char **argv)
     int            code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
-    if (!mosquitto_login(&o, NAME))
+    if (!mosquitto_apply_login(&o, NAME))
         return EXIT_USAGE;
     struct subscribe_how how = {.with_topic    = options_flag(&o, "verbose"),
                                 .no_newline    = options_flag(&o, "no-newline"),

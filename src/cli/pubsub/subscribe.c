@@ -104,7 +104,7 @@ print_message(struct listen *l, const struct hearsay_message *m)
         return false;
     size_t before = l->out.n;
     format_add(&l->out, l->format, m,
-               (struct format_case){.plain = l->is_terminal, .retained = l->is_past});
+               (struct format_context){.plain = l->is_terminal, .retained = l->is_past});
     struct str is = str_cut(buf_str(&l->out), before, l->out.n);
     if (!l->has_end && !l->how.no_newline && (is.n == 0 || is.p[is.n - 1] != '\n'))
         CHECK(buf_add(&l->out, STR("\n")) == ERR_OK);
@@ -117,7 +117,7 @@ run_command(struct listen *l, const struct hearsay_message *m)
 {
     char why[EXECUTE_WHY_BYTES];
     progress_clear(&l->progress);
-    if (execute(l->exec, m, why))
+    if (execute_shell(l->exec, m, why))
         return true;
     /* Ctrl-C that ended the command ends this one, too, before the message counts as read. */
     hold_signals(l, SIG_UNBLOCK);
@@ -264,7 +264,7 @@ refused(const struct listen *l, enum hearsay_status status)
                  "from, or remove the file to start again with --from\n",
                  l->file.path);
     else
-        cli_sayf(l->o, "--from takes " FROM_TAKES "\n");
+        cli_sayf(l->o, "--from takes " FROM_EXPECTED "\n");
     return code;
 }
 
@@ -378,7 +378,7 @@ show_retained(struct listen *l)
         }
     }
     if (l->from.n <= 1)
-        CHECK(from_read(&l->from, "latest"));
+        CHECK(from_parse(&l->from, "latest"));
     buf_fini(&cursor);
     l->is_past = false;
     return code == EXIT_OK && !flush(l) ? EXIT_ERROR : code;
@@ -430,10 +430,10 @@ choose_place(struct listen *l)
     if (path)
         e = cursor_file_open(&l->file, path, &l->from);
     l->from_file = e == ERR_OK;
-    if (e == ERR_OK || (e == ERR_NOTFOUND && from_read(&l->from, given)))
+    if (e == ERR_OK || (e == ERR_NOTFOUND && from_parse(&l->from, given)))
         return EXIT_OK;
     if (e == ERR_NOTFOUND) {
-        cli_sayf(l->o, "--from takes " FROM_TAKES ", not '%s'\n", given);
+        cli_sayf(l->o, "--from takes " FROM_EXPECTED ", not '%s'\n", given);
         return EXIT_REFUSED; /* as a broker says of a cursor that is none */
     }
     cli_sayf(l->o, "%s\n", l->file.why);
@@ -473,7 +473,7 @@ static bool
 read_form(struct listen *l)
 {
     const char *format = find_output(l->o, "format");
-    const char *wrong  = format ? format_stranger(format) : NULL;
+    const char *wrong  = format ? format_find_invalid(format) : NULL;
     l->exec            = find_output(l->o, "exec");
     if (options_flag(l->o, "json") + !!format + !!l->exec > 1) {
         cli_sayf(l->o, "give only one of --json, --format and --exec\n");
@@ -483,7 +483,7 @@ read_form(struct listen *l)
         cli_sayf(l->o, "--format: '%.2s' stands for nothing; there is %s\n", wrong, FORMAT_LETTERS);
         return false;
     }
-    l->has_end = format && format_has_end(format);
+    l->has_end = format && format_has_terminator(format);
     l->format  = format                       ? format
                  : options_flag(l->o, "json") ? "%j"
                  : l->how.with_topic          ? "%t %p"

@@ -24,17 +24,17 @@
 #define NAME "work"
 
 enum {
-    JOBS_MAX     = 64,
-    EXTEND_MS    = 5000,  /* how often more time is asked for, unless leases are short */
-    FIRST_MS     = 30,    /* a command that ends by then needs no more time */
-    ANSWER_MS    = 45000, /* a worker waits for 30 s */
-    RETRY_S      = 1,
-    FORM_BYTES   = 4096,
-    GROUP_BYTES  = 128,
-    GROUP_LONG   = 59, /* a longer name has no room for ".dead" */
-    META_MAX     = 64,
-    SAY_BYTES    = 512, /* beside a topic */
-    EX_TEMP_FAIL = 75,  /* as sysexits.h has it */
+    JOBS_MAX            = 64,
+    EXTEND_MS           = 5000,  /* how often more time is asked for, unless leases are short */
+    FIRST_EXTEND_MS     = 30,    /* a command that ends by then needs no more time */
+    ANSWER_MS           = 45000, /* a worker waits for 30 s */
+    RETRY_S             = 1,
+    FORM_BYTES          = 4096,
+    GROUP_BYTES         = 128,
+    DEAD_GROUP_STEM_MAX = 59, /* a longer name has no room for ".dead" */
+    META_MAX            = 64,
+    LINE_EXTRA_BYTES    = 512, /* beside a topic */
+    EX_TEMP_FAIL        = 75,  /* as sysexits.h has it */
 };
 
 static const struct option_row rows[] = {
@@ -71,9 +71,9 @@ struct worker {
 };
 
 /* A line.  Names and topics in it are from outside: a terminal would obey what controls it. */
-static void __attribute__((format(printf, 1, 2))) say_line(const char *format, ...)
+static void __attribute__((format(printf, 1, 2))) print_line(const char *format, ...)
 {
-    char       text[TOPIC_BYTES_MAX + SAY_BYTES];
+    char       text[TOPIC_BYTES_MAX + LINE_EXTRA_BYTES];
     struct buf plain;
     va_list    ap;
     va_start(ap, format);
@@ -89,7 +89,7 @@ static void __attribute__((format(printf, 1, 2))) say_line(const char *format, .
 
 /* `verb`: "" or "/take"...; `form` as the body of a form. */
 static enum hearsay_status
-call(const struct worker *w, const char *verb, const char *form, struct str *answer)
+post_to_group(const struct worker *w, const char *verb, const char *form, struct str *answer)
 {
     char        path[GROUP_BYTES + 20];
     const char *body = "";
@@ -114,7 +114,7 @@ make_group(const struct worker *w, const char *topic, const char *start)
     struct str answer;
     for (; *topic != '\0' && n < sizeof form - 4; topic++)
         n += (size_t)snprintf(form + n, sizeof form - n, "%%%02X", (unsigned char)*topic);
-    enum hearsay_status s = call(w, "", form, &answer);
+    enum hearsay_status s = post_to_group(w, "", form, &answer);
     if (s != HEARSAY_OK)
         cli_fail(NAME, w->h, s);
     return s == HEARSAY_OK;
@@ -141,7 +141,7 @@ extend_every_ms(const struct worker *w)
 }
 
 static void
-wait_for(const struct worker *w, pid_t pid, const char *form, int *status)
+wait_and_extend(const struct worker *w, pid_t pid, const char *form, int *status)
 {
     struct str answer;
     sigset_t   child;
@@ -149,11 +149,11 @@ wait_for(const struct worker *w, pid_t pid, const char *form, int *status)
     sigemptyset(&child);
     sigaddset(&child, SIGCHLD);
     while (waitpid(pid, status, WNOHANG) == 0) {
-        long                  ms   = every > 0 ? every : FIRST_MS;
+        long                  ms   = every > 0 ? every : FIRST_EXTEND_MS;
         const struct timespec next = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000};
         if (sigtimedwait(&child, NULL, &next) >= 0)
             continue;
-        (void)call(w, "/extend", form, &answer); /* the end tells whether it was in vain */
+        (void)post_to_group(w, "/extend", form, &answer); /* the end tells whether it was in vain */
         if (every == 0)
             every = extend_every_ms(w);
     }
@@ -161,7 +161,7 @@ wait_for(const struct worker *w, pid_t pid, const char *form, int *status)
 
 /* After a lost connection, another worker may have the message: only "done" concerns it then. */
 static void
-work_on(const struct worker *w, const struct hearsay_message *m, const char *attempt)
+process_message(const struct worker *w, const struct hearsay_message *m, const char *attempt)
 {
     char       why[EXECUTE_WHY_BYTES], form[80], done[48], id[40];
     struct str answer;
@@ -172,23 +172,23 @@ work_on(const struct worker *w, const struct hearsay_message *m, const char *att
     setenv("MESSAGE_ATTEMPT", attempt, 1);
     pid_t pid = execute_start(w->words, m, why);
     if (pid == 0) { /* a misspelt command is no fault of the messages: they keep their attempts */
-        (void)call(w, "/later", form, &answer);
-        say_line("%s: %s", w->words[0], why);
+        (void)post_to_group(w, "/later", form, &answer);
+        print_line("%s: %s", w->words[0], why);
         _exit(EXIT_ERROR);
     }
-    wait_for(w, pid, form, &status);
-    execute_ended(status, why);
+    wait_and_extend(w, pid, form, &status);
+    execute_describe_status(status, why);
     bool        is_late = WIFEXITED(status) && WEXITSTATUS(status) == EX_TEMP_FAIL;
     const char *verb    = status == 0 ? "/done" : is_late ? "/later" : "/fail";
     if (status != 0 && !is_late && !options_flag(w->options, "quiet"))
-        say_line("%s has failed (attempt %s): %s", id, attempt, why);
-    if (call(w, verb, status == 0 ? done : form, &answer) != HEARSAY_OK)
-        say_line("%s comes again: %s", id, hearsay_text(w->h));
+        print_line("%s has failed (attempt %s): %s", id, attempt, why);
+    if (post_to_group(w, verb, status == 0 ? done : form, &answer) != HEARSAY_OK)
+        print_line("%s comes again: %s", id, hearsay_text(w->h));
 }
 
 /* What it was given up for is not said once more. */
 static bool
-send_back(const struct worker *w, const struct hearsay_message *m)
+retry_dead_letter(const struct worker *w, const struct hearsay_message *m)
 {
     const char         *group = options_text(w->options, "group"), *was = "";
     char                topic[TOPIC_BYTES_MAX + GROUP_BYTES], form[64];
@@ -212,8 +212,8 @@ send_back(const struct worker *w, const struct hearsay_message *m)
     struct hearsay_receipt       r;
     enum hearsay_status          s = hearsay_publish(w->h, &p, &r);
     if (s == HEARSAY_OK) {
-        say_line("%s is sent back", was);
-        s = call(w, "/done", form, &answer);
+        print_line("%s is sent back", was);
+        s = post_to_group(w, "/done", form, &answer);
     }
     if (s != HEARSAY_OK)
         cli_fail(NAME, w->h, s);
@@ -222,7 +222,7 @@ send_back(const struct worker *w, const struct hearsay_message *m)
 
 /* False: the answer is none, or the reason was said. */
 static bool
-take_answer(const struct worker *w, struct str answer)
+handle_take_answer(const struct worker *w, struct str answer)
 {
     struct page            page;
     struct buf             text;
@@ -242,9 +242,9 @@ take_answer(const struct worker *w, struct str answer)
         snprintf(attempt, sizeof attempt, "%.*s", STR_ARG(view_get(&one, "attempt")->raw));
     ok = ok && page_message(&page, &m, &why) == ERR_OK;
     if (ok && options_flag(w->options, "retry-dead"))
-        ok = send_back(w, &m);
+        ok = retry_dead_letter(w, &m);
     else if (ok)
-        work_on(w, &m, attempt);
+        process_message(w, &m, attempt);
     buf_fini(&text);
     page_fini(&page);
     return ok;
@@ -264,13 +264,13 @@ hold_signals(bool hold)
 
 /* Until a signal comes, or the broker refuses. */
 static int
-work(struct worker *w)
+run_take_loop(struct worker *w)
 {
     struct str answer;
     for (;;) {
-        enum hearsay_status s = call(w, "/take", "hold=1", &answer);
+        enum hearsay_status s = post_to_group(w, "/take", "hold=1", &answer);
         hold_signals(true);
-        if (s == HEARSAY_OK && answer.n > 2 && !take_answer(w, answer)) {
+        if (s == HEARSAY_OK && answer.n > 2 && !handle_take_answer(w, answer)) {
             fprintf(stderr, "hearsay " NAME ": the broker's answer makes no sense\n");
             return EXIT_ERROR;
         }
@@ -292,15 +292,15 @@ retry_dead(struct worker *w)
     enum hearsay_status s;
     snprintf(topic, sizeof topic, "$dead/%s/#", w->group);
     const char *name = options_text(w->options, "group");
-    if (strlen(name) <= GROUP_LONG)
+    if (strlen(name) <= DEAD_GROUP_STEM_MAX)
         snprintf(w->group, sizeof w->group, "%s.dead", name);
     else
         snprintf(w->group, sizeof w->group, "%.42s.%016llx.dead", name,
                  (unsigned long long)hash64(str_of(name)));
     if (!make_group(w, topic, "earliest"))
         return EXIT_REFUSED;
-    while ((s = call(w, "/take", "wait=2", &answer)) == HEARSAY_OK && answer.n > 2)
-        if (!take_answer(w, answer))
+    while ((s = post_to_group(w, "/take", "wait=2", &answer)) == HEARSAY_OK && answer.n > 2)
+        if (!handle_take_answer(w, answer))
             return EXIT_ERROR;
     return s == HEARSAY_OK ? EXIT_OK : cli_fail(NAME, w->h, s);
 }
@@ -324,7 +324,7 @@ run_worker(const struct options *o)
     if (options_flag(o, "retry-dead"))
         code = retry_dead(&w);
     else if (!topic || make_group(&w, topic, start))
-        code = work(&w);
+        code = run_take_loop(&w);
     hearsay_close(w.h);
     return code;
 }

@@ -115,7 +115,7 @@ seen_copy(struct seen_marks *s, const struct seen_marks *from)
 }
 
 static bool
-covers(const struct seen_marks *a, const struct mark *at, uint32_t count)
+covers_marks(const struct seen_marks *a, const struct mark *at, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++)
         if (seen_seq(a, at[i].stream) < at[i].seq)
@@ -126,8 +126,8 @@ covers(const struct seen_marks *a, const struct mark *at, uint32_t count)
 static bool
 has_all(const struct seen_marks *a, const struct seen_marks *b)
 {
-    return covers(a, b->below ? b->below->at : NULL, below_count(b)) &&
-           covers(a, b->more.at, b->more.count);
+    return covers_marks(a, b->below ? b->below->at : NULL, below_count(b)) &&
+           covers_marks(a, b->more.at, b->more.count);
 }
 
 bool

@@ -703,7 +703,7 @@ session_take_page(struct sessions *all, struct session *s, struct page *page)
     s->page     = page;
     s->page_at  = 0;
     s->missed   = 0;
-    s->is_alone = sweep_is_in_vain(page);
+    s->is_alone = sweep_is_page_dense(page);
     all->page_bytes += blob_bytes(page);
     trim_pages(all);
     for (uint32_t i = 0; i < page->before_count; i++)

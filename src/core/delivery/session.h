@@ -139,12 +139,12 @@ struct session {
     struct wall   since;
     struct page  *page;
     uint32_t      page_at;
-    uint32_t      missed;        /* scanned since the last that its filters want */
-    bool          counts;        /* as in struct read */
-    bool          is_alone;      /* sweeps cannot help it now */
-    struct catch *catch;         /* READING, as a member of a sweep */
-    bool              live_next; /* live messages and those of the log take turns */
-    struct live_runs *live;      /* live messages that wait for it; NULL: none ever did */
+    uint32_t      missed;              /* scanned since the last that its filters want */
+    bool          counts;              /* as in struct read */
+    bool          is_alone;            /* sweeps cannot help it now */
+    struct sweep_member *sweep_member; /* READING, as a member of a sweep */
+    bool                 live_next;    /* live messages and those of the log take turns */
+    struct live_runs    *live;         /* live messages that wait for it; NULL: none ever did */
 };
 struct sessions {
     struct pool       pool;

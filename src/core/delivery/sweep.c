@@ -15,15 +15,14 @@ enum {
     SCANNED_AT_ONCE = 1024, /* messages in a turn */
     GIVEN_AT_ONCE   = 256,  /* pages in a turn */
     PAGE_BYTES      = 64 << 10,
-    LONG_BYTES      = 16 << 10, /* a longer message is not copied for each session */
+    LARGE_BYTES     = 16 << 10, /* a longer message is not copied for each session */
     FOUND_BYTES     = 8 << 20,  /* of all sessions: then the sweep ends */
     READ_BYTES      = 256 << 10,
     READ_COUNT      = 4096,
 };
 
 /* Texts of its entries are in `text`: until the page is made, their pointers are places there. */
-struct catch
-{
+struct sweep_member {
     struct list     in;
     struct session *session;
     uint64_t        lsn;  /* the session's */
@@ -62,7 +61,7 @@ sweep_join(struct sessions *all, struct session *s, const struct journal *j)
 void
 sweep_leave(struct sessions *all, struct session *s)
 {
-    struct catch *c = s->catch;
+    struct sweep_member *c = s->sweep_member;
     if (!c)
         return;
     all->sweep.bytes -= c->entries.n + c->text.n;
@@ -70,57 +69,57 @@ sweep_leave(struct sessions *all, struct session *s)
     buf_fini(&c->entries);
     buf_fini(&c->text);
     mem_free(c);
-    s->catch = NULL;
+    s->sweep_member = NULL;
 }
 
 static void
 add_member(struct sweep *w, struct session *s)
 {
-    struct catch *c = mem_new(sizeof *c);
-    c->session      = s;
-    c->lsn          = s->lsn;
+    struct sweep_member *c = mem_new(sizeof *c);
+    c->session             = s;
+    c->lsn                 = s->lsn;
     buf_init(&c->entries, 0);
     buf_init(&c->text, 0);
     list_init(&c->in);
     list_push_back(&w->members, &c->in);
-    s->catch = c;
+    s->sweep_member = c;
     session_enter(s, SESSION_READING);
 }
 
 /* ---- pages ---- */
 
 bool
-sweep_is_in_vain(const struct page *p)
+sweep_is_page_dense(const struct page *p)
 {
     return (uint64_t)p->count * SWEEP_SPARSE >= p->lsn_next - p->lsn_first;
 }
 
 static void
-move_text(struct str *text, const uint8_t *to)
+rebase_text(struct str *text, const uint8_t *to)
 {
     text->p = to + (uintptr_t)text->p;
 }
 
 /* All below `next` was scanned for the session. */
 static void
-give_page(struct sessions *all, struct catch *c, uint64_t next)
+give_page(struct sessions *all, struct sweep_member *c, uint64_t next)
 {
-    const struct sweep *w       = &all->sweep;
-    struct session     *s       = c->session;
-    bool                is_news = next > c->lsn;
-    size_t              entries = c->entries.n;
-    size_t              marks   = is_news ? w->scanned.count * sizeof *w->scanned.at : 0;
-    struct page        *p       = blob_new(sizeof *p + entries + marks + c->text.n);
-    struct entry       *entry   = (struct entry *)(void *)(p + 1);
-    struct mark        *scanned = (struct mark *)(void *)((uint8_t *)entry + entries);
-    uint8_t            *text    = (uint8_t *)scanned + marks;
-    p->lsn_first                = c->lsn;
-    p->lsn_next                 = is_news ? next : c->lsn;
-    p->stamp                    = is_news ? w->stamp : 0;
-    p->entry                    = entry;
-    p->count                    = (uint32_t)(entries / sizeof *entry);
-    p->scanned                  = scanned;
-    p->scanned_count            = (uint32_t)(marks / sizeof *scanned);
+    const struct sweep *w            = &all->sweep;
+    struct session     *s            = c->session;
+    bool                has_advanced = next > c->lsn;
+    size_t              entries      = c->entries.n;
+    size_t              marks        = has_advanced ? w->scanned.count * sizeof *w->scanned.at : 0;
+    struct page        *p            = blob_new(sizeof *p + entries + marks + c->text.n);
+    struct entry       *entry        = (struct entry *)(void *)(p + 1);
+    struct mark        *scanned      = (struct mark *)(void *)((uint8_t *)entry + entries);
+    uint8_t            *text         = (uint8_t *)scanned + marks;
+    p->lsn_first                     = c->lsn;
+    p->lsn_next                      = has_advanced ? next : c->lsn;
+    p->stamp                         = has_advanced ? w->stamp : 0;
+    p->entry                         = entry;
+    p->count                         = (uint32_t)(entries / sizeof *entry);
+    p->scanned                       = scanned;
+    p->scanned_count                 = (uint32_t)(marks / sizeof *scanned);
     if (entries > 0)
         memcpy(entry, buf_str(&c->entries).p, entries);
     if (marks > 0)
@@ -129,10 +128,10 @@ give_page(struct sessions *all, struct catch *c, uint64_t next)
         memcpy(text, buf_str(&c->text).p, c->text.n);
     for (uint32_t i = 0; i < p->count; i++) {
         entry[i].blob = p;
-        move_text(&entry[i].origin, text);
-        move_text(&entry[i].topic, text);
-        move_text(&entry[i].headers, text);
-        move_text(&entry[i].body, text);
+        rebase_text(&entry[i].origin, text);
+        rebase_text(&entry[i].topic, text);
+        rebase_text(&entry[i].headers, text);
+        rebase_text(&entry[i].body, text);
     }
     sweep_leave(all, s);
     session_take_page(all, s, p);
@@ -147,7 +146,7 @@ keep_text(struct buf *room, struct str *text)
 }
 
 static void
-keep_entry(struct sweep *w, struct catch *c, const struct entry *e)
+keep_entry(struct sweep *w, struct sweep_member *c, const struct entry *e)
 {
     struct entry copy   = *e;
     size_t       before = c->entries.n + c->text.n;
@@ -166,15 +165,15 @@ keep_entry(struct sweep *w, struct catch *c, const struct entry *e)
 static void
 scan_message(struct sessions *all, const struct entry *e)
 {
-    struct sweep *w       = &all->sweep;
-    bool          is_long = e->headers.n + e->body.n > LONG_BYTES;
+    struct sweep *w        = &all->sweep;
+    bool          is_large = e->headers.n + e->body.n > LARGE_BYTES;
     if (!topic_is_internal(e->topic)) {
         subs_match(&all->subs, e->topic, &all->hits);
         for (uint32_t i = 0; i < all->hits.count; i++) {
-            struct catch *c = ((struct session *)all->hits.at[i])->catch;
+            struct sweep_member *c = ((struct session *)all->hits.at[i])->sweep_member;
             if (!c || e->lsn < c->lsn || e->lsn == c->last)
                 continue;
-            if (is_long || c->text.n + c->entries.n > PAGE_BYTES)
+            if (is_large || c->text.n + c->entries.n > PAGE_BYTES)
                 give_page(all, c, e->lsn);
             else
                 keep_entry(w, c, e);
@@ -215,7 +214,7 @@ scan_batch(struct sessions *all, const struct journal *j, const struct tail_item
 
 /* True: the next messages are on disk alone. */
 static bool
-scan(struct sessions *all, const struct journal *j, struct mono now)
+scan_tail(struct sessions *all, const struct journal *j, struct mono now)
 {
     struct sweep *w    = &all->sweep;
     uint32_t      left = SCANNED_AT_ONCE;
@@ -228,7 +227,7 @@ scan(struct sessions *all, const struct journal *j, struct mono now)
             w->rest_ends = mono_min(mono_after(now, 2 * mono_since(now, w->began)),
                                     mono_after(now, SWEEP_REST_MS_MAX));
         if (is_over || !scan_batch(all, j, t, &left)) {
-            w->state = SWEEP_ENDS;
+            w->state = SWEEP_ENDING;
             return false;
         }
     }
@@ -240,7 +239,7 @@ give_pages(struct sessions *all)
 {
     struct sweep *w = &all->sweep;
     for (uint32_t i = 0; i < GIVEN_AT_ONCE && !list_is_empty(&w->members); i++)
-        give_page(all, LIST_OF(w->members.next, struct catch, in), w->lsn);
+        give_page(all, LIST_OF(w->members.next, struct sweep_member, in), w->lsn);
     if (list_is_empty(&w->members))
         w->state = SWEEP_IDLE;
 }
@@ -255,7 +254,7 @@ may_join(const struct session *s)
 
 /* Where many want to read from disk, one read does for all. */
 void
-sweep_call_in(struct sessions *all)
+sweep_gather_readers(struct sessions *all)
 {
     uint32_t count = 0;
     LIST_EACH(at, &all->wants_disk)
@@ -277,11 +276,11 @@ sweep_call_in(struct sessions *all)
 
 /* Whoever is near the first that waits. */
 static void
-begin(struct sessions *all)
+begin_sweep(struct sessions *all)
 {
     struct sweep *w     = &all->sweep;
     uint64_t      first = LIST_OF(w->waiting.next, struct session, wants_disk)->lsn;
-    w->state            = SWEEP_SCANS;
+    w->state            = SWEEP_SCANNING;
     w->lsn              = first;
     w->stamp            = 0;
     vector_fini(&w->scanned);
@@ -302,13 +301,13 @@ sweep_turn(struct sessions *all, const struct journal *j, struct mono now, struc
     struct sweep *w = &all->sweep;
     if (w->state == SWEEP_IDLE && !list_is_empty(&w->waiting) && mono_reached(now, w->rest_ends)) {
         w->began = now;
-        begin(all);
+        begin_sweep(all);
     }
-    if (w->state == SWEEP_ENDS)
+    if (w->state == SWEEP_ENDING)
         give_pages(all);
-    if (w->state != SWEEP_SCANS || !scan(all, j, now))
+    if (w->state != SWEEP_SCANNING || !scan_tail(all, j, now))
         return false;
-    w->state = SWEEP_READS;
+    w->state = SWEEP_READING;
     *read    = (struct read){.start     = READ_AT_LSN,
                              .lsn       = w->lsn,
                              .lsn_last  = j->lsn,
@@ -318,18 +317,18 @@ sweep_turn(struct sessions *all, const struct journal *j, struct mono now, struc
 }
 
 void
-sweep_page(struct sessions *all, struct page *page)
+sweep_on_page(struct sessions *all, struct page *page)
 {
     struct sweep *w = &all->sweep;
-    CHECK(w->state == SWEEP_READS);
-    w->state = page ? SWEEP_SCANS : SWEEP_ENDS;
-    for (uint32_t i = 0; page && i < page->count && w->state == SWEEP_SCANS; i++) {
+    CHECK(w->state == SWEEP_READING);
+    w->state = page ? SWEEP_SCANNING : SWEEP_ENDING;
+    for (uint32_t i = 0; page && i < page->count && w->state == SWEEP_SCANNING; i++) {
         if (page->entry[i].gap_to != 0 || w->bytes > FOUND_BYTES)
-            w->state = SWEEP_ENDS;
+            w->state = SWEEP_ENDING;
         else
             scan_message(all, &page->entry[i]);
     }
-    if (w->state == SWEEP_SCANS)
+    if (w->state == SWEEP_SCANNING)
         w->lsn = page->lsn_next;
     page_drop(page);
 }
@@ -339,5 +338,5 @@ sweep_deadline(const struct sweep *w)
 {
     if (w->state == SWEEP_IDLE)
         return list_is_empty(&w->waiting) ? MONO_NEVER : w->rest_ends;
-    return w->state == SWEEP_READS ? MONO_NEVER : (struct mono){0};
+    return w->state == SWEEP_READING ? MONO_NEVER : (struct mono){0};
 }

@@ -40,7 +40,7 @@ enum {
 /* Of its page. */
 #define SWEEP_READER (UINT64_C(1) << 62)
 
-enum sweep_state { SWEEP_IDLE, SWEEP_SCANS, SWEEP_READS, SWEEP_ENDS };
+enum sweep_state { SWEEP_IDLE, SWEEP_SCANNING, SWEEP_READING, SWEEP_ENDING };
 
 struct sweep {
     enum sweep_state state;
@@ -54,7 +54,7 @@ struct sweep {
 };
 
 /* What was found for a session. */
-struct catch;
+struct sweep_member;
 
 void sweep_init(struct sweep *w);
 void sweep_fini(struct sweep *w);
@@ -63,13 +63,13 @@ bool sweep_join(struct sessions *all, struct session *s, const struct journal *j
 /* The session is closed. */
 void sweep_leave(struct sessions *all, struct session *s);
 /* Each turn, before sessions read alone. */
-void sweep_call_in(struct sessions *all);
+void sweep_gather_readers(struct sessions *all);
 /* After this page, does its session rather read alone? */
-bool sweep_is_in_vain(const struct page *p);
+bool sweep_is_page_dense(const struct page *p);
 /* Each turn.  True: *read is to be carried out for SWEEP_READER. */
 bool sweep_turn(struct sessions *all, const struct journal *j, struct mono now, struct read *read);
 /* Its page came, which is taken over.  NULL: it cannot be used. */
-void sweep_page(struct sessions *all, struct page *page);
+void sweep_on_page(struct sessions *all, struct page *page);
 /* When there is work for a turn. */
 struct mono sweep_deadline(const struct sweep *w);
 

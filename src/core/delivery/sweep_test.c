@@ -93,13 +93,13 @@ take_turn(struct crowd *c)
 {
     struct read     r;
     struct session *s;
-    sweep_call_in(&c->d.all);
+    sweep_gather_readers(&c->d.all);
     while ((s = sessions_next_read(&c->d.all, &c->d.j, &r))) {
         sessions_page(&c->d.all, pool_handle(s), page_of(&c->d, &r));
         c->reads++;
     }
     if (sweep_turn(&c->d.all, &c->d.j, c->now, &r)) {
-        sweep_page(&c->d.all, any(c, 50) == 0 ? NULL : page_of(&c->d, &r));
+        sweep_on_page(&c->d.all, any(c, 50) == 0 ? NULL : page_of(&c->d, &r));
         c->sweeps++;
     }
 }
@@ -224,9 +224,9 @@ what_is_found_has_a_limit(void **state)
             struct entry e;
             assert_int_not_equal(session_pull(&c->d.all, s[i], &c->d.j, &e), ERR_OK);
         }
-        sweep_call_in(&c->d.all);
+        sweep_gather_readers(&c->d.all);
         assert_true(sweep_turn(&c->d.all, &c->d.j, c->now, &r));
-        sweep_page(&c->d.all, page_of(&c->d, &r));
+        sweep_on_page(&c->d.all, page_of(&c->d, &r));
         if (in_memory)
             assert_false(sweep_turn(&c->d.all, &c->d.j, c->now, &r));
         size_t found = c->d.all.sweep.bytes;
@@ -258,15 +258,15 @@ a_sweep_is_followed_by_a_rest(void **state)
             session_start_lsn(&c->d.all, s, &c->d.j, 1);
             assert_int_equal(session_pull(&c->d.all, s, &c->d.j, &e), ERR_BUSY);
         }
-        sweep_call_in(&c->d.all);
+        sweep_gather_readers(&c->d.all);
         for (; !sweep_turn(&c->d.all, &c->d.j, c->now, &r); c->now.ms++)
             assert_int_equal(sweep_deadline(w).ms, ended.ms + 20);
         assert_int_equal(c->now.ms, ended.ms + 20 * round);
         assert_true(sweep_deadline(w).ms == MONO_NEVER.ms);
         c->now.ms += 10;
         while (w->state != SWEEP_IDLE) {
-            if (w->state == SWEEP_READS)
-                sweep_page(&c->d.all, page_of(&c->d, &r));
+            if (w->state == SWEEP_READING)
+                sweep_on_page(&c->d.all, page_of(&c->d, &r));
             sweep_turn(&c->d.all, &c->d.j, c->now, &r);
         }
     }

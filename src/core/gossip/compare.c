@@ -21,10 +21,10 @@ compare_fini(struct compare *c)
 }
 
 static void
-rest(struct compare *c)
+enter_idle(struct compare *c)
 {
     compare_fini(c);
-    c->state = COMPARE_RESTS;
+    c->state = COMPARE_IDLE;
     c->until = MONO_NEVER;
 }
 
@@ -36,13 +36,13 @@ compare_link_up(struct compare *c, uint32_t link, bool takes_flags)
 }
 
 void
-compare_introduced(struct compare *c, uint32_t link, struct mono now)
+compare_on_introduced(struct compare *c, uint32_t link, struct mono now)
 {
     struct compare_link *l = &c->at[link];
-    if (!l->is_up || l->listens)
+    if (!l->is_up || l->is_introduced)
         return;
-    l->listens = true;
-    l->due     = now;
+    l->is_introduced = true;
+    l->due           = now;
 }
 
 /* What is being stored is answered, whoever it came from. */
@@ -53,19 +53,19 @@ compare_link_down(struct compare *c, uint32_t link)
     if (c->link == link)
         c->is_on_same_link = false;
     if (c->link == link && c->state == COMPARE_ASKED)
-        rest(c);
+        enter_idle(c);
 }
 
 static void
 ask_all_by(struct compare *c, struct mono at)
 {
     for (uint32_t i = 0; i < LINKS_MAX; i++)
-        if (c->at[i].listens)
+        if (c->at[i].is_introduced)
             c->at[i].due = mono_min(c->at[i].due, at);
 }
 
 void
-compare_stir(struct compare *c, struct mono now)
+compare_schedule_soon(struct compare *c, struct mono now)
 {
     ask_all_by(c, mono_after(now, COMPARE_SOON_MS));
 }
@@ -73,7 +73,7 @@ compare_stir(struct compare *c, struct mono now)
 void
 compare_repeat(struct compare *c, struct mono at)
 {
-    if (c->state == COMPARE_RESTS && !mono_reached(at, compare_deadline(c)))
+    if (c->state == COMPARE_IDLE && !mono_reached(at, compare_deadline(c)))
         ask_all_by(c, at);
 }
 
@@ -81,7 +81,7 @@ struct mono
 compare_deadline(const struct compare *c)
 {
     struct mono at = c->until;
-    for (uint32_t i = 0; i < LINKS_MAX && c->state == COMPARE_RESTS; i++)
+    for (uint32_t i = 0; i < LINKS_MAX && c->state == COMPARE_IDLE; i++)
         at = mono_min(at, c->at[i].due);
     return at;
 }
@@ -106,13 +106,13 @@ static void
 read_sums(struct compare *c, const struct intake *in)
 {
     struct record_set from = {.after = {c->after, c->after_bytes}};
-    c->state               = COMPARE_READS;
+    c->state               = COMPARE_READING;
     c->reader              = read_records(c, in->out, READ_SUMS, &from);
 }
 
 /* It is asked again later, or not: there was no difference. */
 static void
-end(struct compare *c, struct mono now, bool again)
+end_comparison(struct compare *c, struct mono now, bool again)
 {
     struct compare_link *l = &c->at[c->link];
     if (l->is_up && again) {
@@ -121,15 +121,15 @@ end(struct compare *c, struct mono now, bool again)
     } else if (l->is_up) {
         l->wait_ms = COMPARE_AGAIN_MS;
     }
-    rest(c);
+    enter_idle(c);
 }
 
 void
 compare_turn(struct compare *c, const struct intake *in)
 {
     if (c->state == COMPARE_ASKED && mono_reached(in->now, c->until))
-        end(c, in->now, true);
-    for (uint32_t i = 0; i < LINKS_MAX && c->state == COMPARE_RESTS; i++) {
+        end_comparison(c, in->now, true);
+    for (uint32_t i = 0; i < LINKS_MAX && c->state == COMPARE_IDLE; i++) {
         struct compare_link *l = &c->at[i];
         if (!mono_reached(in->now, l->due))
             continue;
@@ -143,10 +143,10 @@ compare_turn(struct compare *c, const struct intake *in)
 }
 
 static void
-ask(struct compare *c, const struct intake *in, const struct page *page)
+send_question(struct compare *c, const struct intake *in, const struct page *page)
 {
     if (!page || !c->at[c->link].is_up) {
-        end(c, in->now, true);
+        end_comparison(c, in->now, true);
         return;
     }
     c->state = COMPARE_ASKED;
@@ -155,9 +155,9 @@ ask(struct compare *c, const struct intake *in, const struct page *page)
 }
 
 static void
-store(struct compare *c, const struct intake *in, struct record_set *set)
+store_answer(struct compare *c, const struct intake *in, struct record_set *set)
 {
-    c->state = COMPARE_STORES;
+    c->state = COMPARE_STORING;
     c->until = MONO_NEVER;
     commits_add(in->c, in->out,
                 &(struct pending){.commit = {.kind = COMMIT_RECORDS, .records = set}});
@@ -171,7 +171,7 @@ compare_on_records(struct compare *c, const struct intake *in, uint32_t link,
     if (c->state != COMPARE_ASKED || c->link != link || !str_eq(answer->after, after))
         return;
     if (!in->g->disk_works) {
-        end(c, in->now, true);
+        end_comparison(c, in->now, true);
         return;
     }
     if (!c->first) {
@@ -183,26 +183,26 @@ compare_on_records(struct compare *c, const struct intake *in, uint32_t link,
     c->after_bytes = (uint32_t)answer->upto.n;
     if (answer->upto.n > 0)
         memcpy(c->after, answer->upto.p, answer->upto.n);
-    store(c, in, record_set_copy(answer));
+    store_answer(c, in, record_set_copy(answer));
 }
 
 void
 compare_persisted(struct compare *c, const struct intake *in, enum err err)
 {
-    CHECK(c->state == COMPARE_STORES);
+    CHECK(c->state == COMPARE_STORING);
     if (err != ERR_OK) {
-        end(c, in->now, true);
+        end_comparison(c, in->now, true);
     } else if (c->after_bytes > 0) {
         read_sums(c, in);
     } else if (c->first) { /* that was the last answer */
         struct record_set *last = c->first;
         c->first                = NULL;
         last->ends              = true;
-        store(c, in, last);
+        store_answer(c, in, last);
     } else {
         c->at[c->link].was_compared = c->is_on_same_link;
         c->at[c->link].peer_flags   = c->first_flags;
-        end(c, in->now, c->differs);
+        end_comparison(c, in->now, c->differs);
     }
 }
 
@@ -221,7 +221,7 @@ compare_on_sums(struct compare *c, const struct intake *in, uint32_t link,
 
 /* The page is core's until the next step, as what is sent of it. */
 static void
-answer(struct compare *c, const struct intake *in, uint64_t reader, const struct page *page)
+send_answer(struct compare *c, const struct intake *in, uint64_t reader, const struct page *page)
 {
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         if (c->at[i].reader != reader)
@@ -247,8 +247,8 @@ compare_on_page(struct compare *c, const struct intake *in, uint64_t reader,
         blob_keep(page->records);
         out_drop(in->out, page->records);
     }
-    if (c->state == COMPARE_READS && c->reader == reader)
-        ask(c, in, page);
+    if (c->state == COMPARE_READING && c->reader == reader)
+        send_question(c, in, page);
     else
-        answer(c, in, reader, page);
+        send_answer(c, in, reader, page);
 }

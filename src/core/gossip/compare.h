@@ -26,11 +26,11 @@ enum {
 /* Readers have this bit and that of gossip. */
 #define COMPARE_READER (GOSSIP_READER | UINT64_C(1) << 55)
 
-enum compare_state { COMPARE_RESTS, COMPARE_READS, COMPARE_ASKED, COMPARE_STORES };
+enum compare_state { COMPARE_IDLE, COMPARE_READING, COMPARE_ASKED, COMPARE_STORING };
 
 struct compare_link {
-    bool        is_up;   /* and the peer knows records */
-    bool        listens; /* its MEMBERS came: before, it may drop a question */
+    bool        is_up;         /* and the peer knows records */
+    bool        is_introduced; /* its MEMBERS came: before, it may drop a question */
     struct mono due;
     uint64_t    wait_ms; /* until the next time, if there is a difference */
     uint64_t    reader;  /* of the answer that it waits for; 0: none */
@@ -61,10 +61,10 @@ void compare_init(struct compare *c);
 void compare_fini(struct compare *c);
 void compare_link_up(struct compare *c, uint32_t link, bool takes_flags);
 /* The peer has sent MEMBERS: it takes this link for the one between us. */
-void compare_introduced(struct compare *c, uint32_t link, struct mono now);
+void compare_on_introduced(struct compare *c, uint32_t link, struct mono now);
 void compare_link_down(struct compare *c, uint32_t link);
 /* A gap was stored, or a record that came late. */
-void compare_stir(struct compare *c, struct mono now);
+void compare_schedule_soon(struct compare *c, struct mono now);
 /* Asks all peers again at `at`, unless a comparison is under way or due before then. */
 void compare_repeat(struct compare *c, struct mono at);
 

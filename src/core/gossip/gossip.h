@@ -241,7 +241,7 @@ struct cuts {
     struct mono again;
     uint64_t    wait_ms;
 };
-/* Messages of which only the digest is here: see gossip_bare.c. */
+/* Messages of which only the digest is here: see gossip_digest_only.c. */
 struct bares {
     uint64_t    from;    /* those at this lsn and above may not be among the repairs; 0: all are */
     struct mono at;      /* then they are looked for */

@@ -1,5 +1,5 @@
 /* Of core/gossip/gossip.h: gaps that peers offer, and when they are taken. */
-#include "core/types/long.h"
+#include "core/types/types_large.h"
 #include "tests/gap_kit.h"
 
 /* ---- taking ---- */
@@ -388,9 +388,9 @@ a_gap_waits_for_the_newest_messages_in_it(void **state)
     turn(&d);
     assert_null(taken(&d, 0)); /* on disk, but another one may follow */
     wait_ms(&d, OFFER_QUIET_MS - 1);
-    long_above_bytes = 0; /* its batch takes the memory over */
+    large_above_bytes = 0; /* its batch takes the memory over */
     assert_int_equal(gossip_on_latest(IN(&d), 0, &taken_over), ERR_OK);
-    long_above_bytes = BATCH_BODY_BYTES_MAX;
+    large_above_bytes = BATCH_BODY_BYTES_MAX;
     assert_int_equal(memory.cap, 0);
     const struct commit *c = &d.out.at[d.out.count - 1].persist;
     assert_int_equal(c->kind, COMMIT_LATEST);

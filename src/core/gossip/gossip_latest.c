@@ -18,7 +18,7 @@
 #include "base/mem.h"
 #include "core/log/batch.h"
 #include "core/gossip/gossip_part.h"
-#include "core/types/long.h"
+#include "core/types/types_large.h"
 #include "core/types/types_marks.h"
 
 #include <string.h>
@@ -374,7 +374,7 @@ latest_deadline(const struct gossip *g)
 static struct batch *
 batch_of(const struct journal *j, const struct frame_latest *f, uint32_t link)
 {
-    bool                 is_long = f->memory && body_is_long(f->msg.body.n);
+    bool                 is_long = f->memory && body_is_large(f->msg.body.n);
     const struct stream *s       = journal_find(j, f->mark.stream);
     const struct offer  *o       = s ? offer_of(s, link) : NULL;
     struct str           origin  = o ? o->gap->origin : s ? s->origin : (struct str){0};
@@ -406,7 +406,7 @@ gossip_on_latest(const struct intake *in, uint32_t link, const struct frame_late
     bool full = in->c->bytes > COMMITS_BYTES_MAX || in->c->count >= 2 * COMMITS_MAX;
     if (full)
         offers_drop(g, l);
-    bool is_too_large = body_is_long(latest->msg.body.n) && latest->msg.body.n >= g->too_large;
+    bool is_too_large = body_is_large(latest->msg.body.n) && latest->msg.body.n >= g->too_large;
     if (is_too_large)
         latest_leave_out(g, latest->mark, latest->msg.body.n, in->now);
     else if (full || !g->disk_works)

@@ -7,7 +7,7 @@
 
 /* Stamps rise along a stream: this is the least that the last one can have. */
 static struct batch *
-gap_upto(const struct stream *s, uint64_t seq, struct wall wall)
+make_gap_upto(const struct stream *s, uint64_t seq, struct wall wall)
 {
     const struct frame_gap f = {.stream = s->id,
                                 .to     = seq,
@@ -28,7 +28,7 @@ is_at_rest(const struct gossip *g, const struct stream *s)
 }
 
 bool
-lose(const struct intake *in, struct stream *s, uint64_t seq)
+gossip_declare_lost(const struct intake *in, struct stream *s, uint64_t seq)
 {
     struct gossip *g = in->g;
     if (!in->j->names_lost || !in->j->is_whole || s->live || stream_is_closed(s) ||
@@ -39,7 +39,7 @@ lose(const struct intake *in, struct stream *s, uint64_t seq)
     struct str       known = origin_shown(s->origin);
     struct gap_list *gaps  = blob_new(sizeof *gaps + sizeof(struct batch *));
     gaps->count            = 1;
-    gaps->at[0]            = gap_upto(s, seq, in->j->wall);
+    gaps->at[0]            = make_gap_upto(s, seq, in->j->wall);
     tracef(TRACE_WARN,
            "%llu messages of %.*s are lost: messages here depend on them, but no member has them, "
            "and every member is linked. Subscribers are told of a gap",
@@ -55,14 +55,14 @@ lose(const struct intake *in, struct stream *s, uint64_t seq)
 }
 
 void
-gossip_lose(const struct intake *in)
+gossip_declare_waived_lost(const struct intake *in)
 {
     struct stream *s;
     bool           is_left = false;
     if (!in->j->is_waived)
         return;
     for (uint32_t at = 0; (s = pool_next(&in->j->streams, &at));)
-        is_left |= s->waived > s->held && !lose(in, s, s->waived);
+        is_left |= s->waived > s->held && !gossip_declare_lost(in, s, s->waived);
     in->j->is_waived = is_left;
     release(in);
 }

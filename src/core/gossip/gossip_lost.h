@@ -14,8 +14,8 @@
 
 /* A gap takes the place of what is missing of the stream up to `seq`.  False: somebody may have it,
  * or journal.is_whole does not hold. */
-bool lose(const struct intake *in, struct stream *s, uint64_t seq);
+bool gossip_declare_lost(const struct intake *in, struct stream *s, uint64_t seq);
 /* The same for all that was waived. */
-void gossip_lose(const struct intake *in);
+void gossip_declare_waived_lost(const struct intake *in);
 
 #endif

@@ -69,16 +69,16 @@ what_was_waived_is_named_once_all_are_there(void **state)
     turn(&d);
     commit_everything(&d);
     assert_int_equal(d.g.waived, 1);
-    gossip_lose(IN(&d));
+    gossip_declare_waived_lost(IN(&d));
     assert_int_equal(d.g.gaps, 0);
     d.j.is_whole = true;
     get_heads(&d, 1, 0, A, 2); /* it has something of it, which is on its way */
-    gossip_lose(IN(&d));
+    gossip_declare_waived_lost(IN(&d));
     assert_int_equal(d.g.gaps, 0);
     gossip_link_down(&d.g, &d.j, 1, d.now);
-    gossip_lose(IN(&d));
+    gossip_declare_waived_lost(IN(&d));
     assert_int_equal(d.g.gaps, 1);
-    gossip_lose(IN(&d)); /* once */
+    gossip_declare_waived_lost(IN(&d)); /* once */
     assert_int_equal(d.g.gaps, 1);
     commit_everything(&d);
     assert_int_equal(vector_seq(&d.j.durable, A), 3);

@@ -18,14 +18,14 @@
 #include <string.h>
 
 static bool
-knows(const struct gossip_link *l)
+supports_carrier(const struct gossip_link *l)
 {
     const uint32_t both = CAN_PART | CAN_HOLD_OFF;
     return l->up && (l->peer.capabilities & both) == both;
 }
 
 static bool
-is_carried(const struct gossip *g)
+has_carrier(const struct gossip *g)
 {
     return g->carrier < LINKS_MAX;
 }
@@ -33,13 +33,13 @@ is_carried(const struct gossip *g)
 bool
 gossip_is_narrow(const struct gossip *g)
 {
-    return is_carried(g);
+    return has_carrier(g);
 }
 
 bool
 narrow_pushes(const struct gossip *g, uint32_t link)
 {
-    return !is_carried(g) || link == g->carrier || !knows(&g->link[link]);
+    return !has_carrier(g) || link == g->carrier || !supports_carrier(&g->link[link]);
 }
 
 void
@@ -80,8 +80,8 @@ narrow_sent(struct gossip *g, struct gossip_link *l, size_t had)
 uint64_t
 narrow_upto(const struct gossip *g, const struct gossip_link *l, const struct stream *own)
 {
-    bool is_other = is_carried(g) && l != &g->link[g->carrier];
-    if (!knows(l) || (!is_other && l->own_left == l->own_pushed))
+    bool is_other = has_carrier(g) && l != &g->link[g->carrier];
+    if (!supports_carrier(l) || (!is_other && l->own_left == l->own_pushed))
         return own->durable;
     uint64_t upto = is_other ? 0 : l->own_left, shown = stream_shown(own);
     upto = shown > upto ? shown : upto;
@@ -93,21 +93,22 @@ bool
 narrow_is_origin(const struct gossip_link *l, struct str origin)
 {
     size_t   n    = origin.n;
-    uint32_t port = 0, place = 1;
-    for (; n > 0 && origin.p[n - 1] != ':' && place <= 10000; place *= 10)
-        port += place * (uint32_t)(origin.p[--n] - '0');
+    uint32_t port = 0, weight = 1;
+    for (; n > 0 && origin.p[n - 1] != ':' && weight <= 10000; weight *= 10)
+        port += weight * (uint32_t)(origin.p[--n] - '0');
     return n > 0 && port == l->peer.port && l->peer.host.n >= n - 1 &&
            memcmp(origin.p, l->peer.host.p, n - 1) == 0; /* a long host is cut there */
 }
 
 /* Which of them gets it?  Whoever has least to wait for; not `but`, if there is another. */
 static uint32_t
-pick_carrier(const struct gossip *g, uint32_t but)
+pick_carrier(const struct gossip *g, uint32_t except)
 {
     uint32_t best = LINKS_MAX;
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         const struct gossip_link *l = &g->link[i];
-        if (i == but || !knows(l) || l->their_flags & (HEADS_CATCHING_UP | HEADS_NO_STORE))
+        if (i == except || !supports_carrier(l) ||
+            l->their_flags & (HEADS_CATCHING_UP | HEADS_NO_STORE))
             continue;
         if (best == LINKS_MAX || l->queued < g->link[best].queued)
             best = i;
@@ -117,7 +118,7 @@ pick_carrier(const struct gossip *g, uint32_t but)
 
 /* From here on it may pull all that is here, which includes what was not pushed to it. */
 static void
-begin(const struct intake *in, uint32_t carrier)
+set_carrier(const struct intake *in, uint32_t carrier)
 {
     static const struct frame withdraw = {.kind = FRAME_PART,
                                           .part = {.flags = PART_GIVEN_UP, .kind = FRAME_PUSH}};
@@ -128,7 +129,7 @@ begin(const struct intake *in, uint32_t carrier)
     g->own_news      = true;
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         struct gossip_link *l = &g->link[i];
-        if (i == carrier || !knows(l) || l->own_pushed == l->own_left)
+        if (i == carrier || !supports_carrier(l) || l->own_pushed == l->own_left)
             continue;
         l->own_pushed = l->own_next = l->own_left;
         out_send(in->out, i, &withdraw);
@@ -136,7 +137,7 @@ begin(const struct intake *in, uint32_t carrier)
 }
 
 static void
-end(struct gossip *g)
+clear_carrier(struct gossip *g)
 {
     g->carrier  = LINKS_MAX;
     g->own_news = true;
@@ -154,14 +155,14 @@ count_waiting(struct gossip *g, struct mono now)
         else if (l->was_empty || l->waits.ms == MONO_NEVER.ms)
             l->waits = now;
         l->was_empty = false;
-        n += knows(l) && l->own_pushed != l->own_left && l->waits.ms != MONO_NEVER.ms &&
+        n += supports_carrier(l) && l->own_pushed != l->own_left && l->waits.ms != MONO_NEVER.ms &&
              mono_since(now, l->waits) >= NARROW_MS;
     }
     return n;
 }
 
 static bool
-takes(const struct gossip_link *l)
+accepts_pushes(const struct gossip_link *l)
 {
     return l->up && !(l->their_flags & (HEADS_CATCHING_UP | HEADS_NO_STORE));
 }
@@ -172,7 +173,7 @@ is_everywhere(const struct gossip *g, const struct stream *own)
 {
     for (uint32_t i = 0; own && i < LINKS_MAX; i++) {
         const struct gossip_link *l = &g->link[i];
-        if (knows(l) && takes(l) && own->known[l->member] < own->durable)
+        if (supports_carrier(l) && accepts_pushes(l) && own->known[l->member] < own->durable)
             return false;
     }
     return true;
@@ -186,12 +187,12 @@ narrow_turn(const struct intake *in)
         gossip_changed(g, in->now);
     g->own_news      = false;
     uint32_t waiting = count_waiting(g, in->now);
-    if (waiting > (is_carried(g) ? 0 : 1))
+    if (waiting > (has_carrier(g) ? 0 : 1))
         g->narrow_until = mono_after(in->now, NARROW_REST_MS);
-    if (!is_carried(g)) {
+    if (!has_carrier(g)) {
         uint32_t carrier = waiting > 1 ? pick_carrier(g, LINKS_MAX) : LINKS_MAX;
         if (carrier < LINKS_MAX)
-            begin(in, carrier);
+            set_carrier(in, carrier);
         return;
     }
     struct gossip_link  *l       = &g->link[g->carrier];
@@ -203,13 +204,13 @@ narrow_turn(const struct intake *in)
     l->got_on      = false;
     g->carrier_has = has;
     if (is_done && mono_reached(in->now, g->narrow_until) && is_everywhere(g, own)) {
-        end(g);
-    } else if (!takes(l) || mono_reached(in->now, mono_after(g->carried, CARRIER_MS))) {
+        clear_carrier(g);
+    } else if (!accepts_pushes(l) || mono_reached(in->now, mono_after(g->carried, CARRIER_MS))) {
         uint32_t other = pick_carrier(g, g->carrier);
         if (other < LINKS_MAX)
-            begin(in, other);
-        else if (!takes(l))
-            end(g);
+            set_carrier(in, other);
+        else if (!accepts_pushes(l))
+            clear_carrier(g);
         else
             g->carried = in->now; /* there is nobody else */
     }
@@ -217,7 +218,7 @@ narrow_turn(const struct intake *in)
 
 /* What was due at the last turn waits for something else. */
 static struct mono
-ahead(const struct gossip *g, struct mono due)
+future_or_never(const struct gossip *g, struct mono due)
 {
     return mono_reached(g->asked, due) ? MONO_NEVER : due;
 }
@@ -226,10 +227,11 @@ struct mono
 narrow_deadline(const struct gossip *g)
 {
     struct mono at = MONO_NEVER;
-    if (is_carried(g))
-        return mono_min(ahead(g, mono_after(g->carried, CARRIER_MS)), ahead(g, g->narrow_until));
+    if (has_carrier(g))
+        return mono_min(future_or_never(g, mono_after(g->carried, CARRIER_MS)),
+                        future_or_never(g, g->narrow_until));
     for (uint32_t i = 0; i < LINKS_MAX; i++)
-        if (knows(&g->link[i]) && g->link[i].waits.ms != MONO_NEVER.ms)
-            at = mono_min(at, ahead(g, mono_after(g->link[i].waits, NARROW_MS)));
+        if (supports_carrier(&g->link[i]) && g->link[i].waits.ms != MONO_NEVER.ms)
+            at = mono_min(at, future_or_never(g, mono_after(g->link[i].waits, NARROW_MS)));
     return at;
 }

@@ -189,7 +189,7 @@ uint64_t repair_upto(const struct repairs *all, uint64_t stream);
 /* A COMMIT_REPAIR is done. */
 void repair_persisted(struct gossip *g, const struct pending *p, bool failed, struct mono now);
 
-/* ---- gossip_bare.c ---- */
+/* ---- gossip_digest_only.c ---- */
 
 /* Bytes of its text, for which the disk has no room; 0: it has. */
 size_t bare_too_large(const struct gossip *g, const struct batch *b);

@@ -5,7 +5,7 @@
 #include "base/trace.h"
 #include "core/log/batch.h"
 #include "core/gossip/gossip_part.h"
-#include "core/types/long.h"
+#include "core/types/types_large.h"
 #include "core/types/types_replaced.h"
 
 #define TO(s) (1u << REPAIR_##s)
@@ -277,7 +277,7 @@ holder_of(const struct gossip *g, const struct journal *j, const struct repair *
     return false;
 }
 
-/* Who has it says that it sends such messages later: see gossip_long.c. */
+/* Who has it says that it sends such messages later: see gossip_large.c. */
 static bool
 comes_later(const struct gossip *g, const struct journal *j, const struct repair *r)
 {
@@ -509,7 +509,7 @@ repair_deadline(const struct gossip *g)
 bool
 batch_is_whole(const struct batch *b)
 {
-    return batch_bare(b) == 0;
+    return batch_unreplaced_digest_count(b) == 0;
 }
 
 /* Late answers are answers too. */
@@ -603,9 +603,9 @@ repair_take(const struct intake *in, const struct arrival *it)
 static bool
 is_of_upgrade(const struct batch *b)
 {
-    bool is = batch_textless(b) > 0;
+    bool is = batch_digest_count(b) > 0;
     for (uint32_t i = 0; i < b->count; i++)
-        is |= body_is_long(b->msg[i].body.n);
+        is |= body_is_large(b->msg[i].body.n);
     return is;
 }
 

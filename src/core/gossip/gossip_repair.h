@@ -60,7 +60,7 @@ struct repairs {
     bool          reading;  /* a page of ours is on its way */
     bool          futile;
     bool          news;          /* one ended, or may have: for who waits for it */
-    bool          fewer;         /* one is no more: see gossip_bare.c */
+    bool          fewer;         /* one is no more: see gossip_digest_only.c */
     uint64_t      found, mended; /* batches */
 };
 

@@ -16,15 +16,15 @@
 /* After a restart there may be nobody to tell it again.  Of a stream that is all here, nothing can
  * come back. */
 static void
-note_ended(struct ended_list *news, const struct retired *r, const struct stream *s,
-           uint64_t quiet_ms)
+add_if_incomplete(struct ended_list *news, const struct retired *r, const struct stream *s,
+                  uint64_t quiet_ms)
 {
     if (!s || s->held < r->head)
         news->at[news->count++] = (struct ended){r->id, r->head, r->stamp, quiet_ms};
 }
 
 static void
-note_lack(struct gossip *g)
+set_lacks_retired(struct gossip *g)
 {
     g->left_out.is_news |= !g->left_out.lacks_retired;
     g->left_out.lacks_retired = true;
@@ -43,14 +43,14 @@ gossip_on_retired(const struct intake *in, const struct frame_retired *retired)
         uint64_t              shown = s ? stream_shown(s) : 0;
         if (!journal_told_retired(in->j, r, shown))
             continue;
-        note_ended(news, r, s, retired->quiet_ms);
+        add_if_incomplete(news, r, s, retired->quiet_ms);
         if (!s)
             continue;
         gossip_judge_lack(in->g, s, in->now);
         stream_released(in->g, s); /* what waits for more of it waits in vain */
     }
     if (news->count > 0)
-        note_lack(in->g);
+        set_lacks_retired(in->g);
     latest_note(in); /* who knows of these streams at the next start is told no news of them */
     if (news->count > 0 && in->g->disk_works && in->c->count < COMMITS_MAX)
         commits_add(in->c, in->out,
@@ -61,7 +61,8 @@ gossip_on_retired(const struct intake *in, const struct frame_retired *retired)
 }
 
 static void
-send(const struct journal *j, struct out *out, uint32_t link, const struct retired *at, uint32_t n)
+send_retired(const struct journal *j, struct out *out, uint32_t link, const struct retired *at,
+             uint32_t n)
 {
     if (n > 0)
         out_send(out, link,
@@ -90,12 +91,12 @@ retired_tell(struct gossip_link *l, struct journal *j, struct out *out, uint32_t
             slice = arena_take(&out->arena, RETIRED_SLICE_MAX * sizeof *slice);
         slice[n++] = *r;
         if (n == RETIRED_SLICE_MAX) {
-            send(j, out, link, slice, n);
+            send_retired(j, out, link, slice, n);
             slices++;
             n = 0;
         }
     }
-    send(j, out, link, slice, n);
+    send_retired(j, out, link, slice, n);
     if (r)
         return;
     l->retired_told = l->retired_upto;
@@ -126,7 +127,7 @@ retired_pick(struct gossip *g, const struct journal *j, uint32_t *link)
             continue;
         *link = i;
         if (!g->left_out.lacks_retired && is_joiner(j))
-            note_lack(g);
+            set_lacks_retired(g);
         return g->left_out.lacks_retired;
     }
     return false;

@@ -1,7 +1,7 @@
 /* Long messages for which the disk has no room: their digests are stored, and the texts later. */
 #include "core/log/batch.h"
 #include "core/gossip/gossip_part.h"
-#include "core/types/long.h"
+#include "core/types/types_large.h"
 #include "core/types/types_replaced.h"
 #include "core/types/vector.h"
 #include "tests/gossip_kit.h"
@@ -17,8 +17,8 @@ struct lab {
 static void
 lab_open(struct lab *l)
 {
-    struct writer w  = writer_of(STREAM);
-    long_above_bytes = SMALL_BYTES;
+    struct writer w   = writer_of(STREAM);
+    large_above_bytes = SMALL_BYTES;
     open_desk(&l->d);
     l->b[LARGE] = write_batch(&w, (struct writing){.body_n = LARGE_BYTES});
     l->b[SMALL] = write_batch(&w, (struct writing){.body_n = SMALL_BYTES});
@@ -36,7 +36,7 @@ lab_close(struct lab *l)
     for (int i = 1; i <= MESSAGES; i++)
         blob_drop(l->b[i]);
     close_desk(&l->d);
-    long_above_bytes = BATCH_BODY_BYTES_MAX;
+    large_above_bytes = BATCH_BODY_BYTES_MAX;
 }
 
 /* It comes from the first peer.  How many of its texts go to the store; -1: it does not. */
@@ -47,7 +47,7 @@ texts_stored(struct lab *l, struct batch *b)
     assert_int_equal(get(&l->d, 0, b, PUSH_PULLED), ERR_OK);
     for (uint32_t i = 0; i < l->d.out.count; i++)
         if (l->d.out.at[i].kind == EFFECT_PERSIST)
-            return (int)(b->count - batch_bare(l->d.out.at[i].persist.batch));
+            return (int)(b->count - batch_unreplaced_digest_count(l->d.out.at[i].persist.batch));
     return -1;
 }
 

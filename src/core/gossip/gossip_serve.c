@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "core/log/batch.h"
 #include "core/gossip/gossip_part.h"
-#include "core/types/long.h"
+#include "core/types/types_large.h"
 #include "core/types/page.h"
 #include "core/types/vector.h"
 
@@ -296,7 +296,7 @@ static void
 send_latest(struct serving *v, const struct entry *e)
 {
     const struct msg m = {.topic = e->topic, .headers = e->headers, .body = e->body};
-    if (body_is_long(m.body.n) && !link_takes_long(v->l))
+    if (body_is_large(m.body.n) && !link_takes_long(v->l))
         return;
     send(v,
          &(struct frame){.kind   = FRAME_LATEST,

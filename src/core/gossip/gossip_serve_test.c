@@ -1,5 +1,5 @@
 /* Of core/gossip/gossip.h: what a peer gets that pulls from below our floors. */
-#include "core/types/long.h"
+#include "core/types/types_large.h"
 #include "tests/gossip_kit.h"
 
 static void
@@ -401,7 +401,7 @@ long_kept_messages_go_to_who_takes_them(void **state)
     const struct entry two[] = {
         {.mark = {3, 2}, .lamport = 2, .wall = {7}, .topic = STR("t"), .body = STR("long")},
         {.mark = {3, 3}, .lamport = 3, .wall = {8}, .topic = STR("u"), .body = STR("y")}};
-    long_above_bytes = 3;
+    large_above_bytes = 3;
     for (uint32_t takes = 0; takes < 2; takes++) {
         struct desk   d;
         struct writer a = writer_of(3);
@@ -417,7 +417,7 @@ long_kept_messages_go_to_who_takes_them(void **state)
         assert_int_equal(count_sent(&d, 0, FRAME_LATEST), 1 + takes);
         close_desk(&d);
     }
-    long_above_bytes = BATCH_BODY_BYTES_MAX;
+    large_above_bytes = BATCH_BODY_BYTES_MAX;
 }
 
 /* Broken when what retention takes while kept messages are sent is missing among them. */

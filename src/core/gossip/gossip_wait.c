@@ -173,7 +173,7 @@ on_over(const struct intake *in, struct held_back *h)
     in->g->holes += is_hole(h);
     if (is_hole(h) || !is_next(in->j, h->it.batch))
         give_up(in, h);
-    else if (!lose(in, h->wants, h->seq))
+    else if (!gossip_declare_lost(in, h->wants, h->seq))
         waive(in, h->wants, h->seq);
 }
 

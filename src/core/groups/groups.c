@@ -14,9 +14,9 @@ groups_new(const struct addr *self, uint64_t nonce, uint64_t writer, groups_has 
     gs->writer        = writer;
     gs->has           = has;
     gs->ctx           = ctx;
-    gs->few           = GROUP_FEW_LEASES;
+    gs->few_leases    = GROUP_FEW_LEASES;
     map_init(&gs->by_id);
-    map_init(&gs->past);
+    map_init(&gs->tombstones);
     list_init(&gs->gone);
     vector_init(&gs->heads);
     map_init(&gs->workers);
@@ -29,9 +29,9 @@ free_group(struct group *g)
 {
     group_clear(g);
     while (!list_is_empty(&g->waiters))
-        group_wait_over(g, LIST_OF(g->waiters.next, struct group_waiter, in)->worker);
+        group_cancel_wait(g, LIST_OF(g->waiters.next, struct group_waiter, in)->worker);
     map_fini(&g->items);
-    map_fini(&g->lanes);
+    map_fini(&g->order_keys);
     vector_fini(&g->seen);
     vector_fini(&g->start);
     buf_fini(&g->filter);
@@ -43,30 +43,30 @@ free_group(struct group *g)
 void
 groups_free(struct groups *gs)
 {
-    struct group_act act;
-    size_t           at = 0;
+    struct group_action act;
+    size_t              at = 0;
     if (!gs)
         return;
-    while (groups_act(gs, &act))
+    while (groups_next_action(gs, &act))
         buf_fini(&act.text);
     for (struct group *g; (g = map_next(&gs->by_id, &at));)
         free_group(g);
     at = 0;
-    for (struct group_past *p; (p = map_next(&gs->past, &at));)
+    for (struct group_tombstone *p; (p = map_next(&gs->tombstones, &at));)
         mem_free(p);
-    map_fini(&gs->past);
-    for (uint32_t i = 0; i < GROUP_SEATS; i++)
-        buf_fini(&gs->seat[i].reports);
+    map_fini(&gs->tombstones);
+    for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++)
+        buf_fini(&gs->member[i].reports);
     map_fini(&gs->by_id);
     map_fini(&gs->workers);
-    mem_free(gs->todo);
+    mem_free(gs->actions);
     pool_fini(&gs->items);
     vector_fini(&gs->heads);
     mem_free(gs);
 }
 
 void
-groups_go_on(struct groups *gs, uint64_t writer)
+groups_resume_writer(struct groups *gs, uint64_t writer)
 {
     if (writer != 0)
         gs->writer = writer;
@@ -81,19 +81,19 @@ has_id(const void *group, const void *id)
 }
 
 static struct group *
-find(const struct groups *gs, uint64_t id)
+find_group(const struct groups *gs, uint64_t id)
 {
     return map_find(&gs->by_id, id, has_id, &id);
 }
 
 static bool
-had_id(const void *past, const void *id)
+is_tombstone_of(const void *tombstones, const void *id)
 {
-    return ((const struct group_past *)past)->id == *(const uint64_t *)id;
+    return ((const struct group_tombstone *)tombstones)->id == *(const uint64_t *)id;
 }
 
 void
-group_went(struct group *g)
+group_mark_gone(struct group *g)
 {
     g->gone_at = g->all->now;
     list_remove(&g->gone);
@@ -109,32 +109,32 @@ is_empty(const struct group *g)
 
 /* The one that went first, if that was long ago. */
 static void
-forget_one(struct groups *gs)
+forget_oldest_gone(struct groups *gs)
 {
     struct group *g = list_is_empty(&gs->gone) ? NULL : LIST_OF(gs->gone.next, struct group, gone);
     if (!g || mono_since(gs->now, g->gone_at) < GROUP_KEPT_MS)
         return;
     if (!is_empty(g)) {
-        group_went(g);
+        group_mark_gone(g);
         return;
     }
-    struct group_past *p = mem_new(sizeof *p);
-    *p                   = (struct group_past){g->id, g->generation, g->lamport, g->mark};
-    map_add(&gs->past, p->id, p);
+    struct group_tombstone *p = mem_new(sizeof *p);
+    *p                        = (struct group_tombstone){g->id, g->generation, g->lamport, g->mark};
+    map_add(&gs->tombstones, p->id, p);
     map_remove(&gs->by_id, g->id, g);
     free_group(g);
 }
 
 static void
-recall(struct group *g)
+restore_tombstone(struct group *g)
 {
-    struct group_past *p = map_find(&g->all->past, g->id, had_id, &g->id);
+    struct group_tombstone *p = map_find(&g->all->tombstones, g->id, is_tombstone_of, &g->id);
     if (!p)
         return;
     g->generation = p->generation;
     g->lamport    = p->lamport;
     g->mark       = p->mark;
-    map_remove(&g->all->past, p->id, p);
+    map_remove(&g->all->tombstones, p->id, p);
     mem_free(p);
 }
 
@@ -143,11 +143,11 @@ recall(struct group *g)
 struct group *
 groups_by_id(struct groups *gs, uint64_t id)
 {
-    struct group *g = find(gs, id);
+    struct group *g = find_group(gs, id);
     if (g)
         return g;
-    forget_one(gs);
-    forget_one(gs);
+    forget_oldest_gone(gs);
+    forget_oldest_gone(gs);
     g         = mem_new(sizeof *g);
     g->all    = gs;
     g->id     = id;
@@ -157,26 +157,26 @@ groups_by_id(struct groups *gs, uint64_t id)
     vector_init(&g->seen);
     vector_init(&g->start);
     map_init(&g->items);
-    map_init(&g->lanes);
-    list_init(&g->unread.items);
+    map_init(&g->order_keys);
+    list_init(&g->unknown_key.items);
     list_init(&g->item);
     list_init(&g->ends);
     list_init(&g->leases);
     list_init(&g->waiters);
-    list_init(&g->sated);
-    for (int i = 0; i < PLACES; i++)
-        list_init(&g->place[i].items);
+    list_init(&g->at_limit);
+    for (int i = 0; i < ITEM_STATE_COUNT; i++)
+        list_init(&g->state[i].items);
     map_add(&gs->by_id, id, g);
     list_init(&g->gone);
-    group_went(g);
-    recall(g);
+    group_mark_gone(g);
+    restore_tombstone(g);
     return g;
 }
 
 struct group *
 groups_find(const struct groups *gs, struct str name)
 {
-    struct group *g = find(gs, hash64(name));
+    struct group *g = find_group(gs, hash64(name));
     return g && g->exists && str_eq(str_of(g->name), name) ? g : NULL;
 }
 
@@ -208,7 +208,7 @@ group_name_is_valid(struct str name)
 }
 
 const struct group *
-groups_like(const struct groups *gs, struct str name)
+groups_find_similar(const struct groups *gs, struct str name)
 {
     const char *known[GROUPS_MAX];
     char        word[GROUP_NAME_BYTES_MAX + 1] = {0};
@@ -259,31 +259,31 @@ group_status(const struct group *g)
 
 /* ---- what is to be done ---- */
 
-struct group_act *
-groups_do(struct groups *gs, enum group_act_kind kind)
+struct group_action *
+groups_add_action(struct groups *gs, enum group_action_kind kind)
 {
-    if (gs->todo_count == gs->todo_cap) {
-        gs->todo_cap = gs->todo_cap > 0 ? 2 * gs->todo_cap : 16;
-        gs->todo     = mem_resize(gs->todo, gs->todo_cap * sizeof *gs->todo);
+    if (gs->action_count == gs->action_cap) {
+        gs->action_cap = gs->action_cap > 0 ? 2 * gs->action_cap : 16;
+        gs->actions    = mem_resize(gs->actions, gs->action_cap * sizeof *gs->actions);
     }
-    struct group_act *act = &gs->todo[gs->todo_count++];
-    *act                  = (struct group_act){.kind = kind};
+    struct group_action *act = &gs->actions[gs->action_count++];
+    *act                     = (struct group_action){.kind = kind};
     buf_init(&act->text, 0);
     return act;
 }
 
 bool
-groups_act(struct groups *gs, struct group_act *act)
+groups_next_action(struct groups *gs, struct group_action *act)
 {
-    if (gs->todo_next < gs->todo_count) {
-        *act = gs->todo[gs->todo_next++];
+    if (gs->action_next < gs->action_count) {
+        *act = gs->actions[gs->action_next++];
         return true;
     }
-    gs->todo_next = gs->todo_count = 0;
-    if (gs->todo_cap > GROUP_TODO_KEPT) {
-        mem_free(gs->todo);
-        gs->todo     = NULL;
-        gs->todo_cap = 0;
+    gs->action_next = gs->action_count = 0;
+    if (gs->action_cap > GROUP_ACTIONS_KEPT) {
+        mem_free(gs->actions);
+        gs->actions    = NULL;
+        gs->action_cap = 0;
     }
     return false;
 }
@@ -293,17 +293,17 @@ groups_act(struct groups *gs, struct group_act *act)
 static void
 put_leases(const struct group *g, struct buf *b)
 {
-    uint64_t         count = 0;
-    struct group_pen pen   = {0};
+    uint64_t                  count = 0;
+    struct group_stream_cache cache = {0};
     LIST_EACH(in, &g->leases)
     {
         (void)in;
         count++;
     }
-    group_put(b, count);
+    group_put_number(b, count);
     LIST_EACH(in, &g->leases)
     {
-        group_put_mark(b, &pen, LIST_OF(in, struct group_item, lease)->mark);
+        group_put_mark(b, &cache, LIST_OF(in, struct group_item, lease)->mark);
     }
 }
 
@@ -311,57 +311,57 @@ put_leases(const struct group *g, struct buf *b)
 static void
 put_ended(const struct group *g, struct buf *b)
 {
-    uint64_t         count = 0;
-    struct mark      m;
-    struct buf       marks;
-    struct group_pen pen = {0};
+    uint64_t                  count = 0;
+    struct mark               m;
+    struct buf                marks;
+    struct group_stream_cache cache = {0};
     buf_init(&marks, 0);
     for (size_t at = 0; at < g->ended.n; at += sizeof m) {
         memcpy(&m, buf_str(&g->ended).p + at, sizeof m);
         const struct group_item *it = group_item(g, m);
         if (it && it->by)
             continue;
-        group_put_mark(&marks, &pen, m);
+        group_put_mark(&marks, &cache, m);
         count++;
     }
-    group_put(b, count);
+    group_put_number(b, count);
     CHECK(buf_add(b, buf_str(&marks)) == ERR_OK);
     buf_fini(&marks);
 }
 
-/* What the office reads: groups_office.c.  Thousands of leases are named once a second; between, it
- * is told what has changed. */
+/* What the office reads: groups_dispatcher.c.  Thousands of leases are named once a second;
+ * between, it is told what has changed. */
 static void
-report(struct groups *gs)
+send_report(struct groups *gs)
 {
-    size_t            at     = 0;
-    uint64_t          room   = gs->is_full ? 0 : GROUP_LEASES_MAX - gs->leased;
-    struct group_act *act    = groups_do(gs, GROUP_SEND);
-    struct buf       *b      = &act->text;
-    bool              is_all = gs->owes_all || gs->leased <= gs->few ||
-                  mono_since(gs->now, gs->reported_at) >= GROUP_REPORT_MS;
+    size_t               at             = 0;
+    uint64_t             room           = gs->is_full ? 0 : GROUP_LEASES_MAX - gs->leased;
+    struct group_action *act            = groups_add_action(gs, GROUP_SEND);
+    struct buf          *b              = &act->text;
+    bool                 is_full_report = gs->owes_full_report || gs->leased <= gs->few_leases ||
+                          mono_since(gs->now, gs->reported_at) >= GROUP_REPORT_MS;
     act->to      = gs->token.addr;
     gs->has_news = false;
-    if (is_all) {
-        gs->reported_at = gs->now;
-        gs->owes_all    = false;
+    if (is_full_report) {
+        gs->reported_at      = gs->now;
+        gs->owes_full_report = false;
     }
-    buf_sayf(b, is_all ? "r " : "n ");
-    group_put(b, gs->token.epoch);
-    group_put(b, gs->token.nonce);
-    group_put(b, gs->nonce);
-    group_put(b, gs->received);
+    buf_sayf(b, is_full_report ? "r " : "n ");
+    group_put_number(b, gs->token.epoch);
+    group_put_number(b, gs->token.nonce);
+    group_put_number(b, gs->nonce);
+    group_put_number(b, gs->received);
     group_put_vector(b, &gs->heads);
     for (struct group *g; (g = groups_next(gs, &at));) {
         uint64_t free = g->free < room ? g->free : room;
         room -= free;
-        if (!is_all && !g->is_changed)
+        if (!is_full_report && !g->is_changed)
             continue;
-        group_put(b, g->id);
-        group_put(b, free);
-        group_put(b, g->dead);
-        group_put(b, g->removed);
-        if (is_all)
+        group_put_number(b, g->id);
+        group_put_number(b, free);
+        group_put_number(b, g->dead);
+        group_put_number(b, g->removed);
+        if (is_full_report)
             put_leases(g, b);
         else
             put_ended(g, b);
@@ -374,15 +374,17 @@ static void
 on_grant(struct groups *gs, struct str text)
 {
     uint64_t epoch, nonce, number, restarts;
-    if (!group_take(&text, &epoch) || !group_take(&text, &nonce) || !group_take(&text, &number) ||
-        !group_take(&text, &restarts) || epoch != gs->token.epoch || nonce != gs->token.nonce)
+    if (!group_parse_number(&text, &epoch) || !group_parse_number(&text, &nonce) ||
+        !group_parse_number(&text, &number) || !group_parse_number(&text, &restarts) ||
+        epoch != gs->token.epoch || nonce != gs->token.nonce)
         return;
     if (number != gs->received + 1 && (restarts == 0 || number <= gs->received))
         return;
-    gs->owes_all = gs->owes_all || number != gs->received + 1; /* it may know of lost ones */
+    gs->owes_full_report =
+        gs->owes_full_report || number != gs->received + 1; /* it may know of lost ones */
     gs->received = number;
     gs->has_news = true;
-    lease_granted(gs, text);
+    leases_on_grant(gs, text);
 }
 
 static void
@@ -390,11 +392,11 @@ on_status(struct groups *gs, struct str text)
 {
     uint64_t            id, oldest;
     struct group_status s = {.known = 1};
-    while (group_take(&text, &id) && group_take(&text, &s.backlog) &&
-           group_take(&text, &s.leased) && group_take(&text, &s.waiting) &&
-           group_take(&text, &s.dead) && group_take(&text, &s.removed) &&
-           group_take(&text, &oldest)) {
-        struct group *g = find(gs, id);
+    while (group_parse_number(&text, &id) && group_parse_number(&text, &s.backlog) &&
+           group_parse_number(&text, &s.leased) && group_parse_number(&text, &s.waiting) &&
+           group_parse_number(&text, &s.dead) && group_parse_number(&text, &s.removed) &&
+           group_parse_number(&text, &oldest)) {
+        struct group *g = find_group(gs, id);
         s.oldest_ms     = (int64_t)oldest;
         if (g)
             g->status = s;
@@ -402,43 +404,43 @@ on_status(struct groups *gs, struct str text)
 }
 
 void
-groups_frame(struct groups *gs, const struct addr *from, struct str text, struct mono now)
+groups_on_frame(struct groups *gs, const struct addr *from, struct str text, struct mono now)
 {
     struct str rest = str_cut(text, 2, text.n);
     gs->now         = now;
     if (str_starts(text, STR("r ")) || str_starts(text, STR("n ")))
-        office_report(gs, from, text);
+        dispatcher_on_report(gs, from, text);
     else if (str_starts(text, STR("g ")))
         on_grant(gs, rest);
     else if (str_starts(text, STR("s ")))
         on_status(gs, rest);
     else if (str_starts(text, STR("a "))) /* who did not know yet that it leads */
-        gs->has_news = gs->owes_all = true;
+        gs->has_news = gs->owes_full_report = true;
 }
 
 /* ---- time ---- */
 
 void
-groups_note(struct groups *gs, struct mark m)
+groups_require_record(struct groups *gs, struct mark m)
 {
     (void)!vector_raise(&gs->heads, m);
 }
 
 bool
-groups_owe(const struct groups *gs)
+groups_is_report_owed(const struct groups *gs)
 {
-    return gs->owes_all;
+    return gs->owes_full_report;
 }
 
 /* A coordinator of an older release would take what is not reported any more for free. */
 static bool
-waits_for_sum(const struct groups *gs)
+waits_for_snapshot(const struct groups *gs)
 {
     size_t at = 0;
     if (!gs->has_older || gs->leads || gs->is_full)
         return false;
     for (const struct group *g; (g = groups_next(gs, &at));)
-        if (group_hides_runs(g))
+        if (group_has_unsnapshotted_runs(g))
             return true;
     return false;
 }
@@ -451,11 +453,11 @@ groups_turn(struct groups *gs, const struct groups_view *view)
     gs->has_older = view->has_older;
     if (gs->items.used == 0) /* memory goes back after a busy time */
         pool_fini(&gs->items);
-    office_view(gs, view);
+    dispatcher_on_view(gs, view);
     leases_tick(gs);
     if (gs->token.epoch > 0 && (gs->count > 0 || view->is_asked) &&
-        (gs->leads || !view->holds_back) && !waits_for_sum(gs) &&
+        (gs->leads || !view->holds_back) && !waits_for_snapshot(gs) &&
         (gs->has_news || mono_since(gs->now, gs->reported_at) >= GROUP_REPORT_MS))
-        report(gs);
-    office_tick(gs);
+        send_report(gs);
+    dispatcher_tick(gs);
 }

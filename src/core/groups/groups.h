@@ -57,23 +57,23 @@ struct groups *groups_new(const struct addr *self, uint64_t nonce, uint64_t writ
                           const void *ctx);
 void           groups_free(struct groups *gs);
 /* For each record whose key begins with GROUP_RECORDS: when it is on disk, and at a start. */
-void groups_told(struct groups *gs, const struct record *r, struct mono now);
+void groups_on_record(struct groups *gs, const struct record *r, struct mono now);
 /* The writer of a record, to go on in its name after a start; 0: it has none. */
-uint64_t groups_writer(struct str key);
-void     groups_go_on(struct groups *gs, uint64_t writer);
+uint64_t groups_writer_of_key(struct str key);
+void     groups_resume_writer(struct groups *gs, uint64_t writer);
 /* The id of a group that has ended, if the record ended it or is left over from it; else 0. */
-uint64_t groups_ended(struct groups *gs, const struct record *r);
+uint64_t groups_ended_id(struct groups *gs, const struct record *r);
 
 /* NULL: there is none of this name. */
 struct group *groups_find(const struct groups *gs, struct str name);
 struct group *groups_next(const struct groups *gs, size_t *at);
 uint32_t      groups_count(const struct groups *gs);
 /* The one whose name differs least; NULL: none is similar. */
-const struct group *groups_like(const struct groups *gs, struct str name);
+const struct group *groups_find_similar(const struct groups *gs, struct str name);
 
 bool group_name_is_valid(struct str name);
 
-struct group_made {
+struct group_definition {
     struct str           name, filter;
     struct group_options options;
     const struct vector *start; /* what lies in there is not for it; NULL: as before */
@@ -81,8 +81,8 @@ struct group_made {
     bool                 ends;
 };
 /* The record that makes, changes or ends a group. */
-void groups_define(struct groups *gs, const struct group_made *made, struct buf *headers,
-                   struct buf *body);
+void groups_define(struct groups *gs, const struct group_definition *definition,
+                   struct buf *headers, struct buf *body);
 
 uint64_t                    group_id(const struct group *g);
 struct str                  group_name(const struct group *g);
@@ -109,7 +109,7 @@ struct groups_view {
     struct token       token; /* the coordinator's; epoch 0: there is none */
     uint32_t           count;
     const struct addr *at;         /* in reach, this broker among them */
-    bool               is_asked;   /* groups_rule() is, without any group */
+    bool               is_asked;   /* groups_is_informed_leader() is, without any group */
     bool               holds_back; /* a record is on its way to the disk that a new coordinator has
                                     * to know: it gets no report before */
     bool is_full; /* or the disk fails: what workers finish could not be recorded */
@@ -118,35 +118,35 @@ struct groups_view {
 };
 /* Once in each turn, and every 200 ms. */
 void groups_turn(struct groups *gs, const struct groups_view *view);
-void groups_frame(struct groups *gs, const struct addr *from, struct str text, struct mono now);
+void groups_on_frame(struct groups *gs, const struct addr *from, struct str text, struct mono now);
 
 /* Another record that a new coordinator has to know. */
-void groups_note(struct groups *gs, struct mark m);
+void groups_require_record(struct groups *gs, struct mark m);
 /* Has the coordinator asked for a report?  It gets one in a turn with `is_asked`. */
-bool groups_owe(const struct groups *gs);
+bool groups_is_report_owed(const struct groups *gs);
 /* Is this broker the coordinator, and has it what the others have told it of? */
-bool groups_rule(const struct groups *gs);
+bool groups_is_informed_leader(const struct groups *gs);
 
 /* ---- what is to be done then ---- */
 
-enum group_act_kind {
-    GROUP_SEND, /* `text` to a broker, maybe this one: groups_frame() */
-    GROUP_GIVE, /* a message to a worker */
-    GROUP_BURY, /* publish it as a dead letter, then settle it as GROUP_DONE */
-    GROUP_OVER, /* a worker waited for messages, and the group has ended */
+enum group_action_kind {
+    GROUP_SEND,        /* `text` to a broker, maybe this one: groups_on_frame() */
+    GROUP_GIVE,        /* a message to a worker */
+    GROUP_DEAD_LETTER, /* publish it as a dead letter, then settle it as GROUP_DONE */
+    GROUP_ENDED,       /* a worker waited for messages, and the group has ended */
 };
-struct group_act {
-    enum group_act_kind kind;
-    struct addr         to;
-    struct buf          text; /* SEND: by buf_fini() */
-    uint64_t            group, worker;
-    struct mark         mark;
-    uint64_t            lsn; /* GIVE: as group_read() was told; 0: it was not */
-    uint32_t            attempt;
-    const char         *reason; /* BURY */
+struct group_action {
+    enum group_action_kind kind;
+    struct addr            to;
+    struct buf             text; /* SEND: by buf_fini() */
+    uint64_t               group, worker;
+    struct mark            mark;
+    uint64_t               lsn; /* GIVE: as group_on_message() was told; 0: it was not */
+    uint32_t               attempt;
+    const char            *reason; /* BURY */
 };
 /* False: nothing is left to do. */
-bool groups_act(struct groups *gs, struct group_act *act);
+bool groups_next_action(struct groups *gs, struct group_action *act);
 /* Never NULL: one that is unknown, or has ended long ago, is empty. */
 struct group *groups_by_id(struct groups *gs, uint64_t id);
 
@@ -156,8 +156,8 @@ struct group *groups_by_id(struct groups *gs, uint64_t id);
  * many as `per_worker` allows, it waits until one of those ends. */
 void group_wait(struct group *g, uint64_t worker, uint32_t want);
 /* It waits no more. */
-void group_wait_over(struct group *g, uint64_t worker);
-bool group_waits(const struct group *g, uint64_t worker);
+void group_cancel_wait(struct group *g, uint64_t worker);
+bool group_is_waiting(const struct group *g, uint64_t worker);
 
 enum group_end {
     GROUP_DONE,
@@ -188,44 +188,44 @@ void groups_worker_left(struct groups *gs, uint64_t worker, struct mono now);
 void groups_name_worker(struct groups *gs, uint64_t worker, struct str name);
 
 /* What a worker of this broker has. */
-struct group_hand {
+struct group_worker_load {
     struct str  name; /* borrowed for the turn */
     uint32_t    messages;
     struct mono since; /* it has the oldest of them, or waits */
 };
 /* Who has had a message for the longest time is the first.  How many there are; `most` of them are
  * at `at`. */
-uint32_t group_hands(struct group *g, struct group_hand *at, uint32_t most);
+uint32_t group_list_workers(struct group *g, struct group_worker_load *at, uint32_t most);
 bool     group_is_done(const struct group *g, struct mark m);
 /* False: no worker of this broker has it. */
-bool group_holder(const struct group *g, struct mark m, struct group_hand *hand);
+bool group_lease_holder(const struct group *g, struct mark m, struct group_worker_load *load);
 
 /* ---- records to be written ---- */
 
 /* Is there something to be written, and is `place` wanted for it? */
-bool group_is_due(const struct group *g, struct mono now);
+bool group_is_write_due(const struct group *g, struct mono now);
 /* True: what was settled.  Else all that is known, and what was settled comes next.  `seen`: where
- * group_read() stands, or NULL.  Once it was published: group_wrote(). */
+ * group_on_message() stands, or NULL.  Once it was published: group_on_written(). */
 bool group_write(struct group *g, const struct vector *seen, struct mono now, struct buf *headers,
                  struct buf *body);
-void group_wrote(struct group *g, struct mono now);
+void group_on_written(struct group *g, struct mono now);
 /* The disk is full: what was settled goes back, for workers of brokers that can record it. */
-void group_wrote_nothing(struct group *g);
+void group_on_disk_full(struct group *g);
 
 /* ---- the coordinator reads ---- */
 
 /* Does this broker hand out the messages?  It begins at `start`, or where that is empty at `since`.
  */
-bool                 group_is_led(const struct group *g);
+bool                 group_is_dispatched_here(const struct group *g);
 const struct vector *group_start(const struct group *g, struct wall *since);
 /* So many messages more are wanted now. */
-uint32_t group_wanted(const struct group *g);
+uint32_t group_wanted_count(const struct group *g);
 /* `lsn`: here; 0: that does not matter. */
-void group_read(struct group *g, struct mark m, struct wall published, struct str topic,
-                uint64_t lsn);
+void group_on_message(struct group *g, struct mark m, struct wall published, struct str topic,
+                      uint64_t lsn);
 /* The reader that counts the backlog has found so many more. */
-void group_count(struct group *g, uint64_t messages);
+void group_add_backlog(struct group *g, uint64_t messages);
 /* Both have come to the end: what was counted and never read was removed by retention. */
-void group_is_read(struct group *g);
+void group_on_read_to_end(struct group *g);
 
 #endif

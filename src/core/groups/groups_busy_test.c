@@ -75,7 +75,7 @@ bytes_for_a_thousand(bool has_older)
     assert_int_equal(office_group(&o, COORDINATOR)->open, 0);
     o.now = mono_after(o.now, GROUP_REPORT_MS);
     office_run(&o);
-    assert_false(group_hides_runs(office_group(&o, COORDINATOR)));
+    assert_false(group_has_unsnapshotted_runs(office_group(&o, COORDINATOR)));
     office_close(&o);
     return o.record_bytes / 100;
 }
@@ -107,10 +107,10 @@ an_older_broker_gets_a_sum_first(void **state)
     assert_false(office_turn(&o, OTHER));
     buf_init(&headers, 0);
     buf_init(&body, 0);
-    assert_true(group_is_due(g, o.now));
+    assert_true(group_is_write_due(g, o.now));
     assert_false(group_write(g, NULL, o.now, &headers, &body));
     assert_true(body.n > 10 * sizeof "6848965798279401296 1 1 0"); /* it names each */
-    group_wrote(g, o.now);
+    group_on_written(g, o.now);
     assert_false(office_turn(&o, OTHER)); /* it is not on disk yet */
     office_record(&o, &headers, &body);
     assert_true(office_turn(&o, OTHER));
@@ -128,8 +128,8 @@ tell(const char *below, const char *text, uint64_t *ended)
              below);
     const struct record r = {
         .key = str_of(key), .body = str_of(text), .mark = {7, 99}, .lamport = 99};
-    groups_told(o.at[0], &r, o.now);
-    *ended = groups_ended(o.at[0], &r);
+    groups_on_record(o.at[0], &r, o.now);
+    *ended = groups_ended_id(o.at[0], &r);
 }
 
 /* Broken if a record could make a broker keep any number of messages, or if a number were misread
@@ -145,12 +145,14 @@ records_may_say_anything(void **state)
     tell("/5/0", "0 8 1 1 0 18446744073709551615 ", &ended);
     assert_int_equal(o.at[0]->items.used, 1);
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
-        assert_false(group_take(&(struct str){(const uint8_t *)wrong[i], strlen(wrong[i])}, &n));
+        assert_false(
+            group_parse_number(&(struct str){(const uint8_t *)wrong[i], strlen(wrong[i])}, &n));
     for (uint64_t value = UINT64_MAX; value > 0; value /= 7) {
         char       text[32];
         struct str rest = {(const uint8_t *)text, (size_t)snprintf(text, sizeof text, "%llu 7",
                                                                    (unsigned long long)value)};
-        assert_true(group_take(&rest, &n) && n == value && group_take(&rest, &n) && n == 7);
+        assert_true(group_parse_number(&rest, &n) && n == value && group_parse_number(&rest, &n) &&
+                    n == 7);
     }
     office_close(&o);
 }
@@ -190,7 +192,7 @@ who_is_late_is_known(void **state)
     office_run(&o);
     assert_false(group_is_taken_over(g, mark_of(1), 2, 0)); /* nobody has it */
     group_wait(g, 10, 1);
-    assert_false(group_waits(g, 11));
+    assert_false(group_is_waiting(g, 11));
     office_run(&o);
     assert_false(group_is_taken_over(g, mark_of(1), 1, 11)); /* nobody had it before */
     group_wait(g, 11, 1);
@@ -222,14 +224,15 @@ a_run_ends_where_it_has_to(void **state)
     office_open(&o, 1);
     struct group *g = office_group(&o, COORDINATOR);
     for (uint64_t seq = 1; seq <= 5; seq++)
-        group_read(g, seq < 5 ? (struct mark){8, seq} : settled[2], (struct wall){1}, STR("t"), 0);
+        group_on_message(g, seq < 5 ? (struct mark){8, seq} : settled[2], (struct wall){1},
+                         STR("t"), 0);
     group_wait(g, 10, 5);
     office_run(&o);
     for (size_t i = 0; i < 3; i++)
         assert_int_equal(group_settle(g, settled[i], &done, o.now), ERR_OK);
     assert_int_equal(group_settle(g, open[0], &failed, o.now), ERR_OK);
     office_run(&o);
-    o.now = mono_after(o.now, GROUP_SUM_UP_MS);
+    o.now = mono_after(o.now, GROUP_SNAPSHOT_MS);
     office_run(&o);
     tell("/5", "0 1 8 1 ", &ended);
     tell("/6", "0 1 8 1 8 1 0 0 ", &ended); /* to its writer, the first is still open */
@@ -248,11 +251,12 @@ an_ordered_sum_has_all(void **state)
     office_open(&o, 2);
     office_group(&o, COORDINATOR)->options.ordered_by = 1;
     office_run(&o);
-    group_read(office_group(&o, COORDINATOR), (struct mark){8, 1}, (struct wall){1}, STR("t"), 0);
-    o.now = mono_after(o.now, GROUP_SUM_UP_MS);
+    group_on_message(office_group(&o, COORDINATOR), (struct mark){8, 1}, (struct wall){1}, STR("t"),
+                     0);
+    o.now = mono_after(o.now, GROUP_SNAPSHOT_MS);
     office_run(&o);
-    assert_int_equal(group_item(office_group(&o, OTHER), (struct mark){8, 1})->lane->id,
-                     lane_of_topic(STR("t"), 1));
+    assert_int_equal(group_item(office_group(&o, OTHER), (struct mark){8, 1})->order_key->id,
+                     ordering_key_of_topic(STR("t"), 1));
     office_close(&o);
 }
 
@@ -263,7 +267,7 @@ a_worker_has_so_many_at_most(void **state)
 {
     const struct group_ending done = {GROUP_DONE, 0, NULL}, back = {GROUP_BACK, 0, NULL};
 
-    struct group_made made = {
+    struct group_definition made = {
         .name = STR("g"), .filter = STR("t"), .options = {30000, 0, 9, 100, .per_worker = 3}};
     struct buf headers, body;
     (void)state;
@@ -282,7 +286,7 @@ a_worker_has_so_many_at_most(void **state)
     }
     group_wait(g, 11, 1);
     office_run(&o);
-    assert_true(o.gives == 4 && group_waits(g, 10));
+    assert_true(o.gives == 4 && group_is_waiting(g, 10));
     for (uint32_t i = 0; i < 2; i++) {
         assert_int_equal(group_settle(g, o.given[i], i == 0 ? &done : &back, o.now), ERR_OK);
         office_run(&o);

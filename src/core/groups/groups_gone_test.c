@@ -27,7 +27,7 @@ tell(struct buf *headers, struct buf *body)
 {
     struct record r = {.body = buf_str(body), .lamport = ++lamport, .mark = {7, lamport}};
     assert_int_equal(record_of(buf_str(headers), &r.key), RECORD_PUT);
-    groups_told(gs, &r, now);
+    groups_on_record(gs, &r, now);
     buf_fini(headers);
     buf_fini(body);
 }
@@ -37,26 +37,26 @@ static void
 run(uint64_t ms)
 {
     const struct groups_view view = {.token = {1, self, 6}, .count = 1, .at = &self};
-    struct group_act         act;
+    struct group_action      act;
     now = mono_after(now, ms);
     for (bool any = true; any;) {
         struct groups_view then = view;
         then.now                = now;
         groups_turn(gs, &then);
-        for (any = false; groups_act(gs, &act); any = true) {
+        for (any = false; groups_next_action(gs, &act); any = true) {
             gives += act.kind == GROUP_GIVE;
             assert_true(act.kind != GROUP_GIVE || act.lsn == act.mark.seq);
-            burials += act.kind == GROUP_BURY;
+            burials += act.kind == GROUP_DEAD_LETTER;
             if (act.kind == GROUP_SEND)
-                groups_frame(gs, &self, buf_str(&act.text), now);
+                groups_on_frame(gs, &self, buf_str(&act.text), now);
             buf_fini(&act.text);
         }
-        for (; group_is_due(group(), now); any = true) {
+        for (; group_is_write_due(group(), now); any = true) {
             struct buf headers, body;
             buf_init(&headers, 0);
             buf_init(&body, 0);
             group_write(group(), NULL, now, &headers, &body);
-            group_wrote(group(), now);
+            group_on_written(group(), now);
             tell(&headers, &body);
         }
     }
@@ -74,7 +74,7 @@ settle(struct mark m, enum group_end end)
 static void
 what_is_gone_is_not_dead(void **state)
 {
-    const struct group_made made = {
+    const struct group_definition made = {
         .name = STR("g"), .filter = STR("t/#"), .options = {60000, 100, 2, 10}};
     const struct mark first = {8, 1}, second = {8, 2};
     struct buf        headers, body;
@@ -86,8 +86,8 @@ what_is_gone_is_not_dead(void **state)
     tell(&headers, &body);
     group_wait(group(), 11, 2);
     run(0);
-    group_read(group(), first, (struct wall){1}, STR("t/a"), 1);
-    group_read(group(), second, (struct wall){1}, STR("t/a"), 2);
+    group_on_message(group(), first, (struct wall){1}, STR("t/a"), 1);
+    group_on_message(group(), second, (struct wall){1}, STR("t/a"), 2);
     run(0);
     assert_int_equal(gives, 2);
     settle(first, GROUP_FAILED); /* the first attempt */

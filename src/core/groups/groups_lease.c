@@ -8,11 +8,11 @@ is_leased(const struct group_item *it)
     return it->lease.next != &it->lease;
 }
 
-static void make_room(struct group *g, uint64_t worker);
+static void requeue_if_at_limit(struct group *g, uint64_t worker);
 
 /* The coordinator hears that nobody here has it. */
 static void
-tell_ended(struct group *g, struct mark m)
+queue_ended_report(struct group *g, struct mark m)
 {
     CHECK(buf_add(&g->ended, (struct str){(const uint8_t *)&m, sizeof m}) == ERR_OK);
     g->is_changed    = true;
@@ -26,16 +26,16 @@ lease_end(struct group *g, struct group_item *it)
         return;
     list_remove(&it->lease);
     g->all->leased--;
-    make_room(g, it->worker);
+    requeue_if_at_limit(g, it->worker);
     it->is_ending = false;
     it->worker    = 0;
     worker_drop(g->all, it->by);
     it->by = NULL;
-    tell_ended(g, it->mark);
+    queue_ended_report(g, it->mark);
 }
 
 void
-lease_told(struct group *g, struct group_item *it)
+lease_on_recorded(struct group *g, struct group_item *it)
 {
     if (it->is_ending && it->end.next == &it->end)
         lease_end(g, it);
@@ -44,19 +44,19 @@ lease_told(struct group *g, struct group_item *it)
 /* ---- workers that wait ---- */
 
 static void
-say_over(const struct group *g, uint64_t worker)
+announce_group_ended(const struct group *g, uint64_t worker)
 {
-    struct group_act *act = groups_do(g->all, GROUP_OVER);
-    act->group            = g->id;
-    act->worker           = worker;
+    struct group_action *act = groups_add_action(g->all, GROUP_ENDED);
+    act->group               = g->id;
+    act->worker              = worker;
 }
 
 void
-leases_over(struct group *g)
+leases_on_group_ended(struct group *g)
 {
     LIST_EACH(at, &g->waiters)
     {
-        say_over(g, LIST_OF(at, struct group_waiter, in)->worker);
+        announce_group_ended(g, LIST_OF(at, struct group_waiter, in)->worker);
     }
 }
 
@@ -87,7 +87,7 @@ queue_waiter(struct group *g, struct group_waiter *w)
     }
     w->want = room < w->asked ? (uint32_t)room : w->asked;
     list_remove(&w->in);
-    list_push_back(w->want > 0 ? &g->waiters : &g->sated, &w->in);
+    list_push_back(w->want > 0 ? &g->waiters : &g->at_limit, &w->in);
     g->free += w->want;
     g->is_changed    = true;
     g->all->has_news = true;
@@ -95,20 +95,20 @@ queue_waiter(struct group *g, struct group_waiter *w)
 
 /* The worker has one message fewer. */
 static void
-make_room(struct group *g, uint64_t worker)
+requeue_if_at_limit(struct group *g, uint64_t worker)
 {
-    struct group_waiter *w = list_is_empty(&g->sated) ? NULL : find_waiter(g, worker);
+    struct group_waiter *w = list_is_empty(&g->at_limit) ? NULL : find_waiter(g, worker);
     if (w && w->want == 0)
         queue_waiter(g, w);
 }
 
 void
-leases_requeue_sated(struct group *g)
+leases_requeue_at_limit(struct group *g)
 {
-    const struct list *last = g->sated.prev; /* those that stay at their limit go behind it */
-    for (bool is_done = list_is_empty(&g->sated); !is_done;) {
-        is_done = g->sated.next == last;
-        queue_waiter(g, LIST_OF(g->sated.next, struct group_waiter, in));
+    const struct list *last = g->at_limit.prev; /* those that stay at their limit go behind it */
+    for (bool is_done = list_is_empty(&g->at_limit); !is_done;) {
+        is_done = g->at_limit.next == last;
+        queue_waiter(g, LIST_OF(g->at_limit.next, struct group_waiter, in));
     }
 }
 
@@ -126,11 +126,11 @@ group_wait(struct group *g, uint64_t worker, uint32_t want)
     list_push_back(&w->by->waits, &w->in_worker);
     queue_waiter(g, w);
     if (!g->exists) /* it has ended while what the worker was given last was read */
-        say_over(g, worker);
+        announce_group_ended(g, worker);
 }
 
 void
-group_wait_over(struct group *g, uint64_t worker)
+group_cancel_wait(struct group *g, uint64_t worker)
 {
     struct group_waiter *w = find_waiter(g, worker);
     if (!w)
@@ -145,7 +145,7 @@ group_wait_over(struct group *g, uint64_t worker)
 }
 
 bool
-group_waits(const struct group *g, uint64_t worker)
+group_is_waiting(const struct group *g, uint64_t worker)
 {
     return find_waiter(g, worker) != NULL;
 }
@@ -153,14 +153,14 @@ group_waits(const struct group *g, uint64_t worker)
 /* ---- grants ---- */
 
 static void
-end_at(struct group *g, struct group_item *it, struct mono until)
+set_lease_deadline(struct group *g, struct group_item *it, struct mono until)
 {
     it->until          = until;
     g->all->lease_ends = mono_min(g->all->lease_ends, until);
 }
 
 static void
-lease(struct group *g, struct group_item *it, struct group_worker *by, uint64_t failed)
+begin_lease(struct group *g, struct group_item *it, struct group_worker *by, uint64_t failed)
 {
     if (failed > it->attempts)
         it->attempts = failed;
@@ -169,21 +169,21 @@ lease(struct group *g, struct group_item *it, struct group_worker *by, uint64_t 
     it->by      = by;
     it->since   = g->all->now;
     it->attempt = it->attempts + 1;
-    end_at(g, it, mono_after(g->all->now, g->options.lease_ms));
+    set_lease_deadline(g, it, mono_after(g->all->now, g->options.lease_ms));
     list_push_back(&g->leases, &it->lease);
     g->all->leased++;
-    struct group_act *act = groups_do(g->all, GROUP_GIVE);
-    act->group            = g->id;
-    act->worker           = by->id;
-    act->mark             = it->mark;
-    act->lsn              = it->lsn;
-    act->attempt          = (uint32_t)it->attempt;
+    struct group_action *act = groups_add_action(g->all, GROUP_GIVE);
+    act->group               = g->id;
+    act->worker              = by->id;
+    act->mark                = it->mark;
+    act->lsn                 = it->lsn;
+    act->attempt             = (uint32_t)it->attempt;
 }
 
 /* To the first worker that waits, and to the next one when that one has enough.  What no worker
  * waits for goes back. */
 static void
-give(struct group *g, struct mark m, uint64_t failed, uint32_t *given)
+lease_to_next_waiter(struct group *g, struct mark m, uint64_t failed, uint32_t *given)
 {
     if (!g->exists) /* it has ended meanwhile */
         return;
@@ -192,33 +192,34 @@ give(struct group *g, struct mark m, uint64_t failed, uint32_t *given)
     if (!it && is_done)
         g->is_doubted = true;
     if (list_is_empty(&g->waiters) || is_done) {
-        tell_ended(g, m);
+        queue_ended_report(g, m);
         return;
     }
     struct group_waiter *w = LIST_OF(g->waiters.next, struct group_waiter, in);
     it                     = it ? it : group_item_add(g, m);
     if (is_leased(it))
         return;
-    lease(g, it, w->by, failed);
+    begin_lease(g, it, w->by, failed);
     if (++*given < w->want)
         return;
-    group_wait_over(g, w->worker);
+    group_cancel_wait(g, w->worker);
     *given = 0;
 }
 
 /* "(ID COUNT (STREAM SEQ ATTEMPTS)...)... " */
 void
-lease_granted(struct groups *gs, struct str text)
+leases_on_grant(struct groups *gs, struct str text)
 {
     uint64_t    id, count, failed;
     struct mark m;
-    while (group_take(&text, &id) && group_take(&text, &count)) {
+    while (group_parse_number(&text, &id) && group_parse_number(&text, &count)) {
         struct group *g     = groups_by_id(gs, id);
         uint32_t      given = 0;
-        for (; count > 0 && group_take_mark(&text, &m) && group_take(&text, &failed); count--)
-            give(g, m, failed, &given);
+        for (; count > 0 && group_parse_mark(&text, &m) && group_parse_number(&text, &failed);
+             count--)
+            lease_to_next_waiter(g, m, failed, &given);
         if (given > 0) /* it got less than it wanted, and goes to work */
-            group_wait_over(g, LIST_OF(g->waiters.next, struct group_waiter, in)->worker);
+            group_cancel_wait(g, LIST_OF(g->waiters.next, struct group_waiter, in)->worker);
     }
 }
 
@@ -226,31 +227,31 @@ lease_granted(struct groups *gs, struct str text)
 
 /* The last attempt has failed: it is published elsewhere before it is done. */
 static void
-bury(struct group *g, const struct group_item *it)
+request_dead_letter(struct group *g, const struct group_item *it)
 {
-    struct group_act *act = groups_do(g->all, GROUP_BURY);
-    act->group            = g->id;
-    act->mark             = it->mark;
-    act->attempt          = (uint32_t)it->attempt;
-    act->reason           = it->how.reason;
+    struct group_action *act = groups_add_action(g->all, GROUP_DEAD_LETTER);
+    act->group               = g->id;
+    act->mark                = it->mark;
+    act->attempt             = (uint32_t)it->attempt;
+    act->reason              = it->how.reason;
 }
 
 static bool
-is_last(const struct group *g, const struct group_item *it)
+is_last_attempt(const struct group *g, const struct group_item *it)
 {
     return it->how.end == GROUP_FAILED && it->attempt >= g->options.attempts;
 }
 
 /* Should the disk fail, this happens again. */
 static void
-put_down(struct group *g, struct group_item *it)
+queue_ending(struct group *g, struct group_item *it)
 {
     it->is_ending = true;
-    make_room(g, it->worker);
-    end_at(g, it, mono_after(g->all->now, GROUP_SURE_MS));
+    requeue_if_at_limit(g, it->worker);
+    set_lease_deadline(g, it, mono_after(g->all->now, GROUP_STORE_TIMEOUT_MS));
     list_remove(&it->end);
-    if (is_last(g, it))
-        bury(g, it);
+    if (is_last_attempt(g, it))
+        request_dead_letter(g, it);
     else
         list_push_back(&g->ends, &it->end);
 }
@@ -265,17 +266,17 @@ group_settle(struct group *g, struct mark m, const struct group_ending *how, str
     if (it->done || how->end == GROUP_BACK) {
         bool was_done = it->done;
         lease_end(g, it);
-        group_item_tidy(g, it);
+        group_item_drop_if_done(g, it);
         return was_done ? ERR_STALE : ERR_OK;
     }
     if (how->end == GROUP_FAILED && it->is_ending)
         return ERR_OK;
-    if (how->end == GROUP_GONE && it->is_ending && is_last(g, it))
+    if (how->end == GROUP_GONE && it->is_ending && is_last_attempt(g, it))
         g->dead--; /* there was nothing to bury */
     it->how = *how;
-    g->dead += is_last(g, it);
+    g->dead += is_last_attempt(g, it);
     g->removed += how->end == GROUP_GONE;
-    put_down(g, it);
+    queue_ending(g, it);
     return ERR_OK;
 }
 
@@ -285,7 +286,7 @@ group_extend(struct group *g, struct mark m, uint64_t ms, struct mono now)
     struct group_item *it = group_item(g, m);
     if (!it || !is_leased(it) || it->is_ending)
         return group_is_done(g, m) ? ERR_STALE : ERR_NOTFOUND;
-    end_at(g, it, mono_after(now, ms > 0 ? ms : g->options.lease_ms));
+    set_lease_deadline(g, it, mono_after(now, ms > 0 ? ms : g->options.lease_ms));
     return ERR_OK;
 }
 
@@ -299,7 +300,7 @@ group_is_taken_over(const struct group *g, struct mark m, uint64_t attempt, uint
 }
 
 static void
-fail(struct group *g, struct group_item *it, const char *reason)
+fail_attempt(struct group *g, struct group_item *it, const char *reason)
 {
     const struct group_ending how = {GROUP_FAILED, UINT64_MAX, reason};
     (void)!group_settle(g, it->mark, &how, g->all->now);
@@ -325,18 +326,18 @@ groups_worker_left(struct groups *gs, uint64_t worker, struct mono now)
     size_t at = 0;
     gs->now   = now;
     for (struct group *g; worker_find(gs, worker) && (g = groups_next(gs, &at));) {
-        group_wait_over(g, worker);
+        group_cancel_wait(g, worker);
         LIST_EACH(in, &g->leases)
         {
             struct group_item *it = LIST_OF(in, struct group_item, lease);
             if (it->worker == worker && !it->is_ending)
-                fail(g, it, "its worker disconnected");
+                fail_attempt(g, it, "its worker disconnected");
         }
     }
 }
 
 void
-group_wrote_nothing(struct group *g)
+group_on_disk_full(struct group *g)
 {
     LIST_EACH(at, &g->ends)
     {
@@ -360,8 +361,8 @@ leases_tick(struct groups *gs)
             if (!mono_reached(gs->now, it->until))
                 gs->lease_ends = mono_min(gs->lease_ends, it->until);
             else if (it->is_ending)
-                put_down(g, it);
+                queue_ending(g, it);
             else
-                fail(g, it, "its lease expired");
+                fail_attempt(g, it, "its lease expired");
         }
 }

@@ -35,7 +35,7 @@ groups_reserve(struct groups *gs, struct str name, uint64_t user, struct mono no
     struct group *g = groups_by_id(gs, hash64(name));
     g->owner        = (struct group_owner){user, g->generation, mono_after(now, GROUP_RESERVED_MS)};
     if (!g->exists)
-        group_went(g); /* an ended group of this name must not be forgotten meanwhile */
+        group_mark_gone(g); /* an ended group of this name must not be forgotten meanwhile */
 }
 
 uint64_t
@@ -54,8 +54,8 @@ groups_write_owner(struct groups *gs, struct str name, uint64_t user, struct buf
              (unsigned long long)g->id);
     if (user == 0)
         return;
-    group_put(body, g->generation);
-    group_put(body, user);
+    group_put_number(body, g->generation);
+    group_put_number(body, user);
 }
 
 static bool
@@ -79,7 +79,8 @@ groups_read_owner(struct groups *gs, const struct record *r)
 {
     struct str body = r->body;
     uint64_t   id, generation, user;
-    if (!read_group_id(r->key, &id) || !group_take(&body, &generation) || !group_take(&body, &user))
+    if (!read_group_id(r->key, &id) || !group_parse_number(&body, &generation) ||
+        !group_parse_number(&body, &user))
         return;
     struct group *g = groups_by_id(gs, id);
     if (generation < g->owner.generation)

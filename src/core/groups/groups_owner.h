@@ -39,7 +39,7 @@ uint64_t groups_owner(const struct groups *gs, struct str name);
  */
 void groups_write_owner(struct groups *gs, struct str name, uint64_t user, struct buf *headers,
                         struct buf *body);
-/* For each record that groups_told() gets; it ignores those that name no owner. */
+/* For each record that groups_on_record() gets; it ignores those that name no owner. */
 void groups_read_owner(struct groups *gs, const struct record *r);
 
 #endif

@@ -26,8 +26,8 @@ write_owner(const char *name, uint64_t user)
     struct record r = {.body = buf_str(&body)};
     assert_int_equal(record_of(buf_str(&headers), &r.key), RECORD_PUT);
     assert_int_equal(r.body.n == 0, user == 0);
-    assert_int_equal(groups_writer(r.key), 0); /* older releases must ignore it */
-    assert_int_equal(groups_ended(office.at[0], &r), 0);
+    assert_int_equal(groups_writer_of_key(r.key), 0); /* older releases must ignore it */
+    assert_int_equal(groups_ended_id(office.at[0], &r), 0);
     groups_read_owner(office.at[0], &r);
     office_record(&office, &headers, &body);
 }
@@ -35,7 +35,7 @@ write_owner(const char *name, uint64_t user)
 static void
 define(const char *name, bool ends)
 {
-    const struct group_made made = {
+    const struct group_definition made = {
         .name = str_of(name), .filter = STR("t"), .options = {30000, 1000, 10, 1000}, .ends = ends};
     struct buf headers, body;
     buf_init(&headers, 0);

@@ -2,9 +2,9 @@
  *
  *   groups.c         names, frames, time
  *   groups_table.c   what is done, and the records that say so
- *   groups_lane.c    which messages wait for others, to be handed out in order
+ *   groups_ordering.c    which messages wait for others, to be handed out in order
  *   groups_lease.c   the workers of this broker
- *   groups_office.c  the coordinator
+ *   groups_dispatcher.c  the coordinator
  *   groups_workers.c the names of workers */
 #ifndef CORE_GROUPS_GROUPS_PART_H
 #define CORE_GROUPS_GROUPS_PART_H
@@ -20,27 +20,34 @@
 #include "core/types/vector.h"
 
 enum {
-    GROUP_SEATS        = 32,  /* members, and some that were there */
-    GROUP_SLOTS        = 512, /* so many records, and one that sums them up */
-    GROUP_SUM_UP_ITEMS = 1000,
-    GROUP_SUM_UP_BYTES = 256 << 10, /* of records, and twice as many as the last sum has */
-    GROUP_SUM_UP_MS    = 10000,
-    GROUP_SURE_MS      = 10000, /* a record that was not stored by then never will be */
-    GROUP_REPORT_MS    = 1000,
-    GROUP_FEW_LEASES   = 100, /* a report may as well name them all */
-    GROUP_TODO_KEPT    = 512, /* a longer list of acts is freed when it is done */
-    GROUP_UNREAD_BYTES = 4 << 20,
-    GROUP_RETRY_MS_MAX = 3600000,
+    GROUP_MEMBERS_MAX      = 32,  /* members, and some that were there */
+    GROUP_DELTAS_MAX       = 512, /* so many records, and one that sums them up */
+    GROUP_SNAPSHOT_ITEMS   = 1000,
+    GROUP_SNAPSHOT_BYTES   = 256 << 10, /* of records, and twice as many as the last sum has */
+    GROUP_SNAPSHOT_MS      = 10000,
+    GROUP_STORE_TIMEOUT_MS = 10000, /* a record that was not stored by then never will be */
+    GROUP_REPORT_MS        = 1000,
+    GROUP_FEW_LEASES       = 100, /* a report may as well name them all */
+    GROUP_ACTIONS_KEPT     = 512, /* a longer list of acts is freed when it is done */
+    GROUP_UNREAD_BYTES     = 4 << 20,
+    GROUP_RETRY_MS_MAX     = 3600000,
 };
 
 /* Where the coordinator has a message.  BEHIND: another one has to be finished first. */
-enum group_place { PLACE_NONE, PLACE_READY, PLACE_WAITS, PLACE_HELD, PLACE_BEHIND, PLACES };
+enum group_item_state {
+    ITEM_NONE,
+    ITEM_READY,
+    ITEM_DELAYED,
+    ITEM_HELD,
+    ITEM_BLOCKED,
+    ITEM_STATE_COUNT
+};
 
-/* Open messages whose topics share their first levels: groups_lane.c. */
-struct group_lane {
+/* Open messages whose topics share their first levels: groups_ordering.c. */
+struct group_order_key {
     uint64_t    id;
     struct list items;
-    uint64_t    held; /* in PLACE_HELD */
+    uint64_t    held; /* in ITEM_HELD */
 };
 
 /* A message that is open, or done and not in `seen` yet. */
@@ -51,18 +58,18 @@ struct group_item {
     uint64_t    attempts; /* that have failed */
     uint64_t    round;    /* was it in what is being read? */
 
-    struct group_lane *lane; /* group.unread: none */
-    struct list        in_lane;
+    struct group_order_key *order_key; /* group.unread: none */
+    struct list             in_order_key;
 
     /* at the coordinator */
-    enum group_place place;
-    struct list      in;      /* group.place[place].items */
-    uint32_t         holders; /* seats; several after a cut */
-    uint32_t         seat;    /* who got it last, */
-    uint64_t         serial;  /* ... and with which grant */
-    struct mono      not_before;
-    struct wall      published;
-    uint64_t         lsn;
+    enum group_item_state state;
+    struct list           in;      /* group.state[place].items */
+    uint32_t              holders; /* seats; several after a cut */
+    uint32_t              member;  /* who got it last, */
+    uint64_t              serial;  /* ... and with which grant */
+    struct mono           not_before;
+    struct wall           published;
+    uint64_t              lsn;
 
     /* at the broker of its worker */
     struct list          lease; /* in group.leases; or none */
@@ -83,7 +90,7 @@ struct group_worker {
     struct list waits; /* group_waiter.in_worker */
     char        name[GROUP_WORKER_BYTES];
     uint64_t    round; /* it was listed then, ... */
-    uint32_t    place; /* ... and stands there */
+    uint32_t    index; /* ... and stands there */
 };
 
 struct group_waiter {
@@ -96,8 +103,8 @@ struct group_waiter {
 };
 
 /* What a broker says of its part in a group. */
-struct group_share {
-    int64_t  may; /* take so many more */
+struct group_member_counts {
+    int64_t  capacity; /* take so many more */
     uint64_t dead, removed;
 };
 
@@ -122,23 +129,24 @@ struct group {
     uint64_t      open;
     uint64_t      round;
 
-    struct map        lanes;
-    struct group_lane unread; /* of messages whose topics are not known: it has no items */
+    struct map order_keys;
+    struct group_order_key
+        unknown_key; /* of messages whose topics are not known: it has no items */
 
     /* what this broker writes */
     struct list ends;
-    uint64_t    written, told, barrier; /* records of this process; the last sum came before it */
+    uint64_t    written, stored, barrier; /* records of this process; the last sum came before it */
     struct mono written_at, changed_at;
-    uint64_t    news;                            /* since the last sum */
-    uint64_t    bytes, sum_bytes, writing_bytes; /* of records since then; of that; of the next */
-    uint32_t    slot, region;
-    bool        is_new;     /* nothing was written since the start */
-    bool        sums;       /* what is being written does */
-    bool        has_runs;   /* records since the last sum named runs of messages, */
-    bool        sums_runs;  /* ... or those before it did */
-    bool        is_doubted; /* the coordinator offered what `seen` has */
+    uint64_t    changes;                           /* since the last sum */
+    uint64_t bytes, snapshot_bytes, writing_bytes; /* of records since then; of that; of the next */
+    uint32_t slot, region;
+    bool     is_new;            /* nothing was written since the start */
+    bool     is_snapshot;       /* what is being written does */
+    bool     has_runs;          /* records since the last sum named runs of messages, */
+    bool     snapshot_has_runs; /* ... or those before it did */
+    bool     is_doubted;        /* the coordinator offered what `seen` has */
 
-    struct list leases, waiters, sated;
+    struct list leases, waiters, at_limit;
     struct buf  ended;      /* struct marks that no worker has any more, since the last report */
     bool        is_changed; /* ... and the coordinator is to know more */
     uint32_t    free;       /* what the waiters want, together */
@@ -147,24 +155,24 @@ struct group {
     struct {
         struct list items;
         uint64_t    count;
-    } place[PLACES];
-    struct group_share share[GROUP_SEATS];
-    int64_t            behind; /* counted, and not read yet */
+    } state[ITEM_STATE_COUNT];
+    struct group_member_counts counts[GROUP_MEMBERS_MAX];
+    int64_t                    unread_backlog; /* counted, and not read yet */
 
     struct group_status status;
     uint64_t            dead, removed; /* here, since the start */
 };
 
 /* What is kept of a group that has ended: older records of it do not count. */
-struct group_past {
+struct group_tombstone {
     uint64_t    id, generation, lamport;
     struct mark mark;
 };
 
-struct group_seat {
+struct group_member {
     struct addr addr; /* family 0: free */
     uint64_t    nonce;
-    bool        is_near, has_reported;
+    bool        is_reachable, has_reported;
     struct mono lost_at, sent_at;
     uint64_t    sent, received; /* grants */
     struct buf  reports; /* "BYTES " and so many; the first counts on records that are not here */
@@ -175,7 +183,7 @@ struct groups {
     uint64_t    nonce, writer;
     groups_has *has;
     const void *ctx;
-    struct map  by_id, past;
+    struct map  by_id, tombstones;
     struct list gone; /* the first has been so for the longest time */
     uint32_t    count;
 
@@ -183,8 +191,8 @@ struct groups {
     struct group_item  *found; /* by group_item(), last; or NULL */
     const struct group *found_in;
 
-    struct group_act *todo; /* [todo_next, todo_count) is still to be done */
-    size_t            todo_next, todo_count, todo_cap;
+    struct group_action *actions; /* [action_next, action_count) is still to be done */
+    size_t               action_next, action_count, action_cap;
 
     struct mono   now;
     struct token  token;
@@ -197,21 +205,21 @@ struct groups {
     bool        is_full, has_older;
     bool        has_news;
     struct mono reported_at; /* all */
-    bool        owes_all;
-    uint32_t    few; /* GROUP_FEW_LEASES */
+    bool        owes_full_report;
+    uint32_t    few_leases; /* GROUP_FEW_LEASES */
     struct map  workers;
     uint64_t    listings;
 
     /* of the coordinator */
-    bool              leads;
-    struct group_seat seat[GROUP_SEATS];
-    struct mono       status_at;
+    bool                leads;
+    struct group_member member[GROUP_MEMBERS_MAX];
+    struct mono         status_at;
 };
 
 /* ---- text: numbers with blanks between them ---- */
 
 static inline void
-group_put(struct buf *b, uint64_t n)
+group_put_number(struct buf *b, uint64_t n)
 {
     uint8_t *to; /* without a format: a report may have ten thousand leases */
     CHECK(buf_room(b, DIGITS_U64_MAX + 1, &to) == ERR_OK);
@@ -224,60 +232,60 @@ group_put(struct buf *b, uint64_t n)
     buf_grew(b, digits + 1);
 }
 /* False, and 0: there is none. */
-bool group_take(struct str *s, uint64_t *n);
+bool group_parse_number(struct str *s, uint64_t *n);
 /* The last stream that was written, as text: most marks in a list have the same.  Begins zeroed. */
-struct group_pen {
+struct group_stream_cache {
     uint64_t stream;
     size_t   bytes;
     char     text[DIGITS_U64_MAX + 4];
 };
-void group_put_mark(struct buf *b, struct group_pen *pen, struct mark m);
-bool group_take_mark(struct str *s, struct mark *m);
+void group_put_mark(struct buf *b, struct group_stream_cache *cache, struct mark m);
+bool group_parse_mark(struct str *s, struct mark *m);
 void group_put_vector(struct buf *b, const struct vector *v);
-bool group_take_vector(struct str *s, struct vector *v); /* merged into it */
+bool group_parse_vector(struct str *s, struct vector *v); /* merged into it */
 
 /* ---- groups.c ---- */
 
 /* Borrowed until the next call. */
-struct group_act *groups_do(struct groups *gs, enum group_act_kind kind);
+struct group_action *groups_add_action(struct groups *gs, enum group_action_kind kind);
 
 /* It exists no more, or not yet. */
-void group_went(struct group *g);
+void group_mark_gone(struct group *g);
 
 /* ---- groups_table.c ---- */
 
 struct group_item *group_item(const struct group *g, struct mark m);
 struct group_item *group_item_add(struct group *g, struct mark m);
 /* It may be forgotten now. */
-void group_item_tidy(struct group *g, struct group_item *it);
+void group_item_drop_if_done(struct group *g, struct group_item *it);
 void group_clear(struct group *g);
 /* Is something done that only a run says, and no sum on disk? */
-bool group_hides_runs(const struct group *g);
+bool group_has_unsnapshotted_runs(const struct group *g);
 
-/* ---- groups_lane.c ---- */
+/* ---- groups_ordering.c ---- */
 
 /* Never 0. */
-uint64_t           lane_of_topic(struct str topic, uint64_t levels);
-struct group_item *lane_first(const struct group_lane *lane); /* NULL: it is empty */
+uint64_t           ordering_key_of_topic(struct str topic, uint64_t levels);
+struct group_item *ordering_first(const struct group_order_key *order_key); /* NULL: it is empty */
 /* Does no other message have to be finished first? */
-bool lane_lets_go(const struct group *g, const struct group_item *it);
-void lane_enter(struct group *g, struct group_item *it, uint64_t id); /* from `unread` */
-void lane_leave(struct group *g, struct group_item *it);              /* from PLACE_NONE */
+bool ordering_allows(const struct group *g, const struct group_item *it);
+void ordering_add(struct group *g, struct group_item *it, uint64_t id); /* from `unread` */
+void ordering_remove(struct group *g, struct group_item *it);           /* from ITEM_NONE */
 /* After `seen` or the order has changed.  What is in `seen` is not read again: each that has no
  * lane gets one of its own. */
-void lanes_complete(struct group *g);
+void ordering_assign_missing(struct group *g);
 
 /* ---- groups_lease.c ---- */
 
 void lease_end(struct group *g, struct group_item *it);
 /* By its broker's record, which is on disk. */
-void lease_told(struct group *g, struct group_item *it);
+void lease_on_recorded(struct group *g, struct group_item *it);
 void leases_tick(struct groups *gs);
 /* The group has ended: who waits is told. */
-void leases_over(struct group *g);
+void leases_on_group_ended(struct group *g);
 /* The options have changed: workers that were at their limit may have room. */
-void leases_requeue_sated(struct group *g);
-void lease_granted(struct groups *gs, struct str text);
+void leases_requeue_at_limit(struct group *g);
+void leases_on_grant(struct groups *gs, struct str text);
 
 /* ---- groups_workers.c ---- */
 
@@ -286,14 +294,14 @@ struct group_worker *worker_keep(struct groups *gs, uint64_t id);
 struct group_worker *worker_find(const struct groups *gs, uint64_t id);
 void                 worker_drop(struct groups *gs, struct group_worker *w);
 
-/* ---- groups_office.c ---- */
+/* ---- groups_dispatcher.c ---- */
 
-void office_view(struct groups *gs, const struct groups_view *view);
+void dispatcher_on_view(struct groups *gs, const struct groups_view *view);
 /* With its kind, which is "r " or "n ". */
-void office_report(struct groups *gs, const struct addr *from, struct str text);
-void office_tick(struct groups *gs);
-void office_move(struct group *g, struct group_item *it, enum group_place to);
+void dispatcher_on_report(struct groups *gs, const struct addr *from, struct str text);
+void dispatcher_tick(struct groups *gs);
+void dispatcher_set_state(struct group *g, struct group_item *it, enum group_item_state to);
 /* Its item is done, has failed, or is new. */
-void office_sort(struct group *g, struct group_item *it);
+void dispatcher_update_state(struct group *g, struct group_item *it);
 
 #endif

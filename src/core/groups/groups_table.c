@@ -7,7 +7,7 @@ enum { DONE = 1, OPEN = 0 };
 
 /* Eight digits at once.  False: they are not all digits. */
 static bool
-read_eight(const uint8_t *p, uint64_t *n)
+parse_eight_digits(const uint8_t *p, uint64_t *n)
 {
     const uint64_t ones = 0x0101010101010101;
     uint64_t       x    = (uint64_t)p[0] | (uint64_t)p[1] << 8 | (uint64_t)p[2] << 16 |
@@ -24,7 +24,7 @@ read_eight(const uint8_t *p, uint64_t *n)
 
 /* Any text, also one that is no number or too large a one. */
 static bool
-take_word(struct str *s, uint64_t *n)
+parse_word(struct str *s, uint64_t *n)
 {
     size_t end = str_index(*s, ' ');
     bool   is  = str_to_u64(str_cut(*s, 0, end), n);
@@ -34,64 +34,64 @@ take_word(struct str *s, uint64_t *n)
     return is;
 }
 
-/* Each message is named in a grant, a report and a record: with take_word() alone, a fifth of the
+/* Each message is named in a grant, a report and a record: with parse_word() alone, a fifth of the
  * instructions of a busy group went into reading those numbers. */
 bool
-group_take(struct str *s, uint64_t *n)
+group_parse_number(struct str *s, uint64_t *n)
 {
     size_t   at = 0, most = s->n < DIGITS_U64_MAX ? s->n : DIGITS_U64_MAX; /* with the blank */
     uint64_t value = 0, eight;
-    for (; at + 8 < most && read_eight(s->p + at, &eight); at += 8)
+    for (; at + 8 < most && parse_eight_digits(s->p + at, &eight); at += 8)
         value = value * 100000000 + eight;
     for (; at < most && (uint8_t)(s->p[at] - '0') <= 9; at++)
         value = value * 10 + (uint8_t)(s->p[at] - '0');
     if (at == 0 || at == most || s->p[at] != ' ')
-        return take_word(s, n);
+        return parse_word(s, n);
     *s = (struct str){s->p + at + 1, s->n - at - 1};
     *n = value;
     return true;
 }
 
 void
-group_put_mark(struct buf *b, struct group_pen *pen, struct mark m)
+group_put_mark(struct buf *b, struct group_stream_cache *cache, struct mark m)
 {
     uint8_t *to;
-    if (pen->bytes == 0 || pen->stream != m.stream) {
-        pen->stream             = m.stream;
-        pen->bytes              = digits_u64(pen->text, m.stream);
-        pen->text[pen->bytes++] = ' ';
+    if (cache->bytes == 0 || cache->stream != m.stream) {
+        cache->stream               = m.stream;
+        cache->bytes                = digits_u64(cache->text, m.stream);
+        cache->text[cache->bytes++] = ' ';
     }
-    CHECK(buf_room(b, sizeof pen->text, &to) == ERR_OK);
-    memcpy(to, pen->text, sizeof pen->text);
-    buf_grew(b, pen->bytes);
-    group_put(b, m.seq);
+    CHECK(buf_room(b, sizeof cache->text, &to) == ERR_OK);
+    memcpy(to, cache->text, sizeof cache->text);
+    buf_grew(b, cache->bytes);
+    group_put_number(b, m.seq);
 }
 
 bool
-group_take_mark(struct str *s, struct mark *m)
+group_parse_mark(struct str *s, struct mark *m)
 {
-    return group_take(s, &m->stream) && group_take(s, &m->seq) && m->stream != 0 &&
+    return group_parse_number(s, &m->stream) && group_parse_number(s, &m->seq) && m->stream != 0 &&
            m->stream <= INT64_MAX && m->seq != 0;
 }
 
 void
 group_put_vector(struct buf *b, const struct vector *v)
 {
-    struct group_pen pen = {0};
-    group_put(b, v->count);
+    struct group_stream_cache cache = {0};
+    group_put_number(b, v->count);
     for (uint32_t i = 0; i < v->count; i++)
-        group_put_mark(b, &pen, v->at[i]);
+        group_put_mark(b, &cache, v->at[i]);
 }
 
 bool
-group_take_vector(struct str *s, struct vector *v)
+group_parse_vector(struct str *s, struct vector *v)
 {
     uint64_t    count;
     struct mark m;
-    if (!group_take(s, &count))
+    if (!group_parse_number(s, &count))
         return false;
     for (; count > 0; count--)
-        if (!group_take_mark(s, &m) || vector_raise(v, m) != ERR_OK)
+        if (!group_parse_mark(s, &m) || vector_raise(v, m) != ERR_OK)
             return false;
     return true;
 }
@@ -141,22 +141,22 @@ group_item_add(struct group *g, struct mark m)
     list_init(&it->lease);
     list_init(&it->end);
     list_init(&it->all);
-    list_init(&it->in_lane);
-    it->lane = &g->unread;
+    list_init(&it->in_order_key);
+    it->order_key = &g->unknown_key;
     list_push_back(&g->item, &it->all);
     map_add(&g->items, hash_of(m), it);
     g->open++;
-    g->place[PLACE_NONE].count++;
+    g->state[ITEM_NONE].count++;
     return it;
 }
 
 static void
-drop(struct group *g, struct group_item *it)
+drop_item(struct group *g, struct group_item *it)
 {
     g->open -= !it->done;
-    office_move(g, it, PLACE_NONE);
-    lane_leave(g, it);
-    g->place[PLACE_NONE].count--;
+    dispatcher_set_state(g, it, ITEM_NONE);
+    ordering_remove(g, it);
+    g->state[ITEM_NONE].count--;
     list_remove(&it->in);
     list_remove(&it->end);
     list_remove(&it->all);
@@ -166,11 +166,11 @@ drop(struct group *g, struct group_item *it)
 }
 
 void
-group_item_tidy(struct group *g, struct group_item *it)
+group_item_drop_if_done(struct group *g, struct group_item *it)
 {
     if (it->done && it->lease.next == &it->lease && it->end.next == &it->end &&
         vector_has(&g->seen, it->mark))
-        drop(g, it);
+        drop_item(g, it);
 }
 
 bool
@@ -187,52 +187,52 @@ group_clear(struct group *g)
     {
         struct group_item *it = LIST_OF(at, struct group_item, all);
         lease_end(g, it);
-        drop(g, it);
+        drop_item(g, it);
     }
     vector_reset(&g->seen);
-    g->ref    = 0;
-    g->behind = 0;
+    g->ref            = 0;
+    g->unread_backlog = 0;
 }
 
 static void
-finish(struct group *g, struct group_item *it)
+finish_item(struct group *g, struct group_item *it)
 {
     if (it->done)
         return;
     it->done = true;
     g->open--;
-    g->news++;
-    office_sort(g, it);
-    lane_leave(g, it);
+    g->changes++;
+    dispatcher_update_state(g, it);
+    ordering_remove(g, it);
 }
 
 /* ---- what records say ---- */
 
 /* "STREAM SEQ STATE ATTEMPTS ".  The state is DONE, OPEN, or the lane of an open message. */
-struct said {
+struct item_entry {
     struct mark mark;
     uint64_t    state, attempts;
 };
 
 static bool
-take_said(struct str *body, struct said *s)
+parse_entry(struct str *body, struct item_entry *s)
 {
-    return group_take_mark(body, &s->mark) && group_take(body, &s->state) &&
-           group_take(body, &s->attempts);
+    return group_parse_mark(body, &s->mark) && group_parse_number(body, &s->state) &&
+           group_parse_number(body, &s->attempts);
 }
 
 static void
-put_said(struct buf *b, struct group_pen *pen, const struct group_item *it, uint64_t state,
-         uint64_t attempts)
+put_entry(struct buf *b, struct group_stream_cache *cache, const struct group_item *it,
+          uint64_t state, uint64_t attempts)
 {
-    group_put_mark(b, pen, it->mark);
-    group_put(b, state);
-    group_put(b, attempts);
+    group_put_mark(b, cache, it->mark);
+    group_put_number(b, state);
+    group_put_number(b, attempts);
 }
 
 /* NULL: it is done, as was known. */
 static struct group_item *
-learn(struct group *g, const struct said *s)
+merge_entry(struct group *g, const struct item_entry *s)
 {
     struct group_item *it = group_item(g, s->mark);
     if (!it && vector_has(&g->seen, s->mark))
@@ -242,80 +242,80 @@ learn(struct group *g, const struct said *s)
     if (s->attempts > it->attempts)
         it->attempts = s->attempts;
     if (is_new)
-        office_sort(g, it);
+        dispatcher_update_state(g, it);
     return it;
 }
 
 /* What `seen` of the record has and it does not list is done. */
 static void
-take_sum(struct group *g, struct str body)
+apply_snapshot(struct group *g, struct str body)
 {
-    struct vector seen;
-    struct said   s;
+    struct vector     seen;
+    struct item_entry s;
     vector_init(&seen);
     g->round++;
-    if (group_take_vector(&body, &seen)) {
-        while (take_said(&body, &s)) {
-            struct group_item *it = learn(g, &s);
+    if (group_parse_vector(&body, &seen)) {
+        while (parse_entry(&body, &s)) {
+            struct group_item *it = merge_entry(g, &s);
             if (!it)
                 continue;
             it->round = g->round;
             if (s.state == DONE)
-                finish(g, it);
-            else if (s.state != OPEN && !it->done && it->lane == &g->unread)
-                lane_enter(g, it, s.state);
+                finish_item(g, it);
+            else if (s.state != OPEN && !it->done && it->order_key == &g->unknown_key)
+                ordering_add(g, it, s.state);
         }
         LIST_EACH(at, &g->item)
         {
             struct group_item *it = LIST_OF(at, struct group_item, all);
             if (it->round != g->round && vector_has(&seen, it->mark))
-                finish(g, it);
+                finish_item(g, it);
         }
         (void)!vector_merge(&g->seen, &seen); /* without a stream, more is known to be open */
         if (g->options.ordered_by > 0)
-            lanes_complete(g);
+            ordering_assign_missing(g);
         LIST_EACH(at, &g->item)
         {
-            group_item_tidy(g, LIST_OF(at, struct group_item, all));
+            group_item_drop_if_done(g, LIST_OF(at, struct group_item, all));
         }
     }
     vector_fini(&seen);
 }
 
 static void
-take_one(struct group *g, const struct said *s, uint64_t delay, bool is_own)
+apply_delta_entry(struct group *g, const struct item_entry *s, uint64_t delay, bool is_own)
 {
-    struct group_item *it       = learn(g, s);
+    struct group_item *it       = merge_entry(g, s);
     struct mono        earliest = mono_after(g->all->now, delay);
     if (!it)
         return;
     if (s->state == DONE) {
-        finish(g, it);
+        finish_item(g, it);
     } else if (it->attempts == s->attempts && it->not_before.ms < earliest.ms) {
         it->not_before = earliest;
-        g->news++;
-        office_sort(g, it);
+        g->changes++;
+        dispatcher_update_state(g, it);
     }
     if (is_own)
-        lease_told(g, it);
-    group_item_tidy(g, it);
+        lease_on_recorded(g, it);
+    group_item_drop_if_done(g, it);
 }
 
 /* "(STREAM SEQ STATE ATTEMPTS NUMBER)... ".  Of a message that is open, the number is the delay
  * before its next attempt.  Of one that is done, it says how many behind it are done as well. */
 static void
-take_news(struct group *g, struct str body, bool is_own)
+apply_delta(struct group *g, struct str body, bool is_own)
 {
-    struct said s;
-    uint64_t    number, room = 2 * (uint64_t)GROUP_LEASES_MAX; /* no broker has so many */
-    while (take_said(&body, &s) && group_take(&body, &number)) {
-        take_one(g, &s, number, is_own);
+    struct item_entry s;
+    uint64_t          number, room = 2 * (uint64_t)GROUP_LEASES_MAX; /* no broker has so many */
+    while (parse_entry(&body, &s) && group_parse_number(&body, &number)) {
+        apply_delta_entry(g, &s, number, is_own);
         if (s.state != DONE || number == 0 || number > room)
             continue;
         g->has_runs = true;
         for (room -= number; number > 0; number--) {
             s.mark.seq++;
-            take_one(g, &s, 0, is_own);
+            apply_delta_entry(g, &s, 0, is_own);
         }
     }
 }
@@ -325,16 +325,16 @@ take_news(struct group *g, struct str body, bool is_own)
 /* "GENERATION EXISTS LEASE RETRY ATTEMPTS IN_FLIGHT SINCE START NAME FILTER".  EXISTS is 0, or one
  * more than `ordered_by`.  IN_FLIGHT has `per_worker` in its upper 32 bits. */
 static void
-take_definition(struct group *g, const struct record *r, struct str body)
+apply_definition(struct group *g, const struct record *r, struct str body)
 {
     struct group_options o;
     uint64_t             exists, since;
     if (r->lamport < g->lamport || (r->lamport == g->lamport && r->mark.stream < g->mark.stream))
         return;
-    if (!group_take(&body, &exists) || !group_take(&body, &o.lease_ms) ||
-        !group_take(&body, &o.retry_ms) || !group_take(&body, &o.attempts) ||
-        !group_take(&body, &o.in_flight) || !group_take(&body, &since) ||
-        !group_take_vector(&body, &g->start))
+    if (!group_parse_number(&body, &exists) || !group_parse_number(&body, &o.lease_ms) ||
+        !group_parse_number(&body, &o.retry_ms) || !group_parse_number(&body, &o.attempts) ||
+        !group_parse_number(&body, &o.in_flight) || !group_parse_number(&body, &since) ||
+        !group_parse_vector(&body, &g->start))
         return;
     size_t     end  = str_index(body, ' ');
     struct str name = str_cut(body, 0, end), filter = str_cut(body, end + 1, body.n);
@@ -344,8 +344,8 @@ take_definition(struct group *g, const struct record *r, struct str body)
     o.in_flight &= UINT32_MAX;
     o.ordered_by = exists > 0 ? exists - 1 : 0;
     if (o.ordered_by != g->options.ordered_by || !str_eq(buf_str(&g->filter), filter)) {
-        g->ref    = 0;
-        g->behind = 0;
+        g->ref            = 0;
+        g->unread_backlog = 0;
     }
     g->lamport = r->lamport;
     g->mark    = r->mark;
@@ -361,33 +361,36 @@ take_definition(struct group *g, const struct record *r, struct str body)
     if (g->exists) {
         list_remove(&g->gone);
         (void)!vector_merge(&g->seen, &g->start);
-        lanes_complete(g);
-        leases_requeue_sated(g);
+        ordering_assign_missing(g);
+        leases_requeue_at_limit(g);
     } else { /* its namesake may begin earlier */
         vector_reset(&g->start);
-        group_went(g);
-        leases_over(g);
+        group_mark_gone(g);
+        leases_on_group_ended(g);
     }
 }
 
 void
-groups_define(struct groups *gs, const struct group_made *made, struct buf *headers,
+groups_define(struct groups *gs, const struct group_definition *definition, struct buf *headers,
               struct buf *body)
 {
-    uint64_t            id   = hash64(made->name);
+    uint64_t            id   = hash64(definition->name);
     const struct group *g    = groups_by_id(gs, id);
     struct vector       none = {0};
-    uint64_t            gen  = g->generation + (made->ends && g->exists);
+    uint64_t            gen  = g->generation + (definition->ends && g->exists);
     buf_sayf(headers, RECORD_LINE GROUP_RECORDS "%016llx\n", (unsigned long long)id);
-    group_put(body, gen);
-    group_put(body, made->ends ? 0 : 1 + made->options.ordered_by);
-    group_put(body, made->options.lease_ms);
-    group_put(body, made->options.retry_ms);
-    group_put(body, made->options.attempts);
-    group_put(body, made->options.in_flight | made->options.per_worker << 32);
-    group_put(body, (uint64_t)(made->start || !g->exists ? made->since.ms : g->since.ms));
-    group_put_vector(body, made->start ? made->start : made->ends ? &none : &g->start);
-    buf_sayf(body, "%.*s %.*s", STR_ARG(made->name), STR_ARG(made->filter));
+    group_put_number(body, gen);
+    group_put_number(body, definition->ends ? 0 : 1 + definition->options.ordered_by);
+    group_put_number(body, definition->options.lease_ms);
+    group_put_number(body, definition->options.retry_ms);
+    group_put_number(body, definition->options.attempts);
+    group_put_number(body, definition->options.in_flight | definition->options.per_worker << 32);
+    group_put_number(
+        body, (uint64_t)(definition->start || !g->exists ? definition->since.ms : g->since.ms));
+    group_put_vector(body, definition->start  ? definition->start
+                           : definition->ends ? &none
+                                              : &g->start);
+    buf_sayf(body, "%.*s %.*s", STR_ARG(definition->name), STR_ARG(definition->filter));
 }
 
 /* ---- records ---- */
@@ -414,7 +417,7 @@ read_key(struct str key, uint64_t part[3], int *parts)
 }
 
 uint64_t
-groups_writer(struct str key)
+groups_writer_of_key(struct str key)
 {
     uint64_t part[3];
     int      parts;
@@ -422,30 +425,30 @@ groups_writer(struct str key)
 }
 
 uint64_t
-groups_ended(struct groups *gs, const struct record *r)
+groups_ended_id(struct groups *gs, const struct record *r)
 {
     uint64_t   part[3], generation;
     int        parts;
     struct str body = r->body;
-    if (!read_key(r->key, part, &parts) || !group_take(&body, &generation))
+    if (!read_key(r->key, part, &parts) || !group_parse_number(&body, &generation))
         return 0;
     const struct group *g = groups_by_id(gs, part[0]);
     return !g->exists && (parts == 1 || generation < g->generation) ? g->id : 0;
 }
 
 void
-groups_told(struct groups *gs, const struct record *r, struct mono now)
+groups_on_record(struct groups *gs, const struct record *r, struct mono now)
 {
     uint64_t   part[3], generation;
     int        parts;
     struct str body = r->body;
-    if (!read_key(r->key, part, &parts) || !group_take(&body, &generation))
+    if (!read_key(r->key, part, &parts) || !group_parse_number(&body, &generation))
         return;
     struct group *g      = groups_by_id(gs, part[0]);
     bool          is_own = parts > 1 && part[1] == gs->writer;
     gs->now              = now;
     (void)!vector_raise(&gs->heads, r->mark);
-    g->told += is_own;
+    g->stored += is_own;
     if (generation > g->generation) {
         group_clear(g);
         vector_reset(&g->start);
@@ -454,11 +457,11 @@ groups_told(struct groups *gs, const struct record *r, struct mono now)
     if (generation < g->generation)
         return;
     if (parts == 1)
-        take_definition(g, r, body);
+        apply_definition(g, r, body);
     else if (parts == 2)
-        take_sum(g, body);
+        apply_snapshot(g, body);
     else
-        take_news(g, body, is_own);
+        apply_delta(g, body, is_own);
 }
 
 /* ---- what this broker writes ---- */
@@ -466,43 +469,43 @@ groups_told(struct groups *gs, const struct record *r, struct mono now)
 /* All that was written before the last sum is in that one's successor, if it is known by then; so
  * the records behind a sum may take the places of those before the last. */
 static bool
-may_sum_up(const struct group *g, struct mono now)
+may_write_snapshot(const struct group *g, struct mono now)
 {
-    return g->told >= g->barrier || mono_since(now, g->written_at) > GROUP_SURE_MS;
+    return g->stored >= g->barrier || mono_since(now, g->written_at) > GROUP_STORE_TIMEOUT_MS;
 }
 
 static bool
-wants_sum(const struct group *g, struct mono now)
+wants_snapshot(const struct group *g, struct mono now)
 {
-    bool is_long = group_is_led(g) && g->news > 0 &&
-                   (g->news >= GROUP_SUM_UP_ITEMS + g->open ||
-                    mono_since(now, g->changed_at) >= GROUP_SUM_UP_MS);
+    bool has_many_changes = group_is_dispatched_here(g) && g->changes > 0 &&
+                            (g->changes >= GROUP_SNAPSHOT_ITEMS + g->open ||
+                             mono_since(now, g->changed_at) >= GROUP_SNAPSHOT_MS);
     /* Soon after a busy time, too: the broker may be started with an older release next. */
-    bool is_calm = group_is_led(g) && mono_since(now, g->written_at) >= GROUP_REPORT_MS;
+    bool is_calm = group_is_dispatched_here(g) && mono_since(now, g->written_at) >= GROUP_REPORT_MS;
     if (g->has_runs && (g->all->has_older || is_calm))
-        return may_sum_up(g, now);
+        return may_write_snapshot(g, now);
     if (g->is_doubted && mono_since(now, g->written_at) >= GROUP_REPORT_MS)
-        return may_sum_up(g, now);
-    bool is_large = g->bytes > GROUP_SUM_UP_BYTES + 2 * g->sum_bytes;
-    return (is_long || is_large || g->slot >= GROUP_SLOTS ||
+        return may_write_snapshot(g, now);
+    bool is_large = g->bytes > GROUP_SNAPSHOT_BYTES + 2 * g->snapshot_bytes;
+    return (has_many_changes || is_large || g->slot >= GROUP_DELTAS_MAX ||
             (g->is_new && !list_is_empty(&g->ends))) &&
-           may_sum_up(g, now);
+           may_write_snapshot(g, now);
 }
 
 bool
-group_hides_runs(const struct group *g)
+group_has_unsnapshotted_runs(const struct group *g)
 {
-    return g->has_runs || (g->sums_runs && !may_sum_up(g, g->all->now));
+    return g->has_runs || (g->snapshot_has_runs && !may_write_snapshot(g, g->all->now));
 }
 
 bool
-group_is_due(const struct group *g, struct mono now)
+group_is_write_due(const struct group *g, struct mono now)
 {
-    return g->exists && (!list_is_empty(&g->ends) || wants_sum(g, now));
+    return g->exists && (!list_is_empty(&g->ends) || wants_snapshot(g, now));
 }
 
 static uint64_t
-delay_of(const struct group *g, const struct group_item *it)
+retry_delay_ms(const struct group *g, const struct group_item *it)
 {
     uint64_t ms = g->options.retry_ms;
     if (it->how.delay_ms != UINT64_MAX)
@@ -521,7 +524,7 @@ ends_done(const struct group_item *it)
 
 /* Is the next to be written the next of its stream, and done? */
 static bool
-run_goes_on(const struct group *g, struct list *at)
+run_continues(const struct group *g, struct list *at)
 {
     const struct group_item *it = LIST_OF(at, struct group_item, end);
     if (at->next == &g->ends)
@@ -532,17 +535,17 @@ run_goes_on(const struct group *g, struct list *at)
 }
 
 static void
-write_news(const struct group *g, struct buf *body)
+write_delta(const struct group *g, struct buf *body)
 {
-    struct group_pen pen = {0};
+    struct group_stream_cache cache = {0};
     for (struct list *at = g->ends.next; at != &g->ends; at = at->next) {
         const struct group_item *it   = LIST_OF(at, struct group_item, end);
         uint64_t                 more = 0;
-        put_said(body, &pen, it, ends_done(it) ? DONE : OPEN,
-                 it->how.end == GROUP_FAILED ? it->attempt : it->attempts);
-        for (; ends_done(it) && run_goes_on(g, at); more++)
+        put_entry(body, &cache, it, ends_done(it) ? DONE : OPEN,
+                  it->how.end == GROUP_FAILED ? it->attempt : it->attempts);
+        for (; ends_done(it) && run_continues(g, at); more++)
             at = at->next;
-        group_put(body, ends_done(it) ? more : delay_of(g, it));
+        group_put_number(body, ends_done(it) ? more : retry_delay_ms(g, it));
     }
 }
 
@@ -568,10 +571,10 @@ end_before_untouched(const struct group *g, struct vector *all)
 }
 
 static void
-write_sum(const struct group *g, const struct vector *seen, struct buf *body)
+write_snapshot(const struct group *g, const struct vector *seen, struct buf *body)
 {
-    struct group_pen pen = {0};
-    struct vector    all;
+    struct group_stream_cache cache = {0};
+    struct vector             all;
     bool is_ordered = g->options.ordered_by > 0; /* the list keeps the order for a successor */
     vector_init(&all);
     CHECK(vector_copy(&all, &g->seen) == ERR_OK);
@@ -584,7 +587,7 @@ write_sum(const struct group *g, const struct vector *seen, struct buf *body)
     {
         const struct group_item *it = LIST_OF(at, struct group_item, all);
         if (vector_has(&all, it->mark) ? !it->done : is_ordered || !is_untouched(it))
-            put_said(body, &pen, it, it->done ? DONE : it->lane->id, it->attempts);
+            put_entry(body, &cache, it, it->done ? DONE : it->order_key->id, it->attempts);
     }
     vector_fini(&all);
 }
@@ -593,38 +596,38 @@ bool
 group_write(struct group *g, const struct vector *seen, struct mono now, struct buf *headers,
             struct buf *body)
 {
-    g->sums = wants_sum(g, now);
+    g->is_snapshot = wants_snapshot(g, now);
     buf_sayf(headers, RECORD_LINE GROUP_RECORDS "%016llx/%016llx", (unsigned long long)g->id,
              (unsigned long long)g->all->writer);
-    if (!g->sums)
+    if (!g->is_snapshot)
         buf_sayf(headers, "/%x", g->region * (1u << 16) + g->slot);
     buf_sayf(headers, "\n");
-    group_put(body, g->generation);
-    if (g->sums)
-        write_sum(g, seen, body);
+    group_put_number(body, g->generation);
+    if (g->is_snapshot)
+        write_snapshot(g, seen, body);
     else
-        write_news(g, body);
+        write_delta(g, body);
     g->writing_bytes = body->n;
-    return !g->sums;
+    return !g->is_snapshot;
 }
 
 void
-group_wrote(struct group *g, struct mono now)
+group_on_written(struct group *g, struct mono now)
 {
     g->written++;
     g->written_at = now;
     g->is_new     = false;
-    if (g->sums) {
-        g->barrier    = g->written;
-        g->region     = !g->region;
-        g->slot       = 0;
-        g->news       = 0;
-        g->bytes      = 0;
-        g->sum_bytes  = g->writing_bytes;
-        g->changed_at = now;
-        g->is_doubted = false;
-        g->sums_runs  = g->has_runs;
-        g->has_runs   = false;
+    if (g->is_snapshot) {
+        g->barrier           = g->written;
+        g->region            = !g->region;
+        g->slot              = 0;
+        g->changes           = 0;
+        g->bytes             = 0;
+        g->snapshot_bytes    = g->writing_bytes;
+        g->changed_at        = now;
+        g->is_doubted        = false;
+        g->snapshot_has_runs = g->has_runs;
+        g->has_runs          = false;
         return;
     }
     g->slot++;

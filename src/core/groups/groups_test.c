@@ -14,16 +14,16 @@ struct told {
     struct record record;
 };
 struct desk {
-    struct mono      now;
-    struct groups   *at[BROKERS];
-    struct addr      addr[BROKERS];
-    bool             is_away[BROKERS], loses_grants;
-    uint32_t         leader;
-    uint64_t         epoch;
-    struct told      told[RECORDS];
-    uint32_t         count, known; /* the latter on disk: groups_has */
-    struct group_act given[GIVEN];
-    uint32_t         gives, burials;
+    struct mono         now;
+    struct groups      *at[BROKERS];
+    struct addr         addr[BROKERS];
+    bool                is_away[BROKERS], loses_grants;
+    uint32_t            leader;
+    uint64_t            epoch;
+    struct told         told[RECORDS];
+    uint32_t            count, known; /* the latter on disk: groups_has */
+    struct group_action given[GIVEN];
+    uint32_t            gives, burials;
 };
 
 static struct desk *d;
@@ -38,15 +38,15 @@ has(const void *ctx, struct mark m)
 static void
 join(uint32_t i)
 {
-    d->addr[i]    = (struct addr){.family = 4, .ip = {127, 0, 0, 1}, .port = (uint16_t)(3000 + i)};
-    d->at[i]      = groups_new(&d->addr[i], 100 + d->count + i, i + 1, has, NULL);
-    d->at[i]->few = i == 1 ? 0 : GROUP_FEW_LEASES;
+    d->addr[i] = (struct addr){.family = 4, .ip = {127, 0, 0, 1}, .port = (uint16_t)(3000 + i)};
+    d->at[i]   = groups_new(&d->addr[i], 100 + d->count + i, i + 1, has, NULL);
+    d->at[i]->few_leases = i == 1 ? 0 : GROUP_FEW_LEASES;
 }
 
 static void
 tell(struct groups *gs, const struct told *t)
 {
-    groups_told(gs, &t->record, d->now);
+    groups_on_record(gs, &t->record, d->now);
 }
 
 static void
@@ -68,7 +68,7 @@ record(struct buf *headers, struct buf *body)
 }
 
 static void
-define(const struct group_made *made)
+define(const struct group_definition *made)
 {
     struct buf headers, body;
     buf_init(&headers, 0);
@@ -77,7 +77,7 @@ define(const struct group_made *made)
     record(&headers, &body);
 }
 
-static const struct group_made plain = {
+static const struct group_definition plain = {
     .name    = {(const uint8_t *)"g", 1},
     .filter  = {(const uint8_t *)"t/#", 3},
     .options = {.lease_ms = 1000, .retry_ms = 100, .attempts = 3, .in_flight = 10}};
@@ -118,12 +118,12 @@ write_all(uint32_t i, const struct vector *seen)
 {
     struct group *g      = group(i);
     uint32_t      before = d->count;
-    while (g && group_is_due(g, d->now)) {
+    while (g && group_is_write_due(g, d->now)) {
         struct buf headers, body;
         buf_init(&headers, 0);
         buf_init(&body, 0);
         group_write(g, seen, d->now, &headers, &body);
-        group_wrote(g, d->now);
+        group_on_written(g, d->now);
         record(&headers, &body);
     }
     return d->count > before;
@@ -132,16 +132,16 @@ write_all(uint32_t i, const struct vector *seen)
 static bool
 carry_out(uint32_t i)
 {
-    struct group_act a;
-    bool             any = false;
-    for (; groups_act(d->at[i], &a); any = true) {
+    struct group_action a;
+    bool                any = false;
+    for (; groups_next_action(d->at[i], &a); any = true) {
         uint32_t to = a.to.port - 3000u;
         if (a.kind == GROUP_SEND && to < BROKERS && !d->is_away[to] && !d->is_away[i] &&
             !(d->loses_grants && str_starts(buf_str(&a.text), STR("g "))))
-            groups_frame(d->at[to], &d->addr[i], buf_str(&a.text), d->now);
+            groups_on_frame(d->at[to], &d->addr[i], buf_str(&a.text), d->now);
         if (a.kind == GROUP_GIVE)
             d->given[d->gives++ % GIVEN] = a;
-        d->burials += a.kind == GROUP_BURY;
+        d->burials += a.kind == GROUP_DEAD_LETTER;
         buf_fini(&a.text);
     }
     return any;
@@ -174,8 +174,8 @@ static void
 read_messages(uint64_t from, uint64_t to)
 {
     for (; from <= to; from++)
-        group_read(group(d->leader), (struct mark){8, from}, (struct wall){1000 + (int64_t)from},
-                   STR("t/a"), 100 + from);
+        group_on_message(group(d->leader), (struct mark){8, from},
+                         (struct wall){1000 + (int64_t)from}, STR("t/a"), 100 + from);
 }
 
 static const struct group_ending is_done    = {GROUP_DONE, 0, NULL};
@@ -192,21 +192,21 @@ each_worker_gets_what_it_wants(void **state)
 {
     (void)state;
     run(0);
-    assert_int_equal(group_wanted(group(0)), 1); /* so that the oldest is known */
-    assert_int_equal(group_wanted(group(1)), 0);
+    assert_int_equal(group_wanted_count(group(0)), 1); /* so that the oldest is known */
+    assert_int_equal(group_wanted_count(group(1)), 0);
     group_wait(group(1), 11, 2);
     group_wait(group(2), 21, 2);
     group_wait(group(2), 22, 1);
     run(0);
-    assert_int_equal(group_wanted(group(0)), 6);
+    assert_int_equal(group_wanted_count(group(0)), 6);
     read_messages(1, 6);
     run(0);
     assert_int_equal(d->gives, 5);
-    assert_false(group_waits(group(1), 11) || group_waits(group(2), 22));
+    assert_false(group_is_waiting(group(1), 11) || group_is_waiting(group(2), 22));
     for (uint32_t i = 0; i < 5; i++)
         for (uint32_t j = 0; j < i; j++)
             assert_int_not_equal(d->given[i].mark.seq, d->given[j].mark.seq);
-    group_count(group(0), 1);
+    group_add_backlog(group(0), 1);
     run(1000 - 1);
     run(1);
     const struct group_status *s = group_status(group(2));
@@ -218,7 +218,7 @@ static uint64_t
 next_for(uint32_t broker, uint64_t worker)
 {
     uint32_t before = d->gives;
-    if (!group_waits(group(broker), worker))
+    if (!group_is_waiting(group(broker), worker))
         group_wait(group(broker), worker, 1);
     run(0);
     return d->gives > before ? d->given[(d->gives - 1) % GIVEN].mark.seq : 0;
@@ -269,7 +269,7 @@ what_is_not_finished_comes_again(void **state)
 static void
 what_the_disk_lost_is_written_again(void **state)
 {
-    struct group_made made = plain;
+    struct group_definition made = plain;
     (void)state;
     made.options.attempts = 1;
     define(&made);
@@ -277,12 +277,12 @@ what_the_disk_lost_is_written_again(void **state)
     read_messages(1, 2);
     assert_int_equal(next_for(1, 11), 1);
     assert_int_equal(group_settle(group(1), (struct mark){8, 1}, &is_done, d->now), ERR_OK);
-    while (group_is_due(group(1), d->now)) {
+    while (group_is_write_due(group(1), d->now)) {
         struct buf headers, body;
         buf_init(&headers, 0);
         buf_init(&body, 0);
         group_write(group(1), NULL, d->now, &headers, &body);
-        group_wrote(group(1), d->now);
+        group_on_written(group(1), d->now);
         buf_fini(&headers);
         buf_fini(&body);
     }
@@ -290,7 +290,7 @@ what_the_disk_lost_is_written_again(void **state)
     assert_int_equal(group_settle(group(1), (struct mark){8, 2}, &has_failed, d->now), ERR_OK);
     run(0);
     assert_int_equal(d->burials, 1);
-    run(GROUP_SURE_MS);
+    run(GROUP_STORE_TIMEOUT_MS);
     assert_int_equal(d->burials, 2);
     assert_int_equal(group_settle(group(1), (struct mark){8, 1}, &is_done, d->now), ERR_STALE);
     assert_int_equal(group_settle(group(1), (struct mark){8, 2}, &is_done, d->now), ERR_OK);
@@ -303,7 +303,7 @@ what_the_disk_lost_is_written_again(void **state)
 static void
 no_wait_is_longer_than_the_longest(void **state)
 {
-    struct group_made made = plain;
+    struct group_definition made = plain;
     (void)state;
     made.options.retry_ms = GROUP_RETRY_MS_MAX / 2;
     made.options.attempts = 9;
@@ -360,14 +360,14 @@ a_new_coordinator_asks_first(void **state)
     d->is_away[0] = true;
     d->epoch++;
     run(0);
-    assert_true(group_is_led(group(2)));
+    assert_true(group_is_dispatched_here(group(2)));
     read_messages(1, 3);
     assert_int_equal(next_for(2, 22), 3);
     assert_int_equal(next_for(2, 23), 0);
     /* One that was away has a message as well: both may finish it. */
     d->is_away[0] = false;
     run(10);
-    assert_int_equal(group(2)->place[PLACE_HELD].count, 3);
+    assert_int_equal(group(2)->state[ITEM_HELD].count, 3);
 }
 
 /* Broken if a grant that was lost kept its messages for ever. */
@@ -391,8 +391,8 @@ a_lost_grant_is_taken_back(void **state)
     join(1);
     for (uint32_t i = 0; i < d->count; i++)
         tell(d->at[1], &d->told[i]);
-    groups_go_on(d->at[1], 2);
-    groups_go_on(d->at[1], 0);
+    groups_resume_writer(d->at[1], 2);
+    groups_resume_writer(d->at[1], 0);
     run(1000);
     assert_int_equal(next_for(2, 21), 1);
 }
@@ -406,7 +406,7 @@ a_report_waits_for_its_records(void **state)
     run(0);
     buf_init(&text, 0);
     buf_sayf(&text, "r 1 6 102 0 1 99 5 %llu 1 0 0 0 ", (unsigned long long)group_id(group(0)));
-    groups_frame(d->at[0], &d->addr[2], buf_str(&text), d->now);
+    groups_on_frame(d->at[0], &d->addr[2], buf_str(&text), d->now);
     read_messages(1, 1);
     group_wait(group(1), 11, 1);
     run(0);
@@ -431,22 +431,22 @@ a_worker_gets_what_there_is(void **state)
     group_wait(group(1), 11, 5);
     run(0);
     assert_int_equal(d->gives, 3);
-    assert_false(group_waits(group(1), 11));
+    assert_false(group_is_waiting(group(1), 11));
     group_wait(group(1), 11, 50);
     run(0);
-    assert_int_equal(group_wanted(group(0)), 10 + 3); /* and as many as workers have */
+    assert_int_equal(group_wanted_count(group(0)), 10 + 3); /* and as many as workers have */
     read_messages(4, 23);
-    assert_int_equal(group_wanted(group(0)), 0);
+    assert_int_equal(group_wanted_count(group(0)), 0);
     run(0);
     assert_int_equal(d->gives, 10);
     assert_int_equal(group_settle(group(1), (struct mark){8, 3}, &soon, d->now), ERR_OK);
     run(0);
-    assert_int_equal(group(0)->place[PLACE_WAITS].count, 1);
+    assert_int_equal(group(0)->state[ITEM_DELAYED].count, 1);
     run(50);
-    assert_int_equal(group(0)->place[PLACE_WAITS].count, 0);
+    assert_int_equal(group(0)->state[ITEM_DELAYED].count, 0);
     assert_int_equal(group_settle(group(1), (struct mark){8, 2}, &later, d->now), ERR_OK);
     run(99);
-    assert_int_equal(group(0)->place[PLACE_WAITS].count, 1);
+    assert_int_equal(group(0)->state[ITEM_DELAYED].count, 1);
     run(1);
     assert_int_equal(group_item(group(0), (struct mark){8, 2})->attempts, 0);
     /* A report of what is done since, and a grant of what is leased. */
@@ -454,12 +454,12 @@ a_worker_gets_what_there_is(void **state)
     run(0);
     buf_init(&text, 0);
     buf_sayf(&text, "r 1 6 102 0 0 %llu 0 0 0 1 8 1 ", (unsigned long long)group_id(group(0)));
-    groups_frame(d->at[0], &d->addr[2], buf_str(&text), d->now);
+    groups_on_frame(d->at[0], &d->addr[2], buf_str(&text), d->now);
     buf_reset(&text);
     group_wait(group(1), 12, 3);
     buf_sayf(&text, "g 1 6 %llu 0 %llu 3 8 1 0 8 4 0 8 99 2 ",
              (unsigned long long)d->at[1]->received + 1, (unsigned long long)group_id(group(0)));
-    groups_frame(d->at[1], &d->addr[0], buf_str(&text), d->now);
+    groups_on_frame(d->at[1], &d->addr[0], buf_str(&text), d->now);
     carry_out(1);
     assert_int_equal(d->gives, 11);
     assert_int_equal(d->given[(d->gives - 1) % GIVEN].attempt, 3);
@@ -487,7 +487,7 @@ what_is_done_is_summed_up(void **state)
         if (i % 100 == 0)
             write_all(0, &seen);
     }
-    d->now.ms += GROUP_SUM_UP_MS;
+    d->now.ms += GROUP_SNAPSHOT_MS;
     write_all(0, &seen);
     assert_true(group(0)->items.count < 3 && group(2)->items.count < 3);
     assert_false(group_is_done(group(2), (struct mark){8, 1}));
@@ -523,29 +523,29 @@ what_is_gone_is_counted(void **state)
     run(1000);
     assert_int_equal(group_status(group(2))->removed, 1);
     assert_int_equal(group_status(group(2))->backlog, 0);
-    group_is_read(group(0));
-    group_count(group(0), 1);
-    group_is_read(group(0)); /* it was gone before it was read */
+    group_on_read_to_end(group(0));
+    group_add_backlog(group(0), 1);
+    group_on_read_to_end(group(0)); /* it was gone before it was read */
     run(1000);
     run(1000);
     assert_int_equal(group_status(group(2))->removed, 2);
     assert_int_equal(group_status(group(2))->backlog, 0);
     read_messages(1, 1); /* it is known to be done */
     assert_int_equal(next_for(1, 11), 0);
-    group_wait_over(group(1), 11);
-    group_wait_over(group(1), 11);
+    group_cancel_wait(group(1), 11);
+    group_cancel_wait(group(1), 11);
 }
 
 /* Broken if a group came back with what its namesake had done, or could not be changed. */
 static void
 a_group_ends_and_begins_anew(void **state)
 {
-    struct group_made made  = plain;
-    struct vector     start = {0};
-    struct wall       since;
+    struct group_definition made  = plain;
+    struct vector           start = {0};
+    struct wall             since;
     (void)state;
     assert_int_equal(groups_count(d->at[1]), 1);
-    assert_ptr_equal(groups_like(d->at[1], STR("unlike")), NULL);
+    assert_ptr_equal(groups_find_similar(d->at[1], STR("unlike")), NULL);
     made.options.in_flight = 1;
     define(&made);
     run(0);
@@ -584,16 +584,16 @@ a_group_ends_and_begins_anew(void **state)
 static void
 a_group_that_ended_is_forgotten(void **state)
 {
-    const struct mark first = {8, 1};
-    struct group_made made = plain, other = plain;
-    struct vector     start = {0}, none = {0};
-    struct record     early[] = {
-            {.key = STR("group/7/1"), .body = STR("0 1 8 1 "), .mark = {7, 900}},
-            {.key = STR("group/8/1/0"), .body = STR("0 8 1 0 0 0 "), .mark = {7, 901}},
+    const struct mark       first = {8, 1};
+    struct group_definition made = plain, other = plain;
+    struct vector           start = {0}, none = {0};
+    struct record           early[] = {
+                  {.key = STR("group/7/1"), .body = STR("0 1 8 1 "), .mark = {7, 900}},
+                  {.key = STR("group/8/1/0"), .body = STR("0 8 1 0 0 0 "), .mark = {7, 901}},
     };
     (void)state;
     for (int i = 0; i < 2; i++)
-        groups_told(d->at[1], &early[i], d->now);
+        groups_on_record(d->at[1], &early[i], d->now);
     assert_int_equal(vector_raise(&start, first), ERR_OK);
     made.ends = true;
     define(&made);
@@ -636,34 +636,34 @@ a_group_that_ended_is_forgotten(void **state)
 static void
 a_namesake_begins_with_nothing(void **state)
 {
-    const struct mark first = {8, 1};
-    struct group_made made  = plain;
-    struct vector     start = {0};
-    struct buf        text;
+    const struct mark       first = {8, 1};
+    struct group_definition made  = plain;
+    struct vector           start = {0};
+    struct buf              text;
     (void)state;
     run(0);
     read_messages(1, 1);
     assert_int_equal(next_for(1, 11), 1);
     group_wait(group(1), 12, 1);
-    group_count(group(0), 1);
+    group_add_backlog(group(0), 1);
     *group_ref(group(0)) = 5;
     made.ends            = true;
     define(&made);
     buf_init(&text, 0); /* on their way meanwhile: a report and a grant */
     buf_sayf(&text, "r 1 6 %llu 1 0 %llu 1 0 0 1 8 1 5 0 0 0 1 8 9 ",
              (unsigned long long)d->at[1]->nonce, (unsigned long long)hash64(made.name));
-    groups_frame(d->at[0], &d->addr[1], buf_str(&text), d->now);
+    groups_on_frame(d->at[0], &d->addr[1], buf_str(&text), d->now);
     assert_non_null(group_item(groups_by_id(d->at[0], 5), (struct mark){8, 9})); /* yet unknown */
     buf_reset(&text);
     buf_sayf(&text, "g 1 6 2 0 %llu 1 8 2 0 ", (unsigned long long)hash64(made.name));
-    groups_frame(d->at[1], &d->addr[0], buf_str(&text), d->now);
+    groups_on_frame(d->at[1], &d->addr[0], buf_str(&text), d->now);
     buf_fini(&text);
     made.ends  = false;
     made.start = &start;
     assert_int_equal(vector_raise(&start, (struct mark){8, 2}), ERR_OK);
     define(&made);
     assert_true(group_is_done(group(0), first) && group_is_done(group(1), (struct mark){8, 2}));
-    assert_true(*group_ref(group(0)) == 0 && group(0)->behind == 0);
+    assert_true(*group_ref(group(0)) == 0 && group(0)->unread_backlog == 0);
     *group_ref(group(0)) = 5;
     made.filter          = STR("other");
     define(&made);
@@ -683,13 +683,13 @@ names(void **state)
                  group_name_is_valid(STR("a/b")) || group_name_is_valid(STR("\x7f")));
     assert_true(group_name_is_valid((struct str){(uint8_t *)long_name, GROUP_NAME_BYTES_MAX}));
     assert_false(group_name_is_valid((struct str){(uint8_t *)long_name, sizeof long_name - 1}));
-    struct group_made other = plain;
-    other.name              = STR("resize");
+    struct group_definition other = plain;
+    other.name                    = STR("resize");
     define(&other);
-    assert_true(str_eq(group_name(groups_like(d->at[0], STR("resice"))), STR("resize")));
-    assert_int_equal(groups_writer(STR("group/0000000000000001/000000000000000a/ff")), 10);
-    assert_int_equal(groups_writer(STR("group/0000000000000001")), 0);
-    assert_int_equal(groups_writer(STR("group/x")), 0);
+    assert_true(str_eq(group_name(groups_find_similar(d->at[0], STR("resice"))), STR("resize")));
+    assert_int_equal(groups_writer_of_key(STR("group/0000000000000001/000000000000000a/ff")), 10);
+    assert_int_equal(groups_writer_of_key(STR("group/0000000000000001")), 0);
+    assert_int_equal(groups_writer_of_key(STR("group/x")), 0);
     groups_worker_left(d->at[0], 1, d->now);
     groups_turn(d->at[0], &(struct groups_view){.token = {1, d->addr[0], 6}}); /* not carried out */
 }
@@ -730,23 +730,23 @@ nonsense_is_ignored(void **state)
                                  .body    = str_of(record[i]),
                                  .mark    = {7, 1},
                                  .lamport = 1};
-        groups_told(d->at[0], &r, d->now);
+        groups_on_record(d->at[0], &r, d->now);
     }
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct record r = {
             .key = STR("group/0000000000000005/1"), .body = str_of(rows[i]), .mark = {7, 1}};
-        groups_told(d->at[0], &r, d->now);
+        groups_on_record(d->at[0], &r, d->now);
         r.key = STR("group/0000000000000005/1/1");
-        groups_told(d->at[0], &r, d->now);
+        groups_on_record(d->at[0], &r, d->now);
         r.key = STR("group/0000000000000005/1/1/1");
-        groups_told(d->at[0], &r, d->now);
+        groups_on_record(d->at[0], &r, d->now);
         r.key = STR("group/00000000000000055");
-        groups_told(d->at[0], &r, d->now);
+        groups_on_record(d->at[0], &r, d->now);
     }
     for (size_t i = 0; i < sizeof frame / sizeof *frame; i++) {
         const struct addr stranger = {.family = 4, .port = 1};
-        groups_frame(d->at[0], &d->addr[1], str_of(frame[i]), d->now);
-        groups_frame(d->at[0], &stranger, str_of(frame[i]), d->now);
+        groups_on_frame(d->at[0], &d->addr[1], str_of(frame[i]), d->now);
+        groups_on_frame(d->at[0], &stranger, str_of(frame[i]), d->now);
     }
     assert_int_equal(groups_count(d->at[0]), 1);
     read_messages(1, 1);

@@ -58,9 +58,9 @@ groups_name_worker(struct groups *gs, uint64_t worker, struct str name)
 /* ---- what they have ---- */
 
 struct listing {
-    uint64_t           round;
-    uint32_t           count, most;
-    struct group_hand *at;
+    uint64_t                  round;
+    uint32_t                  count, most;
+    struct group_worker_load *at;
 };
 
 static void
@@ -68,16 +68,16 @@ list_worker(struct listing *l, struct group_worker *w, struct mono since, uint32
 {
     if (w->round != l->round) {
         w->round = l->round;
-        w->place = l->count++;
-        if (w->place < l->most)
-            l->at[w->place] = (struct group_hand){str_of(w->name), 0, since};
+        w->index = l->count++;
+        if (w->index < l->most)
+            l->at[w->index] = (struct group_worker_load){str_of(w->name), 0, since};
     }
-    if (w->place < l->most)
-        l->at[w->place].messages += messages;
+    if (w->index < l->most)
+        l->at[w->index].messages += messages;
 }
 
 uint32_t
-group_hands(struct group *g, struct group_hand *at, uint32_t most)
+group_list_workers(struct group *g, struct group_worker_load *at, uint32_t most)
 {
     struct listing l = {.round = ++g->all->listings, .most = most, .at = at};
     LIST_EACH(in, &g->leases)
@@ -94,11 +94,11 @@ group_hands(struct group *g, struct group_hand *at, uint32_t most)
 }
 
 bool
-group_holder(const struct group *g, struct mark m, struct group_hand *hand)
+group_lease_holder(const struct group *g, struct mark m, struct group_worker_load *load)
 {
     const struct group_item *it = group_item(g, m);
     if (!it || !it->by)
         return false;
-    *hand = (struct group_hand){str_of(it->by->name), 1, it->since};
+    *load = (struct group_worker_load){str_of(it->by->name), 1, it->since};
     return true;
 }

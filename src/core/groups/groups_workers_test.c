@@ -18,7 +18,7 @@ record(struct groups *gs, struct buf *headers, struct buf *body)
     static uint64_t lamport;
     struct record   r = {.mark = {7, ++lamport}, .lamport = lamport, .body = buf_str(body)};
     assert_int_equal(record_of(buf_str(headers), &r.key), RECORD_PUT);
-    groups_told(gs, &r, gs->now);
+    groups_on_record(gs, &r, gs->now);
     buf_fini(headers);
     buf_fini(body);
 }
@@ -35,7 +35,7 @@ make_groups(void)
 static void
 define(struct groups *gs, struct str name, bool ends)
 {
-    const struct group_made made = {
+    const struct group_definition made = {
         .name = name, .filter = STR("t/#"), .options = {1000, 0, 3, 10}, .ends = ends};
     struct buf headers, body;
     buf_init(&headers, 0);
@@ -56,13 +56,13 @@ grant(struct group *g, uint64_t from, uint64_t count)
 {
     struct buf text;
     buf_init(&text, 0);
-    group_put(&text, g->id);
-    group_put(&text, count);
+    group_put_number(&text, g->id);
+    group_put_number(&text, count);
     for (; count > 0; count--) {
-        group_put_mark(&text, &(struct group_pen){0}, (struct mark){8, from++});
-        group_put(&text, 0);
+        group_put_mark(&text, &(struct group_stream_cache){0}, (struct mark){8, from++});
+        group_put_number(&text, 0);
     }
-    lease_granted(g->all, buf_str(&text));
+    leases_on_grant(g->all, buf_str(&text));
     buf_fini(&text);
 }
 
@@ -74,10 +74,10 @@ who_has_what_is_listed(void **state)
     const struct group_ending done = {GROUP_BACK, 0, NULL};
     struct groups            *gs   = make_groups();
     struct group             *g    = make_group(gs);
-    struct group_hand         hand[3];
+    struct group_worker_load  hand[3];
     (void)state;
-    assert_int_equal(group_hands(g, hand, 3), 0);
-    assert_false(group_holder(g, (struct mark){8, 1}, hand));
+    assert_int_equal(group_list_workers(g, hand, 3), 0);
+    assert_false(group_lease_holder(g, (struct mark){8, 1}, hand));
     group_wait(g, 11, 2);
     groups_name_worker(gs, 11, STR("first"));
     grant(g, 1, 2);
@@ -87,17 +87,18 @@ who_has_what_is_listed(void **state)
     grant(g, 3, 1);
     group_wait(g, 11, 1);
     group_wait(g, 13, 1);
-    assert_int_equal(group_hands(g, hand, 1), 3); /* there is room for one */
-    assert_int_equal(group_hands(g, hand, 3), 3);
+    assert_int_equal(group_list_workers(g, hand, 1), 3); /* there is room for one */
+    assert_int_equal(group_list_workers(g, hand, 3), 3);
     assert_true(str_eq(hand[0].name, STR("first")) && str_eq(hand[1].name, STR("second")));
     assert_true(hand[0].messages == 2 && hand[1].messages == 1 && hand[2].messages == 0);
     assert_true(hand[0].since.ms == 1000 && hand[1].since.ms == 1500 && hand[2].name.n == 0);
-    assert_true(group_holder(g, (struct mark){8, 3}, hand) && str_eq(hand[0].name, STR("second")));
+    assert_true(group_lease_holder(g, (struct mark){8, 3}, hand) &&
+                str_eq(hand[0].name, STR("second")));
     for (uint64_t i = 1; i <= 2; i++)
         assert_int_equal(group_settle(g, (struct mark){8, i}, &done, gs->now), ERR_OK);
-    assert_false(group_holder(g, (struct mark){8, 1}, hand));
-    group_wait_over(g, 11);
-    assert_int_equal(group_hands(g, hand, 3), 2);
+    assert_false(group_lease_holder(g, (struct mark){8, 1}, hand));
+    group_cancel_wait(g, 11);
+    assert_int_equal(group_list_workers(g, hand, 3), 2);
 
     /* A long one ends with a whole letter: else it could not be shown. */
     struct buf long_name;
@@ -105,13 +106,13 @@ who_has_what_is_listed(void **state)
     for (int i = 0; i < GROUP_WORKER_BYTES; i++)
         buf_sayf(&long_name, "\xc3\xa4");
     groups_name_worker(gs, 13, buf_str(&long_name));
-    assert_int_equal(group_hands(g, hand, 3), 2);
+    assert_int_equal(group_list_workers(g, hand, 3), 2);
     assert_int_equal(hand[1].name.n, GROUP_WORKER_BYTES - 2);
     buf_reset(&long_name);
     for (int i = 0; i < GROUP_WORKER_BYTES; i++)
         buf_sayf(&long_name, "\xa4"); /* no letter at all */
     groups_name_worker(gs, 13, buf_str(&long_name));
-    assert_int_equal(group_hands(g, hand, 3), 2);
+    assert_int_equal(group_list_workers(g, hand, 3), 2);
     assert_int_equal(hand[1].name.n, 0);
     buf_fini(&long_name);
     groups_free(gs);
@@ -120,8 +121,8 @@ who_has_what_is_listed(void **state)
 static void
 drop_acts(struct groups *gs)
 {
-    struct group_act act;
-    while (groups_act(gs, &act))
+    struct group_action act;
+    while (groups_next_action(gs, &act))
         buf_fini(&act.text);
 }
 
@@ -129,17 +130,17 @@ drop_acts(struct groups *gs)
 static void
 who_waits_is_told_of_the_end(void **state)
 {
-    struct groups   *gs = make_groups();
-    struct group_act act;
+    struct groups      *gs = make_groups();
+    struct group_action act;
     (void)state;
     struct group *g = make_group(gs);
     group_wait(g, 11, 1);
     define(gs, STR("g"), true);
-    assert_true(groups_act(gs, &act) && act.kind == GROUP_OVER && act.worker == 11);
+    assert_true(groups_next_action(gs, &act) && act.kind == GROUP_ENDED && act.worker == 11);
     buf_fini(&act.text);
-    assert_false(groups_act(gs, &act));
+    assert_false(groups_next_action(gs, &act));
     group_wait(g, 12, 1); /* what it was given has expired meanwhile */
-    assert_true(groups_act(gs, &act) && act.kind == GROUP_OVER && act.worker == 12);
+    assert_true(groups_next_action(gs, &act) && act.kind == GROUP_ENDED && act.worker == 12);
     buf_fini(&act.text);
     groups_free(gs);
 }
@@ -148,9 +149,9 @@ who_waits_is_told_of_the_end(void **state)
 static void
 what_was_never_seen_goes_back(void **state)
 {
-    struct groups    *gs = make_groups();
-    struct group     *g  = make_group(gs);
-    struct group_hand hand;
+    struct groups           *gs = make_groups();
+    struct group            *g  = make_group(gs);
+    struct group_worker_load hand;
     (void)state;
     group_wait(g, 11, 1);
     grant(g, 1, 1);
@@ -159,9 +160,9 @@ what_was_never_seen_goes_back(void **state)
     group_wait(g, 11, 1);
     grant(g, 2, 2);
     group_take_back(g, 11, gs->now);
-    assert_true(group_holder(g, (struct mark){8, 1}, &hand));
-    assert_true(group_holder(g, (struct mark){8, 2}, &hand));
-    assert_false(group_holder(g, (struct mark){8, 3}, &hand));
+    assert_true(group_lease_holder(g, (struct mark){8, 1}, &hand));
+    assert_true(group_lease_holder(g, (struct mark){8, 2}, &hand));
+    assert_false(group_lease_holder(g, (struct mark){8, 3}, &hand));
     assert_true(list_is_empty(&g->ends));
     drop_acts(gs);
     groups_free(gs);
@@ -171,9 +172,9 @@ what_was_never_seen_goes_back(void **state)
 static void
 a_worker_leaves_all_its_groups(void **state)
 {
-    struct groups    *gs = make_groups();
-    struct group     *g  = make_group(gs);
-    struct group_hand hand;
+    struct groups           *gs = make_groups();
+    struct group            *g  = make_group(gs);
+    struct group_worker_load hand;
     (void)state;
     define(gs, STR("other"), false);
     struct group *other   = groups_find(gs, STR("other"));
@@ -184,14 +185,14 @@ a_worker_leaves_all_its_groups(void **state)
     group_wait(g, 11, 1);
     grant(g, 3, 1);
     group_wait(other, 11, 1);
-    assert_true(group_waits(other, 11) && !group_waits(g, 11));
+    assert_true(group_is_waiting(other, 11) && !group_is_waiting(g, 11));
     group_wait(g, 11, 1);
     group_take_back(g, 13, gs->now); /* it has nothing */
     group_take_back(g, 11, gs->now);
     assert_int_equal(g->free, 1);
     groups_worker_left(gs, 11, gs->now);
-    assert_false(group_waits(other, 11) || group_waits(g, 11));
-    assert_true(group_holder(g, (struct mark){8, 1}, &hand) && list_is_empty(&g->ends));
+    assert_false(group_is_waiting(other, 11) || group_is_waiting(g, 11));
+    assert_true(group_lease_holder(g, (struct mark){8, 1}, &hand) && list_is_empty(&g->ends));
     group_wait(g, 11, 1);
     grant(g, 3, 1);
     groups_worker_left(gs, 12, gs->now);
@@ -217,18 +218,19 @@ wanted_by(struct groups *gs, bool is_full)
 {
     const struct groups_view view = {
         .now = gs->now, .token = {1, {.family = 4, .port = 3001}, 5}, .is_full = is_full};
-    struct group_act act;
-    uint64_t         n = 0;
-    struct vector    heads;
+    struct group_action act;
+    uint64_t            n = 0;
+    struct vector       heads;
     vector_init(&heads);
     drop_acts(gs);
     gs->has_news = true;
     groups_turn(gs, &view);
-    assert_true(groups_act(gs, &act) && act.kind == GROUP_SEND);
+    assert_true(groups_next_action(gs, &act) && act.kind == GROUP_SEND);
     struct str text = str_cut(buf_str(&act.text), 2, act.text.n);
     for (int i = 0; i < 4; i++)
-        group_take(&text, &n);
-    assert_true(group_take_vector(&text, &heads) && group_take(&text, &n) && group_take(&text, &n));
+        group_parse_number(&text, &n);
+    assert_true(group_parse_vector(&text, &heads) && group_parse_number(&text, &n) &&
+                group_parse_number(&text, &n));
     vector_fini(&heads);
     buf_fini(&act.text);
     return n;
@@ -238,14 +240,14 @@ wanted_by(struct groups *gs, bool is_full)
 static void
 a_full_disk_keeps_no_messages(void **state)
 {
-    struct groups    *gs = make_groups();
-    struct group     *g  = make_group(gs);
-    struct group_hand hand;
+    struct groups           *gs = make_groups();
+    struct group            *g  = make_group(gs);
+    struct group_worker_load hand;
     (void)state;
     finish(g, 1, 2);
-    assert_int_equal(group_hands(g, &hand, 1), 1);
-    group_wrote_nothing(g);
-    assert_int_equal(group_hands(g, &hand, 1), 0);
+    assert_int_equal(group_list_workers(g, &hand, 1), 1);
+    group_on_disk_full(g);
+    assert_int_equal(group_list_workers(g, &hand, 1), 0);
     assert_int_equal(group_settle(g, (struct mark){8, 1}, &done, gs->now), ERR_NOTFOUND);
     group_wait(g, 11, 3);
     assert_int_equal(wanted_by(gs, false), 3);
@@ -266,15 +268,15 @@ large_records_are_summed_up(void **state)
     gs->has_older = true; /* records name each message */
     for (uint64_t i = 0; i < 100; i++) {
         finish(g, 1 + 1000 * i, 1000);
-        while (group_is_due(g, gs->now)) {
+        while (group_is_write_due(g, gs->now)) {
             struct buf headers, body;
             buf_init(&headers, 0);
             buf_init(&body, 0);
             bool is_news = group_write(g, NULL, gs->now, &headers, &body);
             bytes        = is_news ? bytes + body.n : 0;
             sums += !is_news;
-            assert_true(bytes < (1 << 20) + 4 * g->sum_bytes);
-            group_wrote(g, gs->now);
+            assert_true(bytes < (1 << 20) + 4 * g->snapshot_bytes);
+            group_on_written(g, gs->now);
             record(gs, &headers, &body);
         }
     }
@@ -287,12 +289,12 @@ large_records_are_summed_up(void **state)
 static struct str
 run(struct groups *gs, const struct groups_view *view, struct buf *granted)
 {
-    struct group_act act;
+    struct group_action act;
     buf_reset(granted);
     groups_turn(gs, view);
-    for (; groups_act(gs, &act); buf_fini(&act.text)) {
+    for (; groups_next_action(gs, &act); buf_fini(&act.text)) {
         if (act.kind == GROUP_SEND && addr_cmp(&act.to, &gs->self) == 0)
-            groups_frame(gs, &gs->self, buf_str(&act.text), gs->now);
+            groups_on_frame(gs, &gs->self, buf_str(&act.text), gs->now);
         else if (act.kind == GROUP_SEND && str_starts(buf_str(&act.text), STR("g ")))
             assert_int_equal(buf_add(granted, buf_str(&act.text)), ERR_OK);
     }
@@ -306,7 +308,7 @@ say(struct groups *gs, const struct addr *from, const char *kind, const char *re
     buf_init(&text, 0);
     buf_sayf(&text, "%s 1 5 77 %.4s%llu %s", kind, rest, (unsigned long long)hash64(STR("g")),
              rest + 4);
-    groups_frame(gs, from, buf_str(&text), gs->now);
+    groups_on_frame(gs, from, buf_str(&text), gs->now);
     buf_fini(&text);
 }
 
@@ -327,17 +329,17 @@ what_has_changed_is_enough(void **state)
     run(gs, &view, &granted);
     say(gs, &other, "n", "0 0 3 0 0 0 "); /* nothing is known yet that could change */
     for (uint64_t seq = 1; seq <= 4; seq++)
-        group_read(g, (struct mark){8, seq}, (struct wall){1}, STR("t/a"), 0);
+        group_on_message(g, (struct mark){8, seq}, (struct wall){1}, STR("t/a"), 0);
     assert_int_equal(run(gs, &view, &granted).n, 0);
     say(gs, &other, "r", "0 0 3 0 0 0 ");
     assert_true(str_starts(run(gs, &view, &granted), STR("g 1 5 1 0 ")));
     say(gs, &other, "n", "0 0 3 0 0 1 8 1 "); /* the grant is on its way */
     assert_int_equal(run(gs, &view, &granted).n, 0);
     say(gs, &other, "n", "1 0 0 0 0 2 8 1 9 9 ");
-    assert_int_equal(g->place[PLACE_HELD].count, 2);
+    assert_int_equal(g->state[ITEM_HELD].count, 2);
     say(gs, &other, "n", "1 0 2 0 0 0 ");
     assert_true(str_starts(run(gs, &view, &granted), STR("g 1 5 2 0 ")));
-    assert_int_equal(g->place[PLACE_HELD].count, 4);
+    assert_int_equal(g->state[ITEM_HELD].count, 4);
     buf_fini(&granted);
     groups_free(gs);
 }
@@ -351,9 +353,9 @@ what_is_leased_again_has_not_ended(void **state)
     struct groups           *gs   = make_groups();
     struct group            *g    = make_group(gs);
     const struct groups_view view = {.now = gs->now, .token = {1, {.family = 4, .port = 3001}, 5}};
-    struct group_act         act;
+    struct group_action      act;
     (void)state;
-    gs->few = 0;
+    gs->few_leases = 0;
     group_wait(g, 11, 2);
     grant(g, 1, 2);
     groups_turn(gs, &view); /* all, to a new coordinator */
@@ -366,7 +368,7 @@ what_is_leased_again_has_not_ended(void **state)
         gs->has_news = true;
         drop_acts(gs);
         groups_turn(gs, &view);
-        assert_true(groups_act(gs, &act) && str_starts(buf_str(&act.text), STR("n ")));
+        assert_true(groups_next_action(gs, &act) && str_starts(buf_str(&act.text), STR("n ")));
         struct str text = buf_str(&act.text), ended = STR(" 0 0 0 1 8 2 ");
         assert_int_equal(str_eq(str_cut(text, text.n - ended.n, text.n), ended), i == 0);
         buf_fini(&act.text);

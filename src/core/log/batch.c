@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "core/topics/filter.h"
-#include "core/types/long.h"
+#include "core/types/types_large.h"
 
 #include <string.h>
 
@@ -124,7 +124,7 @@ batch_make(const struct batch_parts *p)
 bool
 batch_is_long(const struct batch *b)
 {
-    return b->count == 1 && body_is_long(b->msg->body.n);
+    return b->count == 1 && body_is_large(b->msg->body.n);
 }
 
 struct batch *

@@ -2,11 +2,11 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "core/types/long.h"
+#include "core/types/types_large.h"
 
 #include <string.h>
 
-size_t long_above_bytes = BATCH_BODY_BYTES_MAX;
+size_t large_above_bytes = BATCH_BODY_BYTES_MAX;
 
 void
 queue_init(struct queue *q)
@@ -86,7 +86,7 @@ enum err
 queue_add(struct queue *q, const struct msg *m, uint64_t *serial)
 {
     struct buf copy;
-    if (!body_is_long(m->body.n))
+    if (!body_is_large(m->body.n))
         return put(q, m, m->body, serial);
     if (q->count >= q->count_max)
         return ERR_BUSY;
@@ -103,7 +103,7 @@ enum err
 queue_add_from(struct queue *q, const struct msg *m, struct buf *memory, uint64_t *serial)
 {
     CHECK(m->body.n <= BODY_BYTES_MAX);
-    return body_is_long(m->body.n) ? put_long(q, m, memory, serial) : put(q, m, m->body, serial);
+    return body_is_large(m->body.n) ? put_long(q, m, memory, serial) : put(q, m, m->body, serial);
 }
 
 bool
@@ -149,14 +149,14 @@ queue_front(struct queue *q, size_t rest, uint32_t *count)
     uint32_t       n      = 0;
     CHECK(q->count > 0);
     *count = 1;
-    if (q->long_count > 0 && body_is_long(item(q, 0)->body_n))
+    if (q->long_count > 0 && body_is_large(item(q, 0)->body_n))
         return front_long(q);
     for (; n < q->count && n < BATCH_MESSAGES_MAX; n++) {
         const struct queue_item *i = item(q, n);
         bodies += i->body_n;
         rest += i->topic_n + i->headers_n;
         if (n > 0 && (bodies > BATCH_BODY_BYTES_MAX || rest > BATCH_REST_BYTES_MAX ||
-                      (q->long_count > 0 && body_is_long(i->body_n))))
+                      (q->long_count > 0 && body_is_large(i->body_n))))
             break;
         q->front[n] = (struct msg){.topic   = slice(&at, i->topic_n),
                                    .headers = slice(&at, i->headers_n),
@@ -169,7 +169,7 @@ queue_front(struct queue *q, size_t rest, uint32_t *count)
 void *
 queue_release_body(struct queue *q)
 {
-    if (q->long_count == 0 || !body_is_long(item(q, 0)->body_n))
+    if (q->long_count == 0 || !body_is_large(item(q, 0)->body_n))
         return NULL;
     struct queue_long *l      = &q->longs[q->long_first];
     void              *memory = l->memory;
@@ -195,7 +195,7 @@ queue_take(struct queue *q, uint32_t count)
         const struct queue_item *it = item(q, i);
         q->body_bytes -= it->body_n;
         bytes += it->topic_n + it->headers_n;
-        if (q->long_count > 0 && body_is_long(it->body_n))
+        if (q->long_count > 0 && body_is_large(it->body_n))
             drop_long(q, it->body_n);
         else
             bytes += it->body_n;

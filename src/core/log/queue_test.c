@@ -1,6 +1,6 @@
 #include "core/log/queue.h"
 
-#include "core/types/long.h"
+#include "core/types/types_large.h"
 #include "tests/unit.h"
 
 #include <stdio.h>
@@ -211,7 +211,7 @@ long_messages_are_counted_too(void **state)
     struct buf   body;
     uint64_t     serial;
     queue_init(&q);
-    long_above_bytes = 3; /* else their bytes fill it first */
+    large_above_bytes = 3; /* else their bytes fill it first */
     assert_int_equal(add_from(&q, "ab", &body, &serial), ERR_OK);
     assert_true(body.cap > 0); /* copied, since it is short */
     buf_fini(&body);
@@ -230,7 +230,7 @@ long_messages_are_counted_too(void **state)
     assert_int_equal(cut(&q, 0), 1);
     assert_int_equal(add_from(&q, "abcd", &body, &serial), ERR_OK);
     queue_fini(&q);
-    long_above_bytes = BATCH_BODY_BYTES_MAX;
+    large_above_bytes = BATCH_BODY_BYTES_MAX;
 }
 
 int

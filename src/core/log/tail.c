@@ -108,7 +108,7 @@ tail_mend(struct tail *t, struct batch *b)
     for (uint32_t i = 0; i < t->count; i++) {
         struct tail_item *it = item(t, i);
         if (it->batch->stream != b->stream || !hash128_eq(it->batch->chain, b->chain) ||
-            !batch_mends(b, it->batch))
+            !batch_improves(b, it->batch))
             continue;
         blob_keep(b);
         t->bytes += batch_bytes(b) - batch_bytes(it->batch);

@@ -34,7 +34,7 @@ ready_accept_empty(struct ready *r, bool accept)
 void
 ready_on_seed(struct ready *r, bool found)
 {
-    r->config.places -= r->config.places > 0;
+    r->config.seeds -= r->config.seeds > 0;
     r->is_nameless |= !found;
 }
 
@@ -100,8 +100,8 @@ void
 ready_on_heads(struct ready *r, const struct journal *j, const struct frame_heads *heads,
                struct mono now)
 {
-    bool is_news = !r->is_ready || (r->may_fall_back && !has_met_others(j));
-    for (uint32_t i = 0; is_news && i < heads->count; i++) {
+    bool is_collecting = !r->is_ready || (r->may_fall_back && !has_met_others(j));
+    for (uint32_t i = 0; is_collecting && i < heads->count; i++) {
         struct mark m = {heads->head[i].stream, heads->head[i].head};
         if (is_here(j, m))
             continue;
@@ -120,7 +120,7 @@ ready_on_heads(struct ready *r, const struct journal *j, const struct frame_head
 static uint64_t
 patience_ms(const struct ready *r, const struct ready_view *v)
 {
-    bool is_sure = r->config.places == 0 && !r->is_nameless;
+    bool is_sure = r->config.seeds == 0 && !r->is_nameless;
     if (is_sure && v->members == 0)
         return 0;
     return is_sure && (v->members & ~r->refused) == 0 ? READY_REFUSED_MS : READY_ALONE_MS;
@@ -128,7 +128,7 @@ patience_ms(const struct ready *r, const struct ready_view *v)
 
 /* From the end of the list: each mark is looked at again only while it is the last one. */
 static void
-drop_what_came(struct ready *r, const struct journal *j)
+drop_arrived_marks(struct ready *r, const struct journal *j)
 {
     while (r->missing.count > 0 && is_here(j, r->missing.at[r->missing.count - 1]))
         r->missing.count--;
@@ -146,7 +146,7 @@ is_alone(const struct ready *r, const struct ready_view *v, struct mono now)
 static bool
 is_gone(struct ready *r, const struct ready_view *v, struct mono now)
 {
-    if ((v->members & ~v->linked) != 0 || v->lacks || !v->all_told)
+    if ((v->members & ~v->linked) != 0 || v->lacks || !v->all_announced)
         r->gone = MONO_NEVER;
     else if (r->gone.ms == MONO_NEVER.ms)
         r->gone = now;
@@ -158,7 +158,7 @@ static bool
 is_complete(struct ready *r, const struct ready_view *v, struct mono now)
 {
     bool none_has_more = is_gone(r, v, now);
-    return v->linked != 0 && v->all_told && v->all_tried &&
+    return v->linked != 0 && v->all_announced && v->all_tried &&
            (r->missing.count == 0 || none_has_more);
 }
 
@@ -189,7 +189,7 @@ ready_turn(struct ready *r, const struct ready_view *v, struct mono now)
         return false;
     if (v->linked != 0)
         r->alone = now;
-    drop_what_came(r, v->journal);
+    drop_arrived_marks(r, v->journal);
     bool is_accepted = r->config.accept_empty && (!r->config.has_log || r->config.is_refill);
     if (!is_accepted && !is_alone(r, v, now) && !is_complete(r, v, now) && !is_stuck(r, v, now))
         return false;

@@ -37,17 +37,17 @@ struct ready_config {
     bool     has_log;      /* it started with one */
     bool     is_refill;    /* its file was lost: never ready alone */
     bool     accept_empty; /* may change: ready_accept_empty() */
-    uint32_t places;       /* so many FACT_SEEDs will name whom to look for */
+    uint32_t seeds;        /* so many FACT_SEEDs will name whom to look for */
 };
 
 /* What a turn needs to know from outside; sets are slots of the roster, without our own. */
 struct ready_view {
     const struct journal *journal;
     uint32_t              members, linked;
-    bool                  all_tried; /* each member was dialled once, or is linked */
-    bool                  all_told;  /* each that is linked has told all that it has */
-    bool                  lacks;     /* one of them has more than we hold */
-    bool                  stores;    /* something of theirs is on its way to our disk */
+    bool                  all_tried;     /* each member was dialled once, or is linked */
+    bool                  all_announced; /* each that is linked has told all that it has */
+    bool                  lacks;         /* one of them has more than we hold */
+    bool                  stores;        /* something of theirs is on its way to our disk */
 };
 
 struct ready {

@@ -18,7 +18,7 @@ open_desk(struct desk *d, struct ready_config config)
 {
     *d = (struct desk){.now = {5000}, .seven = writer_of(7)};
     journal_init(&d->j, NULL, 1 << 20);
-    d->view = (struct ready_view){.journal = &d->j, .all_tried = true, .all_told = true};
+    d->view = (struct ready_view){.journal = &d->j, .all_tried = true, .all_announced = true};
     ready_init(&d->r, &config, d->now);
 }
 
@@ -79,7 +79,7 @@ places_are_looked_up_first(void **state)
 {
     (void)state;
     struct desk d;
-    open_desk(&d, (struct ready_config){.places = 2});
+    open_desk(&d, (struct ready_config){.seeds = 2});
     assert_false(is_ready_in(&d, 2000));
     ready_on_seed(&d.r, true); /* ourselves, say */
     assert_false(is_ready_in(&d, 2000));
@@ -88,7 +88,7 @@ places_are_looked_up_first(void **state)
     assert_true(is_ready_in(&d, 0));
     close_desk(&d);
 
-    open_desk(&d, (struct ready_config){.places = 1});
+    open_desk(&d, (struct ready_config){.seeds = 1});
     ready_on_seed(&d.r, false);
     assert_false(is_ready_in(&d, READY_ALONE_MS - 1));
     assert_true(is_ready_in(&d, 1));
@@ -143,12 +143,12 @@ all_that_was_announced_comes_first(void **state)
     (void)state;
     struct desk d;
     open_desk(&d, (struct ready_config){0});
-    d.view.members  = ONE | TWO;
-    d.view.linked   = ONE;
-    d.view.lacks    = true;
-    d.view.all_told = false;
+    d.view.members       = ONE | TWO;
+    d.view.linked        = ONE;
+    d.view.lacks         = true;
+    d.view.all_announced = false;
     assert_false(is_ready_in(&d, READY_STUCK_MS)); /* who is linked has not told yet */
-    d.view.all_told = true;
+    d.view.all_announced = true;
     announce(&d, 7, 300);
     assert_int_equal(ready_missing(&d.r, &d.j), 300);
     come(&d, 100);

@@ -21,7 +21,7 @@ report_is_due(const struct report *r, struct mono now)
 
 /* As its operator wrote it, or by number. */
 static void
-name_of(const struct roster *r, const struct addr *addr, char name[NAME_BYTES])
+format_member_name(const struct roster *r, const struct addr *addr, char name[NAME_BYTES])
 {
     char                        text[ADDR_TEXT_BYTES];
     int                         slot = roster_find(r, addr);
@@ -58,14 +58,14 @@ heard_last(const struct roster_member *m, struct mono now)
 }
 
 static void
-tell_lost(const struct report_member *it, const char *name, struct mono now)
+log_lost(const struct report_member *it, const char *name, struct mono now)
 {
     const char *why = it->is_silent ? "no data arrived for 10 s" : "the connection ended";
     if (it->now == REPORT_STOPPED)
         tracef(TRACE_INFO, "member %s has stopped", name);
     else if (it->now == REPORT_REACHED)
         tracef(TRACE_INFO, "link with %s lost: %s; other members still reach it", name, why);
-    else if (it->told == REPORT_UNMET)
+    else if (it->logged == REPORT_UNMET)
         tracef(TRACE_INFO, "member %s is unreachable since this broker started", name);
     else
         tracef(TRACE_INFO, "member %s is unreachable: nothing was heard of it for %llu s", name,
@@ -73,13 +73,13 @@ tell_lost(const struct report_member *it, const char *name, struct mono now)
 }
 
 static void
-tell_back(const struct report_member *it, const char *name)
+log_back(const struct report_member *it, const char *name)
 {
     unsigned long long s = mono_since(it->since, it->gone) / 1000;
     if (!it->is_met)
         tracef(TRACE_INFO, "member %s is %s", name,
                it->now == REPORT_LINKED ? "linked" : "reached through others");
-    else if (it->told == REPORT_REACHED)
+    else if (it->logged == REPORT_REACHED)
         tracef(TRACE_INFO, "member %s is linked again after %llu s", name, s);
     else
         tracef(TRACE_INFO, "member %s is reachable again after %llu s", name, s);
@@ -91,34 +91,34 @@ has_settled(const struct report *r, const struct report_member *it, struct mono 
     if (it->now == REPORT_UNMET)
         return mono_reached(now, mono_after(r->start, REPORT_UNMET_MS)) &&
                mono_reached(now, mono_after(it->seen, REPORT_UNMET_MS));
-    bool     is_guess = it->now == REPORT_REACHED && it->told == REPORT_LINKED;
+    bool     is_guess = it->now == REPORT_REACHED && it->logged == REPORT_LINKED;
     uint32_t ms       = is_guess && it->settle_ms < REPORT_ROWS_MS ? REPORT_ROWS_MS : it->settle_ms;
     return mono_reached(now, mono_after(it->seen, ms));
 }
 
 static void
-tell(struct report_member *it, const struct report_view *v, struct mono now)
+log_change(struct report_member *it, const struct report_view *v, struct mono now)
 {
     char name[NAME_BYTES];
-    bool was_there = it->told == REPORT_LINKED || it->told == REPORT_UNMET;
-    name_of(v->roster, &it->addr, name);
+    bool was_there = it->logged == REPORT_LINKED || it->logged == REPORT_UNMET;
+    format_member_name(v->roster, &it->addr, name);
     if (it->now == REPORT_UNMET)
         it->now = REPORT_GONE;
-    if (it->now == REPORT_LINKED || (it->now == REPORT_REACHED && it->told != REPORT_LINKED))
-        tell_back(it, name);
+    if (it->now == REPORT_LINKED || (it->now == REPORT_REACHED && it->logged != REPORT_LINKED))
+        log_back(it, name);
     else
-        tell_lost(it, name, now);
+        log_lost(it, name, now);
     if (was_there)
         it->gone = it->since;
     it->is_met |= it->now == REPORT_LINKED || it->now == REPORT_REACHED;
-    it->told = it->now;
+    it->logged = it->now;
     it->settle_ms =
         it->settle_ms < REPORT_SETTLE_MAX_MS / 2 ? 2 * it->settle_ms : REPORT_SETTLE_MAX_MS;
 }
 
 static void
-look_at(struct report *r, const struct report_view *v, uint32_t slot, bool is_reachable,
-        struct mono now)
+check_member(struct report *r, const struct report_view *v, uint32_t slot, bool is_reachable,
+             struct mono now)
 {
     struct report_member       *it = &r->member[slot];
     const struct roster_member *m  = roster_member(v->roster, (uint8_t)slot);
@@ -129,40 +129,40 @@ look_at(struct report *r, const struct report_view *v, uint32_t slot, bool is_re
     if (addr_cmp(&it->addr, &m->addr) != 0)
         *it = (struct report_member){
             .addr = m->addr, .since = now, .seen = now, .settle_ms = REPORT_SETTLE_MS};
-    enum report_state is = state_of(m, is_reachable, it->told);
+    enum report_state is = state_of(m, is_reachable, it->logged);
     if (is != it->now) {
         it->now       = is;
         it->seen      = now;
         it->is_silent = v->silent >> slot & 1;
         it->since     = is == REPORT_GONE ? heard_last(m, now) : now;
     }
-    if (it->now == it->told && it->now != REPORT_UNMET) {
+    if (it->now == it->logged && it->now != REPORT_UNMET) {
         if (mono_reached(now, mono_after(it->seen, REPORT_STEADY_MS)))
             it->settle_ms = REPORT_SETTLE_MS;
     } else if (has_settled(r, it, now)) {
-        tell(it, v, now);
+        log_change(it, v, now);
     }
 }
 
 /* ---- the coordinator ---- */
 
 static void
-look_at_coordinator(struct report *r, const struct report_view *v, struct mono now)
+check_coordinator(struct report *r, const struct report_view *v, struct mono now)
 {
     char name[NAME_BYTES];
     if (v->is_led) {
         r->led = now;
-        if (token_cmp(&r->told, &v->accepted) == 0)
+        if (token_cmp(&r->logged, &v->accepted) == 0)
             return;
-        bool is_same = r->told.epoch > 0 && r->told.nonce == v->accepted.nonce;
-        r->told      = v->accepted;
+        bool is_same = r->logged.epoch > 0 && r->logged.nonce == v->accepted.nonce;
+        r->logged    = v->accepted;
         if (is_same)
             return; /* it claimed anew */
-        name_of(v->roster, &v->accepted.addr, name);
+        format_member_name(v->roster, &v->accepted.addr, name);
         tracef(TRACE_INFO, "coordinator is now %s (epoch %llu)", name,
                (unsigned long long)v->accepted.epoch);
-    } else if (r->told.epoch > 0 && mono_reached(now, mono_after(r->led, REPORT_LEADERLESS_MS))) {
-        r->told = (struct token){0};
+    } else if (r->logged.epoch > 0 && mono_reached(now, mono_after(r->led, REPORT_LEADERLESS_MS))) {
+        r->logged = (struct token){0};
         tracef(
             TRACE_INFO,
             "there is no coordinator: no reachable member is able to lead, see 'hearsay status'");
@@ -175,6 +175,6 @@ report_turn(struct report *r, const struct report_view *v, struct mono now)
     uint32_t reachable = roster_reachable(v->roster, now);
     r->look            = mono_after(now, REPORT_LOOK_MS);
     for (uint32_t slot = ROSTER_SELF + 1; slot < MEMBERS_MAX; slot++)
-        look_at(r, v, slot, reachable >> slot & 1, now);
-    look_at_coordinator(r, v, now);
+        check_member(r, v, slot, reachable >> slot & 1, now);
+    check_coordinator(r, v, now);
 }

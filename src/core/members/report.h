@@ -35,7 +35,7 @@ enum report_state {
 
 struct report_member {
     struct addr       addr; /* family 0: nobody is in this slot */
-    enum report_state told, now;
+    enum report_state logged, now;
     struct mono       since; /* ... it is `now`; of GONE: when it was heard last */
     struct mono       seen;  /* ... it was seen to be */
     struct mono       gone;  /* told to be GONE, REACHED or STOPPED: since then */
@@ -47,8 +47,8 @@ struct report_member {
 struct report {
     struct report_member member[MEMBERS_MAX];
     struct mono          start, look;
-    struct token         told; /* coordinator; epoch 0: none */
-    struct mono          led;  /* when there was one last */
+    struct token         logged; /* coordinator; epoch 0: none */
+    struct mono          led;    /* when there was one last */
 };
 
 struct report_view {

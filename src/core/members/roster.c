@@ -195,7 +195,7 @@ roster_seed(struct roster *r, struct mono now, const struct addr *addr, struct s
         return ERR_INVALID;
     if (roster_find(r, addr) >= 0)
         return ERR_OK;
-    if (find_tombstone(r, addr) >= 0 || find_name(r, host, addr) >= 0)
+    if (find_tombstone(r, addr) >= 0 || roster_find_name(r, host, addr) >= 0)
         return roster_look(r, now, addr, host);
     if (add_member(r, now, &info) >= 0)
         return ERR_OK;
@@ -362,7 +362,7 @@ roster_hello(struct roster *r, struct mono now, const struct roster_instance *wh
                 return ERR_REFUSED;
             info.version = t->version + 1;
         }
-        take_place(r, now, who);
+        roster_replace_namesake(r, now, who);
         at = add_member(r, now, &info);
         if (at < 0)
             return ERR_LIMIT;
@@ -371,7 +371,7 @@ roster_hello(struct roster *r, struct mono now, const struct roster_instance *wh
             drop_tombstone(r, (uint32_t)grave);
     }
     struct roster_member *m = &r->slot[at];
-    past_drop(r, &who->addr, who->nonce);
+    roster_history_drop(r, &who->addr, who->nonce);
     /* Another broker took the address: who meets neither is to hear whose it is, since only a
      * broker of that name can tell that it left. */
     if (m->nonce != 0 && m->nonce != who->nonce && !str_eq(roster_host(m), who->host))
@@ -611,14 +611,15 @@ roster_init(struct roster *r, const struct roster_config *config, struct mono no
     self->addr = config->self;
     set_host(self, config->host);
     self->nonce = config->nonce;
-    past_init(r, was);
+    roster_history_init(r, was);
     /* What an earlier process wrote is taken like gossip, nonsense included. */
     for (uint32_t i = 0; was && i < was->member_count; i++) {
         const struct member_info *info = &was->member[i];
         enum err                  err  = ERR_OK;
         if (info->flags & MEMBER_PAST)
             continue;
-        if (!(info->flags & MEMBER_FORGOTTEN) && was_us(r, &info->addr, info->nonce))
+        if (!(info->flags & MEMBER_FORGOTTEN) &&
+            roster_is_own_instance(r, &info->addr, info->nonce))
             err = call_add(r, now, &info->addr, info->host, CALL_LEFT);
         else
             err = roster_merge(r, now, info);

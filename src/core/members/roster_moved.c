@@ -19,7 +19,7 @@
 /* ---- earlier instances ---- */
 
 bool
-was_us(const struct roster *r, const struct addr *addr, uint64_t nonce)
+roster_is_own_instance(const struct roster *r, const struct addr *addr, uint64_t nonce)
 {
     if (nonce == 0 || addr_cmp(addr, &r->slot[ROSTER_SELF].addr) == 0)
         return false;
@@ -30,7 +30,7 @@ was_us(const struct roster *r, const struct addr *addr, uint64_t nonce)
 }
 
 static void
-drop_past(struct roster *r, uint32_t at)
+remove_from_history(struct roster *r, uint32_t at)
 {
     r->past_count--;
     memmove(&r->past[at], &r->past[at + 1], (r->past_count - at) * sizeof r->past[0]);
@@ -40,7 +40,7 @@ drop_past(struct roster *r, uint32_t at)
 /* Of several instances at one address peers remember the last one that they met: the others go
  * first, so that restarts in one place do not push out the place before. */
 static uint32_t
-least_of_past(const struct roster *r)
+pick_history_victim(const struct roster *r)
 {
     for (uint32_t i = 0; i < r->past_count; i++)
         for (uint32_t k = i + 1; k < r->past_count; k++)
@@ -50,32 +50,32 @@ least_of_past(const struct roster *r)
 }
 
 static void
-add_past(struct roster *r, const struct addr *addr, uint64_t nonce)
+add_to_history(struct roster *r, const struct addr *addr, uint64_t nonce)
 {
     if (r->past_count == INSTANCES_MAX)
-        drop_past(r, least_of_past(r));
+        remove_from_history(r, pick_history_victim(r));
     r->past[r->past_count++] = (struct roster_past){*addr, nonce};
 }
 
 void
-past_init(struct roster *r, const struct recovered *was)
+roster_history_init(struct roster *r, const struct recovered *was)
 {
     const struct roster_member *self = &r->slot[ROSTER_SELF];
     for (int order = 'a'; order < 'a' + INSTANCES_MAX; order++)
         for (uint32_t i = 0; was && i < was->member_count; i++) {
             const struct member_info *m = &was->member[i];
             if ((m->flags & MEMBER_PAST) && m->host.n == 1 && m->host.p[0] == order)
-                add_past(r, &m->addr, m->nonce);
+                add_to_history(r, &m->addr, m->nonce);
         }
-    add_past(r, &self->addr, self->nonce);
+    add_to_history(r, &self->addr, self->nonce);
 }
 
 void
-past_drop(struct roster *r, const struct addr *addr, uint64_t nonce)
+roster_history_drop(struct roster *r, const struct addr *addr, uint64_t nonce)
 {
     for (uint32_t i = 0; i < r->past_count; i++)
         if (r->past[i].nonce == nonce && addr_cmp(&r->past[i].addr, addr) == 0) {
-            drop_past(r, i);
+            remove_from_history(r, i);
             return;
         }
 }
@@ -99,7 +99,7 @@ has_name(const struct roster_member *m, struct str host, uint16_t port)
 }
 
 int
-find_name(const struct roster *r, struct str host, const struct addr *but)
+roster_find_name(const struct roster *r, struct str host, const struct addr *but)
 {
     for (int i = 0; i < MEMBERS_MAX; i++)
         if (has_name(&r->slot[i], host, but->port) && addr_cmp(&r->slot[i].addr, but) != 0)
@@ -111,7 +111,7 @@ const struct addr *
 roster_namesake(const struct roster *r)
 {
     const struct roster_member *self = &r->slot[ROSTER_SELF];
-    int                         at   = find_name(r, roster_host(self), &self->addr);
+    int                         at   = roster_find_name(r, roster_host(self), &self->addr);
     return at < 0 ? NULL : &r->slot[at].addr;
 }
 
@@ -124,7 +124,7 @@ is_loopback(const struct addr *a)
 
 /* An address as text always means the same. */
 static bool
-is_number(struct str host)
+is_ip_literal(struct str host)
 {
     for (size_t i = 0; i < host.n; i++)
         if ((host.p[i] < '0' || host.p[i] > '9') && host.p[i] != '.')
@@ -139,7 +139,7 @@ is_silent(const struct roster_member *m, struct mono now)
 }
 
 void
-take_place(struct roster *r, struct mono now, const struct roster_instance *who)
+roster_replace_namesake(struct roster *r, struct mono now, const struct roster_instance *who)
 {
     bool full = roster_count(r) == MEMBERS_MAX;
     for (uint32_t i = 1; i < MEMBERS_MAX; i++) {
@@ -160,7 +160,7 @@ static bool
 is_replaced_by_us(const struct roster *r, struct mono now, const struct roster_member *m)
 {
     const struct roster_member *self = &r->slot[ROSTER_SELF];
-    if (!has_name(m, roster_host(self), self->addr.port) || is_number(roster_host(self)) ||
+    if (!has_name(m, roster_host(self), self->addr.port) || is_ip_literal(roster_host(self)) ||
         is_loopback(&self->addr) || is_loopback(&m->addr))
         return false;
     if (!is_silent(m, now) || roster_linked(r) == 0)
@@ -178,11 +178,11 @@ roster_left_next(struct roster *r, struct mono now, struct member_info *left)
         const struct roster_member *m = &r->slot[i];
         if (!m->used || m->linked)
             continue;
-        bool was = was_us(r, &m->addr, m->nonce);
+        bool was = roster_is_own_instance(r, &m->addr, m->nonce);
         if (!was && !is_replaced_by_us(r, now, m))
             continue;
         struct addr addr = m->addr;
-        past_drop(r, &addr, m->nonce);
+        roster_history_drop(r, &addr, m->nonce);
         uint64_t version = bury_left(r, i);
         enum err e       = call_add(r, now, &addr, roster_host(&r->slot[ROSTER_SELF]), CALL_LEFT);
         (void)e; /* of that reason the oldest makes room */

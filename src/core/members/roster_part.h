@@ -37,15 +37,15 @@ void call_failed(struct roster *r, struct mono now, const struct addr *addr);
 /* ---- roster_moved.c ---- */
 
 /* Is this an instance that we were, at another address? */
-bool was_us(const struct roster *r, const struct addr *addr, uint64_t nonce);
+bool roster_is_own_instance(const struct roster *r, const struct addr *addr, uint64_t nonce);
 /* This process, behind the earlier ones that were stored. */
-void past_init(struct roster *r, const struct recovered *was);
+void roster_history_init(struct roster *r, const struct recovered *was);
 /* Somebody else is alive under this address and nonce: it was cloned. */
-void past_drop(struct roster *r, const struct addr *addr, uint64_t nonce);
+void roster_history_drop(struct roster *r, const struct addr *addr, uint64_t nonce);
 /* A member that has this name and port at another address; -1: none. */
-int find_name(const struct roster *r, struct str host, const struct addr *but);
+int roster_find_name(const struct roster *r, struct str host, const struct addr *but);
 /* Who says HELLO under this name takes the place of a silent member that has it: of one that
  * nobody ever met, and when the roster is full of any. */
-void take_place(struct roster *r, struct mono now, const struct roster_instance *who);
+void roster_replace_namesake(struct roster *r, struct mono now, const struct roster_instance *who);
 
 #endif

@@ -33,12 +33,12 @@ takeover_introduced(struct broker *b, uint32_t link)
 {
     struct announcing *a = &b->takeover.announcing[link];
     a->is_on |= a->is_new;
-    a->is_new              = false;
-    b->takeover.has_untold = true;
+    a->is_new                   = false;
+    b->takeover.has_unannounced = true;
 }
 
 static void
-say(struct broker *b, uint32_t link, const struct owned *client)
+announce_client(struct broker *b, uint32_t link, const struct owned *client)
 {
     const struct addr *to = &b->link[link].addr;
     if (b->link[link].capabilities & CAN_TAKE)
@@ -57,17 +57,17 @@ owned_tell(struct broker *b, const struct owned *client, uint32_t slots)
     for (uint32_t slot = 1; slot < MEMBERS_MAX; slot++) {
         uint32_t link = slots >> slot & 1 ? link_of(b, (uint8_t)slot) : LINKS_MAX;
         if (link < LINKS_MAX)
-            say(b, link, client);
+            announce_client(b, link, client);
     }
 }
 
 static void
-announce(struct broker *b, uint32_t link, uint32_t *left)
+announce_some_clients(struct broker *b, uint32_t link, uint32_t *left)
 {
     struct announcing  *a = &b->takeover.announcing[link];
     const struct owned *o = NULL;
     for (; *left > 0 && (o = pool_next(&b->takeover.owned, &a->at)); --*left)
-        say(b, link, o);
+        announce_client(b, link, o);
     a->is_on = o || *left == 0;
 }
 
@@ -75,16 +75,16 @@ void
 owned_tick(struct broker *b)
 {
     uint32_t left = ANNOUNCED_AT_ONCE;
-    if (!b->takeover.has_untold) /* nearly always */
+    if (!b->takeover.has_unannounced) /* nearly always */
         return;
-    b->takeover.has_untold = b->takeover.announces = false;
+    b->takeover.has_unannounced = b->takeover.can_announce = false;
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         struct announcing *a = &b->takeover.announcing[i];
-        b->takeover.has_untold |= a->is_on;
+        b->takeover.has_unannounced |= a->is_on;
         if (b->link[i].state != LINK_UP) /* it is closed, or may go on: LINK_RIVAL */
             continue;
         if (a->is_on)
-            announce(b, i, &left);
-        b->takeover.announces |= a->is_on;
+            announce_some_clients(b, i, &left);
+        b->takeover.can_announce |= a->is_on;
     }
 }

@@ -6,7 +6,7 @@
 /* The link over which a member is reached: its own, or that of a neighbour on the way, but for the
  * one that asks. */
 static uint32_t
-way_to(const struct broker *b, uint8_t slot, uint32_t except)
+find_link_to(const struct broker *b, uint8_t slot, uint32_t except)
 {
     struct roster_view view;
     uint32_t           link = link_of(b, slot), near = 1u << slot, linked;
@@ -46,10 +46,10 @@ route_send_on(struct broker *b, uint32_t link, const struct frame *f)
 
 /* False: there is no way. */
 static bool
-send_past(struct broker *b, uint32_t except, const struct addr *to, const struct frame *f)
+send_avoiding_link(struct broker *b, uint32_t except, const struct addr *to, const struct frame *f)
 {
     int      slot = roster_find(&b->roster, to);
-    uint32_t link = slot > ROSTER_SELF ? way_to(b, (uint8_t)slot, except) : LINKS_MAX;
+    uint32_t link = slot > ROSTER_SELF ? find_link_to(b, (uint8_t)slot, except) : LINKS_MAX;
     if (link == LINKS_MAX ||
         !(b->link[link].capabilities & (f->kind == FRAME_GROUP ? CAN_GROUP : CAN_TAKE)))
         return false;
@@ -60,12 +60,12 @@ send_past(struct broker *b, uint32_t except, const struct addr *to, const struct
 bool
 route_send(struct broker *b, const struct addr *to, const struct frame *f)
 {
-    return send_past(b, LINKS_MAX, to, f);
+    return send_avoiding_link(b, LINKS_MAX, to, f);
 }
 
 /* Nobody reaches the broker that is asked: it has just died, and its clients do not wait for it. */
 static void
-answer_for(struct broker *b, const struct frame_take *t)
+answer_for_unreachable(struct broker *b, const struct frame_take *t)
 {
     const struct frame_route back = {t->route.from, t->route.to, 0};
     if (t->id != 0)
@@ -88,22 +88,23 @@ route_ends(struct broker *b, uint32_t link, const struct frame *f)
     struct frame_route *route = route_of(&next);
     if (addr_cmp(&route->to, &b->self) == 0)
         return true;
-    bool is_passed = route->hops++ < ROUTE_HOPS_MAX && send_past(b, link, &route->to, &next);
-    if (!is_passed && f->kind == FRAME_TAKE)
-        answer_for(b, &f->take);
+    bool is_relayed =
+        route->hops++ < ROUTE_HOPS_MAX && send_avoiding_link(b, link, &route->to, &next);
+    if (!is_relayed && f->kind == FRAME_TAKE)
+        answer_for_unreachable(b, &f->take);
     else if (f->kind == FRAME_TAKE)
-        b->takeover.passed[b->takeover.passed_next++ % PASSED_MAX] = f->take;
+        b->takeover.relayed[b->takeover.relayed_next++ % RELAYED_MAX] = f->take;
     return false;
 }
 
 void
 route_answer_passed(struct broker *b, const struct addr *to)
 {
-    for (uint32_t i = 0; i < PASSED_MAX; i++) {
-        struct frame_take *t = &b->takeover.passed[i];
+    for (uint32_t i = 0; i < RELAYED_MAX; i++) {
+        struct frame_take *t = &b->takeover.relayed[i];
         if (addr_cmp(&t->route.to, to) != 0)
             continue;
-        answer_for(b, t);
+        answer_for_unreachable(b, t);
         *t = (struct frame_take){0};
     }
 }

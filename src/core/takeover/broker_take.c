@@ -42,11 +42,11 @@ takeover_fini(struct takeover *t)
     pool_fini(&t->owned);
     map_fini(&t->by_key);
     spares_fini(t);
-    blob_drop(t->mine);
+    blob_drop(t->own_checkpoint);
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
-        blob_drop(t->told[i].next);
-        for (uint32_t k = 0; k < TOLD_PROCESSES; k++)
-            blob_drop(t->told[i].sure[k]);
+        blob_drop(t->checkpoints[i].next);
+        for (uint32_t k = 0; k < CHECKPOINT_PROCESSES; k++)
+            blob_drop(t->checkpoints[i].usable[k]);
     }
 }
 
@@ -92,7 +92,7 @@ answer_take(struct broker *b, struct take *t, enum err err, struct record_set *r
     if (err == ERR_OK) {
         const struct owned client = {t->key, t->stamp, t->user};
         e.taken.take              = owned_add(&b->takeover, &client);
-        owned_tell(b, &client, roster_linked(&b->roster) & ~t->told);
+        owned_tell(b, &client, roster_linked(&b->roster) & ~t->sent_to);
     }
     if (t->best) { /* the effect points to it */
         blob_keep(t->best);
@@ -104,7 +104,7 @@ answer_take(struct broker *b, struct take *t, enum err err, struct record_set *r
 
 /* All have answered, or had their time. */
 static void
-store_take(struct broker *b, struct take *t)
+begin_storing(struct broker *b, struct take *t)
 {
     t->state = TAKE_STORES;
     t->until = mono_after(b->now, TAKE_STORE_MS);
@@ -115,7 +115,7 @@ store_take(struct broker *b, struct take *t)
 
 /* False: there is no way to it, or it was forgotten meanwhile. */
 static bool
-ask(struct broker *b, const struct take *t, uint8_t slot, uint8_t flags)
+send_take(struct broker *b, const struct take *t, uint8_t slot, uint8_t flags)
 {
     const struct roster_member *m = roster_member(&b->roster, slot);
     return m &&
@@ -165,17 +165,17 @@ broker_take(struct broker *b, const struct fact *f)
         memcpy(t->records, f->take.records.p, t->records_bytes);
     for (uint32_t slot = 1; slot < MEMBERS_MAX; slot++) {
         uint8_t flags = all->silent >> slot & 1 ? TAKE_LATE : 0; /* it is not waited for */
-        if (near >> slot & 1 && ask(b, t, (uint8_t)slot, flags))
-            t->asked |= 1u << slot;
+        if (near >> slot & 1 && send_take(b, t, (uint8_t)slot, flags))
+            t->awaited |= 1u << slot;
     }
-    t->told     = t->asked;
-    t->is_alone = near & (~t->told | all->silent);
-    t->asked &= ~all->silent;
+    t->sent_to  = t->awaited;
+    t->is_alone = near & (~t->sent_to | all->silent);
+    t->awaited &= ~all->silent;
     map_add(&all->by_key, t->key, t);
     list_init(&t->in);
     list_push_back(&all->asking, &t->in);
-    if (t->asked == 0)
-        store_take(b, t);
+    if (t->awaited == 0)
+        begin_storing(b, t);
     b->answer.take = pool_handle(t);
     return ERR_OK;
 }
@@ -199,12 +199,12 @@ takeover_link_down(struct broker *b, uint32_t link)
     LIST_EACH(at, &b->takeover.asking)
     {
         struct take *t = LIST_OF(at, struct take, in);
-        if (!(t->asked >> slot & 1) || ask(b, t, slot, 0)) /* by a neighbour */
+        if (!(t->awaited >> slot & 1) || send_take(b, t, slot, 0)) /* by a neighbour */
             continue;
         t->is_alone = true;
-        t->asked &= ~(1u << slot);
-        if (t->asked == 0)
-            store_take(b, t);
+        t->awaited &= ~(1u << slot);
+        if (t->awaited == 0)
+            begin_storing(b, t);
     }
 }
 
@@ -220,18 +220,18 @@ is_better(const struct handover *a, const struct handover *than)
 
 /* The client is here now, whatever the clocks say. */
 static void
-ask_again(struct broker *b, struct take *t, uint8_t slot)
+retry_take(struct broker *b, struct take *t, uint8_t slot)
 {
-    if (t->again++ == TAKE_AGAIN_MAX) {
+    if (t->retries++ == TAKE_AGAIN_MAX) {
         answer_take(b, t, ERR_STALE, NULL);
         return;
     }
     t->stamp = stamp_tick(&b->clock);
-    if (ask(b, t, (uint8_t)slot, 0))
+    if (send_take(b, t, (uint8_t)slot, 0))
         return;
-    t->asked &= ~(1u << slot);
-    if (t->asked == 0)
-        store_take(b, t);
+    t->awaited &= ~(1u << slot);
+    if (t->awaited == 0)
+        begin_storing(b, t);
 }
 
 static void
@@ -248,10 +248,10 @@ on_give(struct broker *b, const struct frame_give *g)
     if (!t || t->state != TAKE_ASKS)
         return;
     if (what->kind == HANDOVER_NEWER) {
-        ask_again(b, t, (uint8_t)slot);
+        retry_take(b, t, (uint8_t)slot);
         return;
     }
-    t->asked &= ~(1u << slot);
+    t->awaited &= ~(1u << slot);
     /* A neighbour may have said so for a broker that has died. */
     t->is_alone |= what->kind == HANDOVER_NOTHING && link_of(b, (uint8_t)slot) == LINKS_MAX;
     if (what->after.stream != 0 && t->after_count < MEMBERS_MAX)
@@ -260,8 +260,8 @@ on_give(struct broker *b, const struct frame_give *g)
         blob_drop(t->best);
         t->best = handover_copy(what);
     }
-    if (t->asked == 0)
-        store_take(b, t);
+    if (t->awaited == 0)
+        begin_storing(b, t);
 }
 
 /* ---- gives ---- */
@@ -281,7 +281,7 @@ send_give(struct broker *b, struct give *g)
 
 /* Our client connected later. */
 static void
-refuse(struct broker *b, const struct frame_take *t, uint64_t stamp)
+refuse_take(struct broker *b, const struct frame_take *t, uint64_t stamp)
 {
     const struct addr *to = &t->route.from;
     route_send(b, to,
@@ -294,11 +294,12 @@ refuse(struct broker *b, const struct frame_take *t, uint64_t stamp)
 /* Both brokers have asked for the client of the other one.  False: ours has won.  Else what it was
  * given so far is for the other one. */
 static bool
-yield(struct broker *b, struct take *ours, const struct frame_take *t, struct handover **best)
+yield_to_rival(struct broker *b, struct take *ours, const struct frame_take *t,
+               struct handover **best)
 {
     int order = addr_cmp(&t->route.from, &b->self);
     if (t->stamp < ours->stamp || (t->stamp == ours->stamp && order < 0)) {
-        refuse(b, t, ours->stamp);
+        refuse_take(b, t, ours->stamp);
         return false;
     }
     *best = ours->best;
@@ -337,7 +338,7 @@ on_take(struct broker *b, const struct frame_take *t)
     stamp_client(&b->clock, t->stamp);
     if (t->flags & TAKE_LATE && mark_late(all, t)) /* this process was asleep, or the link */
         return;
-    if (ours && !yield(b, ours, t, &best))
+    if (ours && !yield_to_rival(b, ours, t, &best))
         return;
     if (!best)
         best = spare_take(b, t->key, t->stamp);
@@ -418,7 +419,7 @@ takeover_frame(struct broker *b, uint32_t link, const struct frame *f)
 /* ---- places ---- */
 
 /* What a read is to find. */
-struct wanted {
+struct lookup {
     uint64_t               lsn;
     const struct handover *sent; /* NULL: no messages */
     struct str             records;
@@ -426,7 +427,7 @@ struct wanted {
 
 /* False: others come first. */
 static bool
-read_places(struct broker *b, uint64_t *reader, const struct wanted *w)
+start_lookup(struct broker *b, uint64_t *reader, const struct lookup *w)
 {
     struct takeover *all   = &b->takeover;
     uint32_t         count = w->sent ? w->sent->sent_count : 0;
@@ -558,7 +559,7 @@ take_on_page(struct broker *b, struct take *t, const struct page *page)
 }
 
 static void
-move(struct list *at, struct list *to)
+move_to_list(struct list *at, struct list *to)
 {
     list_remove(at);
     list_push_back(to, at);
@@ -577,7 +578,7 @@ takeover_page(struct broker *b, uint64_t reader, struct page *page)
         if (page)
             take_on_page(b, t, page);
         else
-            move(at, &all->take_reads); /* once more */
+            move_to_list(at, &all->take_reads); /* once more */
     }
     LIST_EACH(at, &all->gives_reading)
     {
@@ -587,7 +588,7 @@ takeover_page(struct broker *b, uint64_t reader, struct page *page)
         if (page)
             give_on_page(b, g, page);
         else
-            move(at, &all->give_reads);
+            move_to_list(at, &all->give_reads);
     }
     page_drop(page);
 }
@@ -599,25 +600,25 @@ begin_reads(struct broker *b)
     LIST_EACH(at, &all->take_reads)
     {
         struct take        *t = LIST_OF(at, struct take, in);
-        const struct wanted w = {.sent = t->best, .records = {t->records, t->records_bytes}};
-        if (!read_places(b, &t->reader, &w))
+        const struct lookup w = {.sent = t->best, .records = {t->records, t->records_bytes}};
+        if (!start_lookup(b, &t->reader, &w))
             return;
-        move(at, &all->takes_reading);
+        move_to_list(at, &all->takes_reading);
     }
     LIST_EACH(at, &all->give_reads)
     {
         struct give        *g = LIST_OF(at, struct give, in);
-        const struct wanted w = {.lsn = g->lsn, .sent = g->what};
-        if (!read_places(b, &g->reader, &w))
+        const struct lookup w = {.lsn = g->lsn, .sent = g->what};
+        if (!start_lookup(b, &g->reader, &w))
             return;
-        move(at, &all->gives_reading);
+        move_to_list(at, &all->gives_reading);
     }
 }
 
 /* ---- time ---- */
 
 static bool
-has(const struct broker *b, struct mark m)
+is_durable(const struct broker *b, struct mark m)
 {
     return vector_has(&b->journal.durable, m) || journal_retired(&b->journal, m.stream);
 }
@@ -630,7 +631,7 @@ is_stored(const struct broker *b, struct take *t)
     for (; t->stored < t->after_count + seen; t->stored++) {
         bool        is_after = t->stored < t->after_count;
         struct mark m = is_after ? t->after[t->stored] : t->best->seen[t->stored - t->after_count];
-        if (!has(b, m))
+        if (!is_durable(b, m))
             return false;
     }
     return true;
@@ -657,26 +658,26 @@ end_asking(struct broker *b)
         if (!mono_reached(b->now, t->until))
             return;
         for (uint32_t slot = 1; slot < MEMBERS_MAX; slot++)
-            if (t->asked >> slot & 1)
-                ask(b, t, (uint8_t)slot, TAKE_LATE);
-        all->silent |= t->asked;
+            if (t->awaited >> slot & 1)
+                send_take(b, t, (uint8_t)slot, TAKE_LATE);
+        all->silent |= t->awaited;
         t->is_alone = true;
-        store_take(b, t);
+        begin_storing(b, t);
     }
 }
 
 static void
 end_storing(struct broker *b)
 {
-    struct takeover *all     = &b->takeover;
-    bool             is_news = all->changes != b->journal.changes + 1;
-    all->changes             = b->journal.changes + 1;
+    struct takeover *all         = &b->takeover;
+    bool             has_changed = all->changes != b->journal.changes + 1;
+    all->changes                 = b->journal.changes + 1;
     LIST_EACH(at, &all->storing)
     {
         struct take *t       = LIST_OF(at, struct take, in);
         bool         is_late = mono_reached(b->now, t->until);
         t->is_alone |= is_late;
-        if (is_late || (is_news && is_stored(b, t)))
+        if (is_late || (has_changed && is_stored(b, t)))
             locate_take(b, t);
     }
 }
@@ -703,7 +704,7 @@ struct mono
 takeover_deadline(const struct broker *b)
 {
     const struct takeover *all = &b->takeover;
-    struct mono            at  = all->announces ? b->now : MONO_NEVER;
+    struct mono            at  = all->can_announce ? b->now : MONO_NEVER;
     if (!list_is_empty(&all->asked))
         at = all->ask_at;
     if (!list_is_empty(&all->asking))

@@ -67,9 +67,9 @@ struct take {
     struct client_user user;
     bool               is_clean;
     bool               is_alone; /* some broker did not answer in time, or could not be asked */
-    uint8_t            again;    /* asked anew so often */
-    uint32_t           asked;    /* slots of members whose answers are awaited */
-    uint32_t           told;     /* ... and of all that were asked */
+    uint8_t            retries;  /* asked anew so often */
+    uint32_t           awaited;  /* slots of members whose answers are awaited */
+    uint32_t           sent_to;  /* ... and of all that were asked */
     struct mono        until;
     struct mark        after[MEMBERS_MAX];
     uint32_t           after_count;
@@ -98,7 +98,7 @@ struct give {
 };
 
 /* The place of all clients of a broker that follow it. */
-struct told_place {
+struct client_checkpoint {
     uint64_t    nonce; /* of the process that told it */
     uint64_t    stamp;
     uint32_t    count, origin_bytes;
@@ -106,10 +106,12 @@ struct told_place {
 };
 /* A broker that starts without its disk, or with an old one, does not know the clients that it had,
  * so a place is only for those whose records the same process wrote. */
-enum { TOLD_PROCESSES = 4 };
-struct told_places {
-    struct told_place *next; /* a blob; counts once all before it is here: records are, then */
-    struct told_place *sure[TOLD_PROCESSES]; /* likewise, of each process; the last comes first */
+enum { CHECKPOINT_PROCESSES = 4 };
+struct peer_checkpoints {
+    struct client_checkpoint
+        *next; /* a blob; counts once all before it is here: records are, then */
+    struct client_checkpoint
+        *usable[CHECKPOINT_PROCESSES]; /* likewise, of each process; the last comes first */
 };
 
 /* A client that is connected here. */
@@ -124,38 +126,38 @@ struct announcing {
 };
 
 /* Bytes of SPAREs on a link, and of those that were answered. */
-struct spared {
+struct replica_flow {
     uint64_t sent, kept;
 };
 
-enum { PASSED_MAX = 64 }; /* questions to a broker that dies before it answers */
+enum { RELAYED_MAX = 64 }; /* questions to a broker that dies before it answers */
 
 struct takeover {
-    struct pool        takes, gives;
-    struct map         by_key;                 /* takes */
-    struct list        asking, storing;        /* takes, the oldest first */
-    struct list        asked;                  /* gives of which the front is to be told */
-    struct mono        ask_at;                 /* ... not before */
-    struct list        publishing;             /* gives in STORES, likewise */
-    struct list        take_reads, give_reads; /* those in READS that wait for others */
-    struct list        takes_reading, gives_reading;
-    uint32_t           reads; /* under way */
-    uint64_t           readers;
-    uint64_t           changes; /* journal.changes when `storing` was looked at last */
-    uint32_t           silent;  /* slots: see above */
-    struct pool        owned;
-    struct announcing  announcing[LINKS_MAX];
-    bool               has_untold; /* some are left to be told ... */
-    bool               announces;  /* ... and can be */
-    struct told_place *mine;       /* what was told last; a blob, or NULL */
-    struct told_places told[MEMBERS_MAX];
-    struct pool        spares; /* of clients of others */
-    struct map         spare_by_key;
-    struct list        sparing;       /* those that are to be answered */
-    uint64_t           spare_changes; /* journal.changes when it was looked at last */
-    struct spared      spared[LINKS_MAX];
-    struct frame_take  passed[PASSED_MAX]; /* for others, last; a ring */
-    uint32_t           passed_next;
+    struct pool               takes, gives;
+    struct map                by_key;                 /* takes */
+    struct list               asking, storing;        /* takes, the oldest first */
+    struct list               asked;                  /* gives of which the front is to be told */
+    struct mono               ask_at;                 /* ... not before */
+    struct list               publishing;             /* gives in STORES, likewise */
+    struct list               take_reads, give_reads; /* those in READS that wait for others */
+    struct list               takes_reading, gives_reading;
+    uint32_t                  reads; /* under way */
+    uint64_t                  readers;
+    uint64_t                  changes; /* journal.changes when `storing` was looked at last */
+    uint32_t                  silent;  /* slots: see above */
+    struct pool               owned;
+    struct announcing         announcing[LINKS_MAX];
+    bool                      has_unannounced; /* some are left to be told ... */
+    bool                      can_announce;    /* ... and can be */
+    struct client_checkpoint *own_checkpoint;  /* what was told last; a blob, or NULL */
+    struct peer_checkpoints   checkpoints[MEMBERS_MAX];
+    struct pool               replicas; /* of clients of others */
+    struct map                replica_by_key;
+    struct list               unacked_replicas; /* those that are to be answered */
+    uint64_t                  replica_changes;  /* journal.changes when it was looked at last */
+    struct replica_flow       replica_flow[LINKS_MAX];
+    struct frame_take         relayed[RELAYED_MAX]; /* for others, last; a ring */
+    uint32_t                  relayed_next;
 };
 
 void takeover_init(struct takeover *t);
@@ -168,7 +170,7 @@ bool     owned_drop(struct takeover *t, uint64_t handle);
 /* Where the client with this record goes on, which follows the process with this nonce that wrote
  * it; 0: the record does not say, and the first place counts of all that its broker told.  False:
  * not known. */
-MUST_USE bool broker_place_told(struct broker *b, const struct record *r, uint64_t nonce,
-                                struct vector *seen, uint64_t *stamp);
+MUST_USE bool broker_find_checkpoint(struct broker *b, const struct record *r, uint64_t nonce,
+                                     struct vector *seen, uint64_t *stamp);
 
 #endif

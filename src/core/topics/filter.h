@@ -8,7 +8,7 @@
 #define CORE_TOPICS_FILTER_H
 
 #include "base/str.h"
-#include "core/types/types_standing.h"
+#include "core/types/types_retained.h"
 
 /* NULL when valid, else what is wrong, for the user. */
 const char *topic_problem(struct str topic);

@@ -36,7 +36,7 @@ ends_or_matches_rest(struct str rest, bool more)
 }
 
 bool
-filter_meets(struct str a, struct str b)
+filter_overlaps(struct str a, struct str b)
 {
     bool a_more = true, b_more = true;
     if (misses_dollar(a, b) || misses_dollar(b, a))

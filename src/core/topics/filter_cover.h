@@ -8,6 +8,6 @@
 /* Does `wide` match each topic that `filter` matches? */
 bool filter_covers(struct str wide, struct str filter);
 /* Is there a topic that both match? */
-bool filter_meets(struct str a, struct str b);
+bool filter_overlaps(struct str a, struct str b);
 
 #endif

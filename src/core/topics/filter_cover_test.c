@@ -27,8 +27,8 @@ what_they_say_of_known_pairs(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof pair / sizeof *pair; i++) {
         struct str w = str_of(pair[i].wide), f = str_of(pair[i].filter);
-        if (filter_covers(w, f) != pair[i].covers || filter_meets(w, f) != pair[i].meets ||
-            filter_meets(f, w) != pair[i].meets)
+        if (filter_covers(w, f) != pair[i].covers || filter_overlaps(w, f) != pair[i].meets ||
+            filter_overlaps(f, w) != pair[i].meets)
             fail_msg("%s and %s", pair[i].wide, pair[i].filter);
     }
 }
@@ -72,7 +72,7 @@ they_agree_with_what_is_matched(void **state)
                 meets |= by_y && filter_match(x, topic);
                 covers &= !by_y || filter_match(x, topic);
             }
-            if (meets != filter_meets(x, y))
+            if (meets != filter_overlaps(x, y))
                 fail_msg("meets: %.*s, %.*s", STR_ARG(x), STR_ARG(y));
             if (filter_covers(x, y) && !covers)
                 fail_msg("covers: %.*s, %.*s", STR_ARG(x), STR_ARG(y));

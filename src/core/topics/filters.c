@@ -26,7 +26,7 @@ hash_of(struct str text)
 
 /* Its number; f->count: there is none. */
 static uint32_t
-find(const struct filters *f, struct str text)
+find_filter(const struct filters *f, struct str text)
 {
     uint32_t hash = f->slots > 0 ? hash_of(text) : 0, at;
     if (f->slots == 0) {
@@ -42,7 +42,7 @@ find(const struct filters *f, struct str text)
 
 /* Room for so many, with so many bytes of text, which begins at *text. */
 static struct filters *
-make(uint32_t count, const struct shapes *shapes, size_t bytes, uint8_t **text)
+alloc_filters(uint32_t count, const struct shapes *shapes, size_t bytes, uint8_t **text)
 {
     uint32_t        slots        = count > FILTERS_FEW ? slots_for(count) : 0;
     size_t          numbers      = count + slots;
@@ -60,7 +60,7 @@ make(uint32_t count, const struct shapes *shapes, size_t bytes, uint8_t **text)
 }
 
 static void
-put(struct filters *f, uint8_t **to, struct str text, uint32_t hash)
+append_filter(struct filters *f, uint8_t **to, struct str text, uint32_t hash)
 {
     uint32_t at = f->count++, i = hash;
     memcpy(*to, text.p, text.n);
@@ -113,21 +113,21 @@ filters_changed(const struct filters *old, const struct filter_change *change)
     size_t        bytes   = 0;
     uint8_t      *text;
     for (uint32_t i = 0; i < change->drop_count; i++)
-        is_gone[find(old, change->drop[i])] = true;
+        is_gone[find_filter(old, change->drop[i])] = true;
     for (uint32_t i = 0; i < old->count; i++)
         bytes += old->at[i].n;
     for (uint32_t i = 0; i < change->add_count; i++)
         bytes += change->add[i].n;
     if (count > FILTERS_FEW)
         shapes = gather_shapes(old, change);
-    struct filters *f = make(count, &shapes, bytes, &text);
+    struct filters *f = alloc_filters(count, &shapes, bytes, &text);
     for (uint32_t i = 0; i < old->count; i++)
         if (!is_gone[i])
-            put(f, &text, old->at[i], old->hash[i]);
+            append_filter(f, &text, old->at[i], old->hash[i]);
     for (uint32_t i = 0; i < change->add_count; i++) {
         struct str add = change->add[i];
         if (!filters_have(old, add))
-            put(f, &text, add, hash_of(add) | (filter_is_literal(add) ? 0 : WILD));
+            append_filter(f, &text, add, hash_of(add) | (filter_is_literal(add) ? 0 : WILD));
     }
     mem_free(is_gone);
     mem_free(shapes.at);
@@ -150,19 +150,19 @@ filters_are_same(const struct filters *a, const struct filters *b)
 bool
 filters_have(const struct filters *f, struct str filter)
 {
-    return find(f, filter) < f->count;
+    return find_filter(f, filter) < f->count;
 }
 
 /* Not inlined: a few filters need no room for a text. */
 static __attribute__((noinline)) bool
-many_match(const struct filters *f, struct str topic)
+match_by_index(const struct filters *f, struct str topic)
 {
     uint8_t text[SHAPED_BYTES_MAX];
-    if (find(f, topic) < f->count)
+    if (find_filter(f, topic) < f->count)
         return true;
     for (uint32_t i = 0; i < f->shapes.count; i++) {
         struct str filter = shape_filter(&f->shapes.at[i], topic, text);
-        if (filter.n > 0 && find(f, filter) < f->count)
+        if (filter.n > 0 && find_filter(f, filter) < f->count)
             return true;
     }
     return false;
@@ -172,7 +172,7 @@ bool
 filters_match(const struct filters *f, struct str topic)
 {
     if (f->slots > 0)
-        return many_match(f, topic);
+        return match_by_index(f, topic);
     for (uint32_t i = 0; i < f->count; i++)
         if (filter_match(f->at[i], topic))
             return true;

@@ -7,7 +7,7 @@
 
 #include "base/str.h"
 #include "core/topics/shape.h"
-#include "core/types/types_ask.h"
+#include "core/types/types_request.h"
 
 enum { FILTERS_FEW = 16 };
 

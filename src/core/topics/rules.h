@@ -10,7 +10,7 @@
 #include "base/buf.h"
 #include "core/topics/subs.h"
 #include "core/types/types.h"
-#include "core/types/types_standing.h"
+#include "core/types/types_retained.h"
 
 /* Does not move, as its subs do not. */
 struct rules {

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-enum { SPARE = 16 };
+enum { STALE_SLACK = 16 };
 
 struct shape
 shape_of(struct str filter)
@@ -74,5 +74,5 @@ shapes_add(struct shapes *all, struct str filter)
 bool
 shapes_are_stale(const struct shapes *all, uint32_t filters)
 {
-    return all->count > 2 * filters + SPARE;
+    return all->count > 2 * filters + STALE_SLACK;
 }

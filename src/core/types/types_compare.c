@@ -147,7 +147,7 @@ rows_are_valid(const struct record_set *s)
 }
 
 static bool
-is_end(struct str key)
+is_valid_bound(struct str key)
 {
     return key.n == 0 || record_key_is_valid(key);
 }
@@ -155,11 +155,11 @@ is_end(struct str key)
 static bool
 keys_are_valid(const struct record_set *s)
 {
-    bool valid = is_end(s->after) && is_end(s->upto);
+    bool valid = is_valid_bound(s->after) && is_valid_bound(s->upto);
     for (uint32_t i = 0; i < s->sums; i++)
-        valid &= is_end(s->sum[i].upto);
+        valid &= is_valid_bound(s->sum[i].upto);
     for (uint32_t i = 0; i < s->spans; i++)
-        valid &= is_end(s->span[i].after) && is_end(s->span[i].upto);
+        valid &= is_valid_bound(s->span[i].after) && is_valid_bound(s->span[i].upto);
     for (uint32_t i = 0; i < s->rows; i++)
         valid &= record_key_is_valid(s->row[i].key);
     return valid;
@@ -200,7 +200,7 @@ record_set_ask(struct str after, record_next *next, void *ctx)
 }
 
 static struct str
-keep(struct arena *arena, struct str s)
+copy_to_arena(struct arena *arena, struct str s)
 {
     uint8_t *at = arena_take(arena, s.n + 1);
     return str_copy(&at, s);
@@ -255,9 +255,9 @@ record_set_answer(const struct record_set *ask, record_next *next, void *ctx, st
                 return a.set;
             struct record *to = &a.row[a.set.rows++];
             *to               = r;
-            to->key           = keep(arena, r.key);
-            to->origin        = keep(arena, r.origin);
-            to->body          = keep(arena, r.body);
+            to->key           = copy_to_arena(arena, r.key);
+            to->origin        = copy_to_arena(arena, r.origin);
+            to->body          = copy_to_arena(arena, r.body);
             sum += record_hash(&r);
             a.bytes += RECORD_ROW_BYTES + r.key.n + r.origin.n + r.body.n;
         }

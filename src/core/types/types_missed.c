@@ -13,7 +13,7 @@ missed_fini(struct missed_set *s)
 
 /* The first range of the stream that begins there or behind. */
 static uint32_t
-place_from(const struct missed_set *s, uint64_t stream, uint64_t first)
+lower_bound(const struct missed_set *s, uint64_t stream, uint64_t first)
 {
     uint32_t low = 0, high = s->count;
     while (low < high) {
@@ -28,28 +28,28 @@ place_from(const struct missed_set *s, uint64_t stream, uint64_t first)
 }
 
 uint32_t
-missed_place(const struct missed_set *s, uint64_t stream)
+missed_first_index(const struct missed_set *s, uint64_t stream)
 {
-    return place_from(s, stream, 0);
+    return lower_bound(s, stream, 0);
 }
 
 static bool
-is_of(const struct missed_set *s, uint32_t i, uint64_t stream)
+is_range_of(const struct missed_set *s, uint32_t i, uint64_t stream)
 {
     return i < s->count && s->at[i].stream == stream;
 }
 
 /* How far a peer's rows represented it. */
 static uint64_t
-told_of(const struct missed_set *s, uint64_t stream)
+peer_upto(const struct missed_set *s, uint64_t stream)
 {
-    uint32_t i = missed_place(s, stream);
-    return is_of(s, i, stream) && s->at[i].first == 0 ? s->at[i].last : 0;
+    uint32_t i = missed_first_index(s, stream);
+    return is_range_of(s, i, stream) && s->at[i].first == 0 ? s->at[i].last : 0;
 }
 
 /* In the place of `count` ranges from i on. */
 static void
-replace(struct missed_set *s, uint32_t i, uint32_t count, const struct missed *m)
+replace_ranges(struct missed_set *s, uint32_t i, uint32_t count, const struct missed *m)
 {
     if (s->count == s->cap) {
         s->cap = s->cap * 2 + 16;
@@ -63,69 +63,69 @@ replace(struct missed_set *s, uint32_t i, uint32_t count, const struct missed *m
 void
 missed_append(struct missed_set *s, const struct missed *m)
 {
-    replace(s, s->count, 0, m);
+    replace_ranges(s, s->count, 0, m);
 }
 
 bool
 missed_add(struct missed_set *s, uint64_t stream, uint64_t first, uint64_t last)
 {
-    struct missed m     = {stream, first, last};
-    uint64_t      told  = told_of(s, stream);
-    uint32_t      count = 0;
-    if (last <= told)
+    struct missed m         = {stream, first, last};
+    uint64_t      from_peer = peer_upto(s, stream);
+    uint32_t      count     = 0;
+    if (last <= from_peer)
         return false;
-    if (first <= told)
-        m.first = told + 1;
-    uint32_t i         = place_from(s, stream, m.first);
+    if (first <= from_peer)
+        m.first = from_peer + 1;
+    uint32_t i         = lower_bound(s, stream, m.first);
     bool     has_below = i > 0 && s->at[i - 1].stream == stream && s->at[i - 1].first > 0;
     if (has_below && (s->at[i - 1].last + 1 >= m.first || s->count >= MISSED_RANGES_MAX)) {
         m.first = s->at[--i].first;
         if (s->at[i].last >= last)
             return false;
     }
-    for (; is_of(s, i + count, stream) && s->at[i + count].first <= m.last + 1; count++)
+    for (; is_range_of(s, i + count, stream) && s->at[i + count].first <= m.last + 1; count++)
         if (s->at[i + count].last > m.last)
             m.last = s->at[i + count].last;
-    replace(s, i, count, &m);
+    replace_ranges(s, i, count, &m);
     return true;
 }
 
 bool
-missed_represent(struct missed_set *s, struct mark upto, uint64_t head)
+missed_adopt_peer_rows(struct missed_set *s, struct mark upto, uint64_t head)
 {
-    const struct missed told  = {upto.stream, 0, upto.seq};
-    uint32_t            i     = missed_place(s, upto.stream);
-    uint32_t            count = 0;
+    const struct missed from_peer = {upto.stream, 0, upto.seq};
+    uint32_t            i         = missed_first_index(s, upto.stream);
+    uint32_t            count     = 0;
     if (upto.seq <= missed_upto(s, upto.stream, head))
         return false;
-    while (is_of(s, i + count, upto.stream) && s->at[i + count].last <= upto.seq)
+    while (is_range_of(s, i + count, upto.stream) && s->at[i + count].last <= upto.seq)
         count++;
-    if (is_of(s, i + count, upto.stream) && s->at[i + count].first <= upto.seq)
+    if (is_range_of(s, i + count, upto.stream) && s->at[i + count].first <= upto.seq)
         s->at[i + count].first = upto.seq + 1;
-    replace(s, i, count, &told);
+    replace_ranges(s, i, count, &from_peer);
     return true;
 }
 
 uint64_t
 missed_upto(const struct missed_set *s, uint64_t stream, uint64_t head)
 {
-    uint32_t i    = place_from(s, stream, 1);
-    uint64_t told = told_of(s, stream);
-    if (is_of(s, i, stream))
+    uint32_t i         = lower_bound(s, stream, 1);
+    uint64_t from_peer = peer_upto(s, stream);
+    if (is_range_of(s, i, stream))
         return s->at[i].first - 1;
-    return told > head ? told : head;
+    return from_peer > head ? from_peer : head;
 }
 
 bool
-missed_is_told(const struct missed_set *s, struct mark m)
+missed_is_from_peer(const struct missed_set *s, struct mark m)
 {
-    return m.seq <= told_of(s, m.stream);
+    return m.seq <= peer_upto(s, m.stream);
 }
 
 bool
-missed_is_seen(const struct missed_set *s, struct mark m, uint64_t head)
+missed_is_reflected(const struct missed_set *s, struct mark m, uint64_t head)
 {
-    uint32_t i         = place_from(s, m.stream, m.seq + 1);
+    uint32_t i         = lower_bound(s, m.stream, m.seq + 1);
     bool     is_missed = i > 0 && s->at[i - 1].stream == m.stream && s->at[i - 1].last >= m.seq;
-    return missed_is_told(s, m) || (m.seq <= head && !is_missed);
+    return missed_is_from_peer(s, m) || (m.seq <= head && !is_missed);
 }

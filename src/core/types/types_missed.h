@@ -28,18 +28,18 @@ void missed_fini(struct missed_set *s);
 /* As it was stored; behind all others. */
 void missed_append(struct missed_set *s, const struct missed *m);
 /* The index of the first range of the stream, or of the next stream. */
-uint32_t missed_place(const struct missed_set *s, uint64_t stream);
+uint32_t missed_first_index(const struct missed_set *s, uint64_t stream);
 
 /* These messages are in the log as a gap, or without their text.  False: nothing changed. */
 bool missed_add(struct missed_set *s, uint64_t stream, uint64_t first, uint64_t last);
 /* The broker took rows that reflect the stream up to there.  False: nothing changed. */
-bool missed_represent(struct missed_set *s, struct mark upto, uint64_t head);
+bool missed_adopt_peer_rows(struct missed_set *s, struct mark upto, uint64_t head);
 
 /* How far the rows reflect the stream without a hole. */
 uint64_t missed_upto(const struct missed_set *s, uint64_t stream, uint64_t head);
 /* Do they reflect the message because a peer's rows did? */
-bool missed_is_told(const struct missed_set *s, struct mark m);
+bool missed_is_from_peer(const struct missed_set *s, struct mark m);
 /* ... or because it was read here? */
-bool missed_is_seen(const struct missed_set *s, struct mark m, uint64_t head);
+bool missed_is_reflected(const struct missed_set *s, struct mark m, uint64_t head);
 
 #endif

@@ -21,8 +21,8 @@ compare(const struct missed_set *s, const struct model *m)
         uint64_t upto = 0;
         for (uint64_t seq = 1; seq <= SEQS; seq++) {
             struct mark mark = {stream, seq};
-            assert_int_equal(missed_is_seen(s, mark, m->head[stream]), m->seen[stream][seq]);
-            assert_int_equal(missed_is_told(s, mark), seq <= m->told[stream]);
+            assert_int_equal(missed_is_reflected(s, mark, m->head[stream]), m->seen[stream][seq]);
+            assert_int_equal(missed_is_from_peer(s, mark), seq <= m->told[stream]);
             if (m->seen[stream][seq] && upto == seq - 1)
                 upto = seq;
         }
@@ -49,7 +49,8 @@ it_knows_what_was_seen(void **state)
             uint64_t last = *head + 1 + prng_below(&r, 5), upto = 1 + prng_below(&r, SEQS);
             if (prng_below(&r, 4) == 0) { /* the rows of a peer */
                 bool is_news = missed_upto(&s, stream, *head) < upto;
-                assert_int_equal(missed_represent(&s, (struct mark){stream, upto}, *head), is_news);
+                assert_int_equal(missed_adopt_peer_rows(&s, (struct mark){stream, upto}, *head),
+                                 is_news);
                 if (is_news)
                     m.told[stream] = upto;
                 for (uint64_t seq = 1; seq <= upto; seq++)

@@ -10,7 +10,7 @@ enum { MSG_REPLACED = 2 };
 
 /* How many of its messages are digests alone. */
 static inline uint32_t
-batch_textless(const struct batch *b)
+batch_digest_count(const struct batch *b)
 {
     uint32_t n = 0;
     for (uint32_t i = 0; i < b->count; i++)
@@ -20,7 +20,7 @@ batch_textless(const struct batch *b)
 
 /* ... and were not replaced, so that some peer may have them whole. */
 static inline uint32_t
-batch_bare(const struct batch *b)
+batch_unreplaced_digest_count(const struct batch *b)
 {
     uint32_t n = 0;
     for (uint32_t i = 0; i < b->count; i++)
@@ -30,10 +30,11 @@ batch_bare(const struct batch *b)
 
 /* Is it better than `old`, the same batch?  It has more text, or says that nobody has more. */
 static inline bool
-batch_mends(const struct batch *b, const struct batch *old)
+batch_improves(const struct batch *b, const struct batch *old)
 {
-    uint32_t has = batch_textless(b), had = batch_textless(old);
-    return has < had || (has == had && batch_bare(b) < batch_bare(old));
+    uint32_t has = batch_digest_count(b), had = batch_digest_count(old);
+    return has < had ||
+           (has == had && batch_unreplaced_digest_count(b) < batch_unreplaced_digest_count(old));
 }
 
 #endif

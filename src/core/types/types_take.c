@@ -6,7 +6,7 @@
 
 /* Copies to *at, which moves behind it; of nothing, NULL. */
 static const void *
-lay(uint8_t **at, const void *from, size_t bytes)
+copy_and_advance(uint8_t **at, const void *from, size_t bytes)
 {
     void *to = *at;
     if (bytes == 0)
@@ -23,8 +23,8 @@ handover_copy(const struct handover *h)
     struct handover *copy = blob_new(sizeof *copy + seen + sent + h->body.n);
     uint8_t         *at   = (uint8_t *)(copy + 1);
     *copy                 = *h;
-    copy->seen            = lay(&at, h->seen, seen);
-    copy->sent            = lay(&at, h->sent, sent);
-    copy->body.p          = lay(&at, h->body.p, h->body.n);
+    copy->seen            = copy_and_advance(&at, h->seen, seen);
+    copy->sent            = copy_and_advance(&at, h->sent, sent);
+    copy->body.p          = copy_and_advance(&at, h->body.p, h->body.n);
     return copy;
 }

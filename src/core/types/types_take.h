@@ -47,7 +47,7 @@ struct handover *handover_copy(const struct handover *h);
 
 /* A client connected here.  Out: its stamp; and take; and OK, then one TAKEN; or LIMIT; or
  * NOTFOUND: no other broker has anything of it, or says so. */
-struct client_came {
+struct client_connected {
     uint64_t           key, ref; /* the client's; given back in client_taken */
     struct str         records;  /* it is told of those whose keys begin like one of these lines */
     bool               is_clean; /* its session ends, wherever it is */
@@ -81,12 +81,12 @@ struct client_given {
 };
 
 /* What a client here is in the middle of: other brokers keep it in case this one dies. */
-struct client_spare {
+struct client_replica {
     uint64_t               key, serial; /* both are given back */
     const struct handover *what;        /* borrowed; messages by their marks; NOTHING: it is over */
 };
 /* Another broker has it; key 0: none is left that could. */
-struct client_spared {
+struct client_replica_ack {
     uint64_t key, serial;
 };
 

@@ -11,7 +11,7 @@
 /* Of "name:port", "[::1]:port" or either alone; without the dot that ends a full name.  Some health
  * checks leave out the brackets, and then the port too. */
 static struct str
-name_of(struct str host)
+host_without_port(struct str host)
 {
     if (host.n > 0 && host.p[0] == '[')
         return str_cut(host, 0, str_index(host, ']') + 1);
@@ -23,7 +23,7 @@ name_of(struct str host)
 }
 
 static bool
-item_fits(struct str item, struct str name)
+item_matches(struct str item, struct str name)
 {
     if (!str_starts(item, STR("*.")))
         return str_eq_nocase(item, name);
@@ -36,7 +36,7 @@ is_listed(struct str list, struct str name)
 {
     struct str item;
     while (str_next_item(&list, &item))
-        if (item_fits(item, name))
+        if (item_matches(item, name))
             return true;
     return false;
 }
@@ -46,7 +46,7 @@ is_address(struct str name)
 {
     char            text[INET6_ADDRSTRLEN] = {0};
     struct in6_addr any;                 /* large enough for both */
-    if (name.n >= 2 && name.p[0] == '[') /* with its bracket at the end: see name_of() */
+    if (name.n >= 2 && name.p[0] == '[') /* with its bracket at the end: see host_without_port() */
         name = str_cut(name, 1, name.n - 1);
     if (name.n >= sizeof text)
         return false;
@@ -55,15 +55,15 @@ is_address(struct str name)
 }
 
 bool
-hosts_know(struct str own, struct str list, struct str host)
+hosts_is_known(struct str own, struct str list, struct str host)
 {
-    struct str name = name_of(host);
+    struct str name = host_without_port(host);
     return name.n == 0 || str_eq_nocase(name, STR("localhost")) ||
-           str_eq_nocase(name, name_of(own)) || is_address(name) || is_listed(list, name);
+           str_eq_nocase(name, host_without_port(own)) || is_address(name) || is_listed(list, name);
 }
 
 static bool
-is_page_of(struct str host, struct str origin)
+origin_names_host(struct str host, struct str origin)
 {
     const struct str scheme[] = {STR("http://"), STR("https://")};
     for (size_t i = 0; i < 2; i++)
@@ -74,31 +74,31 @@ is_page_of(struct str host, struct str origin)
 }
 
 bool
-hosts_are_asked(struct str own, struct str list, struct str host, struct str origin)
+hosts_is_same_origin(struct str own, struct str list, struct str host, struct str origin)
 {
-    return host.n > 0 && is_page_of(host, origin) && hosts_know(own, list, host);
+    return host.n > 0 && origin_names_host(host, origin) && hosts_is_known(own, list, host);
 }
 
 void
-hosts_tell(struct hosts_told *told, struct str host)
+hosts_log_unknown(struct hosts_logged *logged, struct str host)
 {
     char       lower[HOST_BYTES_MAX];
-    struct str name = str_cut(name_of(host), 0, sizeof lower);
-    if (told->count > HOSTS_TOLD_MAX)
+    struct str name = str_cut(host_without_port(host), 0, sizeof lower);
+    if (logged->count > HOSTS_LOGGED_MAX)
         return;
     for (size_t i = 0; i < name.n; i++)
         lower[i] = (char)(name.p[i] >= 'A' && name.p[i] <= 'Z' ? name.p[i] | 0x20 : name.p[i]);
     uint64_t hash = hash64((struct str){(const uint8_t *)lower, name.n});
-    for (uint32_t i = 0; i < told->count; i++)
-        if (told->hash[i] == hash)
+    for (uint32_t i = 0; i < logged->count; i++)
+        if (logged->hash[i] == hash)
             return;
-    if (told->count++ == HOSTS_TOLD_MAX) {
+    if (logged->count++ == HOSTS_LOGGED_MAX) {
         tracef(TRACE_INFO,
                "clients use even more names for this broker: no more of them are logged");
         return;
     }
-    told->hash[told->count - 1] = hash;
-    name                        = str_cut(name, 0, HOST_SHOWN_MAX);
+    logged->hash[logged->count - 1] = hash;
+    name                            = str_cut(name, 0, HOST_SHOWN_MAX);
     tracef(TRACE_INFO,
            "a client addressed this broker as '%.*s'. List the broker's names in the option "
            "allowed-hosts, so that all others are refused: a web page could use them to reach the "
@@ -121,7 +121,7 @@ is_name(struct str s)
 }
 
 static const char *
-one_problem(struct str s)
+item_problem(struct str s)
 {
     if (str_eq(s, STR("*")))
         return "list the hosts, or *.x.org for all names below x.org: * alone would let any web "
@@ -140,6 +140,6 @@ hosts_problem(struct str list)
     struct str  one;
     const char *wrong = NULL;
     while (!wrong && str_next_item(&list, &one))
-        wrong = one_problem(one);
+        wrong = item_problem(one);
     return wrong;
 }

@@ -9,13 +9,13 @@
 #include "base/str.h"
 
 enum {
-    HOSTS_TOLD_MAX = 32, /* names in the log: after so many, no more are told */
-    HOST_SHOWN_MAX = 100,
+    HOSTS_LOGGED_MAX = 32, /* names in the log: after so many, no more are told */
+    HOST_SHOWN_MAX   = 100,
 };
 
 /* Names that were told already. */
-struct hosts_told {
-    uint64_t hash[HOSTS_TOLD_MAX];
+struct hosts_logged {
+    uint64_t hash[HOSTS_LOGGED_MAX];
     uint32_t count;
 };
 
@@ -24,14 +24,14 @@ struct hosts_told {
 const char *hosts_problem(struct str list);
 
 /* Is the Host of a request, as it came, an address, localhost, `own`, in the list, or empty? */
-bool hosts_know(struct str own, struct str list, struct str host);
+bool hosts_is_known(struct str own, struct str list, struct str host);
 
 /* Is the page with this Origin at the very name or address that was asked for, as a page of the
  * broker is, or one that a proxy serves beside it?  And is that no name that the page's owner can
  * point here? */
-bool hosts_are_asked(struct str own, struct str list, struct str host, struct str origin);
+bool hosts_is_same_origin(struct str own, struct str list, struct str host, struct str origin);
 
 /* Log a name that is unknown while the option is not set; once each. */
-void hosts_tell(struct hosts_told *told, struct str host);
+void hosts_log_unknown(struct hosts_logged *logged, struct str host);
 
 #endif

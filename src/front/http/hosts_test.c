@@ -50,7 +50,7 @@ knows_our_names(void **state)
     };
     const struct str own = STR("broker1.lan"), list = STR("hearsay.example, *.x.org,");
     for (size_t i = 0; i < sizeof row / sizeof *row; i++)
-        if (hosts_know(own, list, str_of(row[i].host)) != row[i].known)
+        if (hosts_is_known(own, list, str_of(row[i].host)) != row[i].known)
             fail_msg("'%s'", row[i].host);
 }
 
@@ -76,8 +76,8 @@ a_page_of_the_host_that_was_asked_for_is_ours(void **state)
         {"https://", "", false},
     };
     for (size_t i = 0; i < sizeof row / sizeof *row; i++)
-        if (hosts_are_asked(STR("hall.lan"), STR("hearsay.example,*.x.org"), str_of(row[i].host),
-                            str_of(row[i].origin)) != row[i].fine)
+        if (hosts_is_same_origin(STR("hall.lan"), STR("hearsay.example,*.x.org"),
+                                 str_of(row[i].host), str_of(row[i].origin)) != row[i].fine)
             fail_msg("%s for %s", row[i].origin, row[i].host);
 }
 
@@ -126,20 +126,20 @@ static void
 tells_each_name_once_and_not_all(void **state)
 {
     (void)state;
-    struct hosts_told told  = {.count = 0};
-    int               lines = 0;
-    char              host[400];
+    struct hosts_logged told  = {.count = 0};
+    int                 lines = 0;
+    char                host[400];
     trace_set_sink(count_lines, &lines);
-    hosts_tell(&told, STR("a.example"));
-    hosts_tell(&told, STR("A.example:80"));
+    hosts_log_unknown(&told, STR("a.example"));
+    hosts_log_unknown(&told, STR("A.example:80"));
     assert_int_equal(lines, 1);
     memset(host, 'x', sizeof host);
-    hosts_tell(&told, (struct str){(const uint8_t *)host, sizeof host});
+    hosts_log_unknown(&told, (struct str){(const uint8_t *)host, sizeof host});
     for (int i = 0; i < 1000; i++) {
         snprintf(host, sizeof host, "evil%d.example", i);
-        hosts_tell(&told, str_of(host));
+        hosts_log_unknown(&told, str_of(host));
     }
-    assert_int_equal(lines, HOSTS_TOLD_MAX + 1);
+    assert_int_equal(lines, HOSTS_LOGGED_MAX + 1);
     trace_set_sink(trace_drop, NULL);
 }
 

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "codec/cursor.h"
 #include "core/types/vector.h"
-#include "front/http/http_ahead.h"
+#include "front/http/http_preparse.h"
 #include "front/http/http_groups.h"
 #include "front/http/http_poll.h"
 #include "front/http/http_refusal.h"
@@ -67,7 +67,7 @@ dispatch(struct conn *c, struct http_conn *h, struct http_ask *ask)
     const struct http_route *to = http_route_find(ask->request, &ask->param);
     struct http_problem      problem;
     char                     why[HTTP_WHY_BYTES];
-    bool                     fine = http_judge(c, ask->request, &ask->as, &problem, why);
+    bool                     fine = http_check_head(c, ask->request, &ask->as, &problem, why);
     uint64_t                 due  = h->due_next - h->due_first;
 
     if (due > 0 && (!to || to->solo))
@@ -156,7 +156,7 @@ answer_as(struct conn *c, struct http_conn *h, const struct http_request *r)
                                .request       = request_number(c, h, r)};
     struct http_problem  problem;
     char                 why[HTTP_WHY_BYTES];
-    (void)http_judge(c, r, &as, &problem, why);
+    (void)http_check_head(c, r, &as, &problem, why);
     return as;
 }
 
@@ -304,7 +304,7 @@ begin_lines(struct conn *c, struct http_conn *h, const struct http_request *r)
                                .request       = request_number(c, h, r)};
     if (h->due_next > h->due_first)
         return ERR_BUSY;
-    bool     fine = http_judge(c, r, &as, &problem, why);
+    bool     fine = http_check_head(c, r, &as, &problem, why);
     enum err e    = fine ? http_admit(c, r, HTTP_NEEDS_PUBLISH, &problem) : ERR_INVALID;
     if (e == ERR_BUSY) {
         h->counted = true;
@@ -427,7 +427,7 @@ take(struct conn *c, struct http_conn *h, struct str in, size_t *taken)
     *taken = 0;
     while (!h->busy && !h->lost && !h->last && !conn_is_closing(c)) {
         enum err e = ERR_OK;
-        if (*taken < in.n && conn_owes_long(c)) { /* each keeps its body in memory */
+        if (*taken < in.n && conn_is_sending_large(c)) { /* each keeps its body in memory */
             park(c, h);
             break;
         }

@@ -10,7 +10,7 @@
 #include "codec/http.h"
 #include "codec/http_body.h"
 #include "codec/http_write.h"
-#include "core/types/types_standing.h"
+#include "core/types/types_retained.h"
 #include "front/front.h"
 #include "front/http/http_login.h"
 
@@ -148,7 +148,7 @@ struct http_said {
     size_t                    extra_count;
     struct str                lines;  /* as in struct http_answer */
     bool                      kept;   /* likewise */
-    struct long_place         longer; /* in `body`; blob NULL: none */
+    struct large_body_insert  longer; /* in `body`; blob NULL: none */
 };
 
 /* End a solo call with its answer. */

@@ -138,7 +138,7 @@ heads(struct buf *out, const struct vector *v)
 static void
 mqtt(struct buf *out, const struct server *s)
 {
-    struct mqtt_counts n = mqtt_home_counts(server_mqtt(s));
+    struct mqtt_counts n = mqtt_server_counts(server_mqtt(s));
     render(out, STR(",\"mqtt\":{\"clients\":"));
     render_u64(out, n.clients);
     number(out, "sessions", n.sessions);

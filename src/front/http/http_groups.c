@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "codec/http_url.h"
 #include "front/access.h"
-#include "front/group_ask.h"
+#include "front/group_request.h"
 #include "front/render.h"
 
 #include <string.h>
@@ -17,15 +17,15 @@ enum {
 
 /* What was asked for, until it is answered. */
 struct http_group {
-    struct buf         body; /* the answer's */
-    uint32_t           count;
-    struct long_place  longer;
-    bool               is_take;
-    struct group_wrong not_leased; /* some of the messages; status 0: all were */
+    struct buf               body; /* the answer's */
+    uint32_t                 count;
+    struct large_body_insert large;
+    bool                     is_take;
+    struct group_refusal     not_leased; /* some of the messages; status 0: all were */
 };
 
 static enum err
-refuse(struct conn *c, struct http_conn *h, const struct group_wrong *w)
+reply_refusal(struct conn *c, struct http_conn *h, const struct group_refusal *w)
 {
     if (w->status == 403) {
         struct http_problem denied = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
@@ -59,7 +59,7 @@ add_ids(struct str form, struct buf *ids)
 
 /* In the query, or in the body as of a form.  What was decoded lies in h->text. */
 static bool
-read_ask(struct http_conn *h, const struct http_ask *ask, struct group_ask *a)
+read_group_request(struct http_conn *h, const struct http_ask *ask, struct group_request *a)
 {
     struct str query = ask->request->query, raw;
     uint8_t   *room;
@@ -85,7 +85,7 @@ read_ask(struct http_conn *h, const struct http_ask *ask, struct group_ask *a)
 /* ---- answers ---- */
 
 static struct http_group *
-begin(struct http_conn *h)
+begin_group_call(struct http_conn *h)
 {
     struct http_group *call = mem_new(sizeof *call);
     buf_init(&call->body, 0);
@@ -97,22 +97,22 @@ http_group_close(struct http_conn *h)
 {
     if (!h->group)
         return;
-    blob_drop(h->group->longer.body.blob);
+    blob_drop(h->group->large.body.blob);
     buf_fini(&h->group->body);
     mem_free(h->group);
     h->group = NULL;
 }
 
 static void
-reply(struct conn *c, struct http_conn *h)
+reply_group_call(struct conn *c, struct http_conn *h)
 {
     struct http_group *call = h->group;
     struct buf         body = call->body;
-    struct http_said   said = {.status = 200, .type = HTTP_JSON, .longer = call->longer};
+    struct http_said   said = {.status = 200, .type = HTTP_JSON, .longer = call->large};
     said.body               = buf_str(&body);
     h->group                = NULL;
     if (call->not_leased.status != 0)
-        refuse(c, h, &call->not_leased);
+        reply_refusal(c, h, &call->not_leased);
     else
         http_reply(c, h, &said);
     mem_free(call);
@@ -123,17 +123,17 @@ reply(struct conn *c, struct http_conn *h)
 /* ---- what there is ---- */
 
 static void
-on_found(struct conn *c, const struct group_crew *crew)
+on_workers_found(struct conn *c, const struct group_workers *workers)
 {
     struct http_conn  *h    = conn_state(c);
     struct http_group *call = h->group;
     if (call->not_leased.status != 0) {
-        group_ask_say_holder(crew, &call->not_leased);
+        group_request_name_holder(workers, &call->not_leased);
     } else {
-        group_ask_show_workers(crew, &call->body);
+        group_request_render_workers(workers, &call->body);
         render(&call->body, STR("}\n"));
     }
-    reply(c, h);
+    reply_group_call(c, h);
 }
 
 enum err
@@ -149,7 +149,7 @@ http_groups(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         if (!conn_may_read_all(c, group_filter(g)))
             continue;
         render(out, any ? STR(",{") : STR("{"));
-        group_ask_show(g, out);
+        group_request_render_group(g, out);
         render(out, STR("}"));
         any = true;
     }
@@ -161,21 +161,21 @@ http_groups(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 enum err
 http_group(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    struct group_wrong  wrong;
-    const struct group *g = group_ask_find(c, ask->param, &wrong);
+    struct group_refusal refusal;
+    const struct group  *g = group_request_find(c, ask->param, &refusal);
     if (!g)
-        return refuse(c, h, &wrong);
-    struct buf *out = &begin(h)->body;
+        return reply_refusal(c, h, &refusal);
+    struct buf *out = &begin_group_call(h)->body;
     render(out, STR("{"));
-    group_ask_show(g, out);
-    server_find_workers(c, g, NULL, on_found);
+    group_request_render_group(g, out);
+    server_find_workers(c, g, NULL, on_workers_found);
     return ERR_OK;
 }
 
 /* ---- answers that wait for the disk ---- */
 
 static void
-fail(struct conn *c, struct http_conn *h, enum err e)
+reply_failure(struct conn *c, struct http_conn *h, enum err e)
 {
     struct http_problem p = http_publish_problem(c, e);
     http_group_close(h);
@@ -192,9 +192,9 @@ wait_for_disk(struct conn *c, struct http_conn *h, enum err e)
         return e;
     }
     if (e == ERR_NOTFOUND)
-        reply(c, h);
+        reply_group_call(c, h);
     else if (e != ERR_OK)
-        fail(c, h, e);
+        reply_failure(c, h, e);
     return ERR_OK;
 }
 
@@ -204,22 +204,22 @@ http_group_answer(struct conn *c, struct http_conn *h, const struct outcome *o)
     if (!h->group)
         return;
     if (o->err == ERR_OK)
-        reply(c, h);
+        reply_group_call(c, h);
     else
-        fail(c, h, o->err);
+        reply_failure(c, h, o->err);
 }
 
 /* ---- making, changing, removing ---- */
 
 static enum err
-define(struct conn *c, struct http_conn *h, const struct group_ask *ask)
+define_group(struct conn *c, struct http_conn *h, const struct group_request *ask)
 {
-    struct group_wrong wrong;
-    bool               is_new;
-    enum err           e = group_ask_define(c, ask, &is_new, &wrong, HTTP_REF_GROUP);
+    struct group_refusal refusal;
+    bool                 is_new;
+    enum err             e = group_request_define(c, ask, &is_new, &refusal, HTTP_REF_GROUP);
     if (e == ERR_INVALID)
-        return refuse(c, h, &wrong);
-    struct buf *out = &begin(h)->body;
+        return reply_refusal(c, h, &refusal);
+    struct buf *out = &begin_group_call(h)->body;
     render(out, STR("{\"group\":"));
     render_text(out, ask->name);
     render(out, is_new ? STR(",\"new\":true}\n") : STR(",\"new\":false}\n"));
@@ -229,19 +229,19 @@ define(struct conn *c, struct http_conn *h, const struct group_ask *ask)
 enum err
 http_group_remove(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    struct group_wrong  wrong;
-    const struct group *g = group_ask_find(c, ask->param, &wrong);
+    struct group_refusal refusal;
+    const struct group  *g = group_request_find(c, ask->param, &refusal);
     if (!g)
-        return refuse(c, h, &wrong);
+        return reply_refusal(c, h, &refusal);
     if (!server_may_group(conn_server(c))) {
         http_reply_problem(c, h, 409, "older_broker", GROUP_OLDER_BROKER);
         return ERR_OK;
     }
-    const struct group_made made = {.name    = group_name(g),
-                                    .filter  = group_filter(g),
-                                    .options = *group_options_of(g),
-                                    .ends    = true};
-    render(&begin(h)->body, STR("{\"removed\":true}\n"));
+    const struct group_definition made = {.name    = group_name(g),
+                                          .filter  = group_filter(g),
+                                          .options = *group_options_of(g),
+                                          .ends    = true};
+    render(&begin_group_call(h)->body, STR("{\"removed\":true}\n"));
     return wait_for_disk(c, h, server_define_group(c, &made, HTTP_REF_GROUP));
 }
 
@@ -255,7 +255,7 @@ end_take(struct conn *c, struct http_conn *h)
     conn_hold(c, 0);
     if (call->count > 0) {
         render(&call->body, STR("]}\n"));
-        reply(c, h);
+        reply_group_call(c, h);
         return;
     }
     http_group_close(h);
@@ -273,9 +273,9 @@ on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt
         return false;
     }
     render(&call->body, call->count++ > 0 ? STR(",") : STR("{\"messages\":["));
-    if (entry_is_long(e)) {
-        render_message_around(&call->body, e, STR(""), &call->longer.at);
-        call->longer.body = (struct long_body){e->body, e->blob, "body", .mark = e->mark};
+    if (entry_is_large(e)) {
+        render_message_around(&call->body, e, STR(""), &call->large.at);
+        call->large.body = (struct large_body){e->body, e->blob, "body", .mark = e->mark};
         blob_keep(e->blob);
     } else {
         render_message(&call->body, e, STR(""));
@@ -285,23 +285,23 @@ on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt
     render_u64(&call->body, attempt);
     render(&call->body, STR("}"));
     conn_hold(c, call->body.n);
-    return !call->longer.body.blob && call->body.n < TAKE_BYTES &&
+    return !call->large.body.blob && call->body.n < TAKE_BYTES &&
            call->body.n < conn_answer_room(c);
 }
 
 static enum err
-take(struct conn *c, struct http_conn *h, const struct http_ask *ask, const struct group_ask *a,
-     struct group *g)
+take_messages(struct conn *c, struct http_conn *h, const struct http_ask *ask,
+              const struct group_request *a, struct group *g)
 {
-    struct group_wrong wrong;
-    struct group_take  wanted;
-    struct str         hold;
-    if (!group_ask_take(a, &wanted, &wrong))
-        return refuse(c, h, &wrong);
+    struct group_refusal refusal;
+    struct group_take    wanted;
+    struct str           hold;
+    if (!group_request_read_take(a, &wanted, &refusal))
+        return reply_refusal(c, h, &refusal);
     bool is_bound = (http_query_find(ask->request->query, STR("hold"), &hold) ||
                      http_query_find(ask->body, STR("hold"), &hold)) &&
                     str_eq(hold, STR("1"));
-    begin(h)->is_take = true;
+    begin_group_call(h)->is_take = true;
     http_set_timer(c, h, HTTP_TIMER_POLL, mono_after(server_now(conn_server(c)), wanted.wait_ms));
     server_group_wait(c, g, wanted.limit, is_bound, on_given);
     return ERR_OK;
@@ -321,19 +321,19 @@ http_group_deadline(struct conn *c, struct http_conn *h)
 /* ---- what became of them ---- */
 
 static enum err
-settle(struct conn *c, struct http_conn *h, const struct group_ask *a, struct group *g,
-       struct str verb)
+settle_messages(struct conn *c, struct http_conn *h, const struct group_request *a, struct group *g,
+                struct str verb)
 {
-    struct group_wrong   wrong;
+    struct group_refusal refusal;
     struct group_settled s;
     if (!server_group_has_room(c))
         return wait_for_disk(c, h, ERR_BUSY);
-    if (!group_ask_settle(c, g, verb, a, &s, &wrong))
-        return refuse(c, h, &wrong);
-    struct http_group *call = begin(h);
+    if (!group_request_settle(c, g, verb, a, &s, &refusal))
+        return reply_refusal(c, h, &refusal);
+    struct http_group *call = begin_group_call(h);
     if (s.not_leased.status != 0) { /* what was settled is written all the same */
         call->not_leased = s.not_leased;
-        server_find_workers(c, g, &s.first, on_found);
+        server_find_workers(c, g, &s.first, on_workers_found);
         return ERR_OK;
     }
     render(&call->body, STR("{\"settled\":"));
@@ -349,31 +349,31 @@ settle(struct conn *c, struct http_conn *h, const struct group_ask *a, struct gr
 enum err
 http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    struct group_ask   a = {0};
-    struct group_wrong wrong;
-    size_t             end = str_index(ask->param, '/');
-    h->as.unread           = false;
-    a.name                 = str_cut(ask->param, 0, end);
-    struct str verb        = str_cut(ask->param, end + 1, ask->param.n);
+    struct group_request a = {0};
+    struct group_refusal refusal;
+    size_t               end = str_index(ask->param, '/');
+    h->as.unread             = false;
+    a.name                   = str_cut(ask->param, 0, end);
+    struct str verb          = str_cut(ask->param, end + 1, ask->param.n);
     if (ask->body.n > HTTP_FORM_BYTES_MAX) { /* a million ids would hold up everybody */
         http_reply_problem(c, h, 413, "body_too_large",
                            "the body is longer than 272 KiB: name fewer messages at a time");
         return ERR_OK;
     }
-    if (!read_ask(h, ask, &a)) {
+    if (!read_group_request(h, ask, &a)) {
         http_reply_problem(c, h, 400, "bad_parameter",
                            "a % in a parameter must be followed by two hex digits");
         return ERR_OK;
     }
     if (end == ask->param.n)
-        return define(c, h, &a);
-    struct group *g = group_ask_find(c, a.name, &wrong);
+        return define_group(c, h, &a);
+    struct group *g = group_request_find(c, a.name, &refusal);
     if (!g)
-        return refuse(c, h, &wrong);
+        return reply_refusal(c, h, &refusal);
     if (str_eq(verb, STR("take")))
-        return take(c, h, ask, &a, g);
-    if (group_ask_settles(verb))
-        return settle(c, h, &a, g, verb);
+        return take_messages(c, h, ask, &a, g);
+    if (group_request_is_settle_verb(verb))
+        return settle_messages(c, h, &a, g, verb);
     http_reply_problem(c, h, 404, "not_found",
                        "a group knows the calls take, done, fail, later and extend");
     return ERR_OK;

@@ -145,7 +145,7 @@ answer(struct conn *c, struct http_conn *h, const struct entry *e)
     if (coding.n > 0)
         line(out, "Content-Encoding", coding);
     render(out, STR("Content-Security-Policy: sandbox\r\nX-Content-Type-Options: nosniff\r\n"));
-    bool is_long = !known && entry_is_long(e);
+    bool is_long = !known && entry_is_large(e);
     http_reply(
         c, h,
         &(struct http_said){.status = known ? 304 : 200,

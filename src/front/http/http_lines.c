@@ -12,13 +12,13 @@
 #include "base/mem.h"
 #include "codec/json.h"
 #include "core/types/vector.h"
-#include "front/http/http_ahead.h"
+#include "front/http/http_preparse.h"
 #include "front/http/http_options.h"
 #include "front/http/line_object.h"
 #include "front/http/line_simple.h"
 #include "front/receipts.h"
 #include "front/render.h"
-#include "front/work.h"
+#include "front/background_work.h"
 
 #include <string.h>
 
@@ -37,16 +37,16 @@ struct line_due {
 
 /* A long one is read on another thread, which has the input meanwhile. */
 struct line_reading {
-    struct work         work;
-    struct server      *server;
-    struct conn        *conn; /* NULL: it is gone */
-    struct http_lines  *lines;
-    struct server_facts facts;
-    struct buf          in, room, headers, body; /* body: of a message that was not unescaped */
-    struct buf          meta;                    /* a copy of that of the request */
-    struct str          line;
-    struct line_read    read;
-    bool                is_done;
+    struct background_work work;
+    struct server         *server;
+    struct conn           *conn; /* NULL: it is gone */
+    struct http_lines     *lines;
+    struct server_facts    facts;
+    struct buf             in, room, headers, body; /* body: of a message that was not unescaped */
+    struct buf             meta;                    /* a copy of that of the request */
+    struct str             line;
+    struct line_read       read;
+    bool                   is_done;
 };
 
 struct http_lines {
@@ -299,7 +299,7 @@ http_lines_resume(struct conn *c, struct http_conn *h)
     struct await_args      args = {.kind     = AWAIT_COPIES,
                                    .mark     = d->outcome.mark,
                                    .copies   = d->copies,
-                                   .is_long  = d->outcome.is_long,
+                                   .is_long  = d->outcome.is_large,
                                    .deadline = d->deadline};
     l->awaiting                 = true;
     if (server_await(c, &args, l->first) == ERR_OK)
@@ -352,7 +352,7 @@ drop_reading(struct line_reading *r)
 }
 
 static void
-run_reading(struct work *w)
+run_reading(struct background_work *w)
 {
     struct line_reading *r = (struct line_reading *)w;
     r->read.why =
@@ -366,7 +366,7 @@ run_reading(struct work *w)
 }
 
 static void
-on_reading_done(struct work *w)
+on_reading_done(struct background_work *w)
 {
     struct line_reading *r = (struct line_reading *)w;
     if (!r->conn) {
@@ -392,7 +392,7 @@ static void
 begin_reading(struct conn *c, struct http_lines *l)
 {
     struct line_reading *r = mem_new(sizeof *r);
-    r->work                = (struct work){run_reading, on_reading_done};
+    r->work                = (struct background_work){run_reading, on_reading_done};
     r->server              = conn_server(c);
     r->conn                = c;
     r->lines               = l;
@@ -408,7 +408,7 @@ begin_reading(struct conn *c, struct http_lines *l)
     buf_init(&l->in, 0);
     l->reading    = r;
     l->long_bytes = 0;
-    server_work(conn_server(c), &r->work);
+    server_start_background_work(conn_server(c), &r->work);
 }
 
 /* That of the request and the number of the line, unless the line has a key of its own. */
@@ -498,7 +498,7 @@ one_line(struct conn *c, struct http_conn *h, struct str line)
         return ERR_OK;
     if (l->next - l->first >= due_max(l))
         return ERR_BUSY;
-    if (l->objects && line.n > WORK_BYTES && !l->reading) {
+    if (l->objects && line.n > BACKGROUND_WORK_BYTES && !l->reading) {
         l->long_bytes = line.n;
         return ERR_BUSY;
     }
@@ -574,7 +574,7 @@ take_whole(struct conn *c, struct http_conn *h)
         buf_consume(&l->in, end < in.n ? end + 1 : end);
         l->lines++;
         l->seen = 0;
-        if (l->in.n == 0 && l->in.cap > WORK_BYTES)
+        if (l->in.n == 0 && l->in.cap > BACKGROUND_WORK_BYTES)
             server_free_buf(conn_server(c), &l->in);
         if (l->in.n > 0 && conn_is_late(c))
             return ERR_BUSY;

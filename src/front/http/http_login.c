@@ -69,12 +69,12 @@ log_in(struct conn *c, const struct http_request *r)
 {
     uint8_t      room[LOGIN_TEXT_MAX];
     struct login l         = {0};
-    bool         in_header = http_header_find(&r->headers, STR("Authorization"), &l.said);
-    bool         is_there  = in_header || http_query_find(r->query, STR("access_token"), &l.said);
-    if (is_there && conn_has_said(c, l.said))
+    bool         in_header = http_header_find(&r->headers, STR("Authorization"), &l.text);
+    bool         is_there  = in_header || http_query_find(r->query, STR("access_token"), &l.text);
+    if (is_there && conn_has_login_text(c, l.text))
         return ERR_OK;
     bool is_readable =
-        !is_there || (in_header ? read_header(l.said, room, &l) : read_token(l.said, room, &l));
+        !is_there || (in_header ? read_header(l.text, room, &l) : read_token(l.text, room, &l));
     if (!is_readable)
         l = (struct login){0};
     enum err e = conn_login(c, &l);

@@ -33,7 +33,7 @@ bool http_wants_page(const struct http_request *r);
 enum { HTTP_WHY_BYTES = 300 };
 /* May a request with this Host be served, by the option allowed-hosts?  False: *problem, whose text
  * lies in `why`. */
-bool http_takes_host(struct server *s, struct str host, struct http_problem *problem,
-                     char why[HTTP_WHY_BYTES]);
+bool http_is_host_allowed(struct server *s, struct str host, struct http_problem *problem,
+                          char why[HTTP_WHY_BYTES]);
 
 #endif

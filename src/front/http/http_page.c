@@ -77,7 +77,7 @@ add_policy(struct buf *out, const struct server *s)
 }
 
 static bool
-takes_gzip(const struct http_headers *headers)
+accepts_gzip(const struct http_headers *headers)
 {
     struct str list, one;
     if (!http_header_find(headers, STR("Accept-Encoding"), &list))
@@ -90,7 +90,7 @@ takes_gzip(const struct http_headers *headers)
 
 /* If-None-Match; a proxy that packs may have made the tag weak. */
 static bool
-has_tag(const struct http_headers *headers, struct str tag)
+matches_etag(const struct http_headers *headers, struct str tag)
 {
     struct str list, one;
     if (!http_header_find(headers, STR("If-None-Match"), &list))
@@ -104,11 +104,11 @@ has_tag(const struct http_headers *headers, struct str tag)
 /* ---- answers ---- */
 
 static void
-answer(struct conn *c, struct http_conn *h, const struct http_ask *ask, const struct page_file *f,
-       uint16_t status)
+reply_with_file(struct conn *c, struct http_conn *h, const struct http_ask *ask,
+                const struct page_file *f, uint16_t status)
 {
     const struct http_headers *headers = &ask->request->headers;
-    bool                       packed  = takes_gzip(headers);
+    bool                       packed  = accepts_gzip(headers);
     char                       tag[64];
     buf_reset(&h->text);
     add_policy(&h->text, conn_server(c));
@@ -119,7 +119,7 @@ answer(struct conn *c, struct http_conn *h, const struct http_ask *ask, const st
     render(&h->text, str_of(tag));
     render(&h->text, packed ? STR("\r\nContent-Encoding: gzip\r\n") : STR("\r\n"));
     render(&h->text, STR("X-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\n"));
-    bool is_known = status == 200 && has_tag(headers, str_of(tag));
+    bool is_known = status == 200 && matches_etag(headers, str_of(tag));
     http_reply(c, h,
                &(struct http_said){.status = is_known ? 304 : status,
                                    .type   = is_known ? STR("") : str_of(f->type),
@@ -144,7 +144,7 @@ http_root(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     if (!http_wants_page(ask->request) || http_asks_upgrade(ask->request, STR("websocket")))
         return http_readyz(c, h, ask);
     bool is_ready = server_readiness(conn_server(c)).kind == READINESS_READY;
-    answer(c, h, ask, find_file(STR("index.html")), is_ready ? 200 : 503);
+    reply_with_file(c, h, ask, find_file(STR("index.html")), is_ready ? 200 : 503);
     return ERR_OK;
 }
 
@@ -153,7 +153,7 @@ http_page(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
     const struct page_file *f = find_file(ask->param);
     if (f)
-        answer(c, h, ask, f, 200);
+        reply_with_file(c, h, ask, f, 200);
     else
         http_reply_problem(c, h, 404, "not_found", "the page has no such file: open /");
     return ERR_OK;

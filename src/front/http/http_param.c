@@ -161,14 +161,14 @@ http_is_member_page(struct conn *c, struct str origin, struct str *allowed)
 }
 
 bool
-http_takes_host(struct server *s, struct str host, struct http_problem *problem,
-                char why[HTTP_WHY_BYTES])
+http_is_host_allowed(struct server *s, struct str host, struct http_problem *problem,
+                     char why[HTTP_WHY_BYTES])
 {
     const struct server_facts *facts = server_facts(s);
-    if (hosts_know(facts->host, facts->allowed_hosts, host))
+    if (hosts_is_known(facts->host, facts->allowed_hosts, host))
         return true;
     if (facts->allowed_hosts.n == 0) {
-        hosts_tell(server_hosts_told(s), host);
+        hosts_log_unknown(server_hosts_told(s), host);
         return true;
     }
     struct str shown = str_cut(host, 0, HOST_SHOWN_MAX);

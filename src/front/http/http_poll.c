@@ -339,7 +339,7 @@ check_list_names(const struct params *p, struct wish *w)
 /* ---- the answer ---- */
 
 bool
-http_poll_place(struct conn *c, struct http_conn *h, struct str *cursor)
+http_poll_cursor(struct conn *c, struct http_conn *h, struct str *cursor)
 {
     uint64_t stamp;
     if (!server_cursor(c, h->poll->sub, &h->after_vector, &stamp))
@@ -367,7 +367,7 @@ answer(struct conn *c, struct http_conn *h)
 {
     struct http_poll *p = h->poll;
     struct str        cursor;
-    if (!http_poll_place(c, h, &cursor)) {
+    if (!http_poll_cursor(c, h, &cursor)) {
         end(c, h);
         http_reply_problem(c, h, 503, "too_slow", "the disk did not answer in time: try again");
         return;
@@ -380,7 +380,7 @@ answer(struct conn *c, struct http_conn *h)
     struct page_draft draft = p->draft;
     buf_init(&p->body, 0);
     p->draft      = (struct page_draft){0};
-    said.draft    = draft.notes ? &draft : NULL;
+    said.draft    = draft.entries ? &draft : NULL;
     said.draft_at = page.n;
     if (p->count > 0 || p->gaps.n > 0 || said.extra_count == 0) {
         said.status = 200;
@@ -398,10 +398,10 @@ answer(struct conn *c, struct http_conn *h)
         render(&page, STR("}\n"));
         said.body = buf_str(&page);
     }
-    said.longer         = p->longer;
-    said.start          = p->start;
-    p->longer.body.blob = NULL;
-    p->start            = NULL;
+    said.longer        = p->large;
+    said.start         = p->start;
+    p->large.body.blob = NULL;
+    p->start           = NULL;
     end(c, h);
     http_reply(c, h, &said);
     blob_drop(said.longer.body.blob);
@@ -431,7 +431,7 @@ written_bytes(const struct http_poll *p)
 static size_t
 page_bytes(const struct http_poll *p)
 {
-    return written_bytes(p) + (p->draft.notes ? parcel_size(p->draft.notes) : 0);
+    return written_bytes(p) + (p->draft.entries ? parcel_size(p->draft.entries) : 0);
 }
 
 /* True: the connection's thread will encode it.  That is not worth it for a short page. */
@@ -440,7 +440,7 @@ draft_message(struct conn *c, const struct http_conn *h, const struct entry *e)
 {
     struct http_poll *p       = h->poll;
     size_t            written = written_bytes(p);
-    if (!p->draft.notes &&
+    if (!p->draft.entries &&
         (p->is_undrafted || p->count < UNDRAFTED_COUNT || h->as.head || !conn_has_threads(c)))
         return false;
     p->is_undrafted = written >= p->room || !page_draft_add(&p->draft, e, p->room - written);
@@ -453,7 +453,7 @@ static bool
 is_full(const struct http_poll *p)
 {
     size_t bytes = page_bytes(p);
-    return (p->count >= p->limit && !p->skips) || p->longer.body.blob ||
+    return (p->count >= p->limit && !p->skips) || p->large.body.blob ||
            written_bytes(p) + p->draft.bytes_max > PAGE_BYTES || (bytes > 0 && bytes >= p->room);
 }
 
@@ -488,7 +488,7 @@ pull(struct conn *c, struct http_conn *h)
             p->skipped++;
             continue;
         }
-        if (p->count == 0 && e.body.n >= SHARED_BODY_BYTES && !entry_is_long(&e)) {
+        if (p->count == 0 && e.body.n >= SHARED_BODY_BYTES && !entry_is_large(&e)) {
             p->start = conn_page_start(c, &e);
             p->count++;
             continue;
@@ -498,9 +498,9 @@ pull(struct conn *c, struct http_conn *h)
             continue;
         }
         render(&p->body, p->count > 0 ? STR(",") : STR("{\"messages\":["));
-        if (entry_is_long(&e)) {
-            render_message_around(&p->body, &e, STR(""), &p->longer.at);
-            p->longer.body = (struct long_body){e.body, e.blob, "body", .mark = e.mark};
+        if (entry_is_large(&e)) {
+            render_message_around(&p->body, &e, STR(""), &p->large.at);
+            p->large.body = (struct large_body){e.body, e.blob, "body", .mark = e.mark};
             blob_keep(e.blob);
         } else {
             render_message(&p->body, &e, STR(""));
@@ -749,9 +749,9 @@ http_poll_close(struct http_conn *h)
     http_topics_close(h); /* on the same path, and timer */
     if (!h->poll)
         return;
-    blob_drop(h->poll->longer.body.blob);
+    blob_drop(h->poll->large.body.blob);
     parcel_drop(h->poll->start);
-    parcel_drop(h->poll->draft.notes);
+    parcel_drop(h->poll->draft.entries);
     buf_fini(&h->poll->body);
     buf_fini(&h->poll->gaps);
     mem_free(h->poll);

@@ -360,7 +360,7 @@ http_publish_resume(struct conn *c, struct http_conn *h)
             .kind     = AWAIT_COPIES,
             .mark     = d->outcome.mark,
             .copies   = d->copies_wanted,
-            .is_long  = d->outcome.is_long,
+            .is_long  = d->outcome.is_large,
             .deadline = d->deadline,
         };
         if (d->state != HTTP_DUE_STORED)

@@ -18,8 +18,8 @@ may_be_plain(const struct conn *c, const struct http_request *r)
 
 /* Brokers may reach each other by any name. */
 bool
-http_judge(struct conn *c, const struct http_request *r, struct http_reply_as *as,
-           struct http_problem *problem, char why[HTTP_WHY_BYTES])
+http_check_head(struct conn *c, const struct http_request *r, struct http_reply_as *as,
+                struct http_problem *problem, char why[HTTP_WHY_BYTES])
 {
     struct server             *s       = conn_server(c);
     const struct server_facts *facts   = server_facts(s);
@@ -32,9 +32,9 @@ http_judge(struct conn *c, const struct http_request *r, struct http_reply_as *a
     }
     if (http_header_find(&r->headers, STR("Origin"), &origin))
         foreign = http_origin_problem(facts, origin, &as->origin);
-    if (!foreign || hosts_are_asked(facts->host, facts->allowed_hosts, r->host, origin) ||
+    if (!foreign || hosts_is_same_origin(facts->host, facts->allowed_hosts, r->host, origin) ||
         http_is_member_page(c, origin, &as->origin))
-        return str_eq(r->path, STR("/peer")) || http_takes_host(s, r->host, problem, why);
+        return str_eq(r->path, STR("/peer")) || http_is_host_allowed(s, r->host, problem, why);
     *problem = (struct http_problem){403, "foreign_origin", foreign};
     return false;
 }
@@ -46,7 +46,7 @@ http_admit_body(struct conn *c, const struct http_request *r, struct http_proble
     struct str               param;
     char                     why[HTTP_WHY_BYTES];
     const struct http_route *to = http_route_find(r, &param);
-    if (!to || !http_judge(c, r, &as, problem, why))
+    if (!to || !http_check_head(c, r, &as, problem, why))
         return ERR_OK; /* it is refused later, without a look at its login */
     enum err e = http_admit(c, r, to->needs, problem);
     if (e != ERR_OK || to->needs == HTTP_NEEDS_NOTHING || !conn_is_stranger(c))
@@ -63,7 +63,7 @@ http_refuse_by_head(struct conn *c, struct http_conn *h, const struct http_reque
     char                why[HTTP_WHY_BYTES];
     ask.as.keep_alive             = false;
     const struct http_route *to   = http_route_find(r, &ask.param);
-    bool                     fine = http_judge(c, r, &ask.as, &problem, why);
+    bool                     fine = http_check_head(c, r, &ask.as, &problem, why);
 
     if (fine && to && to->handler == http_publish) {
         problem = http_publish_refusal(c, h, &ask);

@@ -7,8 +7,8 @@
 
 /* Checks TLS, Origin and Host, and sets as->origin.  False: the request is refused with *problem,
  * whose text may lie in `why`. */
-bool http_judge(struct conn *c, const struct http_request *r, struct http_reply_as *as,
-                struct http_problem *problem, char why[HTTP_WHY_BYTES]);
+bool http_check_head(struct conn *c, const struct http_request *r, struct http_reply_as *as,
+                     struct http_problem *problem, char why[HTTP_WHY_BYTES]);
 
 /* Checks the login of a request whose body has not arrived yet.  OK: the body may be read, but
  * only LOGIN_BYTES_MAX of it if conn_is_stranger() still holds.  BUSY: the login has to wait; ask

@@ -49,19 +49,19 @@ write_part(struct conn *c, const struct http_answer *a, struct str part)
 static void
 write_long(struct conn *c, struct http_answer *a, const struct http_said *said)
 {
-    struct long_body longer = said->longer.body;
-    a->framing              = !longer.name           ? FRAMING_LENGTH
-                              : a->version_minor > 0 ? FRAMING_CHUNKED
-                                                     : FRAMING_UNTIL_CLOSE;
-    struct str start        = said->start ? parcel_bytes(said->start) : STR("");
-    a->content_length       = start.n + said->body.n + longer.bytes.n;
-    longer.is_chunked       = a->framing == FRAMING_CHUNKED;
+    struct large_body longer = said->longer.body;
+    a->framing               = !longer.name           ? FRAMING_LENGTH
+                               : a->version_minor > 0 ? FRAMING_CHUNKED
+                                                      : FRAMING_UNTIL_CLOSE;
+    struct str start         = said->start ? parcel_bytes(said->start) : STR("");
+    a->content_length        = start.n + said->body.n + longer.bytes.n;
+    longer.is_chunked        = a->framing == FRAMING_CHUNKED;
     CHECK(http_head_write(conn_out(c), a) == ERR_OK);
     if (a->head)
         return;
     write_part(c, a, start);
     write_part(c, a, str_cut(said->body, 0, said->longer.at));
-    conn_write_long(c, &longer);
+    conn_write_large(c, &longer);
     write_part(c, a, str_cut(said->body, said->longer.at, said->body.n));
     if (longer.is_chunked)
         CHECK(http_chunk_end(conn_out(c)) == ERR_OK);

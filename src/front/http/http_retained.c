@@ -98,9 +98,9 @@ http_retained_answer(struct conn *c, struct http_conn *h, enum err err, const st
         if (!first)
             render(&body, STR(","));
         first = false;
-        if (i + 1 == page->count && entry_is_long(e)) { /* no other is: it fills the page */
+        if (i + 1 == page->count && entry_is_large(e)) { /* no other is: it fills the page */
             render_message_around(&body, e, (struct str){NULL, 0}, &said.longer.at);
-            said.longer.body = (struct long_body){e->body, e->blob, "body", .mark = e->mark};
+            said.longer.body = (struct large_body){e->body, e->blob, "body", .mark = e->mark};
         } else {
             render_message(&body, e, (struct str){NULL, 0});
         }

@@ -7,7 +7,7 @@
 
 enum { SESSIONS = 100, SESSIONS_MOST = 1000 };
 
-struct sessions_ask {
+struct sessions_query {
     uint64_t   limit, from;
     struct str client;
     bool       is_one; /* `client` was given */
@@ -31,14 +31,14 @@ is_later_part(struct str value, const void *ctx)
 
 /* NULL, or what is wrong. */
 static const char *
-read_query(struct str query, uint8_t *room, struct sessions_ask *ask)
+read_query(struct str query, uint8_t *room, struct sessions_query *ask)
 {
     static const struct http_param known[] = {HTTP_PARAM("limit", is_other_limit),
                                               HTTP_PARAM("from", is_later_part),
                                               HTTP_PARAM("client", http_param_is_not_empty)};
     struct str                     value;
     const char *typo = http_near_miss(query, STR(""), known, sizeof known / sizeof *known, NULL);
-    *ask             = (struct sessions_ask){.limit = SESSIONS};
+    *ask             = (struct sessions_query){.limit = SESSIONS};
     if (typo)
         return typo;
     if (http_query_find(query, STR("limit"), &value) &&
@@ -55,12 +55,12 @@ read_query(struct str query, uint8_t *room, struct sessions_ask *ask)
 enum err
 http_sessions(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    const struct mqtt_home *home = server_mqtt(conn_server(c));
-    struct buf             *out  = &h->text;
-    uint8_t                 room[HTTP_HEAD_BYTES_MAX];
-    struct sessions_ask     what;
-    const char             *wrong = read_query(ask->request->query, room, &what);
-    uint64_t                next  = 0;
+    const struct mqtt_server *home = server_mqtt(conn_server(c));
+    struct buf               *out  = &h->text;
+    uint8_t                   room[HTTP_HEAD_BYTES_MAX];
+    struct sessions_query     what;
+    const char               *wrong = read_query(ask->request->query, room, &what);
+    uint64_t                  next  = 0;
     if (wrong) {
         http_reply_problem(c, h, 400, "bad_parameter", wrong);
         return ERR_OK;
@@ -68,16 +68,16 @@ http_sessions(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     buf_reset(out);
     render(out, STR("{\"sessions\":["));
     if (what.is_one)
-        (void)mqtt_home_show(home, c, what.client, out);
+        (void)mqtt_server_show_session(home, c, what.client, out);
     else
-        next = mqtt_home_list(home, c, (size_t)what.from, (uint32_t)what.limit, out);
+        next = mqtt_server_list_sessions(home, c, (size_t)what.from, (uint32_t)what.limit, out);
     render(out, STR("],\"next\":"));
     if (next > 0)
         render_u64(out, next);
     else
         render(out, STR("null"));
     render(out, STR(",\"total\":"));
-    render_u64(out, mqtt_home_counts(home).sessions);
+    render_u64(out, mqtt_server_counts(home).sessions);
     render(out, STR("}\n"));
     http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(out)});
     return ERR_OK;

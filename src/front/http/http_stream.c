@@ -12,10 +12,10 @@
 
 enum { PING_MS = 15000 };
 
-static const enum face face[2][2] = {
+static const enum output_format face[2][2] = {
     /* by: is it SSE? in chunks? */
-    {FACE_NDJSON, FACE_NDJSON_CHUNKED},
-    {FACE_SSE, FACE_SSE_CHUNKED},
+    {OUTPUT_NDJSON, OUTPUT_NDJSON_CHUNKED},
+    {OUTPUT_SSE, OUTPUT_SSE_CHUNKED},
 };
 
 static void
@@ -40,8 +40,8 @@ say_around(struct conn *c, struct http_conn *h, const struct entry *e, size_t at
 {
     struct str text = buf_str(&h->text);
     say_text(c, h, str_cut(text, 0, at));
-    conn_write_long(
-        c, &(struct long_body){e->body, e->blob, "body", h->as.version_minor > 0, e->mark});
+    conn_write_large(
+        c, &(struct large_body){e->body, e->blob, "body", h->as.version_minor > 0, e->mark});
     say_text(c, h, str_cut(text, at, text.n));
 }
 
@@ -49,9 +49,9 @@ say_around(struct conn *c, struct http_conn *h, const struct entry *e, size_t at
 static bool
 place(struct conn *c, struct http_conn *h, struct str *cursor)
 {
-    if (!http_poll_place(c, h, cursor))
+    if (!http_poll_cursor(c, h, cursor))
         return false;
-    h->poll->placed = cursor_note(&h->cursor_of, h->cursor_stamp);
+    h->poll->sent_cursor_hash = cursor_note(&h->cursor_of, h->cursor_stamp);
     return true;
 }
 
@@ -125,7 +125,7 @@ say_entry(struct conn *c, const struct entry *e)
         CHECK(e->live != 0 || place(c, h, &cursor)); /* as in say_gap() */
         say_long(c, h, e, cursor);
     }
-    return e->live != 0 ? 0 : h->poll->placed;
+    return e->live != 0 ? 0 : h->poll->sent_cursor_hash;
 }
 
 void
@@ -134,8 +134,8 @@ http_stream_pull(struct conn *c, struct http_conn *h)
     bool     chunked = h->as.version_minor > 0, sse = h->poll->kind == HTTP_POLL_SSE;
     uint64_t placed = server_deliver(c, h->poll->sub, face[sse][chunked], say_entry);
     if (placed != 0)
-        h->poll->placed = placed;
-    if (!h->poll->placed)
+        h->poll->sent_cursor_hash = placed;
+    if (!h->poll->sent_cursor_hash)
         say_place(c, h);
     http_cursor_forget(h);
 }
@@ -159,7 +159,7 @@ void
 http_stream_ping(struct conn *c, struct http_conn *h)
 {
     bool       sse  = h->poll->kind == HTTP_POLL_SSE;
-    uint64_t   said = h->poll->placed;
+    uint64_t   said = h->poll->sent_cursor_hash;
     struct str cursor;
     ping_later(c, h);
     if (!conn_has_room(c))
@@ -170,7 +170,7 @@ http_stream_ping(struct conn *c, struct http_conn *h)
         say(c, h);
     }
     if (!sse ||
-        (http_poll_place(c, h, &cursor) && cursor_note(&h->cursor_of, h->cursor_stamp) != said))
+        (http_poll_cursor(c, h, &cursor) && cursor_note(&h->cursor_of, h->cursor_stamp) != said))
         say_place(c, h);
     http_cursor_forget(h);
 }

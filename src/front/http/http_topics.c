@@ -70,7 +70,7 @@ read_limit(struct conn *c, struct http_conn *h, const struct str in[2], struct h
 }
 
 static void
-ask_later(struct conn *c, struct http_conn *h)
+retry_part_later(struct conn *c, struct http_conn *h)
 {
     struct http_topics *t = h->topics;
     t->retry_ms           = t->retry_ms == 0             ? RETRY_MS
@@ -80,7 +80,7 @@ ask_later(struct conn *c, struct http_conn *h)
 }
 
 static void
-ask(struct conn *c, struct http_conn *h)
+request_part(struct conn *c, struct http_conn *h)
 {
     struct http_topics *t    = h->topics;
     struct topics_ask   part = {.prefix = buf_str(&t->prefix), .after = buf_str(&t->after)};
@@ -91,7 +91,7 @@ ask(struct conn *c, struct http_conn *h)
     if (e == ERR_OK)
         t->retry_ms = 0;
     if (e == ERR_BUSY)
-        ask_later(c, h);
+        retry_part_later(c, h);
     if (e == ERR_OK || e == ERR_BUSY)
         return;
     http_topics_close(h);
@@ -129,13 +129,13 @@ http_topics_begin(struct conn *c, struct http_conn *h, struct str query, struct 
     else if (h->topics->after.n > 0 && !conn_may_read(c, buf_str(&h->topics->after)))
         refuse_after(c, h);
     else
-        ask(c, h);
+        request_part(c, h);
 }
 
 /* ---- the answer ---- */
 
 static void
-say(struct conn *c, struct http_conn *h)
+write_stream_part(struct conn *c, struct http_conn *h)
 {
     if (!h->topics->streams)
         http_write_stream_head(c, &h->as, HTTP_JSON);
@@ -148,7 +148,7 @@ say(struct conn *c, struct http_conn *h)
 }
 
 static void
-end(struct conn *c, struct http_conn *h, uint32_t total)
+finish_list(struct conn *c, struct http_conn *h, uint32_t total)
 {
     bool streams = h->topics->streams;
     render(&h->text, STR("]"));
@@ -158,7 +158,7 @@ end(struct conn *c, struct http_conn *h, uint32_t total)
     }
     render(&h->text, STR("}\n"));
     if (streams)
-        say(c, h);
+        write_stream_part(c, h);
     http_topics_close(h);
     if (streams)
         http_stream_end(c, h);
@@ -209,22 +209,22 @@ http_topics_answer(struct conn *c, struct http_conn *h, const struct topic_list 
     if (is_last && !t->any)
         render(&h->text, STR("{\"topics\":["));
     if (is_last) {
-        end(c, h, conn_may_read_all(c, STR("#")) ? list->total : t->shown);
+        finish_list(c, h, conn_may_read_all(c, STR("#")) ? list->total : t->shown);
     } else if (h->text.n < STREAM_BYTES) {
-        ask(c, h);
+        request_part(c, h);
     } else if (h->as.head) {
         http_topics_close(h);
         http_reply_stream_head(c, h, HTTP_JSON);
     } else {
-        say(c, h);
-        ask(c, h);
+        write_stream_part(c, h);
+        request_part(c, h);
     }
 }
 
 void
 http_topics_deadline(struct conn *c, struct http_conn *h)
 {
-    ask(c, h);
+    request_part(c, h);
 }
 
 void

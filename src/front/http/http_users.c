@@ -27,7 +27,7 @@ http_users(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 }
 
 static void
-refuse(struct conn *c, struct http_conn *h, enum err e, const char *why)
+reply_refusal(struct conn *c, struct http_conn *h, enum err e, const char *why)
 {
     if (e == ERR_INVALID)
         http_reply_problem(c, h, 400, "bad_user", why);
@@ -50,7 +50,7 @@ refuse(struct conn *c, struct http_conn *h, enum err e, const char *why)
 
 /* The answer follows those to the records of which the change consists. */
 static enum err
-change(struct conn *c, struct http_conn *h, const struct http_ask *ask, struct user_change *of)
+change_user(struct conn *c, struct http_conn *h, const struct http_ask *ask, struct user_change *of)
 {
     uint8_t     room[HTTP_HEAD_BYTES_MAX];
     const char *why = NULL;
@@ -67,7 +67,7 @@ change(struct conn *c, struct http_conn *h, const struct http_ask *ask, struct u
     h->user_waits   = e == ERR_OK;
     h->user_removed = of->remove;
     if (e != ERR_OK)
-        refuse(c, h, e, why);
+        reply_refusal(c, h, e, why);
     return ERR_OK;
 }
 
@@ -86,13 +86,13 @@ http_user(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         http_reply_problem(c, h, 400, "bad_user", "\"add\" must be true or false");
         return ERR_OK;
     }
-    return change(c, h, ask, &of);
+    return change_user(c, h, ask, &of);
 }
 
 enum err
 http_user_remove(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    return change(c, h, ask, &(struct user_change){.object = STR("{}"), .remove = true});
+    return change_user(c, h, ask, &(struct user_change){.object = STR("{}"), .remove = true});
 }
 
 void
@@ -103,7 +103,7 @@ http_users_answer(struct conn *c, struct http_conn *h, const struct outcome *o)
         return; /* of a try that ended half-way, or of a change that has failed */
     if (o->err != ERR_OK) {
         h->user_waits = false;
-        refuse(c, h, o->err, NULL);
+        reply_refusal(c, h, o->err, NULL);
     } else if (h->user_answers == 0) {
         h->user_waits = false;
         http_reply(c, h,

@@ -36,7 +36,7 @@ write_header(struct buf *out, struct str name, struct str value)
 
 /* Sixteen random bytes in base64. */
 static bool
-is_key(struct str key)
+is_websocket_key(struct str key)
 {
     enum { KEY_LETTERS = 24 };
     return key.n == KEY_LETTERS && key.p[KEY_LETTERS - 1] == '=';
@@ -72,7 +72,7 @@ http_mqtt(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         return ERR_OK;
     }
     bool speaks = pick_protocol(headers, &picked, &offers);
-    if (!http_header_find(headers, STR("Sec-WebSocket-Key"), &key) || !is_key(key) ||
+    if (!http_header_find(headers, STR("Sec-WebSocket-Key"), &key) || !is_websocket_key(key) ||
         (offers && !speaks)) {
         http_reply_problem(c, h, 400, "bad_request",
                            offers && !speaks

@@ -7,7 +7,7 @@
 #include "front/render.h"
 
 static uint8_t *
-text_of(const struct json_value *v, uint8_t *room, struct str *out)
+read_string(const struct json_value *v, uint8_t *room, struct str *out)
 {
     *out = (struct str){NULL, 0};
     if (!v || !json_text(v, room, out))
@@ -57,10 +57,10 @@ line_object_read(const struct server_facts *facts, struct str meta, struct buf *
 
     const struct json_value *plain  = json_given(&m, STR("body"));
     const struct json_value *base64 = json_given(&m, STR("body_base64"));
-    at                              = text_of(json_member(&m, STR("topic")), at, &args->topic);
+    at                              = read_string(json_member(&m, STR("topic")), at, &args->topic);
     if (!at)
         return "\"topic\" must be a string";
-    if (!plain == !base64 || !(at = text_of(plain ? plain : base64, at, &args->body)))
+    if (!plain == !base64 || !(at = read_string(plain ? plain : base64, at, &args->body)))
         return "\"body\" or \"body_base64\" is missing or not a string: give one of them";
     if (base64 && base64_decode(args->body, at, &args->body) != ERR_OK)
         return "\"body_base64\" is not base64 with padding (RFC 4648)";

@@ -27,7 +27,7 @@ line_simple_read(struct str line, uint8_t *room, struct line_simple *simple)
  * struct line_simple does not have is left to the loop.  No line can ask for 0 copies or for the
  * longest timeout, so these values show that it has neither member. */
 static bool
-read_other(struct str line, uint8_t *room, struct buf scratch[2], struct line_simple *found)
+read_general_line(struct str line, uint8_t *room, struct buf scratch[2], struct line_simple *found)
 {
     static const struct server_facts no_limit = {.message_bytes = BODY_BYTES_MAX,
                                                  .message_long  = ""};
@@ -61,7 +61,7 @@ line_simple_parse(struct str bytes, struct parsed *p)
         end             = at + str_index(str_cut(bytes, at, bytes.n), '\n');
         struct str line = str_cut(bytes, at, end > at && bytes.p[end - 1] == '\r' ? end - 1 : end);
         if (line_simple_read(line, room + at, &simple) ||
-            read_other(line, room + at, scratch, &simple))
+            read_general_line(line, room + at, scratch, &simple))
             parsed_add(p, line, &simple, sizeof simple);
     }
     buf_fini(&scratch[0]);

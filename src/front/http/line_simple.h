@@ -19,6 +19,6 @@ struct line_simple {
 bool line_simple_read(struct str line, uint8_t *room, struct line_simple *simple);
 /* Tries every line, also those that only frame the chunks of a body.  Objects that are not simple
  * are read as in a request without any option, and with no limit on the body. */
-parse_ahead line_simple_parse;
+preparse_fn line_simple_parse;
 
 #endif

@@ -1,7 +1,7 @@
 #include "front/http/page_draft.h"
 
-#include "front/faces.h"
-#include "front/long_body.h"
+#include "front/output_format.h"
+#include "front/large_body.h"
 #include "front/render.h"
 
 enum {
@@ -27,22 +27,23 @@ render_head(struct buf *out, struct str head, size_t body_bytes)
 }
 
 static void
-encode_answer(struct str notes, struct buf *out)
+encode_answer(struct str entries, struct buf *out)
 {
     struct ending e;
     struct buf    messages;
-    size_t        end = notes.n - sizeof e;
-    memcpy(&e, notes.p + end, sizeof e);
+    size_t        end = entries.n - sizeof e;
+    memcpy(&e, entries.p + end, sizeof e);
     size_t after = end - e.after_bytes, before = after - e.before_bytes,
            head = before - e.head_bytes;
     buf_init(&messages, 0);
     buf_reserve(&messages, out->cap);
-    face_encode_notes(str_cut(notes, 0, head), &messages);
+    output_format_encode_draft(str_cut(entries, 0, head), &messages);
     if (e.head_bytes > 0)
-        render_head(out, str_cut(notes, head, before), e.before_bytes + messages.n + e.after_bytes);
-    render(out, str_cut(notes, before, after));
+        render_head(out, str_cut(entries, head, before),
+                    e.before_bytes + messages.n + e.after_bytes);
+    render(out, str_cut(entries, before, after));
     render(out, buf_str(&messages));
-    render(out, str_cut(notes, after, end));
+    render(out, str_cut(entries, after, end));
     buf_fini(&messages);
 }
 
@@ -51,12 +52,13 @@ page_draft_add(struct page_draft *d, const struct entry *e, size_t room_bytes)
 {
     size_t bytes_max =
         FRAME_BYTES + ESCAPE_BYTES * (e->origin.n + e->topic.n + e->headers.n + e->body.n);
-    if (!e->blob || entry_is_long(e) || d->bytes_max + bytes_max > room_bytes)
+    if (!e->blob || entry_is_large(e) || d->bytes_max + bytes_max > room_bytes)
         return false;
-    if (!d->notes)
-        d->notes = parcel_draft(encode_answer);
+    if (!d->entries)
+        d->entries = parcel_draft(encode_answer);
     d->bytes_max += bytes_max;
-    face_note(d->notes, &(struct faced){.face = FACE_PAGE, .entry = e});
+    output_format_add_to_draft(d->entries,
+                               &(struct output_message){.format = OUTPUT_PAGE, .entry = e});
     return true;
 }
 
@@ -65,9 +67,9 @@ page_draft_answer(struct page_draft *d, struct str head, const struct str before
                   struct str after)
 {
     const struct ending e      = {head.n, before[0].n + before[1].n, after.n};
-    struct parcel      *answer = d->notes;
+    struct parcel      *answer = d->entries;
     size_t              bytes  = e.head_bytes + e.before_bytes + e.after_bytes;
-    uint8_t            *at     = parcel_note(answer, bytes + sizeof e, bytes, NULL);
+    uint8_t            *at     = parcel_add_entry(answer, bytes + sizeof e, bytes, NULL);
     str_copy(&at, head);
     str_copy(&at, before[0]);
     str_copy(&at, before[1]);
@@ -81,7 +83,7 @@ void
 page_draft_encode(struct page_draft *d, struct buf *out)
 {
     const struct str none[2] = {0};
-    if (!d->notes)
+    if (!d->entries)
         return;
     struct parcel *messages = page_draft_answer(d, none[0], none, none[0]);
     render(out, parcel_bytes(messages));

@@ -11,7 +11,7 @@
 
 /* All zeros at first. */
 struct page_draft {
-    struct parcel *notes;     /* NULL: none */
+    struct parcel *entries;   /* NULL: none */
     size_t         bytes_max; /* their size once encoded, at worst */
 };
 

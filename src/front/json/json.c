@@ -45,7 +45,7 @@ go_on(struct conn *c, const struct json_conn *j)
 static void
 finish_if_done(struct conn *c, struct json_conn *j)
 {
-    if (conn_has_ended(c) && json_due_count(j) == 0 && j->object_n == 0 && j->in.n == 0 &&
+    if (conn_has_ended(c) && json_pending_count(j) == 0 && j->object_n == 0 && j->in.n == 0 &&
         j->sub_count == 0)
         conn_finish(c);
 }
@@ -55,12 +55,12 @@ finish_if_done(struct conn *c, struct json_conn *j)
 void
 json_answered(struct conn *c, struct json_conn *j)
 {
-    json_due_drop(j);
-    json_due_flush(c, j);
-    json_take_go_on(c, j);
+    json_pending_drop(j);
+    json_pending_flush(c, j);
+    json_take_resume(c, j);
     if (j->held > 0)
         conn_again(c);
-    if (json_due_count(j) < DUE_MAX / 2 && j->after != AFTER_WAITING)
+    if (json_pending_count(j) < DUE_MAX / 2 && j->after != AFTER_WAITING)
         go_on(c, j);
     finish_if_done(c, j);
 }
@@ -69,8 +69,8 @@ static void
 front_answer(struct conn *c, uint64_t ref, const struct outcome *o)
 {
     struct json_conn *j = conn_state(c);
-    CHECK(json_due_count(j) > 0 && j->due_first == ref);
-    if (j->due[j->due_first % j->due_cap].kind != DUE_GROUP) {
+    CHECK(json_pending_count(j) > 0 && j->pending_first == ref);
+    if (j->pending[j->pending_first % j->pending_cap].kind != PENDING_GROUP) {
         json_publish_answer(c, j, o);
         return;
     }
@@ -137,9 +137,10 @@ subscribe(struct conn *c, struct json_conn *j, const struct json_request *r)
         why = where_from(j, r, &args);
     enum err e = why ? ERR_INVALID : server_subscribe(c, &args, j->sub_count, &sub);
     if (!why && e != ERR_OK)
-        why = e == ERR_UNAVAILABLE ? json_explain(c, e) : server_limit_text(c, LIMIT_SUBSCRIPTIONS);
+        why = e == ERR_UNAVAILABLE ? json_engine_failure(c, e)
+                                   : server_limit_text(c, LIMIT_SUBSCRIPTIONS);
     if (why) {
-        json_say_error(c, j, why, r->ref);
+        json_reply_error(c, j, why, r->ref);
         return;
     }
     if (!j->sub)
@@ -151,14 +152,14 @@ subscribe(struct conn *c, struct json_conn *j, const struct json_request *r)
         return;
 
     encode_cursor(c, j, sub);
-    if (json_due_count(j) == 0) {
+    if (json_pending_count(j) == 0) {
         render_subscribed(conn_out(c), buf_str(&j->cursor), r->ref);
         return;
     }
     buf_reset(&j->room); /* the topic in it is copied by now, but `ref` is never in it */
     render_subscribed(&j->room, buf_str(&j->cursor), r->ref);
-    json_due_add(j, (struct due){.kind = DUE_TEXT}, buf_str(&j->room));
-    s->not_before = j->due_next;
+    json_pending_add(j, (struct json_pending){.kind = PENDING_TEXT}, buf_str(&j->room));
+    s->not_before = j->pending_next;
     j->held++;
 }
 
@@ -170,7 +171,7 @@ deliver_long(struct conn *c, const struct entry *e, struct str cursor)
     buf_init(&text, 0);
     render_delivery_around(&text, e, cursor, &at);
     conn_write(c, str_cut(buf_str(&text), 0, at));
-    conn_write_long(c, &(struct long_body){e->body, e->blob, "message", .mark = e->mark});
+    conn_write_large(c, &(struct large_body){e->body, e->blob, "message", .mark = e->mark});
     conn_write(c, str_cut(buf_str(&text), at, text.n));
     buf_fini(&text);
 }
@@ -192,12 +193,12 @@ render_entry(struct conn *c, const struct entry *e)
 static void
 deliver(struct conn *c, struct json_conn *j, struct json_sub *s)
 {
-    if (s->not_before > j->due_first)
+    if (s->not_before > j->pending_first)
         return;
     j->held -= s->not_before > 0;
     s->not_before = 0;
     j->delivered  = s->sub;
-    server_deliver(c, s->sub, FACE_JSON, render_entry);
+    server_deliver(c, s->sub, OUTPUT_JSON, render_entry);
     if (j->cursor.cap > JSON_KEEP_BYTES) {
         buf_clear_free(&j->cursor);
         vector_fini(&j->vector);
@@ -224,7 +225,7 @@ drop_reading(struct json_reading *r)
 }
 
 static void
-run_reading(struct work *w)
+run_reading(struct background_work *w)
 {
     struct json_reading *r = (struct json_reading *)w;
     r->err                 = json_request_decode(r->object, &r->room, &r->request, &r->why);
@@ -236,7 +237,7 @@ run_reading(struct work *w)
 }
 
 static void
-on_reading_done(struct work *w)
+on_reading_done(struct background_work *w)
 {
     struct json_reading *r = (struct json_reading *)w;
     struct conn         *c = r->conn;
@@ -260,16 +261,16 @@ static void
 begin_reading(struct conn *c, struct json_conn *j)
 {
     struct json_reading *r = mem_new(sizeof *r);
-    r->work                = (struct work){run_reading, on_reading_done};
+    r->work                = (struct background_work){run_reading, on_reading_done};
     r->conn                = c;
     r->in                  = j->in;
     r->object              = str_cut(buf_str(&r->in), j->object_at, j->object_at + j->object_n);
     buf_init(&r->room, 0);
     buf_init(&r->body, 0);
     buf_init(&j->in, r->in.limit);
-    j->reading    = r;
-    j->reads_long = false;
-    server_work(conn_server(c), &r->work);
+    j->reading     = r;
+    j->reads_large = false;
+    server_start_background_work(conn_server(c), &r->work);
 }
 
 static bool
@@ -287,8 +288,8 @@ read_object(struct json_conn *j, struct str object, struct json_request *r, cons
         *why = j->reading->why;
         return j->reading->err;
     }
-    j->reads_long = object.n > WORK_BYTES;
-    return j->reads_long ? ERR_BUSY : json_request_decode(object, &j->room, r, why);
+    j->reads_large = object.n > BACKGROUND_WORK_BYTES;
+    return j->reads_large ? ERR_BUSY : json_request_decode(object, &j->room, r, why);
 }
 
 static enum err
@@ -300,13 +301,13 @@ log_in(struct conn *c, struct json_conn *j, const struct json_request *r)
         return e;
     if (e != ERR_OK) {
         const char *why = "login refused: there is no such user, or the secret is another one";
-        json_say_error(c, j, e == ERR_UNAVAILABLE ? ACCESS_NEWCOMER_TEXT : why, r->ref);
+        json_reply_error(c, j, e == ERR_UNAVAILABLE ? ACCESS_NEWCOMER_TEXT : why, r->ref);
         return ERR_OK;
     }
     conn_deadline(c, MONO_NEVER);
     buf_reset(&j->cursor);
     render_ok(&j->cursor, r->ref);
-    json_say(c, j, buf_str(&j->cursor));
+    json_reply(c, j, buf_str(&j->cursor));
     return ERR_OK;
 }
 
@@ -327,7 +328,7 @@ carry_out(struct conn *c, struct json_conn *j, struct str object)
     if (e == ERR_BUSY)
         return e;
     if (e != ERR_OK) {
-        json_say_error(c, j, why, r.ref);
+        json_reply_error(c, j, why, r.ref);
         e = ERR_OK;
     } else if (r.verb == JSON_VERB_PUBLISH) {
         e = json_publish(c, j, &r);
@@ -336,7 +337,7 @@ carry_out(struct conn *c, struct json_conn *j, struct str object)
     } else if (r.verb == JSON_VERB_GROUP) {
         why = server_facts(conn_server(c))->engine.lacks[FEATURE_GROUPS];
         if (why)
-            json_say_error(c, j, why, r.ref);
+            json_reply_error(c, j, why, r.ref);
         else
             e = json_group_call(c, j, &r);
     } else {
@@ -370,7 +371,7 @@ take_simple(struct conn *c, struct json_conn *j, struct str in, bool *has_to_wai
     *has_to_wait              = false;
     if (j->take || j->object_n > 0 || !json_scan_is_fresh(&j->scan) || conn_is_undecided(c))
         return 0;
-    for (uint32_t count = 1; !*has_to_wait && json_due_count(j) < DUE_MAX; count++) {
+    for (uint32_t count = 1; !*has_to_wait && json_pending_count(j) < DUE_MAX; count++) {
         struct json_simple simple;
         struct str         rest = str_cut(in, taken, in.n);
         size_t             used = parsed_take(conn_parsed(c), json_simple_parse, rest, &simple);
@@ -412,7 +413,7 @@ take(struct conn *c, struct json_conn *j, struct str in)
         struct str  rest = str_cut(in, taken, in.n), object;
         const char *why;
         size_t      used;
-        if (has_to_wait || json_due_count(j) >= DUE_MAX) { /* maybe of mistakes alone */
+        if (has_to_wait || json_pending_count(j) >= DUE_MAX) { /* maybe of mistakes alone */
             park(c, j);
             return taken;
         }
@@ -423,7 +424,7 @@ take(struct conn *c, struct json_conn *j, struct str in)
             if (e == ERR_MORE)
                 return taken;
             if (e == ERR_PROTO) {
-                json_say_error(c, j, why, STR(""));
+                json_reply_error(c, j, why, STR(""));
                 j->requests++;
                 continue;
             }
@@ -449,7 +450,7 @@ static void
 take_kept(struct conn *c, struct json_conn *j)
 {
     buf_consume(&j->in, take(c, j, buf_str(&j->in)));
-    if (j->reads_long)
+    if (j->reads_large)
         begin_reading(c, j);
     if (j->in.n == 0 && j->in.cap > JSON_KEEP_BYTES)
         buf_clear_free(&j->in);
@@ -491,7 +492,7 @@ front_bytes(struct conn *c, struct str s)
     /* Paused, it may wait for its login, with a long message right behind that. */
     if (j->paused || j->in.n <= LOGIN_BYTES_MAX || !conn_is_stranger(c))
         return ERR_OK;
-    json_say_error(c, j, "log in before you send more than 8 KiB", STR(""));
+    json_reply_error(c, j, "log in before you send more than 8 KiB", STR(""));
     return ERR_LIMIT;
 }
 
@@ -502,7 +503,7 @@ front_deadline(struct conn *c)
     if (j->take) {
         json_take_deadline(c, j);
     } else if (conn_is_stranger(c)) {
-        json_say_error(c, j, "no login came in time: send {\"type\":\"login\",...}", STR(""));
+        json_reply_error(c, j, "no login came in time: send {\"type\":\"login\",...}", STR(""));
         conn_finish(c);
     }
 }
@@ -530,7 +531,7 @@ front_resume(struct conn *c)
         if (j->sub[i].not_before > 0)
             deliver(c, j, &j->sub[i]);
     json_publish_resume(c, j);
-    if (j->after == AFTER_WAITING || json_due_count(j) >= DUE_MAX || is_reading(j) ||
+    if (j->after == AFTER_WAITING || json_pending_count(j) >= DUE_MAX || is_reading(j) ||
         j->copies.state != JSON_COPIES_NONE)
         return ERR_OK;
     if (j->paused) {
@@ -549,7 +550,7 @@ front_end(struct conn *c)
     struct json_conn *j = conn_state(c);
     if (!j->paused && j->object_n == 0 && j->in.n > 0) { /* else resume() comes here again */
         if (!json_scan_is_idle(&j->scan))
-            json_say_error(c, j, "the connection ended inside an object", STR(""));
+            json_reply_error(c, j, "the connection ended inside an object", STR(""));
         buf_clear_free(&j->in);
     }
     finish_if_done(c, j);
@@ -609,7 +610,7 @@ front_close(struct conn *c)
     buf_fini(&j->after_covered);
     buf_fini(&j->cursor);
     vector_fini(&j->vector);
-    mem_free(j->due);
+    mem_free(j->pending);
     mem_free(j->sub);
     mem_free(j);
     conn_set_state(c, NULL);

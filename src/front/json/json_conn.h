@@ -1,7 +1,7 @@
 /* json_conn.h - what the files of the JSON protocol share; nobody else includes it.
  *
  *   json.c          objects in, and what they ask for
- *   json_due.c      answers, in the order of the requests
+ *   json_pending.c      answers, in the order of the requests
  *   json_groups.c   work groups
  *   json_publish.c  publishes, from the request to its answer
  *   json_request.c  what one object says */
@@ -11,24 +11,24 @@
 #include "codec/json.h"
 #include "front/front.h"
 #include "front/json/json_request.h"
-#include "front/work.h"
+#include "front/background_work.h"
 
 enum { JSON_KEEP_BYTES = 64 << 10 }; /* of memory that lies empty */
 
 struct json_take;
 
-enum due_kind {
-    DUE_PUBLISH, /* its text is the `ref` */
-    DUE_TEXT,    /* ... the whole line */
-    DUE_GROUP,   /* ... the `ref`, and the line for when it is on disk */
-    DUE_TAKE,    /* ... the `ref`; behind it stand only mistakes */
+enum json_pending_kind {
+    PENDING_PUBLISH, /* its text is the `ref` */
+    PENDING_TEXT,    /* ... the whole line */
+    PENDING_GROUP,   /* ... the `ref`, and the line for when it is on disk */
+    PENDING_TAKE,    /* ... the `ref`; behind it stand only mistakes */
 };
 
-struct due {
+struct json_pending {
     struct wall publish_at; /* PUBLISH: when readers get the message; 0: at once */
     uint32_t    text_n, request;
     uint16_t    ref_n;        /* GROUP: of the text */
-    uint8_t     kind, causal; /* enum due_kind, enum causal */
+    uint8_t     kind, causal; /* enum json_pending_kind, enum causal */
     bool        ack;
 };
 
@@ -61,58 +61,58 @@ struct json_sub {
 
 /* A long object is read on another thread, which has the input meanwhile. */
 struct json_reading {
-    struct work         work;
-    struct conn        *conn;           /* NULL: it is gone */
-    struct buf          in, room, body; /* body: of a message that was not unescaped */
-    struct str          object;
-    struct json_request request;
-    enum err            err;
-    const char         *why;
-    bool                is_done;
+    struct background_work work;
+    struct conn           *conn;           /* NULL: it is gone */
+    struct buf             in, room, body; /* body: of a message that was not unescaped */
+    struct str             object;
+    struct json_request    request;
+    enum err               err;
+    const char            *why;
+    bool                   is_done;
 };
 
 struct json_conn {
     struct json_reading *reading; /* NULL: none is under way, or waits to be carried out */
-    bool                 reads_long;
+    bool                 reads_large;
     struct json_scan     scan;
     struct buf           in;                  /* not taken yet */
     size_t               object_at, object_n; /* found at the front of the input and still to do */
     struct buf           room;                /* what was unescaped */
-    struct due          *due;
-    uint64_t             due_first, due_next; /* both only rise; index = number % due_cap */
-    uint32_t             due_cap;
-    struct buf           texts;
-    bool                 paused;
-    enum after           after;
-    struct buf           after_covered; /* text of the last `after` that was found covered */
-    struct mono          after_end; /* so long waits what is in the first after_bytes of the ... */
-    size_t               after_bytes; /* ... input: it was here when that wait began */
-    size_t               left;        /* of the input, from the object on that is carried out */
-    struct json_copies   copies;
-    struct json_sub     *sub; /* SUBSCRIPTIONS_PER_CONN of them, or NULL */
-    uint32_t             sub_count;
-    uint32_t             held; /* of them, with a not_before */
-    struct sub          *delivered;
-    struct json_take    *take; /* NULL: it waits for no messages of a work group */
-    uint32_t             tag;
-    uint32_t             requests; /* carried out so far */
-    struct vector        vector;   /* scratch */
-    struct buf           cursor;   /* scratch, also for headers */
+    struct json_pending *pending;
+    uint64_t    pending_first, pending_next; /* both only rise; index = number % pending_cap */
+    uint32_t    pending_cap;
+    struct buf  texts;
+    bool        paused;
+    enum after  after;
+    struct buf  after_covered; /* text of the last `after` that was found covered */
+    struct mono after_end;     /* so long waits what is in the first after_bytes of the ... */
+    size_t      after_bytes;   /* ... input: it was here when that wait began */
+    size_t      left;          /* of the input, from the object on that is carried out */
+    struct json_copies copies;
+    struct json_sub   *sub; /* SUBSCRIPTIONS_PER_CONN of them, or NULL */
+    uint32_t           sub_count;
+    uint32_t           held; /* of them, with a not_before */
+    struct sub        *delivered;
+    struct json_take  *take; /* NULL: it waits for no messages of a work group */
+    uint32_t           tag;
+    uint32_t           requests; /* carried out so far */
+    struct vector      vector;   /* scratch */
+    struct buf         cursor;   /* scratch, also for headers */
 };
 
-/* ---- json_due.c ---- */
+/* ---- json_pending.c ---- */
 
-uint64_t json_due_count(const struct json_conn *j);
-void     json_due_add(struct json_conn *j, struct due item, struct str text);
-/* The text of the first item, borrowed until json_due_drop(). */
-struct str json_due_text(const struct json_conn *j);
-void       json_due_drop(struct json_conn *j);
+uint64_t json_pending_count(const struct json_conn *j);
+void     json_pending_add(struct json_conn *j, struct json_pending item, struct str text);
+/* The text of the first item, borrowed until json_pending_drop(). */
+struct str json_pending_text(const struct json_conn *j);
+void       json_pending_drop(struct json_conn *j);
 /* Lines that stood behind a publish and are free to leave. */
-void json_due_flush(struct conn *c, struct json_conn *j);
+void json_pending_flush(struct conn *c, struct json_conn *j);
 /* An answer that is known at once; `line` is no part of j->texts. */
-void json_say(struct conn *c, struct json_conn *j, struct str line);
+void json_reply(struct conn *c, struct json_conn *j, struct str line);
 /* Of the request that comes next. */
-void json_say_error(struct conn *c, struct json_conn *j, const char *why, struct str ref);
+void json_reply_error(struct conn *c, struct json_conn *j, const char *why, struct str ref);
 void json_trace_refusal(const struct conn *c, uint32_t request, const char *why);
 
 /* ---- json.c ---- */
@@ -133,7 +133,7 @@ void json_publish_copied(struct conn *c, struct json_conn *j, bool reached, uint
 /* Why a publish was refused, or may have failed. */
 const char *json_failure(enum err e);
 /* The same, in the words of the engine if it has its own. */
-const char *json_explain(const struct conn *c, enum err e);
+const char *json_engine_failure(const struct conn *c, enum err e);
 
 /* ---- json_groups.c ---- */
 
@@ -145,7 +145,7 @@ void json_group_answer(struct conn *c, struct json_conn *j, const struct outcome
 /* Something stands behind it: it waits no longer than it must. */
 void json_take_hurry(struct conn *c, const struct json_conn *j);
 /* What stood before it was answered. */
-void json_take_go_on(struct conn *c, struct json_conn *j);
+void json_take_resume(struct conn *c, struct json_conn *j);
 void json_take_deadline(struct conn *c, struct json_conn *j);
 /* The client is gone. */
 void json_take_gone(struct conn *c, const struct json_conn *j);

@@ -6,27 +6,27 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "front/group_ask.h"
+#include "front/group_request.h"
 #include "front/render.h"
 
 #include <string.h>
 
 enum {
-    ASK_BYTES_MAX = 256 << 10,                  /* a million ids would hold up everybody */
-    TAKE_BYTES    = PAGE_BYTES_MAX - (3 << 19), /* no further message after this */
-    HURRY_MS      = 200,
+    REQUEST_BYTES_MAX = 256 << 10,                  /* a million ids would hold up everybody */
+    TAKE_BYTES        = PAGE_BYTES_MAX - (3 << 19), /* no further message after this */
+    HURRY_MS          = 200,
 };
 
 /* ... or a question for workers. */
 struct json_take {
-    bool               is_question;
-    bool               is_ready;   /* but something before it has no answer yet */
-    struct group_wrong not_leased; /* status 0: the whole group is shown */
-    struct buf         text;
-    uint32_t           count;
-    uint64_t           group; /* of the messages */
-    struct long_place  longer;
-    struct mono        began;
+    bool                     is_question;
+    bool                     is_ready;   /* but something before it has no answer yet */
+    struct group_refusal     not_leased; /* status 0: the whole group is shown */
+    struct buf               text;
+    uint32_t                 count;
+    uint64_t                 group; /* of the messages */
+    struct large_body_insert large;
+    struct mono              began;
 };
 
 /* ---- what was asked ---- */
@@ -70,17 +70,17 @@ read_ids(const struct json_value *v, struct buf *room, struct str *ids)
 
 /* NULL: it is read. */
 static const char *
-read_ask(const struct json_members *m, struct buf *room, struct group_ask *ask)
+read_group_request(const struct json_members *m, struct buf *room, struct group_request *request)
 {
     const struct json_value *name = json_given(m, STR("group")), *ids = json_given(m, STR("id"));
-    if (!name || name->kind != JSON_KIND_STRING || !read_text(name, room, &ask->name))
+    if (!name || name->kind != JSON_KIND_STRING || !read_text(name, room, &request->name))
         return "\"group\" must be the name of a group, in a string";
     for (int i = 0; i < GROUP_PARAMETERS; i++) {
         const struct json_value *v = json_given(m, str_of(group_parameter_name[i]));
-        if (v && !read_text(v, room, &ask->given[i]))
+        if (v && !read_text(v, room, &request->given[i]))
             return "the options of work groups are strings or numbers";
     }
-    if (ids && !read_ids(ids, room, &ask->ids))
+    if (ids && !read_ids(ids, room, &request->ids))
         return "\"id\" must be the id of a message, or a list of them";
     return NULL;
 }
@@ -98,7 +98,7 @@ render_end(struct buf *out, struct str ref)
 }
 
 static void
-render_wrong(struct buf *out, const struct group_wrong *w, struct str ref)
+render_refusal(struct buf *out, const struct group_refusal *w, struct str ref)
 {
     render(out, STR("{\"type\":\"error\",\"code\":"));
     render_text(out, str_of(w->code));
@@ -108,12 +108,12 @@ render_wrong(struct buf *out, const struct group_wrong *w, struct str ref)
 }
 
 static enum err
-refuse(struct conn *c, struct json_conn *j, const struct group_wrong *w, struct str ref)
+send_refusal(struct conn *c, struct json_conn *j, const struct group_refusal *w, struct str ref)
 {
     json_trace_refusal(c, j->requests + 1, w->why);
     buf_reset(&j->cursor);
-    render_wrong(&j->cursor, w, ref);
-    json_say(c, j, buf_str(&j->cursor));
+    render_refusal(&j->cursor, w, ref);
+    json_reply(c, j, buf_str(&j->cursor));
     return ERR_OK;
 }
 
@@ -126,14 +126,15 @@ wait_for_disk(struct conn *c, struct json_conn *j, enum err e, const struct buf 
         buf_reset(&j->cursor);
         render(&j->cursor, ref);
         render(&j->cursor, buf_str(line));
-        json_due_add(
-            j,
-            (struct due){.kind = DUE_GROUP, .request = j->requests + 1, .ref_n = (uint16_t)ref.n},
-            buf_str(&j->cursor));
+        json_pending_add(j,
+                         (struct json_pending){.kind    = PENDING_GROUP,
+                                               .request = j->requests + 1,
+                                               .ref_n   = (uint16_t)ref.n},
+                         buf_str(&j->cursor));
     } else if (e == ERR_NOTFOUND) {
-        json_say(c, j, buf_str(line));
+        json_reply(c, j, buf_str(line));
     } else if (e != ERR_BUSY) {
-        json_say_error(c, j, json_failure(e), ref);
+        json_reply_error(c, j, json_failure(e), ref);
     }
     return e == ERR_BUSY ? e : ERR_OK;
 }
@@ -141,8 +142,8 @@ wait_for_disk(struct conn *c, struct json_conn *j, enum err e, const struct buf 
 void
 json_group_answer(struct conn *c, struct json_conn *j, const struct outcome *o)
 {
-    const struct due *d    = &j->due[j->due_first % j->due_cap];
-    struct str        text = json_due_text(j);
+    const struct json_pending *d    = &j->pending[j->pending_first % j->pending_cap];
+    struct str                 text = json_pending_text(j);
     if (o->err == ERR_OK) {
         conn_write(c, str_cut(text, d->ref_n, text.n));
         return;
@@ -155,37 +156,38 @@ json_group_answer(struct conn *c, struct json_conn *j, const struct outcome *o)
 /* ---- a group ---- */
 
 static bool
-is_definition(const struct group_ask *ask)
+is_definition(const struct group_request *request)
 {
     for (int i = GROUP_TOPIC; i <= GROUP_ORDERED_BY; i++)
-        if (ask->given[i].p)
+        if (request->given[i].p)
             return true;
     return false;
 }
 
 /* What comes behind it waits until it is answered. */
 static struct json_take *
-begin(struct conn *c, struct json_conn *j, struct str ref)
+begin_take(struct conn *c, struct json_conn *j, struct str ref)
 {
     j->take        = mem_new(sizeof *j->take);
     j->take->began = server_now(conn_server(c));
     buf_init(&j->take->text, 0);
-    json_due_add(j, (struct due){.kind = DUE_TAKE, .request = j->requests + 1}, ref);
+    json_pending_add(j, (struct json_pending){.kind = PENDING_TAKE, .request = j->requests + 1},
+                     ref);
     return j->take;
 }
 
 static void
-on_found(struct conn *c, const struct group_crew *crew)
+on_workers_found(struct conn *c, const struct group_workers *workers)
 {
     struct json_conn *j = conn_state(c);
     struct json_take *t = j->take;
     if (t->not_leased.status != 0) {
-        group_ask_say_holder(crew, &t->not_leased);
+        group_request_name_holder(workers, &t->not_leased);
         json_trace_refusal(c, j->requests, t->not_leased.why);
-        render_wrong(&t->text, &t->not_leased, json_due_text(j));
+        render_refusal(&t->text, &t->not_leased, json_pending_text(j));
     } else {
-        group_ask_show_workers(crew, &t->text);
-        render_end(&t->text, json_due_text(j));
+        group_request_render_workers(workers, &t->text);
+        render_end(&t->text, json_pending_text(j));
     }
     conn_write(c, buf_str(&t->text));
     json_take_close(j);
@@ -193,34 +195,35 @@ on_found(struct conn *c, const struct group_crew *crew)
 }
 
 static enum err
-show(struct conn *c, struct json_conn *j, const struct group_ask *ask, struct str ref)
+show_group(struct conn *c, struct json_conn *j, const struct group_request *request, struct str ref)
 {
-    struct group_wrong wrong;
-    if (json_due_count(j) > 0)
+    struct group_refusal refusal;
+    if (json_pending_count(j) > 0)
         return ERR_BUSY;
-    const struct group *g = group_ask_find(c, ask->name, &wrong);
+    const struct group *g = group_request_find(c, request->name, &refusal);
     if (!g)
-        return refuse(c, j, &wrong, ref);
-    struct json_take *t = begin(c, j, ref);
+        return send_refusal(c, j, &refusal, ref);
+    struct json_take *t = begin_take(c, j, ref);
     t->is_question      = true;
     render(&t->text, STR("{\"type\":\"group\","));
-    group_ask_show(g, &t->text);
-    server_find_workers(c, g, NULL, on_found);
+    group_request_render_group(g, &t->text);
+    server_find_workers(c, g, NULL, on_workers_found);
     return ERR_OK;
 }
 
 static enum err
-define(struct conn *c, struct json_conn *j, const struct group_ask *ask, struct str ref)
+define_group(struct conn *c, struct json_conn *j, const struct group_request *request,
+             struct str ref)
 {
-    struct group_wrong wrong;
-    struct buf         line;
-    bool               is_new;
-    enum err           e = group_ask_define(c, ask, &is_new, &wrong, j->due_next);
+    struct group_refusal refusal;
+    struct buf           line;
+    bool                 is_new;
+    enum err             e = group_request_define(c, request, &is_new, &refusal, j->pending_next);
     if (e == ERR_INVALID)
-        return refuse(c, j, &wrong, ref);
+        return send_refusal(c, j, &refusal, ref);
     buf_init(&line, 0);
     render(&line, STR("{\"type\":\"group\",\"group\":"));
-    render_text(&line, ask->name);
+    render_text(&line, request->name);
     render(&line, is_new ? STR(",\"new\":true") : STR(",\"new\":false"));
     render_end(&line, ref);
     e = wait_for_disk(c, j, e, &line, ref);
@@ -232,9 +235,9 @@ define(struct conn *c, struct json_conn *j, const struct group_ask *ask, struct 
 
 /* Behind it may stand answers to what could not even be read. */
 static bool
-is_first(const struct json_conn *j)
+take_is_first(const struct json_conn *j)
 {
-    return j->due[j->due_first % j->due_cap].kind == DUE_TAKE;
+    return j->pending[j->pending_first % j->pending_cap].kind == PENDING_TAKE;
 }
 
 static void
@@ -242,7 +245,7 @@ end_take(struct conn *c, struct json_conn *j)
 {
     struct json_take *t = j->take;
     struct str        text;
-    t->is_ready = !is_first(j);
+    t->is_ready = !take_is_first(j);
     if (t->is_ready) {
         conn_deadline(c, MONO_NEVER);
         return;
@@ -250,12 +253,12 @@ end_take(struct conn *c, struct json_conn *j)
     if (t->count == 0)
         render(&t->text, STR("{\"type\":\"taken\",\"messages\":["));
     render(&t->text, STR("]"));
-    render_end(&t->text, json_due_text(j));
+    render_end(&t->text, json_pending_text(j));
     text = buf_str(&t->text);
-    if (t->longer.body.blob) {
-        conn_write(c, str_cut(text, 0, t->longer.at));
-        conn_write_long(c, &t->longer.body);
-        text = str_cut(text, t->longer.at, text.n);
+    if (t->large.body.blob) {
+        conn_write(c, str_cut(text, 0, t->large.at));
+        conn_write_large(c, &t->large.body);
+        text = str_cut(text, t->large.at, text.n);
     }
     conn_write(c, text);
     conn_hold(c, 0);
@@ -275,9 +278,9 @@ on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt
         return false;
     }
     render(&t->text, t->count++ > 0 ? STR(",") : STR("{\"type\":\"taken\",\"messages\":["));
-    if (entry_is_long(e)) {
-        render_delivery_around(&t->text, e, STR(""), &t->longer.at);
-        t->longer.body = (struct long_body){e->body, e->blob, "message", .mark = e->mark};
+    if (entry_is_large(e)) {
+        render_delivery_around(&t->text, e, STR(""), &t->large.at);
+        t->large.body = (struct large_body){e->body, e->blob, "message", .mark = e->mark};
         blob_keep(e->blob);
     } else {
         render_delivery(&t->text, e, STR(""));
@@ -287,18 +290,18 @@ on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt
     render_u64(&t->text, attempt);
     render(&t->text, STR("}"));
     conn_hold(c, t->text.n);
-    return !t->longer.body.blob && t->text.n < TAKE_BYTES && t->text.n < conn_answer_room(c);
+    return !t->large.body.blob && t->text.n < TAKE_BYTES && t->text.n < conn_answer_room(c);
 }
 
 static enum err
-take(struct conn *c, struct json_conn *j, const struct group_ask *ask, struct group *g,
-     struct str ref)
+take_messages(struct conn *c, struct json_conn *j, const struct group_request *request,
+              struct group *g, struct str ref)
 {
-    struct group_wrong wrong;
-    struct group_take  wanted;
-    if (!group_ask_take(ask, &wanted, &wrong))
-        return refuse(c, j, &wrong, ref);
-    conn_deadline(c, mono_after(begin(c, j, ref)->began, wanted.wait_ms));
+    struct group_refusal refusal;
+    struct group_take    wanted;
+    if (!group_request_read_take(request, &wanted, &refusal))
+        return send_refusal(c, j, &refusal, ref);
+    conn_deadline(c, mono_after(begin_take(c, j, ref)->began, wanted.wait_ms));
     server_group_wait(c, g, wanted.limit, true, on_given);
     return ERR_OK;
 }
@@ -311,9 +314,9 @@ json_take_hurry(struct conn *c, const struct json_conn *j)
 }
 
 void
-json_take_go_on(struct conn *c, struct json_conn *j)
+json_take_resume(struct conn *c, struct json_conn *j)
 {
-    if (j->take && j->take->is_ready && is_first(j))
+    if (j->take && j->take->is_ready && take_is_first(j))
         end_take(c, j);
 }
 
@@ -330,7 +333,7 @@ void
 json_take_gone(struct conn *c, const struct json_conn *j)
 {
     if (j->take && j->take->is_ready && j->take->count > 0)
-        server_group_unseen(c, j->take->group, j->take->began);
+        server_group_return_unseen(c, j->take->group, j->take->began);
 }
 
 void
@@ -338,7 +341,7 @@ json_take_close(struct json_conn *j)
 {
     if (!j->take)
         return;
-    blob_drop(j->take->longer.body.blob);
+    blob_drop(j->take->large.body.blob);
     buf_fini(&j->take->text);
     mem_free(j->take);
     j->take = NULL;
@@ -347,25 +350,25 @@ json_take_close(struct json_conn *j)
 /* ---- what became of them ---- */
 
 static enum err
-settle(struct conn *c, struct json_conn *j, const struct group_ask *ask, struct group *g,
-       const struct json_request *r)
+settle_messages(struct conn *c, struct json_conn *j, const struct group_request *request,
+                struct group *g, const struct json_request *r)
 {
-    struct group_wrong   wrong;
+    struct group_refusal refusal;
     struct group_settled s;
     struct buf           line;
-    if (json_due_count(j) > 0 && group_ask_strays(g, ask))
+    if (json_pending_count(j) > 0 && group_request_has_unleased(g, request))
         return ERR_BUSY; /* others may have to be asked */
     if (!server_group_has_room(c))
         return ERR_BUSY;
-    if (!group_ask_settle(c, g, r->group_call, ask, &s, &wrong))
-        return refuse(c, j, &wrong, r->ref);
-    if (s.not_leased.status != 0 && json_due_count(j) > 0)
-        return refuse(c, j, &s.not_leased, r->ref);
+    if (!group_request_settle(c, g, r->group_call, request, &s, &refusal))
+        return send_refusal(c, j, &refusal, r->ref);
+    if (s.not_leased.status != 0 && json_pending_count(j) > 0)
+        return send_refusal(c, j, &s.not_leased, r->ref);
     if (s.not_leased.status != 0) { /* what was settled is written all the same */
-        struct json_take *t = begin(c, j, r->ref);
+        struct json_take *t = begin_take(c, j, r->ref);
         t->is_question      = true;
         t->not_leased       = s.not_leased;
-        server_find_workers(c, g, &s.first, on_found);
+        server_find_workers(c, g, &s.first, on_workers_found);
         return ERR_OK;
     }
     buf_init(&line, 0);
@@ -374,7 +377,7 @@ settle(struct conn *c, struct json_conn *j, const struct group_ask *ask, struct 
     render(&line, STR(",\"already_done\":"));
     render_u64(&line, s.already);
     render_end(&line, r->ref);
-    enum err e = s.done > 0 ? server_group_write(c, g, j->due_next) : ERR_NOTFOUND;
+    enum err e = s.done > 0 ? server_group_write(c, g, j->pending_next) : ERR_NOTFOUND;
     e          = wait_for_disk(c, j, e, &line, r->ref);
     buf_fini(&line);
     return e;
@@ -383,29 +386,30 @@ settle(struct conn *c, struct json_conn *j, const struct group_ask *ask, struct 
 enum err
 json_group_call(struct conn *c, struct json_conn *j, const struct json_request *r)
 {
-    struct json_members m;
-    struct group_ask    ask = {0};
-    struct group_wrong  wrong;
-    const char         *why;
-    uint8_t            *room;
-    if (r->object.n > ASK_BYTES_MAX) {
-        json_say_error(c, j, "longer than 256 KiB: name fewer messages at a time", r->ref);
+    struct json_members  m;
+    struct group_request request = {0};
+    struct group_refusal refusal;
+    const char          *why;
+    uint8_t             *room;
+    if (r->object.n > REQUEST_BYTES_MAX) {
+        json_reply_error(c, j, "longer than 256 KiB: name fewer messages at a time", r->ref);
         return ERR_OK;
     }
     CHECK(json_parse(r->object, &m, &why) == ERR_OK);
     buf_reset(&j->room);
     CHECK(buf_room(&j->room, 2 * r->object.n + JSON_MEMBERS_MAX, &room) == ERR_OK); /* it stays */
-    why = read_ask(&m, &j->room, &ask);
+    why = read_group_request(&m, &j->room, &request);
     if (why) {
-        json_say_error(c, j, why, r->ref);
+        json_reply_error(c, j, why, r->ref);
         return ERR_OK;
     }
     if (str_eq(r->group_call, STR("group")))
-        return is_definition(&ask) ? define(c, j, &ask, r->ref) : show(c, j, &ask, r->ref);
-    struct group *g = group_ask_find(c, ask.name, &wrong);
+        return is_definition(&request) ? define_group(c, j, &request, r->ref)
+                                       : show_group(c, j, &request, r->ref);
+    struct group *g = group_request_find(c, request.name, &refusal);
     if (!g)
-        return refuse(c, j, &wrong, r->ref);
+        return send_refusal(c, j, &refusal, r->ref);
     if (str_eq(r->group_call, STR("take")))
-        return take(c, j, &ask, g, r->ref);
-    return settle(c, j, &ask, g, r);
+        return take_messages(c, j, &request, g, r->ref);
+    return settle_messages(c, j, &request, g, r);
 }

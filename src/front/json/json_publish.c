@@ -26,7 +26,7 @@ json_failure(enum err e)
 }
 
 const char *
-json_explain(const struct conn *c, enum err e)
+json_engine_failure(const struct conn *c, enum err e)
 {
     const struct engine_facts *f   = &server_facts(conn_server(c))->engine;
     const char                *own = e == ERR_UNAVAILABLE ? f->unavailable
@@ -86,7 +86,7 @@ static enum err
 refuse_publish(struct conn *c, struct json_conn *j, const char *why, struct str ref)
 {
     j->after = AFTER_NONE;
-    json_say_error(c, j, why, ref);
+    json_reply_error(c, j, why, ref);
     return ERR_OK;
 }
 
@@ -96,8 +96,8 @@ json_publish(struct conn *c, struct json_conn *j, const struct json_request *r)
     const struct publish_options *o     = &r->options;
     const struct server          *s     = conn_server(c);
     const struct server_facts    *facts = server_facts(s);
-    struct due  item = {.kind = DUE_PUBLISH, .request = j->requests + 1, .ack = r->ack};
-    const char *why  = r->message.n > facts->message_bytes ? facts->message_long : NULL;
+    struct json_pending item = {.kind = PENDING_PUBLISH, .request = j->requests + 1, .ack = r->ack};
+    const char         *why  = r->message.n > facts->message_bytes ? facts->message_long : NULL;
     if (!why && publish_options_can_fail(o))
         why = publish_options_problem(s, o, PUBLISH_BY_SOCKET, r->topic[0], r->message.n,
                                       &item.publish_at)
@@ -124,13 +124,13 @@ json_publish(struct conn *c, struct json_conn *j, const struct json_request *r)
                                 .stamp   = o->stamp,
                                 .key     = o->key,
                                 .first   = &first};
-    enum err            e    = publish_options_submit(c, &args, item.publish_at, j->due_next);
-    if (e == ERR_BUSY || (e == ERR_STALE && json_due_count(j) > 0))
+    enum err            e    = publish_options_submit(c, &args, item.publish_at, j->pending_next);
+    if (e == ERR_BUSY || (e == ERR_STALE && json_pending_count(j) > 0))
         return ERR_BUSY; /* a duplicate is answered at once, so it waits for earlier answers */
     if (e != ERR_OK && e != ERR_STALE)
-        return refuse_publish(c, j, json_explain(c, e), r->ref);
+        return refuse_publish(c, j, json_engine_failure(c, e), r->ref);
     j->after = AFTER_NONE;
-    json_due_add(j, item, r->ref);
+    json_pending_add(j, item, r->ref);
     if (o->copies != 1)
         j->copies = (struct json_copies){.state    = JSON_COPIES_STORING,
                                          .wanted   = o->copies,
@@ -147,21 +147,21 @@ static void
 write_full_ack(struct conn *c, const struct json_conn *j, const struct outcome *o, bool reached,
                uint32_t copies)
 {
-    const struct due    *d = &j->due[j->due_first % j->due_cap];
-    const struct receipt r = {.mark        = o->mark,
-                              .lamport     = o->lamport,
-                              .copies      = copies,
-                              .is_repeated = o->is_repeated,
-                              .due         = d->publish_at,
-                              .fewer       = !reached};
-    render_full_ack(conn_out(c), &r, (enum causal)d->causal, json_due_text(j));
+    const struct json_pending *d = &j->pending[j->pending_first % j->pending_cap];
+    const struct receipt       r = {.mark        = o->mark,
+                                    .lamport     = o->lamport,
+                                    .copies      = copies,
+                                    .is_repeated = o->is_repeated,
+                                    .due         = d->publish_at,
+                                    .fewer       = !reached};
+    render_full_ack(conn_out(c), &r, (enum causal)d->causal, json_pending_text(j));
 }
 
 void
 json_publish_answer(struct conn *c, struct json_conn *j, const struct outcome *o)
 {
-    const struct due *d = &j->due[j->due_first % j->due_cap];
-    if (j->copies.state == JSON_COPIES_STORING && json_due_count(j) == 1) {
+    const struct json_pending *d = &j->pending[j->pending_first % j->pending_cap];
+    if (j->copies.state == JSON_COPIES_STORING && json_pending_count(j) == 1) {
         j->copies.state   = o->err == ERR_OK && !o->live ? JSON_COPIES_STORED : JSON_COPIES_NONE;
         j->copies.outcome = *o;
     }
@@ -170,12 +170,13 @@ json_publish_answer(struct conn *c, struct json_conn *j, const struct outcome *o
         return;
     }
     if (o->err != ERR_OK) {
-        json_trace_refusal(c, d->request, json_explain(c, o->err));
-        render_error(conn_out(c), str_of(json_explain(c, o->err)), o->mark, json_due_text(j));
+        json_trace_refusal(c, d->request, json_engine_failure(c, o->err));
+        render_error(conn_out(c), str_of(json_engine_failure(c, o->err)), o->mark,
+                     json_pending_text(j));
     } else if (d->ack && (o->is_repeated || d->publish_at.ms != 0)) {
         write_full_ack(c, j, o, true, 0);
     } else if (d->ack) {
-        receipts_write_ack(c, o->mark, o->lamport, (enum causal)d->causal, json_due_text(j));
+        receipts_write_ack(c, o->mark, o->lamport, (enum causal)d->causal, json_pending_text(j));
     }
     json_answered(c, j);
 }
@@ -188,7 +189,7 @@ json_publish_resume(struct conn *c, struct json_conn *j)
     const struct await_args args = {.kind     = AWAIT_COPIES,
                                     .mark     = j->copies.outcome.mark,
                                     .copies   = j->copies.wanted,
-                                    .is_long  = j->copies.outcome.is_long,
+                                    .is_long  = j->copies.outcome.is_large,
                                     .deadline = j->copies.deadline};
     j->copies.state              = JSON_COPIES_AWAITED; /* awaited() may come within the call */
     if (server_await(c, &args, JSON_AWAIT_COPIES) != ERR_OK)
@@ -200,7 +201,7 @@ json_publish_copied(struct conn *c, struct json_conn *j, bool reached, uint32_t 
 {
     CHECK(j->copies.state == JSON_COPIES_AWAITED);
     j->copies.state = JSON_COPIES_NONE;
-    if (j->due[j->due_first % j->due_cap].ack || !reached)
+    if (j->pending[j->pending_first % j->pending_cap].ack || !reached)
         write_full_ack(c, j, &j->copies.outcome, reached, copies);
     json_answered(c, j);
 }

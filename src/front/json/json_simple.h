@@ -23,6 +23,6 @@ struct json_simple {
  * escapes are put into `room`, which has the bytes of `in`, or JSON_SIMPLE_BYTES_MAX. */
 size_t json_simple_read(struct str in, uint8_t *room, struct json_simple *publish);
 /* Finds those that begin a line or follow one another. */
-parse_ahead json_simple_parse;
+preparse_fn json_simple_parse;
 
 #endif

@@ -2,7 +2,7 @@
 #include "tests/unit.h"
 
 #include "front/access.h"
-#include "front/group_ask.h"
+#include "front/group_request.h"
 #include "front/json/json_conn.h"
 
 #include <stdio.h>
@@ -52,14 +52,15 @@ NOTHING(conn_again, UNUSED struct conn *c)
 NOTHING(conn_finish, UNUSED struct conn *c)
 NOTHING(conn_hold, UNUSED struct conn *c, UNUSED size_t bytes)
 NOTHING(conn_send_blank, UNUSED struct conn *c)
-NOTHING(conn_write_long, UNUSED struct conn *c, UNUSED const struct long_body *body)
+NOTHING(conn_write_large, UNUSED struct conn *c, UNUSED const struct large_body *body)
 
 ALWAYS(enum err, server_await, ERR_LIMIT, UNUSED struct conn *c, UNUSED const struct await_args *a,
        UNUSED uint64_t ref)
 ALWAYS(bool, server_cursor, true, UNUSED struct conn *c, UNUSED struct sub *s,
        UNUSED struct vector *cursor, UNUSED uint64_t *stamp)
 ALWAYS(uint64_t, server_deliver, 0, UNUSED struct conn *c, UNUSED struct sub *s,
-       UNUSED enum face face, UNUSED uint64_t (*render)(struct conn *c, const struct entry *e))
+       UNUSED enum output_format face,
+       UNUSED                    uint64_t (*render)(struct conn *c, const struct entry *e))
 ALWAYS(const struct server_facts *, server_facts, &facts, UNUSED const struct server *s)
 ALWAYS(const char *, server_limit_text, "", UNUSED const struct conn *c,
        UNUSED enum server_limit limit)
@@ -74,13 +75,13 @@ ALWAYS(enum err, server_subscribe, ERR_LIMIT, UNUSED struct conn *c,
        UNUSED const struct subscribe_args *a, UNUSED uint64_t ref, UNUSED struct sub **sub)
 ALWAYS(const struct vector *, server_vector, NULL, UNUSED const struct server *s)
 ALWAYS(uint64_t, sub_ref, 0, UNUSED const struct sub *s)
-NOTHING(server_work, UNUSED struct server *s, UNUSED struct work *w)
+NOTHING(server_start_background_work, UNUSED struct server *s, UNUSED struct background_work *w)
 
 ALWAYS(bool, server_group_has_room, true, UNUSED struct conn *c)
 ALWAYS(enum err, server_group_write, ERR_OK, UNUSED struct conn *c, UNUSED struct group *g,
        UNUSED uint64_t ref)
 NOTHING(server_find_workers, UNUSED struct conn *c, UNUSED const struct group *g,
-        UNUSED const struct mark *of, UNUSED group_crew_found *found)
+        UNUSED const struct mark *of, UNUSED group_workers_found *found)
 
 /* ---- work groups: one that has whatever name is asked for ---- */
 
@@ -91,22 +92,25 @@ const char *const group_parameter_name[GROUP_PARAMETERS] = {
 
 static max_align_t some_group;
 
-ALWAYS(struct group *, group_ask_find, (struct group *)(void *)&some_group,
-       UNUSED const struct conn *c, UNUSED struct str name, UNUSED struct group_wrong *wrong)
-ALWAYS(enum err, group_ask_define, ERR_NOTFOUND, UNUSED struct conn *c,
-       UNUSED const struct group_ask *ask, UNUSED bool *is_new, UNUSED struct group_wrong *wrong,
-       UNUSED uint64_t ref)
-ALWAYS(bool, group_ask_settle, true, UNUSED const struct conn *c, UNUSED struct group *g,
-       UNUSED struct str verb, UNUSED const struct group_ask *ask, UNUSED struct group_settled *s,
-       UNUSED struct group_wrong *wrong)
-ALWAYS(bool, group_ask_strays, false, UNUSED const struct group *g,
-       UNUSED const struct group_ask *ask)
-NOTHING(group_ask_show, UNUSED const struct group *g, UNUSED struct buf *out)
-NOTHING(group_ask_show_workers, UNUSED const struct group_crew *crew, UNUSED struct buf *out)
-NOTHING(group_ask_say_holder, UNUSED const struct group_crew *crew, UNUSED struct group_wrong *w)
+ALWAYS(struct group *, group_request_find, (struct group *)(void *)&some_group,
+       UNUSED const struct conn *c, UNUSED struct str name, UNUSED struct group_refusal *wrong)
+ALWAYS(enum err, group_request_define, ERR_NOTFOUND, UNUSED struct conn *c,
+       UNUSED const struct group_request *ask, UNUSED bool *is_new,
+       UNUSED struct group_refusal *wrong, UNUSED uint64_t ref)
+ALWAYS(bool, group_request_settle, true, UNUSED const struct conn *c, UNUSED struct group *g,
+       UNUSED struct str verb, UNUSED const struct group_request *ask,
+       UNUSED struct group_settled *s, UNUSED struct group_refusal *wrong)
+ALWAYS(bool, group_request_has_unleased, false, UNUSED const struct group *g,
+       UNUSED const struct group_request *ask)
+NOTHING(group_request_render_group, UNUSED const struct group *g, UNUSED struct buf *out)
+NOTHING(group_request_render_workers, UNUSED const struct group_workers *crew,
+        UNUSED struct buf *out)
+NOTHING(group_request_name_holder, UNUSED const struct group_workers *crew,
+        UNUSED struct group_refusal *w)
 
 bool
-group_ask_take(const struct group_ask *ask, struct group_take *take, struct group_wrong *wrong)
+group_request_read_take(const struct group_request *ask, struct group_take *take,
+                        struct group_refusal *wrong)
 {
     (void)ask;
     (void)wrong;
@@ -124,7 +128,7 @@ server_group_wait(struct conn *c, struct group *g, uint32_t want, bool is_bound,
 }
 
 void
-server_group_unseen(struct conn *c, uint64_t group, struct mono since)
+server_group_return_unseen(struct conn *c, uint64_t group, struct mono since)
 {
     assert_int_equal(since.ms, 1000);
     c->unseen = group;
@@ -261,10 +265,10 @@ mistakes_take_no_memory_without_bound(void **state)
     assert_int_equal(front_json.bytes(&c, STR("{\"type\":\"take\",\"group\":\"g\"}\n")), ERR_OK);
     for (int i = 0; i < PIECES && !c.is_paused; i++)
         assert_int_equal(front_json.bytes(&c, str_of(text)), ERR_OK);
-    assert_true(c.is_paused && json_due_count(j) < 20 * MISTAKES);
+    assert_true(c.is_paused && json_pending_count(j) < 20 * MISTAKES);
     c.given(&c, 1, NULL, 0);
     assert_int_equal(front_json.resume(&c), ERR_OK);
-    assert_true(!c.is_paused && json_due_count(j) == 0);
+    assert_true(!c.is_paused && json_pending_count(j) == 0);
     end(&c);
 }
 

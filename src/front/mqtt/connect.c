@@ -3,11 +3,11 @@
 
 #include "base/digits.h"
 #include "base/mem.h"
-#include "front/mqtt/cluster/arrive.h"
+#include "front/mqtt/cluster/takeover.h"
 
 #include <string.h>
 
-enum { NAME_BYTES = 8 + DIGITS_HEX64 };
+enum { CLIENT_ID_BYTES = 8 + DIGITS_HEX64 };
 
 /* ---- the answer ---- */
 
@@ -16,7 +16,7 @@ static void
 refuse_connect(struct conn *c, uint8_t version, uint8_t reason, const char *why)
 {
     struct mqtt_writer w;
-    mqtt_home_of(c)->counts.refused++;
+    mqtt_server_of(c)->counts.refused++;
     if (version == 0)
         return;
     tracef(TRACE_DEBUG, "mqtt: CONNECT is refused: %s (0x%02x)", mqtt_reason_text(reason), reason);
@@ -38,7 +38,7 @@ mqtt_refuse_connect(struct conn *c, uint8_t version, uint8_t reason)
 
 /* False: it is longer than the client takes. */
 static bool
-accept_connect(struct conn *c, const struct mqtt_conn *m, bool is_present, bool is_named)
+accept_connect(struct conn *c, const struct mqtt_conn *m, bool is_present, bool has_assigned_id)
 {
     struct mqtt_writer w;
     size_t             before = conn_out(c)->n;
@@ -51,7 +51,7 @@ accept_connect(struct conn *c, const struct mqtt_conn *m, bool is_present, bool 
     mqtt_put_number(&w, MQTT_TOPIC_ALIAS_MAXIMUM, MQTT_ALIASES_MAX);
     if (server_facts(conn_server(c))->engine.lacks[FEATURE_SHARES])
         mqtt_put_number(&w, MQTT_SHARED_AVAILABLE, 0);
-    if (is_named)
+    if (has_assigned_id)
         mqtt_put_string(&w, MQTT_ASSIGNED_CLIENT_ID, m->session->client);
     mqtt_properties_end(&w);
     mqtt_end(&w);
@@ -64,7 +64,7 @@ accept_connect(struct conn *c, const struct mqtt_conn *m, bool is_present, bool 
 /* ---- what the client asks for ---- */
 
 static uint32_t
-number_of(struct str properties, enum mqtt_property_id id, uint32_t otherwise)
+property_number(struct str properties, enum mqtt_property_id id, uint32_t otherwise)
 {
     struct mqtt_property p;
     return mqtt_property_find(properties, id, &p) ? p.number : otherwise;
@@ -76,12 +76,12 @@ refuse_with_text(struct conn *c, const struct mqtt_connect *k, uint8_t reason, c
 {
     enum { CONNACK_BYTES = 16 }; /* beside the text */
     bool fits = strlen(why) + CONNACK_BYTES <=
-                number_of(k->properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
+                property_number(k->properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
     refuse_connect(c, k->version, reason, fits ? why : NULL);
 }
 
 static uint8_t
-refusal_of(const struct conn *c, const struct mqtt_connect *k)
+connect_refusal(const struct conn *c, const struct mqtt_connect *k)
 {
     struct mqtt_property method;
     if (conn_lacks_tls(c))
@@ -111,19 +111,19 @@ log_in(struct conn *c, const struct mqtt_connect *k, uint8_t *reason)
 }
 
 static struct str
-make_name(struct mqtt_home *h, char room[NAME_BYTES])
+make_client_id(struct mqtt_server *mqtt, char room[CLIENT_ID_BYTES])
 {
     const struct str begin = STR("hearsay-");
     memcpy(room, begin.p, begin.n);
-    digits_hex64(room + begin.n, mqtt_random(h));
-    return (struct str){(const uint8_t *)room, NAME_BYTES};
+    digits_hex64(room + begin.n, mqtt_random(mqtt));
+    return (struct str){(const uint8_t *)room, CLIENT_ID_BYTES};
 }
 
 static uint32_t
-expiry_of(const struct conn *c, const struct mqtt_connect *k)
+session_expiry(const struct conn *c, const struct mqtt_connect *k)
 {
     if (k->version == MQTT_5)
-        return number_of(k->properties, MQTT_SESSION_EXPIRY, 0);
+        return property_number(k->properties, MQTT_SESSION_EXPIRY, 0);
     return k->clean ? 0 : mqtt_limits_of(c)->session_s;
 }
 
@@ -131,8 +131,8 @@ expiry_of(const struct conn *c, const struct mqtt_connect *k)
 static bool
 refuse_for_engine(struct conn *c, const struct mqtt_connect *k)
 {
-    const struct engine_facts *f      = &server_facts(conn_server(c))->engine;
-    const char                *why    = expiry_of(c, k) > 0 ? f->lacks[FEATURE_SESSIONS] : NULL;
+    const struct engine_facts *f   = &server_facts(conn_server(c))->engine;
+    const char                *why = session_expiry(c, k) > 0 ? f->lacks[FEATURE_SESSIONS] : NULL;
     uint8_t                    reason = why ? MQTT_NOT_ACCEPTED : MQTT_SERVER_UNAVAILABLE;
     if (why)
         tracef(TRACE_INFO, "mqtt: client '%.*s' is refused: %s", STR_ARG(k->client), why);
@@ -145,28 +145,28 @@ refuse_for_engine(struct conn *c, const struct mqtt_connect *k)
 }
 
 /* NULL where it has none, or one that could not be published. */
-static struct kept_will *
-keep_will(struct conn *c, const struct mqtt_connect *k)
+static struct stored_will *
+copy_will(struct conn *c, const struct mqtt_connect *k)
 {
-    struct mqtt_home       *h = mqtt_home_of(c);
-    const struct mqtt_will *w = &k->will;
-    const struct said said    = {.qos = w->qos, .retain = w->retain, .properties = w->properties};
+    struct mqtt_server     *mqtt = mqtt_server_of(c);
+    const struct mqtt_will *w    = &k->will;
+    const struct mqtt_meta meta = {.qos = w->qos, .retain = w->retain, .properties = w->properties};
     if (!k->has_will)
         return NULL;
-    buf_reset(&h->text);
+    buf_reset(&mqtt->text);
     if (mqtt_topic_refusal(w->topic) != 0 ||
         w->payload.n > server_facts(conn_server(c))->message_bytes ||
-        headers_write(&h->text, &said) != ERR_OK) {
+        headers_write(&mqtt->text, &meta) != ERR_OK) {
         tracef(TRACE_INFO, "mqtt: the will of client '%.*s' cannot be stored, and is ignored",
                STR_ARG(k->client));
         return NULL;
     }
     return mqtt_will_new(
-        &(struct kept_will){.topic   = w->topic,
-                            .headers = buf_str(&h->text),
-                            .body    = w->payload,
-                            .user    = conn_user(c),
-                            .delay_s = number_of(w->properties, MQTT_WILL_DELAY, 0)});
+        &(struct stored_will){.topic   = w->topic,
+                              .headers = buf_str(&mqtt->text),
+                              .body    = w->payload,
+                              .user    = conn_user(c),
+                              .delay_s = property_number(w->properties, MQTT_WILL_DELAY, 0)});
 }
 
 /* ---- the session ---- */
@@ -174,14 +174,14 @@ keep_will(struct conn *c, const struct mqtt_connect *k)
 /* Another connection of this client ends.  Its will is sent, unless the client goes on with a
  * session whose will had time. */
 static void
-take_over(struct mqtt_session *s, bool is_clean)
+close_old_connection(struct mqtt_session *s, bool is_clean)
 {
     struct conn      *old   = s->conn;
     struct mqtt_conn *m     = conn_state(old);
     bool              sends = s->will && (is_clean || s->will->delay_s == 0);
     tracef(TRACE_DEBUG, "mqtt: client '%.*s' connected again", STR_ARG(s->client));
     mqtt_put_disconnect(conn_out(old), m->version, MQTT_SESSION_TAKEN_OVER);
-    mqtt_session_leave(old, m, sends);
+    mqtt_session_detach(old, m, sends);
     conn_finish(old);
 }
 
@@ -190,22 +190,22 @@ take_over(struct mqtt_session *s, bool is_clean)
 static enum err
 send_will_first(struct conn *c, struct mqtt_conn *m, struct mqtt_session *s)
 {
-    const struct kept_will *w    = s->will;
-    const struct login      who  = {.user = w->user, .client = s->client};
-    struct publish_args     args = {
-            .topic = w->topic, .headers = w->headers, .body = w->body, .keep = true};
+    const struct stored_will *w    = s->will;
+    const struct login        who  = {.user = w->user, .client = s->client};
+    struct publish_args       args = {
+              .topic = w->topic, .headers = w->headers, .body = w->body, .keep = true};
     if (!str_eq(w->user, conn_user(c)) || !server_may_publish_as(s->server, &who, w->topic)) {
         if (mqtt_session_send_will(s))
             return ERR_OK;
         conn_again(c);
         return ERR_BUSY;
     }
-    enum err e = server_publish(c, &args, m->due_next);
+    enum err e = server_publish(c, &args, m->ack_next);
     if (e == ERR_BUSY)
         return e;
     if (e == ERR_OK) {
-        mqtt_expect(m, (struct ack){.type = MQTT_WILL});
-        mqtt_note_no_will(s, true);
+        mqtt_queue_ack(m, (struct queued_ack){.type = MQTT_WILL});
+        mqtt_save_drop_will(s, true);
     }
     mqtt_session_drop_will(s);
     return ERR_OK;
@@ -213,20 +213,20 @@ send_will_first(struct conn *c, struct mqtt_conn *m, struct mqtt_session *s)
 
 /* *s is the session to go on with, or NULL.  *has_ended: one is over that a restart would find. */
 static enum err
-settle_session(struct conn *c, struct mqtt_conn *m, struct str client, bool is_clean,
-               struct mqtt_session **s, bool *has_ended)
+resume_or_end_session(struct conn *c, struct mqtt_conn *m, struct str client, bool is_clean,
+                      struct mqtt_session **s, bool *has_ended)
 {
-    struct mqtt_home *h = mqtt_home_of(c);
-    *has_ended          = false;
-    *s                  = mqtt_session_find(h, client);
+    struct mqtt_server *mqtt = mqtt_server_of(c);
+    *has_ended               = false;
+    *s                       = mqtt_session_find(mqtt, client);
     if (*s && (*s)->conn) {
-        take_over(*s, is_clean);
-        *s = mqtt_session_find(h, client);
+        close_old_connection(*s, is_clean);
+        *s = mqtt_session_find(mqtt, client);
     }
     if (!*s)
         return ERR_OK;
-    struct mono now   = server_now(h->server);
-    (*s)->is_recalled = false;
+    struct mono now   = server_now(mqtt->server);
+    (*s)->is_restored = false;
     if (is_clean || (*s)->expiry_s == 0) /* of the latter, a start found the will alone */
         (*s)->ends_at = now;
     bool is_over = mono_reached(now, (*s)->ends_at);
@@ -234,8 +234,8 @@ settle_session(struct conn *c, struct mqtt_conn *m, struct str client, bool is_c
         send_will_first(c, m, *s) == ERR_BUSY)
         return ERR_BUSY;
     if (is_over) {
-        *has_ended = (*s)->is_noted;
-        mqtt_session_tend(*s);
+        *has_ended = (*s)->is_saved;
+        mqtt_session_run_timers(*s);
         *s = NULL;
     }
     return ERR_OK;
@@ -247,7 +247,7 @@ settle_session(struct conn *c, struct mqtt_conn *m, struct str client, bool is_c
 static enum err
 check_owner_here(struct conn *c, struct mqtt_conn *m, struct str client)
 {
-    struct mqtt_session *s = mqtt_session_find(mqtt_home_of(c), client);
+    struct mqtt_session *s = mqtt_session_find(mqtt_server_of(c), client);
     bool                 has_ended;
     if (!s || s->is_lent)
         return ERR_OK;
@@ -256,7 +256,8 @@ check_owner_here(struct conn *c, struct mqtt_conn *m, struct str client)
         mqtt_owner_log_denial(c, client, &s->owner);
         return ERR_DENIED;
     }
-    return verdict == OWNER_REPLACE ? settle_session(c, m, client, true, &s, &has_ended) : ERR_OK;
+    return verdict == OWNER_REPLACE ? resume_or_end_session(c, m, client, true, &s, &has_ended)
+                                    : ERR_OK;
 }
 
 /* Brings the client's session to this broker, if the caller may have it.  As mqtt_connect(). */
@@ -265,7 +266,7 @@ find_session(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, 
 {
     enum err e = check_owner_here(c, m, k->client);
     if (e == ERR_OK)
-        e = mqtt_arrive(c, m, k->client, is_clean);
+        e = mqtt_takeover_run(c, m, k->client, is_clean);
     if (e == ERR_OK || e == ERR_BUSY)
         return e;
     if (e == ERR_DENIED)
@@ -277,12 +278,12 @@ find_session(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, 
 }
 
 static void
-take_wishes_of(struct mqtt_conn *m, const struct mqtt_connect *k)
+apply_connect_options(struct mqtt_conn *m, const struct mqtt_connect *k)
 {
     const uint32_t ms_per_s = 1000, grace_ms = 1000;
-    uint32_t       aliases = number_of(k->properties, MQTT_TOPIC_ALIAS_MAXIMUM, 0);
-    m->bytes_max           = number_of(k->properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
-    m->quota_max           = number_of(k->properties, MQTT_RECEIVE_MAXIMUM, UINT16_MAX);
+    uint32_t       aliases = property_number(k->properties, MQTT_TOPIC_ALIAS_MAXIMUM, 0);
+    m->bytes_max           = property_number(k->properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
+    m->quota_max           = property_number(k->properties, MQTT_RECEIVE_MAXIMUM, UINT16_MAX);
     m->quota               = m->quota_max;
     m->alias_out_max       = (uint16_t)(aliases < MQTT_ALIASES_MAX ? aliases : MQTT_ALIASES_MAX);
     /* One and a half times, and some clients ping at the last moment. */
@@ -292,22 +293,22 @@ take_wishes_of(struct mqtt_conn *m, const struct mqtt_connect *k)
 }
 
 static void
-count_client(struct mqtt_home *h)
+count_client(struct mqtt_server *mqtt)
 {
-    h->counts.clients++;
-    h->sys.traffic.connections++;
-    if (h->counts.clients > h->sys.traffic.clients_maximum)
-        h->sys.traffic.clients_maximum = h->counts.clients;
+    mqtt->counts.clients++;
+    mqtt->sys.traffic.connections++;
+    if (mqtt->counts.clients > mqtt->sys.traffic.clients_maximum)
+        mqtt->sys.traffic.clients_maximum = mqtt->counts.clients;
 }
 
 enum err
 mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 {
     const struct mqtt_connect *k      = &p->connect;
-    struct mqtt_home          *h      = mqtt_home_of(c);
-    uint8_t                    reason = refusal_of(c, k);
+    struct mqtt_server        *mqtt   = mqtt_server_of(c);
+    uint8_t                    reason = connect_refusal(c, k);
     struct str                 client = k->client;
-    char                       room[NAME_BYTES];
+    char                       room[CLIENT_ID_BYTES];
     struct mqtt_session       *s;
     if (log_in(c, k, &reason) == ERR_BUSY)
         return ERR_BUSY;
@@ -316,57 +317,59 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (reason != 0 || refuse_for_engine(c, k))
         return ERR_REFUSED;
     if (client.n == 0)
-        client = make_name(h, room);
+        client = make_client_id(mqtt, room);
     bool     is_clean = k->clean;
     enum err e        = k->client.n > 0 ? find_session(c, m, k, &is_clean) : ERR_OK;
     if (e != ERR_OK)
         return e;
     bool has_ended;
-    if (settle_session(c, m, client, is_clean, &s, &has_ended) == ERR_BUSY)
+    if (resume_or_end_session(c, m, client, is_clean, &s, &has_ended) == ERR_BUSY)
         return ERR_BUSY;
     /* Others, or this broker in a moment, may know it: a new one would miss messages. */
-    if (!s && !k->clean && !server_readiness(h->server).has_caught_up) {
+    if (!s && !k->clean && !server_readiness(mqtt->server).has_caught_up) {
         mqtt_refuse_connect(c, k->version, MQTT_SERVER_UNAVAILABLE);
         return ERR_REFUSED;
     }
     bool is_present = s;
-    if (!s && !(s = mqtt_session_new(h, client))) {
+    if (!s && !(s = mqtt_session_new(mqtt, client))) {
         mqtt_refuse_connect(c, k->version, MQTT_QUOTA_EXCEEDED);
         return ERR_REFUSED;
     }
-    server_timer(h->server, &s->timer, MONO_NEVER);
+    server_timer(mqtt->server, &s->timer, MONO_NEVER);
     mqtt_session_drop_will(s);
     mqtt_owner_claim(s, c);
-    take_wishes_of(m, k);
-    s->will     = keep_will(c, k);
-    s->expiry_s = expiry_of(c, k);
+    apply_connect_options(m, k);
+    s->will     = copy_will(c, k);
+    s->expiry_s = session_expiry(c, k);
     s->conn     = c;
     m->session  = s;
-    mqtt_arrived(m, s);
-    if (!is_present && !s->came_alone) /* no broker knows of a publish that is not over */
-        s->known_stamp = s->stamp;
-    count_client(h);
-    m->unfinished = s->received_count;
-    m->heard      = server_now(h->server);
-    conn_deadline(c, m->keep_alive_ms > 0 ? mono_after(m->heard, m->keep_alive_ms) : MONO_NEVER);
+    mqtt_takeover_finish(m, s);
+    if (!is_present &&
+        !s->connected_in_partition) /* no broker knows of a publish that is not over */
+        s->dedup_stamp = s->stamp;
+    count_client(mqtt);
+    m->incoming_in_flight = s->awaiting_pubrel_count;
+    m->last_input_at      = server_now(mqtt->server);
+    conn_deadline(c, m->keep_alive_ms > 0 ? mono_after(m->last_input_at, m->keep_alive_ms)
+                                          : MONO_NEVER);
     if (!accept_connect(c, m, is_present, k->client.n == 0)) {
-        mqtt_session_leave(c, m, false);
+        mqtt_session_detach(c, m, false);
         return ERR_REFUSED;
     }
     if (s->will) {
-        mqtt_note_will(s);
-        mqtt_will_keep(s);
+        mqtt_save_will(s);
+        mqtt_will_replicate(s);
     }
-    mqtt_note_later(s);
-    if (s->expiry_s == 0 && s->is_noted) { /* it ends with this conn, also if the broker does */
-        mqtt_note_end(s);
-        s->is_noted = false;
+    mqtt_save_later(s);
+    if (s->expiry_s == 0 && s->is_saved) { /* it ends with this conn, also if the broker does */
+        mqtt_save_drop_session(s);
+        s->is_saved = false;
         has_ended   = true;
     }
     if (has_ended)
-        mqtt_wait_for_notes(s);
-    mqtt_shares_come(s);
-    mqtt_past_come(s);
-    mqtt_subscribe_again(c, m);
+        mqtt_save_await_commit(s);
+    mqtt_shares_on_connect(s);
+    mqtt_history_on_connect(s);
+    mqtt_resume_subscriptions(c, m);
     return ERR_OK;
 }

@@ -1,4 +1,4 @@
-/* draft.h - PUBLISH packets that the client's connection thread encodes (front/shared.h). */
+/* draft.h - PUBLISH packets that the client's connection thread encodes (front/shared_output.h). */
 #ifndef FRONT_MQTT_DRAFT_H
 #define FRONT_MQTT_DRAFT_H
 
@@ -7,6 +7,6 @@
 
 /* In place of mqtt_put_publish() to conn_out(), for a packet that need not be held back.  `blob`
  * keeps the payload.  False: the caller has to write it. */
-bool mqtt_draft_publish(struct conn *c, const struct mqtt_sent *sent, void *blob);
+bool mqtt_draft_publish(struct conn *c, const struct mqtt_outgoing *sent, void *blob);
 
 #endif

@@ -5,24 +5,24 @@
 
 #include <stdlib.h>
 
-enum { FLIGHTS_FIRST = 8, PLACES_PER_FLIGHT = 2 };
+enum { FLIGHTS_FIRST = 8, SLOTS_PER_FLIGHT = 2 };
 
 static struct flight *
-place_of(const struct flights *f, uint16_t id)
+slot_of(const struct flights *f, uint16_t id)
 {
     return &f->at[id & (f->cap - 1)];
 }
 
 /* Those whose low bits differ go on to differ when there are more of them. */
 static void
-grow(struct flights *f)
+grow_table(struct flights *f)
 {
     struct flights old = *f;
     f->cap             = old.cap > 0 ? 2 * old.cap : FLIGHTS_FIRST;
     f->at              = mem_new(f->cap * sizeof *f->at);
     for (uint32_t i = 0; i < old.cap; i++)
         if (old.at[i].id != 0)
-            *place_of(f, old.at[i].id) = old.at[i];
+            *slot_of(f, old.at[i].id) = old.at[i];
     mem_free(old.at);
 }
 
@@ -37,9 +37,9 @@ struct flight *
 flight_put(struct flights *f, uint16_t id, uint64_t lsn, bool wants_pubrec)
 {
     CHECK(id != 0 && f->count < FLIGHTS_MAX);
-    while (f->cap == 0 || place_of(f, id)->id != 0)
-        grow(f);
-    struct flight *flight = place_of(f, id);
+    while (f->cap == 0 || slot_of(f, id)->id != 0)
+        grow_table(f);
+    struct flight *flight = slot_of(f, id);
     *flight =
         (struct flight){.lsn = lsn, .order = ++f->sent, .id = id, .wants_pubrec = wants_pubrec};
     f->count++;
@@ -50,18 +50,18 @@ struct flight *
 flight_add(struct flights *f, uint64_t lsn, bool wants_pubrec)
 {
     CHECK(f->count < FLIGHTS_MAX);
-    if (PLACES_PER_FLIGHT * f->count >= f->cap)
-        grow(f);
+    if (SLOTS_PER_FLIGHT * f->count >= f->cap)
+        grow_table(f);
     do {
         f->id_last++;
-    } while (f->id_last == 0 || place_of(f, f->id_last)->id != 0);
+    } while (f->id_last == 0 || slot_of(f, f->id_last)->id != 0);
     return flight_put(f, f->id_last, lsn, wants_pubrec);
 }
 
 struct flight *
 flight_find(const struct flights *f, uint16_t id)
 {
-    struct flight *flight = f->cap > 0 ? place_of(f, id) : NULL;
+    struct flight *flight = f->cap > 0 ? slot_of(f, id) : NULL;
     return flight && id != 0 && flight->id == id ? flight : NULL;
 }
 
@@ -70,11 +70,11 @@ flight_end(struct flights *f, struct flight *flight)
 {
     flight->id = 0;
     f->count--;
-    f->past_count -= flight->is_past;
+    f->history_count -= flight->is_history;
 }
 
 static int
-by_place(const void *a, const void *b)
+compare_by_lsn(const void *a, const void *b)
 {
     const struct flight *x = a, *y = b;
     if (x->lsn != y->lsn)
@@ -83,7 +83,7 @@ by_place(const void *a, const void *b)
 }
 
 struct flight *
-flights_in_order(const struct flights *f)
+flights_sorted(const struct flights *f)
 {
     if (f->count == 0)
         return NULL;
@@ -92,6 +92,6 @@ flights_in_order(const struct flights *f)
     for (uint32_t i = 0; i < f->cap; i++)
         if (f->at[i].id != 0)
             list[n++] = f->at[i];
-    qsort(list, n, sizeof *list, by_place);
+    qsort(list, n, sizeof *list, compare_by_lsn);
     return list;
 }

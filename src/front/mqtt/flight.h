@@ -21,16 +21,16 @@ struct flight {
     uint32_t    attempt;      /* as its work group counts */
     uint64_t    group;        /* id of the work group that it is of; 0: of none */
     uint16_t    id;           /* 0: this place is free */
-    bool        is_received;  /* PUBREC came: PUBREL is owed, and the message over */
+    bool        has_pubrec;   /* PUBREC came: PUBREL is owed, and the message over */
     bool        wants_pubrec; /* it was sent with QoS 2 */
     bool        is_retained;  /* ... and because of a new subscription */
-    bool        is_past;      /* ... as history, since this process began */
+    bool        is_history;   /* ... as history, since this process began */
 };
 
 struct flights {
     struct flight *at;
     uint32_t       cap, count;
-    uint32_t       past_count; /* of these, history */
+    uint32_t       history_count; /* of these, history */
     uint64_t       sent;
     uint16_t       id_last;
 };
@@ -45,6 +45,6 @@ struct flight *flight_find(const struct flights *f, uint16_t id);
 void           flight_end(struct flights *f, struct flight *flight);
 /* All of them in the order in which they lie in the log; for the caller to free.  NULL: there are
  * none. */
-struct flight *flights_in_order(const struct flights *f);
+struct flight *flights_sorted(const struct flights *f);
 
 #endif

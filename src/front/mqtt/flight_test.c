@@ -30,10 +30,10 @@ flights_keep_their_order(void **state)
 {
     (void)state;
     struct flights f = {.id_last = UINT16_MAX - 10};
-    assert_null(flights_in_order(&f));
+    assert_null(flights_sorted(&f));
     for (uint32_t i = 0; i < FLIGHTS_MAX; i++)
         flight_add(&f, i + 1, i % 2 == 0);
-    struct flight *list = flights_in_order(&f);
+    struct flight *list = flights_sorted(&f);
     for (uint32_t i = 0; i < FLIGHTS_MAX; i++) {
         assert_int_equal(list[i].lsn, i + 1);
         assert_int_equal(list[i].wants_pubrec, i % 2 == 0);

@@ -6,14 +6,14 @@
 #include "codec/base64.h"
 #include "codec/mqtt.h"
 #include "core/topics/filter.h"
-#include "core/types/types_standing.h"
+#include "core/types/types_retained.h"
 #include "front/render.h"
 
 #define HIDDEN "mqtt"
 
 enum {
     ID_DIGITS      = 4,
-    QOS_UNSAID     = 1,
+    QOS_DEFAULT    = 1,
     BASE64_LETTERS = 4,
     BASE64_BYTES   = 3,
     WILL_BYTES     = sizeof HIDDEN ": 1pw\n" + 2 * DIGITS_HEX64,
@@ -26,19 +26,19 @@ enum {
 static const struct {
     enum mqtt_property_id id;
     struct str            header;
-} shown[] = {
+} visible[] = {
     {MQTT_CONTENT_TYPE, {(const uint8_t *)"content-type", 12}},
     {MQTT_RESPONSE_TOPIC, {(const uint8_t *)"meta-response-topic", 19}},
     {MQTT_CORRELATION_DATA, {(const uint8_t *)"meta-correlation-data", 21}},
     {MQTT_MESSAGE_EXPIRY, {(const uint8_t *)"meta-message-expiry", 19}},
 };
-enum { SHOWN = sizeof shown / sizeof shown[0] };
+enum { VISIBLE_COUNT = sizeof visible / sizeof visible[0] };
 
 static int
-find_shown(struct str header)
+find_visible(struct str header)
 {
-    for (int i = 0; i < SHOWN; i++)
-        if (str_eq(shown[i].header, header))
+    for (int i = 0; i < VISIBLE_COUNT; i++)
+        if (str_eq(visible[i].header, header))
             return i;
     return -1;
 }
@@ -47,7 +47,7 @@ find_shown(struct str header)
 
 /* Would it come back as it is from a line of headers? */
 static bool
-is_plain(struct str s)
+is_header_safe(struct str s)
 {
     for (size_t i = 0; i < s.n; i++)
         if (s.p[i] < ' ' || s.p[i] == 0x7f)
@@ -76,40 +76,40 @@ has_line(struct str headers, struct str wanted)
 
 /* The headers that this property has; false: it has to be hidden. */
 static bool
-show(struct buf *out, const struct mqtt_property *p)
+write_visible(struct buf *out, const struct mqtt_property *p)
 {
-    for (int i = 0; i < SHOWN; i++) {
-        if (shown[i].id != p->id)
+    for (int i = 0; i < VISIBLE_COUNT; i++) {
+        if (visible[i].id != p->id)
             continue;
         if (p->id == MQTT_MESSAGE_EXPIRY) {
-            render(out, shown[i].header);
+            render(out, visible[i].header);
             render(out, STR(": "));
             render_u64(out, p->number);
             render(out, STR("\n"));
             return true;
         }
-        if (!is_plain(p->text))
+        if (!is_header_safe(p->text))
             return false;
-        write_line(out, shown[i].header, p->text);
+        write_line(out, visible[i].header, p->text);
         return true;
     }
     return false;
 }
 
 static void
-show_user_properties(struct buf *out, size_t begin, struct str properties)
+write_user_properties(struct buf *out, size_t begin, struct str properties)
 {
     struct mqtt_property p;
     while (mqtt_property_next(&properties, &p)) {
         size_t before = out->n;
-        if (p.id != MQTT_USER_PROPERTY || !is_plain(p.name) || !is_plain(p.text) ||
+        if (p.id != MQTT_USER_PROPERTY || !is_header_safe(p.name) || !is_header_safe(p.text) ||
             str_index(p.name, ':') < p.name.n)
             continue;
         render(out, STR("meta-"));
         render(out, p.name);
         struct str name = str_cut(buf_str(out), before, out->n);
         bool       is_taken =
-            find_shown(name) >= 0 || has_line(str_cut(buf_str(out), begin, before), name);
+            find_visible(name) >= 0 || has_line(str_cut(buf_str(out), begin, before), name);
         render(out, STR(": "));
         render(out, p.text);
         render(out, STR("\n"));
@@ -119,22 +119,22 @@ show_user_properties(struct buf *out, size_t begin, struct str properties)
 }
 
 static void
-write_hidden(struct buf *out, const struct said *said, struct str properties)
+write_hidden(struct buf *out, const struct mqtt_meta *meta, struct str properties)
 {
-    char digit = (char)('0' + said->qos), text[DIGITS_HEX64];
-    if (said->retain)
-        render(out, STR(STANDING_HEADER));
-    if (said->qos == QOS_UNSAID && said->publisher == 0 && properties.n == 0)
+    char digit = (char)('0' + meta->qos), text[DIGITS_HEX64];
+    if (meta->retain)
+        render(out, STR(RETAIN_HEADER));
+    if (meta->qos == QOS_DEFAULT && meta->publisher == 0 && properties.n == 0)
         return;
     render(out, STR(HIDDEN ": "));
     render(out, (struct str){(const uint8_t *)&digit, 1});
-    if (said->id != 0) {
-        digits_hex64(text, said->id);
+    if (meta->id != 0) {
+        digits_hex64(text, meta->id);
         render(out, STR("i"));
         render(out, (struct str){(const uint8_t *)text + DIGITS_HEX64 - ID_DIGITS, ID_DIGITS});
     }
-    if (said->publisher != 0) {
-        digits_hex64(text, said->publisher);
+    if (meta->publisher != 0) {
+        digits_hex64(text, meta->publisher);
         render(out, STR("p"));
         render(out, (struct str){(const uint8_t *)text, sizeof text});
     }
@@ -146,30 +146,30 @@ write_hidden(struct buf *out, const struct said *said, struct str properties)
 }
 
 enum err
-headers_write(struct buf *out, const struct said *said)
+headers_write(struct buf *out, const struct mqtt_meta *meta)
 {
-    if (said->qos == 0 && !said->retain && said->publisher == 0 && said->properties.n == 0) {
+    if (meta->qos == 0 && !meta->retain && meta->publisher == 0 && meta->properties.n == 0) {
         render(out, STR(ONLY_QOS_0));
         return ERR_OK;
     }
     size_t               begin = out->n;
-    struct str           rest = said->properties, before = rest;
+    struct str           rest = meta->properties, before = rest;
     struct mqtt_property p;
     struct buf           hidden;
     buf_init(&hidden, 0);
     while (mqtt_property_next(&rest, &p)) {
         bool is_message = p.id != MQTT_TOPIC_ALIAS && p.id != MQTT_WILL_DELAY;
-        if (is_message && !show(out, &p))
+        if (is_message && !write_visible(out, &p))
             render(&hidden, str_cut(before, 0, before.n - rest.n));
         before = rest;
     }
-    write_hidden(out, said, buf_str(&hidden));
+    write_hidden(out, meta, buf_str(&hidden));
     buf_fini(&hidden);
     if (out->n - begin > HEADERS_BYTES_MAX) {
         out->n = begin;
         return ERR_LIMIT;
     }
-    show_user_properties(out, begin, said->properties);
+    write_user_properties(out, begin, meta->properties);
     return ERR_OK;
 }
 
@@ -217,7 +217,7 @@ read_hex(struct str hex)
 
 /* Another program may have stored anything. */
 static bool
-are_of_a_message(struct str properties)
+are_message_properties(struct str properties)
 {
     struct mqtt_property p;
     while (properties.n > 0)
@@ -230,39 +230,39 @@ are_of_a_message(struct str properties)
 }
 
 static void
-read_hidden(struct str value, struct buf *room, struct said *said)
+read_hidden(struct str value, struct buf *room, struct mqtt_meta *meta)
 {
     size_t     blank = str_index(value, ' ');
     struct str flags = str_cut(value, 0, blank), text = str_cut(value, blank + 1, value.n), bytes;
     uint8_t   *to;
     for (size_t i = 0; i < flags.n; i++) {
         if (i == 0 && flags.p[i] >= '0' && flags.p[i] <= '2')
-            said->qos = (uint8_t)(flags.p[i] - '0');
-        bool       is_long = flags.p[i] == 'p' || flags.p[i] == 'w';
-        size_t     digits  = is_long ? DIGITS_HEX64 : flags.p[i] == 'i' ? ID_DIGITS : 0;
-        struct str hex     = str_cut(flags, i + 1, i + 1 + digits);
+            meta->qos = (uint8_t)(flags.p[i] - '0');
+        bool       has_hex64 = flags.p[i] == 'p' || flags.p[i] == 'w';
+        size_t     digits    = has_hex64 ? DIGITS_HEX64 : flags.p[i] == 'i' ? ID_DIGITS : 0;
+        struct str hex       = str_cut(flags, i + 1, i + 1 + digits);
         if (flags.p[i] == 'p')
-            said->publisher = read_hex(hex);
+            meta->publisher = read_hex(hex);
         if (flags.p[i] == 'w')
-            said->will = read_hex(hex);
+            meta->will = read_hex(hex);
         if (flags.p[i] == 'i')
-            said->id = (uint16_t)read_hex(hex);
+            meta->id = (uint16_t)read_hex(hex);
         i += hex.n;
     }
     CHECK(buf_room(room, text.n / BASE64_LETTERS * BASE64_BYTES + 1, &to) == ERR_OK);
-    if (base64_decode(text, to, &bytes) == ERR_OK && are_of_a_message(bytes))
+    if (base64_decode(text, to, &bytes) == ERR_OK && are_message_properties(bytes))
         buf_grew(room, bytes.n);
 }
 
 /* A header that MQTT knows as a property. */
 static void
-read_shown(enum mqtt_property_id id, struct str value, struct buf *room, struct said *said)
+read_visible(enum mqtt_property_id id, struct str value, struct buf *room, struct mqtt_meta *meta)
 {
     struct mqtt_writer w = {.out = room, .version = MQTT_5};
     uint64_t           number;
     if (id == MQTT_MESSAGE_EXPIRY) {
-        said->expires  = str_to_u64(value, &number) && number <= UINT32_MAX;
-        said->expiry_s = said->expires ? (uint32_t)number : 0;
+        meta->expires  = str_to_u64(value, &number) && number <= UINT32_MAX;
+        meta->expiry_s = meta->expires ? (uint32_t)number : 0;
     } else if (id != MQTT_RESPONSE_TOPIC || !topic_problem(value)) {
         if (utf8_is_valid(value))
             mqtt_put_string(&w, id, value);
@@ -270,27 +270,27 @@ read_shown(enum mqtt_property_id id, struct str value, struct buf *room, struct 
 }
 
 void
-headers_read(struct str headers, struct buf *room, struct said *said)
+headers_read(struct str headers, struct buf *room, struct mqtt_meta *meta)
 {
     if (headers.n == 0 || str_eq(headers, STR(ONLY_QOS_0))) {
-        *said = (struct said){.qos = headers.n == 0 ? QOS_UNSAID : 0};
+        *meta = (struct mqtt_meta){.qos = headers.n == 0 ? QOS_DEFAULT : 0};
         return;
     }
-    struct mqtt_writer w         = {.out = room, .version = MQTT_5};
-    const struct str   meta      = STR("meta-");
-    bool               is_hidden = has_line(headers, STR(HIDDEN));
+    struct mqtt_writer w           = {.out = room, .version = MQTT_5};
+    const struct str   meta_prefix = STR("meta-");
+    bool               is_hidden   = has_line(headers, STR(HIDDEN));
     struct str         name, value;
-    *said = (struct said){.qos = QOS_UNSAID, .retain = headers_stand(headers)};
+    *meta = (struct mqtt_meta){.qos = QOS_DEFAULT, .retain = headers_have_retain(headers)};
     buf_reset(room);
     while (render_next_header(&headers, &name, &value)) {
-        int i = find_shown(name);
+        int i = find_visible(name);
         if (i >= 0)
-            read_shown(shown[i].id, value, room, said);
+            read_visible(visible[i].id, value, room, meta);
         else if (str_eq(name, STR(HIDDEN)))
-            read_hidden(value, room, said);
-        else if (!is_hidden && str_starts(name, meta) && utf8_is_valid(name) &&
+            read_hidden(value, room, meta);
+        else if (!is_hidden && str_starts(name, meta_prefix) && utf8_is_valid(name) &&
                  utf8_is_valid(value))
-            mqtt_put_user(&w, str_cut(name, meta.n, name.n), value);
+            mqtt_put_user(&w, str_cut(name, meta_prefix.n, name.n), value);
     }
-    said->properties = buf_str(room);
+    meta->properties = buf_str(room);
 }

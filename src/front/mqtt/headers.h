@@ -3,7 +3,7 @@
  *     content-type: text/plain           for readers of HTTP, JSON and SQL, and from them
  *     meta-response-topic: a/b           likewise; and meta-correlation-data
  *     meta-message-expiry: 60            seconds from the time when it was published
- *     retain: 1                          core/types/types_standing.h
+ *     retain: 1                          core/types/types_retained.h
  *     mqtt: 2 JgABYQABYg==               hidden from them: QoS, and properties in base64; also who
  *                                        published it, and of which connection it is the will
  *     meta-a: b                          the first value of each user property
@@ -15,9 +15,9 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "front/mqtt_home.h"
+#include "front/mqtt_server.h"
 
-struct said {
+struct mqtt_meta {
     uint8_t    qos;
     bool       retain;
     bool       expires;
@@ -29,11 +29,11 @@ struct said {
 };
 
 /* Append.  LIMIT: more than HEADERS_BYTES_MAX. */
-MUST_USE enum err headers_write(struct buf *out, const struct said *said);
+MUST_USE enum err headers_write(struct buf *out, const struct mqtt_meta *meta);
 /* Append those of a will, and whose it is, so that the client's own broker knows it. */
 void headers_write_will(struct buf *out, struct str headers, uint64_t client, uint64_t will);
 /* The properties are put into `room`, which is emptied before.  Headers that make no sense are
  * left out: other programs can store them. */
-void headers_read(struct str headers, struct buf *room, struct said *said);
+void headers_read(struct str headers, struct buf *room, struct mqtt_meta *meta);
 
 #endif

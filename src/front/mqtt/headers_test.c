@@ -18,7 +18,7 @@ properties_come_back(void **state)
     (void)state;
     struct buf         properties, stored, room;
     struct mqtt_writer w = {.out = &properties, .version = MQTT_5};
-    struct said        said;
+    struct mqtt_meta   meta;
     buf_init(&properties, 0);
     buf_init(&stored, 0);
     buf_init(&room, 0);
@@ -29,7 +29,7 @@ properties_come_back(void **state)
     mqtt_put_user(&w, STR("b"), STR("2"));
     mqtt_put_user(&w, STR("a"), STR("1"));
     mqtt_put_user(&w, STR("b"), STR("3"));
-    const struct said given = {
+    const struct mqtt_meta given = {
         .qos = 2, .retain = true, .publisher = 255, .properties = buf_str(&properties)};
     assert_int_equal(headers_write(&stored, &given), ERR_OK);
     assert_text(buf_str(&stored),
@@ -39,15 +39,15 @@ properties_come_back(void **state)
                     "mqtt: 2p00000000000000ff CQACAQomAAFiAAEyJgABYQABMSYAAWIAATM=\n"
                     "meta-b: 2\n"
                     "meta-a: 1\n"));
-    headers_read(buf_str(&stored), &room, &said);
-    assert_int_equal(said.qos, 2);
-    assert_true(said.retain && said.expires);
-    assert_int_equal(said.expiry_s, 60);
-    assert_int_equal(said.publisher, 255);
+    headers_read(buf_str(&stored), &room, &meta);
+    assert_int_equal(meta.qos, 2);
+    assert_true(meta.retain && meta.expires);
+    assert_int_equal(meta.expiry_s, 60);
+    assert_int_equal(meta.publisher, 255);
 
     const struct str name[]   = {STR("b"), STR("a"), STR("b")},
                      value[]  = {STR("2"), STR("1"), STR("3")};
-    struct str           rest = said.properties;
+    struct str           rest = meta.properties;
     struct mqtt_property p;
     int                  users = 0, others = 0;
     while (mqtt_property_next(&rest, &p)) {
@@ -72,19 +72,19 @@ headers_of_http_become_properties(void **state)
 {
     (void)state;
     struct buf           room;
-    struct said          said;
+    struct mqtt_meta     meta;
     struct mqtt_property p;
     buf_init(&room, 0);
     headers_read(
         STR("content-type: a/b\nmeta-response-topic: r\nmeta-x: y\nmeta-message-expiry: 5\n"),
-        &room, &said);
-    assert_int_equal(said.qos, 1);
-    assert_int_equal(said.expiry_s, 5);
-    assert_true(mqtt_property_find(said.properties, MQTT_CONTENT_TYPE, &p));
+        &room, &meta);
+    assert_int_equal(meta.qos, 1);
+    assert_int_equal(meta.expiry_s, 5);
+    assert_true(mqtt_property_find(meta.properties, MQTT_CONTENT_TYPE, &p));
     assert_text(p.text, STR("a/b"));
-    assert_true(mqtt_property_find(said.properties, MQTT_RESPONSE_TOPIC, &p));
+    assert_true(mqtt_property_find(meta.properties, MQTT_RESPONSE_TOPIC, &p));
     assert_text(p.text, STR("r"));
-    assert_true(mqtt_property_find(said.properties, MQTT_USER_PROPERTY, &p));
+    assert_true(mqtt_property_find(meta.properties, MQTT_USER_PROPERTY, &p));
     assert_text(p.name, STR("x"));
     buf_fini(&room);
 }
@@ -105,14 +105,14 @@ nonsense_is_left_out(void **state)
         "meta-message-expiry: soon",
         "content-type: \xff",
     };
-    struct buf  room;
-    struct said said;
+    struct buf       room;
+    struct mqtt_meta meta;
     buf_init(&room, 0);
     for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
-        headers_read(str_of(row[i]), &room, &said);
-        assert_int_equal(said.properties.n, 0);
-        assert_int_equal(said.qos, 1);
-        assert_false(said.expires || said.retain);
+        headers_read(str_of(row[i]), &room, &meta);
+        assert_int_equal(meta.properties.n, 0);
+        assert_int_equal(meta.qos, 1);
+        assert_false(meta.expires || meta.retain);
     }
     buf_fini(&room);
 }
@@ -136,7 +136,7 @@ a_will_says_whose_it_is(void **state)
          2},
     };
     struct buf           out, room;
-    struct said          said, before;
+    struct mqtt_meta     meta, before;
     struct mqtt_property p;
     buf_init(&out, 0);
     buf_init(&room, 0);
@@ -146,13 +146,13 @@ a_will_says_whose_it_is(void **state)
         assert_text(buf_str(&out), str_of(row[i].want));
         headers_read(str_of(row[i].given), &room, &before);
         assert_int_equal(before.will, 0);
-        headers_read(buf_str(&out), &room, &said);
-        assert_int_equal(said.will, 11);
-        assert_int_equal(said.publisher, 10);
-        assert_int_equal(said.qos, row[i].qos);
-        assert_int_equal(said.retain, before.retain);
+        headers_read(buf_str(&out), &room, &meta);
+        assert_int_equal(meta.will, 11);
+        assert_int_equal(meta.publisher, 10);
+        assert_int_equal(meta.qos, row[i].qos);
+        assert_int_equal(meta.retain, before.retain);
     }
-    assert_true(mqtt_property_find(said.properties, MQTT_USER_PROPERTY, &p));
+    assert_true(mqtt_property_find(meta.properties, MQTT_USER_PROPERTY, &p));
     assert_text(p.text, STR("2"));
     buf_fini(&out);
     buf_fini(&room);

@@ -4,15 +4,15 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "front/mqtt/ahead.h"
-#include "front/mqtt/cluster/arrive.h"
+#include "front/mqtt/preparse.h"
+#include "front/mqtt/cluster/takeover.h"
 #include "front/websocket.h"
 
 enum {
-    KEEP_BYTES   = 64 << 10, /* of input memory, once it is empty */
-    SMALL_BYTES  = 1024,
-    SMALL_ONES   = 4,       /* publishes that cost no more than to ask for the time */
-    BEHIND_BYTES = 1 << 20, /* of what is read at once, behind a packet that is not whole */
+    KEEP_BYTES           = 64 << 10, /* of input memory, once it is empty */
+    SMALL_BYTES          = 1024,
+    SMALL_PER_CLOCK_READ = 4,       /* publishes that cost no more than to ask for the time */
+    READ_SLACK_BYTES     = 1 << 20, /* of what is read at once, behind a packet that is not whole */
 };
 
 /* ---- packets ---- */
@@ -20,23 +20,23 @@ enum {
 enum err
 mqtt_fail(struct conn *c, struct mqtt_conn *m, uint8_t reason)
 {
-    return mqtt_fail_since(c, m, reason, mqtt_reason_text(reason));
+    return mqtt_fail_with_text(c, m, reason, mqtt_reason_text(reason));
 }
 
 enum err
-mqtt_fail_since(struct conn *c, struct mqtt_conn *m, uint8_t reason, const char *why)
+mqtt_fail_with_text(struct conn *c, struct mqtt_conn *m, uint8_t reason, const char *why)
 {
     if (!m->session)
         return ERR_PROTO;
     tracef(TRACE_INFO, "mqtt: client '%.*s' is disconnected: %s (0x%02x)",
            STR_ARG(m->session->client), why, reason);
     mqtt_put_disconnect(conn_out(c), m->version, reason);
-    mqtt_session_leave(c, m, true);
+    mqtt_session_detach(c, m, true);
     return ERR_PROTO;
 }
 
 static enum err
-disconnect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
+handle_disconnect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 {
     struct mqtt_property expiry;
     CHECK(m->session);
@@ -45,13 +45,13 @@ disconnect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
             return mqtt_fail(c, m, MQTT_PROTOCOL_ERROR);
         m->session->expiry_s = expiry.number;
     }
-    mqtt_session_leave(c, m, p->reason != MQTT_SUCCESS);
+    mqtt_session_detach(c, m, p->reason != MQTT_SUCCESS);
     return ERR_REFUSED; /* nothing more is taken */
 }
 
 /* BUSY: it stays where it is.  Others end the conn. */
 static enum err
-carry_out(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
+handle_packet(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 {
     switch (p->type) {
     case MQTT_CONNECT:
@@ -61,7 +61,7 @@ carry_out(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     case MQTT_PUBACK:
     case MQTT_PUBREC:
     case MQTT_PUBCOMP:
-        mqtt_acknowledged(c, m, p);
+        mqtt_on_ack(c, m, p);
         return ERR_OK;
     case MQTT_PUBREL:
         mqtt_pubrel(c, m, p->id);
@@ -74,7 +74,7 @@ carry_out(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         conn_write(c, STR("\xd0\0"));
         return ERR_OK;
     case MQTT_DISCONNECT:
-        return disconnect(c, m, p);
+        return handle_disconnect(c, m, p);
     case MQTT_WILL:
     case MQTT_CONNACK:
     case MQTT_SUBACK:
@@ -87,7 +87,7 @@ carry_out(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 }
 
 static enum err
-refuse(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
+refuse_packet(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 {
     if (!m->session && p->type == MQTT_CONNECT)
         mqtt_refuse_connect(c, p->connect.version, p->reason);
@@ -108,14 +108,15 @@ count_received(struct mqtt_traffic *t, const struct mqtt_packet *p, size_t bytes
 /* A long PUBLISH of the input, which `rest` begins with: its memory goes along with the message, so
  * what follows is copied first.  STALE: it did, and the input begins anew. */
 static enum err
-carry_out_long(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, struct str behind)
+handle_large_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
+                     struct str behind)
 {
     struct buf in;
     buf_init(&in, m->in.limit);
     CHECK(buf_add(&in, behind) == ERR_OK);
-    m->long_in = &m->in;
-    enum err e = carry_out(c, m, p);
-    m->long_in = NULL;
+    m->large_in = &m->in;
+    enum err e  = handle_packet(c, m, p);
+    m->large_in = NULL;
     if (e != ERR_OK || m->in.cap > 0) {
         buf_fini(&in);
         return e;
@@ -127,13 +128,13 @@ carry_out_long(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
 /* Take what can be taken from the front of `in`.  MORE: all that is whole; BUSY; STALE: see above;
  * others end the conn. */
 static enum err
-take(struct conn *c, struct mqtt_conn *m, struct str in, size_t *taken)
+handle_packets(struct conn *c, struct mqtt_conn *m, struct str in, size_t *taken)
 {
     const struct mqtt_limits *limits = mqtt_limits_of(c);
     uint32_t                  small  = 0;
     *taken                           = 0;
     for (;;) {
-        if (m->joining)
+        if (m->resubscribe)
             return ERR_BUSY;
         struct mqtt_packet p;
         size_t             used;
@@ -141,32 +142,34 @@ take(struct conn *c, struct mqtt_conn *m, struct str in, size_t *taken)
         if (!m->session && conn_is_stranger(c) && bytes_max > LOGIN_BYTES_MAX)
             bytes_max = LOGIN_BYTES_MAX;
         struct str rest = str_cut(in, *taken, in.n);
-        enum err   e    = mqtt_asked_get(m, rest, &p, &used) || mqtt_parsed_get(c, rest, &p, &used)
-                              ? ERR_OK
-                              : mqtt_get(rest, m->version, bytes_max, &p, &used);
+        enum err   e =
+            mqtt_filter_request_get(m, rest, &p, &used) || mqtt_parsed_get(c, rest, &p, &used)
+                  ? ERR_OK
+                  : mqtt_get(rest, m->version, bytes_max, &p, &used);
         if (e == ERR_MORE)
             return e;
         if (e != ERR_OK)
-            return refuse(c, m, &p);
-        bool is_long = p.type == MQTT_PUBLISH && p.publish.payload.n > BATCH_BODY_BYTES_MAX &&
-                       in.p == buf_str(&m->in).p;
-        e = is_long ? carry_out_long(c, m, &p, str_cut(rest, used, rest.n)) : carry_out(c, m, &p);
-        m->asked_bytes = used;
+            return refuse_packet(c, m, &p);
+        bool is_large = p.type == MQTT_PUBLISH && p.publish.payload.n > BATCH_BODY_BYTES_MAX &&
+                        in.p == buf_str(&m->in).p;
+        e = is_large ? handle_large_publish(c, m, &p, str_cut(rest, used, rest.n))
+                     : handle_packet(c, m, &p);
+        m->filter_request_bytes = used;
         if (e != ERR_BUSY)
-            count_received(&mqtt_home_of(c)->sys.traffic, &p, used);
+            count_received(&mqtt_server_of(c)->sys.traffic, &p, used);
         if (e == ERR_STALE)
             *taken = 0;
         if (e != ERR_OK)
             return e;
         *taken += used;
         small = p.type == MQTT_PUBLISH && used <= SMALL_BYTES ? small + 1 : 0;
-        if (*taken < in.n && small % SMALL_ONES == 0 && conn_is_late(c))
+        if (*taken < in.n && small % SMALL_PER_CLOCK_READ == 0 && conn_is_late(c))
             return ERR_BUSY;
     }
 }
 
 static enum err
-settle(struct conn *c, struct mqtt_conn *m, enum err e)
+pause_if_busy(struct conn *c, struct mqtt_conn *m, enum err e)
 {
     if (e == ERR_BUSY && !m->is_paused) {
         m->is_paused = true;
@@ -176,17 +179,17 @@ settle(struct conn *c, struct mqtt_conn *m, enum err e)
 }
 
 static enum err
-take_kept(struct conn *c, struct mqtt_conn *m)
+handle_buffered(struct conn *c, struct mqtt_conn *m)
 {
     size_t   taken;
     enum err e;
     do {
-        e = take(c, m, buf_str(&m->in), &taken);
+        e = handle_packets(c, m, buf_str(&m->in), &taken);
         buf_consume(&m->in, taken);
     } while (e == ERR_STALE);
     if (m->in.n == 0 && m->in.cap > KEEP_BYTES)
         buf_clear_free(&m->in);
-    return settle(c, m, e);
+    return pause_if_busy(c, m, e);
 }
 
 /* ---- the front ---- */
@@ -196,9 +199,9 @@ front_open(struct conn *c)
 {
     struct mqtt_conn         *m      = mem_new(sizeof *m);
     const struct mqtt_limits *limits = mqtt_limits_of(c);
-    buf_init(&m->in, limits->packet_bytes + limits->connect_bytes + BEHIND_BYTES);
+    buf_init(&m->in, limits->packet_bytes + limits->connect_bytes + READ_SLACK_BYTES);
     buf_init(&m->held, 0);
-    m->due_first = m->due_next = mqtt_twice_refs(mqtt_home_of(c));
+    m->ack_first = m->ack_next = mqtt_dedup_first_ref(mqtt_server_of(c));
     conn_deadline(c, mono_after(server_now(conn_server(c)), limits->connect_ms));
     conn_set_state(c, m);
 }
@@ -213,21 +216,21 @@ front_open_web(struct conn *c)
 }
 
 enum err
-mqtt_take(struct conn *c, struct str s)
+mqtt_receive(struct conn *c, struct str s)
 {
     struct mqtt_conn *m = conn_state(c);
-    m->heard            = server_now(conn_server(c));
+    m->last_input_at    = server_now(conn_server(c));
     size_t missing      = mqtt_missing_bytes(c);
     if (missing > 0 && missing < s.n) { /* then what follows need not be copied */
         CHECK(buf_add(&m->in, str_cut(s, 0, missing)) == ERR_OK);
-        enum err e = take_kept(c, m);
+        enum err e = handle_buffered(c, m);
         if (e != ERR_OK)
             return e;
         s = str_cut(s, missing, s.n);
     }
     if (m->in.n == 0 && !m->is_paused) {
         size_t   taken;
-        enum err e = settle(c, m, take(c, m, s, &taken));
+        enum err e = pause_if_busy(c, m, handle_packets(c, m, s, &taken));
         if (e != ERR_OK)
             return e;
         s = str_cut(s, taken, s.n);
@@ -237,7 +240,7 @@ mqtt_take(struct conn *c, struct str s)
     bool is_fresh = m->in.n > 0 && !m->is_paused;
     if (buf_add(&m->in, s) != ERR_OK)
         return ERR_LIMIT; /* only by reading on while paused */
-    return is_fresh ? take_kept(c, m) : ERR_OK;
+    return is_fresh ? handle_buffered(c, m) : ERR_OK;
 }
 
 static size_t
@@ -250,7 +253,7 @@ static void
 front_end(struct conn *c)
 {
     struct mqtt_conn *m = conn_state(c);
-    if (mqtt_due_count(m) == 0 && !m->is_paused && m->held.n == 0)
+    if (mqtt_queued_ack_count(m) == 0 && !m->is_paused && m->held.n == 0)
         conn_finish(c);
 }
 
@@ -258,19 +261,19 @@ static enum err
 front_resume(struct conn *c)
 {
     struct mqtt_conn *m = conn_state(c);
-    if (m->fails_with != 0)
-        return mqtt_fail(c, m, m->fails_with);
-    if (m->joining) {
-        mqtt_join(c, m);
-        if (m->joining)
+    if (m->fail_reason != 0)
+        return mqtt_fail(c, m, m->fail_reason);
+    if (m->resubscribe) {
+        mqtt_resubscribe_step(c, m);
+        if (m->resubscribe)
             return ERR_OK;
         mqtt_release(m->session);
     }
     if (m->is_paused) {
-        m->is_paused = false;
-        m->heard     = server_now(conn_server(c)); /* what it sent since may wait to be read */
+        m->is_paused     = false;
+        m->last_input_at = server_now(conn_server(c)); /* what it sent since may wait to be read */
         conn_unpause(c);
-        enum err e = take_kept(c, m);
+        enum err e = handle_buffered(c, m);
         if (e != ERR_OK)
             return e;
     }
@@ -285,7 +288,7 @@ static void
 front_ready(struct conn *c, struct sub *sub)
 {
     struct mqtt_conn *m = conn_state(c);
-    if (sub == m->sub || (m->session && sub == m->session->past.sub))
+    if (sub == m->sub || (m->session && sub == m->session->history.sub))
         mqtt_deliver(c, m);
     else
         mqtt_share_deliver(sub);
@@ -295,7 +298,7 @@ static void
 front_deadline(struct conn *c)
 {
     struct mqtt_conn *m   = conn_state(c);
-    struct mono       end = mono_after(m->heard, m->keep_alive_ms);
+    struct mono       end = mono_after(m->last_input_at, m->keep_alive_ms);
     if (!m->session && m->is_paused) { /* CONNECT is here, and waits for other brokers */
         conn_deadline(c, mono_after(server_now(conn_server(c)), mqtt_limits_of(c)->connect_ms));
         return;
@@ -313,18 +316,18 @@ front_deadline(struct conn *c)
 
 /* A client that still has its session did nothing to end it. */
 void
-mqtt_finishing(struct conn *c)
+mqtt_on_finishing(struct conn *c)
 {
     struct mqtt_conn *m = conn_state(c);
     if (!m->session || server_readiness(conn_server(c)).kind != READINESS_STOPS)
         return;
     mqtt_put_disconnect(conn_out(c), m->version, MQTT_SERVER_SHUTTING_DOWN);
-    mqtt_session_leave(c, m, true);
+    mqtt_session_detach(c, m, true);
 }
 
 /* A client without a session has yet to get its CONNACK, and its login is checked right before. */
 static void
-front_ousted(struct conn *c)
+front_user_changed(struct conn *c)
 {
     struct mqtt_conn *m = conn_state(c);
     if (!m->session)
@@ -340,18 +343,18 @@ front_missed(struct conn *c, uint64_t ref, const struct outcome *o)
 {
     struct mqtt_conn *m = conn_state(c);
     if (!m->session) {
-        mqtt_home_answered(mqtt_home_of(c), ref, o->err);
+        mqtt_server_on_late_answer(mqtt_server_of(c), ref, o->err);
         return;
     }
-    struct ack *a = &m->due[ref % m->due_cap];
-    a->is_known   = true;
-    a->has_failed = o->err != ERR_OK;
+    struct queued_ack *a = &m->acks[ref % m->ack_cap];
+    a->is_known          = true;
+    a->has_failed        = o->err != ERR_OK;
 }
 
 static void
 front_gone(struct conn *c)
 {
-    mqtt_session_leave(c, conn_state(c), true);
+    mqtt_session_detach(c, conn_state(c), true);
 }
 
 static void
@@ -369,11 +372,11 @@ front_close(struct conn *c)
     buf_fini(&m->in);
     buf_fini(&m->held);
     websocket_free(m->web);
-    mqtt_asked_free(m);
-    mem_free(m->joining);
-    mqtt_arrived(m, NULL);
-    mem_free(m->due);
-    mem_free(m->again.at);
+    mqtt_filter_request_free(m);
+    mem_free(m->resubscribe);
+    mqtt_takeover_finish(m, NULL);
+    mem_free(m->acks);
+    mem_free(m->resend.at);
     free_aliases(m->alias_in, MQTT_ALIASES_MAX);
     free_aliases(m->alias_out, m->alias_out_count);
     mem_free(m);
@@ -385,43 +388,43 @@ front_leaving(struct conn *c, struct buf *out)
 {
     struct mqtt_conn *m = conn_state(c);
     mqtt_hold(c, m);
-    m->free = 0;
-    mqtt_sys_count_sent(mqtt_home_of(c), m->version, buf_str(out));
+    m->released_bytes = 0;
+    mqtt_sys_count_sent(mqtt_server_of(c), m->version, buf_str(out));
 }
 
 static bool
 front_may_share(struct conn *c, struct encoded_output *output)
 {
     const struct mqtt_conn *m = conn_state(c);
-    if (parcel_size(output->bytes) < SHARED_BODY_BYTES || !mqtt_may_share(m))
+    if (parcel_size(output->bytes) < SHARED_BODY_BYTES || !mqtt_may_send_cached(m))
         return false;
-    mqtt_sys_count_run(mqtt_home_of(c), m->version, output);
+    mqtt_sys_count_cached(mqtt_server_of(c), m->version, output);
     return true;
 }
 
-#define WHAT_BOTH_DO                                                                               \
-    .kept = front_kept, .end = front_end, .resume = front_resume, .answer = mqtt_answer,           \
-    .ready = front_ready, .deadline = front_deadline, .standing = mqtt_retained_page,              \
-    .minds_expiry = true, .missed = front_missed, .gone = front_gone, .ousted = front_ousted,      \
-    .close = front_close
+#define COMMON_CALLBACKS                                                                           \
+    .kept = front_kept, .end = front_end, .resume = front_resume,                                  \
+    .answer = mqtt_on_publish_outcome, .ready = front_ready, .deadline = front_deadline,           \
+    .standing = mqtt_retained_on_page, .minds_expiry = true, .missed = front_missed,               \
+    .gone = front_gone, .ousted = front_user_changed, .close = front_close
 
 const struct front front_mqtt = {
     .name      = "mqtt",
     .open      = front_open,
-    .bytes     = mqtt_take,
+    .bytes     = mqtt_receive,
     .parser    = mqtt_parser,
     .may_share = front_may_share,
     .leaving   = front_leaving,
-    .finishing = mqtt_finishing,
-    WHAT_BOTH_DO,
+    .finishing = mqtt_on_finishing,
+    COMMON_CALLBACKS,
 };
 const struct front front_mqtt_web = {
     .name      = "mqtt over WebSocket",
     .open      = front_open_web,
-    .bytes     = mqtt_web_bytes,
+    .bytes     = mqtt_web_receive,
     .parser    = mqtt_web_parser,
     .may_share = front_may_share,
-    .leaving   = mqtt_web_leaving,
-    .finishing = mqtt_web_finishing,
-    WHAT_BOTH_DO,
+    .leaving   = mqtt_web_on_flush,
+    .finishing = mqtt_web_on_finishing,
+    COMMON_CALLBACKS,
 };

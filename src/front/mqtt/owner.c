@@ -40,8 +40,8 @@ mqtt_caller_of(const struct conn *c)
 }
 
 static enum owner_verdict
-judge(const struct server *server, const struct mqtt_owner *owner, bool is_connected,
-      struct client_user caller)
+judge_caller(const struct server *server, const struct mqtt_owner *owner, bool is_connected,
+             struct client_user caller)
 {
     struct str name = mqtt_owner_name(owner);
     if (name.n == 0 || caller.key == 0 || caller.key == key_of_name(name))
@@ -57,18 +57,18 @@ judge(const struct server *server, const struct mqtt_owner *owner, bool is_conne
 enum owner_verdict
 mqtt_owner_verdict(const struct mqtt_session *s, struct client_user caller)
 {
-    return judge(s->server, &s->owner, s->conn != NULL, caller);
+    return judge_caller(s->server, &s->owner, s->conn != NULL, caller);
 }
 
 void
 mqtt_owner_claim(struct mqtt_session *s, const struct conn *c)
 {
-    bool is_adopted = s->owner.bytes == 0 && s->is_noted;
+    bool is_adopted = s->owner.bytes == 0 && s->is_saved;
     s->owner        = mqtt_owner_of(conn_caller_name(c));
     if (!is_adopted)
         return;
-    mqtt_place_rewrite(s);
-    mqtt_note_now(s);
+    mqtt_position_rewrite(s);
+    mqtt_save_now(s);
 }
 
 /* ---- what other brokers have ---- */
@@ -100,9 +100,9 @@ struct findings {
 /* True: it is another user's.  A copy that is left of a session that went on elsewhere does not
  * bind anybody, since that session may have ended. */
 static bool
-weigh(struct findings *f, const struct mqtt_owner *owner, bool is_binding)
+weigh_owner(struct findings *f, const struct mqtt_owner *owner, bool is_binding)
 {
-    enum owner_verdict verdict = judge(f->server, owner, false, f->caller);
+    enum owner_verdict verdict = judge_caller(f->server, owner, false, f->caller);
     f->has_own |= verdict == OWNER_RESUME && owner->bytes > 0 && is_binding;
     f->has_replaceable |= verdict == OWNER_REPLACE && is_binding;
     if (verdict == OWNER_DENY && is_binding)
@@ -119,7 +119,7 @@ weigh_handover(struct findings *f, const struct handover *h)
         return true;
     }
     const struct mqtt_owner owner = mqtt_owner_of(mqtt_handover_owner(h));
-    return weigh(f, &owner, h->kind == HANDOVER_SESSION);
+    return weigh_owner(f, &owner, h->kind == HANDOVER_SESSION);
 }
 
 /* Returns a new set without the rows of other users, and without those that are being deleted.  The
@@ -133,10 +133,10 @@ weigh_records(struct findings *f, const struct record_set *all)
     for (uint32_t i = 0; i < all->rows; i++) {
         const struct record *r = &all->row[i];
         if ((foreign.n > 0 && str_starts(r->key, foreign)) ||
-            mqtt_promise_is_ending(server_mqtt(f->server), r->key))
+            mqtt_records_is_being_deleted(server_mqtt(f->server), r->key))
             continue;
         const struct mqtt_owner owner = owner_of_record(r);
-        if (weigh(f, &owner, !mqtt_record_has_expired(f->server, r)))
+        if (weigh_owner(f, &owner, !mqtt_record_has_expired(f->server, r)))
             foreign = r->key;
         else
             row[kept.rows++] = *r;
@@ -147,12 +147,12 @@ weigh_records(struct findings *f, const struct record_set *all)
 }
 
 enum owner_verdict
-mqtt_owner_sift(const struct conn *c, const struct mqtt_session *own, struct taken *taken,
-                struct mqtt_owner *owner)
+mqtt_owner_judge_takeover(const struct conn *c, const struct mqtt_session *own, struct taken *taken,
+                          struct mqtt_owner *owner)
 {
     struct findings f = {.server = conn_server(c), .caller = mqtt_caller_of(c)};
     if (own)
-        weigh(&f, &own->owner, !own->is_lent);
+        weigh_owner(&f, &own->owner, !own->is_lent);
     if (taken->session && weigh_handover(&f, taken->session)) {
         blob_drop((void *)(uintptr_t)taken->session);
         taken->session = NULL;
@@ -177,7 +177,7 @@ mqtt_owner_sift(const struct conn *c, const struct mqtt_session *own, struct tak
 void
 mqtt_owner_log_denial(struct conn *c, struct str client, const struct mqtt_owner *owner)
 {
-    struct mqtt_denials *d        = &mqtt_home_of(c)->denials;
+    struct mqtt_denials *d        = &mqtt_server_of(c)->denials;
     struct mono          now      = server_now(conn_server(c));
     struct mono          from     = mono_reached(now, d->logged_until) ? now : d->logged_until;
     char                 more[48] = "";

@@ -12,8 +12,9 @@
  *
  * The owner is a name, so a user who is removed and added again keeps its sessions.  The name is in
  * the session's note, in its record, and in what goes along to another broker.  The broker that has
- * the session decides (depart.c); if it is down, the caller's broker decides by the records
- * (mqtt_owner_sift()).  An older broker does not say who its caller is, and gets the session. */
+ * the session decides (handover.c); if it is down, the caller's broker decides by the records
+ * (mqtt_owner_judge_takeover()).  An older broker does not say who its caller is, and gets the
+ * session. */
 #ifndef FRONT_MQTT_OWNER_H
 #define FRONT_MQTT_OWNER_H
 
@@ -58,8 +59,8 @@ void mqtt_owner_claim(struct mqtt_session *s, const struct conn *c);
  * here, or NULL.  DENY sets *owner.  Both sides of a network cut may have made a session, each for
  * another user: then each of these users is admitted, and RESUME takes all that is another user's
  * out of *taken, whose references are the caller's. */
-enum owner_verdict mqtt_owner_sift(const struct conn *c, const struct mqtt_session *own,
-                                   struct taken *taken, struct mqtt_owner *owner);
+enum owner_verdict mqtt_owner_judge_takeover(const struct conn *c, const struct mqtt_session *own,
+                                             struct taken *taken, struct mqtt_owner *owner);
 
 /* Logs a refused CONNECT with the remedy: ten lines at once, then one a second. */
 void mqtt_owner_log_denial(struct conn *c, struct str client, const struct mqtt_owner *owner);

@@ -55,15 +55,15 @@ answer_take(struct conn *c, const struct handover *what)
 static void
 a_copy_of_a_session_is_for_its_owner_alone(void **state)
 {
-    struct left_behind left = {0};
+    struct handover_reply left = {0};
     (void)state;
     lab_open(3);
     lab.user_status = USER_STATUS_ORDINARY;
     connect_as(lab.broker[0], "lamp");
     struct mqtt_session *s = mqtt_session_find(lab.broker[0]->mqtt, STR("me"));
-    mqtt_set_received(s, 300, true);
+    mqtt_set_awaiting_pubrel(s, 300, true);
     flight_add(&s->flights, 1, true);
-    wishes_add(&s->finishing, STR("t"));
+    subscriptions_add(&s->resend_filters, STR("t"));
     mqtt_session_pack(lab.broker[0]->mqtt, s, &left);
     left.what.kind = HANDOVER_LENT;
     assert_true(str_eq(mqtt_handover_owner(&left.what), STR("lamp")));
@@ -82,17 +82,17 @@ a_copy_of_a_session_is_for_its_owner_alone(void **state)
 static void
 a_cut_costs_the_owner_nothing(void **state)
 {
-    struct left_behind left;
+    struct handover_reply left;
     (void)state;
     lab_open(2);
-    lab.user_status              = USER_STATUS_ORDINARY;
-    struct conn           *lamp  = connect_as(lab.broker[0], "lamp");
-    struct conn           *other = connect_as(lab.broker[1], "other");
-    const struct departure late  = {.key     = hash64(STR("me")),
-                                    .stamp   = UINT64_MAX,
-                                    .is_late = true,
-                                    .user    = mqtt_caller_of(other)};
-    assert_int_equal(mqtt_home_depart(lab.broker[0]->mqtt, &late, &left), ERR_OK);
+    lab.user_status                     = USER_STATUS_ORDINARY;
+    struct conn                  *lamp  = connect_as(lab.broker[0], "lamp");
+    struct conn                  *other = connect_as(lab.broker[1], "other");
+    const struct handover_request late  = {.key     = hash64(STR("me")),
+                                           .stamp   = UINT64_MAX,
+                                           .is_late = true,
+                                           .user    = mqtt_caller_of(other)};
+    assert_int_equal(mqtt_server_hand_over(lab.broker[0]->mqtt, &late, &left), ERR_OK);
     assert_int_equal(left.what.kind, HANDOVER_DENIED);
     assert_false(lamp->is_over);
     lab_close(lamp);

@@ -8,38 +8,38 @@
 
 #include <string.h>
 
-enum { DUE_FIRST = 8, DUE_KEPT = 512, DUE_MAX = 16384, RECEIVED_BYTES = (UINT16_MAX + 1) / 8 };
+enum { ACKS_FIRST = 8, ACKS_KEPT = 512, ACKS_MAX = 16384, ID_BITMAP_BYTES = (UINT16_MAX + 1) / 8 };
 
 /* ---- identifiers of QoS 2: from PUBLISH to PUBREL ---- */
 
 bool
-mqtt_is_received(const struct mqtt_session *s, uint16_t id)
+mqtt_is_awaiting_pubrel(const struct mqtt_session *s, uint16_t id)
 {
-    return s->received && s->received[id / 8] & (1u << id % 8);
+    return s->awaiting_pubrel && s->awaiting_pubrel[id / 8] & (1u << id % 8);
 }
 
 void
-mqtt_set_received(struct mqtt_session *s, uint16_t id, bool on)
+mqtt_set_awaiting_pubrel(struct mqtt_session *s, uint16_t id, bool on)
 {
     uint8_t bit = (uint8_t)(1u << id % 8);
-    if (mqtt_is_received(s, id) == on)
+    if (mqtt_is_awaiting_pubrel(s, id) == on)
         return;
-    if (!s->received)
-        s->received = mem_new(RECEIVED_BYTES);
-    s->received[id / 8] ^= bit;
-    s->received_count += on ? 1 : UINT32_MAX;
+    if (!s->awaiting_pubrel)
+        s->awaiting_pubrel = mem_new(ID_BITMAP_BYTES);
+    s->awaiting_pubrel[id / 8] ^= bit;
+    s->awaiting_pubrel_count += on ? 1 : UINT32_MAX;
 }
 
 void
 mqtt_pubrel(struct conn *c, struct mqtt_conn *m, uint16_t id)
 {
-    bool is_known = mqtt_is_received(m->session, id);
-    mqtt_set_received(m->session, id, false);
-    m->unfinished -= is_known && m->unfinished > 0;
-    is_known |= mqtt_twice_end(m->session, id);
+    bool is_known = mqtt_is_awaiting_pubrel(m->session, id);
+    mqtt_set_awaiting_pubrel(m->session, id, false);
+    m->incoming_in_flight -= is_known && m->incoming_in_flight > 0;
+    is_known |= mqtt_dedup_release(m->session, id);
     if (is_known) { /* the client may use the identifier for another message from now on */
-        mqtt_note_now(m->session);
-        mqtt_spare_owe(m->session);
+        mqtt_save_now(m->session);
+        mqtt_replica_mark_outdated(m->session);
     }
     mqtt_put_ack(conn_out(c), m->version, MQTT_PUBCOMP, id,
                  is_known ? MQTT_SUCCESS : MQTT_PACKET_ID_UNKNOWN);
@@ -48,78 +48,79 @@ mqtt_pubrel(struct conn *c, struct mqtt_conn *m, uint16_t id)
 /* ---- what is due ---- */
 
 void
-mqtt_expect(struct mqtt_conn *m, struct ack ack)
+mqtt_queue_ack(struct mqtt_conn *m, struct queued_ack ack)
 {
-    if (mqtt_due_count(m) == m->due_cap) {
-        uint32_t    cap  = m->due_cap > 0 ? 2 * m->due_cap : DUE_FIRST;
-        struct ack *ring = mem_new(cap * sizeof *ring);
-        for (uint64_t i = m->due_first; m->due_cap > 0 && i < m->due_next; i++)
-            ring[i % cap] = m->due[i % m->due_cap];
-        mem_free(m->due);
-        m->due     = ring;
-        m->due_cap = cap;
+    if (mqtt_queued_ack_count(m) == m->ack_cap) {
+        uint32_t           cap  = m->ack_cap > 0 ? 2 * m->ack_cap : ACKS_FIRST;
+        struct queued_ack *ring = mem_new(cap * sizeof *ring);
+        for (uint64_t i = m->ack_first; m->ack_cap > 0 && i < m->ack_next; i++)
+            ring[i % cap] = m->acks[i % m->ack_cap];
+        mem_free(m->acks);
+        m->acks    = ring;
+        m->ack_cap = cap;
     }
-    m->due[m->due_next++ % m->due_cap] = ack;
+    m->acks[m->ack_next++ % m->ack_cap] = ack;
 }
 
 /* Before 5.0 an acknowledgement cannot refuse.  What nobody may publish is acknowledged, or the
  * client would send it for ever; what this broker failed to store is not, and the conn ends. */
 static void
-write_ack(struct conn *c, struct mqtt_conn *m, const struct ack *a)
+write_ack(struct conn *c, struct mqtt_conn *m, const struct queued_ack *a)
 {
     if (a->type == MQTT_PUBREC && a->has_failed && m->session)
-        mqtt_set_received(m->session, a->id, false); /* the client sends it again */
-    if (a->type == MQTT_WILL || m->fails_with != 0 || !m->session)
+        mqtt_set_awaiting_pubrel(m->session, a->id, false); /* the client sends it again */
+    if (a->type == MQTT_WILL || m->fail_reason != 0 || !m->session)
         return;
     if (a->has_failed && m->version < MQTT_5) {
-        m->fails_with = a->reason;
+        m->fail_reason = a->reason;
         conn_again(c);
         return;
     }
     bool is_over =
         a->type == MQTT_PUBACK || (a->reason >= MQTT_UNSPECIFIED && m->version == MQTT_5);
-    m->unfinished -= is_over && m->unfinished > 0;
+    m->incoming_in_flight -= is_over && m->incoming_in_flight > 0;
     if (is_over && a->type == MQTT_PUBREC)
-        mqtt_set_received(m->session, a->id, false);
+        mqtt_set_awaiting_pubrel(m->session, a->id, false);
     if (a->type == MQTT_PUBREC && server_has_others(conn_server(c))) {
-        mqtt_spare_owe(m->session); /* after PUBREC, the client does not send it again */
-        mqtt_note_now(m->session);
+        mqtt_replica_mark_outdated(
+            m->session); /* after PUBREC, the client does not send it again */
+        mqtt_save_now(m->session);
     } else if (a->type == MQTT_PUBREC) {
-        mqtt_note_later(m->session);
+        mqtt_save_later(m->session);
     }
     mqtt_put_ack(conn_out(c), m->version, a->type, a->id, a->reason);
 }
 
 static void
-flush(struct conn *c, struct mqtt_conn *m)
+flush_acks(struct conn *c, struct mqtt_conn *m)
 {
-    while (mqtt_due_count(m) > 0 && m->due[m->due_first % m->due_cap].is_known)
-        write_ack(c, m, &m->due[m->due_first++ % m->due_cap]);
-    if (mqtt_due_count(m) == 0 && m->due_cap > DUE_KEPT) {
-        mem_free(m->due);
-        m->due     = NULL;
-        m->due_cap = 0;
+    while (mqtt_queued_ack_count(m) > 0 && m->acks[m->ack_first % m->ack_cap].is_known)
+        write_ack(c, m, &m->acks[m->ack_first++ % m->ack_cap]);
+    if (mqtt_queued_ack_count(m) == 0 && m->ack_cap > ACKS_KEPT) {
+        mem_free(m->acks);
+        m->acks    = NULL;
+        m->ack_cap = 0;
     }
 }
 
 void
-mqtt_answer(struct conn *c, uint64_t ref, const struct outcome *o)
+mqtt_on_publish_outcome(struct conn *c, uint64_t ref, const struct outcome *o)
 {
     struct mqtt_conn *m = conn_state(c);
-    CHECK(ref >= m->due_first && ref < m->due_next);
+    CHECK(ref >= m->ack_first && ref < m->ack_next);
     if (!m->session)
-        mqtt_home_answered(mqtt_home_of(c), ref, o->err);
-    struct ack *a = &m->due[ref % m->due_cap];
-    a->is_known   = true;
+        mqtt_server_on_late_answer(mqtt_server_of(c), ref, o->err);
+    struct queued_ack *a = &m->acks[ref % m->ack_cap];
+    a->is_known          = true;
     if (a->type == MQTT_PUBREC && m->session && o->mark.stream != 0) /* it is stored */
-        m->session->spare.after = o->mark;
+        m->session->replica.after = o->mark;
     if (o->err != ERR_OK) {
         a->has_failed = true;
         a->reason     = MQTT_UNSPECIFIED;
     }
-    flush(c, m);
-    if ((m->is_paused && mqtt_due_count(m) < DUE_MAX / 2) ||
-        (conn_has_ended(c) && mqtt_due_count(m) == 0))
+    flush_acks(c, m);
+    if ((m->is_paused && mqtt_queued_ack_count(m) < ACKS_MAX / 2) ||
+        (conn_has_ended(c) && mqtt_queued_ack_count(m) == 0))
         conn_again(c);
 }
 
@@ -127,8 +128,8 @@ void
 mqtt_answer_repeated(struct conn *c, uint16_t id, enum err err)
 {
     struct mqtt_conn *m = conn_state(c);
-    for (uint64_t i = m->due_first; i < m->due_next; i++) {
-        struct ack *a = &m->due[i % m->due_cap];
+    for (uint64_t i = m->ack_first; i < m->ack_next; i++) {
+        struct queued_ack *a = &m->acks[i % m->ack_cap];
         if (!a->is_repeated || a->is_known || a->id != id)
             continue;
         a->is_known   = true;
@@ -137,7 +138,7 @@ mqtt_answer_repeated(struct conn *c, uint16_t id, enum err err)
     }
     if (conn_is_closing(c))
         return;
-    flush(c, m);
+    flush_acks(c, m);
     conn_again(c);
 }
 
@@ -193,30 +194,30 @@ log_refusal(struct mqtt_conn *m, struct str topic, uint8_t reason)
 
 /* It may be published again: without its identifier, which the client uses for others since. */
 static void
-keep_birth(struct conn *c, struct mqtt_conn *m, const struct said *said, struct str body)
+keep_birth(struct conn *c, struct mqtt_conn *m, const struct mqtt_meta *meta, struct str body)
 {
-    struct buf *text  = &mqtt_home_of(c)->text;
-    struct said again = *said;
-    again.id          = 0;
+    struct buf      *text  = &mqtt_server_of(c)->text;
+    struct mqtt_meta again = *meta;
+    again.id               = 0;
     buf_reset(text);
-    if (m->long_in || headers_write(text, &again) != ERR_OK) /* too long to be kept */
+    if (m->large_in || headers_write(text, &again) != ERR_OK) /* too long to be kept */
         buf_reset(text);
-    mqtt_will_birth(m->session, buf_str(text), body);
+    mqtt_will_keep_birth(m->session, buf_str(text), body);
 }
 
 /* OK, BUSY, or the reason in *reason and whether it was this broker's fault. */
 static enum err
-store(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic,
-      uint8_t *reason, bool *has_failed)
+store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic,
+              uint8_t *reason, bool *has_failed)
 {
-    struct buf       *text    = &mqtt_home_of(c)->text;
-    bool              is_once = p->publish.qos == 2 && m->session->expiry_s > 0;
-    const struct said said    = {
-           .qos        = p->publish.qos,
-           .retain     = p->publish.retain,
-           .id         = is_once ? p->id : 0,
-           .publisher  = is_once || m->session->has_no_local ? m->session->hash : 0,
-           .properties = p->properties,
+    struct buf            *text       = &mqtt_server_of(c)->text;
+    bool                   records_id = p->publish.qos == 2 && m->session->expiry_s > 0;
+    const struct mqtt_meta meta       = {
+              .qos        = p->publish.qos,
+              .retain     = p->publish.retain,
+              .id         = records_id ? p->id : 0,
+              .publisher  = records_id || m->session->has_no_local ? m->session->hash : 0,
+              .properties = p->properties,
     };
     *reason = mqtt_topic_refusal(topic);
     if (*reason == 0 && !conn_may_publish(c, topic))
@@ -224,19 +225,21 @@ store(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, struct s
     *has_failed = false;
     buf_reset(text);
     if (*reason == 0 && (p->publish.payload.n > server_facts(conn_server(c))->message_bytes ||
-                         headers_write(text, &said) != ERR_OK))
+                         headers_write(text, &meta) != ERR_OK))
         *reason = MQTT_QUOTA_EXCEEDED;
     if (*reason != 0) {
-        mqtt_home_of(c)->counts.refused_messages++;
+        mqtt_server_of(c)->counts.refused_messages++;
         log_refusal(m, topic, *reason);
         return ERR_REFUSED;
     }
-    struct publish_args args = {
-        .topic = topic, .headers = buf_str(text), .body = p->publish.payload, .memory = m->long_in};
-    bool     is_birth = m->session->will && str_eq(topic, m->session->will->topic);
-    enum err e        = server_publish(c, &args, m->due_next);
+    struct publish_args args     = {.topic   = topic,
+                                    .headers = buf_str(text),
+                                    .body    = p->publish.payload,
+                                    .memory  = m->large_in};
+    bool                is_birth = m->session->will && str_eq(topic, m->session->will->topic);
+    enum err            e        = server_publish(c, &args, m->ack_next);
     if (e == ERR_OK && is_birth)
-        keep_birth(c, m, &said, args.body);
+        keep_birth(c, m, &meta, args.body);
     if (e == ERR_OK || e == ERR_BUSY)
         return e;
     *has_failed = e != ERR_LIMIT;
@@ -246,14 +249,14 @@ store(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, struct s
 
 /* Is it here, from this client or by another broker? */
 static bool
-is_known(struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic)
+is_duplicate(struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic)
 {
-    if (mqtt_is_received(m->session, p->id))
+    if (mqtt_is_awaiting_pubrel(m->session, p->id))
         return true;
-    if (!p->publish.dup || !mqtt_twice_is(m->session, p->id, topic, p->publish.payload))
+    if (!p->publish.dup || !mqtt_dedup_is_duplicate(m->session, p->id, topic, p->publish.payload))
         return false;
-    mqtt_set_received(m->session, p->id, true);
-    m->unfinished++;
+    mqtt_set_awaiting_pubrel(m->session, p->id, true);
+    m->incoming_in_flight++;
     return true;
 }
 
@@ -261,39 +264,40 @@ enum err
 mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 {
     static const enum mqtt_type type[] = {MQTT_WILL, MQTT_PUBACK, MQTT_PUBREC};
-    struct ack                  ack    = {.type = type[p->publish.qos], .id = p->id};
+    struct queued_ack           ack    = {.type = type[p->publish.qos], .id = p->id};
     struct str                  topic;
     uint8_t                     wrong = find_topic(m, p, &topic);
     if (wrong != 0)
-        return mqtt_fail_since(c, m, wrong,
-                               wrong == MQTT_PROTOCOL_ERROR
-                                   ? "its topic alias is unknown on this connection"
-                                   : "its topic alias is 0 or above the maximum");
-    if (mqtt_due_count(m) >= DUE_MAX)
+        return mqtt_fail_with_text(c, m, wrong,
+                                   wrong == MQTT_PROTOCOL_ERROR
+                                       ? "its topic alias is unknown on this connection"
+                                       : "its topic alias is 0 or above the maximum");
+    if (mqtt_queued_ack_count(m) >= ACKS_MAX)
         return ERR_BUSY;
-    if (p->publish.qos == 2 && is_known(m, p, topic)) {
-        ack.is_repeated = mqtt_twice_waits(m->session, p->id); /* the same message once more */
+    if (p->publish.qos == 2 && is_duplicate(m, p, topic)) {
+        ack.is_repeated = mqtt_dedup_is_pending(m->session, p->id); /* the same message once more */
         ack.is_known    = !ack.is_repeated;
-        mqtt_expect(m, ack);
-        flush(c, m);
+        mqtt_queue_ack(m, ack);
+        flush_acks(c, m);
         return ERR_OK;
     }
-    if (p->publish.qos > 0 && m->unfinished >= mqtt_limits_of(c)->in_flight && m->version == MQTT_5)
+    if (p->publish.qos > 0 && m->incoming_in_flight >= mqtt_limits_of(c)->in_flight &&
+        m->version == MQTT_5)
         return mqtt_fail(c, m, MQTT_RECEIVE_MAXIMUM_EXCEEDED);
-    enum err e = store(c, m, p, topic, &ack.reason, &ack.has_failed);
+    enum err e = store_publish(c, m, p, topic, &ack.reason, &ack.has_failed);
     if (e == ERR_BUSY)
         return e;
-    m->unfinished += p->publish.qos > 0;
+    m->incoming_in_flight += p->publish.qos > 0;
     if (p->publish.qos == 2) {
-        mqtt_set_received(m->session, p->id, true);
-        mqtt_note_receives(m->session);
+        mqtt_set_awaiting_pubrel(m->session, p->id, true);
+        mqtt_save_on_qos2_publish(m->session);
     }
     if (e != ERR_OK) {
         ack.is_known = true;
         if (m->version < MQTT_5 && !ack.has_failed)
             ack.reason = MQTT_SUCCESS;
     }
-    mqtt_expect(m, ack);
-    flush(c, m);
+    mqtt_queue_ack(m, ack);
+    flush_acks(c, m);
     return ERR_OK;
 }

@@ -9,21 +9,22 @@
 #define FRONT_MQTT_RETAINED_H
 
 #include "front/front.h"
-#include "front/mqtt/wishes.h"
+#include "front/mqtt/subscriptions.h"
 
 struct mqtt_conn;
 struct mqtt_session;
-struct retained_run;
+struct retained_sender;
 
 /* These are wanted for the wish: those that were stored before `upto`. */
-void mqtt_retained_want(struct mqtt_session *s, struct wish *w, uint64_t upto);
+void mqtt_retained_request(struct mqtt_session *s, struct subscription *subscription,
+                           uint64_t upto);
 /* False: some are still to be sent, and mqtt_deliver() will be called when that can go on. */
 bool mqtt_retained_send(struct conn *c, struct mqtt_conn *m);
 /* A page came; for the front. */
-void mqtt_retained_page(struct conn *c, uint64_t ref, enum err err, const struct page *page,
-                        struct str next);
+void mqtt_retained_on_page(struct conn *c, uint64_t ref, enum err err, const struct page *page,
+                           struct str next);
 /* The client is gone. */
-void mqtt_retained_leave(struct retained_run *r);
-void mqtt_retained_free(struct retained_run *r);
+void mqtt_retained_on_disconnect(struct retained_sender *r);
+void mqtt_retained_free(struct retained_sender *r);
 
 #endif

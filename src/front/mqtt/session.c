@@ -14,98 +14,98 @@ static void on_due(void *ctx);
 
 /* ---- all of them ---- */
 
-struct mqtt_home *
-mqtt_home_new(struct server *s)
+struct mqtt_server *
+mqtt_server_new(struct server *s)
 {
-    struct mqtt_home *h = mem_new(sizeof *h);
-    h->server           = s;
-    map_init(&h->sessions);
-    map_init(&h->shares);
-    mqtt_notes_init(h);
-    mqtt_sys_init(h);
-    mqtt_promises_init(h);
-    mqtt_places_init(h);
-    mqtt_wills_init(h);
-    mqtt_teams_init(h);
-    mqtt_spares_init(h);
-    mqtt_twice_init(h);
-    buf_init(&h->text, 0);
-    buf_init(&h->own_properties, 0);
-    buf_init(&h->payload, 0);
-    return h;
+    struct mqtt_server *mqtt = mem_new(sizeof *mqtt);
+    mqtt->server             = s;
+    map_init(&mqtt->sessions);
+    map_init(&mqtt->shares);
+    mqtt_saver_init(mqtt);
+    mqtt_sys_init(mqtt);
+    mqtt_records_init(mqtt);
+    mqtt_checkpoint_init(mqtt);
+    mqtt_wills_init(mqtt);
+    mqtt_memberships_init(mqtt);
+    mqtt_replicas_init(mqtt);
+    mqtt_dedup_init(mqtt);
+    buf_init(&mqtt->text, 0);
+    buf_init(&mqtt->own_properties, 0);
+    buf_init(&mqtt->payload, 0);
+    return mqtt;
 }
 
 static void
 free_session(struct mqtt_session *s)
 {
-    list_remove(&s->noting);
-    list_remove(&s->writing);
-    list_remove(&s->sys);
-    mqtt_twice_forget(s);
-    list_remove(&s->promising);
-    mqtt_place_end(s);
-    list_remove(&s->willing);
+    list_remove(&s->save_link);
+    list_remove(&s->commit_link);
+    list_remove(&s->sys_link);
+    mqtt_dedup_forget_pending(s);
+    list_remove(&s->record_link);
+    mqtt_position_fini(s);
+    list_remove(&s->will_link);
     mqtt_retained_free(s->retained);
-    wishes_free(&s->wishes);
-    wishes_free(&s->shared);
-    wishes_free(&s->finishing);
+    subscriptions_free(&s->subscriptions);
+    subscriptions_free(&s->shared);
+    subscriptions_free(&s->resend_filters);
     vector_fini(&s->seen);
     flights_free(&s->flights);
-    mem_free(s->past.flight);
-    mem_free(s->received);
+    mem_free(s->history.flight);
+    mem_free(s->awaiting_pubrel);
     mem_free(s->will);
     mem_free(s->birth);
     mem_free(s);
 }
 
 void
-mqtt_home_free(struct mqtt_home *h)
+mqtt_server_free(struct mqtt_server *mqtt)
 {
     size_t at = 0;
-    for (struct mqtt_session *s; (s = map_next(&h->sessions, &at));)
+    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
         free_session(s);
-    map_fini(&h->sessions);
-    mqtt_shares_free(h);
-    mqtt_notes_fini(h);
-    mqtt_promises_fini(h);
-    mqtt_teams_fini(h);
-    mqtt_wills_fini(h);
-    mqtt_places_fini(h);
-    mqtt_twice_fini(h);
-    buf_fini(&h->text);
-    buf_fini(&h->own_properties);
-    buf_fini(&h->payload);
-    mem_free(h->wanted.id);
-    mem_free(h);
+    map_fini(&mqtt->sessions);
+    mqtt_shares_free(mqtt);
+    mqtt_saver_fini(mqtt);
+    mqtt_records_fini(mqtt);
+    mqtt_memberships_fini(mqtt);
+    mqtt_wills_fini(mqtt);
+    mqtt_checkpoint_fini(mqtt);
+    mqtt_dedup_fini(mqtt);
+    buf_fini(&mqtt->text);
+    buf_fini(&mqtt->own_properties);
+    buf_fini(&mqtt->payload);
+    mem_free(mqtt->match.id);
+    mem_free(mqtt);
 }
 
 struct mqtt_counts
-mqtt_home_counts(const struct mqtt_home *h)
+mqtt_server_counts(const struct mqtt_server *mqtt)
 {
-    struct mqtt_counts n = h->counts;
-    n.sessions           = h->sessions.count;
+    struct mqtt_counts n = mqtt->counts;
+    n.sessions           = mqtt->sessions.count;
     return n;
 }
 
 static bool
-is_of(const void *session, const void *client)
+has_client_id(const void *session, const void *client)
 {
     return str_eq(((const struct mqtt_session *)session)->client, *(const struct str *)client);
 }
 
 uint64_t
-mqtt_random(struct mqtt_home *h)
+mqtt_random(struct mqtt_server *mqtt)
 {
-    const struct server_facts *f = server_facts(h->server);
-    const uint64_t of[]          = {++h->randoms, (uint64_t)server_wall(h->server).ms, f->self.port,
-                                    f->started.ms};
+    const struct server_facts *f    = server_facts(mqtt->server);
+    const uint64_t             of[] = {++mqtt->random_count, (uint64_t)server_wall(mqtt->server).ms,
+                                       f->self.port, f->started.ms};
     return hash64((struct str){(const uint8_t *)of, sizeof of});
 }
 
 struct mqtt_session *
-mqtt_session_find(const struct mqtt_home *h, struct str client)
+mqtt_session_find(const struct mqtt_server *mqtt, struct str client)
 {
-    return map_find(&h->sessions, hash64(client), is_of, &client);
+    return map_find(&mqtt->sessions, hash64(client), has_client_id, &client);
 }
 
 static bool
@@ -115,55 +115,55 @@ has_hash(const void *session, const void *hash)
 }
 
 struct mqtt_session *
-mqtt_session_of(const struct mqtt_home *h, uint64_t hash)
+mqtt_session_find_by_hash(const struct mqtt_server *mqtt, uint64_t hash)
 {
-    return map_find(&h->sessions, hash, has_hash, &hash);
+    return map_find(&mqtt->sessions, hash, has_hash, &hash);
 }
 
 struct mqtt_session *
-mqtt_session_new(struct mqtt_home *h, struct str client)
+mqtt_session_new(struct mqtt_server *mqtt, struct str client)
 {
-    if (h->sessions.count >= server_facts(h->server)->mqtt.clients)
+    if (mqtt->sessions.count >= server_facts(mqtt->server)->mqtt.clients)
         return NULL;
     struct mqtt_session *s = mem_new(sizeof *s + client.n);
     memcpy(s + 1, client.p, client.n);
     s->client = (struct str){(const uint8_t *)(s + 1), client.n};
     s->hash   = hash64(client);
-    s->server = h->server;
-    s->id     = mqtt_random(h);
+    s->server = mqtt->server;
+    s->id     = mqtt_random(mqtt);
     s->timer  = (struct loop_timer){.fire = on_due, .ctx = s};
-    list_init(&s->noting);
-    list_init(&s->writing);
-    list_init(&s->sys);
-    list_init(&s->late);
-    list_init(&s->promising);
-    list_init(&s->place.in);
-    list_init(&s->willing);
-    map_add(&h->sessions, s->hash, s);
+    list_init(&s->save_link);
+    list_init(&s->commit_link);
+    list_init(&s->sys_link);
+    list_init(&s->unanswered);
+    list_init(&s->record_link);
+    list_init(&s->position.in);
+    list_init(&s->will_link);
+    map_add(&mqtt->sessions, s->hash, s);
     return s;
 }
 
 /* ---- absent clients ---- */
 
-struct kept_will *
-mqtt_will_new(const struct kept_will *of)
+struct stored_will *
+mqtt_will_new(const struct stored_will *of)
 {
-    size_t            n  = of->topic.n + of->headers.n + of->body.n + of->user.n;
-    struct kept_will *w  = mem_new(sizeof *w + n);
-    uint8_t          *to = (uint8_t *)(w + 1);
-    w->topic             = str_copy(&to, of->topic);
-    w->headers           = str_copy(&to, of->headers);
-    w->body              = str_copy(&to, of->body);
-    w->user              = str_copy(&to, of->user);
-    w->delay_s           = of->delay_s;
+    size_t              n  = of->topic.n + of->headers.n + of->body.n + of->user.n;
+    struct stored_will *w  = mem_new(sizeof *w + n);
+    uint8_t            *to = (uint8_t *)(w + 1);
+    w->topic               = str_copy(&to, of->topic);
+    w->headers             = str_copy(&to, of->headers);
+    w->body                = str_copy(&to, of->body);
+    w->user                = str_copy(&to, of->user);
+    w->delay_s             = of->delay_s;
     return w;
 }
 
 void
 mqtt_session_drop_will(struct mqtt_session *s)
 {
-    mqtt_will_over(s, false);
-    mqtt_note_no_will(s, false);
+    mqtt_will_delete_record(s, false);
+    mqtt_save_drop_will(s, false);
     mem_free(s->will);
     mem_free(s->birth);
     s->will  = NULL;
@@ -182,8 +182,8 @@ mqtt_session_send_will(struct mqtt_session *s)
     if (e == ERR_BUSY)
         return false;
     if (e == ERR_OK) {
-        mqtt_will_over(s, true);
-        mqtt_note_no_will(s, true);
+        mqtt_will_delete_record(s, true);
+        mqtt_save_drop_will(s, true);
     } else {
         tracef(TRACE_WARN, "the will of MQTT client '%.*s' is lost: %s", STR_ARG(s->client),
                err_text(e));
@@ -193,40 +193,40 @@ mqtt_session_send_will(struct mqtt_session *s)
 }
 
 void
-mqtt_home_stop(struct mqtt_home *h)
+mqtt_server_stop(struct mqtt_server *mqtt)
 {
     size_t at = 0;
-    for (struct mqtt_session *s; (s = map_next(&h->sessions, &at));)
+    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
         if (s->will && !mqtt_session_send_will(s))
-            return;         /* the log takes no more at once; their loss is told */
-    mqtt_promises_flush(h); /* or another broker would send them again */
+            return;                     /* the log takes no more at once; their loss is told */
+    mqtt_records_flush_deletions(mqtt); /* or another broker would send them again */
 }
 
 static void
 end_session(struct mqtt_session *s)
 {
-    struct mqtt_home *h = server_mqtt(s->server);
+    struct mqtt_server *mqtt = server_mqtt(s->server);
     server_timer(s->server, &s->timer, MONO_NEVER);
-    map_remove(&h->sessions, s->hash, s);
-    h->counts.filters -= s->wishes.count + s->shared.count;
+    map_remove(&mqtt->sessions, s->hash, s);
+    mqtt->counts.filters -= s->subscriptions.count + s->shared.count;
     for (uint32_t i = 0; i < s->shared.count; i++)
         mqtt_share_quit(s, s->shared.at[i]->filter);
-    mqtt_promise_end(s);
-    mqtt_note_end(s);
-    mqtt_spare_end(s);
+    mqtt_records_end_session(s);
+    mqtt_save_drop_session(s);
+    mqtt_replica_end(s);
     free_session(s);
 }
 
 void
 mqtt_session_forget(struct mqtt_session *s)
 {
-    mqtt_promise_no_more(s);
+    mqtt_records_disown(s);
     mqtt_session_drop_will(s);
     end_session(s);
 }
 
 bool
-mqtt_session_tend(struct mqtt_session *s)
+mqtt_session_run_timers(struct mqtt_session *s)
 {
     struct mono now = server_now(s->server);
     if (s->will && mono_reached(now, mono_min(s->will_at, s->ends_at)) &&
@@ -234,8 +234,8 @@ mqtt_session_tend(struct mqtt_session *s)
         server_timer(s->server, &s->timer, mono_after(now, RETRY_MS));
         return true;
     }
-    if (s->is_recalled && mono_reached(now, s->ends_at))
-        s->ends_at = mqtt_recalled_end(s); /* the clock may have been set since */
+    if (s->is_restored && mono_reached(now, s->ends_at))
+        s->ends_at = mqtt_restored_session_end(s); /* the clock may have been set since */
     if (mono_reached(now, s->ends_at)) {
         server_mqtt(s->server)->sys.traffic.sessions_expired += s->expiry_s > 0 && !s->is_lent;
         end_session(s);
@@ -248,7 +248,7 @@ mqtt_session_tend(struct mqtt_session *s)
 static void
 on_due(void *ctx)
 {
-    mqtt_session_tend(ctx);
+    mqtt_session_run_timers(ctx);
 }
 
 /* What is stored nowhere cannot be sent again. */
@@ -256,65 +256,65 @@ static void
 drop_live_flights(struct flights *f)
 {
     for (uint32_t i = 0; i < f->cap; i++)
-        if (f->at[i].id != 0 && f->at[i].lsn == 0 && !f->at[i].is_received)
+        if (f->at[i].id != 0 && f->at[i].lsn == 0 && !f->at[i].has_pubrec)
             flight_end(f, &f->at[i]);
     if (f->count == 0)
         flights_free(f);
 }
 
 void
-mqtt_session_settle_seen(struct mqtt_session *s)
+mqtt_session_update_seen(struct mqtt_session *s)
 {
     const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
-    if (!s->is_moved || !m || m->again.at || m->joining)
+    if (!s->resumes_by_vector || !m || m->resend.at || m->resubscribe)
         return;
     if (m->sub && sub_lsn(m->sub) < server_lsn(s->server)) {
         if (!server_cursor(s->conn, m->sub, &s->seen, &s->seen_stamp))
             CHECK(!"mqtt: a place without a cursor");
     } else if (vector_covers(server_vector(s->server), &s->seen)) {
         vector_fini(&s->seen);
-        s->is_moved = false;
+        s->resumes_by_vector = false;
     }
 }
 
 void
-mqtt_session_leave(struct conn *c, struct mqtt_conn *m, bool sends_will)
+mqtt_session_detach(struct conn *c, struct mqtt_conn *m, bool sends_will)
 {
     struct mqtt_session *s   = m->session;
     struct mono          now = server_now(conn_server(c));
     if (!s)
         return;
-    mqtt_session_settle_seen(s);
-    s->lsn = m->joining ? mqtt_joining_lsn(m)
-             : m->sub   ? sub_lsn(m->sub)
-                        : server_lsn(conn_server(c));
-    if (s->lsn < m->again.until || m->again.goes_back)
-        s->lsn = m->again.until;
-    s->left = server_wall(conn_server(c));
-    mqtt_retained_leave(s->retained);
-    mqtt_past_leave(c, s);
+    mqtt_session_update_seen(s);
+    s->lsn = m->resubscribe ? mqtt_resubscribe_lsn(m)
+             : m->sub       ? sub_lsn(m->sub)
+                            : server_lsn(conn_server(c));
+    if (s->lsn < m->resend.until || m->resend.rewinds)
+        s->lsn = m->resend.until;
+    s->left_at = server_wall(conn_server(c));
+    mqtt_retained_on_disconnect(s->retained);
+    mqtt_history_on_disconnect(c, s);
     mqtt_held_drop(c, m);
     if (m->sub)
         server_unsubscribe(c, m->sub);
-    mem_free(m->joining);
-    m->joining = NULL;
-    m->sub     = NULL;
-    m->session = NULL;
-    s->conn    = NULL;
+    mem_free(m->resubscribe);
+    m->resubscribe = NULL;
+    m->sub         = NULL;
+    m->session     = NULL;
+    s->conn        = NULL;
     server_mqtt(s->server)->counts.clients--;
-    mqtt_shares_leave(c, s);
+    mqtt_shares_on_disconnect(c, s);
     drop_live_flights(&s->flights);
     if (s->flights.count == 0)
-        wishes_free(&s->finishing);
-    mqtt_twice_leave(s, m);
-    if (s->received_count == 0) {
-        mem_free(s->received);
-        s->received = NULL;
+        subscriptions_free(&s->resend_filters);
+    mqtt_dedup_keep_pending(s, m);
+    if (s->awaiting_pubrel_count == 0) {
+        mem_free(s->awaiting_pubrel);
+        s->awaiting_pubrel = NULL;
     }
-    mqtt_note_later(s);
+    mqtt_save_later(s);
     if (!sends_will)
         mqtt_session_drop_will(s);
-    struct mono from = s->will ? mqtt_wills_from(server_mqtt(s->server)) : now;
+    struct mono from = s->will ? mqtt_wills_earliest_send(server_mqtt(s->server)) : now;
     s->will_at       = s->will ? mono_after(now, s->will->delay_s * UINT64_C(1000)) : MONO_NEVER;
     s->ends_at =
         s->expiry_s == MQTT_NEVER_ENDS ? MONO_NEVER : mono_after(now, s->expiry_s * UINT64_C(1000));
@@ -322,6 +322,6 @@ mqtt_session_leave(struct conn *c, struct mqtt_conn *m, bool sends_will)
         s->will_at = from;
     if (s->ends_at.ms < from.ms)
         s->ends_at = from;
-    mqtt_place_leave(s);
-    mqtt_session_tend(s);
+    mqtt_position_pin(s);
+    mqtt_session_run_timers(s);
 }

@@ -8,12 +8,12 @@
 #include "front/mqtt/mqtt.h"
 
 enum {
-    FILTERS_TURN = 250,  /* of one packet; then others come first */
-    JOIN_TURN    = 1000, /* of a session that goes on */
+    FILTERS_PER_TURN     = 250,  /* of one packet; then others come first */
+    RESUBSCRIBE_PER_TURN = 1000, /* of a session that goes on */
 };
 
 /* Filters of one packet, by index, with the code that each is answered with. */
-struct asked {
+struct filter_request {
     struct mqtt_packet packet;  /* as it came: its bytes may have moved since */
     size_t             taken;   /* bytes of them; the rest is for later turns */
     struct str        *text;    /* those that are new, or that go */
@@ -22,55 +22,56 @@ struct asked {
     uint32_t           count, code_count;
 };
 
-/* Of the packet that is carried out, until mqtt_asked_free(). */
-static struct asked *
-asked_of(struct mqtt_conn *m, const struct mqtt_packet *p)
+/* Of the packet that is carried out, until mqtt_filter_request_free(). */
+static struct filter_request *
+begin_filter_request(struct mqtt_conn *m, const struct mqtt_packet *p)
 {
-    if (m->asked)
-        return m->asked;
-    m->asked          = mem_new(sizeof *m->asked);
-    m->asked->packet  = *p;
-    m->asked->text    = mem_new(FILTERS_TURN * sizeof(struct str));
-    m->asked->code_at = mem_new(FILTERS_TURN * sizeof(uint32_t));
-    m->asked->code    = mem_new(p->filter_count);
-    return m->asked;
+    if (m->filter_request)
+        return m->filter_request;
+    m->filter_request          = mem_new(sizeof *m->filter_request);
+    m->filter_request->packet  = *p;
+    m->filter_request->text    = mem_new(FILTERS_PER_TURN * sizeof(struct str));
+    m->filter_request->code_at = mem_new(FILTERS_PER_TURN * sizeof(uint32_t));
+    m->filter_request->code    = mem_new(p->filter_count);
+    return m->filter_request;
 }
 
 /* The filters are its end, and stand behind the properties. */
 bool
-mqtt_asked_get(const struct mqtt_conn *m, struct str in, struct mqtt_packet *p, size_t *used)
+mqtt_filter_request_get(const struct mqtt_conn *m, struct str in, struct mqtt_packet *p,
+                        size_t *used)
 {
-    if (!m->asked)
+    if (!m->filter_request)
         return false;
-    *used           = m->asked_bytes;
-    *p              = m->asked->packet;
+    *used           = m->filter_request_bytes;
+    *p              = m->filter_request->packet;
     p->filters.p    = in.p + *used - p->filters.n;
     p->properties.p = p->filters.p - p->properties.n;
     return true;
 }
 
 void
-mqtt_asked_free(struct mqtt_conn *m)
+mqtt_filter_request_free(struct mqtt_conn *m)
 {
-    struct asked *a = m->asked;
+    struct filter_request *a = m->filter_request;
     if (!a)
         return;
     mem_free(a->text);
     mem_free(a->code_at);
     mem_free(a->code);
     mem_free(a);
-    m->asked = NULL;
+    m->filter_request = NULL;
 }
 
 /* The next that this turn has time for.  `from`: of the filter, if it has one of its own. */
 static bool
-next_asked(const struct mqtt_packet *p, struct asked *a, uint32_t *count, struct mqtt_filter *f,
-           struct str *from)
+next_filter(const struct mqtt_packet *p, struct filter_request *a, uint32_t *count,
+            struct mqtt_filter *f, struct str *from)
 {
     struct str rest = str_cut(p->filters, a->taken, p->filters.n);
-    if (*count == FILTERS_TURN || !mqtt_filter_next(p, &rest, f))
+    if (*count == FILTERS_PER_TURN || !mqtt_filter_next(p, &rest, f))
         return false;
-    mqtt_past_split(&f->text, from);
+    mqtt_history_split_filter(&f->text, from);
     a->taken = p->filters.n - rest.n;
     ++*count;
     return true;
@@ -78,7 +79,7 @@ next_asked(const struct mqtt_packet *p, struct asked *a, uint32_t *count, struct
 
 /* True: resume() goes on with it. */
 static bool
-is_unfinished(struct conn *c, const struct mqtt_packet *p, const struct asked *a)
+is_unfinished(struct conn *c, const struct mqtt_packet *p, const struct filter_request *a)
 {
     if (a->taken == p->filters.n)
         return false;
@@ -87,17 +88,17 @@ is_unfinished(struct conn *c, const struct mqtt_packet *p, const struct asked *a
 }
 
 static void
-answer(struct conn *c, const struct mqtt_conn *m, enum mqtt_type type, uint16_t id,
-       const struct asked *a)
+send_reason_codes(struct conn *c, const struct mqtt_conn *m, enum mqtt_type type, uint16_t id,
+                  const struct filter_request *a)
 {
-    struct mqtt_writer w;
-    mqtt_begin(&w, conn_out(c), m->version, type, 0);
-    mqtt_put_u16(&w, id);
-    mqtt_properties_begin(&w);
-    mqtt_properties_end(&w);
+    struct mqtt_writer writer;
+    mqtt_begin(&writer, conn_out(c), m->version, type, 0);
+    mqtt_put_u16(&writer, id);
+    mqtt_properties_begin(&writer);
+    mqtt_properties_end(&writer);
     if (type == MQTT_SUBACK || m->version == MQTT_5)
-        mqtt_put_bytes(&w, (struct str){a->code, a->code_count});
-    mqtt_end(&w);
+        mqtt_put_bytes(&writer, (struct str){a->code, a->code_count});
+    mqtt_end(&writer);
 }
 
 /* ---- SUBSCRIBE ---- */
@@ -118,26 +119,29 @@ filter_refusal(const struct conn *c, struct str text, bool *is_shared)
 }
 
 static void
-take_options(struct mqtt_conn *m, struct wish *w, const struct mqtt_filter *f, uint32_t id)
+apply_options(struct mqtt_conn *m, struct subscription *subscription, const struct mqtt_filter *f,
+              uint32_t id)
 {
-    w->id                  = id;
-    w->qos                 = f->qos;
-    w->no_local            = f->no_local || m->is_bridge;
-    w->retain_as_published = f->retain_as_published || m->is_bridge;
-    m->session->has_no_local |= w->no_local;
+    subscription->id                  = id;
+    subscription->qos                 = f->qos;
+    subscription->no_local            = f->no_local || m->is_bridge;
+    subscription->retain_as_published = f->retain_as_published || m->is_bridge;
+    m->session->has_no_local |= subscription->no_local;
 }
 
 /* One more filter of the client.  0, or why it is refused. */
 static uint8_t
-add_filter(struct conn *c, struct mqtt_conn *m, struct asked *a, struct str text, bool is_shared)
+add_filter(struct conn *c, struct mqtt_conn *m, struct filter_request *a, struct str text,
+           bool is_shared)
 {
     struct mqtt_session *s = m->session;
-    if (s->wishes.count + s->shared.count >= mqtt_limits_of(c)->filters ||
+    if (s->subscriptions.count + s->shared.count >= mqtt_limits_of(c)->filters ||
         (is_shared && mqtt_share_join(c, s, text) != ERR_OK))
         return MQTT_QUOTA_EXCEEDED;
-    mqtt_home_of(c)->counts.filters++;
-    struct wish *w = wishes_add(is_shared ? &s->shared : &s->wishes, text);
-    w->lsn         = server_lsn(conn_server(c));
+    mqtt_server_of(c)->counts.filters++;
+    struct subscription *subscription =
+        subscriptions_add(is_shared ? &s->shared : &s->subscriptions, text);
+    subscription->lsn = server_lsn(conn_server(c));
     if (is_shared)
         return 0;
     a->code_at[a->count] = a->code_count;
@@ -159,13 +163,13 @@ find_from(struct str properties)
 /* History for a filter that may be new; it is put into the home's text.  0, or why it is refused.
  * The clients of a share have their place in common. */
 static uint8_t
-take_past(const struct mqtt_session *s, struct str from, bool is_shared)
+parse_history(const struct mqtt_session *s, struct str from, bool is_shared)
 {
-    struct buf *past = &server_mqtt(s->server)->text;
-    buf_reset(past);
+    struct buf *history = &server_mqtt(s->server)->text;
+    buf_reset(history);
     if (from.n == 0)
         return 0;
-    if (is_shared || !mqtt_past_read(s->server, from, past)) {
+    if (is_shared || !mqtt_history_parse_from(s->server, from, history)) {
         tracef(TRACE_INFO, "mqtt: client '%.*s' is refused history from '%.*s': %s",
                STR_ARG(s->client), STR_ARG(from),
                is_shared ? "shared subscriptions have none"
@@ -177,7 +181,7 @@ take_past(const struct mqtt_session *s, struct str from, bool is_shared)
 
 /* Where the client goes on; where that is not known yet, it may get messages twice. */
 static uint64_t
-place_of(const struct mqtt_conn *m)
+read_position(const struct mqtt_conn *m)
 {
     uint64_t lsn = m->sub ? sub_lsn(m->sub) : 0;
     return lsn > 0 ? lsn : server_lsn(m->session->server);
@@ -185,42 +189,48 @@ place_of(const struct mqtt_conn *m)
 
 /* The filters that are new, for the server. */
 static void
-take_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, struct asked *a)
+apply_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
+              struct filter_request *a)
 {
     struct mqtt_property id       = {0};
     uint32_t             count    = 0;
     struct str           all_from = find_from(p->properties), from = all_from;
     struct mqtt_filter   f;
     mqtt_property_find(p->properties, MQTT_SUBSCRIPTION_ID, &id);
-    for (a->count = 0; next_asked(p, a, &count, &f, &from); from = all_from) {
-        bool                 is_shared;
-        uint8_t              refusal = filter_refusal(c, f.text, &is_shared);
-        const struct wishes *all     = is_shared ? &m->session->shared : &m->session->wishes;
-        bool                 is_new  = !wishes_find(all, f.text);
+    for (a->count = 0; next_filter(p, a, &count, &f, &from); from = all_from) {
+        bool                        is_shared;
+        uint8_t                     refusal = filter_refusal(c, f.text, &is_shared);
+        const struct subscriptions *all =
+            is_shared ? &m->session->shared : &m->session->subscriptions;
+        bool is_new = !subscriptions_find(all, f.text);
         if (refusal == 0)
-            refusal = take_past(m->session, from, is_shared);
+            refusal = parse_history(m->session, from, is_shared);
         if (refusal == 0 && is_new)
             refusal = add_filter(c, m, a, f.text, is_shared);
-        struct wish *w = refusal == 0 ? wishes_find(all, f.text) : NULL;
-        if (w)
-            take_options(m, w, &f, id.number);
-        if (w && is_shared && w->qos == 2 && mqtt_share_works(m->session, f.text))
-            w->qos = 1; /* PUBACK settles its messages */
-        if (w && is_new && !is_shared)
-            wishes_want_past(&m->session->wishes, w, buf_str(&mqtt_home_of(c)->text));
-        if (w && !is_shared && (f.retain_handling == 0 || (f.retain_handling == 1 && is_new)))
-            mqtt_retained_want(m->session, w, is_new ? w->lsn : place_of(m));
-        if (w) {
-            w->is_promised_old = true;
-            mqtt_note_filter(m->session, w);
-            mqtt_promise(m->session);
+        struct subscription *subscription = refusal == 0 ? subscriptions_find(all, f.text) : NULL;
+        if (subscription)
+            apply_options(m, subscription, &f, id.number);
+        if (subscription && is_shared && subscription->qos == 2 &&
+            mqtt_share_is_work(m->session, f.text))
+            subscription->qos = 1; /* PUBACK settles its messages */
+        if (subscription && is_new && !is_shared)
+            subscriptions_set_history(&m->session->subscriptions, subscription,
+                                      buf_str(&mqtt_server_of(c)->text));
+        if (subscription && !is_shared &&
+            (f.retain_handling == 0 || (f.retain_handling == 1 && is_new)))
+            mqtt_retained_request(m->session, subscription,
+                                  is_new ? subscription->lsn : read_position(m));
+        if (subscription) {
+            subscription->is_record_stale = true;
+            mqtt_save_subscription(m->session, subscription);
+            mqtt_records_update(m->session);
         }
-        a->code[a->code_count++] = w ? w->qos : refusal;
+        a->code[a->code_count++] = subscription ? subscription->qos : refusal;
     }
 }
 
 static enum err
-tell_server(struct conn *c, struct mqtt_conn *m, const struct asked *a)
+add_to_server(struct conn *c, struct mqtt_conn *m, const struct filter_request *a)
 {
     const struct filter_change  change = {.add = a->text, .add_count = a->count};
     const struct subscribe_args args   = {
@@ -233,7 +243,7 @@ tell_server(struct conn *c, struct mqtt_conn *m, const struct asked *a)
         return ERR_OK;
     if (!m->sub) { /* it had no filter, and misses nothing */
         vector_fini(&m->session->seen);
-        m->session->is_moved = false;
+        m->session->resumes_by_vector = false;
     }
     return m->sub ? server_change_filters(c, m->sub, &change)
                   : server_subscribe(c, &args, 0, &m->sub);
@@ -245,26 +255,27 @@ subscribe_sys(const struct mqtt_conn *m, const struct mqtt_packet *p)
     struct str         rest = p->filters, from;
     struct mqtt_filter f;
     while (mqtt_filter_next(p, &rest, &f)) {
-        mqtt_past_split(&f.text, &from);
-        const struct wish *w = wishes_find(&m->session->wishes, f.text);
-        if (w)
-            mqtt_sys_subscribe(m->session, f.text, w->retained_upto > 0);
+        mqtt_history_split_filter(&f.text, &from);
+        const struct subscription *subscription =
+            subscriptions_find(&m->session->subscriptions, f.text);
+        if (subscription)
+            mqtt_sys_subscribe(m->session, f.text, subscription->retained_upto > 0);
     }
 }
 
 enum err
 mqtt_subscribe(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 {
-    struct asked *a   = asked_of(m, p);
-    m->alike.is_known = false;
-    take_filters(c, m, p, a);
-    if (tell_server(c, m, a) != ERR_OK) {
+    struct filter_request *a = begin_filter_request(m, p);
+    m->cache.is_known        = false;
+    apply_filters(c, m, p, a);
+    if (add_to_server(c, m, a) != ERR_OK) {
         tracef(TRACE_WARN, "mqtt: client '%.*s' is refused %u filters: %s",
                STR_ARG(m->session->client), a->count, server_limit_text(c, LIMIT_SUBSCRIPTIONS));
         for (uint32_t i = 0; i < a->count; i++) {
-            mqtt_home_of(c)->counts.filters--;
-            wishes_remove(&m->session->wishes, a->text[i]);
-            mqtt_note_no_filter(m->session, a->text[i]);
+            mqtt_server_of(c)->counts.filters--;
+            subscriptions_remove(&m->session->subscriptions, a->text[i]);
+            mqtt_save_drop_subscription(m->session, a->text[i]);
             a->code[a->code_at[i]] = MQTT_QUOTA_EXCEEDED;
         }
     }
@@ -274,11 +285,11 @@ mqtt_subscribe(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         if (a->code[i] >= MQTT_UNSPECIFIED)
             a->code[i] = MQTT_UNSPECIFIED;
     if (a->count > 0 || m->session->shared.count > 0)
-        mqtt_promise_first(m->session);
-    answer(c, m, MQTT_SUBACK, p->id, a);
-    mqtt_asked_free(m);
+        mqtt_records_expedite(m->session);
+    send_reason_codes(c, m, MQTT_SUBACK, p->id, a);
+    mqtt_filter_request_free(m);
     subscribe_sys(m, p);
-    if (m->session->retained || m->session->wishes.past_count > 0)
+    if (m->session->retained || m->session->subscriptions.history_count > 0)
         mqtt_deliver(c, m);
     mqtt_shares_deliver(m->session);
     return ERR_OK;
@@ -293,15 +304,16 @@ drop_filter(struct mqtt_conn *m, struct str text)
     struct mqtt_session *s = m->session;
     struct str           name, filter = text;
     bool                 is_shared = mqtt_share_split(text, &name, &filter);
-    mqtt_promise_no_filter(s, text);
-    if (!wishes_remove(is_shared ? &s->shared : &s->wishes, text))
+    mqtt_records_drop_subscription(s, text);
+    if (!subscriptions_remove(is_shared ? &s->shared : &s->subscriptions, text))
         return false;
     server_mqtt(s->server)->counts.filters--;
-    mqtt_note_no_filter(s, text);
+    mqtt_save_drop_subscription(s, text);
     if (is_shared)
         mqtt_share_quit(s, text);
-    if ((s->flights.count > 0 || m->is_again) && !wishes_find(&s->finishing, filter))
-        wishes_add(&s->finishing, filter);
+    if ((s->flights.count > 0 || m->is_resending) &&
+        !subscriptions_find(&s->resend_filters, filter))
+        subscriptions_add(&s->resend_filters, filter);
     return true;
 }
 
@@ -310,7 +322,7 @@ drop_from_server(struct conn *c, struct mqtt_conn *m, const struct str *text, ui
 {
     if (!m->sub || count == 0)
         return;
-    if (m->session->wishes.count == 0) {
+    if (m->session->subscriptions.count == 0) {
         server_unsubscribe(c, m->sub);
         m->sub = NULL;
         return;
@@ -323,25 +335,25 @@ drop_from_server(struct conn *c, struct mqtt_conn *m, const struct str *text, ui
 enum err
 mqtt_unsubscribe(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 {
-    struct asked      *a     = asked_of(m, p);
-    uint32_t           count = 0;
-    struct str         from;
-    struct mqtt_filter f;
-    m->alike.is_known = false;
-    for (a->count = 0; next_asked(p, a, &count, &f, &from);) {
-        uint32_t before          = m->session->wishes.count;
+    struct filter_request *a     = begin_filter_request(m, p);
+    uint32_t               count = 0;
+    struct str             from;
+    struct mqtt_filter     f;
+    m->cache.is_known = false;
+    for (a->count = 0; next_filter(p, a, &count, &f, &from);) {
+        uint32_t before          = m->session->subscriptions.count;
         bool     was_there       = drop_filter(m, f.text);
         a->code[a->code_count++] = was_there ? MQTT_SUCCESS : MQTT_NO_SUBSCRIPTION;
-        if (before > m->session->wishes.count)
+        if (before > m->session->subscriptions.count)
             a->text[a->count++] = f.text;
     }
-    mqtt_past_tidy(c, m->session);
-    if (!m->is_again)
+    mqtt_history_on_unsubscribe(c, m->session);
+    if (!m->is_resending)
         drop_from_server(c, m, a->text, a->count);
     if (is_unfinished(c, p, a))
         return ERR_BUSY;
-    answer(c, m, MQTT_UNSUBACK, p->id, a);
-    mqtt_asked_free(m);
+    send_reason_codes(c, m, MQTT_UNSUBACK, p->id, a);
+    mqtt_filter_request_free(m);
     return ERR_OK;
 }
 
@@ -349,53 +361,54 @@ mqtt_unsubscribe(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *
 
 /* Those of `w` that are not in `but`, behind the `count` that are in `text`. */
 static uint32_t
-list_filters(const struct wishes *w, const struct wishes *but, struct str *text, uint32_t count)
+list_filters(const struct subscriptions *table, const struct subscriptions *except,
+             struct str *text, uint32_t count)
 {
-    for (uint32_t i = 0; i < w->count; i++)
-        if (!but || !wishes_find(but, w->at[i]->filter))
-            text[count++] = w->at[i]->filter;
+    for (uint32_t i = 0; i < table->count; i++)
+        if (!except || !subscriptions_find(except, table->at[i]->filter))
+            text[count++] = table->at[i]->filter;
     return count;
 }
 
 void
-mqtt_subscribe_no_more(struct conn *c, struct mqtt_conn *m)
+mqtt_drop_resend_filters(struct conn *c, struct mqtt_conn *m)
 {
     const struct mqtt_session *s    = m->session;
-    struct str                *text = mem_new(s->finishing.count * sizeof *text);
-    drop_from_server(c, m, text, list_filters(&s->finishing, &s->wishes, text, 0));
+    struct str                *text = mem_new(s->resend_filters.count * sizeof *text);
+    drop_from_server(c, m, text, list_filters(&s->resend_filters, &s->subscriptions, text, 0));
     mem_free(text);
 }
 
 /* Filters that the server has yet to be told.  Until it knows all, nothing is pulled: so each
  * counts from `lsn` on.  Neither does the client hear anything or change its filters. */
-struct joining {
+struct resubscribe {
     uint64_t   lsn;
     uint32_t   next, count;
     struct str text[];
 };
 
 uint64_t
-mqtt_joining_lsn(const struct mqtt_conn *m)
+mqtt_resubscribe_lsn(const struct mqtt_conn *m)
 {
-    return m->joining->lsn;
+    return m->resubscribe->lsn;
 }
 
 void
-mqtt_join(struct conn *c, struct mqtt_conn *m)
+mqtt_resubscribe_step(struct conn *c, struct mqtt_conn *m)
 {
-    struct joining             *j       = m->joining;
-    const uint32_t              left    = j->count - j->next;
-    const uint32_t              n       = left < JOIN_TURN ? left : JOIN_TURN;
-    const struct str           *add     = j->text + j->next;
-    enum err                    e       = ERR_OK;
-    const struct mqtt_session  *s       = m->session;
-    bool                        by_seen = s->is_moved && j->lsn == m->again.until;
-    const struct subscribe_args first   = {.filter       = add,
-                                           .filter_count = n,
-                                           .from         = by_seen ? FROM_CURSOR : FROM_LSN,
-                                           .cursor       = s->seen,
-                                           .cursor_stamp = s->seen_stamp,
-                                           .lsn          = j->lsn};
+    struct resubscribe         *j    = m->resubscribe;
+    const uint32_t              left = j->count - j->next;
+    const uint32_t              n    = left < RESUBSCRIBE_PER_TURN ? left : RESUBSCRIBE_PER_TURN;
+    const struct str           *add  = j->text + j->next;
+    enum err                    e    = ERR_OK;
+    const struct mqtt_session  *s    = m->session;
+    bool                        by_vector = s->resumes_by_vector && j->lsn == m->resend.until;
+    const struct subscribe_args first     = {.filter       = add,
+                                             .filter_count = n,
+                                             .from         = by_vector ? FROM_CURSOR : FROM_LSN,
+                                             .cursor       = s->seen,
+                                             .cursor_stamp = s->seen_stamp,
+                                             .lsn          = j->lsn};
     if (m->sub)
         e = server_change_filters(c, m->sub, &(struct filter_change){.add = add, .add_count = n});
     else if (n > 0)
@@ -404,40 +417,40 @@ mqtt_join(struct conn *c, struct mqtt_conn *m)
     if (e != ERR_OK) { /* it keeps its place */
         tracef(TRACE_WARN, "mqtt: client '%.*s' cannot go on: %s", STR_ARG(s->client),
                server_limit_text(c, LIMIT_SUBSCRIPTIONS));
-        m->fails_with = MQTT_QUOTA_EXCEEDED;
+        m->fail_reason = MQTT_QUOTA_EXCEEDED;
     }
     if (e != ERR_OK || j->next < j->count) {
         conn_again(c);
         return;
     }
     mem_free(j);
-    m->joining = NULL;
+    m->resubscribe = NULL;
 }
 
 static void
 subscribe_from(struct conn *c, struct mqtt_conn *m, uint64_t lsn)
 {
-    const struct mqtt_session *s     = m->session;
-    size_t                     bytes = (s->wishes.count + s->finishing.count) * sizeof(struct str);
-    struct joining            *j     = mem_new(sizeof *j + bytes);
-    j->lsn                           = lsn;
-    j->count                         = list_filters(&s->wishes, NULL, j->text, 0);
-    j->count                         = list_filters(&s->finishing, &s->wishes, j->text, j->count);
+    const struct mqtt_session *s = m->session;
+    size_t bytes          = (s->subscriptions.count + s->resend_filters.count) * sizeof(struct str);
+    struct resubscribe *j = mem_new(sizeof *j + bytes);
+    j->lsn                = lsn;
+    j->count              = list_filters(&s->subscriptions, NULL, j->text, 0);
+    j->count              = list_filters(&s->resend_filters, &s->subscriptions, j->text, j->count);
     if (j->count > CLIENT_FILTERS_MAX)
         j->count = CLIENT_FILTERS_MAX;
-    m->joining = j;
-    mqtt_join(c, m);
+    m->resubscribe = j;
+    mqtt_resubscribe_step(c, m);
 }
 
 void
-mqtt_subscribe_again(struct conn *c, struct mqtt_conn *m)
+mqtt_resume_subscriptions(struct conn *c, struct mqtt_conn *m)
 {
-    subscribe_from(c, m, mqtt_begin_again(m));
+    subscribe_from(c, m, mqtt_begin_resend(m));
     mqtt_deliver(c, m);
 }
 
 void
-mqtt_subscribe_back(struct conn *c, struct mqtt_conn *m, uint64_t lsn)
+mqtt_rewind(struct conn *c, struct mqtt_conn *m, uint64_t lsn)
 {
     server_unsubscribe(c, m->sub);
     m->sub = NULL;

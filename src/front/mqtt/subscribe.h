@@ -12,18 +12,19 @@ MUST_USE enum err mqtt_subscribe(struct conn *c, struct mqtt_conn *m, const stru
 MUST_USE enum err mqtt_unsubscribe(struct conn *c, struct mqtt_conn *m,
                                    const struct mqtt_packet *p);
 /* What mqtt_get() said of it, which is still at the front of `in`; false: there is none. */
-bool mqtt_asked_get(const struct mqtt_conn *m, struct str in, struct mqtt_packet *p, size_t *used);
-void mqtt_asked_free(struct mqtt_conn *m);
+bool mqtt_filter_request_get(const struct mqtt_conn *m, struct str in, struct mqtt_packet *p,
+                             size_t *used);
+void mqtt_filter_request_free(struct mqtt_conn *m);
 /* Those of a session that goes on.  Where there are thousands, this takes several turns. */
-void mqtt_subscribe_again(struct conn *c, struct mqtt_conn *m);
+void mqtt_resume_subscriptions(struct conn *c, struct mqtt_conn *m);
 /* While m->joining is there: the next of them. */
-void mqtt_join(struct conn *c, struct mqtt_conn *m);
+void mqtt_resubscribe_step(struct conn *c, struct mqtt_conn *m);
 /* ... the lsn from which on they count. */
-uint64_t mqtt_joining_lsn(const struct mqtt_conn *m);
+uint64_t mqtt_resubscribe_lsn(const struct mqtt_conn *m);
 /* The message at this lsn was pulled too early: it comes again. */
-void mqtt_subscribe_back(struct conn *c, struct mqtt_conn *m, uint64_t lsn);
+void mqtt_rewind(struct conn *c, struct mqtt_conn *m, uint64_t lsn);
 
 /* All that was sent again was: the filters that only it needed go. */
-void mqtt_subscribe_no_more(struct conn *c, struct mqtt_conn *m);
+void mqtt_drop_resend_filters(struct conn *c, struct mqtt_conn *m);
 
 #endif

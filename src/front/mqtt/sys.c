@@ -74,21 +74,21 @@ static const int minutes[SYS_SPANS] = {1, 5, 15};
 _Static_assert(SYS_VALUE_COUNT + SYS_LOADS * SYS_SPANS <= SYS_TOPICS_MAX, "mqtt_sys.said has room");
 
 static uint64_t
-count_shared(const struct mqtt_home *h)
+count_shared(const struct mqtt_server *mqtt)
 {
     uint64_t n  = 0;
     size_t   at = 0;
-    for (const struct mqtt_share *s; (s = map_next(&h->shares, &at));)
+    for (const struct mqtt_share *s; (s = map_next(&mqtt->shares, &at));)
         n += s->count;
     return n;
 }
 
 static uint64_t
-number_of(struct mqtt_home *h, enum sys_value v)
+counter_value(struct mqtt_server *mqtt, enum sys_value v)
 {
-    const struct mqtt_traffic *t      = &h->sys.traffic;
-    const struct mqtt_counts   n      = mqtt_home_counts(h);
-    const struct server_totals stored = server_totals(h->server);
+    const struct mqtt_traffic *t      = &mqtt->sys.traffic;
+    const struct mqtt_counts   n      = mqtt_server_counts(mqtt);
+    const struct server_totals stored = server_totals(mqtt->server);
     const uint64_t             all[]  = {
                      [SYS_CONNECTED]              = n.clients,
                      [SYS_DISCONNECTED]           = n.sessions - n.clients,
@@ -106,7 +106,7 @@ number_of(struct mqtt_home *h, enum sys_value v)
                      [SYS_BYTES_RECEIVED]         = t->bytes_received,
                      [SYS_BYTES_SENT]             = t->bytes_sent,
                      [SYS_SUBSCRIPTIONS]          = n.filters,
-                     [SYS_SHARED_SUBSCRIPTIONS]   = count_shared(h),
+                     [SYS_SHARED_SUBSCRIPTIONS]   = count_shared(mqtt),
                      [SYS_STORE_COUNT]            = stored.messages,
                      [SYS_STORE_BYTES]            = stored.bytes,
                      [SYS_RETAINED]               = stored.retained,
@@ -116,17 +116,18 @@ number_of(struct mqtt_home *h, enum sys_value v)
 
 /* Topic i, from 0 on, and what it says now; false: there are no more. */
 static bool
-write_topic(struct mqtt_home *h, uint32_t i, char topic[SYS_VALUE_BYTES],
+write_topic(struct mqtt_server *mqtt, uint32_t i, char topic[SYS_VALUE_BYTES],
             char value[SYS_VALUE_BYTES])
 {
-    const struct server_facts *f    = server_facts(h->server);
+    const struct server_facts *f    = server_facts(mqtt->server);
     uint32_t                   load = i < SYS_VALUE_COUNT ? 0 : i - SYS_VALUE_COUNT;
     if (load >= SYS_LOADS * SYS_SPANS)
         return false;
     if (i >= SYS_VALUE_COUNT) {
         snprintf(topic, SYS_VALUE_BYTES, ROOT "load/%s/%dmin", load_name[load / SYS_SPANS],
                  minutes[load % SYS_SPANS]);
-        snprintf(value, SYS_VALUE_BYTES, "%.2f", h->sys.load[load / SYS_SPANS][load % SYS_SPANS]);
+        snprintf(value, SYS_VALUE_BYTES, "%.2f",
+                 mqtt->sys.load[load / SYS_SPANS][load % SYS_SPANS]);
         return true;
     }
     snprintf(topic, SYS_VALUE_BYTES, ROOT "%s", name_of[i]);
@@ -134,17 +135,17 @@ write_topic(struct mqtt_home *h, uint32_t i, char topic[SYS_VALUE_BYTES],
         snprintf(value, SYS_VALUE_BYTES, "hearsay version %.*s", STR_ARG(f->version));
     else if (i == SYS_UPTIME)
         snprintf(value, SYS_VALUE_BYTES, "%llu seconds",
-                 (unsigned long long)(mono_since(server_now(h->server), f->started) / MS_PER_S));
+                 (unsigned long long)(mono_since(server_now(mqtt->server), f->started) / MS_PER_S));
     else
         snprintf(value, SYS_VALUE_BYTES, "%llu",
-                 (unsigned long long)number_of(h, (enum sys_value)i));
+                 (unsigned long long)counter_value(mqtt, (enum sys_value)i));
     return true;
 }
 
 /* ---- subscribers ---- */
 
 static bool
-is_meant(struct str filter)
+is_sys_filter(struct str filter)
 {
     return str_starts(filter, STR("$SYS/"));
 }
@@ -152,64 +153,64 @@ is_meant(struct str filter)
 void
 mqtt_sys_subscribe(struct mqtt_session *s, struct str filter, bool wants_retained)
 {
-    struct mqtt_home *h = server_mqtt(s->server);
-    char              topic[SYS_VALUE_BYTES], value[SYS_VALUE_BYTES];
-    if (!is_meant(filter))
+    struct mqtt_server *mqtt = server_mqtt(s->server);
+    char                topic[SYS_VALUE_BYTES], value[SYS_VALUE_BYTES];
+    if (!is_sys_filter(filter))
         return;
-    if (list_is_empty(&s->sys))
-        list_push_back(&h->sys.readers, &s->sys);
-    for (uint32_t i = 0; s->conn && wants_retained && write_topic(h, i, topic, value); i++)
+    if (list_is_empty(&s->sys_link))
+        list_push_back(&mqtt->sys.readers, &s->sys_link);
+    for (uint32_t i = 0; s->conn && wants_retained && write_topic(mqtt, i, topic, value); i++)
         if (filter_match(filter, str_of(topic)))
-            mqtt_send_fact(s->conn, str_of(topic), str_of(value), true);
+            mqtt_send_sys(s->conn, str_of(topic), str_of(value), true);
 }
 
 static bool
-still_reads(const struct mqtt_session *s)
+has_sys_filter(const struct mqtt_session *s)
 {
-    for (uint32_t i = 0; i < s->wishes.count; i++)
-        if (is_meant(s->wishes.at[i]->filter))
+    for (uint32_t i = 0; i < s->subscriptions.count; i++)
+        if (is_sys_filter(s->subscriptions.at[i]->filter))
             return true;
     return false;
 }
 
 static void
-tell_readers(struct mqtt_home *h)
+send_changes(struct mqtt_server *mqtt)
 {
     char topic[SYS_TOPICS_MAX][SYS_VALUE_BYTES], value[SYS_VALUE_BYTES];
     bool is_new[SYS_TOPICS_MAX] = {false};
-    for (uint32_t i = 0; write_topic(h, i, topic[i], value); i++) {
-        is_new[i] = strcmp(value, h->sys.said[i]) != 0;
-        memcpy(h->sys.said[i], value, sizeof value);
+    for (uint32_t i = 0; write_topic(mqtt, i, topic[i], value); i++) {
+        is_new[i] = strcmp(value, mqtt->sys.last_sent[i]) != 0;
+        memcpy(mqtt->sys.last_sent[i], value, sizeof value);
     }
-    LIST_EACH(at, &h->sys.readers)
+    LIST_EACH(at, &mqtt->sys.readers)
     {
-        struct mqtt_session *s = LIST_OF(at, struct mqtt_session, sys);
-        if (!still_reads(s))
+        struct mqtt_session *s = LIST_OF(at, struct mqtt_session, sys_link);
+        if (!has_sys_filter(s))
             list_remove(at);
         else if (s->conn && conn_has_room(s->conn))
             for (uint32_t i = 0; i < SYS_TOPICS_MAX; i++)
                 if (is_new[i])
-                    mqtt_send_fact(s->conn, str_of(topic[i]), str_of(h->sys.said[i]), false);
+                    mqtt_send_sys(s->conn, str_of(topic[i]), str_of(mqtt->sys.last_sent[i]), false);
     }
 }
 
 /* ---- what is counted ---- */
 
 static void
-take_loads(struct mqtt_home *h)
+update_loads(struct mqtt_server *mqtt)
 {
-    struct mqtt_sys           *sys     = &h->sys;
+    struct mqtt_sys           *sys     = &mqtt->sys;
     const struct mqtt_traffic *t       = &sys->traffic;
     const uint64_t             total[] = {t->messages_received,  t->messages_sent,
                                           t->publishes_received, t->publishes_sent,
                                           t->bytes_received,     t->bytes_sent,
-                                          t->connections,        server_totals(h->server).sockets};
+                                          t->connections,        server_totals(mqtt->server).sockets};
     for (int i = 0; i < SYS_LOADS; i++) {
-        double a_minute = (double)(total[i] - sys->loaded[i]) * TICKS_A_MINUTE;
-        sys->loaded[i]  = total[i];
+        double per_minute   = (double)(total[i] - sys->last_totals[i]) * TICKS_A_MINUTE;
+        sys->last_totals[i] = total[i];
         for (int k = 0; k < SYS_SPANS; k++) {
-            double keeps    = exp(-1.0 / (TICKS_A_MINUTE * minutes[k]));
-            sys->load[i][k] = a_minute + keeps * (sys->load[i][k] - a_minute);
+            double decay    = exp(-1.0 / (TICKS_A_MINUTE * minutes[k]));
+            sys->load[i][k] = per_minute + decay * (sys->load[i][k] - per_minute);
         }
     }
 }
@@ -217,11 +218,11 @@ take_loads(struct mqtt_home *h)
 static void
 on_tick(void *ctx)
 {
-    struct mqtt_home *h = ctx;
-    take_loads(h);
-    if (!list_is_empty(&h->sys.readers))
-        tell_readers(h);
-    server_timer(h->server, &h->sys.timer, mono_after(server_now(h->server), TICK_MS));
+    struct mqtt_server *mqtt = ctx;
+    update_loads(mqtt);
+    if (!list_is_empty(&mqtt->sys.readers))
+        send_changes(mqtt);
+    server_timer(mqtt->server, &mqtt->sys.timer, mono_after(server_now(mqtt->server), TICK_MS));
 }
 
 /* Of a PUBLISH without its fixed header. */
@@ -236,9 +237,9 @@ payload_bytes(struct str body, uint8_t flags, uint8_t version)
 }
 
 void
-mqtt_sys_count_sent(struct mqtt_home *h, uint8_t version, struct str packets)
+mqtt_sys_count_sent(struct mqtt_server *mqtt, uint8_t version, struct str packets)
 {
-    struct mqtt_traffic *t = &h->sys.traffic;
+    struct mqtt_traffic *t = &mqtt->sys.traffic;
     t->bytes_sent += packets.n;
     while (packets.n > 0) {
         uint64_t   length = 0;
@@ -254,9 +255,9 @@ mqtt_sys_count_sent(struct mqtt_home *h, uint8_t version, struct str packets)
 }
 
 void
-mqtt_sys_count_publish(struct mqtt_home *h, size_t bytes, size_t body_bytes)
+mqtt_sys_count_publish(struct mqtt_server *mqtt, size_t bytes, size_t body_bytes)
 {
-    struct mqtt_traffic *t = &h->sys.traffic;
+    struct mqtt_traffic *t = &mqtt->sys.traffic;
     t->bytes_sent += bytes;
     t->messages_sent++;
     t->publishes_sent++;
@@ -264,12 +265,12 @@ mqtt_sys_count_publish(struct mqtt_home *h, size_t bytes, size_t body_bytes)
 }
 
 void
-mqtt_sys_count_run(struct mqtt_home *h, uint8_t version, struct encoded_output *output)
+mqtt_sys_count_cached(struct mqtt_server *mqtt, uint8_t version, struct encoded_output *output)
 {
-    struct mqtt_traffic *t = &h->sys.traffic;
+    struct mqtt_traffic *t = &mqtt->sys.traffic;
     if (output->packets == 0) {
         uint64_t packets = t->publishes_sent, payload = t->publish_bytes_sent;
-        mqtt_sys_count_sent(h, version, parcel_bytes(output->bytes));
+        mqtt_sys_count_sent(mqtt, version, parcel_bytes(output->bytes));
         output->packets       = t->publishes_sent - packets;
         output->payload_bytes = t->publish_bytes_sent - payload;
         return;
@@ -281,9 +282,9 @@ mqtt_sys_count_run(struct mqtt_home *h, uint8_t version, struct encoded_output *
 }
 
 void
-mqtt_sys_init(struct mqtt_home *h)
+mqtt_sys_init(struct mqtt_server *mqtt)
 {
-    list_init(&h->sys.readers);
-    h->sys.timer = (struct loop_timer){.fire = on_tick, .ctx = h};
-    server_timer(h->server, &h->sys.timer, mono_after(server_now(h->server), TICK_MS));
+    list_init(&mqtt->sys.readers);
+    mqtt->sys.timer = (struct loop_timer){.fire = on_tick, .ctx = mqtt};
+    server_timer(mqtt->server, &mqtt->sys.timer, mono_after(server_now(mqtt->server), TICK_MS));
 }

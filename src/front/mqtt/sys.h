@@ -9,7 +9,7 @@
 #include "base/list.h"
 #include "front/front.h"
 
-struct mqtt_home;
+struct mqtt_server;
 struct mqtt_session;
 
 enum { SYS_TOPICS_MAX = 64, SYS_VALUE_BYTES = 64 };
@@ -31,18 +31,19 @@ struct mqtt_sys {
     struct loop_timer   timer;
     struct mqtt_traffic traffic;
     double              load[SYS_LOADS][SYS_SPANS]; /* a minute, over 1, 5 and 15 minutes */
-    uint64_t            loaded[SYS_LOADS];          /* the totals of ten seconds ago */
-    char                said[SYS_TOPICS_MAX][SYS_VALUE_BYTES];
+    uint64_t            last_totals[SYS_LOADS];     /* the totals of ten seconds ago */
+    char                last_sent[SYS_TOPICS_MAX][SYS_VALUE_BYTES];
 };
 
-void mqtt_sys_init(struct mqtt_home *h);
+void mqtt_sys_init(struct mqtt_server *mqtt);
 /* The client has this filter, perhaps since now: it gets what there is. */
 void mqtt_sys_subscribe(struct mqtt_session *s, struct str filter, bool wants_retained);
 /* Packets that are about to leave. */
-void mqtt_sys_count_sent(struct mqtt_home *h, uint8_t version, struct str packets);
+void mqtt_sys_count_sent(struct mqtt_server *mqtt, uint8_t version, struct str packets);
 /* The same of one PUBLISH that is not encoded yet. */
-void mqtt_sys_count_publish(struct mqtt_home *h, size_t bytes, size_t body_bytes);
+void mqtt_sys_count_publish(struct mqtt_server *mqtt, size_t bytes, size_t body_bytes);
 /* The same of a run, whose packets are counted only for the first client. */
-void mqtt_sys_count_run(struct mqtt_home *h, uint8_t version, struct encoded_output *output);
+void mqtt_sys_count_cached(struct mqtt_server *mqtt, uint8_t version,
+                           struct encoded_output *output);
 
 #endif

@@ -4,18 +4,18 @@
 #include "front/mqtt/mqtt.h"
 
 #include "base/varint.h"
-#include "front/mqtt/ahead.h"
+#include "front/mqtt/preparse.h"
 #include "front/websocket.h"
 
 static void
-frame(struct conn *c, struct mqtt_conn *m)
+frame_output(struct conn *c, struct mqtt_conn *m)
 {
     struct buf *out = conn_out(c), packets;
     mqtt_hold(c, m);
     buf_init(&packets, 0);
     CHECK(buf_add(&packets, str_cut(buf_str(out), m->web_framed, out->n)) == ERR_OK);
     out->n = m->web_framed;
-    mqtt_sys_count_sent(mqtt_home_of(c), m->version, buf_str(&packets));
+    mqtt_sys_count_sent(mqtt_server_of(c), m->version, buf_str(&packets));
     for (struct str rest = buf_str(&packets); rest.n > 0;) {
         uint64_t length = 0;
         size_t   head   = 1 + varint_get(str_cut(rest, 1, rest.n), &length);
@@ -27,20 +27,20 @@ frame(struct conn *c, struct mqtt_conn *m)
         rest          = str_cut(rest, end, rest.n);
     }
     buf_fini(&packets);
-    m->free = 0;
+    m->released_bytes = 0;
 }
 
 static enum err
-take_frames(struct conn *c, struct str s)
+receive_frames(struct conn *c, struct str s)
 {
     struct mqtt_conn *m       = conn_state(c);
-    struct buf       *payload = &mqtt_home_of(c)->payload, answers;
+    struct buf       *payload = &mqtt_server_of(c)->payload, answers;
     buf_init(&answers, 0);
     buf_reset(payload);
-    enum err end = websocket_take(m->web, s, payload, &answers);
-    enum err e   = payload->n > 0 ? mqtt_take(c, buf_str(payload)) : ERR_OK;
+    enum err end = websocket_receive(m->web, s, payload, &answers);
+    enum err e   = payload->n > 0 ? mqtt_receive(c, buf_str(payload)) : ERR_OK;
     if (answers.n > 0) {
-        frame(c, m);
+        frame_output(c, m);
         conn_write(c, buf_str(&answers));
         m->web_framed = conn_out(c)->n;
     }
@@ -50,36 +50,36 @@ take_frames(struct conn *c, struct str s)
 
 /* The rest of a frame, those that a connection thread has opened, and what follows them. */
 enum err
-mqtt_web_bytes(struct conn *c, struct str s)
+mqtt_web_receive(struct conn *c, struct str s)
 {
     const struct mqtt_conn *m = conn_state(c);
     struct str              payload;
     size_t                  rest_bytes;
     if (!conn_parsed(c) || !websocket_find_next(m->web, &rest_bytes) || rest_bytes >= s.n)
-        return take_frames(c, s);
-    enum err e  = rest_bytes > 0 ? take_frames(c, str_cut(s, 0, rest_bytes)) : ERR_OK;
+        return receive_frames(c, s);
+    enum err e  = rest_bytes > 0 ? receive_frames(c, str_cut(s, 0, rest_bytes)) : ERR_OK;
     s           = str_cut(s, rest_bytes, s.n);
     size_t used = e == ERR_OK ? mqtt_parsed_frames(c, s, &payload) : 0;
     if (used > 0)
-        e = mqtt_take(c, payload);
-    return e == ERR_OK && used < s.n ? take_frames(c, str_cut(s, used, s.n)) : e;
+        e = mqtt_receive(c, payload);
+    return e == ERR_OK && used < s.n ? receive_frames(c, str_cut(s, used, s.n)) : e;
 }
 
 void
-mqtt_web_leaving(struct conn *c, struct buf *out)
+mqtt_web_on_flush(struct conn *c, struct buf *out)
 {
     struct mqtt_conn *m = conn_state(c);
     (void)out;
-    frame(c, m);
+    frame_output(c, m);
     m->web_framed = 0;
 }
 
 void
-mqtt_web_finishing(struct conn *c)
+mqtt_web_on_finishing(struct conn *c)
 {
     struct mqtt_conn *m = conn_state(c);
-    mqtt_finishing(c);
-    frame(c, m);
+    mqtt_on_finishing(c);
+    frame_output(c, m);
     websocket_end(m->web, conn_out(c));
     m->web_framed = conn_out(c)->n;
 }

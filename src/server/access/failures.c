@@ -7,50 +7,50 @@
 enum { NETWORK_BYTES = 8 }; /* of an IPv6 address */
 
 uint64_t
-failures_who(const uint8_t ip[16], bool is_v6, struct str name)
+failures_key(const uint8_t ip[16], bool is_v6, struct str name)
 {
     const struct str part[] = {{ip, is_v6 ? NETWORK_BYTES : 4}, name};
     struct hash128   hash   = hash128(part, 2);
-    uint64_t         who;
-    memcpy(&who, hash.b, sizeof who);
-    return who != 0 ? who : 1;
+    uint64_t         key;
+    memcpy(&key, hash.b, sizeof key);
+    return key != 0 ? key : 1;
 }
 
 static struct failure *
-find(const struct failures *f, uint64_t who)
+find_failure(const struct failures *f, uint64_t key)
 {
-    const struct failure *set = f->at[who % FAILURES_SETS];
+    const struct failure *set = f->at[key % FAILURES_SETS];
     for (int i = 0; i < FAILURES_WAYS; i++)
-        if (set[i].who == who)
+        if (set[i].key == key)
             return (struct failure *)(uintptr_t)&set[i];
     return NULL;
 }
 
 bool
-failures_may_try(const struct failures *f, uint64_t who, struct mono now, struct mono *until)
+failures_may_try(const struct failures *f, uint64_t key, struct mono now, struct mono *until)
 {
-    const struct failure *at = find(f, who);
+    const struct failure *at = find_failure(f, key);
     *until                   = at ? at->until : now;
     return !at || mono_reached(now, at->until);
 }
 
 static struct failure *
-make_room(struct failures *f, uint64_t who)
+claim_slot(struct failures *f, uint64_t key)
 {
-    struct failure *set = f->at[who % FAILURES_SETS], *oldest = set;
-    for (int i = 1; i < FAILURES_WAYS && oldest->who != 0; i++)
-        if (set[i].who == 0 || set[i].last.ms < oldest->last.ms)
+    struct failure *set = f->at[key % FAILURES_SETS], *oldest = set;
+    for (int i = 1; i < FAILURES_WAYS && oldest->key != 0; i++)
+        if (set[i].key == 0 || set[i].last.ms < oldest->last.ms)
             oldest = &set[i];
-    *oldest = (struct failure){.who = who};
+    *oldest = (struct failure){.key = key};
     return oldest;
 }
 
 uint32_t
-failures_add(struct failures *f, uint64_t who, struct mono now)
+failures_add(struct failures *f, uint64_t key, struct mono now)
 {
-    struct failure *at = find(f, who);
+    struct failure *at = find_failure(f, key);
     if (!at)
-        at = make_room(f, who);
+        at = claim_slot(f, key);
     else if (mono_since(now, at->last) > FAILURES_FORGET_MS)
         at->count = 0;
     at->last       = now;
@@ -65,9 +65,9 @@ failures_add(struct failures *f, uint64_t who, struct mono now)
 }
 
 void
-failures_clear(struct failures *f, uint64_t who)
+failures_clear(struct failures *f, uint64_t key)
 {
-    struct failure *at = find(f, who);
+    struct failure *at = find_failure(f, key);
     if (at)
         *at = (struct failure){0};
 }

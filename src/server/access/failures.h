@@ -18,7 +18,7 @@ enum {
 };
 
 struct failure {
-    uint64_t    who; /* 0: none */
+    uint64_t    key; /* 0: none */
     uint32_t    count;
     struct mono last, until;
 };
@@ -27,12 +27,12 @@ struct failures {
 };
 
 /* Of an address (that of an IPv6 network for one in it) and a name. */
-uint64_t failures_who(const uint8_t ip[16], bool is_v6, struct str name);
+uint64_t failures_key(const uint8_t ip[16], bool is_v6, struct str name);
 /* May it try again?  False: not before *until. */
-bool failures_may_try(const struct failures *f, uint64_t who, struct mono now, struct mono *until);
+bool failures_may_try(const struct failures *f, uint64_t key, struct mono now, struct mono *until);
 /* How many there were, this one included. */
-uint32_t failures_add(struct failures *f, uint64_t who, struct mono now);
+uint32_t failures_add(struct failures *f, uint64_t key, struct mono now);
 /* It has succeeded. */
-void failures_clear(struct failures *f, uint64_t who);
+void failures_clear(struct failures *f, uint64_t key);
 
 #endif

@@ -17,21 +17,21 @@ each_further_one_waits_longer(void **state)
 {
     static const uint64_t delay[] = {0, 0, 0, 1000, 2000, 4000, 8000, 8000, 8000};
     struct failures      *f       = calloc(1, sizeof *f);
-    uint64_t              who = failures_who(home, false, STR("lamp")), now = 5000;
+    uint64_t              key = failures_key(home, false, STR("lamp")), now = 5000;
     struct mono           until;
     (void)state;
     for (uint32_t i = 0; i < sizeof delay / sizeof *delay; i++) {
-        assert_true(failures_may_try(f, who, at(now), &until));
-        assert_int_equal(failures_add(f, who, at(now)), i + 1);
-        assert_int_equal(failures_may_try(f, who, at(now), &until), delay[i] == 0);
+        assert_true(failures_may_try(f, key, at(now), &until));
+        assert_int_equal(failures_add(f, key, at(now)), i + 1);
+        assert_int_equal(failures_may_try(f, key, at(now), &until), delay[i] == 0);
         assert_int_equal(until.ms, now + delay[i]);
         now += delay[i];
     }
-    assert_true(failures_may_try(f, failures_who(home, false, STR("other")), at(now - 1), &until));
-    assert_int_equal(failures_add(f, who, at(now + FAILURES_FORGET_MS + 1)), 1);
-    failures_clear(f, who);
-    failures_clear(f, who);
-    assert_int_equal(failures_add(f, who, at(now)), 1);
+    assert_true(failures_may_try(f, failures_key(home, false, STR("other")), at(now - 1), &until));
+    assert_int_equal(failures_add(f, key, at(now + FAILURES_FORGET_MS + 1)), 1);
+    failures_clear(f, key);
+    failures_clear(f, key);
+    assert_int_equal(failures_add(f, key, at(now)), 1);
     free(f);
 }
 
@@ -40,9 +40,9 @@ who_it_is(void **state)
 {
     const uint8_t a[16] = {0x20, 1, 0, 0, 0, 0, 0, 1, 9}, b[16] = {0x20, 1, 0, 0, 0, 0, 0, 1, 8};
     (void)state;
-    assert_true(failures_who(a, true, STR("x")) == failures_who(b, true, STR("x")));
-    assert_true(failures_who(a, true, STR("x")) != failures_who(a, true, STR("y")));
-    assert_true(failures_who(a, true, STR("x")) != failures_who(home, false, STR("x")));
+    assert_true(failures_key(a, true, STR("x")) == failures_key(b, true, STR("x")));
+    assert_true(failures_key(a, true, STR("x")) != failures_key(a, true, STR("y")));
+    assert_true(failures_key(a, true, STR("x")) != failures_key(home, false, STR("x")));
 }
 
 /* Broken when a stranger with many names makes the broker forget, or run out of memory. */

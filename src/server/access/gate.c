@@ -5,7 +5,7 @@
 #include "core/log/batch.h"
 #include "io/entropy.h"
 #include "io/marker.h"
-#include "server/access/access.h"
+#include "server/access/access_private.h"
 #include "server/core_access.h"
 
 #include <errno.h>
@@ -96,7 +96,7 @@ has_met_a_peer(const struct server *s, const struct recovered *recovered)
 }
 
 bool
-gate_open(struct server *s, const struct recovered *recovered)
+gate_load(struct server *s, const struct recovered *recovered)
 {
     struct gate *g = &s->access->gate;
     bool is_new = server_is_rebuilding(s) || (recovered->lsn == 0 && !has_met_a_peer(s, recovered));

@@ -53,7 +53,7 @@ struct gate {
 
 /* Reads the markers, before the users are loaded.  Returns whether the broker has to wait for the
  * records of its cluster. */
-bool gate_open(struct server *s, const struct recovered *recovered);
+bool gate_load(struct server *s, const struct recovered *recovered);
 /* The store has the record that ends this user. */
 void gate_on_user_ended(struct gate *g, uint64_t id);
 /* Brings the markers, the log and the connections in line with the state.  Call it at the start,

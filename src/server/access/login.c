@@ -1,6 +1,6 @@
 /* login.c - does a secret fit?  What takes long is found out on a thread of its own, once, and
  * remembered as a digest: devices come back with the same password again and again. */
-#include "server/access/access.h"
+#include "server/access/access_private.h"
 
 #include "base/hash.h"
 #include "base/mem.h"
@@ -28,11 +28,11 @@ login_wait(struct conn *c, struct mono until)
         list_push_back(&a->waits, &c->login_wait);
     if (a->wake.slot == 0)
         loop_timer_set(a->server->loop, &a->wake,
-                       mono_after(server_now(a->server), LOGINS_AGAIN_MS));
+                       mono_after(server_now(a->server), LOGINS_RETRY_MS));
 }
 
 static void
-go_on(struct conn *c)
+resume_login(struct conn *c)
 {
     list_remove(&c->login_wait);
     conn_brake(c, BRAKE_LOGIN, false);
@@ -50,28 +50,28 @@ on_wake(void *ctx)
         struct conn *c = LIST_OF(node, struct conn, login_wait);
         if (!mono_reached(now, c->login_at))
             continue;
-        go_on(c);
+        resume_login(c);
         if (++woken == LOGINS_WAKE_MAX)
             break;
     }
     if (!list_is_empty(&a->waits))
         loop_timer_set(a->server->loop, &a->wake,
-                       mono_after(now, woken == LOGINS_WAKE_MAX ? 1 : LOGINS_AGAIN_MS));
+                       mono_after(now, woken == LOGINS_WAKE_MAX ? 1 : LOGINS_RETRY_MS));
 }
 
 /* ---- what is known ---- */
 
-static struct checked_set *
-set_of(const struct access *a, const char *digest)
+static struct verdict_set *
+verdict_set_of(const struct access *a, const char *digest)
 {
     return &a->verdicts[hash64(str_of(digest)) % VERDICTS_SETS];
 }
 
 /* NULL: it was not checked lately. */
-static const struct checked *
+static const struct cached_verdict *
 find_verdict(const struct access *a, const char *digest)
 {
-    const struct checked_set *set = set_of(a, digest);
+    const struct verdict_set *set = verdict_set_of(a, digest);
     for (int i = 0; i < VERDICTS_WAYS; i++)
         if (strcmp(set->at[i].digest, digest) == 0)
             return &set->at[i];
@@ -81,7 +81,7 @@ find_verdict(const struct access *a, const char *digest)
 static void
 keep_verdict(const struct access *a, const struct login_job *j)
 {
-    struct checked_set *set = set_of(a, j->digest);
+    struct verdict_set *set = verdict_set_of(a, j->digest);
     if (find_verdict(a, j->digest))
         return;
     memmove(&set->at[1], &set->at[0], sizeof *set - sizeof set->at[0]);
@@ -93,7 +93,7 @@ keep_verdict(const struct access *a, const struct login_job *j)
 
 /* Hundreds of devices that share a password may come back at once. */
 static const struct login_job *
-find_same(void *const *job, uint32_t count, const struct login_job *of)
+find_same_job(void *const *job, uint32_t count, const struct login_job *of)
 {
     for (uint32_t i = 0; i < count; i++) {
         const struct login_job *j = job[i];
@@ -104,47 +104,48 @@ find_same(void *const *job, uint32_t count, const struct login_job *of)
 }
 
 static void
-run(void *ctx, void *const *job, uint32_t count)
+run_hash_jobs(void *ctx, void *const *job, uint32_t count)
 {
     (void)ctx;
     for (uint32_t i = 0; i < count; i++) {
         struct login_job       *j      = job[i];
-        const struct login_job *same   = find_same(job, i, j);
+        const struct login_job *same   = find_same_job(job, i, j);
         const struct str        secret = {j->secret, j->secret_n};
-        j->is_right                    = same ? same->is_right : secret_is(str_of(j->hash), secret);
+        j->is_right = same ? same->is_right : secret_matches(str_of(j->hash), secret);
         explicit_bzero(j->secret, sizeof j->secret);
     }
 }
 
 static void
-done(void *ctx, void *job)
+on_hash_done(void *ctx, void *job)
 {
     struct access    *a = ctx;
     struct login_job *j = job;
     struct conn      *c = pool_find(&a->server->conns.pool, j->conn);
     keep_verdict(a, j);
-    a->hashing -= j->iterations;
+    a->iterations_pending -= j->iterations;
     mem_free(j);
     if (c && !conn_is_closing(c))
-        go_on(c);
+        resume_login(c);
 }
 
 static enum err
-begin(struct conn *c, const struct login_job *of)
+queue_hash_job(struct conn *c, const struct login_job *of)
 {
     struct access *a = c->server->access;
     if (!a->hasher)
         a->hasher = worker_start(&(struct worker_config){.loop     = a->server->loop,
                                                          .name     = "logins",
                                                          .jobs_max = LOGINS_MAX,
-                                                         .run      = run,
-                                                         .done     = done,
+                                                         .run      = run_hash_jobs,
+                                                         .done     = on_hash_done,
                                                          .ctx      = a});
-    bool              is_full = a->hashing > 0 && a->hashing + of->iterations > LOGINS_ITERATIONS;
-    struct login_job *j       = mem_new(sizeof *j);
-    *j                        = *of;
+    bool is_full =
+        a->iterations_pending > 0 && a->iterations_pending + of->iterations > LOGINS_ITERATIONS_MAX;
+    struct login_job *j = mem_new(sizeof *j);
+    *j                  = *of;
     if (!is_full && worker_give(a->hasher, j) == ERR_OK) {
-        a->hashing += of->iterations;
+        a->iterations_pending += of->iterations;
         login_wait(c, MONO_NEVER);
     } else {
         explicit_bzero(j, sizeof *j);
@@ -170,13 +171,13 @@ check_slowly(struct conn *c, const struct user *u, struct str secret)
     buf_fini(&text);
     if (!a->verdicts)
         a->verdicts = mem_new(VERDICTS_SETS * sizeof *a->verdicts);
-    const struct checked *v = find_verdict(a, j.digest);
+    const struct cached_verdict *v = find_verdict(a, j.digest);
     if (v)
         return v->is_right ? ERR_OK : ERR_REFUSED;
     j.iterations = secret_iterations(str_of(u->hash));
     memcpy(j.hash, u->hash, sizeof u->hash);
     memcpy(j.secret, secret.p, secret.n);
-    enum err e = begin(c, &j);
+    enum err e = queue_hash_job(c, &j);
     explicit_bzero(&j, sizeof j);
     return e;
 }
@@ -189,7 +190,7 @@ login_check(struct conn *c, const struct user *u, struct str secret)
     case SECRET_NONE:
         return ERR_REFUSED;
     case SECRET_QUICK:
-        return secret_is(hash, secret) ? ERR_OK : ERR_REFUSED;
+        return secret_matches(hash, secret) ? ERR_OK : ERR_REFUSED;
     case SECRET_SLOW:
         break;
     }

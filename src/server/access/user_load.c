@@ -6,27 +6,27 @@
  *
  * A user that cannot be read completely has no rights: the record that is missing may be the one
  * that took a right away.  A peer repairs a damaged record when the two compare their records. */
-#include "server/access/server_access.h"
+#include "server/access/access.h"
 
 #include "base/mem.h"
 #include "base/trace.h"
-#include "server/access/access.h"
+#include "server/access/access_private.h"
 #include "server/core_access.h"
 #include "server/peers/peers.h"
 
-struct user_news {
-    uint64_t          id;
-    struct user      *user;     /* NULL: there is none any more */
-    bool              is_ended; /* the store has the record that removed it */
-    struct user_news *next;
+struct user_update {
+    uint64_t            id;
+    struct user        *user;     /* NULL: there is none any more */
+    bool                is_ended; /* the store has the record that removed it */
+    struct user_update *next;
 };
 
 static void
 read_record(struct user_reader *reader, const struct record *r, bool is_damaged)
 {
     if (!is_damaged)
-        user_reader_take(reader, r);
-    else if (user_reader_take_damaged(reader, r->key))
+        user_reader_add(reader, r);
+    else if (user_reader_add_damaged(reader, r->key))
         tracef(TRACE_ERROR,
                "the record %.*s of a user is damaged. Until another broker repairs it, or you "
                "remove that user and add it again, the user has no rights. Check the disk",
@@ -76,7 +76,7 @@ access_load_users(struct server *s)
 static void
 on_user_read(void *ctx, struct user *u)
 {
-    struct user_news *n = ctx;
+    struct user_update *n = ctx;
     if (u->id == n->id && !n->user)
         n->user = u;
     else
@@ -87,29 +87,29 @@ static void
 on_record_read(void *ctx, const struct record *r, bool is_damaged)
 {
     struct user_reader *reader = ctx;
-    struct user_news   *n      = reader->ctx;
+    struct user_update *n      = reader->ctx;
     n->is_ended |= !is_damaged && r->ended;
     read_record(reader, r, is_damaged);
 }
 
-static struct user_news *
-push_news(struct user_news **list, uint64_t id)
+static struct user_update *
+push_update(struct user_update **list, uint64_t id)
 {
-    struct user_news *n = mem_new(sizeof *n);
-    *n                  = (struct user_news){.id = id, .next = *list};
-    *list               = n;
+    struct user_update *n = mem_new(sizeof *n);
+    *n                    = (struct user_update){.id = id, .next = *list};
+    *list                 = n;
     return n;
 }
 
 static void
-read_user(struct server *s, uint64_t id, struct user_news **news)
+read_user(struct server *s, uint64_t id, struct user_update **updates)
 {
     char key[USER_KEY_BYTES];
-    for (const struct user_news *n = *news; n; n = n->next)
+    for (const struct user_update *n = *updates; n; n = n->next)
         if (n->id == id)
             return;
-    struct user_news  *n      = push_news(news, id);
-    struct user_reader reader = {.found = on_user_read, .ctx = n};
+    struct user_update *n      = push_update(updates, id);
+    struct user_reader  reader = {.found = on_user_read, .ctx = n};
     user_key(id, key);
     enum err e = store_promises_audit(server_store(s), str_of(key), on_record_read, &reader);
     if (e != ERR_OK) {
@@ -118,55 +118,55 @@ read_user(struct server *s, uint64_t id, struct user_news **news)
         reader.user->is_damaged = true;
         user_drop(n->user);
         n->user = NULL;
-        push_news(&s->access->unread, id);
+        push_update(&s->access->unread, id);
     }
     user_reader_end(&reader);
 }
 
-struct user_news *
-access_read(struct server *s, const struct commit *c)
+struct user_update *
+access_read_updates(struct server *s, const struct commit *c)
 {
-    struct user_news *news = NULL, *unread = s->access->unread;
-    struct str        key;
-    uint64_t          id;
+    struct user_update *updates = NULL, *unread = s->access->unread;
+    struct str          key;
+    uint64_t            id;
     s->access->unread = NULL;
-    for (const struct user_news *n = unread; n; n = n->next)
-        read_user(s, n->id, &news);
-    user_news_free(unread);
+    for (const struct user_update *n = unread; n; n = n->next)
+        read_user(s, n->id, &updates);
+    user_updates_free(unread);
     if (c->kind == COMMIT_BATCH)
         for (uint32_t i = 0; i < c->batch->count; i++)
             if (topic_is_internal(c->batch->msg[i].topic) &&
                 record_of(c->batch->msg[i].headers, &key) != RECORD_NONE && user_id_of(key, &id))
-                read_user(s, id, &news);
+                read_user(s, id, &updates);
     if (c->kind == COMMIT_RECORDS)
         for (uint32_t i = 0; i < c->records->rows; i++)
             if (user_id_of(c->records->row[i].key, &id))
-                read_user(s, id, &news);
-    return news;
+                read_user(s, id, &updates);
+    return updates;
 }
 
 /* ---- on the loop ---- */
 
 void
-user_news_free(struct user_news *news)
+user_updates_free(struct user_update *updates)
 {
-    while (news) {
-        struct user_news *next = news->next;
-        user_drop(news->user);
-        mem_free(news);
-        news = next;
+    while (updates) {
+        struct user_update *next = updates->next;
+        user_drop(updates->user);
+        mem_free(updates);
+        updates = next;
     }
 }
 
 /* A comparison of records also brings users that have not changed.  Their connections must stay. */
 void
-access_take(struct server *s, struct user_news *news)
+access_apply_updates(struct server *s, struct user_update *updates)
 {
-    if (!news)
+    if (!updates)
         return;
     struct access *a         = s->access;
     bool           had_users = access_has_users(s);
-    for (struct user_news *n = news; n; n = n->next) {
+    for (struct user_update *n = updates; n; n = n->next) {
         if (n->is_ended)
             gate_on_user_ended(&a->gate, n->id);
         if (user_is_same(users_find_id(&a->users, n->id), n->user))
@@ -175,7 +175,7 @@ access_take(struct server *s, struct user_news *news)
         n->user = NULL;
         access_recheck_conns(a);
     }
-    user_news_free(news);
+    user_updates_free(updates);
     if (!had_users && access_has_users(s))
         peer_users_came(s);
     gate_review(s);

@@ -94,7 +94,7 @@ user_name_problem(struct str name)
 
 /* A text without escapes longer than what `to` takes; false: it is none. */
 static bool
-take_text(const struct json_value *v, char *to, size_t room)
+copy_json_text(const struct json_value *v, char *to, size_t room)
 {
     uint8_t    plain[6 * USER_HASH_BYTES_MAX];
     struct str text;
@@ -107,7 +107,7 @@ take_text(const struct json_value *v, char *to, size_t room)
 }
 
 static const char *
-take_role(struct user *u, const struct json_value *v)
+parse_role(struct user *u, const struct json_value *v)
 {
     for (int i = 0; i < ROLE_COUNT; i++)
         if (json_text_is(v, str_of(role_name[i]))) {
@@ -118,7 +118,7 @@ take_role(struct user *u, const struct json_value *v)
 }
 
 static const char *
-take_filters(struct user *u, enum user_list list, const struct json_value *v)
+parse_filters(struct user *u, enum user_list list, const struct json_value *v)
 {
     struct str        filter[USER_FILTERS_MAX], rest;
     uint8_t           room[USER_FILTERS_MAX * TOPIC_BYTES_MAX], *at = room;
@@ -142,30 +142,30 @@ take_filters(struct user *u, enum user_list list, const struct json_value *v)
 }
 
 const char *
-user_take(struct user *u, struct str object)
+user_apply_json(struct user *u, struct str object)
 {
     struct json_members      m;
     const struct json_value *v;
     const char              *why = NULL;
     if (json_parse(object, &m, &why) != ERR_OK)
         return why;
-    if ((v = json_given(&m, STR("name"))) && !take_text(v, u->name, USER_NAME_BYTES_MAX))
+    if ((v = json_given(&m, STR("name"))) && !copy_json_text(v, u->name, USER_NAME_BYTES_MAX))
         return "a user name has 1 to 64 bytes";
     if (v && (why = user_name_problem(str_of(u->name))))
         return why;
-    if ((v = json_given(&m, STR("hash"))) && !take_text(v, u->hash, USER_HASH_BYTES_MAX))
+    if ((v = json_given(&m, STR("hash"))) && !copy_json_text(v, u->hash, USER_HASH_BYTES_MAX))
         return "the hash of a secret is a text of at most 199 bytes";
-    if ((v = json_given(&m, STR("role"))) && (why = take_role(u, v)))
+    if ((v = json_given(&m, STR("role"))) && (why = parse_role(u, v)))
         return why;
-    if ((v = json_given(&m, STR("publish"))) && (why = take_filters(u, MAY_PUBLISH, v)))
+    if ((v = json_given(&m, STR("publish"))) && (why = parse_filters(u, MAY_PUBLISH, v)))
         return why;
-    if ((v = json_given(&m, STR("subscribe"))) && (why = take_filters(u, MAY_SUBSCRIBE, v)))
+    if ((v = json_given(&m, STR("subscribe"))) && (why = parse_filters(u, MAY_SUBSCRIBE, v)))
         return why;
     return NULL;
 }
 
 static void
-render(struct buf *out, struct str s)
+append_text(struct buf *out, struct str s)
 {
     CHECK(buf_add(out, s) == ERR_OK);
 }
@@ -173,21 +173,21 @@ render(struct buf *out, struct str s)
 static void
 render_filters(const struct filters *f, struct buf *out)
 {
-    render(out, STR("["));
+    append_text(out, STR("["));
     for (uint32_t i = 0; f && i < f->count; i++) {
-        render(out, i > 0 ? STR(",") : STR(""));
+        append_text(out, i > 0 ? STR(",") : STR(""));
         CHECK(json_add_text(out, f->at[i]) == ERR_OK);
     }
-    render(out, STR("]"));
+    append_text(out, STR("]"));
 }
 
 void
 user_render(const struct user *u, enum user_member m, struct buf *out)
 {
     const char *const text[] = {u->name, u->hash, role_name[u->role]};
-    render(out, STR("\""));
-    render(out, user_member_name(m));
-    render(out, STR("\":"));
+    append_text(out, STR("\""));
+    append_text(out, user_member_name(m));
+    append_text(out, STR("\":"));
     if (m < USER_PUBLISH)
         CHECK(json_add_text(out, str_of(text[m])) == ERR_OK);
     else
@@ -197,7 +197,7 @@ user_render(const struct user *u, enum user_member m, struct buf *out)
 /* ---- what it may do ---- */
 
 static bool
-has_name(struct str filter)
+has_placeholder(struct str filter)
 {
     for (size_t i = 0; i + 1 < filter.n; i++)
         if (filter.p[i] == '%' && (filter.p[i + 1] == 'u' || filter.p[i + 1] == 'c'))
@@ -213,18 +213,18 @@ is_one_level(struct str name)
 
 /* False: it matches nothing.  A name in front must not lead to what begins with '$'. */
 static bool
-put_names(struct str filter, struct str user, struct str client, struct buf *out)
+expand_placeholders(struct str filter, struct str user, struct str client, struct buf *out)
 {
     for (size_t i = 0; i < filter.n; i++) {
-        bool is_name = has_name(str_cut(filter, i, i + 2));
+        bool is_name = has_placeholder(str_cut(filter, i, i + 2));
         if (!is_name) {
-            render(out, str_cut(filter, i, i + 1));
+            append_text(out, str_cut(filter, i, i + 1));
             continue;
         }
         struct str name = filter.p[++i] == 'u' ? user : client;
         if (!is_one_level(name) || (out->n == 0 && name.p[0] == '$'))
             return false;
-        render(out, name);
+        append_text(out, name);
     }
     return out->n <= TOPIC_BYTES_MAX && !client_filter_problem(buf_str(out));
 }
@@ -239,11 +239,11 @@ user_filters(const struct user *u, enum user_list list, struct str client)
     uint32_t              n = 0, named = 0;
     for (uint32_t i = 0; f && i < f->count; i++) {
         filter[n] = f->at[i];
-        if (has_name(f->at[i])) {
+        if (has_placeholder(f->at[i])) {
             buf_init(&text[named], 0);
-            bool reaches = put_names(f->at[i], str_of(u->name), client, &text[named]);
-            filter[n]    = buf_str(&text[named++]);
-            if (!reaches)
+            bool is_usable = expand_placeholders(f->at[i], str_of(u->name), client, &text[named]);
+            filter[n]      = buf_str(&text[named++]);
+            if (!is_usable)
                 continue;
         }
         n++;
@@ -314,7 +314,7 @@ user_reader_end(struct user_reader *r)
 }
 
 void
-user_reader_take(struct user_reader *r, const struct record *record)
+user_reader_add(struct user_reader *r, const struct record *record)
 {
     uint64_t id;
     if (record->body.n == 0 || !user_id_of(record->key, &id))
@@ -329,7 +329,7 @@ user_reader_take(struct user_reader *r, const struct record *record)
         r->user->mark    = record->mark;
     }
     /* Of a record that a later release wrote, what is understood counts. */
-    (void)user_take(r->user, record->body);
+    (void)user_apply_json(r->user, record->body);
 }
 
 /* The damage may have hit the key, so one wrong byte in its prefix is allowed. */
@@ -346,7 +346,7 @@ is_like_user_key(struct str key)
 /* A row keeps its position when its key is damaged.  A row with a longer key than that of a first
  * record therefore belongs to the user before it, whatever id it shows. */
 bool
-user_reader_take_damaged(struct user_reader *r, struct str key)
+user_reader_add_damaged(struct user_reader *r, struct str key)
 {
     uint64_t id;
     if (!is_like_user_key(key))
@@ -379,7 +379,7 @@ users_fini(struct users *all)
 }
 
 static bool
-is_id(const void *value, const void *key)
+matches_id(const void *value, const void *key)
 {
     return ((const struct user *)value)->id == *(const uint64_t *)key;
 }
@@ -387,10 +387,10 @@ is_id(const void *value, const void *key)
 struct user *
 users_find_id(const struct users *all, uint64_t id)
 {
-    return map_find(&all->by_id, id, is_id, &id);
+    return map_find(&all->by_id, id, matches_id, &id);
 }
 
-struct newest {
+struct name_search {
     struct str   name;
     struct user *user;
 };
@@ -407,10 +407,10 @@ is_newer(const struct user *a, const struct user *b)
 
 /* Never says yes, so that it sees all. */
 static bool
-see(const void *value, const void *key)
+visit_namesake(const void *value, const void *key)
 {
-    struct newest *n = *(struct newest *const *)key;
-    struct user   *u = (struct user *)(uintptr_t)value;
+    struct name_search *n = *(struct name_search *const *)key;
+    struct user        *u = (struct user *)(uintptr_t)value;
     if (str_eq(str_of(u->name), n->name) && (!n->user || is_newer(u, n->user)))
         n->user = u;
     return false;
@@ -419,30 +419,30 @@ see(const void *value, const void *key)
 struct user *
 users_find(const struct users *all, struct str name)
 {
-    struct newest found = {name, NULL}, *key = &found;
-    (void)map_find(&all->by_name, hash64(name), see, &key);
+    struct name_search found = {name, NULL}, *key = &found;
+    (void)map_find(&all->by_name, hash64(name), visit_namesake, &key);
     return found.user;
 }
 
-struct hash_of {
+struct hash_search {
     const struct users *all;
     struct str          hash;
 };
 
 /* Of two with one name, the secret of the older one opens nothing. */
 static bool
-is_hash(const void *value, const void *key)
+matches_hash(const void *value, const void *key)
 {
-    const struct user    *u  = value;
-    const struct hash_of *of = key;
+    const struct user        *u  = value;
+    const struct hash_search *of = key;
     return str_eq(str_of(u->hash), of->hash) && users_find(of->all, str_of(u->name)) == u;
 }
 
 struct user *
 users_find_hash(const struct users *all, struct str hash)
 {
-    const struct hash_of of = {all, hash};
-    return map_find(&all->by_hash, hash64(hash), is_hash, &of);
+    const struct hash_search of = {all, hash};
+    return map_find(&all->by_hash, hash64(hash), matches_hash, &of);
 }
 
 /* Thousands may have none: all in one place of the map, each would be slower to add. */

@@ -48,7 +48,7 @@ bool user_is_same(const struct user *a, const struct user *b);
 
 /* What members of an object of JSON say of a user; one that is not there changes nothing.  NULL, or
  * what is wrong with it, for people; then some of it may have been taken. */
-const char *user_take(struct user *u, struct str object);
+const char *user_apply_json(struct user *u, struct str object);
 /* NULL: fine. */
 const char *user_name_problem(struct str name);
 
@@ -76,10 +76,10 @@ struct user_reader {
     void (*found)(void *ctx, struct user *u); /* with its reference */
     void *ctx;
 };
-void user_reader_take(struct user_reader *r, const struct record *record);
+void user_reader_add(struct user_reader *r, const struct record *record);
 /* Takes the place of a record whose bytes, including `key`, cannot be trusted.  False: the record
  * was not one of a user. */
-bool user_reader_take_damaged(struct user_reader *r, struct str key);
+bool user_reader_add_damaged(struct user_reader *r, struct str key);
 void user_reader_end(struct user_reader *r);
 
 /* ---- all of them ---- */

@@ -10,7 +10,7 @@ static struct user *
 user_of(uint64_t id, const char *object)
 {
     struct user *u   = user_new(id);
-    const char  *why = user_take(u, str_of(object));
+    const char  *why = user_apply_json(u, str_of(object));
     if (why)
         fail_msg("%s: %s", object, why);
     return u;
@@ -38,7 +38,8 @@ what_is_said_counts_and_the_rest_stays(void **state)
     struct user *u   = user_of(1, "{\"name\":\"l\\u00e4mp\\\"\",\"hash\":\"x\",\"role\":\"admin\","
                                     "\"publish\":[\"a/#\",\"b\"],\"subscribe\":[\"c\"]}");
     struct user *old = user_copy(u);
-    assert_null(user_take(u, STR("{\"publish\":[],\"role\":\"\",\"other\":1,\"hash\":null}")));
+    assert_null(
+        user_apply_json(u, STR("{\"publish\":[],\"role\":\"\",\"other\":1,\"hash\":null}")));
     expect_json(u, "{\"name\":\"lämp\\\"\",\"hash\":\"x\",\"role\":\"\",\"publish\":[],"
                    "\"subscribe\":[\"c\"]}");
     expect_json(old, "{\"name\":\"lämp\\\"\",\"hash\":\"x\",\"role\":\"admin\","
@@ -75,7 +76,7 @@ nonsense_is_refused(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         struct user *u = user_new(1);
-        if (!user_take(u, str_of(bad[i])))
+        if (!user_apply_json(u, str_of(bad[i])))
             fail_msg("taken: %s", bad[i]);
         user_drop(u);
     }
@@ -149,7 +150,7 @@ records_make_users(void **state)
     (void)state;
     users_init(&all);
     for (size_t i = 0; i < sizeof record / sizeof *record; i++)
-        user_reader_take(&r, &record[i]);
+        user_reader_add(&r, &record[i]);
     user_reader_end(&r);
     assert_int_equal(all.by_id.count, 2);
     assert_int_equal(users_find_id(&all, 1)->role, ROLE_ADMIN);

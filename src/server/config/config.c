@@ -74,7 +74,7 @@ struct source {
     enum rank             rank;
     struct buf           *problem;
     bool                  seen[CONFIG_ROWS];
-    struct config_wrong   why;
+    struct config_problem why;
 };
 
 /* A path below ~ or $HOME, which a shell replaces in `--data ~/x`, but not in `--data=~/x`, nor
@@ -107,14 +107,14 @@ is_path(const struct config_row *r)
 static char *
 clean_value(const struct config *c, const struct config_row *r, const char *text)
 {
-    struct str whole = text_value(str_of(text)), item = whole;
+    struct str whole = text_clean_value(str_of(text)), item = whole;
     struct str rest = r->kind == LIST ? whole : (struct str){NULL, 0};
     char      *to = mem_new(whole.n + 1), *at = to;
-    bool       more = r->kind != LIST || text_item(&rest, &item);
+    bool       more = r->kind != LIST || text_next_item(&rest, &item);
     while (more) {
         memcpy(at, item.p, item.n);
         at += item.n;
-        more = text_item(&rest, &item);
+        more = text_next_item(&rest, &item);
         if (more)
             *at++ = ',';
     }
@@ -203,8 +203,8 @@ read_line(char *to, int room, void *ctx)
         n       = 0;
     }
     struct str text = {(const uint8_t *)line, n};
-    if (config_users_is_head(text)) {
-        const char *wrong = config_users_head(&r->source.config->users, text);
+    if (config_users_is_header(text)) {
+        const char *wrong = config_users_begin_section(&r->source.config->users, text);
         if (wrong)
             say(r->source.problem, "%s", wrong);
         r->said = wrong && r->said == 0 ? r->line : r->said;
@@ -286,7 +286,7 @@ take_line(struct source *s, const char *section, const char *name, const char *v
     if (config_topics_is(&s->config->topics, section, &number))
         return on_topic_line(s, number, name, value);
     if (strcmp(section, CONFIG_USER_SECTION) == 0) {
-        const char *wrong = config_users_line(&s->config->users, str_of(name), str_of(value));
+        const char *wrong = config_users_add_line(&s->config->users, str_of(name), str_of(value));
         if (wrong)
             say(s->problem, "%s: %s", name, wrong);
         return !wrong;
@@ -331,10 +331,10 @@ read_file(const char *path, struct buf *text)
     enum err e = file_read(path, &file, &why);
     rest       = buf_str(&file);
     if (e == ERR_OK)
-        why = text_open(&rest);
+        why = text_skip_bom(&rest);
     if (!why && str_index(rest, 0) < rest.n)
         why = "it contains a zero byte, so it is not a text file";
-    while (!why && text_line(&rest, &line))
+    while (!why && text_next_line(&rest, &line))
         if (buf_add(text, line) != ERR_OK || buf_add(text, STR("\n")) != ERR_OK)
             why = "it is too large";
     if (!why && buf_add(text, STR("\0")) != ERR_OK)
@@ -386,7 +386,7 @@ load_file(struct config *c, const struct sources *all, struct buf *problem)
 /* Other programs may use these names.  The broker ignores a value that does not fit, which is safe
  * because none of these options restricts access.  Returns why it does not fit, or NULL. */
 static const char *
-find_misfit(const struct config_row *r, const char *text, struct config_wrong *why)
+find_misfit(const struct config_row *r, const char *text, struct config_problem *why)
 {
     static const char *const optional[] = {"listen", "max-message", "threads",
                                            "mqtt-",  "streams",     "nats-replicas"};
@@ -412,12 +412,12 @@ find_misfit(const struct config_row *r, const char *text, struct config_wrong *w
 static const char *
 read_env(char *(*env)(const char *), const struct config_row *r, char name[64])
 {
-    struct config_wrong why;
-    size_t              n = (size_t)snprintf(name, 64, "%s%s", VARIABLE, r->name);
+    struct config_problem why;
+    size_t                n = (size_t)snprintf(name, 64, "%s%s", VARIABLE, r->name);
     for (size_t i = strlen(VARIABLE); i < n; i++)
         name[i] = name[i] == '-' ? '_' : (char)(name[i] - 'a' + 'A');
     const char *text = env(name);
-    if (!text || text_value(str_of(text)).n == 0 || (r->kind == PORT && strstr(text, "://")))
+    if (!text || text_clean_value(str_of(text)).n == 0 || (r->kind == PORT && strstr(text, "://")))
         return NULL;
     return find_misfit(r, text, &why) ? NULL : text;
 }
@@ -468,8 +468,9 @@ config_strangers(char *const *variable, struct buf *out)
         name[n - prefix]              = '\0';
         const struct config_row *r    = find(name);
         const char              *text = *variable + n + ((*variable)[n] == '=');
-        struct config_wrong      why;
-        const char *wrong = r && text_value(str_of(text)).n > 0 ? find_misfit(r, text, &why) : NULL;
+        struct config_problem    why;
+        const char              *wrong =
+            r && text_clean_value(str_of(text)).n > 0 ? find_misfit(r, text, &why) : NULL;
         if (wrong)
             buf_sayf(out, "%s%.*s is ignored: %s", out->n > 0 ? ", " : "", (int)n, *variable,
                      wrong);
@@ -602,9 +603,9 @@ enum config_do
 config_load(struct config *c, int argc, char *const *argv, char *(*env)(const char *),
             struct buf *problem)
 {
-    struct config_wrong why;
-    struct sources      all = {0};
-    char                name[64];
+    struct config_problem why;
+    struct sources        all = {0};
+    char                  name[64];
     *c = (struct config){.version = "", .argc = argc, .argv = argv, .env = env};
     for (unsigned i = 0; i < CONFIG_ROWS; i++)
         CHECK(!config_value_set(c, &row[i], false, row[i].fallback, &why));

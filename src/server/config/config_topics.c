@@ -110,7 +110,7 @@ config_topics_is(const struct config_topics *t, const char *section, uint32_t *n
 const char *
 config_topics_line(struct config_topics *t, uint32_t number, const char *name, const char *value)
 {
-    struct str text = text_value(str_cut(str_of(value), 0, str_index(str_of(value), '#')));
+    struct str text = text_clean_value(str_cut(str_of(value), 0, str_index(str_of(value), '#')));
     if (str_eq_nocase(str_of(name), STR("keep"))) {
         t->keeps_newest[number] = str_eq(text, STR("1"));
         if (!t->keeps_newest[number] && !str_eq_nocase(text, STR("all")))

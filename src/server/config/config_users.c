@@ -11,14 +11,14 @@
 #define HEAD "[user"
 
 bool
-config_users_is_head(struct str line)
+config_users_is_header(struct str line)
 {
     return str_starts(line, STR(HEAD " ")) || str_starts(line, STR(HEAD "\t")) ||
            str_starts(line, STR(HEAD "\"")) || str_starts(line, STR(HEAD "]"));
 }
 
 const char *
-config_users_head(struct config_users *u, struct str line)
+config_users_begin_section(struct config_users *u, struct str line)
 {
     struct str rest = str_trim(str_cut(line, sizeof HEAD - 1, line.n));
     struct str name = str_cut(rest, 1, 1 + str_index(str_cut(rest, 1, rest.n), '"'));
@@ -41,7 +41,7 @@ config_users_head(struct config_users *u, struct str line)
 
 /* As a change over HTTP would say it, so that the same rules hold. */
 static const char *
-take_member(struct user *user, enum user_member member, struct str value)
+set_member(struct user *user, enum user_member member, struct str value)
 {
     bool                  is_list = member >= USER_PUBLISH;
     const struct filters *before  = is_list ? user->may[member - USER_PUBLISH] : NULL;
@@ -60,23 +60,23 @@ take_member(struct user *user, enum user_member member, struct str value)
         json_write_close(&w, ']');
     json_write_close(&w, '}');
     const char *wrong =
-        json_write_end(&w) == ERR_OK ? user_take(user, buf_str(&object)) : "it is not UTF-8";
+        json_write_end(&w) == ERR_OK ? user_apply_json(user, buf_str(&object)) : "it is not UTF-8";
     buf_fini(&object);
     return wrong;
 }
 
 const char *
-config_users_line(struct config_users *u, struct str name, struct str value)
+config_users_add_line(struct config_users *u, struct str name, struct str value)
 {
     if (u->count == 0)
         return "write [user \"NAME\"] before it";
     for (int member = USER_HASH; member < USER_MEMBERS; member++) {
         if (!str_eq_nocase(name, user_member_name((enum user_member)member)))
             continue;
-        if (member == USER_HASH && secret_kind_of(text_value(value)) == SECRET_NONE)
+        if (member == USER_HASH && secret_kind_of(text_clean_value(value)) == SECRET_NONE)
             return "write sha256: and the SHA-256 of a random secret in hex, or what "
                    "mosquitto_passwd writes behind the name";
-        return take_member(u->at[u->count - 1], (enum user_member)member, text_value(value));
+        return set_member(u->at[u->count - 1], (enum user_member)member, text_clean_value(value));
     }
     return "the settings of a user are hash, role, publish and subscribe";
 }

@@ -22,10 +22,10 @@ struct config_users {
     uint32_t      count;
 };
 
-bool config_users_is_head(struct str line);
+bool config_users_is_header(struct str line);
 /* These two return NULL, or what is wrong.  A line belongs to the last head. */
-const char *config_users_head(struct config_users *u, struct str line);
-const char *config_users_line(struct config_users *u, struct str name, struct str value);
+const char *config_users_begin_section(struct config_users *u, struct str line);
+const char *config_users_add_line(struct config_users *u, struct str name, struct str value);
 void        config_users_free(struct config_users *u);
 /* Logs a warning if a filter has %c, which does not keep clients apart. */
 void config_users_warn(const struct config_users *u);

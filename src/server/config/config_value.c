@@ -74,7 +74,7 @@ parse_format(const char *text, enum trace_format *format)
 
 /* An IPv6 address has more than one colon. */
 static bool
-host_is_alone(const char *text)
+has_no_port(const char *text)
 {
     const char *colon = strchr(text, ':');
     return !colon || strchr(colon + 1, ':');
@@ -93,7 +93,7 @@ host_text_problem(const char *text)
     if (strpbrk(text, "/, \"[]"))
         return "give a name or an IP address (of IPv6 without brackets)";
     if (endpoint_parse(str_of(text), 0, &e) != ERR_OK)
-        return host_is_alone(text) ? NULL : "give only the host: the port is set with --port";
+        return has_no_port(text) ? NULL : "give only the host: the port is set with --port";
     return endpoint_is_one_host(&e)
                ? NULL
                : "that is not the address of one machine, so others cannot reach this broker "
@@ -102,18 +102,18 @@ host_text_problem(const char *text)
 
 /* Of the items of --join or --listen; names are looked up later. */
 static const char *
-places_problem(struct str list, bool is_listen, struct config_wrong *why)
+addresses_problem(struct str list, bool is_listen, struct config_problem *why)
 {
-    struct peer_place place;
+    struct peer_place address;
     struct str        item;
     const char       *wrong;
     uint64_t          port;
     while (str_next_item(&list, &item)) {
         enum err e = ERR_OK;
         if (!is_listen)
-            e = peer_join_parse(item, &place, &wrong);
+            e = peer_join_parse(item, &address, &wrong);
         else if (!str_to_u64(item, &port))
-            e = peer_place_parse(item, &place, &wrong);
+            e = peer_place_parse(item, &address, &wrong);
         else if (port < 1 || port > UINT16_MAX) {
             e     = ERR_INVALID;
             wrong = "the port is out of range (1 to 65535)";
@@ -130,14 +130,14 @@ places_problem(struct str list, bool is_listen, struct config_wrong *why)
 }
 
 static const char *
-text_problem(const struct config_row *r, const char *text, struct config_wrong *why)
+text_problem(const struct config_row *r, const char *text, struct config_problem *why)
 {
     for (const char *at = text; *at; at++)
         if ((unsigned char)*at < ' ' || *at == 0x7f)
             return "it contains a control character";
     if (strcmp(r->name, "host") == 0)
         return host_text_problem(text);
-    if (strcmp(r->name, "bind") == 0 && !host_is_alone(text))
+    if (strcmp(r->name, "bind") == 0 && !has_no_port(text))
         return "give only an address: the port is set with --port";
     if (strcmp(r->name, "bind") == 0)
         return host_problem(str_of(text));
@@ -148,7 +148,7 @@ text_problem(const struct config_row *r, const char *text, struct config_wrong *
     if (strcmp(r->name, "allowed-hosts") == 0)
         return hosts_problem(str_of(text));
     if (strcmp(r->name, "join") == 0 || strcmp(r->name, "listen") == 0)
-        return places_problem(str_of(text), r->name[0] == 'l', why);
+        return addresses_problem(str_of(text), r->name[0] == 'l', why);
     return NULL;
 }
 
@@ -193,7 +193,7 @@ parse_number(enum config_kind kind, const char *text, uint64_t *n)
 
 /* NULL, or what is wrong; `why` is room for it. */
 static const char *
-set_number(const struct config_row *r, const char *text, uint64_t *n, struct config_wrong *why)
+set_number(const struct config_row *r, const char *text, uint64_t *n, struct config_problem *why)
 {
     static const char *const form[] = {
         [PORT]  = "a port must be a number",
@@ -221,7 +221,7 @@ set_number(const struct config_row *r, const char *text, uint64_t *n, struct con
 
 const char *
 config_value_set(struct config *c, const struct config_row *r, bool append, const char *text,
-                 struct config_wrong *why)
+                 struct config_problem *why)
 {
     void       *value = (char *)c + r->value;
     const char *bad;

@@ -105,7 +105,7 @@ split_row(struct str line, struct row *r)
         }
         if (end < line.n)
             separator = line.p[end];
-        r->cell[r->count] = text_value(str_cut(line, 0, end));
+        r->cell[r->count] = text_clean_value(str_cut(line, 0, end));
         r->filled += r->cell[r->count++].n > 0;
         line = str_cut(line, end + 1, line.n);
     }
@@ -187,7 +187,7 @@ read_header(struct header *h, const struct row *r)
 
 /* Where a cell of the column is empty, some programs write all numbers as 3000.0. */
 static struct str
-whole_number(struct str s)
+whole_query_int(struct str s)
 {
     size_t point = str_index(s, '.');
     return str_eq(str_cut(s, point, s.n), STR(".0")) ? str_cut(s, 0, point) : s;
@@ -201,7 +201,7 @@ row_problem(const struct header *h, const struct row *r, struct peer_place *plac
     unsigned    first = 0;
     const char *why;
     if (h->is_known)
-        return place_problem(cell_at(r, h->host), whole_number(cell_at(r, h->port)), place);
+        return place_problem(cell_at(r, h->host), whole_query_int(cell_at(r, h->port)), place);
     if (r->filled == 1 && str_index(last, ':') < last.n)
         return peer_place_parse(last, place, &why) == ERR_OK ? NULL : why;
     if (!r->is_parted)
@@ -211,7 +211,7 @@ row_problem(const struct header *h, const struct row *r, struct peer_place *plac
                "line";
     while (r->filled == 2 && r->cell[first].n == 0) /* the sheet begins in column B */
         first++;
-    return place_problem(cell_at(r, first), whole_number(cell_at(r, first + 1)), place);
+    return place_problem(cell_at(r, first), whole_query_int(cell_at(r, first + 1)), place);
 }
 
 static const char *
@@ -249,13 +249,13 @@ peers_parse(struct str text, const char *file, struct peer_places *places, struc
 {
     bool          at_top = true; /* nothing but titles so far */
     struct header h      = {0};
-    struct fault  fault  = {.number = 1, .why = text_open(&text)};
+    struct fault  fault  = {.number = 1, .why = text_skip_bom(&text)};
     struct str    line;
     places->count = 0;
     if (fault.why)
         return say(problem, file, &fault);
     fault.number = 0;
-    for (unsigned number = 1; text_line(&text, &line); number++) {
+    for (unsigned number = 1; text_next_line(&text, &line); number++) {
         struct row        r;
         struct peer_place place;
         if (number == 1 && line.n == 5 && str_starts(line, STR("sep="))) /* Excel's own */
@@ -273,7 +273,7 @@ peers_parse(struct str text, const char *file, struct peer_places *places, struc
         if (!why && fault.number == 0)
             why = add_place(places, &place);
         if (why && fault.number == 0)
-            fault = (struct fault){number, text_value(line), why};
+            fault = (struct fault){number, text_clean_value(line), why};
         if (fault.number != 0 && !at_top)
             break;
     }

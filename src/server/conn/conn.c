@@ -4,12 +4,12 @@
 #include "base/mem.h"
 #include "base/trace.h"
 #include "front/access.h"
-#include "server/access/server_access.h"
-#include "server/dispatch/server_groups.h"
+#include "server/access/access.h"
+#include "server/dispatch/dispatch.h"
 #include "server/peers/peers.h"
 #include "server/peers/server_take.h"
 
-enum { REQUEST_US = 5 }; /* roughly, for share_is_over() */
+enum { REQUEST_US = 5 }; /* roughly, for budget_is_spent() */
 
 static void on_deadline(void *ctx);
 
@@ -74,10 +74,11 @@ unmake(struct conn *c)
     input_forget(c);
     s->conns.handshakes -= c->shakes;
     list_remove(&c->login_wait);
-    access_leave(c);
+    access_drop_user(c);
     s->counters.conns_open--;
     for (; c->kept.count > 0; c->kept.count--) /* messages to live topics */
-        mqtt_home_answered(s->mqtt, c->kept.at[c->kept.first++ & (c->kept.cap - 1)].ref, ERR_OK);
+        mqtt_server_on_late_answer(s->mqtt, c->kept.at[c->kept.first++ & (c->kept.cap - 1)].ref,
+                                   ERR_OK);
     mem_free(c->kept.at);
     pool_give(&s->conns.pool, c);
 }
@@ -93,7 +94,7 @@ conn_on_accepted(void *server, struct sock *sock)
     }
     c->sock = sock;
     sock_set_ctx(sock, &conn_events, c);
-    access_enter(c);
+    access_set_anonymous(c);
     conn_deadline(c,
                   mono_after(server_now(s), conn_is_stranger(c) ? CLIENT_HEAD_MS : CONN_IDLE_MS));
 }
@@ -142,7 +143,7 @@ on_closed(void *ctx, enum err why)
         server_step(s, &fact);
     }
     server_take_drop(c);
-    server_group_drop(c);
+    dispatch_on_conn_closed(c);
     if (c->front)
         c->front->close(c);
     unmake(c);
@@ -261,7 +262,7 @@ static void
 begin_front(struct conn *c, const struct front *front)
 {
     c->front = front;
-    access_enter(c);
+    access_set_anonymous(c);
     tell_opened(c);
     if (!front) {
         c->server->counters.conns_unknown_protocol++;
@@ -385,7 +386,7 @@ on_ended(void *ctx)
         c->front->end(c);
     else
         conn_close(c);
-    server_group_doubt(c);
+    dispatch_suspend_worker(c);
     trace_about(before);
 }
 
@@ -492,7 +493,7 @@ on_doubted(void *ctx)
 static void
 on_present(void *ctx)
 {
-    server_group_trust(ctx);
+    dispatch_resume_worker(ctx);
 }
 
 void
@@ -575,7 +576,7 @@ conn_send_blank(struct conn *c)
 static size_t
 waiting_bytes(const struct server *s)
 {
-    size_t all = sock_unsent_bytes(s->loop), kept = delivering_kept_bytes(&s->conns.out);
+    size_t all = sock_unsent_bytes(s->loop), kept = delivery_cached_bytes(&s->conns.out);
     return all > kept ? all - kept : 0;
 }
 
@@ -642,7 +643,7 @@ conn_again(struct conn *c)
 bool
 conn_is_late(struct conn *c)
 {
-    bool is_late = share_is_over(&c->server->share, REQUEST_US);
+    bool is_late = budget_is_spent(&c->server->share, REQUEST_US);
     if (is_late)
         conn_again(c);
     return is_late;

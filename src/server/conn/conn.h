@@ -37,39 +37,39 @@ struct kept_answers {
 };
 
 struct conn {
-    struct server      *server;
-    uint64_t            number; /* since the start, from 1 */
-    struct sock        *sock;
-    const struct front *front;                /* NULL: no byte yet */
-    void               *state;                /* the front's */
-    struct list         again, busy, recheck; /* in the server's lists of these names */
-    bool                is_slow; /* the socket did not take at once what was delivered last */
-    struct list         subs, stalled, waits;
-    uint64_t            take;  /* by server_take(); 0: none */
-    struct shift       *shift; /* it waits for messages of a work group, or of more; or NULL */
-    bool                works; /* what it has of one goes back when it leaves */
-    uint32_t            sub_count;
-    unsigned            brakes;
-    bool                shakes; /* hands, with TLS */
-    bool                ended, touched;
-    uint8_t             first;  /* a byte that may begin two protocols: the next one tells; or 0 */
-    size_t              unsent; /* counted in server.unsent */
-    size_t              held;   /* counted in server.held */
-    size_t              input;  /* counted in server.input */
-    struct list         input_wait;
-    bool                owes;  /* resume() is called when a long body left */
-    uint32_t            longs; /* such that were written */
-    struct loop_timer   deadline;
-    uint64_t            serial; /* of its last publish that is stored; 0: none */
-    struct kept_answers kept;
-    struct user        *user;           /* with a reference; NULL: nobody, who may do everything */
-    struct filters     *may[2];         /* enum user_list; see server/access/users.h */
-    uint64_t            login_hash;     /* by which it became that user; 0: none */
-    struct list         login_wait;     /* in access.waits */
-    struct mono         login_at;       /* not before */
-    struct loop_timer   login_deadline; /* runs while conn_needs_login() */
-    bool                is_logging_in;  /* the front has a login whose check is not finished */
-    bool                is_login_overdue;
+    struct server       *server;
+    uint64_t             number; /* since the start, from 1 */
+    struct sock         *sock;
+    const struct front  *front;                /* NULL: no byte yet */
+    void                *state;                /* the front's */
+    struct list          again, busy, recheck; /* in the server's lists of these names */
+    bool                 is_slow; /* the socket did not take at once what was delivered last */
+    struct list          subs, stalled, waits;
+    uint64_t             take;  /* by server_take(); 0: none */
+    struct pending_take *shift; /* it waits for messages of a work group, or of more; or NULL */
+    bool                 works; /* what it has of one goes back when it leaves */
+    uint32_t             sub_count;
+    unsigned             brakes;
+    bool                 shakes; /* hands, with TLS */
+    bool                 ended, touched;
+    uint8_t              first;  /* a byte that may begin two protocols: the next one tells; or 0 */
+    size_t               unsent; /* counted in server.unsent */
+    size_t               held;   /* counted in server.held */
+    size_t               input;  /* counted in server.input */
+    struct list          input_wait;
+    bool                 owes;  /* resume() is called when a long body left */
+    uint32_t             longs; /* such that were written */
+    struct loop_timer    deadline;
+    uint64_t             serial; /* of its last publish that is stored; 0: none */
+    struct kept_answers  kept;
+    struct user         *user;           /* with a reference; NULL: nobody, who may do everything */
+    struct filters      *may[2];         /* enum user_list; see server/access/users.h */
+    uint64_t             login_hash;     /* by which it became that user; 0: none */
+    struct list          login_wait;     /* in access.waits */
+    struct mono          login_at;       /* not before */
+    struct loop_timer    login_deadline; /* runs while conn_needs_login() */
+    bool                 is_logging_in;  /* the front has a login whose check is not finished */
+    bool                 is_login_overdue;
 };
 
 /* For listener_config. */

@@ -8,7 +8,7 @@
 
 #include "base/trace.h"
 #include "front/access.h"
-#include "server/access/server_access.h"
+#include "server/access/access.h"
 
 enum {
     /* A front that has a deadline for the same moment goes first, since it can give a reason. */
@@ -79,6 +79,6 @@ void
 conn_log_out(struct conn *c)
 {
     c->login_hash = 0;
-    access_enter(c);
+    access_set_anonymous(c);
     conn_watch_login(c);
 }

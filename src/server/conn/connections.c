@@ -15,14 +15,14 @@ connections_init(struct server *s)
     list_init(&all->parked);
     list_init(&all->longs);
     input_init(s);
-    delivering_init(&all->out, s->facts.cluster);
+    delivery_init(&all->out, s->facts.cluster);
     buf_init(&all->refusal, 0);
 }
 
 void
 connections_fini(struct connections *all)
 {
-    delivering_clear(&all->out);
+    delivery_clear(&all->out);
     tls_keys_free(all->tls);
     pool_fini(&all->pool);
     pool_fini(&all->subs);

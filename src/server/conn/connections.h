@@ -9,8 +9,8 @@
 #include "front/http/hosts.h"
 #include "io/tls.h"
 #include "server/conn/conn.h"
-#include "server/conn/server_deliver.h"
-#include "server/conn/server_tls.h"
+#include "server/conn/deliver.h"
+#include "server/conn/certificates.h"
 
 struct config;
 
@@ -74,11 +74,11 @@ struct connections {
     struct conn      *input_turn;  /* the one conn that may exceed the budget, or NULL */
     struct loop_timer input_end;   /* ends the turn of that conn */
 
-    struct delivering out;
-    size_t            unsent; /* bytes of large answers that their clients have not read yet */
-    size_t            held;   /* bytes of answers that fronts are still putting together */
+    struct delivery out;
+    size_t          unsent; /* bytes of large answers that their clients have not read yet */
+    size_t          held;   /* bytes of answers that fronts are still putting together */
 
-    struct hosts_told hosts_told; /* unknown names in Host headers that the log has reported */
+    struct hosts_logged hosts_told; /* unknown names in Host headers that the log has reported */
 
     struct tls_keys *tls; /* NULL: the ports speak no TLS */
     struct tls_watch tls_watch;

@@ -26,7 +26,7 @@ runs_clear(struct runs *r)
 
 /* The newest first. */
 struct run *
-runs_find(struct runs *r, const struct broker *b, uint64_t session, enum face face)
+runs_find(struct runs *r, const struct broker *b, uint64_t session, enum output_format face)
 {
     uint64_t number = broker_place_number(b, session);
     for (uint32_t i = 1; number != 0 && i <= RUNS_MAX; i++) {
@@ -49,7 +49,7 @@ drop_bytes(struct runs *r, struct run *run)
 }
 
 struct run *
-run_begin(struct runs *r, struct broker *b, uint64_t session, enum face face)
+run_begin(struct runs *r, struct broker *b, uint64_t session, enum output_format face)
 {
     struct run *run = &r->at[r->next];
     drop_bytes(r, run);

@@ -10,7 +10,7 @@
 
 #include "core/delivery/place.h"
 #include "front/encoded_output.h"
-#include "front/faces.h"
+#include "front/output_format.h"
 
 struct broker;
 
@@ -22,7 +22,7 @@ enum {
 };
 
 struct run {
-    enum face             face;
+    enum output_format    face;
     struct place          from, to;
     struct encoded_output output;
     size_t                held_bytes; /* what its bytes count for in runs.held */
@@ -44,11 +44,12 @@ void runs_init(struct runs *r);
 /* Gives all memory back; it may be used again. */
 void runs_clear(struct runs *r);
 /* One that begins where the session stands, or NULL. */
-struct run *runs_find(struct runs *r, const struct broker *b, uint64_t session, enum face face);
+struct run *runs_find(struct runs *r, const struct broker *b, uint64_t session,
+                      enum output_format face);
 /* Begin one where the session stands; NULL: that cannot be told.  It is found once run_end() was
  * called, which keeps what was written, `note` and the counts.  In between runs_find() and
  * run_begin() are not called. */
-struct run *run_begin(struct runs *r, struct broker *b, uint64_t session, enum face face);
+struct run *run_begin(struct runs *r, struct broker *b, uint64_t session, enum output_format face);
 void        run_end(struct runs *r, struct run *run, struct broker *b, uint64_t session,
                     struct parcel *bytes);
 

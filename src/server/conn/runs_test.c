@@ -43,7 +43,7 @@ close_lab(struct lab *l)
 
 /* Delivers so many messages to one of them, as so many bytes. */
 static void
-deliver(struct lab *l, uint64_t session, enum face face, uint32_t messages, size_t bytes)
+deliver(struct lab *l, uint64_t session, enum output_format face, uint32_t messages, size_t bytes)
 {
     struct run *run  = run_begin(&l->runs, l->d.b, session, face);
     uint8_t    *text = mem_new(bytes);
@@ -61,7 +61,7 @@ deliver(struct lab *l, uint64_t session, enum face face, uint32_t messages, size
 }
 
 static const struct run *
-find(struct lab *l, uint64_t session, enum face face)
+find(struct lab *l, uint64_t session, enum output_format face)
 {
     return runs_find(&l->runs, l->d.b, session, face);
 }
@@ -74,18 +74,18 @@ found_by_who_can_take_it(void **state)
     struct lab l;
     open_lab(&l);
     publish_some(&l, 3);
-    assert_null(find(&l, l.who[1], FACE_SSE));
-    deliver(&l, l.who[0], FACE_SSE, 2, 1000);
-    assert_null(find(&l, l.who[0], FACE_SSE)); /* it is further on */
-    assert_null(find(&l, l.who[1], FACE_JSON));
-    const struct run *run = find(&l, l.who[1], FACE_SSE);
+    assert_null(find(&l, l.who[1], OUTPUT_SSE));
+    deliver(&l, l.who[0], OUTPUT_SSE, 2, 1000);
+    assert_null(find(&l, l.who[0], OUTPUT_SSE)); /* it is further on */
+    assert_null(find(&l, l.who[1], OUTPUT_JSON));
+    const struct run *run = find(&l, l.who[1], OUTPUT_SSE);
     assert_non_null(run);
     assert_int_equal(parcel_size(run->output.bytes), 1000);
     assert_int_equal(run->messages, 2);
 
     broker_move(l.d.b, l.who[1], &run->to, run->messages);
-    deliver(&l, l.who[0], FACE_SSE, 1, LARGE);
-    run = find(&l, l.who[1], FACE_SSE);
+    deliver(&l, l.who[0], OUTPUT_SSE, 1, LARGE);
+    run = find(&l, l.who[1], OUTPUT_SSE);
     assert_non_null(run);
     assert_int_equal(parcel_size(run->output.bytes), LARGE);
     close_lab(&l);
@@ -103,21 +103,21 @@ memory_is_bounded(void **state)
     publish_some(&l, COUNT);
     for (uint32_t i = 0; i < COUNT; i++) {
         size_t held = 0;
-        deliver(&l, l.who[0], FACE_JSON, 1, LARGE);
+        deliver(&l, l.who[0], OUTPUT_JSON, 1, LARGE);
         for (uint32_t k = 0; k < RUNS_MAX; k++)
             held += l.runs.at[k].output.bytes ? parcel_size(l.runs.at[k].output.bytes) : 0;
         assert_int_equal(held, l.runs.held);
         assert_true(held <= RUNS_BYTES_MAX);
     }
     assert_true(l.runs.held > RUNS_BYTES_MAX / 2);
-    assert_null(find(&l, l.who[2], FACE_JSON));
+    assert_null(find(&l, l.who[2], OUTPUT_JSON));
     for (uint32_t i = 0; i + 1 < COUNT; i++) {
         struct entry e;
         assert_int_equal(broker_pull(l.d.b, l.who[1], &e), ERR_OK);
     }
-    assert_non_null(find(&l, l.who[1], FACE_JSON));
+    assert_non_null(find(&l, l.who[1], OUTPUT_JSON));
     runs_clear(&l.runs);
-    assert_null(find(&l, l.who[1], FACE_JSON));
+    assert_null(find(&l, l.who[1], OUTPUT_JSON));
     assert_int_equal(l.runs.held, 0);
     close_lab(&l);
 }
@@ -130,8 +130,8 @@ too_long_for_all_of_it(void **state)
     struct lab l;
     open_lab(&l);
     publish_some(&l, 1);
-    deliver(&l, l.who[0], FACE_JSON, 1, RUNS_BYTES_MAX + 1);
-    assert_null(find(&l, l.who[1], FACE_JSON));
+    deliver(&l, l.who[0], OUTPUT_JSON, 1, RUNS_BYTES_MAX + 1);
+    assert_null(find(&l, l.who[1], OUTPUT_JSON));
     assert_int_equal(l.runs.held, 0);
     close_lab(&l);
 }

@@ -6,8 +6,8 @@
 #define SERVER_DISPATCH_DISPATCH_STATE_H
 
 struct dispatch_state {
-    struct group_home *groups;
-    struct delays     *delays;
+    struct dispatch *groups;
+    struct delays   *delays;
 };
 
 #endif

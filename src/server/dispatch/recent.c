@@ -69,7 +69,7 @@ recent_find(struct recent *r, uint64_t lsn)
 }
 
 void
-recent_tend(struct recent *r)
+recent_tick(struct recent *r)
 {
     if (!r->is_used)
         recent_clear(r);

@@ -18,7 +18,7 @@ struct recent {
     struct entry *ring;
     uint32_t      first, count, cap;
     size_t       *bytes;   /* of all groups together */
-    bool          is_used; /* since recent_tend() */
+    bool          is_used; /* since recent_tick() */
 };
 
 /* It keeps the blob of `e`, whose lsn is above all before.  The origin is not kept. */
@@ -27,7 +27,7 @@ void recent_add(struct recent *r, const struct entry *e);
  * not here. */
 const struct entry *recent_find(struct recent *r, uint64_t lsn);
 /* Now and then: drops everything unless a message was found since the last time. */
-void recent_tend(struct recent *r);
+void recent_tick(struct recent *r);
 void recent_clear(struct recent *r);
 
 #endif

@@ -31,9 +31,9 @@ messages_are_found_in_order(void **state)
     assert_int_equal(bytes, blob_bytes(recent_find(&r, 5)->blob));
     for (uint64_t lsn = 5; lsn <= 20; lsn++)
         assert_true(recent_find(&r, lsn)->lsn == lsn && recent_find(&r, lsn)->origin.n == 0);
-    recent_tend(&r);
+    recent_tick(&r);
     assert_true(bytes > 0);
-    recent_tend(&r);
+    recent_tick(&r);
     assert_true(bytes == 0 && blob_bytes_used() == before);
     assert_null(recent_find(&r, 21));
 }

@@ -6,8 +6,8 @@
 #include "core/log/journal.h"
 #include "core/types/vector.h"
 #include "io/lockdir.h"
-#include "server/dispatch/server_delays.h"
-#include "server/dispatch/server_groups.h"
+#include "server/dispatch/delays.h"
+#include "server/dispatch/dispatch.h"
 #include "server/peers/peers.h"
 
 struct embedded *
@@ -56,7 +56,7 @@ server_store_reader(const struct server *s)
 /* ---- life ---- */
 
 static enum err
-check(struct server *s, struct buf *problem)
+check_options(struct server *s, struct buf *problem)
 {
     const struct config *c = s->config;
     if (strcmp(c->engine, engine_embedded.name) != 0) {
@@ -72,7 +72,7 @@ check(struct server *s, struct buf *problem)
 }
 
 static void
-look_around(struct server *s, bool is_reload)
+discover_peers(struct server *s, bool is_reload)
 {
     struct buf problem;
     buf_init(&problem, 0);
@@ -90,19 +90,19 @@ look_around(struct server *s, bool is_reload)
 }
 
 static void
-turn(struct server *s)
+run_turn(struct server *s)
 {
     server_step(s, &(struct fact){.kind = FACT_TURN});
 }
 
 static struct mono
-deadline(const struct server *s)
+next_deadline(const struct server *s)
 {
     return broker_deadline(s->embedded->broker);
 }
 
 static void
-stop(struct server *s)
+begin_stop(struct server *s)
 {
     server_step(s, &(struct fact){.kind = FACT_STOP, .stop = {STOP_COPIES_MS}});
 }
@@ -121,8 +121,8 @@ is_drained(struct server *s)
 static void
 free_parts(struct server *s)
 {
-    server_delays_close(s);
-    server_groups_close(s);
+    delays_close(s);
+    dispatch_close(s);
     if (s->embedded->broker)
         broker_free(s->embedded->broker);
     if (s->embedded->reader)
@@ -140,8 +140,8 @@ can_publish(const struct server *s)
 /* ---- subscribe ---- */
 
 static enum err
-subscribe(struct conn *c, struct sub *sub, const struct subscribe_args *args,
-          const struct sub *parked)
+open_session(struct conn *c, struct sub *sub, const struct subscribe_args *args,
+             const struct sub *parked)
 {
     struct fact fact = {
         .kind = FACT_SUBSCRIBE,
@@ -166,7 +166,7 @@ subscribe(struct conn *c, struct sub *sub, const struct subscribe_args *args,
 }
 
 static void
-unsubscribe(struct server *s, uint64_t session)
+close_session(struct server *s, uint64_t session)
 {
     server_step(s, &(struct fact){.kind = FACT_UNSUBSCRIBE, .unsubscribe = {session}});
 }
@@ -190,13 +190,13 @@ next_ready(struct server *s, uint64_t *session, uint64_t *ref)
 }
 
 static enum err
-pull(struct server *s, uint64_t session, struct entry *entry)
+pull_entry(struct server *s, uint64_t session, struct entry *entry)
 {
     return broker_pull(s->embedded->broker, session, entry);
 }
 
 static void
-stall(struct server *s, uint64_t session)
+stall_session(struct server *s, uint64_t session)
 {
     broker_stall(s->embedded->broker, session);
 }
@@ -218,25 +218,25 @@ embedded_caught_up(struct conn *c, struct sub *sub, struct vector *scratch)
 
 const struct engine engine_embedded = {
     .name           = "embedded",
-    .check          = check,
+    .check          = check_options,
     .open           = embedded_open,
-    .look_around    = look_around,
+    .discover       = discover_peers,
     .options        = embedded_options,
-    .turn           = turn,
-    .deadline       = deadline,
-    .stop           = stop,
+    .turn           = run_turn,
+    .deadline       = next_deadline,
+    .stop           = begin_stop,
     .is_drained     = is_drained,
-    .rest           = server_stop_workers,
+    .stop_threads   = server_stop_workers,
     .free           = free_parts,
     .publish        = embedded_publish,
     .can_publish    = can_publish,
-    .subscribe      = subscribe,
-    .unsubscribe    = unsubscribe,
+    .subscribe      = open_session,
+    .unsubscribe    = close_session,
     .change_filters = change_filters,
     .session_lsn    = session_lsn_of,
     .next_ready     = next_ready,
-    .pull           = pull,
-    .stall          = stall,
+    .pull           = pull_entry,
+    .stall          = stall_session,
     .has_live       = has_live,
     .latest         = embedded_latest,
 #define CALL(result, name, parameters, arguments, server) .name = embedded_##name,

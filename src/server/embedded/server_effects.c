@@ -2,7 +2,7 @@
  *
  * What an effect points to is borrowed until the next step, so nothing in here may
  * step: fronts only write, and what fails at once is told to core in the next turn. */
-#include "server/dispatch/server_groups.h"
+#include "server/dispatch/dispatch.h"
 #include "server/embedded/embedded.h"
 #include "server/keys.h"
 #include "server/peers/peers.h"
@@ -79,7 +79,7 @@ answer_one(struct server *s, struct asker who, uint64_t serial, const struct out
             s->counters.own_lost = s->counters.own_answered;
     }
     if (!c)
-        mqtt_home_answered(s->mqtt, who.ref, o->err);
+        mqtt_server_on_late_answer(s->mqtt, who.ref, o->err);
     else if (conn_is_closing(c) && c->front && c->front->missed)
         c->front->missed(c, who.ref, o);
     if (!c || conn_is_closing(c))
@@ -118,7 +118,7 @@ answer(struct server *s, const struct effect *e)
     o.lamport = e->answer.lamport;
     for (uint64_t i = 0; i < n; i++) {
         struct asker who = a->at[a->first++ & (a->cap - 1)];
-        o.is_long        = who.is_long;
+        o.is_large       = who.is_long;
         answer_one(s, who, e->answer.serial + i, &o);
         o.mark.seq++;
         o.lamport++;
@@ -202,10 +202,10 @@ carry_out(struct server *s, const struct effect *e)
         server_asked(s, e);
         return;
     case EFFECT_SPARED:
-        mqtt_home_spared(s->mqtt, e->spared.key, e->spared.serial);
+        mqtt_server_on_replicated(s->mqtt, e->spared.key, e->spared.serial);
         return;
     case EFFECT_GROUP:
-        server_group_heard(s, e);
+        dispatch_on_frame(s, e);
         return;
     }
     CHECK(!"server: an effect of no kind");

@@ -1,4 +1,4 @@
-#include "server/embedded/server_store.h"
+#include "server/embedded/store_jobs.h"
 
 #include "base/blob.h"
 #include "base/check.h"
@@ -10,7 +10,7 @@
 enum {
     STORE_JOBS_MAX = 1 << 16, /* core bounds what it hands out far below */
     /* Core hands out no more, with one for a sweep; and those of give_reader(). */
-    READ_JOBS_MAX   = READS_MAX + TAKE_READS_MAX + 2 * LINKS_MAX + 4 + STANDING_JOBS_MAX,
+    READ_JOBS_MAX   = READS_MAX + TAKE_READS_MAX + 2 * LINKS_MAX + 4 + RETAINED_MSG_JOBS_MAX,
     STORE_LINGER_US = 30,
 };
 
@@ -23,7 +23,7 @@ store_job_new(enum job_kind kind)
 }
 
 void
-store_job_give(struct server *s, struct store_job *j)
+store_job_submit(struct server *s, struct store_job *j)
 {
     CHECK(worker_give(s->embedded->store_worker, j) == ERR_OK);
 }
@@ -38,7 +38,7 @@ store_job_now(struct server *s)
 }
 
 static void
-run_tend(struct server *s, struct tend_job *j)
+run_tend(struct server *s, struct tick_job *j)
 {
     store_job_now(s); /* a clock that was set is met within a second */
     if (!j->is_tidy || !store_is_tidy(s->embedded->store)) /* retention may have run since */
@@ -58,12 +58,12 @@ run_store(void *ctx, void *const *job, uint32_t count)
     for (uint32_t i = 0; i < count; i++) {
         struct store_job *j = job[i];
         if (j->kind != JOB_COMMIT && j->kind != JOB_LATEST)
-            group_commit(s, &group);
+            commit_group_flush(s, &group);
         switch (j->kind) {
         case JOB_COMMIT:
-            group_add(s, &group, &j->commit);
+            commit_group_add(s, &group, &j->commit);
             break;
-        case JOB_TEND:
+        case JOB_TICK:
             run_tend(s, &j->tend);
             break;
         case JOB_TOPICS:
@@ -76,7 +76,7 @@ run_store(void *ctx, void *const *job, uint32_t count)
             break;
         }
     }
-    group_commit(s, &group);
+    commit_group_flush(s, &group);
     run_latest(s, job, count);
 }
 
@@ -90,7 +90,7 @@ static bool
 is_slow_job(const void *job)
 {
     enum job_kind kind = ((const struct store_job *)job)->kind;
-    return kind == JOB_TEND || kind == JOB_RETAIN;
+    return kind == JOB_TICK || kind == JOB_RETAIN;
 }
 
 /* ---- on the reader's thread ---- */
@@ -105,13 +105,13 @@ run_reads(void *ctx, void *const *job, uint32_t count)
         case READS_LOG:
             run_read(s, j);
             break;
-        case READS_STANDING:
-            run_standing(s, j);
+        case READS_RETAINED_MSGS:
+            run_retained_msgs(s, j);
             break;
-        case READS_NOTHING:
+        case READS_FREE_CACHE:
             store_reader_rest(s->embedded->reader);
             break;
-        case READS_HEAP:
+        case READS_TRIM_HEAP:
             loop_trim_heap();
             break;
         case READS_WORK:
@@ -132,18 +132,18 @@ give_reader(struct server *s, enum read_kind kind)
 }
 
 static void
-on_tend_done(struct server *s, struct tend_job *j)
+on_tend_done(struct server *s, struct tick_job *j)
 {
     blob_drop(j->rules);
     /* Subscribers that are still catching up would have to read from the disk, each for itself. */
-    bool is_read                 = s->conns.out.from_log != s->conns.out.from_log_tended;
-    s->conns.out.from_log_tended = s->conns.out.from_log;
+    bool is_read                  = s->conns.out.from_log != s->conns.out.from_log_at_tick;
+    s->conns.out.from_log_at_tick = s->conns.out.from_log;
     if (j->idle && !s->embedded->is_tidy && !is_read && s->life != LIFE_CLOSED) {
         server_step(s, &(struct fact){.kind = FACT_IDLE});
-        delivering_clear(&s->conns.out);
+        delivery_clear(&s->conns.out);
         loop_trim(s->loop);
         if (!s->embedded->heap_is_trimmed)
-            give_reader(s, READS_HEAP);
+            give_reader(s, READS_TRIM_HEAP);
         s->embedded->heap_is_trimmed = true;
     }
     s->embedded->is_tidy =
@@ -162,7 +162,7 @@ on_store_job_done(void *ctx, void *job)
     case JOB_COMMIT:
         on_commit_done(s, &j->commit);
         break;
-    case JOB_TEND:
+    case JOB_TICK:
         on_tend_done(s, &j->tend);
         break;
     case JOB_TOPICS:
@@ -185,9 +185,9 @@ on_read_job_done(void *ctx, void *job)
     struct read_job *j = job;
     if (j->kind == READS_LOG)
         on_read_done(ctx, j);
-    else if (j->kind == READS_STANDING)
-        on_standing_done(ctx, j);
-    else if (j->kind == READS_HEAP)
+    else if (j->kind == READS_RETAINED_MSGS)
+        on_retained_msgs_done(ctx, j);
+    else if (j->kind == READS_TRIM_HEAP)
         ((struct server *)ctx)->embedded->heap_is_trimmed = false;
     else if (j->kind == READS_WORK)
         j->work->done(j->work);
@@ -195,18 +195,18 @@ on_read_job_done(void *ctx, void *job)
 }
 
 struct freeing {
-    struct work work;
-    struct buf  memory;
+    struct background_work work;
+    struct buf             memory;
 };
 
 static void
-run_freeing(struct work *w)
+run_freeing(struct background_work *w)
 {
     buf_fini(&((struct freeing *)w)->memory);
 }
 
 static void
-on_freed(struct work *w)
+on_freed(struct background_work *w)
 {
     mem_free(w);
 }
@@ -214,19 +214,19 @@ on_freed(struct work *w)
 void
 server_free_buf(struct server *s, struct buf *b)
 {
-    if (b->cap <= WORK_BYTES || s->life == LIFE_CLOSED) {
+    if (b->cap <= BACKGROUND_WORK_BYTES || s->life == LIFE_CLOSED) {
         buf_clear_free(b);
         return;
     }
     struct freeing *f = mem_new(sizeof *f);
-    f->work           = (struct work){run_freeing, on_freed};
+    f->work           = (struct background_work){run_freeing, on_freed};
     f->memory         = *b;
     buf_init(b, f->memory.limit);
-    server_work(s, &f->work);
+    server_start_background_work(s, &f->work);
 }
 
 void
-server_work(struct server *s, struct work *w)
+server_start_background_work(struct server *s, struct background_work *w)
 {
     struct read_job *j = mem_new(sizeof *j);
     j->kind            = READS_WORK;
@@ -243,22 +243,22 @@ void
 server_on_tend(void *ctx)
 {
     struct server    *s = ctx;
-    struct store_job *j = store_job_new(JOB_TEND);
+    struct store_job *j = store_job_new(JOB_TICK);
     j->tend.idle        = s->counters.commits == s->embedded->commits_tended;
     j->tend.is_tidy     = j->tend.idle && s->embedded->is_tidy;
     j->tend.rules       = s->embedded->topic_rules;
     blob_keep(s->embedded->topic_rules);
     s->embedded->commits_tended = s->counters.commits;
     loop_timer_set(s->loop, &s->embedded->tend, mono_after(server_now(s), TEND_MS));
-    store_job_give(s, j);
-    server_tend_tls(s);
-    mqtt_home_tend(s->mqtt);
+    store_job_submit(s, j);
+    server_tick_tls(s);
+    mqtt_server_tick(s->mqtt);
     gate_review(s);
     if (s->counters.reads != s->embedded->reads_tended) {
         s->embedded->reads_tended = s->counters.reads;
         s->embedded->reader_rests = false;
     } else if (!s->embedded->reader_rests) {
-        give_reader(s, READS_NOTHING);
+        give_reader(s, READS_FREE_CACHE);
         s->embedded->reader_rests = true;
     }
 }
@@ -302,7 +302,7 @@ void
 server_stop_workers(struct server *s)
 {
     if (s->embedded->store_worker)
-        mqtt_home_rest(s->mqtt);
+        mqtt_server_save_all(s->mqtt);
     life_enter(&s->life, LIFE_CLOSED);
     if (s->embedded->reader)
         store_reader_end(s->embedded->reader);

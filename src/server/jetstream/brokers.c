@@ -6,7 +6,7 @@
  *
  *     {"broker":"9d2b...","lamport":16,"host":"a","ip":"10.0.0.1","port":3000,"ready":true,...}
  *     {"broker":"9d2b...","lamport":17,"client":"71aa..."} */
-#include "server/jetstream/parts.h"
+#include "server/jetstream/jetstream_private.h"
 
 #include "base/digits.h"
 #include "base/mem.h"
@@ -24,7 +24,7 @@ enum {
     FORGET_MS  = 30000, /* brokers come and go at will */
 };
 
-struct other {
+struct other_broker {
     uint64_t    nonce; /* 0: the place is free */
     struct addr addr;
     char        host[HOST_BYTES_MAX + 1];
@@ -33,22 +33,22 @@ struct other {
 };
 
 struct js_brokers {
-    struct other other[OTHERS_MAX];
-    struct mono  lower_heard; /* one with a lower nonce */
-    struct buf   shown;
+    struct other_broker other[OTHERS_MAX];
+    struct mono         lower_nonce_heard_at; /* one with a lower nonce */
+    struct buf          engine_json;
 };
 
 void
 js_brokers_init(struct jetstream *js)
 {
     js->brokers = mem_new(sizeof *js->brokers);
-    buf_init(&js->brokers->shown, 0);
+    buf_init(&js->brokers->engine_json, 0);
 }
 
 void
 js_brokers_fini(struct jetstream *js)
 {
-    buf_fini(&js->brokers->shown);
+    buf_fini(&js->brokers->engine_json);
     mem_free(js->brokers);
 }
 
@@ -57,9 +57,9 @@ js_brokers_fini(struct jetstream *js)
 static void
 put_text(struct buf *to, const char *before, struct str text)
 {
-    js_put(to, str_of(before));
+    js_append(to, str_of(before));
     if (json_add_text(to, text) != ERR_OK) /* cut in the middle of a character */
-        js_put(to, STR("\"?\""));
+        js_append(to, STR("\"?\""));
 }
 
 static struct buf *
@@ -76,11 +76,11 @@ send_message(struct jetstream *js)
 {
     nats_link_send(js->link, &(struct nats_message){.subject = str_of(js->brokers_subject),
                                                     .data    = buf_str(&js->text)});
-    js_touch(js);
+    js_schedule_turn(js);
 }
 
 void
-js_brokers_greet(struct jetstream *js, bool leaves)
+js_brokers_send_heartbeat(struct jetstream *js, bool is_leaving)
 {
     const struct server_facts *f = &js->server->facts;
     struct buf                *t = begin_message(js);
@@ -89,13 +89,13 @@ js_brokers_greet(struct jetstream *js, bool leaves)
     *strrchr(address, ':') = '\0';
     put_text(t, "\"host\":", f->host);
     buf_sayf(t, ",\"ip\":\"%s\",\"port\":%u,\"ready\":%s,\"leaves\":%s}", address, f->self.port,
-             js->is_ready ? "true" : "false", leaves ? "true" : "false");
+             js->is_ready ? "true" : "false", is_leaving ? "true" : "false");
     send_message(js);
 }
 
 /* No broker has a session to hand over, so the client need not wait for the others. */
 enum err
-js_take(struct conn *c, const struct take_args *args, uint64_t *stamp)
+js_announce_takeover(struct conn *c, const struct take_args *args, uint64_t *stamp)
 {
     struct jetstream *js = c->server->jetstream;
     buf_sayf(begin_message(js), "\"client\":\"%016llx\",\"user\":\"%016llx\",\"admin\":%s}",
@@ -119,27 +119,27 @@ read_hex(struct str text)
 }
 
 static bool
-is_known(const struct jetstream *js, const struct other *o)
+is_known(const struct jetstream *js, const struct other_broker *o)
 {
-    return o->nonce != 0 && !js_is_past(js, o->heard, FORGET_MS);
+    return o->nonce != 0 && !js_has_elapsed(js, o->heard, FORGET_MS);
 }
 
 static void
-take_greeting(struct jetstream *js, uint64_t nonce, const struct json_members *m)
+on_heartbeat(struct jetstream *js, uint64_t nonce, const struct json_members *m)
 {
-    struct js_brokers *b    = js->brokers;
-    struct str         host = api_text(m, "host");
-    uint64_t           port = api_number(m, "port");
-    struct other      *o    = NULL;
-    struct endpoint    at;
+    struct js_brokers   *b    = js->brokers;
+    struct str           host = api_text(m, "host");
+    uint64_t             port = api_number(m, "port");
+    struct other_broker *o    = NULL;
+    struct endpoint      at;
     if (nonce < js->nonce)
-        b->lower_heard = api_flag(m, "leaves") ? (struct mono){0} : js_now(js);
+        b->lower_nonce_heard_at = api_flag(m, "leaves") ? (struct mono){0} : js_now(js);
     if (port == 0 || port > UINT16_MAX || host.n > HOST_BYTES_MAX ||
         endpoint_parse(api_text(m, "ip"), (uint16_t)port, &at) != ERR_OK)
         return;
     const struct addr addr = addr_of(&at);
     for (int i = 0; i < OTHERS_MAX; i++) {
-        struct other *one = &b->other[i];
+        struct other_broker *one = &b->other[i];
         if (one->nonce != 0 && addr_cmp(&one->addr, &addr) == 0) {
             o = one;
             break;
@@ -149,59 +149,59 @@ take_greeting(struct jetstream *js, uint64_t nonce, const struct json_members *m
     if (!o)
         return;
     bool is_new = o->nonce != nonce;
-    *o          = (struct other){api_flag(m, "leaves") ? 0 : nonce, addr, "", js_now(js),
-                        api_flag(m, "ready")};
+    *o          = (struct other_broker){api_flag(m, "leaves") ? 0 : nonce, addr, "", js_now(js),
+                               api_flag(m, "ready")};
     snprintf(o->host, sizeof o->host, "%.*s", STR_ARG(host));
     if (is_new && o->nonce != 0 && !life_is_ending(js->server->life))
-        js_brokers_greet(js, false);
+        js_brokers_send_heartbeat(js, false);
 }
 
 void
 js_brokers_on_message(struct jetstream *js, struct str text)
 {
-    struct json_members m;
-    struct left_behind  left;
-    const char         *why;
+    struct json_members   m;
+    struct handover_reply left;
+    const char           *why;
     if (json_parse(text, &m, &why) != ERR_OK)
         return;
     uint64_t nonce = read_hex(api_text(&m, "broker")), client = read_hex(api_text(&m, "client"));
     if (nonce == 0 || nonce == js->nonce)
         return;
-    js_observe(js, api_number(&m, "lamport"));
+    js_observe_stamp(js, api_number(&m, "lamport"));
     if (client == 0) {
-        take_greeting(js, nonce, &m);
+        on_heartbeat(js, nonce, &m);
         return;
     }
     /* It is connected there by now, and may have said so: its old will would come behind that. */
-    const struct departure d = {client, api_number(&m, "lamport"), .is_clean = true,
-                                .is_late = true,
-                                .user    = {read_hex(api_text(&m, "user")), api_flag(&m, "admin")}};
-    enum err               e = mqtt_home_depart(js->server->mqtt, &d, &left);
+    const struct handover_request d = {
+        client, api_number(&m, "lamport"), .is_clean = true, .is_late = true,
+        .user = {read_hex(api_text(&m, "user")), api_flag(&m, "admin")}};
+    enum err e = mqtt_server_hand_over(js->server->mqtt, &d, &left);
     (void)e; /* BUSY: its connection is closed all the same, and its session ends by itself */
 }
 
 bool
 js_is_first_broker(const struct jetstream *js)
 {
-    const struct mono heard = js->brokers->lower_heard;
-    return heard.ms == 0 || js_is_past(js, heard, SILENT_MS);
+    const struct mono heard = js->brokers->lower_nonce_heard_at;
+    return heard.ms == 0 || js_has_elapsed(js, heard, SILENT_MS);
 }
 
 /* ---- /cluster ---- */
 
 static void
-show_engine(struct jetstream *js, struct buf *t)
+write_engine_json(struct jetstream *js, struct buf *t)
 {
     buf_reset(t);
-    js_put(t, STR("{\"name\":\"jetstream\""));
-    if (js->is_linked)
-        put_text(t, ",\"server\":", str_of(js->linked_with));
+    js_append(t, STR("{\"name\":\"jetstream\""));
+    if (js->is_connected)
+        put_text(t, ",\"server\":", str_of(js->connected_server));
     if (server_readiness(js->server).kind == READINESS_ENGINE)
         put_text(t, ",\"problem\":", str_of(js->why));
     else if (js_is_full(js))
         put_text(t, ",\"problem\":", str_of(js->server->facts.engine.full));
-    put_text(t, ",\"acknowledged\":", str_of(js_monitor_verdict(js)));
-    js_put(t, STR(",\"streams\":["));
+    put_text(t, ",\"acknowledged\":", str_of(js_monitor_durability(js)));
+    js_append(t, STR(",\"streams\":["));
     for (uint32_t i = 0; i < js->streams; i++) {
         const struct log *l = &js->log[i];
         put_text(t, i > 0 ? ",{\"name\":" : "{\"name\":", str_of(l->name));
@@ -213,14 +213,14 @@ show_engine(struct jetstream *js, struct buf *t)
                  l->state == LOG_UP ? "true" : "false", l->state == LOG_UP ? l->alive : 0,
                  (unsigned long long)l->messages, (unsigned long long)l->bytes);
     }
-    js_put(t, STR("]}"));
+    js_append(t, STR("]}"));
 }
 
 void
 js_cluster(const struct server *s, struct cluster_view *v)
 {
     struct jetstream *js = s->jetstream;
-    show_engine(js, &js->brokers->shown);
+    write_engine_json(js, &js->brokers->engine_json);
     *v           = (struct cluster_view){.ready        = server_readiness(s),
                                          .disk_works   = !js_is_full(js),
                                          .lamport      = js->clock,
@@ -228,7 +228,7 @@ js_cluster(const struct server *s, struct cluster_view *v)
                                          .election     = "none",
                                          .member_count = 1,
                                          .self         = v->member,
-                                         .engine       = buf_str(&js->brokers->shown)};
+                                         .engine       = buf_str(&js->brokers->engine_json)};
     v->member[0] = (struct cluster_member){.addr      = s->facts.self,
                                            .host      = s->facts.host,
                                            .nonce     = js->nonce,
@@ -238,8 +238,8 @@ js_cluster(const struct server *s, struct cluster_view *v)
                                            .records   = true,
                                            .large     = true};
     for (int i = 0; i < OTHERS_MAX; i++) {
-        const struct other *o        = &js->brokers->other[i];
-        bool                is_heard = !js_is_past(js, o->heard, SILENT_MS);
+        const struct other_broker *o        = &js->brokers->other[i];
+        bool                       is_heard = !js_has_elapsed(js, o->heard, SILENT_MS);
         if (!is_known(js, o))
             continue;
         v->member[0].links |= (uint32_t)is_heard << v->member_count;
@@ -262,7 +262,7 @@ js_cluster(const struct server *s, struct cluster_view *v)
 }
 
 static bool
-names(struct str text, struct str host, const struct addr *addr)
+is_address_of(struct str text, struct str host, const struct addr *addr)
 {
     char named[HOST_BYTES_MAX + 8], numbered[ADDR_TEXT_BYTES];
     snprintf(named, sizeof named, "%.*s:%u", STR_ARG(host), addr->port);
@@ -274,11 +274,11 @@ bool
 js_is_member(const struct server *s, struct str text)
 {
     for (int i = 0; i < OTHERS_MAX; i++) {
-        const struct other *o = &s->jetstream->brokers->other[i];
-        if (is_known(s->jetstream, o) && names(text, str_of(o->host), &o->addr))
+        const struct other_broker *o = &s->jetstream->brokers->other[i];
+        if (is_known(s->jetstream, o) && is_address_of(text, str_of(o->host), &o->addr))
             return true;
     }
-    return names(text, s->facts.host, &s->facts.self);
+    return is_address_of(text, s->facts.host, &s->facts.self);
 }
 
 /* ---- /metrics ---- */

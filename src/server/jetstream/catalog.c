@@ -2,40 +2,40 @@
 
 #include "base/mem.h"
 #include "core/topics/filter.h"
-#include "front/work.h"
+#include "front/background_work.h"
 #include "server/jetstream/subject.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 enum {
-    CATALOGS_MAX     = 32,
-    KEEP_MS          = 10000,
-    LIST_MS          = 5000, /* a server may have to read all of a stream's index */
-    PART_ROWS        = 1000,
-    SORTS_HERE       = 2000,      /* rows: more are sorted on another thread */
-    SOUGHT_BYTES_MAX = 128 << 20, /* of the names in all catalogs */
+    CATALOGS_MAX         = 32,
+    KEEP_MS              = 10000,
+    LIST_MS              = 5000, /* a server may have to read all of a stream's index */
+    PART_ROWS            = 1000,
+    INLINE_SORT_ROWS_MAX = 2000,      /* rows: more are sorted on another thread */
+    NAMES_BYTES_MAX      = 128 << 20, /* of the names in all catalogs */
 };
 
 /* What one stream has said so far. */
-struct progress {
+struct stream_progress {
     uint64_t offset;
     bool     is_kept;
 };
 
-struct making {
-    struct catalog    catalog;
-    struct work       work;
-    struct jetstream *js;
-    struct list       in_all, requests;
-    struct buf        filter, names; /* names: a struct name_head and the name, for each row */
-    bool              is_retained, is_lent;
-    uint64_t          owner;
+struct cached_catalog {
+    struct catalog         catalog;
+    struct background_work work;
+    struct jetstream      *js;
+    struct list            in_all, requests;
+    struct buf             filter, names; /* names: a struct name_head and the name, for each row */
+    bool                   is_retained, is_lent;
+    uint64_t               owner;
     void (*found)(void *ctx, const struct catalog *c); /* NULL: nobody waits */
-    void           *ctx;
-    struct mono     used;
-    uint32_t        open; /* streams that have more to say */
-    struct progress progress[];
+    void                  *ctx;
+    struct mono            used;
+    uint32_t               streams_pending; /* streams that have more to say */
+    struct stream_progress progress[];
 };
 
 struct name_head {
@@ -43,10 +43,10 @@ struct name_head {
     size_t   bytes;
 };
 
-#define MAKING_OF(node) LIST_OF(node, struct making, in_all)
+#define CACHED_OF(node) LIST_OF(node, struct cached_catalog, in_all)
 
 static void
-free_making(struct making *k)
+free_catalog(struct cached_catalog *k)
 {
     js_drop_requests(k->js, &k->requests);
     list_remove(&k->in_all);
@@ -59,7 +59,7 @@ free_making(struct making *k)
 
 /* The one who is told may ask for the same catalog again at once. */
 static void
-tell(struct making *k)
+call_back(struct cached_catalog *k)
 {
     void (*found)(void *ctx, const struct catalog *c) = k->found;
     k->used                                           = js_now(k->js);
@@ -68,7 +68,7 @@ tell(struct making *k)
     found(k->ctx, &k->catalog);
     k->is_lent = false;
     if (k->catalog.err != ERR_OK)
-        free_making(k);
+        free_catalog(k);
 }
 
 /* ---- sorting ---- */
@@ -82,13 +82,13 @@ compare_rows(const void *a, const void *b)
 /* A topic has two subjects, each in two streams.  The page takes `newest_lsn` as a sign of change,
  * and the servers tell no position: so it is the count. */
 static void
-sort_rows(struct work *w)
+sort_rows(struct background_work *w)
 {
-    struct making  *k    = LIST_OF(w, struct making, work);
-    struct catalog *c    = &k->catalog;
-    struct str      rest = buf_str(&k->names);
-    uint32_t        n    = 0;
-    c->row               = mem_new((c->count + 1) * sizeof *c->row);
+    struct cached_catalog *k    = LIST_OF(w, struct cached_catalog, work);
+    struct catalog        *c    = &k->catalog;
+    struct str             rest = buf_str(&k->names);
+    uint32_t               n    = 0;
+    c->row                      = mem_new((c->count + 1) * sizeof *c->row);
     for (uint32_t i = 0; i < c->count; i++) {
         struct name_head head;
         memcpy(&head, rest.p, sizeof head);
@@ -108,11 +108,11 @@ sort_rows(struct work *w)
 }
 
 static void
-on_sorted(struct work *w)
+on_sorted(struct background_work *w)
 {
-    struct making *k = LIST_OF(w, struct making, work);
+    struct cached_catalog *k = LIST_OF(w, struct cached_catalog, work);
     if (k->js->server->life != LIFE_CLOSED)
-        tell(k);
+        call_back(k);
 }
 
 uint32_t
@@ -132,12 +132,12 @@ catalog_find(const struct catalog *c, struct str name)
 /* ---- asking the streams ---- */
 
 static void
-fail(struct making *k, const char *why)
+fail_catalog(struct cached_catalog *k, const char *why)
 {
     js_drop_requests(k->js, &k->requests);
     k->catalog = (struct catalog){.err = ERR_UNAVAILABLE};
     snprintf(k->catalog.why, sizeof k->catalog.why, "%s", why);
-    tell(k);
+    call_back(k);
 }
 
 /* Takes a member "SUBJECT":COUNT off the front. */
@@ -161,7 +161,8 @@ next_subject(struct str *rest, struct str *subject, uint64_t *count)
 /* The object with the subjects has far more members than json_parse() takes: it is read here, and
  * `without` gets the answer with that object empty.  How many subjects there were. */
 static uint64_t
-take_subjects(struct making *k, const struct log *l, struct str answer, struct buf *without)
+collect_subjects(struct cached_catalog *k, const struct log *l, struct str answer,
+                 struct buf *without)
 {
     const struct str begin = STR("\"subjects\":{");
     const uint8_t   *at    = answer.n > 0 ? memmem(answer.p, answer.n, begin.p, begin.n) : NULL;
@@ -170,94 +171,96 @@ take_subjects(struct making *k, const struct log *l, struct str answer, struct b
     uint8_t          room[TOPIC_BYTES_MAX];
     uint64_t         taken = 0, count;
     for (; next_subject(&rest, &subject, &count); taken++) {
-        if (!message_topic(&l->place, subject, room, &topic))
+        if (!message_topic(&l->partition, subject, room, &topic))
             continue;
-        struct name_head head = {k->progress[l->place.index].is_kept ? 0 : count, topic.n};
-        js_put(&k->names, (struct str){(const uint8_t *)&head, sizeof head});
-        js_put(&k->names, topic);
+        struct name_head head = {k->progress[l->partition.index].is_kept ? 0 : count, topic.n};
+        js_append(&k->names, (struct str){(const uint8_t *)&head, sizeof head});
+        js_append(&k->names, topic);
         k->catalog.count++;
     }
-    js_put(without, str_cut(answer, 0, from));
-    js_put(without, rest);
+    js_append(without, str_cut(answer, 0, from));
+    js_append(without, rest);
     return taken;
 }
 
 static bool
-is_too_long(const struct making *k)
+is_too_large(const struct cached_catalog *k)
 {
     size_t bytes = 0;
     LIST_EACH(at, &k->js->catalogs)
     {
-        bytes += MAKING_OF(at)->found ? MAKING_OF(at)->names.n : 0;
+        bytes += CACHED_OF(at)->found ? CACHED_OF(at)->names.n : 0;
     }
-    return k->catalog.count > 2 * CATALOG_ROWS_MAX || bytes > SOUGHT_BYTES_MAX;
+    return k->catalog.count > 2 * CATALOG_ROWS_MAX || bytes > NAMES_BYTES_MAX;
 }
 
-static void ask(struct making *k, uint32_t index);
+static void request_subjects(struct cached_catalog *k, uint32_t index);
 
 static void
-on_rested(void *ctx, uint32_t index, const struct nats_message *reply)
+on_retry_timer(void *ctx, uint32_t index, const struct nats_message *reply)
 {
     (void)reply;
-    ask(ctx, index);
+    request_subjects(ctx, index);
 }
 
 static void
-try_again(struct making *k, const struct log *l)
+schedule_retry(struct cached_catalog *k, const struct log *l)
 {
-    if (!k->js->is_ready || js_is_past(k->js, k->used, JS_PATIENCE_MS))
-        fail(k, l->state != LOG_UP ? l->why : "the servers do not list their topics: try again");
+    if (!k->js->is_ready || js_has_elapsed(k->js, k->used, JS_GIVE_UP_MS))
+        fail_catalog(k, l->state != LOG_UP ? l->why
+                                           : "the servers do not list their topics: try again");
     else
-        js_ask(k->js, &(struct js_request){.wait_ms = JS_TICK_MS,
-                                           .owner   = &k->requests,
-                                           .replied = on_rested,
-                                           .ctx     = k,
-                                           .tag     = l->place.index});
+        js_send_request(k->js, &(struct js_request){.wait_ms  = JS_TICK_MS,
+                                                    .owner    = &k->requests,
+                                                    .on_reply = on_retry_timer,
+                                                    .ctx      = k,
+                                                    .tag      = l->partition.index});
 }
 
 static void
 on_answer(void *ctx, uint32_t index, const struct nats_message *reply)
 {
-    struct making      *k    = ctx;
-    struct jetstream   *js   = k->js;
-    struct log         *l    = &js->log[index];
-    struct progress    *p    = &k->progress[index];
-    struct nats_message rest = reply ? *reply : (struct nats_message){0};
-    struct api_answer   a;
-    struct json_members state;
+    struct cached_catalog  *k    = ctx;
+    struct jetstream       *js   = k->js;
+    struct log             *l    = &js->log[index];
+    struct stream_progress *p    = &k->progress[index];
+    struct nats_message     rest = reply ? *reply : (struct nats_message){0};
+    struct api_answer       a;
+    struct json_members     state;
     buf_reset(&js->text);
-    uint64_t taken = take_subjects(k, l, rest.data, &js->text);
+    uint64_t taken = collect_subjects(k, l, rest.data, &js->text);
     rest.data      = buf_str(&js->text);
-    api_read(reply ? &rest : NULL, &a);
-    if (is_too_long(k)) {
-        fail(k, "too many topics match, more than 250,000 at once: ask with a longer prefix or "
-                "filter");
+    api_parse_reply(reply ? &rest : NULL, &a);
+    if (is_too_large(k)) {
+        fail_catalog(
+            k, "too many topics match, more than 250,000 at once: ask with a longer prefix or "
+               "filter");
         return;
     }
     if (p->is_kept && !log_has_kept(l, a.code == API_NO_STREAM)) {
         state.count = a.all.count = 0;
-    } else if (a.code != API_OK || !api_open(json_member(&a.all, STR("state")), &state)) {
-        try_again(k, l);
+    } else if (a.code != API_OK || !api_parse_object(json_member(&a.all, STR("state")), &state)) {
+        schedule_retry(k, l);
         return;
     }
     p->offset += taken;
     bool has_more = taken > 0 && p->offset < api_number(&a.all, "total");
     if (!has_more && !p->is_kept && log_has_kept(l, false) && api_number(&state, "first_seq") > 1) {
-        *p       = (struct progress){.is_kept = true};
+        *p       = (struct stream_progress){.is_kept = true};
         has_more = true;
     }
     if (has_more) {
-        ask(k, index);
-    } else if (--k->open == 0 && k->catalog.count > SORTS_HERE) {
-        server_work(js->server, &k->work);
-    } else if (k->open == 0) {
+        request_subjects(k, index);
+    } else if (--k->streams_pending == 0 && k->catalog.count > INLINE_SORT_ROWS_MAX) {
+        server_start_background_work(js->server, &k->work);
+    } else if (k->streams_pending == 0) {
         sort_rows(&k->work);
-        tell(k);
+        call_back(k);
     }
 }
 
 static void
-ask(struct making *k, uint32_t index)
+request_subjects(struct cached_catalog *k, uint32_t index)
 {
     struct jetstream *js = k->js;
     struct buf       *t  = &js->text;
@@ -266,36 +269,37 @@ ask(struct making *k, uint32_t index)
              (unsigned long long)k->progress[index].offset, js->log[index].prefix,
              k->is_retained ? KIND_RETAINED : "*.");
     subject_put(t, buf_str(&k->filter));
-    js_put(t, STR("\"}"));
-    js_ask(js, &(struct js_request){.call    = "STREAM.INFO",
-                                    .stream  = js->log[index].name,
-                                    .is_kept = k->progress[index].is_kept,
-                                    .body    = buf_str(t),
-                                    .wait_ms =
-                                        js->log[index].state == LOG_UP ? LIST_MS : JS_ANSWER_MS / 2,
-                                    .owner   = &k->requests,
-                                    .replied = on_answer,
-                                    .ctx     = k,
-                                    .tag     = index});
+    js_append(t, STR("\"}"));
+    js_send_request(js, &(struct js_request){.call     = "STREAM.INFO",
+                                             .stream   = js->log[index].name,
+                                             .is_kept  = k->progress[index].is_kept,
+                                             .body     = buf_str(t),
+                                             .wait_ms  = js->log[index].state == LOG_UP
+                                                             ? LIST_MS
+                                                             : JS_REQUEST_TIMEOUT_MS / 2,
+                                             .owner    = &k->requests,
+                                             .on_reply = on_answer,
+                                             .ctx      = k,
+                                             .tag      = index});
 }
 
 /* ---- catalogs ---- */
 
 static void
-on_known(void *ctx, uint32_t tag, const struct nats_message *reply)
+on_cache_hit(void *ctx, uint32_t tag, const struct nats_message *reply)
 {
     (void)tag, (void)reply;
-    tell(ctx);
+    call_back(ctx);
 }
 
 enum err
-catalog_get(struct jetstream *js, const struct catalog_ask *a)
+catalog_get(struct jetstream *js, const struct catalog_request *a)
 {
-    struct making *k = NULL, *oldest = NULL;
+    struct cached_catalog *k = NULL, *oldest = NULL;
     LIST_EACH(at, &js->catalogs)
     {
-        struct making *one = MAKING_OF(at);
-        if (one->found || (one->is_lent && (!a->goes_on || one->catalog.err != ERR_OK)))
+        struct cached_catalog *one = CACHED_OF(at);
+        if (one->found || (one->is_lent && (!a->is_continued || one->catalog.err != ERR_OK)))
             continue;
         if (one->owner == a->owner && one->is_retained == a->is_retained &&
             str_eq(buf_str(&one->filter), a->filter))
@@ -303,33 +307,34 @@ catalog_get(struct jetstream *js, const struct catalog_ask *a)
         if (!one->is_lent && (!oldest || one->used.ms < oldest->used.ms))
             oldest = one;
     }
-    if (k && a->goes_on) {
+    if (k && a->is_continued) {
         k->found = a->found;
         k->ctx   = a->ctx;
-        js_ask(js, &(struct js_request){.owner = &k->requests, .replied = on_known, .ctx = k});
+        js_send_request(
+            js, &(struct js_request){.owner = &k->requests, .on_reply = on_cache_hit, .ctx = k});
         return ERR_OK;
     }
     if (k || (oldest && js->catalog_count == CATALOGS_MAX))
-        free_making(k ? k : oldest);
+        free_catalog(k ? k : oldest);
     if (js->catalog_count == CATALOGS_MAX)
         return ERR_BUSY;
     k  = mem_new(sizeof *k + js->streams * sizeof *k->progress);
-    *k = (struct making){.work        = {sort_rows, on_sorted},
-                         .js          = js,
-                         .is_retained = a->is_retained,
-                         .owner       = a->owner,
-                         .found       = a->found,
-                         .ctx         = a->ctx,
-                         .used        = js_now(js),
-                         .open        = js->streams};
+    *k = (struct cached_catalog){.work            = {sort_rows, on_sorted},
+                                 .js              = js,
+                                 .is_retained     = a->is_retained,
+                                 .owner           = a->owner,
+                                 .found           = a->found,
+                                 .ctx             = a->ctx,
+                                 .used            = js_now(js),
+                                 .streams_pending = js->streams};
     buf_init(&k->filter, 0);
     buf_init(&k->names, 0);
-    js_put(&k->filter, a->filter);
+    js_append(&k->filter, a->filter);
     list_init(&k->requests);
     list_push_back(&js->catalogs, &k->in_all);
     js->catalog_count++;
     for (uint32_t i = 0; i < js->streams; i++)
-        ask(k, i);
+        request_subjects(k, i);
     return ERR_OK;
 }
 
@@ -340,10 +345,10 @@ catalogs_tick(struct jetstream *js)
     size_t bytes = 0;
     LIST_EACH(at, &js->catalogs)
     {
-        struct making *k = MAKING_OF(at);
+        struct cached_catalog *k = CACHED_OF(at);
         bytes += k->names.n;
-        if (!k->found && (js_is_past(js, k->used, KEEP_MS) || bytes > SOUGHT_BYTES_MAX))
-            free_making(k);
+        if (!k->found && (js_has_elapsed(js, k->used, KEEP_MS) || bytes > NAMES_BYTES_MAX))
+            free_catalog(k);
     }
 }
 
@@ -356,7 +361,7 @@ struct listing {
 };
 
 static struct topic_list
-part_of(const struct catalog *c, const struct topics_ask *ask)
+slice_catalog(const struct catalog *c, const struct topics_ask *ask)
 {
     struct topic_list list = {.err = c->err, .total = c->count};
     uint32_t          from = ask->at < c->count ? ask->at : c->count;
@@ -385,7 +390,7 @@ on_listed(void *ctx, const struct catalog *catalog)
     struct jetstream *js = l->js;
     struct conn      *c  = pool_find(&js->server->conns.pool, l->conn);
     if (c && !conn_is_closing(c)) {
-        js->listed = part_of(catalog, &l->ask);
+        js->listed = slice_catalog(catalog, &l->ask);
         if (catalog->err != ERR_OK)
             js_unavailable(js, catalog->why);
         c->front->topics(c, 0, &js->listed);
@@ -428,11 +433,11 @@ js_topics_part(struct conn *c, const struct topics_ask *ask, uint64_t *number)
     *l                 = (struct listing){js, pool_handle(c), *ask};
     l->ask.prefix      = str_copy(&at, ask->prefix);
     l->ask.after       = str_copy(&at, ask->after);
-    enum err e         = catalog_get(js, &(struct catalog_ask){.filter  = {filter, n},
-                                                               .goes_on = ask->at > 0,
-                                                               .owner   = l->conn,
-                                                               .found   = on_listed,
-                                                               .ctx     = l});
+    enum err e         = catalog_get(js, &(struct catalog_request){.filter       = {filter, n},
+                                                                   .is_continued = ask->at > 0,
+                                                                   .owner        = l->conn,
+                                                                   .found        = on_listed,
+                                                                   .ctx          = l});
     if (e != ERR_OK)
         mem_free(l);
     return e;
@@ -443,8 +448,8 @@ catalogs_fini(struct jetstream *js)
 {
     LIST_EACH(at, &js->catalogs)
     {
-        if (MAKING_OF(at)->found == on_listed)
-            mem_free(MAKING_OF(at)->ctx);
-        free_making(MAKING_OF(at));
+        if (CACHED_OF(at)->found == on_listed)
+            mem_free(CACHED_OF(at)->ctx);
+        free_catalog(CACHED_OF(at));
     }
 }

@@ -17,10 +17,10 @@
 #include "io/wall_us.h"
 
 enum {
-    LINGER_MS       = 15000, /* without a subscription: long polls come and go */
-    HOLE_MAX        = 50000,
-    AHEAD_BYTES_MAX = 16 << 20,
-    RING_FIRST      = 8,
+    LINGER_MS            = 15000, /* without a subscription: long polls come and go */
+    HOLE_MAX             = 50000,
+    AFTER_HOLE_BYTES_MAX = 16 << 20,
+    RING_FIRST           = 8,
 };
 
 /* ---- rings ---- */
@@ -49,7 +49,7 @@ ring_push(struct message_ring *r, struct message *m)
 }
 
 struct message *
-ring_take(struct message_ring *r)
+ring_pop(struct message_ring *r)
 {
     struct message *m = ring_at(r, 0);
     r->first          = (r->first + 1) & (r->cap - 1);
@@ -62,7 +62,7 @@ void
 ring_clear(struct message_ring *r)
 {
     while (r->count > 0)
-        blob_drop(ring_take(r));
+        blob_drop(ring_pop(r));
     mem_free(r->at);
     *r = (struct message_ring){0};
 }
@@ -72,19 +72,19 @@ ring_clear(struct message_ring *r)
 static void
 drop_oldest(struct feed *f)
 {
-    blob_drop(ring_take(&f->tail));
-    f->floor++;
+    blob_drop(ring_pop(&f->tail));
+    f->tail_floor++;
 }
 
 /* Each stream has its share of the memory, and its newest message however large. */
 static void
-append(struct log *l, struct message *m)
+append_to_tail(struct log *l, struct message *m)
 {
     struct feed *f     = &l->feed;
     size_t       share = size_of_cache(l->js->server->config->tail_bytes) / l->js->streams;
     ring_push(&f->tail, m);
     js_sessions_on_message(l, m);
-    f->fed++;
+    f->tail_end++;
     while (f->tail.bytes > share && f->tail.count > 1)
         drop_oldest(f);
 }
@@ -95,20 +95,20 @@ jump_to(struct log *l, uint64_t seq)
     struct feed *f = &l->feed;
     js_sessions_on_jump(l);
     ring_clear(&f->tail);
-    f->floor = f->fed = seq;
+    f->tail_floor = f->tail_end = seq;
 }
 
 /* With its reference.  False: it lies behind a hole, and stays the caller's. */
 static bool
-take(struct log *l, struct message *m)
+accept_message(struct log *l, struct message *m)
 {
     struct feed *f = &l->feed;
-    if (m->seq > f->fed + 1)
+    if (m->seq > f->tail_end + 1)
         return false;
-    if (m->gap_to > f->fed)
+    if (m->gap_to > f->tail_end)
         jump_to(l, m->gap_to);
-    if (m->seq == f->fed + 1)
-        append(l, m);
+    if (m->seq == f->tail_end + 1)
+        append_to_tail(l, m);
     else
         blob_drop(m);
     return true;
@@ -120,94 +120,96 @@ static void on_filled(void *ctx);
 
 /* `until`: so far the stream is known to go, if nothing is ahead. */
 static void
-fill(struct log *l, uint64_t until)
+fill_hole(struct log *l, uint64_t until)
 {
     struct feed *f = &l->feed;
-    if (f->ahead.count > 0)
-        until = ring_at(&f->ahead, 0)->seq - 1;
-    if (until > f->fed + HOLE_MAX || (until > f->fed && f->ahead.bytes > AHEAD_BYTES_MAX))
+    if (f->after_hole.count > 0)
+        until = ring_at(&f->after_hole, 0)->seq - 1;
+    if (until > f->tail_end + HOLE_MAX ||
+        (until > f->tail_end && f->after_hole.bytes > AFTER_HOLE_BYTES_MAX))
         jump_to(l, until);
-    while (f->ahead.count > 0 && ring_at(&f->ahead, 0)->seq <= f->fed + 1)
-        take(l, ring_take(&f->ahead));
-    if (f->ahead.count > 0)
-        until = ring_at(&f->ahead, 0)->seq - 1;
-    if (until <= f->fed) {
-        js_reader_free(f->filler);
-        f->filler = NULL;
+    while (f->after_hole.count > 0 && ring_at(&f->after_hole, 0)->seq <= f->tail_end + 1)
+        accept_message(l, ring_pop(&f->after_hole));
+    if (f->after_hole.count > 0)
+        until = ring_at(&f->after_hole, 0)->seq - 1;
+    if (until <= f->tail_end) {
+        js_reader_free(f->hole_reader);
+        f->hole_reader = NULL;
         return;
     }
-    if (!f->filler)
-        f->filler = js_reader_new(l, STR(">"), on_filled, l);
-    if (f->filler->state == READER_IDLE)
-        js_reader_read(f->filler, f->fed + 1, until);
+    if (!f->hole_reader)
+        f->hole_reader = js_reader_new(l, STR(">"), on_filled, l);
+    if (f->hole_reader->state == READER_IDLE)
+        js_reader_read(f->hole_reader, f->tail_end + 1, until);
 }
 
 static void
 on_filled(void *ctx)
 {
     struct log    *l = ctx;
-    struct reader *r = l->feed.filler;
+    struct reader *r = l->feed.hole_reader;
     while (r->queue.count > 0) {
-        struct message *m = js_reader_take(r);
-        if (!take(l, m))
+        struct message *m = js_reader_pop(r);
+        if (!accept_message(l, m))
             blob_drop(m);
     }
-    fill(l, r->target);
+    fill_hole(l, r->target);
 }
 
 /* ---- life ---- */
 
 static void
-begin(struct log *l, uint64_t seq)
+start_feed(struct log *l, uint64_t seq)
 {
     struct feed *f = &l->feed;
     f->state       = FEED_ON;
-    f->start = f->floor = f->fed = f->head_before = seq;
-    js_sessions_wake(l->js, UINT64_C(1) << l->place.index);
+    f->start = f->tail_floor = f->tail_end = f->head_at_tick = seq;
+    js_sessions_wake(l->js, UINT64_C(1) << l->partition.index);
 }
 
 void
-feed_on_link(struct log *l)
+feed_update_subscription(struct log *l)
 {
     struct jetstream *js = l->js;
     buf_reset(&js->text);
     if (l->feed.state != FEED_OFF)
         buf_sayf(&js->text, "hearsay.%.*s.live.%u.>", STR_ARG(buf_str(&js->cluster)),
-                 l->place.index);
-    nats_link_listen(js->link, SLOT_FEEDS + l->place.index, buf_str(&js->text));
-    js_touch(js);
+                 l->partition.index);
+    nats_link_listen(js->link, SLOT_FEEDS + l->partition.index, buf_str(&js->text));
+    js_schedule_turn(js);
 }
 
 void
-feed_want(struct log *l)
+feed_add_session(struct log *l)
 {
     l->feed.wanted++;
     if (l->feed.state != FEED_OFF)
         return;
     l->feed.state     = FEED_STARTING;
     l->feed.wanted_at = js_now(l->js);
-    feed_on_link(l);
-    log_ask_soon(l);
+    feed_update_subscription(l);
+    log_poll_soon(l);
 }
 
 void
 feed_on_message(struct log *l, const struct nats_message *in)
 {
     struct feed    *f = &l->feed;
-    struct message *m = f->state == FEED_OFF ? NULL : message_of(&l->place, in, wall_us_now());
+    struct message *m =
+        f->state == FEED_OFF ? NULL : message_from_nats(&l->partition, in, wall_us_now());
     if (!m)
         return;
-    js_observe(l->js, m->lamport);
+    js_observe_stamp(l->js, m->lamport);
     if (f->state == FEED_STARTING)
-        begin(l, m->seq - 1);
+        start_feed(l, m->seq - 1);
     log_raise_head(l, m->seq);
-    if (f->ahead.count == 0 && take(l, m))
+    if (f->after_hole.count == 0 && accept_message(l, m))
         return;
-    if (f->ahead.count == 0 || m->seq > ring_at(&f->ahead, f->ahead.count - 1)->seq)
-        ring_push(&f->ahead, m);
+    if (f->after_hole.count == 0 || m->seq > ring_at(&f->after_hole, f->after_hole.count - 1)->seq)
+        ring_push(&f->after_hole, m);
     else
         blob_drop(m);
-    fill(l, 0);
+    fill_hole(l, 0);
 }
 
 void
@@ -215,8 +217,8 @@ feed_on_state(struct log *l)
 {
     struct feed *f = &l->feed;
     if (f->state == FEED_STARTING)
-        begin(l, l->head);
-    while (f->tail.count > 0 && f->floor + 1 < l->first)
+        start_feed(l, l->head);
+    while (f->tail.count > 0 && f->tail_floor + 1 < l->first)
         drop_oldest(f);
 }
 
@@ -224,10 +226,10 @@ void
 feed_fini(struct log *l)
 {
     struct feed *f = &l->feed;
-    js_reader_free(f->filler);
-    f->filler = NULL;
+    js_reader_free(f->hole_reader);
+    f->hole_reader = NULL;
     ring_clear(&f->tail);
-    ring_clear(&f->ahead);
+    ring_clear(&f->after_hole);
 }
 
 void
@@ -235,7 +237,7 @@ feed_reset(struct log *l)
 {
     feed_fini(l);
     if (l->feed.state == FEED_ON)
-        begin(l, l->head);
+        start_feed(l, l->head);
 }
 
 /* The last message may be lost, too: then only the head tells of it. */
@@ -243,14 +245,14 @@ void
 feed_tick(struct log *l)
 {
     struct feed *f = &l->feed;
-    if (f->state == FEED_ON && f->head_before > f->fed)
-        fill(l, f->head_before);
-    f->head_before = l->head;
+    if (f->state == FEED_ON && f->head_at_tick > f->tail_end)
+        fill_hole(l, f->head_at_tick);
+    f->head_at_tick = l->head;
     if (f->wanted > 0)
         f->wanted_at = js_now(l->js);
-    if (f->state == FEED_OFF || !js_is_past(l->js, f->wanted_at, LINGER_MS))
+    if (f->state == FEED_OFF || !js_has_elapsed(l->js, f->wanted_at, LINGER_MS))
         return;
     f->state = FEED_OFF;
     feed_fini(l);
-    feed_on_link(l);
+    feed_update_subscription(l);
 }

@@ -3,7 +3,7 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "core/types/vector.h"
-#include "front/work.h"
+#include "front/background_work.h"
 #include "io/entropy.h"
 #include "io/wall_us.h"
 #include "server/jetstream/catalog.h"
@@ -51,7 +51,7 @@ static const struct engine_facts facts = {
 /* ---- for the parts ---- */
 
 void
-js_touch(struct jetstream *js)
+js_schedule_turn(struct jetstream *js)
 {
     js->server->dirty = true;
     if (js->link)
@@ -62,7 +62,7 @@ enum err
 js_unavailable(struct jetstream *js, const char *why)
 {
     snprintf(js->why, sizeof js->why, "%s",
-             !js->is_linked           ? js->link_why
+             !js->is_connected        ? js->link_why
              : js->refusal[0] != '\0' ? js->refusal
                                       : why);
     return ERR_UNAVAILABLE;
@@ -78,7 +78,7 @@ js_next_stamp(struct jetstream *js, uint64_t now_us)
 }
 
 void
-js_observe(struct jetstream *js, uint64_t stamp)
+js_observe_stamp(struct jetstream *js, uint64_t stamp)
 {
     if (stamp <= js->clock)
         return;
@@ -131,7 +131,7 @@ check_files(const struct config *c, struct buf *problem)
 }
 
 static enum err
-check(struct server *s, struct buf *problem)
+check_options(struct server *s, struct buf *problem)
 {
     const struct config *c = s->config;
     for (uint32_t i = 0; i < c->topics.count; i++)
@@ -151,7 +151,7 @@ check(struct server *s, struct buf *problem)
 
 /* A message has to fit into the servers' max_payload together with its headers. */
 static void
-take_payload_limit(struct jetstream *js)
+apply_payload_limit(struct jetstream *js)
 {
     struct server_facts *f    = &js->server->facts;
     size_t               all  = js->payload_bytes_max;
@@ -160,26 +160,26 @@ take_payload_limit(struct jetstream *js)
     f->message_long           = js->server->message_long;
     if (all == 0 || most >= f->message_bytes)
         return;
-    snprintf(js->long_text, sizeof js->long_text,
+    snprintf(js->too_large_text, sizeof js->too_large_text,
              "the message is longer than %zu bytes, the limit of the NATS servers (max_payload): "
              "send less at a time",
              most);
     f->message_bytes = most;
-    f->message_long  = js->long_text;
+    f->message_long  = js->too_large_text;
 }
 
 static void
-take_options(struct server *s)
+apply_options(struct server *s)
 {
     struct jetstream *js = s->jetstream;
     rules_fini(&js->rules);
     rules_init(&js->rules, s->config->topics.rule, s->config->topics.count);
-    take_payload_limit(js);
-    js_take_users(s);
+    apply_payload_limit(js);
+    js_load_users(s);
 }
 
 static void
-look_around(struct server *s, bool is_reload)
+warn_of_ignored_options(struct server *s, bool is_reload)
 {
     const struct config *c = s->config;
     if (!is_reload && (c->given.data || c->given.join || c->given.peers || c->given.cluster_key))
@@ -194,21 +194,21 @@ on_up(void *ctx, struct str server, size_t payload_bytes_max)
 {
     struct jetstream *js = ctx;
     char              inbox[sizeof js->inbox + 1];
-    snprintf(js->linked_with, sizeof js->linked_with, "%.*s", STR_ARG(server));
+    snprintf(js->connected_server, sizeof js->connected_server, "%.*s", STR_ARG(server));
     snprintf(inbox, sizeof inbox, "%s*", js->inbox);
-    tracef(TRACE_INFO, "jetstream: connected with %s", js->linked_with);
-    js->is_linked   = true;
+    tracef(TRACE_INFO, "jetstream: connected with %s", js->connected_server);
+    js->is_connected = true;
     js->link_why[0] = js->refusal[0] = '\0';
     js->payload_bytes_max            = payload_bytes_max;
     js->counts.connects++;
-    take_payload_limit(js);
+    apply_payload_limit(js);
     nats_link_listen(js->link, SLOT_INBOX, str_of(inbox));
     nats_link_listen(js->link, SLOT_BROKERS, str_of(js->brokers_subject));
-    js_brokers_greet(js, false);
+    js_brokers_send_heartbeat(js, false);
     for (uint32_t i = 0; i < js->streams; i++) {
-        js->log[i].missing_at.ms = 0;
-        feed_on_link(&js->log[i]);
-        log_ask_soon(&js->log[i]);
+        js->log[i].missing_since.ms = 0;
+        feed_update_subscription(&js->log[i]);
+        log_poll_soon(&js->log[i]);
     }
 }
 
@@ -219,24 +219,24 @@ on_down(void *ctx, struct str why)
     if (!str_eq(why, str_of(js->link_why)))
         tracef(TRACE_WARN, "jetstream: %.*s", STR_ARG(why));
     snprintf(js->link_why, sizeof js->link_why, "%.*s", STR_ARG(why));
-    if (!js->is_linked)
+    if (!js->is_connected)
         return;
-    js->is_linked = false;
+    js->is_connected = false;
     for (uint32_t i = 0; i < js->streams; i++)
-        log_doubt(&js->log[i], "the broker has lost its connection; try again soon");
+        log_suspect(&js->log[i], "the broker has lost its connection; try again soon");
     js_expire_requests(js, true);
 }
 
 static void
 on_refused(void *ctx, struct str why)
 {
-    struct jetstream *js      = ctx;
-    bool              is_news = js->refusal[0] == '\0';
+    struct jetstream *js       = ctx;
+    bool              is_first = js->refusal[0] == '\0';
     snprintf(js->refusal, sizeof js->refusal,
              "%s refuses something (%.*s): give the broker's user the permissions that "
              "docs/ENGINES.md lists",
-             js->linked_with, STR_ARG(str_cut(why, 0, 200)));
-    if (is_news)
+             js->connected_server, STR_ARG(str_cut(why, 0, 200)));
+    if (is_first)
         tracef(TRACE_ERROR, "jetstream: %s", js->refusal);
 }
 
@@ -258,26 +258,26 @@ on_message(void *ctx, uint32_t slot, const struct nats_message *m)
 /* NULL: it is ready.  One stream that elects a leader must not take all brokers out of a load
  * balancer; but at its start a broker waits for all. */
 static const struct log *
-find_obstacle(const struct jetstream *js)
+find_blocking_log(const struct jetstream *js)
 {
     const struct log *refusing = NULL;
     bool              any      = false;
     for (uint32_t i = 0; i < js->streams; i++) {
         const struct log *l = &js->log[i];
-        if (l->state == LOG_UNKNOWN && (l->was_told || js->was_ready))
+        if (l->state == LOG_UNKNOWN && (l->is_problem_logged || js->was_ready))
             return l;
-        if (!refusing && (js->was_ready ? log_refuses(l) : l->state != LOG_UP))
+        if (!refusing && (js->was_ready ? log_refuses_clients(l) : l->state != LOG_UP))
             refusing = l;
-        any = any || !log_refuses(l);
+        any = any || !log_refuses_clients(l);
     }
     return any && js->was_ready ? NULL : refusing;
 }
 
 static struct readiness
-readiness(const struct server *s)
+compute_readiness(const struct server *s)
 {
     struct jetstream *js       = s->jetstream;
-    const struct log *obstacle = find_obstacle(js);
+    const struct log *obstacle = find_blocking_log(js);
     js->is_ready               = !obstacle;
     js->was_ready |= js->is_ready;
     if (obstacle)
@@ -289,29 +289,29 @@ readiness(const struct server *s)
 }
 
 static void
-trim_heap(struct work *w)
+trim_heap(struct background_work *w)
 {
     (void)w;
     loop_trim_heap();
 }
 
 static void
-on_trimmed(struct work *w)
+on_trimmed(struct background_work *w)
 {
     (void)w;
 }
 
 /* Once, after a second without messages, and again when the feeds have let go of theirs. */
 static void
-give_memory_back(struct jetstream *js)
+release_idle_memory(struct jetstream *js)
 {
-    static struct work trimming = {trim_heap, on_trimmed};
-    struct server     *s        = js->server;
+    static struct background_work trimming = {trim_heap, on_trimmed};
+    struct server                *s        = js->server;
     uint64_t activity = s->counters.publishes + s->counters.deliveries + blob_bytes_used();
     if (activity == js->activity && !js->is_idle) {
-        delivering_clear(&s->conns.out);
+        delivery_clear(&s->conns.out);
         loop_trim(s->loop);
-        server_work(s, &trimming);
+        server_start_background_work(s, &trimming);
     }
     js->is_idle  = activity == js->activity;
     js->activity = activity;
@@ -326,12 +326,12 @@ on_tick(void *ctx)
     js_expire_requests(js, false);
     s->counters.file_bytes = 0;
     for (uint32_t i = 0; i < js->streams; i++) {
-        sending_tick(&js->log[i]);
+        publishing_tick(&js->log[i]);
         log_tick(&js->log[i]);
         feed_tick(&js->log[i]);
         s->counters.file_bytes += js->log[i].bytes;
     }
-    readiness(s);
+    compute_readiness(s);
     readers_tick(js);
     catalogs_tick(js);
     js_monitor_tick(js);
@@ -339,22 +339,22 @@ on_tick(void *ctx)
         js_sessions_wake(js, UINT64_MAX); /* a stream that is down begins to refuse */
     if (js->ticks % TICKS_PER_S != 0 || life_is_ending(s->life))
         return;
-    js_brokers_greet(js, false);
-    server_tend_tls(s);
-    mqtt_home_tend(s->mqtt);
+    js_brokers_send_heartbeat(js, false);
+    server_tick_tls(s);
+    mqtt_server_tick(s->mqtt);
     server_unpark(s);
-    give_memory_back(js);
+    release_idle_memory(js);
 }
 
 static void
-turn(struct server *s)
+run_turn(struct server *s)
 {
-    js_run_soon(s->jetstream);
-    nats_link_flush(s->jetstream->link, sending_gather_ms(s->jetstream));
+    js_run_deferred(s->jetstream);
+    nats_link_flush(s->jetstream->link, publishing_batch_ms(s->jetstream));
 }
 
 static struct mono
-deadline(const struct server *s)
+get_deadline(const struct server *s)
 {
     (void)s;
     return MONO_NEVER; /* it has a timer of its own */
@@ -363,7 +363,7 @@ deadline(const struct server *s)
 /* ---- life ---- */
 
 static void
-name_subjects(struct jetstream *js)
+build_subjects(struct jetstream *js)
 {
     const struct server *s = js->server;
     bool has_colon = str_index(s->facts.host, ':') < s->facts.host.n && s->facts.host.p[0] != '[';
@@ -373,11 +373,12 @@ name_subjects(struct jetstream *js)
     snprintf(js->inbox, sizeof js->inbox, "_INBOX.%016llx.", (unsigned long long)js->nonce);
     snprintf(js->brokers_subject, sizeof js->brokers_subject, "hearsay.%.*s.brokers",
              STR_ARG(buf_str(&js->cluster)));
-    snprintf(js->nobody, sizeof js->nobody, "hearsay.%.*s.flush", STR_ARG(buf_str(&js->cluster)));
+    snprintf(js->flush_subject, sizeof js->flush_subject, "hearsay.%.*s.flush",
+             STR_ARG(buf_str(&js->cluster)));
 }
 
 static void
-state_facts(struct jetstream *js)
+set_engine_facts(struct jetstream *js)
 {
     struct engine_facts *f   = &js->server->facts.engine;
     *f                       = facts;
@@ -412,19 +413,19 @@ open_engine(struct server *s, struct buf *problem)
     vector_init(&js->heads);
     rules_init(&js->rules, NULL, 0);
     list_init(&js->queries);
-    list_init(&js->looks_waiting);
+    list_init(&js->lookups_waiting);
     list_init(&js->catalogs);
-    name_subjects(js);
-    state_facts(js);
+    build_subjects(js);
+    set_engine_facts(js);
     for (uint32_t i = 0; i < js->streams; i++)
         log_init(js, i);
     js_requests_init(js);
-    sending_init(js);
+    publishing_init(js);
     readers_init(js);
     js_sessions_init(js);
     js_brokers_init(js);
     js_monitor_init(js);
-    take_options(s);
+    apply_options(s);
     server_start_reader(s);
     js->link = nats_link_new(s->loop, &(struct nats_link_config){.servers     = c->nats,
                                                                  .user        = c->nats_user,
@@ -434,21 +435,21 @@ open_engine(struct server *s, struct buf *problem)
                                                                  .cert        = c->nats_cert,
                                                                  .key         = c->nats_key,
                                                                  .name        = js->origin,
-                                                                 .nobody      = js->nobody,
-                                                                 .up          = on_up,
-                                                                 .down        = on_down,
-                                                                 .refused     = on_refused,
-                                                                 .message     = on_message,
-                                                                 .ctx         = js});
+                                                                 .flush_subject = js->flush_subject,
+                                                                 .up            = on_up,
+                                                                 .down          = on_down,
+                                                                 .refused       = on_refused,
+                                                                 .message       = on_message,
+                                                                 .ctx           = js});
     loop_timer_set(s->loop, &js->tick, js_now(js));
-    mqtt_home_recalled(s->mqtt);
+    mqtt_server_finish_restore(s->mqtt);
     return ERR_OK;
 }
 
 static void
-stop(struct server *s)
+announce_stop(struct server *s)
 {
-    js_brokers_greet(s->jetstream, true);
+    js_brokers_send_heartbeat(s->jetstream, true);
 }
 
 static bool
@@ -458,7 +459,7 @@ is_drained(struct server *s)
 }
 
 static void
-rest(struct server *s)
+stop_threads(struct server *s)
 {
     struct jetstream *js = s->jetstream;
     server_stop_workers(s);
@@ -481,7 +482,7 @@ free_engine(struct server *s)
     for (uint32_t i = 0; i < js->streams; i++)
         feed_fini(&js->log[i]);
     js_sessions_fini(js);
-    sending_fini(js);
+    publishing_fini(js);
     js_brokers_fini(js);
     pool_fini(&js->requests);
     rules_fini(&js->rules);
@@ -496,37 +497,37 @@ free_engine(struct server *s)
 /* ---- the small calls ---- */
 
 static const struct vector *
-vector(const struct server *s)
+get_vector(const struct server *s)
 {
-    return s->jetstream->shown ? s->jetstream->shown : &s->jetstream->heads;
+    return s->jetstream->reply_heads ? s->jetstream->reply_heads : &s->jetstream->heads;
 }
 
 static uint64_t
-stamp(const struct server *s)
+get_stamp(const struct server *s)
 {
     return s->jetstream->clock;
 }
 
 static uint64_t
-lsn(const struct server *s)
+get_lsn(const struct server *s)
 {
     return s->jetstream->lsn;
 }
 
 static uint64_t
-nonce(const struct server *s)
+get_nonce(const struct server *s)
 {
     return s->jetstream->nonce;
 }
 
 static bool
-has(const struct server *s, struct mark m)
+has_message(const struct server *s, struct mark m)
 {
     return vector_has(&s->jetstream->heads, m);
 }
 
 static bool
-stores(const struct server *s, struct str topic)
+stores_topic(const struct server *s, struct str topic)
 {
     (void)s, (void)topic;
     return true;
@@ -542,7 +543,7 @@ has_copies(const struct server *s, const struct outcome *of, int wanted, uint32_
 }
 
 static enum err
-await(struct conn *c, const struct await_args *args, uint64_t ref)
+await_copies(struct conn *c, const struct await_args *args, uint64_t ref)
 {
     CHECK(args->kind == AWAIT_COPIES);
     c->front->awaited(c, ref, true, (uint32_t)c->server->facts.engine.copies_max);
@@ -550,7 +551,7 @@ await(struct conn *c, const struct await_args *args, uint64_t ref)
 }
 
 static struct str
-origin(const struct server *s)
+get_origin(const struct server *s)
 {
     return str_of(s->jetstream->origin);
 }
@@ -560,11 +561,11 @@ origin_of(const struct server *s, struct mark m)
 {
     const struct jetstream *js       = s->jetstream;
     bool                    is_known = m.stream == js->repeated.stream && m.seq == js->repeated.seq;
-    return is_known ? buf_str(&js->repeated_origin) : origin(s);
+    return is_known ? buf_str(&js->repeated_origin) : get_origin(s);
 }
 
 static struct server_totals
-totals(const struct server *s)
+get_totals(const struct server *s)
 {
     struct server_totals t = {.bytes   = s->counters.file_bytes,
                               .sockets = server_listened(s).accepted};
@@ -574,33 +575,33 @@ totals(const struct server *s)
 }
 
 static void
-on_noted(void *ctx, uint32_t tag, const struct nats_message *reply)
+on_local_state_discarded(void *ctx, uint32_t tag, const struct nats_message *reply)
 {
     (void)tag, (void)reply;
-    mqtt_home_noted(((struct server *)ctx)->mqtt, ERR_OK);
+    mqtt_server_on_saved(((struct server *)ctx)->mqtt, ERR_OK);
 }
 
 /* Notes are for the next start, and this broker stores nothing. */
 static void
-note(struct server *s, struct note_list *list)
+discard_local_state(struct server *s, struct local_state_list *list)
 {
     blob_drop(list);
-    js_ask(s->jetstream, &(struct js_request){.owner   = &s->jetstream->log[0].requests,
-                                              .replied = on_noted,
-                                              .ctx     = s});
+    js_send_request(s->jetstream, &(struct js_request){.owner    = &s->jetstream->log[0].requests,
+                                                       .on_reply = on_local_state_discarded,
+                                                       .ctx      = s});
 }
 
 /* ---- what only lasting sessions, live topics and peers need: there are none ---- */
 
 static bool
-never(const struct server *s)
+answer_false(const struct server *s)
 {
     (void)s;
     return false;
 }
 
 static uint64_t
-link_ups(const struct server *s)
+count_link_ups(const struct server *s)
 {
     (void)s;
     return 0;
@@ -636,61 +637,61 @@ drop_retired(const struct server *s, struct vector *cursor, uint64_t highest)
 
 /* Readers give up by themselves what nobody takes. */
 static void
-stall(struct server *s, uint64_t session)
+ignore_stall(struct server *s, uint64_t session)
 {
     (void)s, (void)session;
 }
 
 const struct engine engine_jetstream = {
     .name           = "jetstream",
-    .check          = check,
+    .check          = check_options,
     .open           = open_engine,
-    .look_around    = look_around,
-    .options        = take_options,
-    .turn           = turn,
-    .deadline       = deadline,
-    .stop           = stop,
+    .discover       = warn_of_ignored_options,
+    .options        = apply_options,
+    .turn           = run_turn,
+    .deadline       = get_deadline,
+    .stop           = announce_stop,
     .is_drained     = is_drained,
-    .rest           = rest,
+    .stop_threads   = stop_threads,
     .free           = free_engine,
-    .publish        = sending_publish,
-    .can_publish    = sending_has_room,
+    .publish        = publishing_start,
+    .can_publish    = publishing_has_room,
     .subscribe      = js_subscribe,
     .unsubscribe    = js_unsubscribe,
     .change_filters = js_change_filters,
     .session_lsn    = js_session_lsn,
     .next_ready     = js_next_ready,
     .pull           = js_pull,
-    .stall          = stall,
+    .stall          = ignore_stall,
     .has_live       = has_live,
-    .latest         = js_latest,
+    .latest         = js_query_latest,
     .render_metrics = js_render_metrics,
-    .vector         = vector,
-    .stamp          = stamp,
-    .lsn            = lsn,
-    .has            = has,
+    .vector         = get_vector,
+    .stamp          = get_stamp,
+    .lsn            = get_lsn,
+    .has            = has_message,
     .drop_retired   = drop_retired,
-    .stores         = stores,
+    .stores         = stores_topic,
     .has_copies     = has_copies,
     .origin_of      = origin_of,
     .cursor         = js_cursor,
     .caught_up      = js_caught_up,
-    .await          = await,
+    .await          = await_copies,
     .topics_part    = js_topics_part,
     .topics_found   = js_topics_found,
-    .standing       = js_standing,
-    .readiness      = readiness,
+    .standing       = js_query_retained,
+    .readiness      = compute_readiness,
     .cluster        = js_cluster,
     .is_member      = js_is_member,
-    .totals         = totals,
-    .origin         = origin,
-    .nonce          = nonce,
-    .take           = js_take,
-    .note           = note,
+    .totals         = get_totals,
+    .origin         = get_origin,
+    .nonce          = get_nonce,
+    .take           = js_announce_takeover,
+    .note           = discard_local_state,
     .vector_at      = vector_at,
-    .may_promise    = never,
-    .has_others     = never,
-    .leads          = never,
+    .may_promise    = answer_false,
+    .has_others     = answer_false,
+    .leads          = answer_false,
     .is_lost        = is_lost,
-    .link_ups       = link_ups,
+    .link_ups       = count_link_ups,
 };

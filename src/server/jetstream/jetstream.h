@@ -3,11 +3,11 @@
  *   jetstream.c   options, life, and the table of engine.h
  *   requests.c    questions to the servers, and their answers
  *   streams.c     creates and checks the streams; asks each second where they stand
- *   sending.c     publishes, and their retries
+ *   publishing.c     publishes, and their retries
  *   reader.c      reads a part of a stream
  *   feed.c        the newest messages of a stream, in memory, while somebody subscribes
  *   sessions.c    subscriptions
- *   newest.c      the newest and the retained messages of topics
+ *   queries.c      the newest and the retained messages of topics
  *   catalog.c     the names of topics
  *   brokers.c     other brokers on the same streams; /cluster and /metrics
  *   monitor.c     what an acknowledgement means; whether the servers have room

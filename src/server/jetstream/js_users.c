@@ -1,9 +1,9 @@
 /* js_users.c - with this engine, users come from the configuration file
  * (server/config/config_users.h). */
-#include "server/jetstream/parts.h"
+#include "server/jetstream/jetstream_private.h"
 
 #include "base/mem.h"
-#include "server/access/access.h"
+#include "server/access/access_private.h"
 
 static bool
 is_in_file(const struct config_users *file, uint64_t id)
@@ -16,7 +16,7 @@ is_in_file(const struct config_users *file, uint64_t id)
 
 /* Only the clients of users that changed have to log in again. */
 void
-js_take_users(struct server *s)
+js_load_users(struct server *s)
 {
     const struct config_users *file = &s->config->users;
     struct access             *a    = s->access;

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "codec/base64.h"
-#include "core/types/types_standing.h"
+#include "core/types/types_retained.h"
 #include "server/jetstream/subject.h"
 
 #include <time.h>
@@ -13,7 +13,7 @@
 
 /* Takes what stands before `c`, and `c`, off the front. */
 static struct str
-take_until(struct str *rest, uint8_t c)
+cut_until(struct str *rest, uint8_t c)
 {
     struct str word = str_cut(*rest, 0, str_index(*rest, c));
     *rest           = str_cut(*rest, word.n + 1, rest->n);
@@ -21,7 +21,7 @@ take_until(struct str *rest, uint8_t c)
 }
 
 static uint64_t
-number_of(struct str text)
+parse_number(struct str text)
 {
     uint64_t n;
     return str_to_u64(text, &n) && n <= STAMP_MAX ? n : 0;
@@ -34,12 +34,12 @@ read_time_us(struct str text)
     enum { DOT = sizeof "2026-01-02T03:04:05" - 1, DIGITS = 6 };
     if (text.n <= DOT)
         return 0;
-    struct tm t         = {.tm_year = (int)number_of(str_cut(text, 0, 4)) - 1900,
-                           .tm_mon  = (int)number_of(str_cut(text, 5, 7)) - 1,
-                           .tm_mday = (int)number_of(str_cut(text, 8, 10)),
-                           .tm_hour = (int)number_of(str_cut(text, 11, 13)),
-                           .tm_min  = (int)number_of(str_cut(text, 14, 16)),
-                           .tm_sec  = (int)number_of(str_cut(text, 17, DOT))};
+    struct tm t         = {.tm_year = (int)parse_number(str_cut(text, 0, 4)) - 1900,
+                           .tm_mon  = (int)parse_number(str_cut(text, 5, 7)) - 1,
+                           .tm_mday = (int)parse_number(str_cut(text, 8, 10)),
+                           .tm_hour = (int)parse_number(str_cut(text, 11, 13)),
+                           .tm_min  = (int)parse_number(str_cut(text, 14, 16)),
+                           .tm_sec  = (int)parse_number(str_cut(text, 17, DOT))};
     time_t    s         = timegm(&t);
     uint64_t  us        = 0;
     bool      has_digit = text.p[DOT] == '.';
@@ -51,18 +51,18 @@ read_time_us(struct str text)
 }
 
 bool
-message_topic(const struct message_place *place, struct str subject, uint8_t room[TOPIC_BYTES_MAX],
-              struct str *topic)
+message_topic(const struct stream_partition *partition, struct str subject,
+              uint8_t room[TOPIC_BYTES_MAX], struct str *topic)
 {
-    struct str rest = str_cut(subject, place->prefix.n, subject.n);
-    return str_starts(subject, place->prefix) &&
+    struct str rest = str_cut(subject, partition->prefix.n, subject.n);
+    return str_starts(subject, partition->prefix) &&
            (str_starts(rest, STR(KIND_PLAIN)) || str_starts(rest, STR(KIND_RETAINED))) &&
            subject_get(str_cut(rest, sizeof KIND_PLAIN - 1, rest.n), room, topic) &&
-           subject_stream(*topic, place->streams) == place->index;
+           subject_stream(*topic, partition->streams) == partition->index;
 }
 
 static bool
-are_headers(struct str text)
+are_valid_headers(struct str text)
 {
     return text.n <= HEADERS_BYTES_MAX && utf8_is_valid(text) &&
            (text.n == 0 || text.p[text.n - 1] == '\n');
@@ -70,43 +70,44 @@ are_headers(struct str text)
 
 /* The subject alone says whether a message is retained, also if another program published it. */
 static struct str
-take_headers(uint8_t **at, struct str value, bool is_retained)
+decode_headers(uint8_t **at, struct str value, bool is_retained)
 {
     struct str text;
     uint8_t   *begin = *at;
-    if (header_get_value(value, begin, &text) && are_headers(text) &&
-        (is_retained || !headers_stand(text)))
+    if (header_get_value(value, begin, &text) && are_valid_headers(text) &&
+        (is_retained || !headers_have_retain(text)))
         *at += text.n;
-    if (is_retained && !headers_stand((struct str){begin, (size_t)(*at - begin)}))
-        str_copy(at, STR(STANDING_HEADER));
+    if (is_retained && !headers_have_retain((struct str){begin, (size_t)(*at - begin)}))
+        str_copy(at, STR(RETAIN_HEADER));
     return (struct str){begin, (size_t)(*at - begin)};
 }
 
 struct message *
-message_of(const struct message_place *place, const struct nats_message *in, uint64_t now_us)
+message_from_nats(const struct stream_partition *partition, const struct nats_message *in,
+                  uint64_t now_us)
 {
     struct str source = in->header[NATS_HEADER_SOURCE], own = in->header[NATS_HEADER_ORIGIN];
     struct str subject = in->header[NATS_HEADER_SUBJECT], topic;
     uint8_t    room[TOPIC_BYTES_MAX];
-    uint64_t   seq = number_of(in->header[NATS_HEADER_SEQUENCE]);
-    if (place->is_copy) { /* "STREAM SEQ ...": where the log had it */
-        take_until(&source, ' ');
-        seq = number_of(take_until(&source, ' '));
+    uint64_t   seq = parse_number(in->header[NATS_HEADER_SEQUENCE]);
+    if (partition->is_kept_stream) { /* "STREAM SEQ ...": where the log had it */
+        cut_until(&source, ' ');
+        seq = parse_number(cut_until(&source, ' '));
     }
     if (seq == 0)
         return NULL;
-    if (!message_topic(place, subject, room, &topic) || in->data.n > BODY_BYTES_MAX)
+    if (!message_topic(partition, subject, room, &topic) || in->data.n > BODY_BYTES_MAX)
         topic = STR("");
     struct str stored = topic.n > 0 ? in->header[NATS_HEADER_STORED] : STR("");
     struct str body   = topic.n > 0 ? in->data : STR("");
 
     struct message *m =
-        blob_new(sizeof *m + topic.n + own.n + stored.n + sizeof STANDING_HEADER + body.n);
+        blob_new(sizeof *m + topic.n + own.n + stored.n + sizeof RETAIN_HEADER + body.n);
     uint8_t *at  = (uint8_t *)(m + 1);
     m->seq       = seq;
     m->stored_us = read_time_us(in->header[NATS_HEADER_TIME]);
-    m->lamport   = number_of(take_until(&own, ' '));
-    m->time_us   = number_of(take_until(&own, ' '));
+    m->lamport   = parse_number(cut_until(&own, ' '));
+    m->time_us   = parse_number(cut_until(&own, ' '));
     if (m->time_us == 0)
         m->time_us = m->stored_us > 0 ? m->stored_us : now_us;
     if (header_get_value(own, at, &m->origin) && m->origin.n > 0 &&
@@ -116,8 +117,9 @@ message_of(const struct message_place *place, const struct nats_message *in, uin
         m->origin = ORIGIN_UNKNOWN;
     m->topic   = str_copy(&at, topic);
     m->body    = str_copy(&at, body);
-    m->headers = take_headers(
-        &at, stored, str_starts(str_cut(subject, place->prefix.n, subject.n), STR(KIND_RETAINED)));
+    m->headers = decode_headers(
+        &at, stored,
+        str_starts(str_cut(subject, partition->prefix.n, subject.n), STR(KIND_RETAINED)));
     return m;
 }
 
@@ -126,8 +128,8 @@ static void
 read_header_lines(struct str text, struct nats_message *m)
 {
     while (text.n > 0) {
-        struct str line = take_until(&text, '\n');
-        struct str name = take_until(&line, ':');
+        struct str line = cut_until(&text, '\n');
+        struct str name = cut_until(&line, ':');
         for (int i = 0; i < NATS_HEADER_COUNT; i++)
             if (str_eq(name, str_of(nats_header_name[i])))
                 m->header[i] = str_trim(str_cut(line, 0, str_index(line, '\r')));
@@ -135,12 +137,12 @@ read_header_lines(struct str text, struct nats_message *m)
 }
 
 struct message *
-message_of_json(const struct message_place *place, const struct json_value *object)
+message_from_json(const struct stream_partition *partition, const struct json_value *object)
 {
     struct json_members all;
     struct nats_message in = {0};
     struct message     *m  = NULL;
-    if (!api_open(object, &all))
+    if (!api_parse_object(object, &all))
         return NULL;
     const struct json_value *seq  = json_member(&all, STR("seq"));
     struct str               head = api_text(&all, "hdrs"), data = api_text(&all, "data"), lines;
@@ -151,14 +153,14 @@ message_of_json(const struct message_place *place, const struct json_value *obje
         in.header[NATS_HEADER_SUBJECT]  = api_text(&all, "subject");
         in.header[NATS_HEADER_SEQUENCE] = seq->raw;
         in.header[NATS_HEADER_TIME]     = api_text(&all, "time");
-        m                               = message_of(place, &in, 0);
+        m                               = message_from_nats(partition, &in, 0);
     }
     mem_free(room);
     return m;
 }
 
 struct message *
-message_gap(uint64_t from, uint64_t to)
+message_new_gap(uint64_t from, uint64_t to)
 {
     struct message *m = blob_new(sizeof *m);
     m->seq            = from;
@@ -184,7 +186,7 @@ message_entry(struct message *m, uint64_t stream)
 /* ---- JSON ---- */
 
 bool
-api_open(const struct json_value *value, struct json_members *m)
+api_parse_object(const struct json_value *value, struct json_members *m)
 {
     const char *why;
     m->count = 0;
@@ -214,7 +216,7 @@ api_flag(const struct json_members *m, const char *name)
 }
 
 void
-api_read(const struct nats_message *reply, struct api_answer *a)
+api_parse_reply(const struct nats_message *reply, struct api_answer *a)
 {
     struct json_members error;
     const char         *why;
@@ -223,13 +225,13 @@ api_read(const struct nats_message *reply, struct api_answer *a)
     if (!reply)
         return;
     if (str_eq(reply->header[NATS_HEADER_STATUS], STR("503"))) {
-        a->code = API_NOBODY;
+        a->code = API_NO_RESPONDERS;
         a->why  = STR("no server answers for it");
     } else if (json_parse(reply->data, &a->all, &why) != ERR_OK) {
         a->why = STR("the answer is not JSON");
-    } else if (api_open(json_member(&a->all, STR("error")), &error)) {
+    } else if (api_parse_object(json_member(&a->all, STR("error")), &error)) {
         a->code = api_number(&error, "err_code");
-        a->code = a->code > API_NOBODY ? a->code : API_NO_ANSWER;
+        a->code = a->code > API_NO_RESPONDERS ? a->code : API_NO_ANSWER;
         a->why  = api_text(&error, "description");
     } else {
         a->code = API_OK;

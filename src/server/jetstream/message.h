@@ -27,20 +27,21 @@ struct message {
 };
 
 /* Which stream it is of: all of its subjects begin with `prefix`. */
-struct message_place {
+struct stream_partition {
     struct str prefix;
     uint32_t   index, streams;
-    bool       is_copy; /* it comes from the stream that keeps the newest ones of that one */
+    bool       is_kept_stream; /* it comes from the stream that keeps the newest ones of that one */
 };
 
 /* Of what a stream republished, or answered to a direct get.  NULL: it has no sequence number. */
-struct message *message_of(const struct message_place *place, const struct nats_message *m,
-                           uint64_t now_us);
+struct message *message_from_nats(const struct stream_partition *partition,
+                                  const struct nats_message *m, uint64_t now_us);
 /* The same of the member "message" in a leader's answer. */
-struct message *message_of_json(const struct message_place *place, const struct json_value *object);
-struct message *message_gap(uint64_t from, uint64_t to);
+struct message *message_from_json(const struct stream_partition *partition,
+                                  const struct json_value       *object);
+struct message *message_new_gap(uint64_t from, uint64_t to);
 /* The topic of a subject of this stream.  False: it has none. */
-MUST_USE bool message_topic(const struct message_place *place, struct str subject,
+MUST_USE bool message_topic(const struct stream_partition *partition, struct str subject,
                             uint8_t room[TOPIC_BYTES_MAX], struct str *topic);
 /* It borrows from the message; `stream` as in its mark. */
 struct entry message_entry(struct message *m, uint64_t stream);
@@ -48,7 +49,7 @@ struct entry message_entry(struct message *m, uint64_t stream);
 /* ---- JSON ---- */
 
 /* False: `value` is NULL, or no object. */
-MUST_USE bool api_open(const struct json_value *value, struct json_members *m);
+MUST_USE bool api_parse_object(const struct json_value *value, struct json_members *m);
 /* 0 if it is not there, or negative. */
 uint64_t api_number(const struct json_members *m, const char *name);
 /* As it stands, with its escapes; empty if it is not there. */
@@ -57,16 +58,16 @@ bool       api_flag(const struct json_members *m, const char *name);
 
 /* Codes of the servers, and of ours. */
 enum {
-    API_OK           = 0,
-    API_NO_ANSWER    = 1, /* none in time, or none that makes sense */
-    API_NOBODY       = 2, /* no server listens to that subject: it was not carried out */
-    API_ACCOUNT_FULL = 10002,
-    API_SERVER_FULL  = 10023,
-    API_NO_MESSAGE   = 10037,
-    API_STORAGE_FULL = 10047,
-    API_NAME_IN_USE  = 10058,
-    API_NO_STREAM    = 10059,
-    API_STORE_FAILED = 10077,
+    API_OK            = 0,
+    API_NO_ANSWER     = 1, /* none in time, or none that makes sense */
+    API_NO_RESPONDERS = 2, /* no server listens to that subject: it was not carried out */
+    API_ACCOUNT_FULL  = 10002,
+    API_SERVER_FULL   = 10023,
+    API_NO_MESSAGE    = 10037,
+    API_STORAGE_FULL  = 10047,
+    API_NAME_IN_USE   = 10058,
+    API_NO_STREAM     = 10059,
+    API_STORE_FAILED  = 10077,
 };
 struct api_answer {
     uint64_t            code;
@@ -74,6 +75,6 @@ struct api_answer {
     struct json_members all; /* OK */
 };
 /* `reply` NULL: there is none. */
-void api_read(const struct nats_message *reply, struct api_answer *a);
+void api_parse_reply(const struct nats_message *reply, struct api_answer *a);
 
 #endif

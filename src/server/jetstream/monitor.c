@@ -7,7 +7,7 @@
  * messages out, and differs from the others from then on.  So the broker refuses publishes while
  * less than disk-reserve is left, at a server or in the account.  It asks about both each second.
  */
-#include "server/jetstream/parts.h"
+#include "server/jetstream/jetstream_private.h"
 
 #include "base/mem.h"
 #include "io/clock.h"
@@ -16,21 +16,21 @@
 #include <stdio.h>
 
 enum {
-    ASK_MS       = 1000,
+    POLL_MS      = 1000,
     ANSWER_MS    = 2000,
     ANSWER_BYTES = 1 << 20,
     NS_PER_MS    = 1000000,
 };
 
 /* The worst of all servers counts. */
-enum sync { SYNC_ALWAYS, SYNC_UNREAD, SYNC_INTERVAL, SYNC_UNTOLD };
+enum sync { SYNC_ALWAYS, SYNC_UNREACHABLE, SYNC_INTERVAL, SYNC_UNREPORTED };
 
 struct js_monitor {
     struct jetstream *js;
     struct worker    *worker; /* NULL: there is no port to ask */
-    struct mono       ask_at;
-    char              verdict[JS_WHY_BYTES];
-    _Atomic bool      stops;
+    struct mono       poll_at;
+    char              durability[JS_WHY_BYTES];
+    _Atomic bool      is_stopping;
     uint64_t    server_free_bytes, account_free_bytes; /* UINT64_MAX: not known, or no limit */
     struct list requests;
     bool        is_full;
@@ -50,7 +50,7 @@ struct url {
 static bool
 read_url(struct str text, struct url *u)
 {
-    struct str place;
+    struct str authority;
     uint64_t   port = 0;
     u->has_tls      = str_starts(text, STR("https://"));
     if (!u->has_tls && !str_starts(text, STR("http://")))
@@ -58,18 +58,18 @@ read_url(struct str text, struct url *u)
     text            = str_cut(text, str_index(text, ':') + sizeof "//", text.n);
     struct str path = str_cut(text, str_index(text, '/'), text.n);
     text            = str_cut(text, 0, text.n - path.n);
-    if (nats_url_problem(text, &place) || place.n != text.n ||
+    if (nats_url_problem(text, &authority) || authority.n != text.n ||
         (path.n > 1 && !str_eq(path, STR("/varz"))))
         return false;
-    size_t colon = place.n;
-    while (colon > 0 && place.p[colon - 1] != ':' && place.p[colon - 1] != ']')
+    size_t colon = authority.n;
+    while (colon > 0 && authority.p[colon - 1] != ':' && authority.p[colon - 1] != ']')
         colon--;
-    bool has_port = colon > 0 && str_to_u64(str_cut(place, colon, place.n), &port);
-    place         = has_port ? str_cut(place, 0, colon - 1) : place;
-    place         = place.p[0] == '[' ? str_cut(place, 1, place.n - 1) : place;
+    bool has_port = colon > 0 && str_to_u64(str_cut(authority, colon, authority.n), &port);
+    authority     = has_port ? str_cut(authority, 0, colon - 1) : authority;
+    authority     = authority.p[0] == '[' ? str_cut(authority, 1, authority.n - 1) : authority;
     u->port       = has_port ? (uint16_t)port : u->has_tls ? 443 : 80;
-    snprintf(u->host, sizeof u->host, "%.*s", STR_ARG(place));
-    return place.n <= HOST_BYTES_MAX;
+    snprintf(u->host, sizeof u->host, "%.*s", STR_ARG(authority));
+    return authority.n <= HOST_BYTES_MAX;
 }
 
 enum err
@@ -90,7 +90,7 @@ js_monitor_check(const struct config *c, struct buf *problem)
 
 /* False: `why` says what went wrong. */
 static bool
-fetch(const struct js_monitor *m, const struct url *u, struct buf *in, struct buf *why)
+fetch_varz(const struct js_monitor *m, const struct url *u, struct buf *in, struct buf *why)
 {
     struct tls_trust *trust = NULL;
     struct dial       d;
@@ -138,24 +138,24 @@ find_value(struct str text, struct str key)
 }
 
 static uint64_t
-left_of(uint64_t most, uint64_t used)
+bytes_left(uint64_t most, uint64_t used)
 {
     return most == 0 ? UINT64_MAX : most > used ? most - used : 0;
 }
 
 static void
-judge(struct js_monitor *m, const struct url *u)
+poll_server(struct js_monitor *m, const struct url *u)
 {
     struct buf in, why;
     uint64_t   ns = 0, most, used;
     buf_init(&in, ANSWER_BYTES);
     buf_init(&why, 0);
     enum sync sync =
-        !fetch(m, u, &in, &why)                                                  ? SYNC_UNREAD
+        !fetch_varz(m, u, &in, &why)                                             ? SYNC_UNREACHABLE
         : str_eq(find_value(buf_str(&in), STR("\"sync_always\":")), STR("true")) ? SYNC_ALWAYS
         : str_to_u64(find_value(buf_str(&in), STR("\"sync_interval\":")), &ns)   ? SYNC_INTERVAL
-                                                                                 : SYNC_UNTOLD;
-    if (sync > m->sync && sync == SYNC_UNREAD)
+                                                                                 : SYNC_UNREPORTED;
+    if (sync > m->sync && sync == SYNC_UNREACHABLE)
         snprintf(m->found, sizeof m->found,
                  "the broker cannot know when the servers sync to disk, since %s:%u does not say "
                  "(%.*s): check the option nats-monitor",
@@ -173,17 +173,17 @@ judge(struct js_monitor *m, const struct url *u)
                  "or later, with sync_interval: always",
                  u->host, u->port);
     m->sync = sync > m->sync ? sync : m->sync;
-    if (sync != SYNC_UNREAD &&
+    if (sync != SYNC_UNREACHABLE &&
         str_to_u64(find_value(buf_str(&in), STR("\"max_storage\":")), &most) &&
         str_to_u64(find_value(buf_str(&in), STR("\"storage\":")), &used) &&
-        left_of(most, used) < m->free_bytes)
-        m->free_bytes = left_of(most, used);
+        bytes_left(most, used) < m->free_bytes)
+        m->free_bytes = bytes_left(most, used);
     buf_fini(&in);
     buf_fini(&why);
 }
 
 static void
-run(void *ctx, void *const *job, uint32_t count)
+poll_servers(void *ctx, void *const *job, uint32_t count)
 {
     struct js_monitor *m    = ctx;
     struct str         rest = str_of(m->urls), item;
@@ -193,8 +193,8 @@ run(void *ctx, void *const *job, uint32_t count)
     m->free_bytes = UINT64_MAX;
     snprintf(m->found, sizeof m->found,
              "acknowledged means on disk: the servers in nats-monitor have sync_interval: always");
-    while (!m->stops && str_next_item(&rest, &item) && read_url(item, &u))
-        judge(m, &u);
+    while (!m->is_stopping && str_next_item(&rest, &item) && read_url(item, &u))
+        poll_server(m, &u);
 }
 
 /* ---- on the loop's thread ---- */
@@ -204,15 +204,15 @@ on_done(void *ctx, void *job)
 {
     struct js_monitor *m = ctx;
     (void)job;
-    m->ask_at            = mono_after(js_now(m->js), ASK_MS);
+    m->poll_at           = mono_after(js_now(m->js), POLL_MS);
     m->server_free_bytes = m->free_bytes;
-    if (m->stops || strcmp(m->found, m->verdict) == 0)
+    if (m->is_stopping || strcmp(m->found, m->durability) == 0)
         return;
-    memcpy(m->verdict, m->found, sizeof m->verdict);
+    memcpy(m->durability, m->found, sizeof m->durability);
     if (m->sync == SYNC_ALWAYS)
-        tracef(TRACE_INFO, "jetstream: %s", m->verdict);
+        tracef(TRACE_INFO, "jetstream: %s", m->durability);
     else
-        tracef(TRACE_WARN, "jetstream: %s", m->verdict);
+        tracef(TRACE_WARN, "jetstream: %s", m->durability);
 }
 
 static void
@@ -222,14 +222,14 @@ on_account(void *ctx, uint32_t tag, const struct nats_message *reply)
     struct api_answer   a;
     struct json_members limits;
     (void)tag;
-    api_read(reply, &a);
-    if (a.code == API_OK && api_open(json_member(&a.all, STR("limits")), &limits))
+    api_parse_reply(reply, &a);
+    if (a.code == API_OK && api_parse_object(json_member(&a.all, STR("limits")), &limits))
         m->account_free_bytes =
-            left_of(api_number(&limits, "max_storage"), api_number(&a.all, "storage"));
+            bytes_left(api_number(&limits, "max_storage"), api_number(&a.all, "storage"));
 }
 
 static void
-watch_room(struct js_monitor *m)
+update_is_full(struct js_monitor *m)
 {
     uint64_t reserve = m->js->server->config->disk_reserve;
     bool     is_full = m->server_free_bytes < reserve || m->account_free_bytes < reserve;
@@ -253,16 +253,16 @@ void
 js_monitor_tick(struct jetstream *js)
 {
     struct js_monitor *m = js->monitor;
-    watch_room(m);
-    if (js->is_linked && js->ticks % (ASK_MS / JS_TICK_MS) == 0 && list_is_empty(&m->requests))
-        js_ask(js, &(struct js_request){.call    = "INFO",
-                                        .wait_ms = JS_ANSWER_MS,
-                                        .owner   = &m->requests,
-                                        .replied = on_account,
-                                        .ctx     = m});
-    if (!m->worker || !mono_reached(js_now(js), m->ask_at))
+    update_is_full(m);
+    if (js->is_connected && js->ticks % (POLL_MS / JS_TICK_MS) == 0 && list_is_empty(&m->requests))
+        js_send_request(js, &(struct js_request){.call     = "INFO",
+                                                 .wait_ms  = JS_REQUEST_TIMEOUT_MS,
+                                                 .owner    = &m->requests,
+                                                 .on_reply = on_account,
+                                                 .ctx      = m});
+    if (!m->worker || !mono_reached(js_now(js), m->poll_at))
         return;
-    m->ask_at = MONO_NEVER;
+    m->poll_at = MONO_NEVER;
     CHECK(worker_give(m->worker, m) == ERR_OK);
 }
 
@@ -275,19 +275,19 @@ js_monitor_init(struct jetstream *js)
     list_init(&m->requests);
     m->urls = js->server->config->nats_monitor;
     m->ca   = js->server->config->nats_ca;
-    snprintf(m->verdict, sizeof m->verdict, "%s",
+    snprintf(m->durability, sizeof m->durability, "%s",
              *m->urls ? "the broker is asking the servers when they sync to disk"
                       : "the broker cannot know when the servers sync acknowledged messages to "
                         "disk (sync_interval), or are nearly full: give it their monitoring ports "
                         "in nats-monitor");
     if (!*m->urls) {
-        tracef(TRACE_WARN, "jetstream: %s", m->verdict);
+        tracef(TRACE_WARN, "jetstream: %s", m->durability);
         return;
     }
     m->worker = worker_start(&(struct worker_config){.loop     = js->server->loop,
                                                      .name     = "nats-monitor",
                                                      .jobs_max = 1,
-                                                     .run      = run,
+                                                     .run      = poll_servers,
                                                      .done     = on_done,
                                                      .ctx      = m});
 }
@@ -295,7 +295,7 @@ js_monitor_init(struct jetstream *js)
 void
 js_monitor_fini(struct jetstream *js)
 {
-    js->monitor->stops = true;
+    js->monitor->is_stopping = true;
     if (js->monitor->worker)
         worker_stop(js->monitor->worker);
     js_drop_requests(js, &js->monitor->requests);
@@ -304,7 +304,7 @@ js_monitor_fini(struct jetstream *js)
 }
 
 const char *
-js_monitor_verdict(const struct jetstream *js)
+js_monitor_durability(const struct jetstream *js)
 {
-    return js->monitor->verdict;
+    return js->monitor->durability;
 }

@@ -47,9 +47,9 @@ nats_link_listen(struct nats_link *l, uint32_t slot, struct str subject)
 }
 
 void
-nats_link_flush(struct nats_link *l, uint32_t gather_ms)
+nats_link_flush(struct nats_link *l, uint32_t batch_ms)
 {
-    (void)l, (void)gather_ms;
+    (void)l, (void)batch_ms;
 }
 
 #else
@@ -78,17 +78,17 @@ enum {
     WRITE_MS     = 3000,
     CLOSE_MS     = 1000,
     IN_BYTES_MAX = 64 << 20,
-    KEPT_BYTES   = 1 << 20, /* of a buffer that is empty */
-    TURN_RECORDS = 512,     /* then others have their turn */
-    WHY_BYTES    = 400,
-    LOCK_SPINS   = 50,
+    IDLE_BUFFER_BYTES = 1 << 20, /* of a buffer that is empty */
+    TURN_RECORDS      = 512,     /* then others have their turn */
+    WHY_BYTES         = 400,
+    LOCK_SPINS        = 50,
 };
 
 static struct {
 #define FUNCTION(name) __typeof__(&(name)) name; /* NOLINT(bugprone-macro-parentheses): a field */
 #include "server/jetstream/libnats.def"
 #undef FUNCTION
-} call;
+} libnats;
 
 enum record_kind { RECORD_MESSAGE, RECORD_LISTEN, RECORD_UP, RECORD_DOWN, RECORD_REFUSED };
 enum { TEXTS = 3 + NATS_HEADER_COUNT };
@@ -113,10 +113,10 @@ struct nats_link {
 
     /* The loop's. */
     struct loop      *loop;
-    struct loop_timer gather;
-    uint32_t          gather_ms;
+    struct loop_timer batch_timer;
+    uint32_t          batch_ms;
     struct buf        writing, reading;
-    uint32_t          known; /* the connection that is up; 0: none */
+    uint32_t          current_number; /* the connection that is up; 0: none */
 
     /* The link's thread's. */
     struct buf  sending;
@@ -130,8 +130,8 @@ struct nats_link {
     struct buf      out, in;
     natsConnection *conn;
     uint32_t        number; /* of `conn` */
-    bool            has_ended, stops;
-    bool            gathers; /* the loop alone writes it, and so reads it without the lock */
+    bool            has_ended, stop_requested;
+    bool            is_batching; /* the loop alone writes it, and so reads it without the lock */
 };
 
 /* ---- records ---- */
@@ -180,9 +180,9 @@ text_of(struct str terminated)
 
 /* `empty` gets what `full` has. */
 static void
-swap(struct buf *empty, struct buf *full)
+swap_buffers(struct buf *empty, struct buf *full)
 {
-    if (empty->cap > KEPT_BYTES)
+    if (empty->cap > IDLE_BUFFER_BYTES)
         buf_clear_free(empty);
     struct buf was = *empty;
     *empty         = *full;
@@ -190,21 +190,21 @@ swap(struct buf *empty, struct buf *full)
 }
 
 static void
-tell_loop(struct nats_link *l, struct record r, const struct nats_message *m)
+post_to_loop(struct nats_link *l, struct record r, const struct nats_message *m)
 {
     pthread_mutex_lock(&l->lock);
-    bool wakes = l->in.n == 0 && !l->gathers;
+    bool wakes = l->in.n == 0 && !l->is_batching;
     if (l->in.n < IN_BYTES_MAX || r.kind == RECORD_UP || r.kind == RECORD_DOWN)
         put_record(&l->in, r, m);
-    if (wakes && !l->stops)
+    if (wakes && !l->stop_requested)
         loop_wake(l->waker);
     pthread_mutex_unlock(&l->lock);
 }
 
 static void
-tell_why(struct nats_link *l, enum record_kind kind, const char *why)
+post_reason(struct nats_link *l, enum record_kind kind, const char *why)
 {
-    tell_loop(l, (struct record){.kind = kind}, &(struct nats_message){.data = str_of(why)});
+    post_to_loop(l, (struct record){.kind = kind}, &(struct nats_message){.data = str_of(why)});
 }
 
 /* ---- on the threads of libnats ---- */
@@ -213,22 +213,23 @@ static void
 on_message(natsConnection *conn, natsSubscription *sub, natsMsg *msg, void *ctx)
 {
     const struct slot  *slot = ctx;
-    struct nats_message m    = {.subject = str_of(call.natsMsg_GetSubject(msg)),
-                                .data    = {(const uint8_t *)call.natsMsg_GetData(msg),
-                                            (size_t)call.natsMsg_GetDataLength(msg)}};
+    struct nats_message m    = {.subject = str_of(libnats.natsMsg_GetSubject(msg)),
+                                .data    = {(const uint8_t *)libnats.natsMsg_GetData(msg),
+                                            (size_t)libnats.natsMsg_GetDataLength(msg)}};
     (void)conn, (void)sub;
     for (int i = NATS_HEADER_ID + 1; i < NATS_HEADER_COUNT; i++) {
         const char **value = NULL;
         int          count = 0;
         /* The server adds its headers behind those of the publisher, who may use the same names. */
-        if (call.natsMsgHeader_Values(msg, nats_header_name[i], &value, &count) == NATS_OK &&
+        if (libnats.natsMsgHeader_Values(msg, nats_header_name[i], &value, &count) == NATS_OK &&
             count > 0 && value[count - 1])
             m.header[i] = str_of(value[count - 1]);
         free((void *)value);
     }
-    tell_loop(slot->link,
-              (struct record){RECORD_MESSAGE, .number = (uint32_t)(slot - slot->link->slot)}, &m);
-    call.natsMsg_Destroy(msg);
+    post_to_loop(slot->link,
+                 (struct record){RECORD_MESSAGE, .number = (uint32_t)(slot - slot->link->slot)},
+                 &m);
+    libnats.natsMsg_Destroy(msg);
 }
 
 static void
@@ -238,8 +239,8 @@ on_error(natsConnection *conn, natsSubscription *sub, natsStatus status, void *c
     (void)sub;
     if (status == NATS_SLOW_CONSUMER) /* what was dropped is read again from the streams */
         return;
-    call.natsConnection_GetLastError(conn, &why);
-    tell_why(ctx, RECORD_REFUSED, why && *why ? why : call.natsStatus_GetText(status));
+    libnats.natsConnection_GetLastError(conn, &why);
+    post_reason(ctx, RECORD_REFUSED, why && *why ? why : libnats.natsStatus_GetText(status));
 }
 
 static void
@@ -259,15 +260,15 @@ set_login(natsOptions *o, const struct nats_link_config *c, bool wants_tls)
 {
     natsStatus s = NATS_OK;
     if (*c->user)
-        s = call.natsOptions_SetUserInfo(o, c->user, c->password);
+        s = libnats.natsOptions_SetUserInfo(o, c->user, c->password);
     if (s == NATS_OK && *c->credentials)
-        s = call.natsOptions_SetUserCredentialsFromFiles(o, c->credentials, NULL);
+        s = libnats.natsOptions_SetUserCredentialsFromFiles(o, c->credentials, NULL);
     if (s == NATS_OK && (wants_tls || *c->ca || *c->cert))
-        s = call.natsOptions_SetSecure(o, true);
+        s = libnats.natsOptions_SetSecure(o, true);
     if (s == NATS_OK && *c->ca)
-        s = call.natsOptions_LoadCATrustedCertificates(o, c->ca);
+        s = libnats.natsOptions_LoadCATrustedCertificates(o, c->ca);
     if (s == NATS_OK && *c->cert)
-        s = call.natsOptions_LoadCertificatesChain(o, c->cert, *c->key ? c->key : c->cert);
+        s = libnats.natsOptions_LoadCertificatesChain(o, c->cert, *c->key ? c->key : c->cert);
     return s;
 }
 
@@ -275,35 +276,35 @@ set_login(natsOptions *o, const struct nats_link_config *c, bool wants_tls)
 static const char *
 last_reason(natsStatus status)
 {
-    const char *why = call.nats_GetLastError(NULL), *behind = why ? strstr(why, "): ") : NULL;
-    return behind ? behind + sizeof "):" : why && *why ? why : call.natsStatus_GetText(status);
+    const char *why = libnats.nats_GetLastError(NULL), *behind = why ? strstr(why, "): ") : NULL;
+    return behind ? behind + sizeof "):" : why && *why ? why : libnats.natsStatus_GetText(status);
 }
 
 /* Files are read anew each time, so renewed credentials and certificates need no restart. */
 static natsStatus
-dial(struct nats_link *l, struct str url, natsConnection **conn)
+connect_to_server(struct nats_link *l, struct str url, natsConnection **conn)
 {
     natsOptions *o    = NULL;
     char        *text = mem_new(url.n + 1);
     memcpy(text, url.p, url.n);
-    natsStatus s = call.natsOptions_Create(&o);
+    natsStatus s = libnats.natsOptions_Create(&o);
     if (s == NATS_OK) {
-        call.natsOptions_SetName(o, l->config.name);
-        call.natsOptions_SetAllowReconnect(o, false);
-        call.natsOptions_SetTimeout(o, CONNECT_MS);
-        call.natsOptions_SetPingInterval(o, PING_MS);
-        call.natsOptions_SetMaxPingsOut(o, PINGS_MAX);
-        call.natsOptions_SetWriteDeadline(o, WRITE_MS);
-        call.natsOptions_UseGlobalMessageDelivery(o, true); /* one thread: one order */
-        call.natsOptions_SetClosedCB(o, on_closed, l);
-        call.natsOptions_SetErrorHandler(o, on_error, l);
-        s = call.natsOptions_SetURL(o, text);
+        libnats.natsOptions_SetName(o, l->config.name);
+        libnats.natsOptions_SetAllowReconnect(o, false);
+        libnats.natsOptions_SetTimeout(o, CONNECT_MS);
+        libnats.natsOptions_SetPingInterval(o, PING_MS);
+        libnats.natsOptions_SetMaxPingsOut(o, PINGS_MAX);
+        libnats.natsOptions_SetWriteDeadline(o, WRITE_MS);
+        libnats.natsOptions_UseGlobalMessageDelivery(o, true); /* one thread: one order */
+        libnats.natsOptions_SetClosedCB(o, on_closed, l);
+        libnats.natsOptions_SetErrorHandler(o, on_error, l);
+        s = libnats.natsOptions_SetURL(o, text);
     }
     if (s == NATS_OK)
         s = set_login(o, &l->config, str_starts(url, STR("tls://")));
     if (s == NATS_OK)
-        s = call.natsConnection_Connect(conn, o);
-    call.natsOptions_Destroy(o);
+        s = libnats.natsConnection_Connect(conn, o);
+    libnats.natsOptions_Destroy(o);
     mem_free(text);
     return s;
 }
@@ -312,9 +313,9 @@ static bool
 is_stopping(struct nats_link *l)
 {
     pthread_mutex_lock(&l->lock);
-    bool stops = l->stops;
+    bool stop_requested = l->stop_requested;
     pthread_mutex_unlock(&l->lock);
-    return stops;
+    return stop_requested;
 }
 
 /* Each server once.  The reason of one that answered says more than that of one that is off. */
@@ -326,7 +327,7 @@ connect_to_any(struct nats_link *l, struct str *server)
         natsConnection *conn = NULL;
         struct str      url  = l->server[l->server_next++ % l->server_count];
         (void)nats_url_problem(url, server);
-        natsStatus s = dial(l, url, &conn);
+        natsStatus s = connect_to_server(l, url, &conn);
         if (s == NATS_OK)
             return conn;
         if (s == NATS_CONNECTION_AUTH_FAILED || s == NATS_NOT_PERMITTED)
@@ -339,33 +340,33 @@ connect_to_any(struct nats_link *l, struct str *server)
                      "and nats-credentials",
                      STR_ARG(*server), last_reason(s));
     }
-    tell_why(l, RECORD_DOWN, why);
+    post_reason(l, RECORD_DOWN, why);
     return NULL;
 }
 
 static natsStatus
-publish(natsConnection *conn, const struct nats_message *m)
+publish_message(natsConnection *conn, const struct nats_message *m)
 {
     natsMsg   *msg = NULL;
-    natsStatus s   = call.natsMsg_Create(&msg, text_of(m->subject), text_of(m->reply),
-                                         (const char *)m->data.p, (int)m->data.n);
+    natsStatus s   = libnats.natsMsg_Create(&msg, text_of(m->subject), text_of(m->reply),
+                                            (const char *)m->data.p, (int)m->data.n);
     for (int i = 0; i < NATS_HEADER_COUNT && s == NATS_OK; i++)
         if (m->header[i].n > 0)
-            s = call.natsMsgHeader_Set(msg, nats_header_name[i], text_of(m->header[i]));
+            s = libnats.natsMsgHeader_Set(msg, nats_header_name[i], text_of(m->header[i]));
     if (s == NATS_OK)
-        s = call.natsConnection_PublishMsg(conn, msg);
-    call.natsMsg_Destroy(msg);
+        s = libnats.natsConnection_PublishMsg(conn, msg);
+    libnats.natsMsg_Destroy(msg);
     return s;
 }
 
 static natsStatus
-subscribe(natsConnection *conn, struct slot *slot, struct str subject)
+subscribe_slot(natsConnection *conn, struct slot *slot, struct str subject)
 {
-    call.natsSubscription_Destroy(slot->sub);
+    libnats.natsSubscription_Destroy(slot->sub);
     slot->sub = NULL;
     if (subject.n == 0)
         return NATS_OK;
-    return call.natsConnection_Subscribe(&slot->sub, conn, text_of(subject), on_message, slot);
+    return libnats.natsConnection_Subscribe(&slot->sub, conn, text_of(subject), on_message, slot);
 }
 
 /* libnats holds publishes back for a millisecond, to send more at once, but sends a request and all
@@ -379,22 +380,22 @@ send_batch(struct nats_link *l, natsConnection *conn)
         struct record       r;
         struct nats_message m;
         size_t              bytes = get_record(&l->sending, &r, &m);
-        s = r.kind == RECORD_LISTEN ? subscribe(conn, &l->slot[r.number], m.subject)
-                                    : publish(conn, &m);
+        s = r.kind == RECORD_LISTEN ? subscribe_slot(conn, &l->slot[r.number], m.subject)
+                                    : publish_message(conn, &m);
         buf_consume(&l->sending, bytes);
     }
     buf_reset(&l->sending);
     if (s != NATS_OK && s != NATS_MAX_PAYLOAD)
         return false;
     natsMsg *answer = NULL;
-    s               = call.natsConnection_Request(&answer, conn, l->config.nobody, "", 0, 0);
-    call.natsMsg_Destroy(answer);
+    s = libnats.natsConnection_Request(&answer, conn, l->config.flush_subject, "", 0, 0);
+    libnats.natsMsg_Destroy(answer);
     return s == NATS_OK || s == NATS_TIMEOUT || s == NATS_NO_RESPONDERS;
 }
 
 /* Until the connection ends or the link stops. */
 static void
-serve(struct nats_link *l, natsConnection *conn, struct str server)
+serve_connection(struct nats_link *l, natsConnection *conn, struct str server)
 {
     char why[WHY_BYTES];
     pthread_mutex_lock(&l->lock);
@@ -403,41 +404,42 @@ serve(struct nats_link *l, natsConnection *conn, struct str server)
     buf_reset(&l->out);
     struct record up = {RECORD_UP, .number = ++l->number};
     pthread_mutex_unlock(&l->lock);
-    up.payload_bytes_max = (uint32_t)call.natsConnection_GetMaxPayload(conn);
-    tell_loop(l, up, &(struct nats_message){.data = server});
+    up.payload_bytes_max = (uint32_t)libnats.natsConnection_GetMaxPayload(conn);
+    post_to_loop(l, up, &(struct nats_message){.data = server});
 
-    for (bool goes_on = true; goes_on;) {
+    for (bool is_continued = true; is_continued;) {
         pthread_mutex_lock(&l->lock);
-        while (l->out.n == 0 && !l->has_ended && !l->stops)
+        while (l->out.n == 0 && !l->has_ended && !l->stop_requested)
             pthread_cond_wait(&l->changed, &l->lock);
-        goes_on = l->out.n > 0 && !l->has_ended;
-        if (goes_on)
-            swap(&l->sending, &l->out);
+        is_continued = l->out.n > 0 && !l->has_ended;
+        if (is_continued)
+            swap_buffers(&l->sending, &l->out);
         pthread_mutex_unlock(&l->lock);
-        goes_on = goes_on && send_batch(l, conn);
+        is_continued = is_continued && send_batch(l, conn);
     }
     if (is_stopping(l))
-        call.natsConnection_FlushTimeout(conn, CLOSE_MS);
+        libnats.natsConnection_FlushTimeout(conn, CLOSE_MS);
     snprintf(why, sizeof why, "the connection with %.*s ended; the broker tries the next server",
              STR_ARG(server));
-    tell_why(l, RECORD_DOWN, why);
+    post_reason(l, RECORD_DOWN, why);
 
     pthread_mutex_lock(&l->lock);
     l->conn = NULL;
     pthread_mutex_unlock(&l->lock);
-    call.natsConnection_Close(conn);
+    libnats.natsConnection_Close(conn);
     for (int i = 0; i < NATS_SLOTS_MAX; i++)
-        subscribe(conn, &l->slot[i], STR(""));
-    call.natsConnection_Destroy(conn);
+        subscribe_slot(conn, &l->slot[i], STR(""));
+    libnats.natsConnection_Destroy(conn);
 }
 
 static void
-rest(struct nats_link *l, uint64_t ms)
+sleep_unless_stopping(struct nats_link *l, uint64_t ms)
 {
     uint64_t              end_us = mono_us_now() + ms * 1000;
     const struct timespec end    = {(time_t)(end_us / 1000000), (long)(end_us % 1000000 * 1000)};
     pthread_mutex_lock(&l->lock);
-    while (!l->stops && pthread_cond_clockwait(&l->changed, &l->lock, CLOCK_MONOTONIC, &end) == 0)
+    while (!l->stop_requested &&
+           pthread_cond_clockwait(&l->changed, &l->lock, CLOCK_MONOTONIC, &end) == 0)
         continue;
     pthread_mutex_unlock(&l->lock);
 }
@@ -452,13 +454,13 @@ open_library(void)
     bool               is_lowered = pthread_getschedparam(pthread_self(), &policy, &before) == 0 &&
                       policy == SCHED_OTHER &&
                       pthread_setschedparam(pthread_self(), SCHED_BATCH, &none) == 0;
-    call.nats_Open(LOCK_SPINS);
+    libnats.nats_Open(LOCK_SPINS);
     if (is_lowered)
         pthread_setschedparam(pthread_self(), policy, &before);
 }
 
 static void *
-run(void *ctx)
+run_link_thread(void *ctx)
 {
     struct nats_link *l        = ctx;
     uint64_t          retry_ms = RETRY_MS;
@@ -468,26 +470,26 @@ run(void *ctx)
         natsConnection *conn  = connect_to_any(l, &server);
         struct mono     began = mono_now();
         if (conn)
-            serve(l, conn, server);
+            serve_connection(l, conn, server);
         if (mono_since(mono_now(), began) > RETRY_MS_MAX) {
             retry_ms = RETRY_MS;
             continue;
         }
-        rest(l, retry_ms);
+        sleep_unless_stopping(l, retry_ms);
         retry_ms = retry_ms < RETRY_MS_MAX ? 2 * retry_ms : retry_ms;
     }
-    call.nats_ReleaseThreadMemory();
-    call.nats_CloseAndWait(0); /* nothing is called back from now on */
+    libnats.nats_ReleaseThreadMemory();
+    libnats.nats_CloseAndWait(0); /* nothing is called back from now on */
     /* At the exit of the process, libnats 3.4 frees a list that OpenSSL frees again, unless it is
      * open. */
-    call.nats_Open(LOCK_SPINS);
+    libnats.nats_Open(LOCK_SPINS);
     return NULL;
 }
 
 /* ---- on the loop's thread ---- */
 
 static void
-carry_out(struct nats_link *l, const struct record *r, const struct nats_message *m)
+dispatch_record(struct nats_link *l, const struct record *r, const struct nats_message *m)
 {
     const struct nats_link_config *c = &l->config;
     switch (r->kind) {
@@ -495,11 +497,11 @@ carry_out(struct nats_link *l, const struct record *r, const struct nats_message
         c->message(c->ctx, r->number, m);
         return;
     case RECORD_UP:
-        l->known = r->number;
+        l->current_number = r->number;
         c->up(c->ctx, m->data, r->payload_bytes_max);
         return;
     case RECORD_DOWN:
-        l->known = 0;
+        l->current_number = 0;
         buf_reset(&l->writing);
         c->down(c->ctx, m->data);
         return;
@@ -518,14 +520,14 @@ on_wake(void *ctx)
     bool              has_more = l->reading.n > 0; /* `in` may have filled up meanwhile */
     if (!has_more) {
         pthread_mutex_lock(&l->lock);
-        swap(&l->reading, &l->in);
+        swap_buffers(&l->reading, &l->in);
         pthread_mutex_unlock(&l->lock);
     }
     for (int i = 0; i < TURN_RECORDS && l->reading.n > 0; i++) {
         struct record       r;
         struct nats_message m;
         size_t              bytes = get_record(&l->reading, &r, &m);
-        carry_out(l, &r, &m);
+        dispatch_record(l, &r, &m);
         buf_consume(&l->reading, bytes);
     }
     if (has_more || l->reading.n > 0)
@@ -535,7 +537,7 @@ on_wake(void *ctx)
 void
 nats_link_send(struct nats_link *l, const struct nats_message *m)
 {
-    if (l->known != 0)
+    if (l->current_number != 0)
         put_record(&l->writing, (struct record){.kind = RECORD_MESSAGE}, m);
 }
 
@@ -543,20 +545,20 @@ void
 nats_link_listen(struct nats_link *l, uint32_t slot, struct str subject)
 {
     CHECK(slot < NATS_SLOTS_MAX);
-    if (l->known != 0)
+    if (l->current_number != 0)
         put_record(&l->writing, (struct record){RECORD_LISTEN, .number = slot},
                    &(struct nats_message){.subject = subject});
 }
 
 static void
-hand_over(struct nats_link *l)
+submit_batch(struct nats_link *l)
 {
     if (l->writing.n == 0)
         return;
     pthread_mutex_lock(&l->lock);
-    if (l->conn && l->number == l->known && l->out.n == 0)
-        swap(&l->out, &l->writing);
-    else if (l->conn && l->number == l->known)
+    if (l->conn && l->number == l->current_number && l->out.n == 0)
+        swap_buffers(&l->out, &l->writing);
+    else if (l->conn && l->number == l->current_number)
         CHECK(buf_add(&l->out, buf_str(&l->writing)) == ERR_OK);
     pthread_mutex_unlock(&l->lock);
     pthread_cond_signal(&l->changed);
@@ -564,30 +566,30 @@ hand_over(struct nats_link *l)
 }
 
 static void
-on_gathered(void *ctx)
+on_batch_timer(void *ctx)
 {
     struct nats_link *l = ctx;
-    hand_over(l);
-    loop_timer_set(l->loop, &l->gather, mono_after(loop_now(l->loop), l->gather_ms));
+    submit_batch(l);
+    loop_timer_set(l->loop, &l->batch_timer, mono_after(loop_now(l->loop), l->batch_ms));
     on_wake(l);
 }
 
 void
-nats_link_flush(struct nats_link *l, uint32_t gather_ms)
+nats_link_flush(struct nats_link *l, uint32_t batch_ms)
 {
-    bool gathers = gather_ms > 0;
-    l->gather_ms = gather_ms;
-    if (!gathers || l->writing.n > KEPT_BYTES / 2)
-        hand_over(l);
-    if (gathers == l->gathers)
+    bool is_batching = batch_ms > 0;
+    l->batch_ms      = batch_ms;
+    if (!is_batching || l->writing.n > IDLE_BUFFER_BYTES / 2)
+        submit_batch(l);
+    if (is_batching == l->is_batching)
         return;
     pthread_mutex_lock(&l->lock);
-    l->gathers = gathers;
+    l->is_batching = is_batching;
     if (l->in.n > 0)
         loop_wake(l->waker);
     pthread_mutex_unlock(&l->lock);
-    loop_timer_set(l->loop, &l->gather,
-                   gathers ? mono_after(loop_now(l->loop), gather_ms) : MONO_NEVER);
+    loop_timer_set(l->loop, &l->batch_timer,
+                   is_batching ? mono_after(loop_now(l->loop), batch_ms) : MONO_NEVER);
 }
 
 enum err
@@ -600,8 +602,8 @@ nats_link_check(struct buf *problem)
 #define FUNCTION(name)                                                                             \
     void *name##_at = library ? dlsym(library, #name) : NULL;                                      \
     is_whole        = is_whole && name##_at;                                                       \
-    if (!call.name)                                                                                \
-        memcpy(&call.name, &name##_at, sizeof name##_at);
+    if (!libnats.name)                                                                             \
+        memcpy(&libnats.name, &name##_at, sizeof name##_at);
 #include "server/jetstream/libnats.def"
 #undef FUNCTION
     if (!is_whole)
@@ -617,10 +619,10 @@ nats_link_new(struct loop *loop, const struct nats_link_config *config)
     struct str        list  = str_of(config->servers);
     struct buf *const all[] = {&l->writing, &l->reading, &l->sending, &l->out, &l->in, NULL};
     sigset_t          every, before;
-    l->config = *config;
-    l->loop   = loop;
-    l->gather = (struct loop_timer){.fire = on_gathered, .ctx = l};
-    l->waker  = loop_waker_new(loop, on_wake, l);
+    l->config      = *config;
+    l->loop        = loop;
+    l->batch_timer = (struct loop_timer){.fire = on_batch_timer, .ctx = l};
+    l->waker       = loop_waker_new(loop, on_wake, l);
     for (int i = 0; all[i]; i++)
         buf_init(all[i], 0);
     for (int i = 0; i < NATS_SLOTS_MAX; i++)
@@ -633,7 +635,7 @@ nats_link_new(struct loop *loop, const struct nats_link_config *config)
 
     sigfillset(&every); /* the threads of libnats inherit it: no signal interrupts their calls */
     pthread_sigmask(SIG_SETMASK, &every, &before);
-    CHECK(pthread_create(&l->thread, NULL, run, l) == 0);
+    CHECK(pthread_create(&l->thread, NULL, run_link_thread, l) == 0);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     pthread_setname_np(l->thread, "nats");
     return l;
@@ -645,7 +647,7 @@ nats_link_free(struct nats_link *l)
     struct buf *const all[] = {&l->writing, &l->reading, &l->sending, &l->out, &l->in, NULL};
     nats_link_flush(l, 0);
     pthread_mutex_lock(&l->lock);
-    l->stops = true;
+    l->stop_requested = true;
     pthread_cond_signal(&l->changed);
     pthread_mutex_unlock(&l->lock);
     pthread_join(l->thread, NULL);

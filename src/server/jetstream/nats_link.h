@@ -41,8 +41,8 @@ struct nats_message {
 struct nats_link_config {
     /* Borrowed while the link lives; empty: not given.  `servers` has commas between them. */
     const char *servers, *user, *password, *credentials, *ca, *cert, *key;
-    const char *name;   /* of this client, for the servers' operators */
-    const char *nobody; /* a subject that nobody subscribes to */
+    const char *name;          /* of this client, for the servers' operators */
+    const char *flush_subject; /* a subject that nobody subscribes to */
 
     /* On the loop's thread.  A server is "host:port", without a password. */
     void (*up)(void *ctx, struct str server, size_t payload_bytes_max);
@@ -69,9 +69,9 @@ void nats_link_send(struct nats_link *l, const struct nats_message *m);
 /* In the place of what this slot subscribed to before; empty: nothing.  Messages are dropped while
  * the loop is 64 MiB behind. */
 void nats_link_listen(struct nats_link *l, uint32_t slot, struct str subject);
-/* `gather_ms` above 0: until the next call, messages go both ways at this interval instead of at
+/* `batch_ms` above 0: until the next call, messages go both ways at this interval instead of at
  * once, which saves most wake-ups. */
-void nats_link_flush(struct nats_link *l, uint32_t gather_ms);
+void nats_link_flush(struct nats_link *l, uint32_t batch_ms);
 
 /* NULL, or what is wrong with this item of `servers`.  *shown: its "host:port". */
 const char *nats_url_problem(struct str url, struct str *shown);

@@ -4,12 +4,13 @@
 #include "base/mem.h"
 
 enum {
-    WINDOW_FIRST = 1,
-    WINDOW_MAX   = 64,
-    ROUND_BYTES  = 1 << 20,
-    FEW          = 8,  /* messages to the target: all are read, which needs no leader */
-    DOUBTS       = 10, /* rounds before a message that the stream counts is taken for deleted */
-    LEADER_MS    = 10000,
+    WINDOW_FIRST   = 1,
+    WINDOW_MAX     = 64,
+    ROUND_BYTES    = 1 << 20,
+    UNFILTERED_MAX = 8, /* messages to the target: all are read, which needs no leader */
+    MISSING_ROUNDS_MAX =
+        10, /* rounds before a message that the stream counts is taken for deleted */
+    LEADER_MS = 10000,
 };
 
 enum result { RESULT_NONE, RESULT_FOUND, RESULT_MISSING };
@@ -18,7 +19,7 @@ enum result { RESULT_NONE, RESULT_FOUND, RESULT_MISSING };
  * it skips messages then retention has removed them, and they may have matched.  A leader is also
  * asked for the target: right after its election, it may not have that yet. */
 struct round {
-    uint32_t        count, open;
+    uint32_t        count, pending;
     size_t          bytes; /* of its answers; SIZE_MAX: one did not come */
     bool            has_pattern, asks_leader;
     enum result     result[WINDOW_MAX + 2];
@@ -27,10 +28,10 @@ struct round {
 
 #define TO(s) (1u << READER_##s)
 static const uint8_t allowed[] = {
-    [READER_IDLE]    = TO(WAITING),
-    [READER_WAITING] = TO(RUNNING),
-    [READER_RUNNING] = TO(IDLE) | TO(WAITING) | TO(RESTING),
-    [READER_RESTING] = TO(WAITING),
+    [READER_IDLE]        = TO(WAITING),
+    [READER_WAITING]     = TO(RUNNING),
+    [READER_RUNNING]     = TO(IDLE) | TO(WAITING) | TO(BACKING_OFF),
+    [READER_BACKING_OFF] = TO(WAITING),
 };
 
 static void
@@ -44,14 +45,14 @@ enter(struct reader *r, enum reader_state next)
     list_remove(&r->in_state);
     if (next == READER_WAITING)
         list_push_back(&js->readers_waiting, &r->in_state);
-    if (next == READER_RESTING)
-        list_push_back(&js->readers_resting, &r->in_state);
+    if (next == READER_BACKING_OFF)
+        list_push_back(&js->readers_backing_off, &r->in_state);
 }
 
 /* ---- the queue ---- */
 
 static void
-push(struct reader *r, struct message *m)
+push_message(struct reader *r, struct message *m)
 {
     struct jetstream *js = r->log->js;
     js->read_bytes += blob_bytes(m);
@@ -62,10 +63,10 @@ push(struct reader *r, struct message *m)
 }
 
 struct message *
-js_reader_take(struct reader *r)
+js_reader_pop(struct reader *r)
 {
     struct jetstream *js = r->log->js;
-    struct message   *m  = ring_take(&r->queue);
+    struct message   *m  = ring_pop(&r->queue);
     js->read_bytes -= blob_bytes(m);
     list_remove(&r->holding);
     if (r->queue.count > 0)
@@ -107,21 +108,21 @@ free_round(struct reader *r)
 
 /* The leader has no message from `next` on. */
 static void
-take_end(struct reader *r, bool has_pattern)
+handle_end_of_stream(struct reader *r, bool has_pattern)
 {
     if (!r->round->asks_leader) {
-        r->confirms = true;
+        r->needs_leader = true;
     } else if (r->log->state == LOG_UP && r->next <= r->target) {
-        bool is_sure = r->failures >= DOUBTS;
+        bool is_sure = r->failures >= MISSING_ROUNDS_MAX;
         if (has_pattern && (is_sure || r->round->result[r->round->count + 1] == RESULT_FOUND))
             r->next = r->target + 1;
         else if (is_sure)
-            push(r, message_gap(r->next, r->target));
+            push_message(r, message_new_gap(r->next, r->target));
     }
 }
 
 static void
-chain(struct reader *r)
+chain_replies(struct reader *r)
 {
     struct round *o       = r->round;
     uint64_t      base    = r->next;
@@ -129,26 +130,26 @@ chain(struct reader *r)
     size_t        largest = 1;
     if (o->has_pattern && o->result[o->count] != RESULT_FOUND) {
         if (o->result[o->count] == RESULT_MISSING)
-            take_end(r, false);
+            handle_end_of_stream(r, false);
         return;
     }
     if (o->has_pattern && o->message[o->count]->seq > base) {
-        push(r, message_gap(base, o->message[o->count]->seq - 1));
+        push_message(r, message_new_gap(base, o->message[o->count]->seq - 1));
         return;
     }
     while (r->next - base < o->count && o->result[r->next - base] == RESULT_FOUND) {
         struct message *m = o->message[r->next - base];
         if (m->seq > r->next && !o->has_pattern)
-            push(r, message_gap(r->next, m->seq - 1));
+            push_message(r, message_new_gap(r->next, m->seq - 1));
         blob_keep(m);
-        push(r, m);
+        push_message(r, m);
         log_raise_head(r->log, m->seq);
-        js_observe(r->log->js, m->lamport);
+        js_observe_stamp(r->log->js, m->lamport);
         largest = blob_bytes(m) > largest ? blob_bytes(m) : largest;
         used++;
     }
     if (r->next - base < o->count && o->result[r->next - base] == RESULT_MISSING)
-        take_end(r, o->has_pattern);
+        handle_end_of_stream(r, o->has_pattern);
     r->window =
         4 * used > o->count && r->next - base < 4 * (uint64_t)used ? 2 * r->window : r->window / 2;
     r->window = r->window < ROUND_BYTES / largest ? r->window : (uint32_t)(ROUND_BYTES / largest);
@@ -163,13 +164,14 @@ middle_of(const struct reader *r)
 
 /* In doubt it ends too early: the client gets more than it asked for, never less. */
 static bool
-narrow(struct reader *r)
+narrow_search(struct reader *r)
 {
     const struct message *m = r->round->message[0];
     if (r->round->result[0] == RESULT_NONE)
         return false;
-    r->confirms = !m && !r->round->asks_leader && r->log->state == LOG_UP; /* the replica may lag */
-    if (r->confirms)
+    r->needs_leader =
+        !m && !r->round->asks_leader && r->log->state == LOG_UP; /* the replica may lag */
+    if (r->needs_leader)
         return false;
     if (m && m->stored_us < r->since_us)
         r->next = m->seq + 1;
@@ -182,10 +184,10 @@ narrow(struct reader *r)
  * wait.  So rounds run side by side only as far as the last ones were small and were answered.
  * Each round counts as at least one message of the largest size. */
 static void
-pace(struct jetstream *js, size_t bytes)
+adjust_concurrency(struct jetstream *js, size_t bytes)
 {
     size_t each = bytes > js->payload_bytes_max ? bytes : js->payload_bytes_max;
-    size_t most = JS_ASKED_BYTES / (each > 0 ? each : 1);
+    size_t most = JS_PENDING_REPLY_BYTES / (each > 0 ? each : 1);
     if (most <= js->readers_max)
         js->readers_max = most > 0 ? (uint32_t)most : 1;
     else if (js->readers_max < READS_MAX)
@@ -199,22 +201,22 @@ end_round(struct reader *r)
 {
     struct jetstream *js        = r->log->js;
     uint64_t          before    = r->next;
-    bool              confirmed = r->confirms, gets_on = false;
-    r->confirms = false;
+    bool              confirmed = r->needs_leader, has_progressed = false;
+    r->needs_leader = false;
     if (r->since_us != 0)
-        gets_on = narrow(r);
+        has_progressed = narrow_search(r);
     else
-        chain(r);
-    pace(js, r->round->bytes);
+        chain_replies(r);
+    adjust_concurrency(js, r->round->bytes);
     free_round(r);
-    gets_on     = gets_on || r->next > before;
-    r->failures = gets_on ? 0 : r->failures + (!r->confirms || confirmed);
+    has_progressed = has_progressed || r->next > before;
+    r->failures    = has_progressed ? 0 : r->failures + (!r->needs_leader || confirmed);
     if (r->since_us != 0 && r->next > r->target)
         r->since_us = 0;
-    if (gets_on && r->since_us == 0)
+    if (has_progressed && r->since_us == 0)
         enter(r, READER_IDLE);
     else
-        enter(r, r->failures > 0 ? READER_RESTING : READER_WAITING);
+        enter(r, r->failures > 0 ? READER_BACKING_OFF : READER_WAITING);
     make_room(js, r);
     if (r->state != READER_WAITING)
         r->changed(r->ctx);
@@ -233,57 +235,58 @@ on_answer(void *ctx, uint32_t index, const struct nats_message *reply)
     bool            is_missing;
     if (o->asks_leader) {
         struct api_answer a;
-        api_read(reply, &a);
+        api_parse_reply(reply, &a);
         is_missing = a.code == API_NO_MESSAGE;
         if (a.code == API_OK)
-            m = message_of_json(&r->log->place, json_member(&a.all, STR("message")));
+            m = message_from_json(&r->log->partition, json_member(&a.all, STR("message")));
     } else {
         is_missing = reply && str_eq(reply->header[NATS_HEADER_STATUS], STR("404"));
-        m          = reply ? message_of(&r->log->place, reply, 0) : NULL;
+        m          = reply ? message_from_nats(&r->log->partition, reply, 0) : NULL;
     }
     if (!reply)
         r->window = 1;
-    if (!reply && r->log->js->is_linked)
+    if (!reply && r->log->js->is_connected)
         r->log->leader_until = mono_after(js_now(r->log->js), o->asks_leader ? 0 : LEADER_MS);
     o->bytes          = reply && o->bytes != SIZE_MAX ? o->bytes + reply->data.n : SIZE_MAX;
     o->message[index] = m;
     o->result[index]  = m && m->seq >= from ? RESULT_FOUND
                         : is_missing        ? RESULT_MISSING
                                             : RESULT_NONE;
-    if (--o->open == 0)
+    if (--o->pending == 0)
         end_round(r);
 }
 
 /* ---- the beginning of a round ---- */
 
 static void
-ask(struct reader *r, uint32_t index, uint64_t seq, bool has_pattern)
+request_message(struct reader *r, uint32_t index, uint64_t seq, bool has_pattern)
 {
     struct jetstream *js = r->log->js;
     buf_reset(&js->text);
     buf_sayf(&js->text, "{\"seq\":%llu,\"next_by_subj\":\"", (unsigned long long)seq);
-    js_put(&js->text, has_pattern ? buf_str(&r->pattern) : STR(">"));
-    js_put(&js->text, STR("\"}"));
+    js_append(&js->text, has_pattern ? buf_str(&r->pattern) : STR(">"));
+    js_append(&js->text, STR("\"}"));
     js->counts.reads++;
-    r->round->open++;
-    js_ask(js, &(struct js_request){.call = r->round->asks_leader ? "STREAM.MSG.GET" : "DIRECT.GET",
-                                    .stream  = r->log->name,
-                                    .body    = buf_str(&js->text),
-                                    .wait_ms = JS_ANSWER_MS * (r->failures > 0 ? 2 : 1),
-                                    .owner   = &r->requests,
-                                    .replied = on_answer,
-                                    .ctx     = r,
-                                    .tag     = index});
+    r->round->pending++;
+    js_send_request(
+        js, &(struct js_request){.call    = r->round->asks_leader ? "STREAM.MSG.GET" : "DIRECT.GET",
+                                 .stream  = r->log->name,
+                                 .body    = buf_str(&js->text),
+                                 .wait_ms = JS_REQUEST_TIMEOUT_MS * (r->failures > 0 ? 2 : 1),
+                                 .owner   = &r->requests,
+                                 .on_reply = on_answer,
+                                 .ctx      = r,
+                                 .tag      = index});
 }
 
 static void
-on_floor(void *ctx, uint32_t tag, const struct nats_message *reply)
+on_answered_locally(void *ctx, uint32_t tag, const struct nats_message *reply)
 {
     struct reader *r = ctx;
     (void)tag, (void)reply;
     free_round(r);
     if (r->since_us == 0)
-        push(r, message_gap(r->next, r->log->first - 1));
+        push_message(r, message_new_gap(r->next, r->log->first - 1));
     r->since_us = r->failures = 0;
     enter(r, READER_IDLE);
     struct jetstream *js = r->log->js;
@@ -300,25 +303,27 @@ start_round(struct reader *r)
     if (r->since_us != 0 && r->next < l->first)
         r->next = l->first;
     if (r->next < l->first || r->next > r->target) { /* the servers need not be asked */
-        js_ask(l->js, &(struct js_request){.owner = &r->requests, .replied = on_floor, .ctx = r});
+        js_send_request(
+            l->js,
+            &(struct js_request){.owner = &r->requests, .on_reply = on_answered_locally, .ctx = r});
         return;
     }
     struct round *o = r->round = mem_new(sizeof *o);
     uint64_t      left         = r->target - r->next + 1;
-    o->asks_leader = is_up && (r->confirms || !mono_reached(js_now(l->js), l->leader_until));
+    o->asks_leader = is_up && (r->needs_leader || !mono_reached(js_now(l->js), l->leader_until));
     if (r->since_us != 0) {
         o->count = 1;
-        ask(r, 0, middle_of(r), false);
+        request_message(r, 0, middle_of(r), false);
         return;
     }
-    o->has_pattern = r->pattern.n > 0 && is_up && left > FEW;
-    o->count       = r->confirms && is_up ? 1 : left < r->window ? (uint32_t)left : r->window;
+    o->has_pattern = r->pattern.n > 0 && is_up && left > UNFILTERED_MAX;
+    o->count       = r->needs_leader && is_up ? 1 : left < r->window ? (uint32_t)left : r->window;
     if (o->has_pattern && o->asks_leader)
-        ask(r, o->count + 1, r->target, false);
+        request_message(r, o->count + 1, r->target, false);
     for (uint32_t i = 0; i < o->count; i++)
-        ask(r, i, r->next + i, o->has_pattern);
+        request_message(r, i, r->next + i, o->has_pattern);
     if (o->has_pattern)
-        ask(r, o->count, r->next, false);
+        request_message(r, o->count, r->next, false);
 }
 
 static void
@@ -331,8 +336,8 @@ start_waiting(struct jetstream *js)
 void
 readers_tick(struct jetstream *js)
 {
-    while (js->is_linked && !list_is_empty(&js->readers_resting))
-        enter(LIST_OF(js->readers_resting.next, struct reader, in_state), READER_WAITING);
+    while (js->is_connected && !list_is_empty(&js->readers_backing_off))
+        enter(LIST_OF(js->readers_backing_off.next, struct reader, in_state), READER_WAITING);
     start_waiting(js);
 }
 
@@ -340,7 +345,7 @@ void
 js_reader_read(struct reader *r, uint64_t next, uint64_t target)
 {
     CHECK(r->queue.count == 0 && next <= target);
-    r->confirms &= r->next == next;
+    r->needs_leader &= r->next == next;
     r->next   = next;
     r->target = target;
     enter(r, READER_WAITING);
@@ -365,7 +370,7 @@ readers_init(struct jetstream *js)
     js->readers_max = 1;
     list_init(&js->readers_waiting);
     list_init(&js->readers_holding);
-    list_init(&js->readers_resting);
+    list_init(&js->readers_backing_off);
 }
 
 struct reader *
@@ -375,9 +380,9 @@ js_reader_new(struct log *l, struct str pattern, void (*changed)(void *ctx), voi
     *r = (struct reader){.log = l, .changed = changed, .ctx = ctx, .window = WINDOW_FIRST};
     buf_init(&r->pattern, 0);
     if (!str_eq(pattern, STR(">"))) {
-        js_put(&r->pattern, l->place.prefix);
-        js_put(&r->pattern, STR("*."));
-        js_put(&r->pattern, pattern);
+        js_append(&r->pattern, l->partition.prefix);
+        js_append(&r->pattern, STR("*."));
+        js_append(&r->pattern, pattern);
         buf_fit(&r->pattern);
     }
     list_init(&r->in_state);

@@ -14,7 +14,7 @@
 #ifndef SERVER_JETSTREAM_READER_H
 #define SERVER_JETSTREAM_READER_H
 
-#include "server/jetstream/parts.h"
+#include "server/jetstream/jetstream_private.h"
 
 enum { READ_BYTES_MAX = 64 << 20 }; /* in all queues: those that waited longest are read again */
 
@@ -22,7 +22,7 @@ enum reader_state {
     READER_IDLE,
     READER_WAITING, /* for the round of another reader to end */
     READER_RUNNING,
-    READER_RESTING, /* its last round got nowhere */
+    READER_BACKING_OFF, /* its last round got nowhere */
 };
 
 struct reader {
@@ -35,8 +35,8 @@ struct reader {
 
     struct buf    pattern; /* empty: all */
     uint32_t      window, failures;
-    bool          confirms; /* a replica found nothing: the leader is asked next */
-    uint64_t      since_us; /* not 0: it searches, between `next` and `target` */
+    bool          needs_leader; /* a replica found nothing: the leader is asked next */
+    uint64_t      since_us;     /* not 0: it searches, between `next` and `target` */
     struct round *round;
     struct list   in_state, holding, requests;
 };
@@ -55,6 +55,6 @@ void js_reader_read(struct reader *r, uint64_t next, uint64_t target);
  * `next` is that one. */
 void js_reader_search(struct reader *r, uint64_t since_us);
 /* The first of the queue, with its reference. */
-struct message *js_reader_take(struct reader *r);
+struct message *js_reader_pop(struct reader *r);
 
 #endif

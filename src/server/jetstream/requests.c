@@ -1,6 +1,6 @@
 /* requests.c - questions to the servers.  The subject for the answer has the handle of the
  * question, so an answer that comes too late finds nothing. */
-#include "server/jetstream/parts.h"
+#include "server/jetstream/jetstream_private.h"
 
 #include "base/digits.h"
 
@@ -8,20 +8,20 @@
 enum { REQUESTS_MAX = 1 << 20 };
 
 struct request {
-    struct list in_all, in_owner;
-    struct mono deadline;
-    js_replied *replied;
-    void       *ctx;
-    uint32_t    tag;
-    bool        was_sent;
+    struct list  in_all, in_owner;
+    struct mono  deadline;
+    js_reply_fn *on_reply;
+    void        *ctx;
+    uint32_t     tag;
+    bool         was_sent;
 };
 
 void
 js_requests_init(struct jetstream *js)
 {
     pool_init(&js->requests, sizeof(struct request), REQUESTS_MAX);
-    list_init(&js->asked);
-    list_init(&js->soon);
+    list_init(&js->pending);
+    list_init(&js->deferred);
 }
 
 struct str
@@ -37,35 +37,35 @@ js_reply_subject(const struct jetstream *js, char kind, uint64_t handle, uint8_t
 }
 
 void
-js_ask(struct jetstream *js, const struct js_request *ask)
+js_send_request(struct jetstream *js, const struct js_request *params)
 {
     struct request *r = pool_take(&js->requests);
     char            reply[JS_REPLY_BYTES];
     CHECK(r);
-    r->replied  = ask->replied;
-    r->ctx      = ask->ctx;
-    r->tag      = ask->tag;
-    r->was_sent = ask->call;
-    r->deadline = mono_after(js_now(js), ask->call && !js->is_linked ? 0 : ask->wait_ms);
-    list_push_back(ask->call || ask->wait_ms > 0 ? &js->asked : &js->soon, &r->in_all);
-    list_push_back(ask->owner, &r->in_owner);
-    js_touch(js);
-    if (!ask->call)
+    r->on_reply = params->on_reply;
+    r->ctx      = params->ctx;
+    r->tag      = params->tag;
+    r->was_sent = params->call;
+    r->deadline = mono_after(js_now(js), params->call && !js->is_connected ? 0 : params->wait_ms);
+    list_push_back(params->call || params->wait_ms > 0 ? &js->pending : &js->deferred, &r->in_all);
+    list_push_back(params->owner, &r->in_owner);
+    js_schedule_turn(js);
+    if (!params->call)
         return;
     buf_reset(&js->subject);
-    js_put(&js->subject, STR("$JS.API."));
-    js_put(&js->subject, str_of(ask->call));
-    js_put(&js->subject, ask->stream ? STR(".") : STR(""));
-    js_put(&js->subject, str_of(ask->stream ? ask->stream : ""));
-    js_put(&js->subject, ask->is_kept ? STR(KEPT_SUFFIX) : STR(""));
+    js_append(&js->subject, STR("$JS.API."));
+    js_append(&js->subject, str_of(params->call));
+    js_append(&js->subject, params->stream ? STR(".") : STR(""));
+    js_append(&js->subject, str_of(params->stream ? params->stream : ""));
+    js_append(&js->subject, params->is_kept ? STR(KEPT_SUFFIX) : STR(""));
     nats_link_send(js->link, &(struct nats_message){
                                  .subject = buf_str(&js->subject),
                                  .reply   = js_reply_subject(js, 'r', pool_handle(r), 0, reply),
-                                 .data    = ask->body});
+                                 .data    = params->body});
 }
 
 static void
-drop(struct jetstream *js, struct request *r)
+free_request(struct jetstream *js, struct request *r)
 {
     list_remove(&r->in_all);
     list_remove(&r->in_owner);
@@ -76,15 +76,15 @@ void
 js_drop_requests(struct jetstream *js, struct list *owner)
 {
     while (!list_is_empty(owner))
-        drop(js, LIST_OF(owner->next, struct request, in_owner));
+        free_request(js, LIST_OF(owner->next, struct request, in_owner));
 }
 
 static void
-answer(struct jetstream *js, struct request *r, const struct nats_message *reply)
+complete_request(struct jetstream *js, struct request *r, const struct nats_message *reply)
 {
     const struct request was = *r;
-    drop(js, r);
-    was.replied(was.ctx, was.tag, reply);
+    free_request(js, r);
+    was.on_reply(was.ctx, was.tag, reply);
 }
 
 void
@@ -96,15 +96,15 @@ js_on_reply(struct jetstream *js, const struct nats_message *m)
         return;
     struct request *r = rest.p[0] == 'r' ? pool_find(&js->requests, handle) : NULL;
     if (r && r->was_sent)
-        answer(js, r, m);
+        complete_request(js, r, m);
     else if (rest.p[0] == 'p')
-        sending_on_ack(js, handle, (uint8_t)(rest.p[1] - 'a'), m);
+        publishing_on_ack(js, handle, (uint8_t)(rest.p[1] - 'a'), m);
 }
 
 /* An answer may drop any other request, and make new ones: those that are due get a list of their
  * own first. */
 static void
-answer_due(struct jetstream *js, struct list *from, bool all_sent)
+complete_due_requests(struct jetstream *js, struct list *from, bool all_sent)
 {
     struct list due;
     list_init(&due);
@@ -117,18 +117,18 @@ answer_due(struct jetstream *js, struct list *from, bool all_sent)
         list_push_back(&due, at);
     }
     while (!list_is_empty(&due))
-        answer(js, LIST_OF(due.next, struct request, in_all), NULL);
+        complete_request(js, LIST_OF(due.next, struct request, in_all), NULL);
 }
 
 void
 js_expire_requests(struct jetstream *js, bool all)
 {
-    answer_due(js, &js->asked, all);
+    complete_due_requests(js, &js->pending, all);
 }
 
 void
-js_run_soon(struct jetstream *js)
+js_run_deferred(struct jetstream *js)
 {
-    if (!list_is_empty(&js->soon))
-        answer_due(js, &js->soon, false);
+    if (!list_is_empty(&js->deferred))
+        complete_due_requests(js, &js->deferred, false);
 }

@@ -24,12 +24,12 @@
 
 enum {
     SCAN_MAX   = 4096, /* messages that one pull passes over: then others have their turn */
-    PINS_SPARE = 16,   /* beside one for each filter */
+    PINS_EXTRA = 16,   /* beside one for each filter */
 };
 
 struct pin {
     uint64_t lsn, time_us;
-    uint64_t loose; /* streams whose feed was not on */
+    uint64_t inexact; /* streams whose feed was not on */
     uint64_t head[];
 };
 
@@ -39,14 +39,15 @@ struct js_session {
     uint64_t          ref, stamp;
     struct filters   *filters;
     /* A bit for each stream: */
-    uint64_t wanted;    /* it may have topics that the filters match */
-    uint64_t awake;     /* of these: there may be something to deliver */
-    uint64_t searching; /* `seen` is not known yet */
-    uint64_t quiet;     /* it began at the oldest message: what went before is no gap */
-    uint64_t awaited;   /* while it is in js.waiting */
-    uint64_t checked;   /* by js_caught_up() */
-    uint64_t question; /* js_caught_up() waits for the answers to this one or later ones; 0: none */
-    bool     is_new_only, has_lsns;
+    uint64_t wanted;     /* it may have topics that the filters match */
+    uint64_t awake;      /* of these: there may be something to deliver */
+    uint64_t searching;  /* `seen` is not known yet */
+    uint64_t hides_gaps; /* it began at the oldest message: what went before is no gap */
+    uint64_t awaited;    /* while it is in js.waiting */
+    uint64_t checked;    /* by js_caught_up() */
+    uint64_t
+         poll_number; /* js_caught_up() waits for the answers to this one or later ones; 0: none */
+    bool is_new_only, has_lsns;
     struct buf      pins;
     struct list     ready, waiting;
     struct reader **reader; /* for each stream, or NULL; NULL: none ever */
@@ -86,7 +87,7 @@ position_of(const struct js_session *s, uint64_t i)
     const struct log *l = &s->js->log[i];
     if (s->awake & BIT(i))
         return s->seen[i];
-    return higher(s->seen[i], s->wanted & BIT(i) ? l->feed.fed : l->head);
+    return higher(s->seen[i], s->wanted & BIT(i) ? l->feed.tail_end : l->head);
 }
 
 /* ---- pins ---- */
@@ -108,14 +109,14 @@ add_pin(struct js_session *s)
 {
     struct jetstream *js = s->js;
     uint8_t          *room;
-    while (s->pins.n / pin_bytes(s) >= s->filters->count + PINS_SPARE)
+    while (s->pins.n / pin_bytes(s) >= s->filters->count + PINS_EXTRA)
         buf_consume(&s->pins, pin_bytes(s));
     CHECK(buf_room(&s->pins, pin_bytes(s), &room) == ERR_OK);
     struct pin *p = (void *)room;
     *p            = (struct pin){.lsn = js->lsn++, .time_us = wall_us_now()};
     for (uint32_t i = 0; i < js->streams; i++) {
         p->head[i] = js->log[i].head;
-        p->loose |= js->log[i].feed.state != FEED_ON ? BIT(i) : 0;
+        p->inexact |= js->log[i].feed.state != FEED_ON ? BIT(i) : 0;
     }
     buf_grew(&s->pins, pin_bytes(s));
 }
@@ -123,8 +124,8 @@ add_pin(struct js_session *s)
 static bool
 is_before(const struct pin *p, const struct log *l, const struct message *m)
 {
-    return m->seq <= p->head[l->place.index] ||
-           (p->loose & BIT(l->place.index) && m->time_us < p->time_us &&
+    return m->seq <= p->head[l->partition.index] ||
+           (p->inexact & BIT(l->partition.index) && m->time_us < p->time_us &&
             (l->feed.state != FEED_ON || m->seq <= l->feed.start));
 }
 
@@ -135,7 +136,7 @@ has_passed(const struct js_session *s, const struct pin *p)
     {
         const struct feed *f = &s->js->log[i].feed;
         if (s->searching & BIT(i) || s->seen[i] < p->head[i] ||
-            (p->loose & BIT(i) && (f->state != FEED_ON || s->seen[i] < f->start)))
+            (p->inexact & BIT(i) && (f->state != FEED_ON || s->seen[i] < f->start)))
             return false;
     }
     return true;
@@ -184,7 +185,7 @@ uint64_t
 js_retained_lsn(const struct conn *c, const struct log *l, const struct message *m)
 {
     const struct js_session *s = find_pinned(c);
-    if (!s || m->seq <= position_of(s, l->place.index) || is_before(pin_at(s, 0), l, m))
+    if (!s || m->seq <= position_of(s, l->partition.index) || is_before(pin_at(s, 0), l, m))
         return 0;
     return find_lsn(s, l, m);
 }
@@ -206,7 +207,7 @@ on_read(void *ctx)
 }
 
 static void
-wake_in(struct js_session *s, uint64_t i)
+wake_in_stream(struct js_session *s, uint64_t i)
 {
     s->seen[i] = position_of(s, i);
     s->awake |= BIT(i);
@@ -243,12 +244,12 @@ void
 js_sessions_on_message(struct log *l, const struct message *m)
 {
     struct jetstream *js = l->js;
-    js_sessions_wake(js, BIT(l->place.index));
+    js_sessions_wake(js, BIT(l->partition.index));
     if (m->topic.n == 0)
         return;
     subs_match(&js->subs, m->topic, &js->hits);
     for (uint32_t i = 0; i < js->hits.count; i++)
-        wake_in(js->hits.at[i], l->place.index);
+        wake_in_stream(js->hits.at[i], l->partition.index);
 }
 
 void
@@ -256,8 +257,8 @@ js_sessions_on_jump(struct log *l)
 {
     uint32_t at = 0;
     for (struct js_session *s; (s = pool_next(&l->js->sessions, &at));)
-        if (s->wanted & BIT(l->place.index))
-            wake_in(s, l->place.index);
+        if (s->wanted & BIT(l->partition.index))
+            wake_in_stream(s, l->partition.index);
 }
 
 static void
@@ -272,7 +273,7 @@ drop_reader(struct js_session *s, uint64_t i)
 void
 js_sessions_rewind(struct log *l, uint64_t seq)
 {
-    uint32_t at = 0, i = l->place.index;
+    uint32_t at = 0, i = l->partition.index;
     js_sessions_on_jump(l);
     for (struct js_session *s; (s = pool_next(&l->js->sessions, &at));) {
         drop_reader(s, i);
@@ -326,26 +327,26 @@ reader_for(struct js_session *s, uint64_t i)
 }
 
 static bool
-wants(const struct js_session *s, const struct log *l, const struct message *m)
+wants_message(const struct js_session *s, const struct log *l, const struct message *m)
 {
     if (m->gap_to != 0)
-        return !(s->quiet & BIT(l->place.index));
+        return !(s->hides_gaps & BIT(l->partition.index));
     return m->topic.n > 0 && filters_match(s->filters, m->topic) &&
            !(s->is_new_only && is_before(pin_at(s, 0), l, m));
 }
 
 static void
-pass(struct js_session *s, uint64_t i, const struct message *m)
+advance_past(struct js_session *s, uint64_t i, const struct message *m)
 {
     s->seen[i] = higher(s->seen[i], m->gap_to != 0 ? m->gap_to : m->seq);
-    s->quiet &= m->gap_to != 0 ? UINT64_MAX : ~BIT(i);
+    s->hides_gaps &= m->gap_to != 0 ? UINT64_MAX : ~BIT(i);
 }
 
 enum next {
     NEXT_FOUND,
     NEXT_NONE,
-    NEXT_COMING, /* soon, if there is any: others wait for it */
-    NEXT_STUCK,  /* the stream cannot be read now: others go on without it */
+    NEXT_PENDING, /* soon, if there is any: others wait for it */
+    NEXT_STUCK,   /* the stream cannot be read now: others go on without it */
 };
 
 /* NONE: the rest is in the tail, or will be. */
@@ -354,18 +355,18 @@ peek_history(struct js_session *s, uint64_t i, struct message **m)
 {
     struct log    *l     = &s->js->log[i];
     struct reader *r     = s->reader ? s->reader[i] : NULL;
-    uint64_t       limit = l->feed.state == FEED_ON ? l->feed.floor : l->head;
-    for (; r && r->queue.count > 0; blob_drop(js_reader_take(r))) {
+    uint64_t       limit = l->feed.state == FEED_ON ? l->feed.tail_floor : l->head;
+    for (; r && r->queue.count > 0; blob_drop(js_reader_pop(r))) {
         *m = ring_at(&r->queue, 0);
-        if (wants(s, l, *m))
+        if (wants_message(s, l, *m))
             return NEXT_FOUND;
-        pass(s, i, *m);
+        advance_past(s, i, *m);
     }
     if (r && r->state != READER_IDLE)
-        return r->failures > 0 && log_refuses(l) ? NEXT_STUCK : NEXT_COMING;
+        return r->failures > 0 && log_refuses_clients(l) ? NEXT_STUCK : NEXT_PENDING;
     if (r && r->next - 1 > s->seen[i]) {
         s->seen[i] = r->next - 1;
-        s->quiet &= s->searching & BIT(i) ? UINT64_MAX : ~BIT(i);
+        s->hides_gaps &= s->searching & BIT(i) ? UINT64_MAX : ~BIT(i);
     }
     s->searching &= ~BIT(i);
     if (s->seen[i] >= limit) {
@@ -373,33 +374,33 @@ peek_history(struct js_session *s, uint64_t i, struct message **m)
         return NEXT_NONE;
     }
     js_reader_read(reader_for(s, i), s->seen[i] + 1, limit);
-    return NEXT_COMING;
+    return NEXT_PENDING;
 }
 
 static enum next
-peek(struct js_session *s, uint64_t i, struct message **m, uint32_t *scanned)
+peek_stream(struct js_session *s, uint64_t i, struct message **m, uint32_t *scanned)
 {
     const struct log  *l    = &s->js->log[i];
     const struct feed *f    = &l->feed;
     enum next          next = peek_history(s, i, m);
     if (next != NEXT_NONE)
         return next;
-    while (f->state == FEED_ON && s->seen[i] < f->fed) {
-        *m = ring_at(&f->tail, (uint32_t)(s->seen[i] - f->floor));
-        if (wants(s, l, *m))
+    while (f->state == FEED_ON && s->seen[i] < f->tail_end) {
+        *m = ring_at(&f->tail, (uint32_t)(s->seen[i] - f->tail_floor));
+        if (wants_message(s, l, *m))
             return NEXT_FOUND;
-        pass(s, i, *m);
+        advance_past(s, i, *m);
         if (++*scanned >= SCAN_MAX) {
             make_ready(s);
-            return NEXT_COMING;
+            return NEXT_PENDING;
         }
     }
     if (f->state != FEED_ON || s->seen[i] < pin_at(s, 0)->head[i]) {
         wait_for(s, BIT(i));
-        return l->state == LOG_UP ? NEXT_COMING : NEXT_STUCK;
+        return l->state == LOG_UP ? NEXT_PENDING : NEXT_STUCK;
     }
     s->awake &= ~BIT(i);
-    s->quiet &= ~BIT(i);
+    s->hides_gaps &= ~BIT(i);
     return NEXT_NONE;
 }
 
@@ -409,30 +410,30 @@ js_pull(struct server *server, uint64_t session, struct entry *entry)
     struct jetstream  *js     = server->jetstream;
     struct js_session *s      = session_of(server, session);
     struct message    *oldest = NULL;
-    uint64_t           from = 0, coming = 0;
+    uint64_t           from = 0, pending = 0;
     uint32_t           scanned = 0;
     EACH_STREAM(i, s->awake)
     {
         struct message *m    = NULL;
-        enum next       next = peek(s, i, &m, &scanned);
-        coming |= next == NEXT_COMING ? BIT(i) : 0;
+        enum next       next = peek_stream(s, i, &m, &scanned);
+        pending |= next == NEXT_PENDING ? BIT(i) : 0;
         if (next == NEXT_FOUND && (!oldest || m->time_us < oldest->time_us)) {
             oldest = m;
             from   = i;
         }
     }
     /* To wait keeps messages in the order of their times, and their memory from other readers. */
-    if (s->searching != 0 || (coming != 0 && (!oldest || js->read_bytes < READ_BYTES_MAX / 2)))
+    if (s->searching != 0 || (pending != 0 && (!oldest || js->read_bytes < READ_BYTES_MAX / 2)))
         return ERR_BUSY;
     if (!oldest)
         return ERR_MORE;
     blob_drop(js->lent);
     js->lent = oldest;
     if (s->reader && s->reader[from])
-        CHECK(js_reader_take(s->reader[from]) == oldest);
+        CHECK(js_reader_pop(s->reader[from]) == oldest);
     else
         blob_keep(oldest);
-    pass(s, from, oldest);
+    advance_past(s, from, oldest);
     s->stamp   = higher(s->stamp, oldest->lamport);
     *entry     = message_entry(oldest, js->log[from].id);
     entry->lsn = find_lsn(s, &js->log[from], oldest);
@@ -444,16 +445,16 @@ js_pull(struct server *server, uint64_t session, struct entry *entry)
 static uint64_t
 check_heads(struct js_session *s)
 {
-    bool     asks    = s->question == 0;
+    bool     asks    = s->poll_number == 0;
     uint64_t lacking = 0;
     if (asks)
-        s->question = s->js->questions + 1;
+        s->poll_number = s->js->polls + 1;
     EACH_STREAM(i, s->wanted)
     {
         struct log *l = &s->js->log[i];
         if (asks)
-            log_ask_soon(l);
-        if (l->told_question >= s->question && position_of(s, i) >= l->told_head)
+            log_poll_soon(l);
+        if (l->answered_poll >= s->poll_number && position_of(s, i) >= l->answered_head)
             s->checked |= BIT(i);
         lacking |= BIT(i) & ~s->checked;
     }
@@ -473,7 +474,7 @@ js_caught_up(struct conn *c, struct sub *sub, struct vector *scratch)
         const struct log    *l = &s->js->log[i];
         const struct reader *r = s->reader ? s->reader[i] : NULL;
         down |= l->state != LOG_UP ? BIT(i) : 0;
-        refusing = log_refuses(l) ? l : refusing;
+        refusing = log_refuses_clients(l) ? l : refusing;
         reads    = reads || (r && r->failures == 0);
     }
     if (refusing && !reads)
@@ -522,9 +523,9 @@ add_filters(struct js_session *s, const struct str *filter, uint32_t count)
     }
     EACH_STREAM(i, wanted & ~s->wanted)
     {
-        wake_in(s, i);
+        wake_in_stream(s, i);
         s->wanted |= BIT(i);
-        feed_want(&s->js->log[i]);
+        feed_add_session(&s->js->log[i]);
     }
     return ERR_OK;
 }
@@ -562,19 +563,19 @@ js_change_filters(struct server *server, uint64_t session, const struct filter_c
 /* ---- life ---- */
 
 static void
-place(struct js_session *s, const struct subscribe_args *args)
+set_start_positions(struct js_session *s, const struct subscribe_args *args)
 {
     struct jetstream *js = s->js;
     s->stamp             = args->from == FROM_CURSOR ? args->cursor_stamp : 0;
     s->has_lsns          = args->from == FROM_LSN;
     s->is_new_only       = args->from == FROM_LATEST;
     if (args->from == FROM_EARLIEST || args->from == FROM_SINCE)
-        s->quiet = s->wanted;
+        s->hides_gaps = s->wanted;
     for (uint32_t i = 0; i < js->streams; i++) {
         const struct log *l = &js->log[i];
         if (args->from == FROM_CURSOR)
             s->seen[i] = vector_seq(&args->cursor, l->id);
-        else if (s->quiet & BIT(i))
+        else if (s->hides_gaps & BIT(i))
             s->seen[i] = l->first - 1;
         if (args->from != FROM_SINCE || !(s->wanted & BIT(i)) || l->head < l->first)
             continue;
@@ -607,11 +608,11 @@ js_subscribe(struct conn *c, struct sub *sub, const struct subscribe_args *args,
         pool_give(&js->sessions, s);
         return ERR_LIMIT;
     }
-    js_observe(js, args->stamp);
+    js_observe_stamp(js, args->stamp);
     buf_init(&s->pins, 0);
     add_pin(s);
     buf_fit(&s->pins);
-    place(s, args);
+    set_start_positions(s, args);
     sub->session = pool_handle(s);
     sub->since   = pin_at(s, 0)->lsn - 1;
     return ERR_OK;

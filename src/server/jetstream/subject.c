@@ -35,7 +35,7 @@ get_escape(struct str text)
 }
 
 static void
-put(struct buf *to, struct str text)
+append_text(struct buf *to, struct str text)
 {
     CHECK(buf_add(to, text) == ERR_OK);
 }
@@ -60,10 +60,10 @@ static void
 put_level(struct buf *to, struct str level)
 {
     if (filter_level_is(level, '+'))
-        put(to, STR("*"));
+        append_text(to, STR("*"));
     else
         subject_put_token(to, level);
-    put(to, STR("."));
+    append_text(to, STR("."));
 }
 
 void
@@ -72,12 +72,12 @@ subject_put(struct buf *to, struct str topic)
     for (bool more = true; more;) {
         struct str level = filter_level(&topic, &more);
         if (filter_level_is(level, '#')) {
-            put(to, STR(">"));
+            append_text(to, STR(">"));
             return;
         }
         put_level(to, level);
     }
-    put(to, STR(END));
+    append_text(to, STR(END));
 }
 
 /* How many levels at their fronts are the same, `most` at most. */
@@ -107,7 +107,7 @@ subject_put_common(struct buf *to, const struct str *filter, uint32_t count)
         levels = count_same_levels(filter[0], filter[i], levels);
     while (levels-- > 0)
         put_level(to, filter_level(&rest, &more));
-    put(to, STR(">"));
+    append_text(to, STR(">"));
 }
 
 /* Appends the level to room[0, *n). */

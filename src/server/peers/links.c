@@ -14,7 +14,7 @@
 #include "codec/parts.h"
 #include "core/log/batch.h"
 #include "server/peers/peer_queue.h"
-#include "server/access/server_access.h"
+#include "server/access/access.h"
 #include "server/peers/peers.h"
 
 #include <string.h>
@@ -566,7 +566,7 @@ feed(struct conn *c)
 }
 
 static void
-queue(struct conn *c, struct str bytes, enum errand why)
+queue(struct conn *c, struct str bytes, enum send_reason why)
 {
     struct peer *p     = c->state;
     void        *frame = blob_new(bytes.n);
@@ -597,7 +597,8 @@ encode_batch(struct server *s, const struct frame *frame)
 
 /* It goes from where it lies. */
 static bool
-send_long(struct conn *c, const struct frame *frame, const struct long_body *of, enum errand why)
+send_long(struct conn *c, const struct frame *frame, const struct large_body *of,
+          enum send_reason why)
 {
     struct peer *p = c->state;
     struct buf   head;
@@ -606,7 +607,7 @@ send_long(struct conn *c, const struct frame *frame, const struct long_body *of,
     if (is_sound) {
         void *blob = blob_new(head.n);
         memcpy(blob, buf_str(&head).p, head.n);
-        peer_queue_add_long(&p->queue, blob, of->bytes, of->blob, why);
+        peer_queue_add_large(&p->queue, blob, of->bytes, of->blob, why);
         blob_drop(blob);
         feed(c);
     }
@@ -621,12 +622,12 @@ send_batch(struct conn *c, const struct frame *frame)
     struct server     *s     = c->server;
     struct peer       *p     = c->state;
     struct push_cache *cache = &s->peers->cache;
-    enum errand        why   = frame->kind == FRAME_LIVE         ? ERRAND_LIVE
-                               : frame->push.flags & PUSH_PULLED ? ERRAND_PULLED
-                                                                 : ERRAND_PUSH;
+    enum send_reason   why   = frame->kind == FRAME_LIVE         ? SEND_LIVE
+                               : frame->push.flags & PUSH_PULLED ? SEND_PULLED
+                                                                 : SEND_PUSH;
     struct batch      *batch = frame->kind == FRAME_LIVE ? frame->live.batch : frame->push.batch;
     if (batch_is_long(batch))
-        return send_long(c, frame, &(struct long_body){.bytes = batch->msg->body, .blob = batch},
+        return send_long(c, frame, &(struct large_body){.bytes = batch->msg->body, .blob = batch},
                          why);
     if (!encode_batch(s, frame))
         return false;
@@ -648,12 +649,12 @@ send_served(struct conn *c, const struct frame *frame)
     struct buf                 bytes;
     const struct frame_latest *l = &frame->latest;
     if (frame->kind == FRAME_LATEST && l->msg.body.n > BATCH_BODY_BYTES_MAX)
-        return send_long(c, frame, &(struct long_body){.bytes = l->msg.body, .blob = l->blob},
-                         ERRAND_PULLED);
+        return send_long(c, frame, &(struct large_body){.bytes = l->msg.body, .blob = l->blob},
+                         SEND_PULLED);
     buf_init(&bytes, FRAME_BYTES_MAX);
     bool is_sound = wire_encode(&bytes, frame) == ERR_OK;
     if (is_sound) {
-        queue(c, buf_str(&bytes), ERRAND_PULLED);
+        queue(c, buf_str(&bytes), SEND_PULLED);
     }
     buf_fini(&bytes);
     return is_sound;
@@ -683,7 +684,7 @@ withdraw_pushes(struct conn *c)
     struct peer *p = c->state;
     struct buf   last; /* behind the slices that the socket has */
     buf_init(&last, 0);
-    peer_queue_withdraw(&p->queue, ERRAND_PUSH, &last);
+    peer_queue_withdraw(&p->queue, SEND_PUSH, &last);
     sock_write_bulk(c->sock, buf_str(&last));
     buf_fini(&last);
 }

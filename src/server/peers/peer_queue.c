@@ -6,11 +6,11 @@
 #include "codec/parts.h"
 
 struct item {
-    struct list in_queue;
-    void       *frame; /* a blob, one reference */
-    struct str  body;  /* follows the frame, or is empty; */
-    void       *blob;  /* ... in here: likewise, or NULL */
-    enum errand why;
+    struct list      in_queue;
+    void            *frame; /* a blob, one reference */
+    struct str       body;  /* follows the frame, or is empty; */
+    void            *blob;  /* ... in here: likewise, or NULL */
+    enum send_reason why;
 };
 
 void
@@ -33,7 +33,7 @@ bytes_of(const struct parts_frame *f)
 }
 
 static void
-drop(struct item *it)
+drop_item(struct item *it)
 {
     list_remove(&it->in_queue);
     blob_drop(it->frame);
@@ -46,13 +46,13 @@ peer_queue_fini(struct peer_queue *q)
 {
     LIST_EACH(at, &q->items)
     {
-        drop(LIST_OF(at, struct item, in_queue));
+        drop_item(LIST_OF(at, struct item, in_queue));
     }
     peer_queue_init(q);
 }
 
 static void
-add(struct peer_queue *q, struct item with)
+add_item(struct peer_queue *q, struct item with)
 {
     struct item *it = mem_new(sizeof *it);
     *it             = with;
@@ -65,16 +65,17 @@ add(struct peer_queue *q, struct item with)
 }
 
 void
-peer_queue_add(struct peer_queue *q, void *frame, enum errand why)
+peer_queue_add(struct peer_queue *q, void *frame, enum send_reason why)
 {
-    add(q, (struct item){.frame = frame, .why = why});
+    add_item(q, (struct item){.frame = frame, .why = why});
 }
 
 void
-peer_queue_add_long(struct peer_queue *q, void *frame, struct str body, void *blob, enum errand why)
+peer_queue_add_large(struct peer_queue *q, void *frame, struct str body, void *blob,
+                     enum send_reason why)
 {
     CHECK(q->slices);
-    add(q, (struct item){.frame = frame, .body = body, .blob = blob, .why = why});
+    add_item(q, (struct item){.frame = frame, .body = body, .blob = blob, .why = why});
 }
 
 bool
@@ -95,12 +96,12 @@ peer_queue_take(struct peer_queue *q, size_t slice_bytes, struct buf *out)
     }
     q->bytes -= bytes_of(&f) - before;
     q->at = 0;
-    drop(it);
+    drop_item(it);
     return true;
 }
 
 void
-peer_queue_withdraw(struct peer_queue *q, enum errand why, struct buf *out)
+peer_queue_withdraw(struct peer_queue *q, enum send_reason why, struct buf *out)
 {
     LIST_EACH(node, &q->items)
     {
@@ -113,6 +114,6 @@ peer_queue_withdraw(struct peer_queue *q, enum errand why, struct buf *out)
             parts_give_up(out, &f, sent);
         q->at -= sent;
         q->bytes -= bytes_of(&f) - sent;
-        drop(it);
+        drop_item(it);
     }
 }

@@ -24,7 +24,7 @@ frame_of(uint64_t number, size_t body_bytes)
 }
 
 static void
-add(struct peer_queue *q, uint64_t number, size_t body_bytes, enum errand why)
+add(struct peer_queue *q, uint64_t number, size_t body_bytes, enum send_reason why)
 {
     void *frame = frame_of(number, body_bytes);
     peer_queue_add(q, frame, why);
@@ -66,10 +66,10 @@ all_leaves_in_its_order(void **state)
         parts_init(&p);
         buf_init(&out, 0);
         q.slices = slices;
-        add(&q, 1, 10, ERRAND_PUSH);
-        add(&q, 2, 100000, ERRAND_PULLED);
-        add(&q, 3, SLICE_BYTES_MAX, ERRAND_PUSH);
-        add(&q, 4, 0, ERRAND_LIVE);
+        add(&q, 1, 10, SEND_PUSH);
+        add(&q, 2, 100000, SEND_PULLED);
+        add(&q, 3, SLICE_BYTES_MAX, SEND_PUSH);
+        add(&q, 4, 0, SEND_LIVE);
         assert_int_equal(carry(&q, &p, &out, 1), 1);
         assert_int_equal(carry(&q, &p, &out, 1), slices ? 0 : 2);
         assert_int_equal(carry(&q, &p, &out, 100), slices ? 234 : 34);
@@ -97,12 +97,12 @@ what_waits_can_be_withdrawn(void **state)
         parts_init(&p);
         buf_init(&out, 0);
         q.slices = true;
-        add(&q, 1, 100000, ERRAND_PUSH);
-        add(&q, 2, 100000, ERRAND_PULLED);
-        add(&q, 3, 100, ERRAND_PUSH);
-        add(&q, 4, 100000, ERRAND_LIVE);
+        add(&q, 1, 100000, SEND_PUSH);
+        add(&q, 2, 100000, SEND_PULLED);
+        add(&q, 3, 100, SEND_PUSH);
+        add(&q, 4, 100000, SEND_LIVE);
         uint64_t got = carry(&q, &p, &out, begun);
-        peer_queue_withdraw(&q, ERRAND_PUSH, &out);
+        peer_queue_withdraw(&q, SEND_PUSH, &out);
         got = got * 100 + carry(&q, &p, &out, 100);
         assert_int_equal(got, begun >= 7 ? 124 : 24);
         assert_int_equal(q.bytes, 0);
@@ -112,7 +112,7 @@ what_waits_can_be_withdrawn(void **state)
     }
     struct peer_queue q;
     peer_queue_init(&q);
-    add(&q, 1, 5, ERRAND_PUSH);
+    add(&q, 1, 5, SEND_PUSH);
     peer_queue_fini(&q); /* its link is gone */
     assert_int_equal(blob_bytes_used(), before);
 }

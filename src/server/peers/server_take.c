@@ -13,9 +13,9 @@
 #include "core/takeover/takeover.h"
 #include "core/types/types_record.h"
 #include "core/types/vector.h"
-#include "front/work.h"
-#include "server/dispatch/server_delays.h"
-#include "server/dispatch/server_groups.h"
+#include "front/background_work.h"
+#include "server/dispatch/delays.h"
+#include "server/dispatch/dispatch.h"
 #include "server/peers/peers.h"
 
 #include <string.h>
@@ -59,15 +59,15 @@ server_take_drop(struct conn *c)
 
 /* ---- a client came to another broker ---- */
 
-struct question {
-    uint64_t         give;
-    struct departure departure;
+struct pending_handover {
+    uint64_t                give;
+    struct handover_request request;
 };
 
 void
 server_asked(struct server *s, const struct effect *e)
 {
-    const struct question q = {
+    const struct pending_handover q = {
         e->asked.give,
         {e->asked.key, e->asked.stamp, e->asked.is_clean, e->asked.is_late, e->asked.user}};
     CHECK(buf_add(&s->peers->asked, (struct str){(const uint8_t *)&q, sizeof q}) == ERR_OK);
@@ -76,19 +76,19 @@ server_asked(struct server *s, const struct effect *e)
 void
 server_answer_asked(struct server *s)
 {
-    size_t count = s->peers->asked.n / sizeof(struct question);
+    size_t count = s->peers->asked.n / sizeof(struct pending_handover);
     for (; count > 0; count--) {
-        struct question    q;
-        struct left_behind left = {0};
+        struct pending_handover q;
+        struct handover_reply   reply = {0};
         memcpy(&q, buf_str(&s->peers->asked).p, sizeof q);
         buf_consume(&s->peers->asked, sizeof q);
-        if (mqtt_home_depart(s->mqtt, &q.departure, &left) == ERR_BUSY) {
+        if (mqtt_server_hand_over(s->mqtt, &q.request, &reply) == ERR_BUSY) {
             CHECK(buf_add(&s->peers->asked, (struct str){(const uint8_t *)&q, sizeof q}) == ERR_OK);
             loop_again(s->loop);
             continue;
         }
         const struct fact fact = {.kind = FACT_GIVE,
-                                  .give = {q.give, left.lsn, left.has_published, &left.what}};
+                                  .give = {q.give, reply.lsn, reply.has_published, &reply.what}};
         server_step(s, &fact);
     }
 }
@@ -141,13 +141,13 @@ embedded_vector_at(struct server *s, uint64_t lsn, struct vector *seen, uint64_t
 }
 
 bool
-server_tell_place(struct server *s, uint64_t lsn)
+server_announce_checkpoint(struct server *s, uint64_t lsn)
 {
     return server_step(s, &(struct fact){.kind = FACT_PLACE, .place = lsn}).err == ERR_OK;
 }
 
 bool
-server_spare(struct server *s, const struct client_spare *spare)
+server_send_qos2_replica(struct server *s, const struct client_replica *spare)
 {
     return server_step(s, &(struct fact){.kind = FACT_SPARE, .spare = *spare}).err == ERR_OK;
 }
@@ -159,24 +159,24 @@ embedded_link_ups(const struct server *s)
 }
 
 bool
-server_place_told(const struct server *s, const struct record *r, uint64_t nonce,
-                  struct vector *seen, uint64_t *stamp)
+server_find_checkpoint(const struct server *s, const struct record *r, uint64_t nonce,
+                       struct vector *seen, uint64_t *stamp)
 {
-    return broker_place_told(server_broker(s), r, nonce, seen, stamp);
+    return broker_find_checkpoint(server_broker(s), r, nonce, seen, stamp);
 }
 
 /* ---- wills of brokers that died ---- */
 
 /* A publish with QoS 2, which its client may send once more to another broker? */
 static bool
-is_unfinished(const struct msg *m)
+is_qos2_publish(const struct msg *m)
 {
-    const struct str of = STR(HEADERS_RECEIVED);
+    const struct str of = STR(MQTT_QOS2_MARKER);
     return m->headers.n > of.n && memmem(m->headers.p, m->headers.n, of.p, of.n);
 }
 
 static bool
-is_told(const struct msg *m)
+is_watched_record(const struct msg *m)
 {
     struct str key;
     return topic_is_internal(m->topic) && record_of(m->headers, &key) == RECORD_PUT &&
@@ -185,40 +185,40 @@ is_told(const struct msg *m)
 }
 
 void
-records_note(const struct commit *c, bool is_alone, struct buf *places)
+records_find_watched(const struct commit *c, bool is_alone, struct buf *indexes)
 {
     for (uint32_t i = 0; c->kind == COMMIT_BATCH && i < c->batch->count; i++) {
         const struct msg *m = &c->batch->msg[i];
-        if (is_told(m) || (!is_alone && is_unfinished(m)))
-            CHECK(buf_add(places, (struct str){(const uint8_t *)&i, sizeof i}) == ERR_OK);
+        if (is_watched_record(m) || (!is_alone && is_qos2_publish(m)))
+            CHECK(buf_add(indexes, (struct str){(const uint8_t *)&i, sizeof i}) == ERR_OK);
     }
 }
 
 static void
-tell_record(struct server *s, const struct record *r, struct str headers, uint64_t lsn)
+dispatch_record(struct server *s, const struct record *r, struct str headers, uint64_t lsn)
 {
     if (str_starts(r->key, STR(MQTT_SHARES)))
-        mqtt_home_shared(s->mqtt, r, lsn);
+        mqtt_server_on_share_record(s->mqtt, r, lsn);
     else if (str_starts(r->key, STR(MQTT_WILLS)))
-        mqtt_home_will_told(s->mqtt, r, headers);
+        mqtt_server_on_will_record(s->mqtt, r, headers);
     else if (str_starts(r->key, STR(GROUP_RECORDS)))
-        server_group_told(s, r);
+        dispatch_on_record(s, r);
     else if (str_starts(r->key, STR(DELAY_RECORDS)))
-        server_delay_told(s, r);
+        delays_on_record(s, r);
 }
 
 void
-server_tell_records(struct server *s, const struct commit *c, struct str places, uint64_t lsn)
+server_dispatch_records(struct server *s, const struct commit *c, struct str indexes, uint64_t lsn)
 {
     const struct batch  *b = c->batch;
     const struct stream *st =
-        places.n > 0 ? journal_find(broker_journal(server_broker(s)), b->stream) : NULL;
-    for (size_t at = 0; at < places.n; at += sizeof(uint32_t)) {
+        indexes.n > 0 ? journal_find(broker_journal(server_broker(s)), b->stream) : NULL;
+    for (size_t at = 0; at < indexes.n; at += sizeof(uint32_t)) {
         uint32_t      i;
         struct record r = {0};
-        memcpy(&i, places.p + at, sizeof i);
+        memcpy(&i, indexes.p + at, sizeof i);
         if (!topic_is_internal(b->msg[i].topic)) {
-            mqtt_home_published(s->mqtt, &b->msg[i], b->lamport_first + i);
+            mqtt_server_on_qos2_stored(s->mqtt, &b->msg[i], b->lamport_first + i);
             continue;
         }
         record_of(b->msg[i].headers, &r.key);
@@ -226,23 +226,23 @@ server_tell_records(struct server *s, const struct commit *c, struct str places,
         r.lamport = b->lamport_first + i;
         r.body    = b->msg[i].body;
         r.origin  = st ? st->origin : STR("");
-        tell_record(s, &r, b->msg[i].headers, lsn + i);
+        dispatch_record(s, &r, b->msg[i].headers, lsn + i);
     }
     for (uint32_t i = 0; c->kind == COMMIT_RECORDS && i < c->records->rows; i++)
-        tell_record(s, &c->records->row[i], STR(""), lsn);
+        dispatch_record(s, &c->records->row[i], STR(""), lsn);
 }
 
 struct records_job {
-    struct work          work;
-    struct server       *server;
-    struct located_list *wanted;
-    struct page         *page;
-    records_found       *found;
-    void                *ctx;
+    struct background_work work;
+    struct server         *server;
+    struct located_list   *wanted;
+    struct page           *page;
+    records_found         *found;
+    void                  *ctx;
 };
 
 static void
-run_records(struct work *w)
+run_records(struct background_work *w)
 {
     struct records_job *j    = (struct records_job *)w;
     const struct read   read = {.start = READ_PLACES, .want_ctx = j->wanted};
@@ -251,7 +251,7 @@ run_records(struct work *w)
 }
 
 static void
-on_records(struct work *w)
+on_records(struct background_work *w)
 {
     struct records_job *j = (struct records_job *)w;
     if (j->server->life != LIFE_CLOSED)
@@ -265,14 +265,14 @@ void
 server_read_records(struct server *s, struct str prefixes, records_found *found, void *ctx)
 {
     struct records_job *j = mem_new(sizeof *j);
-    j->work               = (struct work){run_records, on_records};
+    j->work               = (struct background_work){run_records, on_records};
     j->server             = s;
     j->found              = found;
     j->ctx                = ctx;
     j->wanted             = blob_new(sizeof *j->wanted + prefixes.n);
     uint8_t *text         = (uint8_t *)(j->wanted + 1);
     j->wanted->below      = str_copy(&text, prefixes);
-    server_work(s, &j->work);
+    server_start_background_work(s, &j->work);
 }
 
 bool

@@ -4,12 +4,12 @@
  * or the next batch, or the stream's head; or it seals what our messages are.  Where it belongs the
  * rows of messages say, between its neighbours, or else our row.  What cannot be told is left
  * alone: core finds out when the damage is read once more. */
-#include "store/records/store_promises.h"
+#include "store/records/store_record_table.h"
 
 #include "base/trace.h"
 #include "core/types/types_replaced.h"
 #include "store/store_marks.h"
-#include "store/topics/store_standing.h"
+#include "store/topics/store_retained.h"
 
 enum { SEARCH_MAX = 65536 }; /* rows of messages that are looked through */
 
@@ -348,10 +348,10 @@ write_message(struct repair *r, sqlite3_stmt *q, uint32_t i)
     if (e != ERR_OK || !topic)
         return e;
     if (topic->is_internal) /* what was read once is not read again */
-        return was.topic == 0 ? promises_take(r->s, r->b, i, entry.lsn) : ERR_OK;
+        return was.topic == 0 ? record_table_apply_msg(r->s, r->b, i, entry.lsn) : ERR_OK;
     e = raise_newest(r, topic, &entry);
     return e == ERR_OK && was.is_bare && m->headers.n > 0
-               ? standing_put(r->s, topic, r->b, i, entry.lsn)
+               ? retained_msgs_put(r->s, topic, r->b, i, entry.lsn)
                : e;
 }
 

@@ -65,7 +65,7 @@ write_whole(int fd, const void *p, size_t n)
 }
 
 static bool
-write_over(int fd)
+rewrite_in_place(int fd)
 {
     uint8_t *piece = mem_new(PIECE_BYTES);
     ssize_t  n;
@@ -80,7 +80,7 @@ write_over(int fd)
 
 /* Whoever reads it next finds it void, waits for the lock and makes it anew. */
 static bool
-void_index(int fd)
+invalidate_index(int fd)
 {
     static const uint8_t zero[INDEX_HEADS];
     struct stat          st;
@@ -89,7 +89,7 @@ void_index(int fd)
 
 /* A WAL that another program's reader made long may take a minute. */
 static void
-say_how_much(const struct store *s, int wal)
+log_large_wal(const struct store *s, int wal)
 {
     struct stat st;
     if (fstat(wal, &st) == 0 && st.st_size >= LONG_BYTES)
@@ -100,19 +100,19 @@ say_how_much(const struct store *s, int wal)
 }
 
 static enum err
-rewrite(const struct store *s, int wal, int index, const char **suffix)
+rewrite_locked(const struct store *s, int wal, int index, const char **suffix)
 {
     enum err e = lock_index(s, index);
     if (e != ERR_OK)
         return e;
-    say_how_much(s, wal);
+    log_large_wal(s, wal);
     *suffix = "-wal";
-    if (!write_over(wal))
+    if (!rewrite_in_place(wal))
         return ERR_IO;
     if (fsync(wal) != 0)
         return sql_err(NULL, SQLITE_IOERR_FSYNC);
     *suffix = "-shm";
-    return void_index(index) ? ERR_OK : ERR_IO;
+    return invalidate_index(index) ? ERR_OK : ERR_IO;
 }
 
 /* No connection of ours is open: to close the index here would drop its locks (fcntl(2)). */
@@ -128,7 +128,7 @@ rewrite_wal(const struct store *s, const char **suffix)
     snprintf(path, sizeof path, "%s-shm", s->path);
     int index      = open(path, O_RDWR | O_CREAT | O_CLOEXEC, STORE_FILE_MODE);
     *suffix        = "-shm";
-    enum err e     = index >= 0 ? rewrite(s, wal, index, suffix) : ERR_IO;
+    enum err e     = index >= 0 ? rewrite_locked(s, wal, index, suffix) : ERR_IO;
     int      error = errno;
     if (index >= 0)
         close(index);

@@ -180,7 +180,7 @@ store_mem_recover(struct store_mem *m)
                                 .left_out     = m->left_out,
     };
     for (uint32_t i = 0; i < m->count; i++)
-        if (m->at[i].lsn > m->whole && batch_bare(m->at[i].batch) > 0)
+        if (m->at[i].lsn > m->whole && batch_unreplaced_digest_count(m->at[i].batch) > 0)
             r->bare_from = m->whole + 1;
     for (uint32_t i = 0; i < m->stream_count; i++) {
         const struct mem_stream *st = &m->stream[i];
@@ -207,8 +207,8 @@ newest_of(const struct store_mem *m)
     struct wall at = {0};
     if (m->count > 0)
         return m->at[m->count - 1].received;
-    if (m->ages.noted_lsn > 0)
-        return m->ages.noted;
+    if (m->ages.checkpoint_lsn > 0)
+        return m->ages.checkpoint;
     for (uint32_t i = 0; i < m->stream_count; i++)
         if (m->stream[i].received.ms > at.ms)
             at = m->stream[i].received;
@@ -286,7 +286,7 @@ append(struct store_mem *m, struct batch *b, bool late, struct wall received)
     st->lsn           = m->lsn;
     if (batch_is_gap(b) && b->age_ms < INT64_MAX / 4)
         st->received.ms -= (int64_t)b->age_ms;
-    ages_add(&m->ages, m->lsn - batch_lsns(b) + 1, m->lsn, batch_is_gap(b) ? 0 : b->age_ms);
+    ages_add_pulled(&m->ages, m->lsn - batch_lsns(b) + 1, m->lsn, batch_is_gap(b) ? 0 : b->age_ms);
     if (batch_is_gap(b))
         mem_records_miss(m, b->stream, b->first, b->gap_last);
     count_topics(m, b, m->lsn - batch_lsns(b) + 1, NULL);
@@ -299,12 +299,12 @@ repair(struct store_mem *m, struct batch *b)
     for (uint32_t i = 0; i < m->count; i++) {
         struct batch *old = m->at[i].batch;
         if (old->stream != b->stream || old->first != b->first ||
-            !hash128_eq(old->chain, b->chain) || !batch_mends(b, old))
+            !hash128_eq(old->chain, b->chain) || !batch_improves(b, old))
             continue;
         blob_keep(b);
         m->at[i].batch = b;
-        m->at[i].is_hurt &= batch_bare(b) > 0;
-        if (batch_bare(b) > 0 && m->at[i].lsn <= m->whole)
+        m->at[i].is_hurt &= batch_unreplaced_digest_count(b) > 0;
+        if (batch_unreplaced_digest_count(b) > 0 && m->at[i].lsn <= m->whole)
             m->whole = m->at[i].lsn - 1;
         count_topics(m, b, m->at[i].lsn, old); /* of what came back */
         blob_drop(old);
@@ -414,7 +414,7 @@ transact(struct store_mem *m, const struct commit *commit, uint32_t count, struc
         if (e == ERR_OK)
             apply(m, &commit[i], received);
     }
-    if (e == ERR_OK && ages_note(&m->ages, received, m->lsn))
+    if (e == ERR_OK && ages_checkpoint(&m->ages, received, m->lsn))
         m->ages_row = m->ages;
     m->ages.is_dirty &= e != ERR_OK;
 }

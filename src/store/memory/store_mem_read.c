@@ -191,7 +191,7 @@ scan_batches(const struct store_mem *m, const struct read *read, struct page_mak
         if (page_seq(&read->have, k->batch->stream) < batch_last(k->batch)) {
             blob_keep(k->batch);
             page_batch(page, k->batch, k->lsn);
-            if (batch_bare(k->batch) > 0)
+            if (batch_unreplaced_digest_count(k->batch) > 0)
                 note_damage(k, page);
         }
         page->lsn_next = end;

@@ -1,4 +1,4 @@
-/* Of store_mem: records, as store_promises.c and store_promised.c keep them. */
+/* Of store_mem: records, as store_record_table.c and store_record_coverage.c keep them. */
 #include "store/memory/store_mem_part.h"
 
 #include "base/blob.h"
@@ -17,7 +17,7 @@ row_at(const struct store_mem *m, uint32_t i)
 
 /* Where the key is, or would be. */
 static uint32_t
-place_of(const struct store_mem *m, struct str key)
+lower_bound(const struct store_mem *m, struct str key)
 {
     uint32_t i = 0;
     while (i < m->record_count && str_compare(row_at(m, i)->key, key) < 0)
@@ -52,12 +52,12 @@ is_below(struct str key, struct str above)
 }
 
 static void
-put(struct store_mem *m, const struct record *r, uint64_t lsn)
+put_record(struct store_mem *m, const struct record *r, uint64_t lsn)
 {
     for (uint32_t i = 0; i < m->record_count; i++)
         if (row_at(m, i)->ended && is_below(r->key, row_at(m, i)->key))
             return;
-    uint32_t at     = place_of(m, r->key);
+    uint32_t at     = lower_bound(m, r->key);
     bool     is_old = at < m->record_count && str_eq(row_at(m, at)->key, r->key);
     if (is_old && !is_newer(r, row_at(m, at)))
         return;
@@ -86,11 +86,11 @@ mem_record_take(struct store_mem *m, const struct batch *b, uint32_t i, uint64_t
     enum record_kind kind       = record_of(b->msg[i].headers, &r.key);
     if (kind == RECORD_NONE)
         return;
-    if (missed_is_told(&m->missed, r.mark))
+    if (missed_is_from_peer(&m->missed, r.mark))
         return;
     r.ended = kind == RECORD_ENDS;
     r.body  = r.ended ? (struct str){0} : b->msg[i].body;
-    put(m, &r, lsn);
+    put_record(m, &r, lsn);
 }
 
 void
@@ -122,7 +122,7 @@ void
 mem_records_apply(struct store_mem *m, const struct record_set *set)
 {
     for (uint32_t i = 0; set->ends && i < set->seens; i++)
-        missed_represent(&m->missed, set->seen[i], head_of(m, set->seen[i].stream));
+        missed_adopt_peer_rows(&m->missed, set->seen[i], head_of(m, set->seen[i].stream));
     for (uint32_t i = m->record_count; i-- > 0;) {
         const struct record *own   = row_at(m, i);
         bool                 is_in = false;
@@ -133,8 +133,8 @@ mem_records_apply(struct store_mem *m, const struct record_set *set)
     }
     for (uint32_t i = 0; i < set->rows; i++)
         if (set->row[i].ended ||
-            !missed_is_seen(&m->missed, set->row[i].mark, head_of(m, set->row[i].mark.stream)))
-            put(m, &set->row[i], m->lsn);
+            !missed_is_reflected(&m->missed, set->row[i].mark, head_of(m, set->row[i].mark.stream)))
+            put_record(m, &set->row[i], m->lsn);
 }
 
 struct cursor {

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "core/types/types_marks.h"
-#include "core/types/types_standing.h"
+#include "core/types/types_retained.h"
 #include "store/memory/store_mem_part.h"
 
 #include <string.h>
@@ -104,7 +104,7 @@ mem_stand(struct store_mem *m, struct batch *b, uint32_t i, bool in_log)
 {
     struct mem_topic        *t  = mem_topic_of(m, b->msg[i].topic, b);
     const struct mem_stream *st = mem_stream_find(m, b->stream);
-    if (!headers_stand(b->msg[i].headers) || !is_newer_batch(b, i, t->stands))
+    if (!headers_have_retain(b->msg[i].headers) || !is_newer_batch(b, i, t->stands))
         return;
     blob_drop(t->stands);
     t->stands_in_log = in_log;
@@ -212,9 +212,9 @@ came_at(const struct store_mem *m, uint32_t i)
     while (at < m->count && batch_is_gap(m->at[at].batch))
         at++;
     if (at < m->count)
-        return ages_came(&m->ages, m->at[at].lsn, m->at[at].received).ms - (at > i);
+        return ages_arrival(&m->ages, m->at[at].lsn, m->at[at].received).ms - (at > i);
     for (uint32_t k = 0; k < m->stream_count; k++) {
-        int64_t moved = ages_moved(&m->ages, m->stream[k].lsn, m->stream[k].received).ms;
+        int64_t moved = ages_adjusted(&m->ages, m->stream[k].lsn, m->stream[k].received).ms;
         last          = m->stream[k].lsn > 0 && moved > last ? moved : last;
     }
     return last - 1;
@@ -310,7 +310,7 @@ take_front(struct store_mem *m, const struct retention *policy, struct wall now,
 static bool
 is_quiet(const struct store_mem *m, const struct mem_stream *st, uint64_t ms, struct wall now)
 {
-    return now.ms - ages_moved(&m->ages, st->lsn, st->received).ms > (int64_t)ms;
+    return now.ms - ages_adjusted(&m->ages, st->lsn, st->received).ms > (int64_t)ms;
 }
 
 /* Of those that retired the one whose newest came first, where there are too many; or NULL. */

@@ -1,6 +1,6 @@
 /* Messages of which only the digest came are found again, at little cost. */
 #include "core/types/types_replaced.h"
-#include "core/types/types_standing.h"
+#include "core/types/types_retained.h"
 #include "store/read/store_reader.h"
 #include "tests/store_kit.h"
 
@@ -237,7 +237,7 @@ what_is_fetched_costs_no_more_than_itself(void **state)
 {
     enum { MARKED = 1000000 };
     const struct msg picture = {
-        .topic = STR("picture"), .headers = STR(STANDING_HEADER), .body = STR("...")};
+        .topic = STR("picture"), .headers = STR(RETAIN_HEADER), .body = STR("...")};
     struct str    name = picture.topic;
     struct disk   d;
     struct writer w = kit_writer(7), again = w;

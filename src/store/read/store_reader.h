@@ -5,9 +5,9 @@
  *   store_verify.c  what is believed        store_rebuild.c batches
  *   store_prove.c   batches that are damaged
  *   store_kept.c    what the log has no more, for peers
- *   store_stands.c  what stands for topics, for subscribers
- *   store_bare.c    messages of which only the digest came
- *   store_places.c  where messages lie */
+ *   store_retained_read.c  what stands for topics, for subscribers
+ *   store_digest_only.c    messages of which only the digest came
+ *   store_positions.c  where messages lie */
 #ifndef STORE_READ_STORE_READER_H
 #define STORE_READ_STORE_READER_H
 
@@ -106,7 +106,7 @@ struct store_reader {
     atomic_bool       has_ended; /* store_reader_end() */
 
     sqlite3_stmt *sql[READING_COUNT];
-    sqlite3_stmt *below;       /* PROMISES_BELOW, once it was needed */
+    sqlite3_stmt *below;       /* RECORD_TABLE_BY_PREFIX, once it was needed */
     struct buf    deps, bytes; /* of the last batch_row; of a batch in the making */
 
     uint32_t            work;        /* of one call, as is all that follows but for verdicts */
@@ -224,7 +224,7 @@ enum err kept_read(struct store_reader *r, const struct read *read, struct page_
 bool kept_is_whole(sqlite3_stmt *q);
 void kept_put(struct page_maker *page, sqlite3_stmt *q, uint64_t lsn);
 
-/* ---- store_records.c ---- */
+/* ---- store_records_read.c ---- */
 
 /* READ_SUMS and READ_RECORDS, whole; a blob. */
 enum err records_read(struct store_reader *r, const struct read *read, struct record_set **out);
@@ -232,12 +232,12 @@ enum err records_read(struct store_reader *r, const struct read *read, struct re
  * ones. */
 enum err records_below(struct store_reader *r, struct str prefixes, struct record_set **out);
 
-/* ---- store_bare.c ---- */
+/* ---- store_digest_only.c ---- */
 
 /* READ_BARE, whole. */
 enum err bare_read(struct store_reader *r, const struct read *read, struct page_maker *page);
 
-/* ---- store_places.c ---- */
+/* ---- store_positions.c ---- */
 
 /* READ_PLACES, once r->log_first is known. */
 enum err places_read(struct store_reader *r, const struct read *read, struct page_maker *page,

@@ -1,17 +1,17 @@
 /* What a broker remembers for itself: sessions of MQTT are found by it after a restart. */
 #include "tests/store_kit.h"
 
-#include "core/types/types_notes.h"
+#include "core/types/types_local_state.h"
 
 static void
-commit_notes(struct disk *d, const struct note *note, uint32_t count)
+commit_notes(struct disk *d, const struct local_state *note, uint32_t count)
 {
     struct buf bytes;
     buf_init(&bytes, 0);
     for (uint32_t i = 0; i < count; i++)
-        notes_add(&bytes, &note[i]);
-    struct note_list *list = blob_new(sizeof *list + bytes.n);
-    list->bytes            = bytes.n;
+        local_state_add(&bytes, &note[i]);
+    struct local_state_list *list = blob_new(sizeof *list + bytes.n);
+    list->bytes                   = bytes.n;
     memcpy(list->at, buf_str(&bytes).p, bytes.n);
     buf_fini(&bytes);
     struct commit_result r;
@@ -46,21 +46,22 @@ the_last_word_counts(void **state)
     (void)state;
     disk_open(&d, false);
     commit_notes(&d,
-                 (struct note[]){{NOTE_PUT, STR("a\0"), STR("1")},
-                                 {NOTE_PUT, STR("a\0x"), STR("2")},
-                                 {NOTE_PUT, STR("a\0xy"), STR("3")},
-                                 {NOTE_PUT, STR("ab\0"), STR("4")}},
+                 (struct local_state[]){{LOCAL_STATE_PUT, STR("a\0"), STR("1")},
+                                        {LOCAL_STATE_PUT, STR("a\0x"), STR("2")},
+                                        {LOCAL_STATE_PUT, STR("a\0xy"), STR("3")},
+                                        {LOCAL_STATE_PUT, STR("ab\0"), STR("4")}},
                  4);
-    commit_notes(
-        &d, (struct note[]){{NOTE_PUT, STR("a\0"), STR("5")}, {NOTE_DROP, STR("a\0x"), STR("")}},
-        2);
+    commit_notes(&d,
+                 (struct local_state[]){{LOCAL_STATE_PUT, STR("a\0"), STR("5")},
+                                        {LOCAL_STATE_DROP, STR("a\0x"), STR("")}},
+                 2);
     disk_stop(&d);
     disk_start(&d);
     assert_notes(&d, "a.=5 a.xy=3 ab.=4 ");
-    commit_notes(
-        &d,
-        (struct note[]){{NOTE_DROP_ALL, STR("a\0"), STR("")}, {NOTE_PUT, STR("a\0z"), STR("6")}},
-        2);
+    commit_notes(&d,
+                 (struct local_state[]){{LOCAL_STATE_DROP_ALL, STR("a\0"), STR("")},
+                                        {LOCAL_STATE_PUT, STR("a\0z"), STR("6")}},
+                 2);
     assert_notes(&d, "a.z=6 ab.=4 ");
     disk_close(&d);
 }
@@ -72,8 +73,10 @@ a_damaged_note_counts_as_none(void **state)
     struct disk d;
     (void)state;
     disk_open(&d, false);
-    commit_notes(
-        &d, (struct note[]){{NOTE_PUT, STR("a"), STR("1")}, {NOTE_PUT, STR("b"), STR("2")}}, 2);
+    commit_notes(&d,
+                 (struct local_state[]){{LOCAL_STATE_PUT, STR("a"), STR("1")},
+                                        {LOCAL_STATE_PUT, STR("b"), STR("2")}},
+                 2);
     disk_stop(&d);
     disk_execute(&d, "UPDATE notes SET body = x'33' WHERE key = x'61'");
     disk_start(&d);

@@ -51,7 +51,7 @@ join_two(struct age_spans *s)
 
 /* Neighbours that are equal are one, and the last adds something. */
 static void
-tidy(struct age_spans *s)
+normalize_spans(struct age_spans *s)
 {
     uint32_t n = 0;
     for (uint32_t i = 0; i < s->count; i++) {
@@ -67,14 +67,14 @@ tidy(struct age_spans *s)
 }
 
 static void
-append(struct age_spans *s, uint64_t upto, int64_t add_ms)
+append_span(struct age_spans *s, uint64_t upto, int64_t add_ms)
 {
     if (upto > end_of(s))
         s->at[s->count++] = (struct age_span){upto, add_ms};
 }
 
 static void
-cut(struct age_spans *s, uint64_t lsn)
+cut_spans(struct age_spans *s, uint64_t lsn)
 {
     while (s->count > 1 && s->at[s->count - 2].upto >= lsn)
         s->count--;
@@ -85,7 +85,7 @@ cut(struct age_spans *s, uint64_t lsn)
 }
 
 static void
-forget(struct age_spans *s, uint64_t lsn)
+forget_spans(struct age_spans *s, uint64_t lsn)
 {
     uint32_t n = 0;
     while (n < s->count && s->at[n].upto < lsn)
@@ -104,17 +104,17 @@ settles_ms(const struct ages *a)
 
 /* From now on it says so much more, and none of that has passed for what is in the log. */
 static void
-set(struct ages *a, uint64_t lsn, int64_t ms)
+add_clock_step(struct ages *a, uint64_t lsn, int64_t ms)
 {
     for (uint32_t i = 0; i < a->clock.count; i++)
         a->clock.at[i].add_ms += ms;
-    append(&a->clock, lsn, ms);
-    tidy(&a->clock);
+    append_span(&a->clock, lsn, ms);
+    normalize_spans(&a->clock);
     a->is_dirty = true;
 }
 
 static void
-tell(struct wall from, struct wall to, const char *what, const char *instead)
+warn_about_clock(struct wall from, struct wall to, const char *what, const char *instead)
 {
     char was[WALL_TEXT_BYTES], is[WALL_TEXT_BYTES];
     wall_text(from, was);
@@ -129,67 +129,67 @@ tell(struct wall from, struct wall to, const char *what, const char *instead)
  * nobody knows how its clock stood to ours.  When the last row was written, or a later time.
  * `newest` is by the clock of `noted`: a row keeps the time of the clock before it was set. */
 static struct wall
-last_of(struct ages *a, uint64_t lsn, struct wall newest)
+last_write_time(struct ages *a, uint64_t lsn, struct wall newest)
 {
-    int64_t since = newest.ms - a->noted.ms;
-    if (a->noted_lsn == lsn)
-        return since > 0 ? newest : a->noted;
-    if (a->noted_lsn > 0 && since >= 0 && since <= 2 * AGE_NOTED_MS)
+    int64_t since = newest.ms - a->checkpoint.ms;
+    if (a->checkpoint_lsn == lsn)
+        return since > 0 ? newest : a->checkpoint;
+    if (a->checkpoint_lsn > 0 && since >= 0 && since <= 2 * AGE_CHECKPOINT_MS)
         return newest;
-    if (a->noted_lsn > 0 && a->noted_lsn < lsn)
-        set(a, a->noted_lsn, since);
+    if (a->checkpoint_lsn > 0 && a->checkpoint_lsn < lsn)
+        add_clock_step(a, a->checkpoint_lsn, since);
     a->was_synced = false;
     return newest;
 }
 
 /* The time that the process was off does not count, or not yet. */
 static void
-begin(struct ages *a, const struct clocks *c, uint64_t lsn, struct wall newest)
+start_clock(struct ages *a, const struct clocks *c, uint64_t lsn, struct wall newest)
 {
     a->has_begun = true;
     a->began_ms  = c->boot_ms;
     a->ahead_ms  = c->wall.ms - (int64_t)c->boot_ms;
     if (lsn == 0)
         return;
-    struct wall last = last_of(a, lsn, ages_moved(a, lsn, newest));
-    int64_t     off  = c->wall.ms - last.ms;
-    if (llabs(off) < AGE_STEP_MS)
+    struct wall last     = last_write_time(a, lsn, ages_adjusted(a, lsn, newest));
+    int64_t     downtime = c->wall.ms - last.ms;
+    if (llabs(downtime) < AGE_STEP_MS)
         return;
-    set(a, lsn, off);
-    if (off > 0 && a->was_synced)
-        a->off = (struct age_span){lsn, off};
-    if (off < -AGE_JUMP_MS)
-        tell(last, c->wall, "the log was written until", "and the clock says");
+    add_clock_step(a, lsn, downtime);
+    if (downtime > 0 && a->was_synced)
+        a->downtime = (struct age_span){lsn, downtime};
+    if (downtime < -AGE_JUMP_MS)
+        warn_about_clock(last, c->wall, "the log was written until", "and the clock says");
 }
 
 static void
-jump(struct ages *a, struct wall from, struct wall to, uint64_t lsn)
+handle_jump(struct ages *a, struct wall from, struct wall to, uint64_t lsn)
 {
     int64_t by      = to.ms - from.ms;
     bool    was_off = llabs(a->jumped_ms) >= AGE_JUMP_MS;
     a->ahead_ms += by;
     a->jumped_ms += by;
-    set(a, lsn, by);
-    a->off.add_ms -= llabs(by); /* so much of it may be wrong */
+    add_clock_step(a, lsn, by);
+    a->downtime.add_ms -= llabs(by); /* so much of it may be wrong */
     if (llabs(by) < AGE_JUMP_MS)
         return;
-    a->off.add_ms = 0;
+    a->downtime.add_ms = 0;
     if (!was_off || llabs(a->jumped_ms) >= AGE_JUMP_MS)
-        tell(from, to, "the clock was set from", "to");
+        warn_about_clock(from, to, "the clock was set from", "to");
     else
         tracef(TRACE_INFO, "the clock was set back to where it was before");
 }
 
 /* The process runs for an hour: did the time before it pass? */
 static void
-settle(struct ages *a)
+count_downtime(struct ages *a)
 {
-    for (uint32_t i = 0; a->is_synced && a->off.add_ms > 0 && i < a->clock.count; i++)
-        if (a->clock.at[i].upto <= a->off.upto)
-            a->clock.at[i].add_ms -= a->off.add_ms;
-    tidy(&a->clock);
+    for (uint32_t i = 0; a->is_synced && a->downtime.add_ms > 0 && i < a->clock.count; i++)
+        if (a->clock.at[i].upto <= a->downtime.upto)
+            a->clock.at[i].add_ms -= a->downtime.add_ms;
+    normalize_spans(&a->clock);
     a->is_dirty = true;
-    a->off      = (struct age_span){0};
+    a->downtime = (struct age_span){0};
 }
 
 struct wall
@@ -197,14 +197,14 @@ ages_now(struct ages *a, const struct clocks *c, uint64_t lsn, struct wall newes
 {
     a->is_synced = c->is_synced;
     if (!a->has_begun)
-        begin(a, c, lsn, newest);
+        start_clock(a, c, lsn, newest);
     struct wall now = {(int64_t)c->boot_ms + a->ahead_ms};
     if (llabs(c->wall.ms - now.ms) >= AGE_STEP_MS) {
-        jump(a, now, c->wall, lsn);
+        handle_jump(a, now, c->wall, lsn);
         now = c->wall;
     }
-    if (a->off.upto > 0 && (int64_t)(c->boot_ms - a->began_ms) >= settles_ms(a))
-        settle(a);
+    if (a->downtime.upto > 0 && (int64_t)(c->boot_ms - a->began_ms) >= settles_ms(a))
+        count_downtime(a);
     a->now = now;
     return now;
 }
@@ -212,24 +212,24 @@ ages_now(struct ages *a, const struct clocks *c, uint64_t lsn, struct wall newes
 void
 ages_restart(struct ages *a)
 {
-    *a = (struct ages){.clock      = a->clock,
-                       .pulled     = a->pulled,
-                       .noted      = a->noted,
-                       .noted_lsn  = a->noted_lsn,
-                       .was_synced = a->was_synced,
-                       .settles_ms = a->settles_ms};
+    *a = (struct ages){.clock          = a->clock,
+                       .pulled         = a->pulled,
+                       .checkpoint     = a->checkpoint,
+                       .checkpoint_lsn = a->checkpoint_lsn,
+                       .was_synced     = a->was_synced,
+                       .settles_ms     = a->settles_ms};
 }
 
 /* ---- ages ---- */
 
 struct wall
-ages_moved(const struct ages *a, uint64_t lsn, struct wall row)
+ages_adjusted(const struct ages *a, uint64_t lsn, struct wall row)
 {
     return (struct wall){row.ms + add_at(&a->clock, lsn)};
 }
 
 struct wall
-ages_came(const struct ages *a, uint64_t lsn, struct wall row)
+ages_arrival(const struct ages *a, uint64_t lsn, struct wall row)
 {
     return (struct wall){row.ms + add_at(&a->clock, lsn) + add_at(&a->pulled, lsn)};
 }
@@ -237,8 +237,8 @@ ages_came(const struct ages *a, uint64_t lsn, struct wall row)
 struct wall
 ages_guess(const struct ages *a, uint64_t lsn, struct wall row)
 {
-    bool is_known = a->was_synced || a->noted_lsn == 0;
-    return is_known ? ages_moved(a, lsn, row) : (struct wall){INT64_MAX / 4};
+    bool is_known = a->was_synced || a->checkpoint_lsn == 0;
+    return is_known ? ages_adjusted(a, lsn, row) : (struct wall){INT64_MAX / 4};
 }
 
 /* Who pulls gets the log of another broker, so ages fall slowly, and one span serves for many. */
@@ -250,7 +250,7 @@ fits_the_last(struct ages *a, uint64_t first, int64_t add_ms)
 }
 
 void
-ages_add(struct ages *a, uint64_t first, uint64_t last, uint64_t age_ms)
+ages_add_pulled(struct ages *a, uint64_t first, uint64_t last, uint64_t age_ms)
 {
     struct age_spans *s      = &a->pulled;
     int64_t           add_ms = age_ms < INT64_MAX / 4 ? -(int64_t)age_ms : -INT64_MAX / 4;
@@ -262,9 +262,9 @@ ages_add(struct ages *a, uint64_t first, uint64_t last, uint64_t age_ms)
         run->add_ms          = add_ms > run->add_ms ? add_ms : run->add_ms;
         return;
     }
-    append(s, first - 1, 0);
-    append(s, last, add_ms);
-    tidy(s);
+    append_span(s, first - 1, 0);
+    append_span(s, last, add_ms);
+    normalize_spans(s);
     a->run_ms   = add_ms;
     a->is_dirty = true;
 }
@@ -272,49 +272,49 @@ ages_add(struct ages *a, uint64_t first, uint64_t last, uint64_t age_ms)
 /* ---- on disk ---- */
 
 bool
-ages_note(struct ages *a, struct wall now, uint64_t lsn)
+ages_checkpoint(struct ages *a, struct wall now, uint64_t lsn)
 {
-    int64_t since = now.ms - a->noted.ms;
+    int64_t since = now.ms - a->checkpoint.ms;
     if (!a->has_begun || lsn == 0)
         return false;
-    if (!a->is_dirty && a->is_synced == a->was_synced && since >= 0 && since < AGE_NOTED_MS &&
-        a->noted_lsn > 0)
+    if (!a->is_dirty && a->is_synced == a->was_synced && since >= 0 && since < AGE_CHECKPOINT_MS &&
+        a->checkpoint_lsn > 0)
         return false;
-    a->noted      = now;
-    a->noted_lsn  = lsn;
-    a->was_synced = a->is_synced;
-    a->is_dirty   = true;
+    a->checkpoint     = now;
+    a->checkpoint_lsn = lsn;
+    a->was_synced     = a->is_synced;
+    a->is_dirty       = true;
     return true;
 }
 
 bool
 ages_tick(struct ages *a, uint64_t lsn)
 {
-    int64_t since = a->now.ms - a->noted.ms;
+    int64_t since = a->now.ms - a->checkpoint.ms;
     a->is_dirty |= since < 0 || since >= settles_ms(a);
-    return a->is_dirty && ages_note(a, a->now, lsn);
+    return a->is_dirty && ages_checkpoint(a, a->now, lsn);
 }
 
 void
 ages_cut(struct ages *a, uint64_t lsn)
 {
-    cut(&a->clock, lsn);
-    cut(&a->pulled, lsn);
+    cut_spans(&a->clock, lsn);
+    cut_spans(&a->pulled, lsn);
     a->run_ms = 0;
 }
 
 void
 ages_forget(struct ages *a, uint64_t lsn)
 {
-    forget(&a->clock, lsn);
-    forget(&a->pulled, lsn);
+    forget_spans(&a->clock, lsn);
+    forget_spans(&a->pulled, lsn);
 }
 
 size_t
 ages_text(const struct ages *a, char text[AGES_TEXT_BYTES])
 {
-    int n = snprintf(text, AGES_TEXT_BYTES, "%" PRId64 " %" PRIu64 " %d", a->noted.ms, a->noted_lsn,
-                     a->was_synced);
+    int n = snprintf(text, AGES_TEXT_BYTES, "%" PRId64 " %" PRIu64 " %d", a->checkpoint.ms,
+                     a->checkpoint_lsn, a->was_synced);
     for (uint32_t i = 0; i < a->clock.count; i++)
         n += snprintf(text + n, AGES_TEXT_BYTES - (size_t)n, " %" PRIu64 ":%" PRId64,
                       a->clock.at[i].upto, a->clock.at[i].add_ms);
@@ -350,8 +350,8 @@ ages_read(struct ages *a, struct str text)
     memcpy(copy, text.p, text.n);
     copy[text.n]   = 0;
     const char *at = copy;
-    if (sscanf(copy, "%" SCNd64 " %" SCNu64 " %d%n", &a->noted.ms, &a->noted_lsn, &synced, &used) ==
-        3)
+    if (sscanf(copy, "%" SCNd64 " %" SCNu64 " %d%n", &a->checkpoint.ms, &a->checkpoint_lsn, &synced,
+               &used) == 3)
         at += used;
     else
         at = NULL;

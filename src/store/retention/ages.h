@@ -19,11 +19,11 @@
 #include "base/instant.h"
 
 enum {
-    AGE_SPANS_MAX  = 128,
-    AGE_STEP_MS    = 1000,    /* a smaller step of the clock is let pass until it adds up */
-    AGE_JUMP_MS    = 60000,   /* the operator is told of a greater one */
-    AGE_NOTED_MS   = 60000,   /* the last commit is known to so much */
-    AGE_SETTLES_MS = 3600000, /* so long after a start the time before it may count */
+    AGE_SPANS_MAX     = 128,
+    AGE_STEP_MS       = 1000,    /* a smaller step of the clock is let pass until it adds up */
+    AGE_JUMP_MS       = 60000,   /* the operator is told of a greater one */
+    AGE_CHECKPOINT_MS = 60000,   /* the last commit is known to so much */
+    AGE_SETTLES_MS    = 3600000, /* so long after a start the time before it may count */
 };
 
 struct age_span {
@@ -38,10 +38,10 @@ struct age_spans {
 struct ages {
     struct age_spans clock;  /* what the clock was set by since, and what did not count */
     struct age_spans pulled; /* less than 0: how old it was when it came */
-    struct wall      noted;  /* at a commit, by the clock of then; with the last lsn at that time */
-    uint64_t         noted_lsn;
-    bool             was_synced; /* at that commit */
-    bool             is_dirty;   /* differs from what is on disk */
+    struct wall checkpoint;  /* at a commit, by the clock of then; with the last lsn at that time */
+    uint64_t    checkpoint_lsn;
+    bool        was_synced; /* at that commit */
+    bool        is_dirty;   /* differs from what is on disk */
 
     uint64_t settles_ms; /* 0: AGE_SETTLES_MS; 1: at once */
 
@@ -50,7 +50,7 @@ struct ages {
     struct wall     now;       /* as it was told last */
     int64_t         ahead_ms;  /* of the wall clock before CLOCK_BOOTTIME */
     uint64_t        began_ms;  /* of CLOCK_BOOTTIME */
-    struct age_span off;       /* up to there all is older by so much, if that counts; 0: settled */
+    struct age_span downtime;  /* up to there all is older by so much, if that counts; 0: settled */
     int64_t         jumped_ms; /* what the clock was set by, and not set back */
     int64_t         run_ms;    /* add_ms of the first batch of the last span of `pulled` */
 };
@@ -64,19 +64,19 @@ struct wall ages_now(struct ages *a, const struct clocks *c, uint64_t lsn, struc
 void ages_restart(struct ages *a);
 
 /* When the row at `lsn` came, by the clock of now. */
-struct wall ages_came(const struct ages *a, uint64_t lsn, struct wall row);
+struct wall ages_arrival(const struct ages *a, uint64_t lsn, struct wall row);
 /* The same of a stream whose newest is at `lsn`: its row has the age that it came with. */
-struct wall ages_moved(const struct ages *a, uint64_t lsn, struct wall row);
+struct wall ages_adjusted(const struct ages *a, uint64_t lsn, struct wall row);
 
 /* The same as far as is known at a start, by the clock of the start: the time that it was off
  * counts, if the clock was right before.  For guesses alone that cost no message. */
 struct wall ages_guess(const struct ages *a, uint64_t lsn, struct wall row);
 
 /* Those lsns are being stored, and were that old when they came. */
-void ages_add(struct ages *a, uint64_t first, uint64_t last, uint64_t age_ms);
+void ages_add_pulled(struct ages *a, uint64_t first, uint64_t last, uint64_t age_ms);
 
 /* A commit ends at `lsn`: is there anything to be written with it? */
-bool ages_note(struct ages *a, struct wall now, uint64_t lsn);
+bool ages_checkpoint(struct ages *a, struct wall now, uint64_t lsn);
 
 /* Nothing is committed: has the process run for so long since that it is worth a write? */
 bool ages_tick(struct ages *a, uint64_t lsn);

@@ -196,24 +196,25 @@ spans_have_a_limit_and_err_on_the_young_side(void **state)
         at[i]  = i * MINUTE;
         row[i] = told(&a, at[i], NOW + at[i] + wrong, (uint64_t)i - 1).ms;
         if (i % 3 == 0)
-            ages_add(&a, (uint64_t)i, (uint64_t)i, prng_below(&random, (uint64_t)DAY));
+            ages_add_pulled(&a, (uint64_t)i, (uint64_t)i, prng_below(&random, (uint64_t)DAY));
         assert_true(a.clock.count <= AGE_SPANS_MAX && a.pulled.count <= AGE_SPANS_MAX);
-        assert_true(ages_note(&a, a.now, (uint64_t)i));
+        assert_true(ages_checkpoint(&a, a.now, (uint64_t)i));
     }
     size_t n = ages_text(&a, text);
     assert_int_equal(ages_read(&b, (struct str){(const uint8_t *)text, n}), ERR_OK);
     for (int i = 1; i < 2000; i++) {
         struct wall was = {row[i]};
-        int64_t     age = a.now.ms - ages_moved(&a, (uint64_t)i, was).ms;
+        int64_t     age = a.now.ms - ages_adjusted(&a, (uint64_t)i, was).ms;
         assert_true(age <= at[1999] - at[i]);
-        assert_int_equal(ages_came(&a, (uint64_t)i, was).ms, ages_came(&b, (uint64_t)i, was).ms);
+        assert_int_equal(ages_arrival(&a, (uint64_t)i, was).ms,
+                         ages_arrival(&b, (uint64_t)i, was).ms);
     }
     ages_forget(&a, 1500);
     ages_cut(&a, 1600);
     for (uint64_t i = 1500; i <= 1600; i++)
-        assert_int_equal(ages_moved(&a, i, (struct wall){0}).ms,
-                         ages_moved(&b, i, (struct wall){0}).ms);
-    assert_int_equal(ages_moved(&a, 1601, (struct wall){0}).ms, 0);
+        assert_int_equal(ages_adjusted(&a, i, (struct wall){0}).ms,
+                         ages_adjusted(&b, i, (struct wall){0}).ms);
+    assert_int_equal(ages_adjusted(&a, 1601, (struct wall){0}).ms, 0);
     ages_cut(&a, 0);
     assert_int_equal(a.clock.count + a.pulled.count, 0);
 }
@@ -239,12 +240,12 @@ what_is_no_text_of_ages_is_refused(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         assert_int_equal(ages_read(&a, str_of(bad[i])), ERR_CORRUPT);
-        assert_int_equal(a.noted_lsn + a.clock.count, 0);
+        assert_int_equal(a.checkpoint_lsn + a.clock.count, 0);
     }
     assert_int_equal(ages_read(&a, STR("1 2 1 5:1 7:-3 2-9")), ERR_OK);
-    assert_int_equal(ages_came(&a, 2, (struct wall){100}).ms, 100 + 1 - 9);
-    assert_int_equal(ages_came(&a, 6, (struct wall){100}).ms, 100 - 3);
-    assert_int_equal(ages_came(&a, 8, (struct wall){100}).ms, 100);
+    assert_int_equal(ages_arrival(&a, 2, (struct wall){100}).ms, 100 + 1 - 9);
+    assert_int_equal(ages_arrival(&a, 6, (struct wall){100}).ms, 100 - 3);
+    assert_int_equal(ages_arrival(&a, 8, (struct wall){100}).ms, 100);
 }
 
 /* ---- what is said ---- */
@@ -306,9 +307,9 @@ a_jump_is_told_once(void **state)
     assert_int_equal(l.warnings, 1);
     told(&a, 21000, NOW + 70 * DAY, 1);
     assert_int_equal(l.warnings, 2);
-    b.noted_lsn     = 3; /* a start with a clock that is behind the log */
-    b.noted.ms      = NOW;
-    struct clocks c = {.wall = {NOW - 70 * DAY}};
+    b.checkpoint_lsn = 3; /* a start with a clock that is behind the log */
+    b.checkpoint.ms  = NOW;
+    struct clocks c  = {.wall = {NOW - 70 * DAY}};
     ages_now(&b, &c, 3, (struct wall){NOW});
     assert_int_equal(l.warnings, 3);
     assert_non_null(strstr(l.last, "2026-10-02T"));

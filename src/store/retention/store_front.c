@@ -39,7 +39,7 @@ batch_of(struct store *s, struct mark mark, struct front *f)
                             .lsn    = sql_u64(q, 2),
                             .is_gap = sql_u64(q, 5) & ROW_GAP};
 
-        f->since      = ages_came(&s->ages, f->lsn, received).ms;
+        f->since      = ages_arrival(&s->ages, f->lsn, received).ms;
         f->is_ageless = f->is_gap;
         f->lsns       = f->is_gap ? 1 : f->last - f->first + 1;
         f->stamp      = sql_u64(q, 3) + f->lsns - 1;

@@ -13,7 +13,7 @@
 #include "store/retention/store_expired.h"
 #include "store/topics/store_latest.h"
 #include "store/store_marks.h"
-#include "store/records/store_promises.h"
+#include "store/records/store_record_table.h"
 #include "store/wal/store_room.h"
 #include "store/retention/store_step.h"
 
@@ -202,7 +202,7 @@ take_message(struct step *t, uint64_t lsn, uint64_t id, uint64_t seq, uint64_t t
     if (topic->lsn != lsn || topic->mark.seq != seq)
         return ERR_OK;
     if (topic->count == topic->removed + topic->lost) {
-        enum err e = gone_judge(t->s, topic, lsn, age_ms, &topic->is_ending);
+        enum err e = topics_end_if_expired(t->s, topic, lsn, age_ms, &topic->is_ending);
         if (e != ERR_OK || topic->is_ending)
             return e;
     }
@@ -515,7 +515,7 @@ judge_stream(struct step *t, struct stream *st)
 {
     if (st->is_retired || (!is_unseen(st) && !is_expired(t, st)))
         return ERR_OK;
-    int64_t due = after(ages_moved(&t->s->ages, st->lsn, st->received), t->policy->retire_ms);
+    int64_t due = after(ages_adjusted(&t->s->ages, st->lsn, st->received), t->policy->retire_ms);
     if (t->now.ms > due)
         return end_stream(t, st);
     t->due = due < t->due ? due : t->due;
@@ -561,7 +561,7 @@ write_step(struct step *t)
     if (t->next > t->s->lsn_first) {
         e = drop_messages(t);
         if (e == ERR_OK)
-            e = promises_retain(t->s, t->next);
+            e = record_table_drop_tombstones(t->s, t->next);
         if (e == ERR_OK)
             e = segments_retain(t->s, t->next);
         if (e == ERR_OK)

@@ -24,14 +24,14 @@ newest_row(struct store *s)
 static struct wall
 newest_of(struct store *s)
 {
-    struct wall    at    = newest_row(s);
-    size_t         place = 0;
+    struct wall    at     = newest_row(s);
+    size_t         cursor = 0;
     struct stream *st;
     if (at.ms != INT64_MIN)
         return at;
-    if (s->ages.noted_lsn > 0)
-        return s->ages.noted;
-    while ((st = map_next(&s->streams.by_id, &place)))
+    if (s->ages.checkpoint_lsn > 0)
+        return s->ages.checkpoint;
+    while ((st = map_next(&s->streams.by_id, &cursor)))
         at = st->received.ms > at.ms ? st->received : at;
     return at.ms != INT64_MIN ? at : (struct wall){0};
 }
@@ -64,7 +64,7 @@ write_row(struct store *s)
 enum err
 time_write(struct store *s, struct wall now)
 {
-    return ages_note(&s->ages, now, s->lsn) ? write_row(s) : ERR_OK;
+    return ages_checkpoint(&s->ages, now, s->lsn) ? write_row(s) : ERR_OK;
 }
 
 void

@@ -13,7 +13,7 @@
 #include "base/hash.h"
 #include "base/trace.h"
 #include "store/store_marks.h"
-#include "store/topics/store_standing.h"
+#include "store/topics/store_retained.h"
 
 #include <string.h>
 
@@ -229,7 +229,7 @@ latest_take(struct store *s, const struct batch *b)
     if (err == ERR_OK && topic->is_internal) /* from an older release */
         return ERR_OK;
     if (err == ERR_OK)
-        err = standing_put(s, topic, b, 0, 0);
+        err = retained_msgs_put(s, topic, b, 0, 0);
     if (err == ERR_OK && topic->mark.stream == mark.stream && topic->mark.seq == mark.seq)
         err = is_lost(s, topic, b->msg[0].topic, &lost);
     if (err != ERR_OK || (!lost && !topics_is_newer(topic, &e)))

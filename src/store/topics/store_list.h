@@ -32,9 +32,9 @@ struct topics_part {
 
 /* The next store_topics() that is not spoken for visits this part alone.  Its number, for
  * store_part(), where the answer is until TOPICS_PARTS_MAX others were put. */
-uint64_t                  store_put_part(const struct topics_part *part);
+uint64_t                  store_queue_part(const struct topics_part *part);
 const struct topics_part *store_part(uint64_t number);
 /* The job of the last one put was refused, and never given. */
-void store_take_back_part(void);
+void store_cancel_part(void);
 
 #endif

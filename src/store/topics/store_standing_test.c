@@ -1,6 +1,6 @@
 /* Messages that stand for their topics, which MQTT calls retained. */
 #include "core/topics/filter.h"
-#include "core/types/types_standing.h"
+#include "core/types/types_retained.h"
 #include "tests/store_kit.h"
 
 enum { TAIL = 1000000 };
@@ -10,7 +10,7 @@ static struct batch *
 standing(struct writer *w, const char *topic, const char *body)
 {
     struct msg m = {.topic   = str_of(topic),
-                    .headers = STR("content-type: text/plain\n" STANDING_HEADER),
+                    .headers = STR("content-type: text/plain\n" RETAIN_HEADER),
                     .body    = str_of(body)};
     return kit_seal(w, &m, 1, NULL, 0);
 }
@@ -43,7 +43,7 @@ assert_stands(struct disk *d, const char *filter, size_t bytes, const char *want
             assert_int_equal(buf_addf(&got, "%.*s=%.*s ", STR_ARG(e->topic), STR_ARG(e->body)),
                              ERR_OK);
             assert_true(str_eq(e->origin, STR("host:3000")));
-            assert_true(headers_stand(e->headers));
+            assert_true(headers_have_retain(e->headers));
         }
         page_drop(p);
         buf_reset(&from);
@@ -204,12 +204,12 @@ static void
 only_the_whole_line_counts(void **state)
 {
     (void)state;
-    assert_true(headers_stand(STR("retain: 1\n")));
-    assert_true(headers_stand(STR("a: b\nretain: 1\nc: d\n")));
-    assert_false(headers_stand(STR("")));
-    assert_false(headers_stand(STR("retain: 1")));
-    assert_false(headers_stand(STR("meta-retain: 1\n")));
-    assert_false(headers_stand(STR("retain: 10\n")));
+    assert_true(headers_have_retain(STR("retain: 1\n")));
+    assert_true(headers_have_retain(STR("a: b\nretain: 1\nc: d\n")));
+    assert_false(headers_have_retain(STR("")));
+    assert_false(headers_have_retain(STR("retain: 1")));
+    assert_false(headers_have_retain(STR("meta-retain: 1\n")));
+    assert_false(headers_have_retain(STR("retain: 10\n")));
 }
 
 int

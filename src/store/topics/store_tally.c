@@ -114,7 +114,7 @@ tally_stay_below(struct store *s, uint64_t lsn)
 static enum err
 write_topic(struct store *s, struct topic *topic)
 {
-    bool is_empty = gone_is_empty(topic), is_gone = false;
+    bool is_empty = topics_is_empty(topic), is_gone = false;
     topic->empty_tallies =
         is_empty && topic->removed == topic->removed_row ? topic->empty_tallies + 1 : 0;
     if (topic->empty_tallies < TALLIES_TO_FREE) {
@@ -124,7 +124,7 @@ write_topic(struct store *s, struct topic *topic)
         return e;
     }
     topic->empty_tallies = 0;
-    enum err e           = gone_free(s, topic, &is_gone);
+    enum err e           = topics_free_if_empty(s, topic, &is_gone);
     return e != ERR_OK || is_gone ? e : topics_write_row(s, topic);
 }
 
@@ -168,5 +168,5 @@ tally_step(struct store *s, uint64_t messages)
     if (e != ERR_OK || w->next < w->end)
         return e;
     w->is_running = false;
-    return topics_note_written(s, w->began);
+    return topics_mark_written(s, w->began);
 }

@@ -1,7 +1,7 @@
 #include "store/topics/store_topics.h"
 
-#include "store/records/store_promises.h"
-#include "store/topics/store_standing.h"
+#include "store/records/store_record_table.h"
+#include "store/topics/store_retained.h"
 
 #include "base/check.h"
 #include "base/mem.h"
@@ -43,7 +43,7 @@ topics_find_many(struct topics *t, const struct msg *m, uint32_t count, struct t
 }
 
 struct topic *
-topics_add_at(struct topics *t, struct topic_place place, struct str name)
+topics_add_at(struct topics *t, struct topic_free_id place, struct str name)
 {
     CHECK(name.n <= UINT16_MAX);
     struct topic *topic = mem_new(sizeof *topic + name.n);
@@ -67,7 +67,7 @@ topics_add(struct topics *t, struct str name)
         t->cap = t->cap > 0 ? t->cap * 2 : 64;
         t->at  = mem_resize(t->at, t->cap * sizeof(struct topic *));
     }
-    return topics_add_at(t, (struct topic_place){.id = ++t->count}, name);
+    return topics_add_at(t, (struct topic_free_id){.id = ++t->count}, name);
 }
 
 void
@@ -88,7 +88,7 @@ topics_of(struct store *s, struct str name, struct topic **out)
     *out = topics_find(&s->topics, name);
     if (*out)
         return ERR_OK;
-    enum err e = gone_take(s, name, out);
+    enum err e = topics_reuse_id(s, name, out);
     if (e != ERR_OK || *out)
         return e;
     *out            = topics_add(&s->topics, name);
@@ -165,13 +165,13 @@ topics_write_row(struct store *s, struct topic *t)
 }
 
 enum err
-topics_note_written(struct store *s, struct tally_point upto)
+topics_mark_written(struct store *s, struct tally_point upto)
 {
     enum err e = sql_meta_put(s, "topics_lsn", upto.lsn);
     if (e == ERR_OK)
-        e = standing_note(s);
+        e = retained_msgs_save_progress(s);
     if (e == ERR_OK)
-        e = promises_note(s);
+        e = record_table_save_progress(s);
     if (e == ERR_OK && s->topics.removals > 0) {
         sql_bind_u64(s->sql[SQL_REMOVALS_DROP], 1, upto.front);
         e = sql_run(s->db, s->sql[SQL_REMOVALS_DROP]);
@@ -193,7 +193,7 @@ topics_write(struct store *s)
         bool          is_gone = false;
         if (!t || !t->is_dirty)
             continue;
-        enum err e = gone_free(s, t, &is_gone);
+        enum err e = topics_free_if_empty(s, t, &is_gone);
         if (e == ERR_OK && !is_gone)
             e = topics_write_row(s, t);
         if (e != ERR_OK)
@@ -201,7 +201,7 @@ topics_write(struct store *s)
     }
     s->topics.has_ended = false;
     enum err e          = tally_forget(s);
-    return e == ERR_OK ? topics_note_written(s, (struct tally_point){s->lsn, INT64_MAX}) : e;
+    return e == ERR_OK ? topics_mark_written(s, (struct tally_point){s->lsn, INT64_MAX}) : e;
 }
 
 enum err
@@ -232,7 +232,7 @@ static struct {
 } desk;
 
 uint64_t
-store_put_part(const struct topics_part *part)
+store_queue_part(const struct topics_part *part)
 {
     uint64_t number                      = desk.put;
     desk.part[number % TOPICS_PARTS_MAX] = *part;
@@ -241,7 +241,7 @@ store_put_part(const struct topics_part *part)
 }
 
 void
-store_take_back_part(void)
+store_cancel_part(void)
 {
     desk.put--;
 }

@@ -34,7 +34,7 @@ enum {
     PIECE_PARTS     = 8, /* a piece grows by an eighth of the WAL's growth */
 };
 
-enum copier_state { COPIER_RESTS, COPIER_COPIES, COPIER_COPIED, COPIER_ENDS };
+enum copier_state { COPIER_IDLE, COPIER_COPYING, COPIER_COPIED, COPIER_STOPPING };
 
 struct copier {
     pthread_t       thread;
@@ -70,7 +70,7 @@ static void
 wait_for_copy(struct copier *c)
 {
     c->pace.piece_bytes = PACE_NO_PAUSE;
-    wait_while(c, COPIER_COPIES);
+    wait_while(c, COPIER_COPYING);
 }
 
 /* What is asked of the thread: COPIES or ENDS. */
@@ -78,7 +78,7 @@ static enum copier_state
 wait_for_request(struct copier *c)
 {
     pthread_mutex_lock(&c->lock);
-    while (c->state == COPIER_RESTS || c->state == COPIER_COPIED)
+    while (c->state == COPIER_IDLE || c->state == COPIER_COPIED)
         pthread_cond_wait(&c->changed, &c->lock);
     enum copier_state asked = (enum copier_state)c->state;
     pthread_mutex_unlock(&c->lock);
@@ -97,10 +97,10 @@ sync_file(sqlite3 *db)
 
 /* A failure costs nothing: the store's thread copies more.  A failed sync ends the process. */
 static void *
-copy(void *arg)
+run_copier(void *arg)
 {
     struct copier *c = arg;
-    while (wait_for_request(c) == COPIER_COPIES) {
+    while (wait_for_request(c) == COPIER_COPYING) {
         int seen = -1;
         int rc   = sqlite3_wal_checkpoint_v2(c->db, NULL, SQLITE_CHECKPOINT_PASSIVE, &seen, NULL);
         if (rc == SQLITE_OK)
@@ -122,7 +122,7 @@ start_thread(struct copier *c)
     sigset_t all, before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    CHECK(pthread_create(&c->thread, NULL, copy, c) == 0);
+    CHECK(pthread_create(&c->thread, NULL, run_copier, c) == 0);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     pthread_setname_np(c->thread, "copier");
 }
@@ -164,7 +164,7 @@ copier_end(struct store *s)
     if (!c)
         return;
     wait_for_copy(c);
-    enter(c, COPIER_ENDS);
+    enter(c, COPIER_STOPPING);
     pthread_join(c->thread, NULL);
     sqlite3_close(c->db);
     pthread_mutex_destroy(&c->lock);
@@ -188,12 +188,12 @@ copier_begin(struct store *s)
 {
     if (!s->copier)
         return false;
-    if (s->copier->state != COPIER_RESTS)
+    if (s->copier->state != COPIER_IDLE)
         return true;
     s->copier->rounds = 1;
     s->copier->began  = s->wal_pages;
     copier_keep_up(s);
-    enter(s->copier, COPIER_COPIES);
+    enter(s->copier, COPIER_COPYING);
     return true;
 }
 
@@ -206,7 +206,7 @@ copier_go_on(struct store *s)
         s->wal_pages - c->seen <= PAGES_FEW + s->wal_last)
         return false;
     c->rounds++;
-    enter(c, COPIER_COPIES);
+    enter(c, COPIER_COPYING);
     return true;
 }
 
@@ -226,8 +226,8 @@ copier_wait(const struct store *s)
 void
 copier_settle(struct store *s)
 {
-    if (!s->copier || s->copier->state == COPIER_RESTS)
+    if (!s->copier || s->copier->state == COPIER_IDLE)
         return;
     wait_for_copy(s->copier);
-    enter(s->copier, COPIER_RESTS);
+    enter(s->copier, COPIER_IDLE);
 }

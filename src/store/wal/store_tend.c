@@ -1,6 +1,6 @@
 #include "store/wal/store_room.h"
-#include "store/records/store_promises.h"
-#include "store/topics/store_standing.h"
+#include "store/records/store_record_table.h"
+#include "store/topics/store_retained.h"
 
 #include "base/trace.h"
 
@@ -264,8 +264,8 @@ store_tend(struct store *s, bool idle)
             tracef(TRACE_WARN, "store: topic counts were not written: %s", err_text(e));
     }
     time_tend(s, false);
-    standing_tend(s);
-    promises_tend(s);
+    retained_msgs_tick(s);
+    record_table_tick(s);
     if (idle && is_quiet) {
         if (s->wal_pages > 0)
             checkpoint(s, SQLITE_CHECKPOINT_TRUNCATE);

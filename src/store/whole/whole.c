@@ -18,7 +18,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { APPLICATION_ID = 0x48727379, SCHEMA_KNOWN = 3, FAULTS_SAID = 100, BUSY_MS = 10000 };
+enum { APPLICATION_ID = 0x48727379, SCHEMA_KNOWN = 3, FAULTS_REPORTED_MAX = 100, BUSY_MS = 10000 };
 enum { OPS_BETWEEN = 1000 }; /* of SQLite, until it says how far it is */
 
 static char *
@@ -58,7 +58,7 @@ whole_failed(const struct whole *w, struct buf *problem)
 }
 
 int64_t
-whole_number(const struct whole *w, const char *sql)
+whole_query_int(const struct whole *w, const char *sql)
 {
     sqlite3_stmt *q     = NULL;
     int64_t       value = 0;
@@ -99,7 +99,7 @@ open_db(struct whole *w, bool is_immutable)
 
 /* The path of what lies beside it; the caller's. */
 static char *
-beside(const char *path, const char *suffix)
+sibling_path(const char *path, const char *suffix)
 {
     size_t n    = strlen(path) + strlen(suffix) + 1;
     char  *text = mem_new(n);
@@ -112,7 +112,7 @@ static bool
 has_wal(const struct whole *w)
 {
     struct stat st;
-    char       *path = beside(w->path, "-wal");
+    char       *path = sibling_path(w->path, "-wal");
     bool has = stat(path, &st) == 0 ? st.st_size > 0 : errno != ENOENT && errno != ENAMETOOLONG;
     mem_free(path);
     return has;
@@ -206,8 +206,8 @@ check_length(const struct whole *w, uint64_t bytes, struct buf *problem)
 static enum err
 identify(struct whole *w, struct buf *problem)
 {
-    w->schema = whole_number(w, "PRAGMA user_version");
-    if (whole_number(w, "PRAGMA application_id") != APPLICATION_ID) {
+    w->schema = whole_query_int(w, "PRAGMA user_version");
+    if (whole_query_int(w, "PRAGMA application_id") != APPLICATION_ID) {
         buf_sayf(problem, "it is another program's SQLite file, not a broker.db");
         return ERR_INVALID;
     }
@@ -247,8 +247,8 @@ whole_open(struct whole **out, const char *path, enum whole_use use, struct buf 
         whole_close(w);
         return e;
     }
-    w->pages      = (uint64_t)whole_number(w, "PRAGMA page_count");
-    w->free_pages = (uint64_t)whole_number(w, "PRAGMA freelist_count");
+    w->pages      = (uint64_t)whole_query_int(w, "PRAGMA page_count");
+    w->free_pages = (uint64_t)whole_query_int(w, "PRAGMA freelist_count");
     *out          = w;
     return ERR_OK;
 }
@@ -280,19 +280,19 @@ whole_bytes(const struct whole *w)
 
 /* First the file gets what its WAL holds. */
 int
-whole_retire(const char *path)
+whole_remove_side_files(const char *path)
 {
-    static const char *const of_it[] = {"-wal", "-shm", "-journal", ".broken", ".rebuilding"};
-    int                      error   = 0;
-    sqlite3                 *db      = NULL;
+    static const char *const suffixes[] = {"-wal", "-shm", "-journal", ".broken", ".rebuilding"};
+    int                      error      = 0;
+    sqlite3                 *db         = NULL;
     int rc = sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
     if (rc == SQLITE_OK)
         rc = sqlite3_wal_checkpoint_v2(db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
     sqlite3_close(db);
     if (rc == SQLITE_BUSY || rc == SQLITE_FULL)
         return rc == SQLITE_BUSY ? EBUSY : ENOSPC;
-    for (size_t i = 0; i < sizeof of_it / sizeof *of_it; i++) {
-        char *name = beside(path, of_it[i]);
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+        char *name = sibling_path(path, suffixes[i]);
         if (unlink(name) != 0 && errno != ENOENT)
             error = errno;
         mem_free(name);
@@ -303,9 +303,9 @@ whole_retire(const char *path)
 /* ---- copying ---- */
 
 struct copying {
-    const struct whole_watch *watch;
-    const char               *to;
-    uint64_t                  total;
+    const struct whole_observer *watch;
+    const char                  *to;
+    uint64_t                     total;
 };
 
 static int
@@ -319,7 +319,7 @@ on_copied(void *ctx)
 }
 
 enum err
-whole_copy(struct whole *w, const char *to, const struct whole_watch *watch, struct buf *problem)
+whole_copy(struct whole *w, const char *to, const struct whole_observer *watch, struct buf *problem)
 {
     struct copying c = {.watch = watch, .to = to, .total = whole_bytes(w)};
     sqlite3_stmt  *q = NULL;
@@ -339,7 +339,7 @@ whole_copy(struct whole *w, const char *to, const struct whole_watch *watch, str
 
 /* Names from outside must not move the cursor of a terminal, nor forge a line. */
 static void
-make_plain(char *line)
+sanitize_line(char *line)
 {
     struct str s = str_of(line);
     for (size_t at = 0, n; at < s.n; at += n) {
@@ -355,18 +355,18 @@ check_fault(struct check *c, const char *format, ...)
 {
     char    line[512];
     va_list ap;
-    if (c->found->faults++ >= FAULTS_SAID)
+    if (c->found->faults++ >= FAULTS_REPORTED_MAX)
         return;
     va_start(ap, format);
     vsnprintf(line, sizeof line, format, ap);
     va_end(ap);
-    make_plain(line);
+    sanitize_line(line);
     c->watch->fault(c->watch->ctx, line);
 }
 
 struct paging {
-    const struct whole_watch *watch;
-    const struct whole       *w;
+    const struct whole_observer *watch;
+    const struct whole          *w;
 };
 
 /* Each page is read about once. */
@@ -383,7 +383,7 @@ on_page(void *ctx)
 
 /* SQLite names pages; what people look for is where in the file they are. */
 static void
-say_page(struct check *c, struct str line)
+report_page_fault(struct check *c, struct str line)
 {
     char        text[256];
     const char *at;
@@ -410,8 +410,8 @@ check_pages(struct check *c, struct whole *w, struct buf *problem)
     while (rc == SQLITE_OK || rc == SQLITE_ROW) {
         rc              = sqlite3_step(q);
         struct str rest = rc == SQLITE_ROW ? sql_bytes(q, 0) : (struct str){0}, line;
-        while (text_line(&rest, &line))
-            say_page(c, line);
+        while (text_next_line(&rest, &line))
+            report_page_fault(c, line);
     }
     enum err e = rc == SQLITE_DONE ? ERR_OK : whole_failed(w, problem);
     sqlite3_finalize(q);
@@ -420,18 +420,18 @@ check_pages(struct check *c, struct whole *w, struct buf *problem)
 }
 
 enum err
-whole_check(struct whole *w, const struct whole_watch *watch, struct whole_found *found,
+whole_check(struct whole *w, const struct whole_observer *watch, struct whole_report *found,
             struct buf *problem)
 {
     struct check c = {.watch = watch, .found = found};
-    *found         = (struct whole_found){0};
+    *found         = (struct whole_report){0};
     if (sqlite3_exec(w->db, "BEGIN", NULL, NULL, NULL) != SQLITE_OK)
         return whole_failed(w, problem);
     enum err e = check_pages(&c, w, problem);
     if (e == ERR_OK)
         e = check_log(&c, w, problem);
     if (e == ERR_OK)
-        check_rest(&c, w);
+        check_tables(&c, w);
     sqlite3_exec(w->db, "ROLLBACK", NULL, NULL, NULL);
     if (e == ERR_CORRUPT) {
         check_fault(&c, "%.*s", STR_ARG(buf_str(problem)));

@@ -11,7 +11,7 @@
 
 struct whole;
 
-struct whole_watch {
+struct whole_observer {
     /* One line that says what is wrong and where; not all of very many. */
     void (*fault)(void *ctx, const char *line);
     void (*progress)(void *ctx, uint64_t done, uint64_t total);
@@ -19,7 +19,7 @@ struct whole_watch {
     struct wall now;
 };
 
-struct whole_found {
+struct whole_report {
     uint64_t    messages; /* without records, gaps, and those of which only the digest is left */
     uint64_t    removed, gaps, streams, topics;
     struct wall first, last; /* the clocks of their brokers at the oldest and the newest message */
@@ -45,14 +45,14 @@ const char *whole_cluster(const struct whole *w);
 uint64_t whole_bytes(const struct whole *w);
 /* Fills the empty file `to`, an absolute path, which it does not sync.  The copy has no WAL.  FULL,
  * CORRUPT and IO as above. */
-MUST_USE enum err whole_copy(struct whole *w, const char *to, const struct whole_watch *watch,
+MUST_USE enum err whole_copy(struct whole *w, const char *to, const struct whole_observer *watch,
                              struct buf *problem);
 /* Reads everything twice: the pages, then the log in its order.  OK, whatever it finds. */
-MUST_USE enum err whole_check(struct whole *w, const struct whole_watch *watch,
-                              struct whole_found *found, struct buf *problem);
+MUST_USE enum err whole_check(struct whole *w, const struct whole_observer *watch,
+                              struct whole_report *found, struct buf *problem);
 
 /* No broker runs: what belongs to the broker.db at `path` goes, so that another one can take its
  * place.  Until it does, that is whole, unless it was damaged.  An errno, or 0. */
-MUST_USE int whole_retire(const char *path);
+MUST_USE int whole_remove_side_files(const char *path);
 
 #endif

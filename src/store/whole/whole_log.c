@@ -17,7 +17,7 @@
 #include <string.h>
 
 /* How far the walk has come in a stream, and what the stream's row says. */
-struct line {
+struct stream_progress {
     uint64_t       stream, seq, stamp, lsn;
     struct hash128 chain;
     uint64_t       waived; /* what depends on it up to here is right without it */
@@ -27,27 +27,27 @@ struct line {
 };
 
 /* The batch that the walk is in. */
-struct now {
+struct current_batch {
     struct batch b; /* its messages are digests alone */
     uint64_t     lsn, last;
-    uint32_t     expected, unlike; /* messages; those that do not fit their digest */
+    uint32_t     expected, faulty; /* messages; those that do not fit their digest */
     bool         is_gap, is_late;
 };
 
 struct walk {
-    struct check *c;
-    struct whole *w;
-    sqlite3_stmt *find_batch, *find_origin;
-    struct map    lines;
-    struct buf    scratch, origin;
-    uint64_t      lsn_first, lsn;  /* of the log; of the last message */
-    uint64_t      batches;         /* found */
-    struct mark   lost, lost_last; /* messages without a batch; stream 0: none now */
-    uint64_t      lost_lsn;
-    struct msg   *msg;
-    struct mark  *deps;
-    struct now    now;
-    bool          predates_expiry;
+    struct check        *c;
+    struct whole        *w;
+    sqlite3_stmt        *find_batch, *find_origin;
+    struct map           streams;
+    struct buf           scratch, origin;
+    uint64_t             lsn_first, lsn;  /* of the log; of the last message */
+    uint64_t             batches;         /* found */
+    struct mark          lost, lost_last; /* messages without a batch; stream 0: none now */
+    uint64_t             lost_lsn;
+    struct msg          *msg;
+    struct mark         *deps;
+    struct current_batch current;
+    bool                 predates_expiry;
 };
 
 #define ID "%016llx-%llu"
@@ -61,26 +61,26 @@ hash_of(uint64_t stream)
 }
 
 static bool
-is_line(const void *value, const void *key)
+is_stream(const void *value, const void *key)
 {
-    return ((const struct line *)value)->stream == *(const uint64_t *)key;
+    return ((const struct stream_progress *)value)->stream == *(const uint64_t *)key;
 }
 
-static struct line *
-find_line(const struct walk *k, uint64_t stream)
+static struct stream_progress *
+find_stream(const struct walk *k, uint64_t stream)
 {
-    return map_find(&k->lines, hash_of(stream), is_line, &stream);
+    return map_find(&k->streams, hash_of(stream), is_stream, &stream);
 }
 
-static struct line *
-add_line(struct walk *k, uint64_t stream)
+static struct stream_progress *
+add_stream(struct walk *k, uint64_t stream)
 {
-    struct line *l = find_line(k, stream);
+    struct stream_progress *l = find_stream(k, stream);
     if (l)
         return l;
     l         = mem_new(sizeof *l);
     l->stream = stream;
-    map_add(&k->lines, hash_of(stream), l);
+    map_add(&k->streams, hash_of(stream), l);
     return l;
 }
 
@@ -100,15 +100,15 @@ read_streams(struct walk *k)
         rc = sqlite3_step(q);
         if (rc != SQLITE_ROW)
             break;
-        struct line *l = add_line(k, sql_u64(q, 0));
-        l->is_listed   = true;
-        l->head        = sql_u64(q, 1);
-        l->head_stamp  = sql_u64(q, 3);
-        l->head_lsn    = sql_u64(q, 4);
-        l->seq         = sql_u64(q, 5);
-        l->stamp       = sql_u64(q, 7);
-        l->is_retired  = sql_u64(q, 8) & STREAM_RETIRED;
-        l->waived      = sql_u64(q, 9);
+        struct stream_progress *l = add_stream(k, sql_u64(q, 0));
+        l->is_listed              = true;
+        l->head                   = sql_u64(q, 1);
+        l->head_stamp             = sql_u64(q, 3);
+        l->head_lsn               = sql_u64(q, 4);
+        l->seq                    = sql_u64(q, 5);
+        l->stamp                  = sql_u64(q, 7);
+        l->is_retired             = sql_u64(q, 8) & STREAM_RETIRED;
+        l->waived                 = sql_u64(q, 9);
         if (!sql_hash(q, 2, &l->head_chain) || (l->seq > 0 && !sql_hash(q, 6, &l->chain)))
             check_fault(k->c, "stream %016llx: a hash in its row is damaged", N(l->stream));
     }
@@ -123,7 +123,7 @@ read_ended(struct walk *k)
     sqlite3_stmt *q = NULL;
     if (sqlite3_prepare_v2(k->w->db, "SELECT stream, seq FROM ended", -1, &q, NULL) == SQLITE_OK)
         while (sqlite3_step(q) == SQLITE_ROW) {
-            struct line *l = add_line(k, sql_u64(q, 0));
+            struct stream_progress *l = add_stream(k, sql_u64(q, 0));
             if (l->waived < sql_u64(q, 1))
                 l->waived = sql_u64(q, 1);
         }
@@ -133,7 +133,7 @@ read_ended(struct walk *k)
 /* ---- a batch ---- */
 
 static void
-say_lost(struct walk *k)
+report_lost(struct walk *k)
 {
     if (k->lost.stream != 0)
         check_fault(k->c,
@@ -147,8 +147,8 @@ say_lost(struct walk *k)
 static bool
 open_batch(struct walk *k, struct mark at, uint64_t lsn)
 {
-    sqlite3_stmt *q = k->find_batch;
-    struct now   *n = &k->now;
+    sqlite3_stmt         *q = k->find_batch;
+    struct current_batch *n = &k->current;
     sqlite3_reset(q);
     sql_bind_u64(q, 1, at.stream);
     sql_bind_u64(q, 2, at.seq);
@@ -172,7 +172,7 @@ open_batch(struct walk *k, struct mark at, uint64_t lsn)
     n->lsn      = lsn;
     n->last     = last;
     n->expected = gap ? 1 : (uint32_t)(last - b.first + 1);
-    n->unlike   = 0;
+    n->faulty   = 0;
     n->is_gap   = gap;
     n->is_late  = flags & ROW_LATE;
     k->batches++;
@@ -182,10 +182,10 @@ open_batch(struct walk *k, struct mark at, uint64_t lsn)
 static void
 check_deps(struct walk *k)
 {
-    const struct now *n = &k->now;
+    const struct current_batch *n = &k->current;
     for (uint32_t i = 0; i < n->b.deps_count && !n->is_gap && !n->is_late; i++) {
-        const struct mark *dep = &n->b.deps[i];
-        struct line       *l   = find_line(k, dep->stream);
+        const struct mark      *dep = &n->b.deps[i];
+        struct stream_progress *l   = find_stream(k, dep->stream);
         if (!l || l->is_retired || l->seq >= dep->seq || l->waived >= dep->seq)
             continue; /* of a stream that nobody knows any more nothing is left to wait for */
         check_fault(k->c,
@@ -201,38 +201,38 @@ read_origin(struct walk *k)
     sqlite3_stmt *q = k->find_origin;
     buf_reset(&k->origin);
     sqlite3_reset(q);
-    sql_bind_u64(q, 1, k->now.b.stream);
+    sql_bind_u64(q, 1, k->current.b.stream);
     if (sqlite3_step(q) == SQLITE_ROW)
         CHECK(buf_add(&k->origin, sql_bytes(q, 0)) == ERR_OK);
     sqlite3_reset(q);
-    k->now.b.origin = str_cut(buf_str(&k->origin), 0, UINT8_MAX);
+    k->current.b.origin = str_cut(buf_str(&k->origin), 0, UINT8_MAX);
 }
 
 /* The chain tells whether it is texts or digests that were damaged; both is told by message. */
 static void
 check_seal(struct walk *k)
 {
-    struct now  *n = &k->now;
-    struct batch b = n->b;
+    struct current_batch *n = &k->current;
+    struct batch          b = n->b;
     if (b.first == 1) {
         read_origin(k);
         b.origin = n->b.origin;
     }
     bool sealed = hash128_eq(marks_chain(&b, &k->scratch), b.chain);
-    if (!sealed && n->unlike == 0)
+    if (!sealed && n->faulty == 0)
         check_fault(k->c, "batch " ID " to %llu at lsn %llu: its row is damaged",
                     ID_ARG(b.stream, b.first), N(n->last), N(n->lsn));
 }
 
 /* It goes on where its stream was. */
 static void
-check_line(struct walk *k)
+check_continuity(struct walk *k)
 {
-    const struct now *n      = &k->now;
-    struct line      *l      = find_line(k, n->b.stream);
-    bool              is_new = !l; /* a gap may outlive the row of its stream */
+    const struct current_batch *n      = &k->current;
+    struct stream_progress     *l      = find_stream(k, n->b.stream);
+    bool                        is_new = !l; /* a gap may outlive the row of its stream */
     if (is_new)
-        l = add_line(k, n->b.stream);
+        l = add_stream(k, n->b.stream);
     if (n->is_gap && n->last <= l->seq)
         return; /* the floor counts it as removed */
     if (!is_new && n->b.first != l->seq + 1)
@@ -253,7 +253,7 @@ check_line(struct walk *k)
 static void
 close_batch(struct walk *k)
 {
-    struct now *n = &k->now;
+    struct current_batch *n = &k->current;
     if (n->expected == 0)
         return;
     if (n->b.count < n->expected)
@@ -263,7 +263,7 @@ close_batch(struct walk *k)
     else if (!n->is_gap)
         check_seal(k);
     check_deps(k);
-    check_line(k);
+    check_continuity(k);
     n->expected = 0;
 }
 
@@ -285,7 +285,7 @@ count_expiry(struct walk *k, sqlite3_stmt *q)
 static void
 count_message(struct walk *k, sqlite3_stmt *q, uint64_t flags)
 {
-    struct whole_found *f = k->c->found;
+    struct whole_report *f = k->c->found;
     if (flags & ROW_GAP)
         f->gaps++;
     else if (flags & (ROW_DIGEST_ONLY | ROW_REPLACED))
@@ -303,40 +303,40 @@ count_message(struct walk *k, sqlite3_stmt *q, uint64_t flags)
 static void
 check_message(struct walk *k, sqlite3_stmt *q, struct mark at, uint64_t lsn)
 {
-    struct now *n     = &k->now;
-    uint32_t    i     = n->b.count++;
-    uint64_t    flags = sql_u64(q, FLAGS), seq = n->is_gap ? n->last : n->b.first + i;
-    struct msg *m     = &k->msg[i];
-    bool        whole = sql_hash(q, DIGEST, &m->digest);
+    struct current_batch *n     = &k->current;
+    uint32_t              i     = n->b.count++;
+    uint64_t              flags = sql_u64(q, FLAGS), seq = n->is_gap ? n->last : n->b.first + i;
+    struct msg           *m     = &k->msg[i];
+    bool                  whole = sql_hash(q, DIGEST, &m->digest);
     if (at.stream != n->b.stream || at.seq != seq ||
         sql_u64(q, LAMPORT) != n->b.lamport_first + i ||
         (!n->is_gap && sqlite3_column_int64(q, WALL) != n->b.wall.ms) ||
         n->is_gap != !!(flags & ROW_GAP)) {
         check_fault(k->c, "message " ID " at lsn %llu: its row and that of its batch disagree",
                     ID_ARG(at.stream, at.seq), N(lsn));
-        n->unlike++; /* it is told */
+        n->faulty++; /* it is told */
     } else if (!n->is_gap && !(flags & (ROW_DIGEST_ONLY | ROW_REPLACED)) &&
                !(whole &&
                  hash128_eq(m->digest, marks_digest(sql_bytes(q, TOPIC), sql_bytes(q, HEADERS),
                                                     sql_bytes(q, BODY))))) {
         check_fault(k->c, "message " ID " at lsn %llu: its topic, headers or body are damaged",
                     ID_ARG(at.stream, at.seq), N(lsn));
-        n->unlike++;
+        n->faulty++;
     }
 }
 
 static void
-take_row(struct walk *k, sqlite3_stmt *q)
+check_row(struct walk *k, sqlite3_stmt *q)
 {
-    uint64_t    lsn = sql_u64(q, LSN);
-    struct mark at  = {sql_u64(q, STREAM), sql_u64(q, SEQ)};
-    struct now *n   = &k->now;
+    uint64_t              lsn = sql_u64(q, LSN);
+    struct mark           at  = {sql_u64(q, STREAM), sql_u64(q, SEQ)};
+    struct current_batch *n   = &k->current;
     if (n->expected > 0 && (n->b.count == n->expected || lsn >= n->lsn + n->expected))
         close_batch(k);
     count_message(k, q, sql_u64(q, FLAGS));
     if (n->expected == 0 && !open_batch(k, at, lsn)) {
         if (k->lost.stream != at.stream || k->lost_last.seq + 1 != at.seq) {
-            say_lost(k);
+            report_lost(k);
             k->lost     = at;
             k->lost_lsn = lsn;
         }
@@ -344,13 +344,13 @@ take_row(struct walk *k, sqlite3_stmt *q)
         k->lsn       = lsn;
         return;
     }
-    say_lost(k);
+    report_lost(k);
     /* Of a batch some of whose rows are missing the others are where they belong. */
     while (n->lsn + n->b.count < lsn) {
         check_fault(k->c, "message " ID " at lsn %llu is missing",
                     ID_ARG(n->b.stream, n->b.first + n->b.count), N(n->lsn + n->b.count));
         k->msg[n->b.count++].digest = (struct hash128){0};
-        n->unlike++;
+        n->faulty++;
     }
     check_message(k, q, at, lsn);
     k->lsn = lsn;
@@ -361,8 +361,8 @@ take_row(struct walk *k, sqlite3_stmt *q)
 static void
 check_ends(struct walk *k)
 {
-    const struct line *l;
-    for (size_t at = 0; (l = map_next(&k->lines, &at));) {
+    const struct stream_progress *l;
+    for (size_t at = 0; (l = map_next(&k->streams, &at));) {
         k->c->found->streams += l->is_listed && !l->is_retired && l->head > 0;
         if (!l->is_listed || l->is_retired || l->lsn == 0)
             continue;
@@ -378,7 +378,7 @@ static void
 check_strays(struct walk *k)
 {
     sqlite3_stmt *q     = NULL;
-    int64_t       count = whole_number(k->w, "SELECT count(*) FROM batches");
+    int64_t       count = whole_query_int(k->w, "SELECT count(*) FROM batches");
     if ((uint64_t)count == k->batches ||
         sqlite3_prepare_v2(
             k->w->db,
@@ -396,18 +396,18 @@ check_strays(struct walk *k)
 static enum err
 read_rows(struct walk *k, uint64_t from, uint64_t last, struct buf *problem)
 {
-    static const char         rows[] = "SELECT " COLUMNS " FROM messages m LEFT JOIN topics t"
-                                       " ON t.id = m.topic WHERE m.lsn >= ?1 ORDER BY m.lsn";
-    const struct whole_watch *watch  = k->c->watch;
-    sqlite3_stmt             *q      = NULL;
-    uint64_t                  all    = last - k->lsn_first + 1;
-    int                       rc     = sqlite3_prepare_v2(k->w->db, rows, -1, &q, NULL);
+    static const char            rows[] = "SELECT " COLUMNS " FROM messages m LEFT JOIN topics t"
+                                          " ON t.id = m.topic WHERE m.lsn >= ?1 ORDER BY m.lsn";
+    const struct whole_observer *watch  = k->c->watch;
+    sqlite3_stmt                *q      = NULL;
+    uint64_t                     all    = last - k->lsn_first + 1;
+    int                          rc     = sqlite3_prepare_v2(k->w->db, rows, -1, &q, NULL);
     if (rc == SQLITE_OK)
         sql_bind_u64(q, 1, from);
     while (rc == SQLITE_OK || rc == SQLITE_ROW) {
         rc = sqlite3_step(q);
         if (rc == SQLITE_ROW) {
-            take_row(k, q);
+            check_row(k, q);
             watch->progress(watch->ctx, all + (k->lsn - k->lsn_first), 2 * all);
         }
     }
@@ -421,8 +421,8 @@ static enum err
 read_log(struct walk *k, struct buf *problem)
 {
     enum { STEPS = 1000 }; /* rows of a page, one at a time; then in strides */
-    uint64_t last = (uint64_t)whole_number(k->w, "SELECT max(lsn) FROM messages");
-    k->lsn_first  = (uint64_t)whole_number(k->w, "SELECT min(lsn) FROM messages");
+    uint64_t last = (uint64_t)whole_query_int(k->w, "SELECT max(lsn) FROM messages");
+    k->lsn_first  = (uint64_t)whole_query_int(k->w, "SELECT min(lsn) FROM messages");
     k->lsn        = k->lsn_first - 1;
     enum err e    = read_rows(k, k->lsn_first, last, problem);
     while (e == ERR_CORRUPT && k->lsn < last) {
@@ -440,7 +440,7 @@ read_log(struct walk *k, struct buf *problem)
             break;
     }
     close_batch(k);
-    say_lost(k);
+    report_lost(k);
     if (e == ERR_CORRUPT) { /* it was told */
         buf_reset(problem);
         e = ERR_OK;
@@ -449,7 +449,7 @@ read_log(struct walk *k, struct buf *problem)
 }
 
 static bool
-prepare(struct walk *k)
+prepare_walk(struct walk *k)
 {
     static const char batch[] =
         "SELECT first, last, lsn, lamport_first, wall_ms, flags, prev, chain, deps FROM batches"
@@ -470,11 +470,11 @@ check_log(struct check *c, struct whole *w, struct buf *problem)
     k->deps        = mem_new(STREAMS_MAX * sizeof *k->deps);
     /* Every broker that knows expiry adds the table of retained messages when it opens a file. */
     k->predates_expiry =
-        whole_number(w, "SELECT count(*) FROM sqlite_master WHERE name = 'standing'") == 0;
-    map_init(&k->lines);
+        whole_query_int(w, "SELECT count(*) FROM sqlite_master WHERE name = 'standing'") == 0;
+    map_init(&k->streams);
     buf_init(&k->scratch, 0);
     buf_init(&k->origin, 0);
-    enum err e = prepare(k) ? ERR_OK : whole_failed(w, problem);
+    enum err e = prepare_walk(k) ? ERR_OK : whole_failed(w, problem);
     if (e == ERR_OK) {
         read_ended(k);
         e = read_log(k, problem);
@@ -486,9 +486,9 @@ check_log(struct check *c, struct whole *w, struct buf *problem)
     sqlite3_finalize(k->find_batch);
     sqlite3_finalize(k->find_origin);
     void *l;
-    for (size_t at = 0; (l = map_next(&k->lines, &at));)
+    for (size_t at = 0; (l = map_next(&k->streams, &at));)
         mem_free(l);
-    map_fini(&k->lines);
+    map_fini(&k->streams);
     buf_fini(&k->scratch);
     buf_fini(&k->origin);
     mem_free(k->msg);

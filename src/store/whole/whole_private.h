@@ -16,16 +16,16 @@ struct whole {
 /* The error of the last call on w->db, as a line in `problem`. */
 enum err whole_failed(const struct whole *w, struct buf *problem);
 /* The first column of the first row; 0: there is none, or it cannot be read. */
-int64_t whole_number(const struct whole *w, const char *sql);
+int64_t whole_query_int(const struct whole *w, const char *sql);
 
 struct check {
-    const struct whole_watch *watch;
-    struct whole_found       *found;
+    const struct whole_observer *watch;
+    struct whole_report         *found;
 };
 /* Counts it, and says it unless there were many. */
 void check_fault(struct check *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* In the order of the log: chains, numbers, digests, dependencies; then what is beside it. */
 enum err check_log(struct check *c, struct whole *w, struct buf *problem);
-void     check_rest(struct check *c, struct whole *w);
+void     check_tables(struct check *c, struct whole *w);
 
 #endif

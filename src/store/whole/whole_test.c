@@ -25,14 +25,14 @@ on_progress(void *ctx, uint64_t done, uint64_t total)
     assert_true(done <= total);
 }
 
-static const struct whole_watch watch = {.fault = on_fault, .progress = on_progress};
+static const struct whole_observer watch = {.fault = on_fault, .progress = on_progress};
 
-static struct whole_found
+static struct whole_report
 check(const char *path)
 {
-    struct whole      *w = NULL;
-    struct whole_found found;
-    struct buf         problem;
+    struct whole       *w = NULL;
+    struct whole_report found;
+    struct buf          problem;
     said[0] = '\0';
     buf_init(&problem, 0);
     assert_int_equal(whole_open(&w, path, WHOLE_SHARED, &problem), ERR_OK);
@@ -78,7 +78,7 @@ a_log_as_it_was_written(void **state)
     (void)state;
     fill(&d);
     disk_path(&d, "", from);
-    struct whole_found found = check(from);
+    struct whole_report found = check(from);
     assert_string_equal(said, "");
     assert_int_equal(found.faults, 0);
     assert_int_equal(found.messages, 10);

@@ -20,12 +20,12 @@ session_at(const struct server *s)
     return mqtt_session_find(s->mqtt, STR("me"));
 }
 
-static struct left_behind
+static struct handover_reply
 depart(struct server *s)
 {
-    const struct departure d    = {.key = hash64(STR("me")), .stamp = UINT64_MAX};
-    struct left_behind     left = {0};
-    while (mqtt_home_depart(s->mqtt, &d, &left) == ERR_BUSY)
+    const struct handover_request d    = {.key = hash64(STR("me")), .stamp = UINT64_MAX};
+    struct handover_reply         left = {0};
+    while (mqtt_server_hand_over(s->mqtt, &d, &left) == ERR_BUSY)
         lab_turn(s);
     return left;
 }
@@ -65,8 +65,8 @@ arrive(struct server *s, const struct handover *what, uint64_t id, const char *c
 static void
 assert_is_of_me(struct str body)
 {
-    assert_int_equal(mqtt_note_take(&body), HANDOVER_FORMAT);
-    assert_true(str_eq(mqtt_note_take_text(&body), STR("me")));
+    assert_int_equal(mqtt_field_get(&body), HANDOVER_FORMAT);
+    assert_true(str_eq(mqtt_field_get_text(&body), STR("me")));
 }
 
 /* Broken if a client with thousands of long filters, of which it has not got the retained messages,
@@ -85,15 +85,16 @@ no_session_is_too_long(void **state)
     uint64_t             id = s->id;
     for (int i = 0; i < 2000; i++) {
         snprintf(filter + 390, 11, "%010d", i);
-        wishes_want_retained(&s->wishes, wishes_add(&s->wishes, str_of(filter)), 1);
+        subscriptions_set_retained(&s->subscriptions,
+                                   subscriptions_add(&s->subscriptions, str_of(filter)), 1);
         a->mqtt->counts.filters++;
     }
-    struct left_behind left = depart(a);
+    struct handover_reply left = depart(a);
     assert_int_equal(left.what.kind, HANDOVER_SESSION);
     assert_in_range(left.what.body.n, 1, HANDOVER_BODY_BYTES_MAX);
     assert_is_of_me(left.what.body);
     arrive(b, &left.what, id, two, 2);
-    assert_int_equal(session_at(b)->wishes.retained_count, 2);
+    assert_int_equal(session_at(b)->subscriptions.retained_count, 2);
     lab_shut();
 }
 
@@ -102,8 +103,8 @@ static void
 the_longest_session_has_room_for_all(void **state)
 {
     enum { FILTERS = 1300, BYTES = 400 };
-    static char        filter[4000];
-    struct left_behind left = {0};
+    static char           filter[4000];
+    struct handover_reply left = {0};
     (void)state;
     memset(filter, 'f', sizeof filter);
     lab_open(2);
@@ -113,12 +114,12 @@ the_longest_session_has_room_for_all(void **state)
     struct mqtt_session *s = session_at(a);
     for (int i = 0; i < FILTERS; i++) {
         snprintf(filter, 11, "%010d", i);
-        wishes_add(&s->finishing, (struct str){(const uint8_t *)filter, BYTES});
+        subscriptions_add(&s->resend_filters, (struct str){(const uint8_t *)filter, BYTES});
     }
     mqtt_session_pack(a->mqtt, s, &left);
     size_t rest = HANDOVER_BODY_BYTES_MAX - left.what.body.n;
     assert_in_range(rest, BYTES, sizeof filter - 10);
-    wishes_add(&s->finishing, (struct str){(const uint8_t *)filter, rest + 6});
+    subscriptions_add(&s->resend_filters, (struct str){(const uint8_t *)filter, rest + 6});
     mqtt_session_pack(a->mqtt, s, &left);
     assert_in_range(left.what.body.n, 1, HANDOVER_BODY_BYTES_MAX);
     lab_shut();
@@ -167,8 +168,8 @@ senseless_filters_are_left_out(void **state)
     lab_open(2);
     arrive(lab.broker[1], &what, 7, some, 7);
     const struct mqtt_session *s = session_at(lab.broker[1]);
-    assert_int_equal(s->wishes.count + s->shared.count, 1);
-    const struct wish *w = wishes_find(&s->wishes, STR("a"));
+    assert_int_equal(s->subscriptions.count + s->shared.count, 1);
+    const struct subscription *w = subscriptions_find(&s->subscriptions, STR("a"));
     assert_non_null(w);
     assert_int_equal(w->id, 268435455);
     assert_int_equal(w->qos, 2);
@@ -183,7 +184,7 @@ lent_sessions_cost_a_start_little(void **state)
     (void)state;
     char client[16], key[64], hex[2][DIGITS_HEX64];
     lab_open(2);
-    struct mqtt_home *h               = lab.broker[0]->mqtt;
+    struct mqtt_server *h             = lab.broker[0]->mqtt;
     lab.broker[0]->facts.mqtt.clients = CLIENTS;
     clock_t begun                     = clock();
     for (int i = 0; i < CLIENTS; i++) {
@@ -196,12 +197,12 @@ lent_sessions_cost_a_start_little(void **state)
             int n = snprintf(key, sizeof key, MQTT_RECORDS "%.16s/%.16s", hex[0], hex[1]);
             if (k > 0)
                 snprintf(key + n, sizeof key - (size_t)n, "/%016d", k);
-            mqtt_home_promised(h, &(struct record){.key = str_of(key)}, true);
+            mqtt_server_restore_record(h, &(struct record){.key = str_of(key)}, true);
         }
     }
-    mqtt_promises_settle(h);
+    mqtt_records_reconcile(h);
     assert_in_range((clock() - begun) * 1000 / CLOCKS_PER_SEC, 0, 500);
-    assert_true(mqtt_session_find(h, STR("c0"))->is_promised);
+    assert_true(mqtt_session_find(h, STR("c0"))->has_record);
     lab_turn(lab.broker[0]);
     assert_int_equal(lab.broker[0]->count, 0);
     lab_shut();
@@ -360,10 +361,10 @@ what_a_device_said_last_stands(void **state)
             lose_will(a);
         if (restarts)
             lab_restart(a);
-        const struct departure d = {
+        const struct handover_request d = {
             .key = hash64(STR("me")), .stamp = is_ahead ? 500 : 5000, .is_late = true};
-        struct left_behind left = {0};
-        while (mqtt_home_depart(a->mqtt, &d, &left) == ERR_BUSY)
+        struct handover_reply left = {0};
+        while (mqtt_server_hand_over(a->mqtt, &d, &left) == ERR_BUSY)
             lab_turn(a);
         lab_wait(1);
         assert_int_equal(has_sent(a), is_ahead);
@@ -500,7 +501,7 @@ records_leave_in_small_groups(void **state)
         snprintf(client, sizeof client, "c%d", i);
         struct mqtt_session *session = mqtt_session_new(s->mqtt, str_of(client));
         session->expiry_s            = 60;
-        mqtt_promise(session);
+        mqtt_records_update(session);
     }
     for (uint32_t before = 0; s->count < CLIENTS; before = s->count) {
         lab_turn(s);
@@ -698,23 +699,23 @@ a_spare_is_no_newer_than_the_notes(void **state)
     uint64_t        id   = session_at(a)->id;
     assert_int_equal(what.stamp, 5);
     buf_init(&body, 0);
-    mqtt_note_put(&body, HANDOVER_FORMAT);
-    mqtt_note_put_text(&body, STR("me"));
-    mqtt_note_put(&body, id);
-    mqtt_note_put(&body, 3600);
+    mqtt_field_put(&body, HANDOVER_FORMAT);
+    mqtt_field_put_text(&body, STR("me"));
+    mqtt_field_put(&body, id);
+    mqtt_field_put(&body, 3600);
     what.body = buf_str(&body);
     lab_restart(a);
     arrive(a, &what, id, filter, 1);
-    assert_true(mqtt_is_received(session_at(a), 7));
-    assert_false(session_at(a)->is_moved);
+    assert_true(mqtt_is_awaiting_pubrel(session_at(a), 7));
+    assert_false(session_at(a)->resumes_by_vector);
     buf_fini(&body);
 
     /* Since the start it has not come here, so it is elsewhere, whatever the clocks say. */
     lab_wait(1);
     lab_restart(a);
-    const struct departure d    = {.key = hash64(STR("me")), .stamp = 1};
-    struct left_behind     left = {0};
-    while (mqtt_home_depart(a->mqtt, &d, &left) == ERR_BUSY)
+    const struct handover_request d    = {.key = hash64(STR("me")), .stamp = 1};
+    struct handover_reply         left = {0};
+    while (mqtt_server_hand_over(a->mqtt, &d, &left) == ERR_BUSY)
         lab_turn(a);
     assert_int_equal(left.what.kind, HANDOVER_SESSION);
     lab_shut();

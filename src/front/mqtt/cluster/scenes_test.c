@@ -655,7 +655,7 @@ a_new_filter_does_not_wait_behind_other_records(void **state)
         snprintf(client, sizeof client, "c%d", i);
         struct mqtt_session *session = mqtt_session_new(s->mqtt, str_of(client));
         session->expiry_s            = 60;
-        mqtt_promise(session);
+        mqtt_records_update(session);
     }
     subscribe(connect(s, "last", false), "my/filter");
     int sessions = 0, filters = 0;

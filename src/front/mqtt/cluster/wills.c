@@ -12,16 +12,16 @@
 #include <string.h>
 
 enum {
-    LOST_MS     = 10000, /* a broker that is out of reach for so long has died */
-    AT_ONCE     = 50,    /* wills in a second: thousands of devices may be gone */
-    LOOK_S      = 10,    /* between two looks that find nothing to send */
-    STALL_MS    = 2500,  /* without a tick: the process stood still, */
-    STALLED_MS  = 3000,  /* ... and hears of others by then */
-    DOUBT_S     = 30,    /* after a cut; a look each DOUBT_TICKS */
-    DOUBT_TICKS = 5,
-    BIRTH_BYTES = 4096,
-    KNOWN_MAX   = 1 << 20, /* wills of other brokers' clients; that of a further one is delivered */
-    KNOWN_MS    = 60000,   /* after their ends, for subscribers that are behind */
+    LOST_MS         = 10000, /* a broker that is out of reach for so long has died */
+    AT_ONCE         = 50,    /* wills in a second: thousands of devices may be gone */
+    SCAN_INTERVAL_S = 10,    /* between two looks that find nothing to send */
+    STALL_MS        = 2500,  /* without a tick: the process stood still, */
+    STALLED_MS      = 3000,  /* ... and hears of others by then */
+    VERIFY_S        = 30,    /* after a cut; a look each VERIFY_TICKS */
+    VERIFY_TICKS    = 5,
+    BIRTH_BYTES     = 4096,
+    KNOWN_MAX = 1 << 20, /* wills of other brokers' clients; that of a further one is delivered */
+    KNOWN_MS  = 60000,   /* after their ends, for subscribers that are behind */
 };
 
 /* ---- records ---- */
@@ -59,19 +59,19 @@ read_key(struct str key, uint64_t *client)
 
 /* The session whose will has this record, if it is one of this broker; or NULL. */
 static struct mqtt_session *
-find_willing(const struct mqtt_home *h, struct str key)
+find_session_of_will(const struct mqtt_server *h, struct str key)
 {
     uint64_t             client, id = read_key(key, &client);
-    struct mqtt_session *s = mqtt_session_of(h, client);
+    struct mqtt_session *s = mqtt_session_find_by_hash(h, client);
     return s && s->will && s->will_id == id ? s : NULL;
 }
 
 /* False: not now. */
 static bool
-publish_will(struct mqtt_home *h, struct mqtt_session *s)
+publish_will_record(struct mqtt_server *h, struct mqtt_session *s)
 {
-    struct buf             *line = &h->text, *body = &h->payload;
-    const struct kept_will *w = s->will;
+    struct buf               *line = &h->text, *body = &h->payload;
+    const struct stored_will *w = s->will;
     buf_reset(line);
     buf_reset(body);
     write_line(line, s);
@@ -84,82 +84,83 @@ publish_will(struct mqtt_home *h, struct mqtt_session *s)
     render(body, STR(",\"body\":\""));
     CHECK(base64_encode(body, w->body) == ERR_OK);
     render(body, STR("\"}"));
-    return mqtt_publish_record(h, buf_str(line), buf_str(body));
+    return mqtt_records_publish(h, buf_str(line), buf_str(body));
 }
 
 void
-mqtt_will_keep(struct mqtt_session *s)
+mqtt_will_replicate(struct mqtt_session *s)
 {
-    struct mqtt_home *h = server_mqtt(s->server);
+    struct mqtt_server *h = server_mqtt(s->server);
     if (!server_has_others(s->server))
         return;
     if (s->will_id == 0)
         s->will_id = mqtt_random(h) | 1;
-    list_push_back(&h->wills.due, &s->willing);
-    mqtt_promises_soon(h);
+    list_push_back(&h->wills.due, &s->will_link);
+    mqtt_records_schedule(h);
 }
 
 void
-mqtt_will_over(struct mqtt_session *s, bool is_sent)
+mqtt_will_delete_record(struct mqtt_session *s, bool is_sent)
 {
-    struct mqtt_home *h = server_mqtt(s->server);
-    list_remove(&s->willing);
-    if (s->is_willed) {
-        write_line(&h->promises.over, s);
+    struct mqtt_server *h = server_mqtt(s->server);
+    list_remove(&s->will_link);
+    if (s->has_will_record) {
+        write_line(&h->records.deletions, s);
         if (is_sent)
-            render(&h->promises.over, STR(WILL_SENT_LINE));
-        mqtt_promise_note_end(s, s->will_id);
-        mqtt_promises_soon(h);
+            render(&h->records.deletions, STR(WILL_SENT_LINE));
+        mqtt_records_remember_deletion(s, s->will_id);
+        mqtt_records_schedule(h);
     }
-    s->will_id   = 0;
-    s->is_willed = false;
+    s->will_id         = 0;
+    s->has_will_record = false;
 }
 
 bool
-mqtt_wills_write(struct mqtt_home *h, uint32_t *left)
+mqtt_wills_write(struct mqtt_server *h, uint32_t *left)
 {
     LIST_EACH(at, &h->wills.due)
     {
-        struct mqtt_session *s = LIST_OF(at, struct mqtt_session, willing);
-        if (*left == 0 || !publish_will(h, s))
+        struct mqtt_session *s = LIST_OF(at, struct mqtt_session, will_link);
+        if (*left == 0 || !publish_will_record(h, s))
             return false;
         (*left)--;
         list_remove(at);
-        s->is_willed = true;
+        s->has_will_record = true;
     }
     return true;
 }
 
 void
-mqtt_home_willed(struct mqtt_home *h, struct str key)
+mqtt_server_restore_will_record(struct mqtt_server *h, struct str key)
 {
     uint64_t             client, id = read_key(key, &client);
-    struct mqtt_session *s = mqtt_session_of(h, client);
+    struct mqtt_session *s = mqtt_session_find_by_hash(h, client);
     if (!s || !s->will || s->will_id != 0) {
-        mqtt_promise_drop(h, key);
+        mqtt_records_delete(h, key);
         return;
     }
-    s->will_id   = id;
-    s->is_willed = true;
+    s->will_id         = id;
+    s->has_will_record = true;
 }
 
 struct mono
-mqtt_wills_from(struct mqtt_home *h)
+mqtt_wills_earliest_send(struct mqtt_server *h)
 {
     struct mqtt_wills *w   = &h->wills;
     struct mono        now = server_now(h->server);
-    if (w->tended.ms > 0 && mono_since(now, w->tended) > STALL_MS && server_has_others(h->server))
-        w->from = mono_after(now, STALLED_MS);
-    w->tended = now;
-    return w->from;
+    if (w->ticked_at.ms > 0 && mono_since(now, w->ticked_at) > STALL_MS &&
+        server_has_others(h->server))
+        w->not_before = mono_after(now, STALLED_MS);
+    w->ticked_at = now;
+    return w->not_before;
 }
 
 /* ---- of clients that never left ---- */
 
 void
-mqtt_will_birth(struct mqtt_session *s, struct str headers, struct str body)
+mqtt_will_keep_birth(struct mqtt_session *s, struct str headers, struct str body)
 {
-    const struct kept_will birth = {.headers = headers, .body = body};
+    const struct stored_will birth = {.headers = headers, .body = body};
     mem_free(s->birth);
     s->birth       = headers.n + body.n <= BIRTH_BYTES ? mqtt_will_new(&birth) : NULL;
     s->birth_stamp = server_stamp(s->server) + 1;
@@ -168,24 +169,24 @@ mqtt_will_birth(struct mqtt_session *s, struct str headers, struct str body)
 bool
 mqtt_will_is_ahead(const struct mqtt_session *s, uint64_t stamp)
 {
-    const struct mqtt_home *h = server_mqtt(s->server);
+    const struct mqtt_server *h = server_mqtt(s->server);
     return (s->birth_stamp > 0 ? s->birth_stamp : h->wills.start_stamp) > stamp;
 }
 
 static bool
-is_of(const void *will, const void *client)
+has_client(const void *will, const void *client)
 {
     return ((const struct known_will *)will)->client == *(const uint64_t *)client;
 }
 
 static struct known_will *
-find_known(const struct mqtt_home *h, uint64_t client)
+find_known(const struct mqtt_server *h, uint64_t client)
 {
-    return map_find(&h->wills.known, client, is_of, &client);
+    return map_find(&h->wills.known, client, has_client, &client);
 }
 
 static void
-forget_known(struct mqtt_home *h, struct known_will *w)
+forget_known(struct mqtt_server *h, struct known_will *w)
 {
     map_remove(&h->wills.known, w->client, w);
     list_remove(&w->ending);
@@ -194,7 +195,7 @@ forget_known(struct mqtt_home *h, struct known_will *w)
 
 /* A client came to another broker, with a will. */
 static void
-know_will(struct mqtt_home *h, const struct record *r)
+remember_will(struct mqtt_server *h, const struct record *r)
 {
     uint64_t           client, id = read_key(r->key, &client);
     struct known_will *w = find_known(h, client);
@@ -208,11 +209,11 @@ know_will(struct mqtt_home *h, const struct record *r)
     }
     list_remove(&w->ending);
     w->id     = id;
-    w->origin = mqtt_know_origin(h, r->origin);
+    w->origin = mqtt_remember_origin(h, r->origin);
 }
 
 static void
-end_known(struct mqtt_home *h, struct str key)
+end_known(struct mqtt_server *h, struct str key)
 {
     uint64_t           client, id = read_key(key, &client);
     struct known_will *w = find_known(h, client);
@@ -223,7 +224,7 @@ end_known(struct mqtt_home *h, struct str key)
 }
 
 static void
-forget_ended(struct mqtt_home *h)
+forget_ended(struct mqtt_server *h)
 {
     LIST_EACH(at, &h->wills.ending)
     {
@@ -235,22 +236,22 @@ forget_ended(struct mqtt_home *h)
 }
 
 bool
-mqtt_will_is_wrong(const struct mqtt_home *h, const struct said *said)
+mqtt_will_is_false(const struct mqtt_server *h, const struct mqtt_meta *meta)
 {
-    if (said->will == 0)
+    if (meta->will == 0)
         return false;
-    const struct mqtt_session *s = mqtt_session_of(h, said->publisher);
-    const struct known_will   *w = find_known(h, said->publisher);
-    return (s && s->conn && s->will_id == said->will) ||
-           (w && w->id == said->will &&
+    const struct mqtt_session *s = mqtt_session_find_by_hash(h, meta->publisher);
+    const struct known_will   *w = find_known(h, meta->publisher);
+    return (s && s->conn && s->will_id == meta->will) ||
+           (w && w->id == meta->will &&
             !server_is_lost(h->server, str_of(mqtt_origin(h, w->origin)), 0));
 }
 
 /* What the client said last on its will's topic.  False: not now. */
 static bool
-publish_birth(struct mqtt_home *h, struct mqtt_session *s)
+publish_birth(struct mqtt_server *h, struct mqtt_session *s)
 {
-    const struct kept_will *b = s->birth;
+    const struct stored_will *b = s->birth;
     if (!b)
         return true;
     const struct publish_args args = {
@@ -260,112 +261,113 @@ publish_birth(struct mqtt_home *h, struct mqtt_session *s)
 }
 
 static void
-say_again(struct mqtt_home *h, struct mqtt_session *s)
+undo_false_will(struct mqtt_server *h, struct mqtt_session *s)
 {
     if (publish_birth(h, s))
-        mqtt_will_keep(s);
+        mqtt_will_replicate(s);
     else
-        h->wills.doubts = DOUBT_S; /* at the next look */
+        h->wills.verify_s = VERIFY_S; /* at the next look */
 }
 
 /* A client may go to the other side of a network cut.  Its former broker then sends the will of the
  * old connection, which gets here when the cut has healed, behind what the client said since. */
 void
-mqtt_will_came(struct mqtt_session *s, bool is_alone)
+mqtt_will_on_connect(struct mqtt_session *s, bool is_alone)
 {
-    s->came       = server_now(s->server);
-    s->came_alone = is_alone || server_is_lost(s->server, STR(""), 0);
+    s->connected_at           = server_now(s->server);
+    s->connected_in_partition = is_alone || server_is_lost(s->server, STR(""), 0);
 }
 
 /* It takes seconds until a broker counts as lost. */
 static void
-doubt_those_who_came(struct mqtt_home *h)
+mark_recent_connects(struct mqtt_server *h)
 {
     size_t at = 0;
     for (struct mqtt_session *s; (s = map_next(&h->sessions, &at));)
-        s->came_alone |= s->conn && mono_since(server_now(h->server), s->came) < LOST_MS;
+        s->connected_in_partition |=
+            s->conn && mono_since(server_now(h->server), s->connected_at) < LOST_MS;
 }
 
 /* The will with this record was sent, or mqtt_will_is_ahead(), and it is not that of this
  * connection. */
 static void
-correct_old_will(struct mqtt_home *h, struct str key)
+correct_old_will(struct mqtt_server *h, struct str key)
 {
     uint64_t             client, id = read_key(key, &client);
-    struct mqtt_session *s = mqtt_session_of(h, client);
-    if (!s || !s->conn || !s->will || s->will_id == id || !s->came_alone)
+    struct mqtt_session *s = mqtt_session_find_by_hash(h, client);
+    if (!s || !s->conn || !s->will || s->will_id == id || !s->connected_in_partition)
         return;
     s->owes_birth = !publish_birth(h, s);
     if (s->owes_birth)
-        h->wills.doubts = DOUBT_S; /* at the next look */
+        h->wills.verify_s = VERIFY_S; /* at the next look */
 }
 
 void
-mqtt_home_will_told(struct mqtt_home *h, const struct record *r, struct str headers)
+mqtt_server_on_will_record(struct mqtt_server *h, const struct record *r, struct str headers)
 {
     bool is_sent =
         str_eq(str_cut(headers, str_index(headers, '\n') + 1, headers.n), STR(WILL_SENT_LINE));
-    struct mqtt_session *s = find_willing(h, r->key);
+    struct mqtt_session *s = find_session_of_will(h, r->key);
     if (r->body.n > 0 && !str_eq(r->origin, server_origin(h->server)))
-        know_will(h, r);
+        remember_will(h, r);
     if (r->body.n > 0)
         return;
     end_known(h, r->key);
     if (!s && is_sent && !str_eq(r->origin, server_origin(h->server)))
         correct_old_will(h, r->key);
-    if (!s || !list_is_empty(&s->willing))
+    if (!s || !list_is_empty(&s->will_link))
         return;
-    s->is_willed = false;
+    s->has_will_record = false;
     if (s->conn)
-        say_again(h, s);
+        undo_false_will(h, s);
     else
         mqtt_session_drop_will(s);
 }
 
 static void
-on_doubted(void *ctx, const struct record_set *records)
+on_verify_scan(void *ctx, const struct record_set *records)
 {
-    struct mqtt_home *h    = ctx;
-    struct buf       *line = &h->payload;
-    size_t            at   = 0;
-    h->wills.is_looking    = false;
+    struct mqtt_server *h    = ctx;
+    struct buf         *line = &h->payload;
+    size_t              at   = 0;
+    h->wills.is_scanning     = false;
     for (struct mqtt_session *s; records && (s = map_next(&h->sessions, &at));) {
         if (s->owes_birth && s->conn && s->will)
             s->owes_birth = !publish_birth(h, s);
-        if (!s->conn || !s->will || s->will_id == 0 || !list_is_empty(&s->willing))
+        if (!s->conn || !s->will || s->will_id == 0 || !list_is_empty(&s->will_link))
             continue;
         buf_reset(line);
         write_line(line, s);
         struct str key = str_cut(buf_str(line), STR(RECORD_LINE).n, line->n - 1);
         if (!record_set_find(records, key))
-            say_again(h, s);
+            undo_false_will(h, s);
     }
 }
 
 /* A broker is back that may have taken this one for dead. */
 static bool
-has_doubts(struct mqtt_home *h)
+is_verify_due(struct mqtt_server *h)
 {
-    struct mqtt_wills *w       = &h->wills;
-    bool               is_lost = server_is_lost(h->server, STR(""), LOST_MS);
-    bool               misses  = server_is_lost(h->server, STR(""), 0);
-    if (misses && !w->missed)
-        doubt_those_who_came(h);
-    w->missed = misses;
+    struct mqtt_wills *w               = &h->wills;
+    bool               is_lost         = server_is_lost(h->server, STR(""), LOST_MS);
+    bool               has_unreachable = server_is_lost(h->server, STR(""), 0);
+    if (has_unreachable && !w->had_unreachable)
+        mark_recent_connects(h);
+    w->had_unreachable = has_unreachable;
     if (w->had_lost && !is_lost)
-        w->doubts = DOUBT_S;
+        w->verify_s = VERIFY_S;
     w->had_lost = is_lost;
-    w->doubts -= w->doubts > 0;
-    return w->doubts > 0 && w->doubts % DOUBT_TICKS == 0;
+    w->verify_s -= w->verify_s > 0;
+    return w->verify_s > 0 && w->verify_s % VERIFY_TICKS == 0;
 }
 
 /* ---- of brokers that died ---- */
 
 /* Texts of a record, and memory for them. */
-struct found {
-    struct kept_will will;
-    struct str       client;
-    uint8_t         *room;
+struct parsed_will {
+    struct stored_will will;
+    struct str         client;
+    uint8_t           *room;
 };
 
 static struct str
@@ -381,7 +383,7 @@ take_text(const struct json_members *m, struct str name, uint8_t **room)
 
 /* False: it makes no sense. */
 static bool
-read_will(const struct record *r, struct found *f)
+read_will(const struct record *r, struct parsed_will *f)
 {
     struct json_members m;
     const char         *why;
@@ -404,7 +406,7 @@ read_will(const struct record *r, struct found *f)
 
 /* The record goes, too.  False: not now. */
 static bool
-send_found(struct mqtt_home *h, const struct record *r, const struct found *f)
+send_from_record(struct mqtt_server *h, const struct record *r, const struct parsed_will *f)
 {
     uint64_t client, id = read_key(r->key, &client);
     buf_reset(&h->text);
@@ -415,8 +417,8 @@ send_found(struct mqtt_home *h, const struct record *r, const struct found *f)
     if (server_may_publish_as(h->server, &who, args.topic) &&
         server_publish_own(h->server, &args) == ERR_BUSY)
         return false;
-    mqtt_promise_drop(h, r->key);
-    render(&h->promises.over, STR(WILL_SENT_LINE));
+    mqtt_records_delete(h, r->key);
+    render(&h->records.deletions, STR(WILL_SENT_LINE));
     return true;
 }
 
@@ -427,20 +429,20 @@ is_will(const struct record *r)
 }
 
 enum err
-mqtt_wills_settle(struct mqtt_home *h, const struct record_set *records, bool is_clean)
+mqtt_wills_resolve_old(struct mqtt_server *h, const struct record_set *records, bool is_clean)
 {
     for (uint32_t i = 0; records && i < records->rows; i++) {
         const struct record *r    = &records->row[i];
-        struct found         f    = {0};
+        struct parsed_will   f    = {0};
         bool                 done = true;
-        if (!is_will(r) || find_willing(h, r->key)) /* its session here sees to that */
+        if (!is_will(r) || find_session_of_will(h, r->key)) /* its session here sees to that */
             continue;
-        if (mqtt_promise_is_ending(h, r->key))
+        if (mqtt_records_is_being_deleted(h, r->key))
             continue;
         if (read_will(r, &f) && (is_clean || f.will.delay_s == 0))
-            done = send_found(h, r, &f);
+            done = send_from_record(h, r, &f);
         else
-            mqtt_promise_drop(h, r->key);
+            mqtt_records_delete(h, r->key);
         mem_free(f.room);
         if (!done)
             return ERR_BUSY; /* those that were sent may be sent twice */
@@ -450,74 +452,75 @@ mqtt_wills_settle(struct mqtt_home *h, const struct record_set *records, bool is
 
 /* Is its client connected here, and was before the will could be sent? */
 static bool
-is_back(const struct mqtt_home *h, const struct record *r)
+is_back(const struct mqtt_server *h, const struct record *r)
 {
     uint64_t client;
     read_key(r->key, &client);
-    const struct mqtt_session *s = mqtt_session_of(h, client);
+    const struct mqtt_session *s = mqtt_session_find_by_hash(h, client);
     return s && s->conn;
 }
 
 /* Is the will due?  *delayed: not yet. */
 static bool
-is_due(const struct mqtt_home *h, const struct record *r, const struct found *f)
+is_due(const struct mqtt_server *h, const struct record *r, const struct parsed_will *f)
 {
     return server_is_lost(h->server, r->origin, LOST_MS + f->will.delay_s * UINT64_C(1000));
 }
 
 static void
-on_found(void *ctx, const struct record_set *records)
+on_lost_scan(void *ctx, const struct record_set *records)
 {
-    struct mqtt_home *h    = ctx;
-    uint32_t          sent = 0;
-    h->wills.is_looking    = false;
+    struct mqtt_server *h    = ctx;
+    uint32_t            sent = 0;
+    h->wills.is_scanning     = false;
     for (uint32_t i = 0; records && i < records->rows && sent < AT_ONCE; i++) {
         const struct record *r = &records->row[i];
-        struct found         f = {0};
+        struct parsed_will   f = {0};
         if (server_is_lost(h->server, r->origin, LOST_MS) && read_will(r, &f) && is_due(h, r, &f)) {
             if (is_back(h, r))
-                mqtt_promise_drop(h, r->key);
-            else if (!send_found(h, r, &f))
+                mqtt_records_delete(h, r->key);
+            else if (!send_from_record(h, r, &f))
                 i = records->rows;
             sent++;
         }
         mem_free(f.room);
     }
-    h->wills.rest = sent > 0 ? 1 : LOOK_S;
+    h->wills.scan_wait_s = sent > 0 ? 1 : SCAN_INTERVAL_S;
 }
 
 /* The first other broker came: now there is somebody who could send them. */
 static void
-keep_all(struct mqtt_home *h)
+replicate_all(struct mqtt_server *h)
 {
     size_t at = 0;
     for (struct mqtt_session *s; (s = map_next(&h->sessions, &at));)
         if (s->conn && s->will && s->will_id == 0)
-            mqtt_will_keep(s);
+            mqtt_will_replicate(s);
 }
 
 void
-mqtt_wills_tend(struct mqtt_home *h)
+mqtt_wills_tick(struct mqtt_server *h)
 {
     struct mqtt_wills *w          = &h->wills;
-    bool               doubt      = has_doubts(h);
+    bool               verifies   = is_verify_due(h);
     bool               has_others = server_has_others(h->server);
-    mqtt_wills_from(h);
+    mqtt_wills_earliest_send(h);
     forget_ended(h);
     if (has_others && !w->had_others)
-        keep_all(h);
+        replicate_all(h);
     w->had_others = has_others;
-    w->rest -= w->rest > 0;
-    if (w->is_looking)
+    w->scan_wait_s -= w->scan_wait_s > 0;
+    if (w->is_scanning)
         return;
-    bool is_due   = w->rest == 0 && w->had_lost && server_leads(h->server);
-    w->is_looking = doubt || is_due;
-    if (w->is_looking)
-        server_read_records(h->server, STR(MQTT_WILLS), doubt ? on_doubted : on_found, h);
+    bool is_due    = w->scan_wait_s == 0 && w->had_lost && server_leads(h->server);
+    w->is_scanning = verifies || is_due;
+    if (w->is_scanning)
+        server_read_records(h->server, STR(MQTT_WILLS), verifies ? on_verify_scan : on_lost_scan,
+                            h);
 }
 
 void
-mqtt_wills_init(struct mqtt_home *h)
+mqtt_wills_init(struct mqtt_server *h)
 {
     list_init(&h->wills.due);
     list_init(&h->wills.ending);
@@ -525,7 +528,7 @@ mqtt_wills_init(struct mqtt_home *h)
 }
 
 void
-mqtt_wills_fini(struct mqtt_home *h)
+mqtt_wills_fini(struct mqtt_server *h)
 {
     size_t at = 0;
     for (struct known_will *w; (w = map_next(&h->wills.known, &at));)

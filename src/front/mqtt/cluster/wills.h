@@ -22,9 +22,9 @@
 #include "core/types/types_compare.h"
 #include "front/front.h"
 
-struct mqtt_home;
+struct mqtt_server;
 struct mqtt_session;
-struct said;
+struct mqtt_meta;
 
 /* Of a client that is connected to another broker. */
 struct known_will {
@@ -39,39 +39,39 @@ struct mqtt_wills {
     struct map  known;       /* by client */
     struct list ending;      /* the first to be forgotten first */
     struct list due;         /* sessions whose wills are to be written */
-    uint32_t    rest;        /* seconds until the next look for those of lost brokers */
-    bool        is_looking;
-    struct mono tended;   /* when this process looked at them last */
-    struct mono from;     /* no will is sent before: others may know better */
-    uint32_t    doubts;   /* seconds for which wills of connected clients may be found to be sent */
+    uint32_t    scan_wait_s; /* seconds until the next look for those of lost brokers */
+    bool        is_scanning;
+    struct mono ticked_at;  /* when this process looked at them last */
+    struct mono not_before; /* no will is sent before: others may know better */
+    uint32_t    verify_s; /* seconds for which wills of connected clients may be found to be sent */
     bool        had_lost; /* a broker was out of reach */
-    bool        missed;   /* ... perhaps for a moment */
+    bool        had_unreachable; /* ... perhaps for a moment */
     bool        had_others;
 };
 
-void mqtt_wills_init(struct mqtt_home *h);
-void mqtt_wills_fini(struct mqtt_home *h);
+void mqtt_wills_init(struct mqtt_server *h);
+void mqtt_wills_fini(struct mqtt_server *h);
 /* Its client is connected, and has a will. */
-void mqtt_will_keep(struct mqtt_session *s);
+void mqtt_will_replicate(struct mqtt_session *s);
 /* The will was sent, or is not to be. */
-void mqtt_will_over(struct mqtt_session *s, bool is_sent);
+void mqtt_will_delete_record(struct mqtt_session *s, bool is_sent);
 /* When a will may be sent at the earliest. */
-struct mono mqtt_wills_from(struct mqtt_home *h);
+struct mono mqtt_wills_earliest_send(struct mqtt_server *h);
 /* Its client connected to another broker at this Lamport time, which had not heard of all that the
  * client had said here: that could stand above what it says there. */
 bool mqtt_will_is_ahead(const struct mqtt_session *s, uint64_t stamp);
 /* Its client has connected. */
-void mqtt_will_came(struct mqtt_session *s, bool is_alone);
+void mqtt_will_on_connect(struct mqtt_session *s, bool is_alone);
 /* The client published to the topic of its will. */
-void mqtt_will_birth(struct mqtt_session *s, struct str headers, struct str body);
+void mqtt_will_keep_birth(struct mqtt_session *s, struct str headers, struct str body);
 /* Was this sent for a client that is connected here, or to a broker in reach? */
-bool mqtt_will_is_wrong(const struct mqtt_home *h, const struct said *said);
+bool mqtt_will_is_false(const struct mqtt_server *h, const struct mqtt_meta *meta);
 /* Those of earlier connections of a client, whose brokers did not answer.  BUSY: try again soon. */
-MUST_USE enum err mqtt_wills_settle(struct mqtt_home *h, const struct record_set *records,
-                                    bool is_clean);
+MUST_USE enum err mqtt_wills_resolve_old(struct mqtt_server *h, const struct record_set *records,
+                                         bool is_clean);
 /* Writes what is due.  False: some are left. */
-bool mqtt_wills_write(struct mqtt_home *h, uint32_t *left);
+bool mqtt_wills_write(struct mqtt_server *h, uint32_t *left);
 /* Each second. */
-void mqtt_wills_tend(struct mqtt_home *h);
+void mqtt_wills_tick(struct mqtt_server *h);
 
 #endif

@@ -31,13 +31,13 @@ is_named(const void *share, const void *name)
 }
 
 static struct mqtt_share *
-find(const struct mqtt_home *h, struct str name)
+find_share(const struct mqtt_server *h, struct str name)
 {
     return map_find(&h->shares, hash64(name), is_named, &name);
 }
 
 static struct mqtt_share *
-make(struct mqtt_home *h, struct str name)
+make_share(struct mqtt_server *h, struct str name)
 {
     struct str         group;
     struct mqtt_share *s = mem_new(sizeof *s + name.n);
@@ -45,10 +45,10 @@ make(struct mqtt_home *h, struct str name)
     s->server = h->server;
     s->name   = (struct str){(const uint8_t *)(s + 1), name.n};
     s->hash   = hash64(name);
-    s->number = ++h->shares_made;
+    s->number = ++h->last_share_number;
     CHECK(mqtt_share_split(s->name, &group, &s->filter));
-    list_init(&s->noting);
-    s->is_work = mqtt_is_work(s);
+    list_init(&s->save_link);
+    s->is_work = mqtt_work_has_group(s);
     map_add(&h->shares, s->hash, s);
     return s;
 }
@@ -57,24 +57,24 @@ static void
 free_share(struct mqtt_share *s)
 {
     mem_free(s->member);
-    mem_free(s->back);
+    mem_free(s->returned);
     mem_free(s);
 }
 
 static void
-end(struct mqtt_home *h, struct mqtt_share *s)
+end_share(struct mqtt_server *h, struct mqtt_share *s)
 {
-    CHECK(!s->carrier && s->count == 0);
-    mqtt_team_part(s);
-    if (s->is_noted)
-        mqtt_note_no_share(h, s->name);
-    list_remove(&s->noting);
+    CHECK(!s->owner_conn && s->count == 0);
+    mqtt_membership_detach(s);
+    if (s->is_saved)
+        mqtt_save_drop_share(h, s->name);
+    list_remove(&s->save_link);
     map_remove(&h->shares, s->hash, s);
     free_share(s);
 }
 
 void
-mqtt_shares_free(struct mqtt_home *h)
+mqtt_shares_free(struct mqtt_server *h)
 {
     size_t at = 0;
     for (struct mqtt_share *s; (s = map_next(&h->shares, &at));)
@@ -91,34 +91,34 @@ drop_sub(struct mqtt_share *s)
     if (!s->sub)
         return;
     s->lsn = sub_lsn(s->sub);
-    server_unsubscribe(s->carrier, s->sub);
+    server_unsubscribe(s->owner_conn, s->sub);
     s->sub = NULL;
 }
 
 static uint64_t
-place_of(const struct mqtt_share *s)
+current_lsn(const struct mqtt_share *s)
 {
     return s->sub ? sub_lsn(s->sub) : s->lsn;
 }
 
 static void
-drop_carrier(struct mqtt_share *s)
+drop_owner(struct mqtt_share *s)
 {
-    if (!s->carrier)
+    if (!s->owner_conn)
         return;
-    struct mqtt_duty *d = s->team ? mqtt_team_duty(s->team) : NULL;
+    struct backlog_scan *d = s->membership ? mqtt_membership_scan(s->membership) : NULL;
     if (d && d->sub) {
         d->lsn = sub_lsn(d->sub);
-        server_unsubscribe(s->carrier, d->sub);
+        server_unsubscribe(s->owner_conn, d->sub);
         d->sub = NULL;
     }
     drop_sub(s);
-    s->carrier = NULL;
+    s->owner_conn = NULL;
 }
 
 /* False: it may have no more subscriptions. */
 static bool
-set_carrier(struct mqtt_share *s, struct conn *c)
+set_owner(struct mqtt_share *s, struct conn *c)
 {
     struct subscribe_args args = {.filter       = &s->filter,
                                   .filter_count = 1,
@@ -129,7 +129,7 @@ set_carrier(struct mqtt_share *s, struct conn *c)
                server_limit_text(c, LIMIT_SUBSCRIPTIONS));
         return false;
     }
-    s->carrier = c;
+    s->owner_conn = c;
     return true;
 }
 
@@ -138,23 +138,23 @@ set_carrier(struct mqtt_share *s, struct conn *c)
 /* The next member that takes one: if none has room, one that will, when what it was sent has left.
  */
 static struct mqtt_session *
-choose(struct mqtt_share *s, uint32_t *next)
+choose_member(struct mqtt_share *s, uint32_t *next)
 {
-    struct mqtt_session *full = NULL;
+    struct mqtt_session *chosen = NULL;
     for (uint32_t i = 0; i < s->count; i++) {
         uint32_t             at     = (s->next + i) % s->count;
         struct mqtt_session *member = s->member[at];
-        if (!member->conn || !mqtt_is_free(member->conn) ||
+        if (!member->conn || !mqtt_is_ready_for_new(member->conn) ||
             !conn_may_read_all(member->conn, s->filter))
             continue;
-        if (!full || conn_has_room(member->conn)) {
-            *next = (at + 1) % s->count;
-            full  = member;
+        if (!chosen || conn_has_room(member->conn)) {
+            *next  = (at + 1) % s->count;
+            chosen = member;
         }
         if (conn_has_room(member->conn))
             break;
     }
-    return full;
+    return chosen;
 }
 
 /* Is it new, or was it given back? */
@@ -163,51 +163,51 @@ is_to_send(struct mqtt_share *s, const struct entry *e)
 {
     if (e->gap_to != 0)
         return false;
-    bool is_ours = !s->team || mqtt_team_is_mine(s->server, s->team, e);
+    bool is_ours = !s->membership || mqtt_membership_is_mine(s->server, s->membership, e);
     if (e->live != 0)
         return is_ours;
     if (e->lsn >= s->until) {
-        s->back_count = s->back_next = 0;
+        s->returned_count = s->returned_next = 0;
         return is_ours;
     }
-    while (s->back_next < s->back_count && s->back[s->back_next] < e->lsn)
-        s->back_next++;
-    return s->back_next < s->back_count && s->back[s->back_next] == e->lsn;
+    while (s->returned_next < s->returned_count && s->returned[s->returned_next] < e->lsn)
+        s->returned_next++;
+    return s->returned_next < s->returned_count && s->returned[s->returned_next] == e->lsn;
 }
 
 /* The subscription belongs to a conn that takes messages, or nothing would tell when there is room.
  * False: it does not. */
 static bool
-is_carried(struct mqtt_share *s, const struct mqtt_session *to)
+ensure_owner(struct mqtt_share *s, const struct mqtt_session *to)
 {
-    if (s->carrier && (s->carrier == to->conn || conn_has_room(s->carrier)))
+    if (s->owner_conn && (s->owner_conn == to->conn || conn_has_room(s->owner_conn)))
         return true;
-    drop_carrier(s);
-    return set_carrier(s, to->conn);
+    drop_owner(s);
+    return set_owner(s, to->conn);
 }
 
 /* It changes with what this member was sent or acknowledged. */
 static void
-note(struct mqtt_share *s, const struct mqtt_session *member)
+schedule_save(struct mqtt_share *s, const struct mqtt_session *member)
 {
     if (member->expiry_s > 0 && !s->is_work)
-        mqtt_note_share(server_mqtt(s->server), s);
+        mqtt_save_share(server_mqtt(s->server), s);
 }
 
 static void
 send_to(struct mqtt_share *s, struct mqtt_session *to, uint32_t next, const struct entry *e)
 {
     s->next = next;
-    note(s, to);
-    if (s->team)
-        s->team->has_moved = true;
-    mqtt_send_shared(to->conn, e, wishes_find(&to->shared, s->name), s->number);
+    schedule_save(s, to);
+    if (s->membership)
+        s->membership->has_moved = true;
+    mqtt_send_shared(to->conn, e, subscriptions_find(&to->shared, s->name), s->number);
 }
 
 /* The next message that may be for this broker, since others left.  False: there is none now.
  * *is_over: nor will there be. */
 static bool
-pull_older(struct mqtt_share *s, struct mqtt_duty *d, struct entry *e, bool *is_over)
+pull_backlog(struct mqtt_share *s, struct backlog_scan *d, struct entry *e, bool *is_over)
 {
     struct subscribe_args args = {.filter       = &s->filter,
                                   .filter_count = 1,
@@ -216,33 +216,34 @@ pull_older(struct mqtt_share *s, struct mqtt_duty *d, struct entry *e, bool *is_
                                   .lsn          = d->lsn};
     *is_over                   = false;
     drop_sub(s);
-    if (!d->sub && server_subscribe(s->carrier, &args, (uint64_t)(uintptr_t)s, &d->sub) != ERR_OK) {
+    if (!d->sub &&
+        server_subscribe(s->owner_conn, &args, (uint64_t)(uintptr_t)s, &d->sub) != ERR_OK) {
         d->sub = NULL;
         return false; /* until its carrier may have one more */
     }
-    bool has = sub_lsn(d->sub) < d->until && server_pull(s->carrier, d->sub, e);
+    bool has = sub_lsn(d->sub) < d->until && server_pull(s->owner_conn, d->sub, e);
     *is_over = has ? e->lsn >= d->until : sub_lsn(d->sub) >= d->until;
     return has && !*is_over;
 }
 
 /* False: some of it is left. */
 static bool
-deliver_older(struct mqtt_share *s)
+deliver_backlog(struct mqtt_share *s)
 {
-    struct mqtt_duty    *d;
+    struct backlog_scan *d;
     struct mqtt_session *to;
     struct entry         e;
     uint32_t             next;
-    while ((d = mqtt_team_duty(s->team))) {
+    while ((d = mqtt_membership_scan(s->membership))) {
         bool is_over = false;
-        if (!(to = choose(s, &next)) || !is_carried(s, to))
+        if (!(to = choose_member(s, &next)) || !ensure_owner(s, to))
             return false;
-        if (pull_older(s, d, &e, &is_over)) {
-            if (e.gap_to == 0 && e.live == 0 && mqtt_duty_is_due(s->server, d, &e))
+        if (pull_backlog(s, d, &e, &is_over)) {
+            if (e.gap_to == 0 && e.live == 0 && mqtt_membership_is_newly_mine(s->server, d, &e))
                 send_to(s, to, next, &e);
         } else if (is_over) {
-            server_unsubscribe(s->carrier, d->sub);
-            mqtt_team_duty_done(s->team);
+            server_unsubscribe(s->owner_conn, d->sub);
+            mqtt_membership_end_scan(s->membership);
         } else {
             return false;
         }
@@ -251,20 +252,20 @@ deliver_older(struct mqtt_share *s)
 }
 
 static void
-deliver(struct mqtt_share *s)
+deliver_share(struct mqtt_share *s)
 {
     struct mqtt_session *to;
     struct entry         e;
     uint32_t             next;
     if (s->is_work) {
         for (uint32_t i = 0; i < s->count; i++)
-            mqtt_work_wait(s->member[i], s->name);
+            mqtt_work_request(s->member[i], s->name);
         return;
     }
-    if (s->team && !deliver_older(s))
+    if (s->membership && !deliver_backlog(s))
         return;
-    while ((to = choose(s, &next)) && is_carried(s, to) && (s->sub || set_carrier(s, s->carrier)) &&
-           server_pull(s->carrier, s->sub, &e)) {
+    while ((to = choose_member(s, &next)) && ensure_owner(s, to) &&
+           (s->sub || set_owner(s, s->owner_conn)) && server_pull(s->owner_conn, s->sub, &e)) {
         if (is_to_send(s, &e))
             send_to(s, to, next, &e);
     }
@@ -273,19 +274,19 @@ deliver(struct mqtt_share *s)
 void
 mqtt_share_deliver(struct sub *sub)
 {
-    deliver((struct mqtt_share *)(uintptr_t)sub_ref(sub));
+    deliver_share((struct mqtt_share *)(uintptr_t)sub_ref(sub));
 }
 
 void
 mqtt_shares_deliver(const struct mqtt_session *member)
 {
-    const struct wishes *w = &member->shared;
+    const struct subscriptions *w = &member->shared;
     for (uint32_t i = 0; i < w->count; i++) {
-        struct mqtt_share *s = find(server_mqtt(member->server), w->at[i]->filter);
+        struct mqtt_share *s = find_share(server_mqtt(member->server), w->at[i]->filter);
         if (s->is_work) /* the others do not wait for what this one did */
-            mqtt_work_wait(member, s->name);
+            mqtt_work_request(member, s->name);
         else
-            deliver(s);
+            deliver_share(s);
     }
 }
 
@@ -299,74 +300,75 @@ add_member(struct mqtt_share *s, struct mqtt_session *member)
         s->member = mem_resize(s->member, s->cap * sizeof(void *));
     }
     s->member[s->count++] = member;
-    note(s, member);
+    schedule_save(s, member);
 }
 
 enum err
 mqtt_share_join(struct conn *c, struct mqtt_session *member, struct str name)
 {
-    struct mqtt_home  *h = server_mqtt(member->server);
-    struct mqtt_share *s = find(h, name);
+    struct mqtt_server *h = server_mqtt(member->server);
+    struct mqtt_share  *s = find_share(h, name);
     if (!s) {
-        s      = make(h, name);
+        s      = make_share(h, name);
         s->lsn = server_has_others(s->server) ? server_lsn(s->server) : 0;
-        if (!s->is_work && !set_carrier(s, c)) {
-            end(h, s);
+        if (!s->is_work && !set_owner(s, c)) {
+            end_share(h, s);
             return ERR_LIMIT;
         }
     }
     add_member(s, member);
-    mqtt_team_count(s);
+    mqtt_membership_update(s);
     return ERR_OK;
 }
 
 void
 mqtt_share_quit(struct mqtt_session *member, struct str name)
 {
-    struct mqtt_home  *h  = server_mqtt(member->server);
-    struct mqtt_share *s  = find(h, name);
-    uint32_t           at = 0;
+    struct mqtt_server *h  = server_mqtt(member->server);
+    struct mqtt_share  *s  = find_share(h, name);
+    uint32_t            at = 0;
     while (s->member[at] != member)
         at++;
     s->member[at] = s->member[--s->count];
     if (s->is_work)
         mqtt_work_quit(member, name);
-    if (s->carrier && s->carrier == member->conn)
-        drop_carrier(s);
-    mqtt_team_count(s);
+    if (s->owner_conn && s->owner_conn == member->conn)
+        drop_owner(s);
+    mqtt_membership_update(s);
     if (s->count > 0)
-        deliver(s);
+        deliver_share(s);
     else
-        end(h, s);
+        end_share(h, s);
 }
 
 bool
-mqtt_share_works(const struct mqtt_session *member, struct str name)
+mqtt_share_is_work(const struct mqtt_session *member, struct str name)
 {
-    return find(server_mqtt(member->server), name)->is_work;
+    return find_share(server_mqtt(member->server), name)->is_work;
 }
 
 void
-mqtt_shares_tend(struct mqtt_home *h)
+mqtt_shares_tick(struct mqtt_server *h)
 {
     size_t at = 0;
     for (struct mqtt_share *s; (s = map_next(&h->shares, &at));) {
         if (!s->is_work)
             continue;
-        s->is_work = mqtt_is_work(s);
+        s->is_work = mqtt_work_has_group(s);
         s->lsn     = server_lsn(s->server);
         for (uint32_t i = 0; i < s->count && !s->is_work; i++)
             mqtt_work_quit(s->member[i], s->name);
-        mqtt_team_count(s);
-        deliver(s);
+        mqtt_membership_update(s);
+        deliver_share(s);
     }
 }
 
 void
-mqtt_shares_come(struct mqtt_session *member)
+mqtt_shares_on_connect(struct mqtt_session *member)
 {
     for (uint32_t i = 0; i < member->shared.count; i++)
-        mqtt_team_count(find(server_mqtt(member->server), member->shared.at[i]->filter));
+        mqtt_membership_update(
+            find_share(server_mqtt(member->server), member->shared.at[i]->filter));
 }
 
 static int
@@ -383,43 +385,43 @@ is_given_back(const struct mqtt_share *s, const struct flight *f)
 }
 
 static void
-add_back(struct mqtt_share *s, uint64_t lsn)
+add_returned(struct mqtt_share *s, uint64_t lsn)
 {
-    if (s->back_count == s->back_cap) {
-        s->back_cap = s->back_cap > 0 ? 2 * s->back_cap : 4;
-        s->back     = mem_resize(s->back, s->back_cap * sizeof *s->back);
+    if (s->returned_count == s->returned_cap) {
+        s->returned_cap = s->returned_cap > 0 ? 2 * s->returned_cap : 4;
+        s->returned     = mem_resize(s->returned, s->returned_cap * sizeof *s->returned);
     }
-    s->back[s->back_count++] = lsn;
+    s->returned[s->returned_count++] = lsn;
 }
 
 static void
 give_back(struct mqtt_share *s, struct flights *f)
 {
     uint32_t kept = 0;
-    drop_carrier(s);
-    for (uint32_t i = 0; i < s->back_count; i++)
-        if (s->back[i] >= s->lsn)
-            s->back[kept++] = s->back[i];
-    s->back_count = kept;
-    s->back_next  = 0;
+    drop_owner(s);
+    for (uint32_t i = 0; i < s->returned_count; i++)
+        if (s->returned[i] >= s->lsn)
+            s->returned[kept++] = s->returned[i];
+    s->returned_count = kept;
+    s->returned_next  = 0;
     for (uint32_t i = 0; i < f->cap; i++) {
         if (!is_given_back(s, &f->at[i]))
             continue;
-        add_back(s, f->at[i].lsn);
+        add_returned(s, f->at[i].lsn);
         flight_end(f, &f->at[i]);
     }
-    qsort(s->back, s->back_count, sizeof *s->back, by_number);
+    qsort(s->returned, s->returned_count, sizeof *s->returned, by_number);
     s->until = s->lsn > s->until ? s->lsn : s->until;
-    s->lsn   = s->back[0] < s->lsn ? s->back[0] : s->lsn;
+    s->lsn   = s->returned[0] < s->lsn ? s->returned[0] : s->lsn;
 }
 
 void
-mqtt_shares_leave(struct conn *c, struct mqtt_session *member)
+mqtt_shares_on_disconnect(struct conn *c, struct mqtt_session *member)
 {
-    const struct wishes  *w = &member->shared;
-    const struct flights *f = &member->flights;
+    const struct subscriptions *w = &member->shared;
+    const struct flights       *f = &member->flights;
     for (uint32_t i = 0; i < w->count; i++) {
-        struct mqtt_share *s    = find(server_mqtt(member->server), w->at[i]->filter);
+        struct mqtt_share *s    = find_share(server_mqtt(member->server), w->at[i]->filter);
         bool               some = false, waits = false;
         if (s->is_work)
             continue; /* what it had goes to others with its conn */
@@ -429,29 +431,29 @@ mqtt_shares_leave(struct conn *c, struct mqtt_session *member)
         }
         if (some)
             give_back(s, &member->flights);
-        else if (s->carrier == c)
-            drop_carrier(s);
-        if (waits && !wishes_find(&member->finishing, s->filter))
-            wishes_add(&member->finishing, s->filter);
-        mqtt_team_count(s);
-        deliver(s);
+        else if (s->owner_conn == c)
+            drop_owner(s);
+        if (waits && !subscriptions_find(&member->resend_filters, s->filter))
+            subscriptions_add(&member->resend_filters, s->filter);
+        mqtt_membership_update(s);
+        deliver_share(s);
     }
 }
 
 void
 mqtt_share_acknowledged(struct mqtt_session *member, uint32_t number)
 {
-    const struct wish *w = number != 0 ? mqtt_share_wish(member, number) : NULL;
+    const struct subscription *w = number != 0 ? mqtt_share_subscription(member, number) : NULL;
     if (w)
-        note(find(server_mqtt(member->server), w->filter), member);
+        schedule_save(find_share(server_mqtt(member->server), w->filter), member);
 }
 
-const struct wish *
-mqtt_share_wish(const struct mqtt_session *member, uint32_t number)
+const struct subscription *
+mqtt_share_subscription(const struct mqtt_session *member, uint32_t number)
 {
-    const struct wishes *w = &member->shared;
+    const struct subscriptions *w = &member->shared;
     for (uint32_t i = 0; i < w->count; i++)
-        if (find(server_mqtt(member->server), w->at[i]->filter)->number == number)
+        if (find_share(server_mqtt(member->server), w->at[i]->filter)->number == number)
             return w->at[i];
     return NULL;
 }
@@ -459,16 +461,16 @@ mqtt_share_wish(const struct mqtt_session *member, uint32_t number)
 /* ---- for the other brokers ---- */
 
 uint64_t
-mqtt_share_lsn(const struct mqtt_share *s)
+mqtt_share_new_lsn(const struct mqtt_share *s)
 {
-    uint64_t lsn = place_of(s);
+    uint64_t lsn = current_lsn(s);
     return lsn > s->until ? lsn : s->until;
 }
 
 uint64_t
-mqtt_share_low(const struct mqtt_share *s)
+mqtt_share_unfinished_lsn(const struct mqtt_share *s)
 {
-    uint64_t low = place_of(s);
+    uint64_t low = current_lsn(s);
     for (uint32_t i = 0; i < s->count; i++) {
         const struct flights *f = &s->member[i]->flights;
         for (uint32_t k = 0; k < f->cap; k++)
@@ -479,104 +481,105 @@ mqtt_share_low(const struct mqtt_share *s)
 }
 
 void
-mqtt_share_forget_place(struct mqtt_share *s)
+mqtt_share_skip_to_end(struct mqtt_share *s)
 {
-    drop_carrier(s);
-    s->lsn        = server_lsn(s->server);
-    s->until      = 0;
-    s->back_count = s->back_next = 0;
-    mqtt_note_share(server_mqtt(s->server), s);
+    drop_owner(s);
+    s->lsn            = server_lsn(s->server);
+    s->until          = 0;
+    s->returned_count = s->returned_next = 0;
+    mqtt_save_share(server_mqtt(s->server), s);
 }
 
 void
-mqtt_share_go_on(struct mqtt_share *s)
+mqtt_share_resume(struct mqtt_share *s)
 {
-    deliver(s);
+    deliver_share(s);
 }
 
 /* ---- across restarts ---- */
 
 uint32_t
-mqtt_share_place(const struct mqtt_session *member, uint32_t number)
+mqtt_share_index(const struct mqtt_session *member, uint32_t number)
 {
-    const struct wishes *w = &member->shared;
-    uint32_t             i = 0;
+    const struct subscriptions *w = &member->shared;
+    uint32_t                    i = 0;
     if (number == 0)
         return 0;
-    while (i < w->count && find(server_mqtt(member->server), w->at[i]->filter)->number != number)
+    while (i < w->count &&
+           find_share(server_mqtt(member->server), w->at[i]->filter)->number != number)
         i++;
     return i + 1;
 }
 
 uint32_t
-mqtt_share_at(const struct mqtt_session *member, uint32_t place, struct str *filter)
+mqtt_share_at_index(const struct mqtt_session *member, uint32_t index, struct str *filter)
 {
-    const struct wishes *w = &member->shared;
-    if (place == 0 || place > w->count)
-        return place == 0 ? 0 : UINT32_MAX; /* a number that no share has */
-    const struct mqtt_share *s = find(server_mqtt(member->server), w->at[place - 1]->filter);
+    const struct subscriptions *w = &member->shared;
+    if (index == 0 || index > w->count)
+        return index == 0 ? 0 : UINT32_MAX; /* a number that no share has */
+    const struct mqtt_share *s = find_share(server_mqtt(member->server), w->at[index - 1]->filter);
     *filter                    = s->filter;
     return s->number;
 }
 
 /* As if the conns of all members ended now. */
 void
-mqtt_share_write(const struct mqtt_share *s, struct buf *b)
+mqtt_share_encode(const struct mqtt_share *s, struct buf *b)
 {
     struct mqtt_share away = {.until = s->until};
-    uint64_t          lsn  = place_of(s);
+    uint64_t          lsn  = current_lsn(s);
     if (lsn == 0)
         lsn = server_lsn(s->server);
-    for (uint32_t i = s->back_next; i < s->back_count && lsn < s->until; i++)
-        add_back(&away, s->back[i]);
+    for (uint32_t i = s->returned_next; i < s->returned_count && lsn < s->until; i++)
+        add_returned(&away, s->returned[i]);
     for (uint32_t i = 0; i < s->count; i++) {
         const struct flights *f = &s->member[i]->flights;
         for (uint32_t k = 0; k < f->cap; k++)
             if (is_given_back(s, &f->at[k]) && f->at[k].lsn > 0)
-                add_back(&away, f->at[k].lsn);
+                add_returned(&away, f->at[k].lsn);
     }
-    if (away.back)
-        qsort(away.back, away.back_count, sizeof *away.back, by_number);
-    mqtt_note_put(b, lsn > s->until ? lsn : s->until);
-    mqtt_note_put(b, away.back_count);
-    for (uint32_t i = 0; i < away.back_count; i++)
-        mqtt_note_put(b, away.back[i]);
-    mem_free(away.back);
+    if (away.returned)
+        qsort(away.returned, away.returned_count, sizeof *away.returned, by_number);
+    mqtt_field_put(b, lsn > s->until ? lsn : s->until);
+    mqtt_field_put(b, away.returned_count);
+    for (uint32_t i = 0; i < away.returned_count; i++)
+        mqtt_field_put(b, away.returned[i]);
+    mem_free(away.returned);
 }
 
 void
-mqtt_share_read(struct mqtt_home *h, struct str name, struct str note)
+mqtt_share_restore(struct mqtt_server *h, struct str name, struct str row)
 {
     struct str group, filter;
-    if (!mqtt_share_split(name, &group, &filter) || find(h, name))
+    if (!mqtt_share_split(name, &group, &filter) || find_share(h, name))
         return;
-    struct mqtt_share *s = make(h, name);
-    s->is_noted          = true;
-    s->until             = mqtt_note_take(&note);
-    for (uint64_t left = mqtt_note_take(&note); left > 0 && note.n > 0; left--)
-        add_back(s, mqtt_note_take(&note));
-    s->lsn = s->back_count > 0 ? s->back[0] : s->until;
+    struct mqtt_share *s = make_share(h, name);
+    s->is_saved          = true;
+    s->until             = mqtt_field_get(&row);
+    for (uint64_t left = mqtt_field_get(&row); left > 0 && row.n > 0; left--)
+        add_returned(s, mqtt_field_get(&row));
+    s->lsn = s->returned_count > 0 ? s->returned[0] : s->until;
 }
 
 void
 mqtt_share_rejoin(struct mqtt_session *member, struct str name)
 {
-    struct mqtt_home  *h = server_mqtt(member->server);
-    struct mqtt_share *s = find(h, name);
+    struct mqtt_server *h = server_mqtt(member->server);
+    struct mqtt_share  *s = find_share(h, name);
     if (!s) { /* its note was damaged */
-        s      = make(h, name);
+        s      = make_share(h, name);
         s->lsn = server_lsn(h->server);
     }
     add_member(s, member);
 }
 
 void
-mqtt_shares_tidy(struct mqtt_home *h)
+mqtt_shares_drop_empty(struct mqtt_server *h)
 {
     size_t at = 0;
     for (struct mqtt_share *s; (s = map_next(&h->shares, &at));)
         if (s->count == 0) {
-            end(h, s);
+            end_share(h, s);
             at--; /* another may lie there now */
         }
 }

@@ -5,7 +5,7 @@
 #include "front/mqtt/mqtt.h"
 
 bool
-mqtt_is_work(const struct mqtt_share *s)
+mqtt_work_has_group(const struct mqtt_share *s)
 {
     struct str name, filter;
     return mqtt_share_split(s->name, &name, &filter) && server_has_group(s->server, name, filter);
@@ -19,12 +19,12 @@ group_of(struct str share)
 }
 
 /* The client's wish for messages of this group; NULL: it has none. */
-static const struct wish *
-find_wish(const struct mqtt_session *s, uint64_t group)
+static const struct subscription *
+find_subscription(const struct mqtt_session *s, uint64_t group)
 {
     for (uint32_t i = 0; s && i < s->shared.count; i++)
         if (group_of(s->shared.at[i]->filter) == group &&
-            mqtt_share_works(s, s->shared.at[i]->filter))
+            mqtt_share_is_work(s, s->shared.at[i]->filter))
             return s->shared.at[i];
     return NULL;
 }
@@ -42,7 +42,7 @@ count_flights(const struct flights *f, uint64_t group)
 
 /* Nobody knows which of several it works on first, so it gets several only if it says how many. */
 static uint32_t
-most_of(const struct mqtt_conn *m)
+window_of(const struct mqtt_conn *m)
 {
     return m->quota_max < UINT16_MAX ? m->quota_max : 1;
 }
@@ -51,32 +51,32 @@ static bool on_given(struct conn *c, uint64_t group, const struct entry *e, uint
 
 /* A session may be older than what its client may read now. */
 static void
-wait_for_more(struct conn *c, const struct mqtt_session *s, struct str share)
+request_more(struct conn *c, const struct mqtt_session *s, struct str share)
 {
     const struct mqtt_conn *m = conn_state(c);
     struct str              name, filter;
-    if (!mqtt_is_free(c) || !conn_has_room(c) || !mqtt_share_split(share, &name, &filter) ||
-        !conn_may_read_all(c, filter))
+    if (!mqtt_is_ready_for_new(c) || !conn_has_room(c) ||
+        !mqtt_share_split(share, &name, &filter) || !conn_may_read_all(c, filter))
         return;
     uint32_t has = count_flights(&s->flights, hash64(name));
-    if (has < most_of(m))
-        server_group_work(c, name, s->client, most_of(m) - has, on_given);
+    if (has < window_of(m))
+        server_group_work(c, name, s->client, window_of(m) - has, on_given);
 }
 
 /* The client may have left meanwhile, or have no more room. */
 static bool
 on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt)
 {
-    const struct mqtt_conn *m    = conn_state(c);
-    const struct wish      *w    = find_wish(m->session, group);
-    struct group_ending     how  = {GROUP_BACK, UINT64_MAX, NULL};
-    enum err                sent = ERR_BUSY;
+    const struct mqtt_conn    *m    = conn_state(c);
+    const struct subscription *w    = find_subscription(m->session, group);
+    struct group_ending        how  = {GROUP_BACK, UINT64_MAX, NULL};
+    enum err                   sent = ERR_BUSY;
     if (!e) {
         if (w)
-            wait_for_more(c, m->session, w->filter);
+            request_more(c, m->session, w->filter);
         return false;
     }
-    if (w && mqtt_is_free(c))
+    if (w && mqtt_is_ready_for_new(c))
         sent = mqtt_send_work(c, e, w, group, attempt);
     if (sent == ERR_OK && w->qos > 0)
         return true;
@@ -92,10 +92,10 @@ on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt
 }
 
 void
-mqtt_work_wait(const struct mqtt_session *member, struct str share)
+mqtt_work_request(const struct mqtt_session *member, struct str share)
 {
     if (member->conn)
-        wait_for_more(member->conn, member, share);
+        request_more(member->conn, member, share);
 }
 
 void

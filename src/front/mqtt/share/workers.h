@@ -12,9 +12,9 @@
 struct flight;
 
 /* Is there a group for this share? */
-bool mqtt_is_work(const struct mqtt_share *s);
+bool mqtt_work_has_group(const struct mqtt_share *s);
 /* For messages, if it has room. */
-void mqtt_work_wait(const struct mqtt_session *member, struct str share);
+void mqtt_work_request(const struct mqtt_session *member, struct str share);
 /* It is not to get any more. */
 void mqtt_work_quit(const struct mqtt_session *member, struct str share);
 void mqtt_work_acknowledged(struct conn *c, const struct flight *f, uint8_t reason);

@@ -1,0 +1,230 @@
+/* gossip_digest_only.c - messages of which only the digest is here, and not because a newer one
+ * replaced them.
+ *
+ * A broker of an older release gets no long message, but its digest; so does whoever pulls it from
+ * there, or has no room for it on its disk.  Once this broker takes long messages it fetches what
+ * it lacks, as it mends what is damaged: one after the other (gossip_repair.h).  Those that came
+ * are noted at once; those of an earlier process, and those for which there was no room, are looked
+ * for in the log.
+ *
+ * Until then nobody may count this disk as a copy.  `stream.bare` is how far that reaches, and
+ * HEADS tell it as a gap:
+ *
+ *   seq       1     2     3     4        bare = 3, so HEADS say head 4, gap 3
+ *   here    text  digest digest text     2 and 3 come: bare = 0, and HEADS say head 4
+ *
+ * Invariant: with bares.from = 0 all of them are among the repairs, so that what is not is whole.
+ */
+#include "base/blob.h"
+#include "base/check.h"
+#include "base/trace.h"
+#include "core/log/batch.h"
+#include "core/gossip/gossip_part.h"
+
+enum { WHOLE_STEP = 4096 }; /* messages that a start looks through, though nothing was bare */
+
+static void
+schedule_scan(struct gossip *g, uint64_t lsn, struct mono at)
+{
+    struct bares *all = &g->bares;
+    all->at           = all->from > 0 ? mono_min(all->at, at) : at;
+    if (all->from == 0) /* else it lies above */
+        all->from = lsn;
+}
+
+void
+gossip_look_for_bare(struct gossip *g, struct journal *j, uint64_t from)
+{
+    struct stream *s;
+    g->bares.whole = from > 0 ? from - 1 : j->lsn;
+    if (from == 0)
+        return;
+    for (uint32_t at = 0; (s = pool_next(&j->streams, &at));)
+        s->bare = s->durable; /* who knows */
+    schedule_scan(g, from, (struct mono){0});
+}
+
+/* Who comes may have what nobody had, and says soon what it has. */
+void
+bare_link_up(struct gossip *g, struct mono now)
+{
+    struct bares *all = &g->bares;
+    all->wait_ms      = REPAIR_WAIT_MS;
+    if (all->from == 0)
+        return;
+    all->is_partial = false;
+    all->from       = all->whole + 1;
+    all->is_anew    = all->is_looking;
+    all->at         = mono_after(now, REPAIR_WAIT_MS);
+}
+
+/* ---- what comes so ---- */
+
+size_t
+bare_too_large(const struct gossip *g, const struct batch *b)
+{
+    return batch_is_long(b) && b->msg->body.n >= g->too_large ? b->msg->body.n : 0;
+}
+
+/* The credit that it used up is given back as if all of it had been stored. */
+static struct batch *
+strip_large_body(const struct intake *in, const struct arrival *it)
+{
+    struct batch *bare = batch_without_long(it->batch);
+    if (it->pulled)
+        in->g->link[it->link].credit_due += batch_cost(it->batch) - batch_cost(bare);
+    blob_drop(it->batch);
+    return bare;
+}
+
+struct batch *
+bare_arrival(const struct intake *in, const struct arrival *it)
+{
+    struct batch  *b         = it->batch;
+    struct stream *s         = journal_find(in->j, b->stream);
+    size_t         too_large = bare_too_large(in->g, b);
+    uint32_t       but       = too_large > 0 ? 0 : UINT32_C(1) << in->g->link[it->link].member;
+    if (too_large > 0)
+        b = strip_large_body(in, it);
+    const struct damage d = {b->stream, b->first, batch_last(b), b->chain, 0, true};
+    if (batch_is_whole(b))
+        return b;
+    s->bare = batch_last(b);
+    (void)repair_note_bare(in->g, &d, but, too_large, in->now);
+    return b;
+}
+
+void
+gossip_room(struct gossip *g, size_t too_large, struct mono now)
+{
+    bool takes_more = too_large > g->too_large;
+    g->too_large    = too_large;
+    if (!takes_more)
+        return;
+    repair_room(g, now);
+    latest_room(g, now);
+    bare_link_up(g, now);
+}
+
+void
+gossip_stored(struct gossip *g, const struct batch *b, uint64_t lsn, struct mono now)
+{
+    if (!batch_is_whole(b) && !repair_is_noted(&g->repairs, b))
+        schedule_scan(g, lsn, mono_after(now, REPAIR_WAIT_MS)); /* there was no room for it */
+}
+
+/* ---- what is here so ---- */
+
+static void
+read_next_page(struct gossip *g, const struct journal *j, struct out *out)
+{
+    struct bares *all  = &g->bares;
+    struct read   read = {.start     = READ_BARE,
+                          .lsn       = all->from > j->lsn_first ? all->from : j->lsn_first,
+                          .lsn_last  = j->lsn,
+                          .bytes_max = SIZE_MAX,
+                          .count_max = REPAIRS_MAX};
+    uint64_t      id   = GOSSIP_READER | GOSSIP_REPAIR | ++g->ids;
+    all->is_looking = g->repairs.reading = true;
+    g->reads++;
+    out_add(out, &(struct effect){.kind = EFFECT_READ, .read = {id, read}});
+}
+
+static void
+log_fetching_once(struct bares *all)
+{
+    if (!all->has_said)
+        tracef(TRACE_INFO, "this broker has only the digests of some messages, as an older release "
+                           "has of large ones. It fetches these messages from the other brokers");
+    all->has_said = true;
+}
+
+void
+bare_on_page(struct gossip *g, const struct page *page, struct mono now)
+{
+    struct bares *all  = &g->bares;
+    uint64_t      next = page ? page->lsn_next : all->from;
+    all->is_looking = g->repairs.reading = false;
+    for (uint32_t i = 0; page && i < page->count; i++) {
+        const struct entry *e = &page->entry[i];
+        const struct damage d = {e->mark.stream, e->mark.seq, e->mark.seq, {{0}}, 0, true};
+        log_fetching_once(all);
+        if (repair_note_bare(g, &d, 0, 0, now))
+            continue;
+        next = e->lsn;
+        break;
+    }
+    if (!page) /* the disk cannot be read now */
+        all->at = mono_after(now, REPAIR_WAIT_MS);
+    if (!all->is_anew && next > all->from)
+        all->from = next;
+    all->is_anew = false;
+}
+
+static bool
+may_scan(const struct gossip *g)
+{
+    return g->bares.from > 0 && g->disk_works && !g->repairs.reading && g->reads < LINKS_MAX &&
+           repair_has_room(&g->repairs);
+}
+
+/* All are among the repairs: what is not has its text. */
+static void
+lower_digest_only_marks(struct gossip *g, struct journal *j, struct mono now)
+{
+    struct stream *s;
+    for (uint32_t at = 0; (s = pool_next(&j->streams, &at));) {
+        uint64_t upto = s->bare > 0 ? repair_upto(&g->repairs, s->id) : 0;
+        if (upto >= s->bare)
+            continue;
+        s->bare = upto;
+        if (s->durable == 0)
+            continue;
+        journal_note_change(j, s);
+        gossip_changed(g, now);
+    }
+    g->repairs.fewer = false;
+}
+
+/* Each now and then, as long as nothing is bare: the next start looks for what came since. */
+static void
+store_whole_lsn(const struct intake *in)
+{
+    struct bares *all = &in->g->bares;
+    if (all->from > 0 || in->j->lsn < all->whole + WHOLE_STEP || !in->g->disk_works ||
+        !repair_is_over(&in->g->repairs))
+        return;
+    all->whole = in->j->lsn;
+    commits_add(in->c, in->out,
+                &(struct pending){.commit = {.kind = COMMIT_WHOLE, .lsn = all->whole}});
+}
+
+void
+bare_turn(const struct intake *in)
+{
+    struct gossip  *g   = in->g;
+    struct journal *j   = in->j;
+    struct mono     now = in->now;
+    struct bares   *all = &g->bares;
+    if (all->from > j->lsn) {
+        all->from        = 0;
+        g->repairs.fewer = true;
+    }
+    if (all->from == 0 && all->is_partial) {
+        all->is_partial = false;
+        schedule_scan(g, all->whole + 1, mono_after(now, all->wait_ms));
+        all->wait_ms =
+            all->wait_ms < REPAIR_WAIT_MAX_MS / 2 ? 2 * all->wait_ms : REPAIR_WAIT_MAX_MS;
+    }
+    if (all->from == 0 && g->repairs.fewer)
+        lower_digest_only_marks(g, j, now);
+    if (may_scan(g) && mono_reached(now, all->at))
+        read_next_page(g, j, in->out);
+    store_whole_lsn(in);
+}
+
+struct mono
+bare_deadline(const struct gossip *g)
+{
+    return may_scan(g) ? g->bares.at : MONO_NEVER;
+}

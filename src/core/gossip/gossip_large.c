@@ -1,0 +1,112 @@
+/* gossip_large.c - long messages, to peers that take them and to others.
+ *
+ * A release that takes none gets their digests.  So does, for a while, a peer to which the link
+ * broke again and again before one was through: it would be sent for ever, and all behind it would
+ * wait.  That peer asks for the text later (gossip_digest_only.c), and gets it when the wait is
+ * over.  If the link breaks once more, the next wait is longer. */
+#include "core/gossip/gossip.h"
+
+#include "base/check.h"
+#include "base/trace.h"
+#include "core/log/batch.h"
+#include "core/gossip/gossip_part.h"
+#include "core/types/types_replaced.h"
+
+bool
+link_takes_long(const struct gossip_link *l)
+{
+    const uint32_t both = CAN_PART | CAN_LONG;
+    return (l->peer.capabilities & both) == both;
+}
+
+static bool
+has_replaced(const struct batch *b)
+{
+    for (uint32_t i = 0; i < b->count; i++)
+        if (b->msg[i].flags & MSG_REPLACED)
+            return true;
+    return false;
+}
+
+/* Does it go whole?  Then the link breaks under it, or the peer says that it has it. */
+static bool
+try_send_large(const struct cuts *cuts, struct gossip_link *l, const struct batch *b)
+{
+    size_t cost = batch_cost(b);
+    if (!link_takes_long(l) || (cuts->is_resting && cost >= cuts->least))
+        return false;
+    if (cost > l->long_cost) {
+        l->long_out  = (struct mark){b->stream, batch_last(b)};
+        l->long_cost = cost;
+    }
+    return true;
+}
+
+bool
+long_comes_later(const struct gossip *g, const struct gossip_link *l)
+{
+    return g->cuts[l->member].is_resting && l->peer.capabilities & CAN_LATER;
+}
+
+struct batch *
+link_fit(const struct gossip *g, struct gossip_link *l, struct out *out, struct batch *b)
+{
+    if (batch_is_long(b) ? try_send_large(&g->cuts[l->member], l, b)
+                         : link_takes_long(l) || !has_replaced(b))
+        return b;
+    struct batch *bare = batch_without_long(b);
+    out_drop(out, bare);
+    return bare;
+}
+
+/* Did the peer say that it has it, and not its digest alone? */
+static bool
+peer_has_text(const struct journal *j, uint32_t member, struct mark m)
+{
+    const struct stream *s = journal_find(j, m.stream);
+    return !s || (s->known[member] >= m.seq && s->known_gap[member] < m.seq);
+}
+
+void
+long_link_down(struct gossip *g, const struct journal *j, const struct gossip_link *l,
+               struct mono now)
+{
+    struct cuts *cuts = &g->cuts[l->member];
+    size_t       cost = l->long_cost;
+    if (cost == 0 || peer_has_text(j, l->member, l->long_out))
+        return;
+    if (cuts->times == 0)
+        *cuts = (struct cuts){.least = SIZE_MAX, .wait_ms = CUT_WAIT_MS};
+    cuts->most  = cost > cuts->most ? cost : cuts->most;
+    cuts->least = cost < cuts->least ? cost - cost / 8 : cuts->least; /* all about as large */
+    if (++cuts->times < CUTS_MAX)
+        return;
+    if (cuts->times == CUTS_MAX)
+        tracef(TRACE_INFO,
+               "the link with %.*s:%u broke %d times before a message of %zu KiB was through: that "
+               "broker gets messages of this size later, and what follows them now",
+               STR_ARG(l->peer.host), l->peer.port, CUTS_MAX, cost >> 10);
+    cuts->is_resting = true;
+    cuts->again      = mono_after(now, cuts->wait_ms);
+    cuts->wait_ms    = cuts->wait_ms < CUT_WAIT_MAX_MS / 2 ? 2 * cuts->wait_ms : CUT_WAIT_MAX_MS;
+}
+
+void
+long_turn(struct gossip *g, const struct journal *j, struct mono now)
+{
+    for (uint32_t i = next_up(g, 0); i < LINKS_MAX; i = next_up(g, i + 1)) {
+        struct gossip_link *l    = &g->link[i];
+        struct cuts        *cuts = &g->cuts[l->member];
+        if (cuts->is_resting && mono_reached(now, cuts->again)) {
+            cuts->is_resting = false;
+            l->heads_now     = true;
+        }
+        if (l->long_cost == 0 || !peer_has_text(j, l->member, l->long_out))
+            continue;
+        if (l->long_cost >= cuts->most)
+            *cuts = (struct cuts){0};
+        else if (l->long_cost >= cuts->least)
+            cuts->least = l->long_cost + 1;
+        l->long_cost = 0;
+    }
+}

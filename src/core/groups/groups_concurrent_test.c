@@ -1,0 +1,152 @@
+/* Two brokers make the same work group at once, each with the place that it has itself. */
+#include "core/groups/groups_part.h"
+
+#include "tests/unit.h"
+
+enum { X, Y, BROKERS, ROUNDS_MAX = 50 }; /* Y is the coordinator */
+
+static const struct mark first = {8, 1};
+static struct groups    *at[BROKERS];
+static struct addr       addr[BROKERS];
+static struct mono       now;
+static uint64_t          lamport;
+
+static bool
+has(const void *ctx, struct mark m)
+{
+    (void)ctx;
+    return m.seq > 0;
+}
+
+static struct group *
+group(int i)
+{
+    return groups_find(at[i], STR("g"));
+}
+
+struct paper {
+    struct buf    headers, body;
+    struct record record;
+};
+
+static struct paper
+begin_paper(void)
+{
+    struct paper p = {0};
+    buf_init(&p.headers, 0);
+    buf_init(&p.body, 0);
+    return p;
+}
+
+static void
+finish_paper(struct paper *p)
+{
+    p->record = (struct record){.body = buf_str(&p->body), .lamport = ++lamport};
+    assert_int_equal(record_of(buf_str(&p->headers), &p->record.key), RECORD_PUT);
+    p->record.mark = (struct mark){7, lamport};
+}
+
+static void
+tear(struct paper *p)
+{
+    buf_fini(&p->headers);
+    buf_fini(&p->body);
+}
+
+static struct paper
+define(int i, const struct vector *start)
+{
+    const struct group_definition made = {
+        .name = STR("g"), .filter = STR("t/#"), .options = {1000, 100, 3, 10}, .start = start};
+    struct paper p = begin_paper();
+    groups_define(at[i], &made, &p.headers, &p.body);
+    finish_paper(&p);
+    return p;
+}
+
+static bool
+write_all(int i)
+{
+    bool any = false;
+    for (; group_is_write_due(group(i), now); any = true) {
+        struct paper p = begin_paper();
+        group_write(group(i), NULL, now, &p.headers, &p.body);
+        group_on_written(group(i), now);
+        finish_paper(&p);
+        for (int j = 0; j < BROKERS; j++)
+            groups_on_record(at[j], &p.record, now);
+        tear(&p);
+    }
+    return any;
+}
+
+static bool
+turn(int i)
+{
+    const struct groups_view view = {
+        .now = now, .token = {1, addr[Y], 6}, .count = BROKERS, .at = addr};
+    struct group_action a;
+    bool                any = false;
+    groups_turn(at[i], &view);
+    for (; groups_next_action(at[i], &a); any = true) {
+        if (a.kind == GROUP_SEND)
+            groups_on_frame(at[a.to.port], &addr[i], buf_str(&a.text), now);
+        buf_fini(&a.text);
+    }
+    return write_all(i) || any;
+}
+
+/* Broken if a broker was offered what it knows to be done again and again, as fast as it refuses,
+ * or if it wrote that down each time. */
+static void
+what_only_one_knows_to_be_done_is_told(void **state)
+{
+    struct vector early = {0}, late = {0};
+    struct buf    text;
+    int           rounds = 0;
+    (void)state;
+    now = (struct mono){5000};
+    for (int i = 0; i < BROKERS; i++) {
+        addr[i] = (struct addr){.family = 4, .port = (uint16_t)i};
+        at[i]   = groups_new(&addr[i], 100 + (uint64_t)i, 1 + (uint64_t)i, has, NULL);
+    }
+    assert_int_equal(vector_raise(&late, first), ERR_OK);
+    struct paper p = define(X, &late), q = define(Y, &early);
+    groups_on_record(at[X], &p.record, now);
+    groups_on_record(at[X], &q.record, now);
+    groups_on_record(at[Y], &q.record, now);
+    groups_on_record(at[Y], &p.record, now); /* too late to count */
+    assert_true(group_is_done(group(X), first) && !group_is_done(group(Y), first));
+
+    group_wait(group(X), 11, 1);
+    turn(Y);
+    group_on_message(group(Y), first, (struct wall){1}, STR("t/a"), 0);
+    for (bool any = true; any && rounds < ROUNDS_MAX; rounds++) {
+        any = turn(X);
+        any = turn(Y) || any;
+    }
+    assert_true(rounds < ROUNDS_MAX);
+    assert_true(group_is_done(group(Y), first));
+
+    buf_init(&text, 0);
+    buf_sayf(&text, "g 1 6 %llu 0 %llu 1 8 1 0 ", (unsigned long long)at[X]->received + 1,
+             (unsigned long long)group_id(group(X)));
+    groups_on_frame(at[X], &addr[Y], buf_str(&text), now);
+    assert_false(group_is_write_due(group(X), now));
+    assert_true(group_is_write_due(group(X), mono_after(now, GROUP_REPORT_MS)));
+    buf_fini(&text);
+    tear(&p);
+    tear(&q);
+    vector_fini(&late);
+    for (int i = 0; i < BROKERS; i++)
+        groups_free(at[i]);
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(what_only_one_knows_to_be_done_is_told),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

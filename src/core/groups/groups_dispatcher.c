@@ -1,0 +1,589 @@
+/* groups_dispatcher.c - the coordinator: it hands messages to the brokers whose workers are free.
+ *
+ * A seat is a member.  Messages are in one of four lists: ready, waiting for their next attempt,
+ * held by a seat, and behind another message that has to be finished first. */
+#include "core/groups/groups_part.h"
+
+#include "core/log/batch.h"
+
+static bool
+is_free(const struct group_member *s)
+{
+    return s->addr.family == 0;
+}
+
+/* ---- messages ---- */
+
+void
+dispatcher_set_state(struct group *g, struct group_item *it, enum group_item_state to)
+{
+    it->order_key->held -= it->state == ITEM_HELD;
+    it->order_key->held += to == ITEM_HELD;
+    list_remove(&it->in);
+    list_push_back(&g->state[to].items, &it->in);
+    g->state[it->state].count--;
+    g->state[to].count++;
+    it->state = to;
+}
+
+static void
+update_item_state(struct group *g, struct group_item *it)
+{
+    enum group_item_state to = ITEM_NONE;
+    if (!it->done)
+        to = it->holders != 0                            ? ITEM_HELD
+             : !ordering_allows(g, it)                   ? ITEM_BLOCKED
+             : mono_reached(g->all->now, it->not_before) ? ITEM_READY
+                                                         : ITEM_DELAYED;
+    if (to != it->state)
+        dispatcher_set_state(g, it, to);
+}
+
+void
+dispatcher_update_state(struct group *g, struct group_item *it)
+{
+    struct group_item *first = ordering_first(it->order_key);
+    if (!g->all->leads)
+        return;
+    update_item_state(g, it);
+    /* It waits for this one, or need not do so any more.  wake_delayed() walks along a list that no
+     * other message may leave meanwhile. */
+    if (first && first != it && g->options.ordered_by > 0)
+        update_item_state(g, first);
+}
+
+static void
+add_holder(struct group *g, struct group_item *it, uint32_t member)
+{
+    it->holders |= 1u << member;
+    dispatcher_update_state(g, it);
+}
+
+static void
+remove_holder(struct group *g, struct group_item *it, uint32_t member)
+{
+    it->holders &= ~(1u << member);
+    dispatcher_update_state(g, it);
+}
+
+/* ---- seats ---- */
+
+static void
+free_member(struct groups *gs, uint32_t member)
+{
+    size_t at = 0;
+    for (struct group *g; (g = groups_next(gs, &at));) {
+        g->counts[member] = (struct group_member_counts){0};
+        LIST_EACH(in, &g->state[ITEM_HELD].items)
+        {
+            remove_holder(g, LIST_OF(in, struct group_item, in), member);
+        }
+    }
+    buf_fini(&gs->member[member].reports);
+    gs->member[member] = (struct group_member){0};
+}
+
+/* GROUP_MEMBERS_MAX: there is none. */
+static uint32_t
+find_member(const struct groups *gs, const struct addr *a)
+{
+    uint32_t i = 0;
+    while (i < GROUP_MEMBERS_MAX &&
+           (is_free(&gs->member[i]) || addr_cmp(&gs->member[i].addr, a) != 0))
+        i++;
+    return i;
+}
+
+/* Who does not know yet that this broker leads, or has no groups, reports nothing by itself. */
+static void
+request_report(struct groups *gs, struct group_member *s)
+{
+    struct group_action *act = groups_add_action(gs, GROUP_SEND);
+    act->to                  = s->addr;
+    s->sent_at               = gs->now;
+    buf_sayf(&act->text, "a ");
+}
+
+static uint32_t
+add_member(struct groups *gs, const struct addr *a)
+{
+    uint32_t i = 0, oldest = GROUP_MEMBERS_MAX;
+    for (; i < GROUP_MEMBERS_MAX && !is_free(&gs->member[i]); i++)
+        if (!gs->member[i].is_reachable &&
+            (oldest == GROUP_MEMBERS_MAX ||
+             gs->member[i].lost_at.ms < gs->member[oldest].lost_at.ms))
+            oldest = i;
+    if (i == GROUP_MEMBERS_MAX)
+        free_member(gs, i = oldest); /* there are fewer members than seats */
+    gs->member[i].addr = *a;
+    buf_init(&gs->member[i].reports, 0);
+    request_report(gs, &gs->member[i]);
+    return i;
+}
+
+static void
+begin_term(struct groups *gs)
+{
+    size_t at = 0;
+    for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++)
+        if (!is_free(&gs->member[i]))
+            free_member(gs, i);
+    for (struct group *g; (g = groups_next(gs, &at));) {
+        g->unread_backlog = 0;
+        LIST_EACH(in, &g->item)
+        {
+            struct group_item *it = LIST_OF(in, struct group_item, all);
+            it->holders           = 0;
+            it->serial            = 0;
+            dispatcher_set_state(g, it, ITEM_NONE);
+            dispatcher_update_state(g, it);
+        }
+    }
+}
+
+void
+dispatcher_on_view(struct groups *gs, const struct groups_view *view)
+{
+    const struct token *t     = &view->token;
+    bool                leads = t->epoch > 0 && addr_cmp(&t->addr, &gs->self) == 0;
+    bool is_new = t->epoch != gs->token.epoch || t->nonce != gs->token.nonce || leads != gs->leads;
+    uint32_t reachable = 0;
+    gs->leads          = leads;
+    if (is_new) {
+        gs->token    = *t;
+        gs->received = 0;
+        gs->has_news = gs->owes_full_report = true;
+        begin_term(gs);
+    }
+    if (!leads)
+        return;
+    for (uint32_t i = 0; i < view->count; i++) {
+        uint32_t member = find_member(gs, &view->at[i]);
+        if (member == GROUP_MEMBERS_MAX)
+            member = add_member(gs, &view->at[i]);
+        gs->member[member].is_reachable = true;
+        reachable |= 1u << member;
+    }
+    for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++) {
+        struct group_member *s = &gs->member[i];
+        if (reachable >> i & 1 || !s->is_reachable)
+            continue;
+        s->is_reachable = false;
+        s->lost_at      = gs->now;
+    }
+}
+
+/* Has everybody in reach said what its workers have, and is here what that counts on? */
+static bool
+has_all_reports(const struct groups *gs)
+{
+    for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++)
+        if (gs->member[i].is_reachable &&
+            (!gs->member[i].has_reported || gs->member[i].reports.n > 0))
+            return false;
+    return true;
+}
+
+bool
+groups_is_informed_leader(const struct groups *gs)
+{
+    return gs->leads && has_all_reports(gs);
+}
+
+/* ---- reports: "r EPOCH NONCE INSTANCE GRANTS HEADS (ID FREE DEAD REMOVED COUNT MARKS)... " ----
+ *
+ * The marks are all that its workers have.  In "n " only groups are listed that have changed, with
+ * the messages that its workers have no more: what is new to them the office gave them itself. */
+
+/* How many marks follow. */
+static uint64_t
+parse_counts(struct group_member_counts *counts, struct str *text)
+{
+    uint64_t free = 0, count = 0;
+    group_parse_number(text, &free);
+    group_parse_number(text, &counts->dead);
+    group_parse_number(text, &counts->removed);
+    group_parse_number(text, &count);
+    counts->capacity = (int64_t)(free < GROUP_OPEN_MAX ? free : GROUP_OPEN_MAX);
+    return count;
+}
+
+static bool
+is_grant_in_flight(const struct groups *gs, const struct group_item *it, uint32_t member)
+{
+    return it->member == member && it->serial > gs->member[member].received;
+}
+
+/* The newest grants are the last that are held. */
+static void
+apply_ended_leases(const struct groups *gs, struct group *g, uint32_t member, struct str *text)
+{
+    struct list *held  = &g->state[ITEM_HELD].items;
+    uint64_t     count = parse_counts(&g->counts[member], text);
+    struct mark  m;
+    for (; count > 0 && group_parse_mark(text, &m); count--) {
+        struct group_item *it = group_item(g, m);
+        if (it && !is_grant_in_flight(gs, it, member))
+            remove_holder(g, it, member);
+    }
+    for (struct list *at = held->prev; at != held; at = at->prev) {
+        const struct group_item *it = LIST_OF(at, struct group_item, in);
+        if (is_grant_in_flight(gs, it, member))
+            g->counts[member].capacity--;
+        else if (it->member == member && it->serial > 0)
+            return;
+    }
+}
+
+static void
+apply_all_leases(struct groups *gs, struct group *g, uint32_t member, struct str *text)
+{
+    struct group_member_counts *counts = &g->counts[member];
+    uint64_t                    count  = parse_counts(counts, text);
+    struct mark                 m;
+    g->round++;
+    for (; count > 0 && group_parse_mark(text, &m); count--) {
+        bool has_ended = !g->exists && g->lamport > 0; /* else it is not known yet */
+        if (has_ended || group_is_done(g, m))
+            continue;
+        struct group_item *it = group_item_add(g, m);
+        it->round             = g->round;
+        add_holder(g, it, member);
+    }
+    LIST_EACH(in, &g->state[ITEM_HELD].items)
+    {
+        struct group_item *it = LIST_OF(in, struct group_item, in);
+        if (it->round == g->round || !(it->holders >> member & 1))
+            continue;
+        if (is_grant_in_flight(gs, it, member))
+            counts->capacity--;
+        else
+            remove_holder(g, it, member);
+    }
+}
+
+static bool
+has_heads(const struct groups *gs, const struct vector *heads)
+{
+    for (uint32_t i = 0; i < heads->count; i++)
+        if (!gs->has(gs->ctx, heads->at[i]))
+            return false;
+    return true;
+}
+
+/* The seat's process began anew: it has nothing of what the one before was given. */
+static void
+forget_grants(struct groups *gs, uint32_t member)
+{
+    size_t at = 0;
+    for (struct group *g; (g = groups_next(gs, &at));)
+        LIST_EACH(in, &g->state[ITEM_HELD].items)
+        {
+            struct group_item *it = LIST_OF(in, struct group_item, in);
+            if (it->member == member)
+                it->serial = 0;
+        }
+}
+
+/* False: records are not here yet that it counts on. */
+static bool
+read_report(struct groups *gs, uint32_t member, struct str text)
+{
+    struct group_member *s              = &gs->member[member];
+    bool                 is_full_report = str_starts(text, STR("r "));
+    struct vector        heads;
+    uint64_t             instance, received, id;
+    text = str_cut(text, 2, text.n);
+    vector_init(&heads);
+    bool is_whole = group_parse_number(&text, &instance) && group_parse_number(&text, &received) &&
+                    group_parse_vector(&text, &heads);
+    bool waits = is_whole && !has_heads(gs, &heads);
+    vector_fini(&heads);
+    if (waits)
+        return false;
+    if (!is_whole || (!is_full_report && (!s->has_reported || instance != s->nonce)))
+        return true; /* all follows */
+    if (instance != s->nonce) {
+        forget_grants(gs, member);
+        s->nonce = instance;
+        s->sent  = received;
+    }
+    s->received     = received;
+    s->has_reported = true;
+    while (group_parse_number(&text, &id))
+        if (is_full_report)
+            apply_all_leases(gs, groups_by_id(gs, id), member, &text);
+        else
+            apply_ended_leases(gs, groups_by_id(gs, id), member, &text);
+    return true;
+}
+
+static void
+read_reports(struct groups *gs, uint32_t member)
+{
+    struct buf *all = &gs->member[member].reports;
+    uint64_t    bytes;
+    while (all->n > 0) {
+        struct str text = buf_str(all);
+        group_parse_number(&text, &bytes);
+        if (!read_report(gs, member, str_cut(text, 0, (size_t)bytes)))
+            return;
+        buf_consume(all, all->n - text.n + (size_t)bytes);
+    }
+}
+
+void
+dispatcher_on_report(struct groups *gs, const struct addr *from, struct str text)
+{
+    uint64_t   epoch, nonce;
+    uint32_t   member         = find_member(gs, from);
+    bool       is_full_report = str_starts(text, STR("r "));
+    struct str rest           = str_cut(text, 2, text.n);
+    if (!group_parse_number(&rest, &epoch) || !group_parse_number(&rest, &nonce) || !gs->leads ||
+        epoch != gs->token.epoch || nonce != gs->token.nonce)
+        return;
+    if (member == GROUP_MEMBERS_MAX ||
+        (!is_full_report && gs->member[member].reports.n > GROUP_UNREAD_BYTES))
+        return; /* not a member yet, or too much waits: it reports again */
+    struct buf *all = &gs->member[member].reports;
+    if (is_full_report)
+        buf_reset(all);
+    group_put_number(all, rest.n + 2);
+    CHECK(buf_add(all, is_full_report ? STR("r ") : STR("n ")) == ERR_OK);
+    CHECK(buf_add(all, rest) == ERR_OK);
+    read_reports(gs, member);
+}
+
+/* ---- grants: "EPOCH NONCE NUMBER RESTARTS (ID COUNT (STREAM SEQ ATTEMPTS)...)... " ---- */
+
+static struct buf *
+begin_grant(struct groups *gs, uint32_t member, bool restarts)
+{
+    struct group_action *act   = groups_add_action(gs, GROUP_SEND);
+    act->to                    = gs->member[member].addr;
+    gs->member[member].sent_at = gs->now;
+    buf_sayf(&act->text, "g ");
+    group_put_number(&act->text, gs->token.epoch);
+    group_put_number(&act->text, gs->token.nonce);
+    group_put_number(&act->text, ++gs->member[member].sent);
+    group_put_number(&act->text, restarts);
+    return &act->text;
+}
+
+/* Do workers have messages whose topics are not known here?  Others may have to wait for them. */
+static bool
+has_held_without_key(const struct group *g)
+{
+    return g->options.ordered_by > 0 && g->unknown_key.held > 0;
+}
+
+/* The one that can take most; GROUP_MEMBERS_MAX: none can take any. */
+static uint32_t
+pick_member(const struct groups *gs, const struct group *g)
+{
+    uint32_t best = GROUP_MEMBERS_MAX;
+    for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++)
+        if (gs->member[i].is_reachable && g->counts[i].capacity > 0 &&
+            (best == GROUP_MEMBERS_MAX || g->counts[i].capacity > g->counts[best].capacity))
+            best = i;
+    return best;
+}
+
+/* A run of messages for one broker.  False: there is none, or nobody takes any. */
+static bool
+send_grant(struct groups *gs, struct group *g)
+{
+    uint32_t member = pick_member(gs, g);
+    uint64_t held = g->state[ITEM_HELD].count, n = g->state[ITEM_READY].count;
+    if (member == GROUP_MEMBERS_MAX || n == 0 || held >= g->options.in_flight ||
+        has_held_without_key(g))
+        return false;
+    if (n > g->options.in_flight - held)
+        n = g->options.in_flight - held;
+    if (n > (uint64_t)g->counts[member].capacity)
+        n = (uint64_t)g->counts[member].capacity;
+    g->counts[member].capacity -= (int64_t)n;
+    struct buf               *text  = begin_grant(gs, member, false);
+    struct group_stream_cache cache = {0};
+    group_put_number(text, g->id);
+    group_put_number(text, n);
+    for (; n > 0; n--) {
+        struct group_item *it = LIST_OF(g->state[ITEM_READY].items.next, struct group_item, in);
+        group_put_mark(text, &cache, it->mark);
+        group_put_number(text, it->attempts);
+        it->member = member;
+        it->serial = gs->member[member].sent;
+        add_holder(g, it, member);
+    }
+    return true;
+}
+
+/* ---- time ---- */
+
+static void
+tick_member(struct groups *gs, uint32_t i)
+{
+    struct group_member *s = &gs->member[i];
+    read_reports(gs, i);
+    if (s->is_reachable && !s->has_reported &&
+        mono_since(gs->now, s->sent_at) >= 2 * (uint64_t)GROUP_REPORT_MS)
+        request_report(gs, s);
+    /* A grant was lost on its way: with the next one, all before it count no more. */
+    if (s->is_reachable && s->has_reported && s->sent > s->received &&
+        mono_since(gs->now, s->sent_at) >= 2 * (uint64_t)GROUP_REPORT_MS)
+        begin_grant(gs, i, true);
+}
+
+static void
+wake_delayed(struct group *g)
+{
+    LIST_EACH(in, &g->state[ITEM_DELAYED].items)
+    {
+        dispatcher_update_state(g, LIST_OF(in, struct group_item, in));
+    }
+}
+
+static int64_t
+oldest_open_ms(const struct group *g)
+{
+    int64_t oldest = 0;
+    LIST_EACH(in, &g->item)
+    {
+        const struct group_item *it = LIST_OF(in, struct group_item, all);
+        if (!it->done && it->published.ms != 0 && (oldest == 0 || it->published.ms < oldest))
+            oldest = it->published.ms;
+    }
+    return oldest;
+}
+
+/* "s (ID BACKLOG LEASED WAITING DEAD REMOVED OLDEST)... " */
+static void
+render_status(struct groups *gs, struct buf *text)
+{
+    size_t at = 0;
+    buf_sayf(text, "s ");
+    for (struct group *g; (g = groups_next(gs, &at));) {
+        struct group_member_counts sum = {0};
+        for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++) {
+            sum.capacity += g->counts[i].capacity;
+            sum.dead += g->counts[i].dead;
+            sum.removed += g->counts[i].removed;
+        }
+        group_put_number(text, g->id);
+        group_put_number(text, g->open + (uint64_t)(g->unread_backlog > 0 ? g->unread_backlog : 0));
+        group_put_number(text, g->state[ITEM_HELD].count);
+        group_put_number(text, (uint64_t)(sum.capacity > 0 ? sum.capacity : 0));
+        group_put_number(text, sum.dead);
+        group_put_number(text, sum.removed);
+        group_put_number(text, (uint64_t)oldest_open_ms(g));
+    }
+}
+
+static void
+send_status(struct groups *gs)
+{
+    struct buf text;
+    buf_init(&text, 0);
+    render_status(gs, &text);
+    for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++) {
+        if (!gs->member[i].is_reachable)
+            continue;
+        struct group_action *act = groups_add_action(gs, GROUP_SEND);
+        act->to                  = gs->member[i].addr;
+        CHECK(buf_add(&act->text, buf_str(&text)) == ERR_OK);
+    }
+    buf_fini(&text);
+}
+
+void
+dispatcher_tick(struct groups *gs)
+{
+    size_t at = 0;
+    if (!gs->leads)
+        return;
+    for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++)
+        if (!is_free(&gs->member[i]))
+            tick_member(gs, i);
+    if (!has_all_reports(gs))
+        return;
+    for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++)
+        if (!is_free(&gs->member[i]) && !gs->member[i].is_reachable &&
+            mono_since(gs->now, gs->member[i].lost_at) >= GROUP_LOST_MS)
+            free_member(gs, i);
+    for (struct group *g; (g = groups_next(gs, &at));) {
+        wake_delayed(g);
+        while (g->exists && send_grant(gs, g))
+            ;
+    }
+    if (mono_since(gs->now, gs->status_at) >= GROUP_REPORT_MS) {
+        gs->status_at = gs->now;
+        send_status(gs);
+    }
+}
+
+/* ---- what it reads ---- */
+
+bool
+group_is_dispatched_here(const struct group *g)
+{
+    return g->all->leads;
+}
+
+const struct vector *
+group_start(const struct group *g, struct wall *since)
+{
+    *since = g->since;
+    return &g->seen;
+}
+
+/* One more than can be taken, so that the oldest is known; and as many as workers have, so that the
+ * next ones have come from the disk when they ask.  Those that are behind others do not count, up
+ * to GROUP_OPEN_MAX. */
+uint32_t
+group_wanted_count(const struct group *g)
+{
+    uint64_t wanted = 1, ready = g->state[ITEM_READY].count;
+    if (!g->exists || !g->all->leads || g->open >= GROUP_OPEN_MAX)
+        return 0;
+    for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++)
+        wanted += g->counts[i].capacity > 0 ? (uint64_t)g->counts[i].capacity : 0;
+    if (wanted > g->options.in_flight)
+        wanted = g->options.in_flight;
+    if (has_held_without_key(g))
+        return 1;
+    wanted += g->state[ITEM_HELD].count;
+    wanted = wanted > ready ? wanted - ready : 0;
+    return (uint32_t)(wanted < GROUP_OPEN_MAX - g->open ? wanted : GROUP_OPEN_MAX - g->open);
+}
+
+void
+group_on_message(struct group *g, struct mark m, struct wall published, struct str topic,
+                 uint64_t lsn)
+{
+    g->unread_backlog--;
+    if (group_is_done(g, m))
+        return;
+    struct group_item *it = group_item_add(g, m);
+    it->published         = published;
+    it->lsn               = lsn;
+    if (g->options.ordered_by > 0 && it->order_key == &g->unknown_key)
+        ordering_add(g, it, ordering_key_of_topic(topic, g->options.ordered_by));
+    dispatcher_update_state(g, it);
+    g->changes += g->options.ordered_by > 0; /* only then a sum says something of it */
+}
+
+void
+group_add_backlog(struct group *g, uint64_t messages)
+{
+    g->unread_backlog += (int64_t)messages;
+}
+
+void
+group_on_read_to_end(struct group *g)
+{
+    if (g->unread_backlog > 0) {
+        g->removed += (uint64_t)g->unread_backlog;
+        g->all->has_news = true;
+    }
+    g->unread_backlog = 0;
+}

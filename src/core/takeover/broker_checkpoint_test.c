@@ -1,0 +1,141 @@
+/* Where clients go on when their broker dies. */
+#include "core/broker.h"
+#include "core/takeover/takeover.h"
+#include "core/types/vector.h"
+#include "tests/broker_kit.h"
+
+enum { STREAM = 9, OTHER = 3000, FIRST = 7 /* nonce */ };
+
+static void
+link_with(struct desk *d, uint64_t nonce)
+{
+    struct frame hello       = hello_of(OTHER, nonce);
+    hello.hello.capabilities = CAN_RECORDS | CAN_TAKE;
+    open_link(d, 0, 0);
+    get(d, 0, &hello);
+    assert_refused(d, 0, 0);
+}
+
+static void
+open_linked(struct desk *d)
+{
+    open_desk(d);
+    settle(d);
+    link_with(d, FIRST);
+    settle(d);
+}
+
+/* Broken when a client whose broker has died misses what that had not sent, or goes on at a place
+ * for which the records are not here yet. */
+static void
+a_place_counts_once_all_before_it_is_here(void **state)
+{
+    (void)state;
+    struct desk        d;
+    struct vector      v;
+    uint64_t           stamp  = 0;
+    const struct mark  seen[] = {{STREAM, 1}, {STREAM, 2}};
+    const struct msg   m      = {.topic = STR("t"), .body = STR("a")};
+    struct batch_parts one    = {.stream        = STREAM,
+                                 .first         = 1,
+                                 .lamport_first = 1,
+                                 .origin        = STR("o:1"),
+                                 .msg           = &m,
+                                 .count         = 1};
+    open_linked(&d);
+    vector_init(&v);
+    get_push(&d, 0, batch_make(&one));
+    store_answers_all(&d, ERR_OK);
+    for (int i = 0; i < 2; i++)
+        get(&d, 0,
+            &(struct frame){.kind  = FRAME_PLACE,
+                            .place = {STR("o:1"), 7 + (uint64_t)i, &seen[i], 1}});
+    const struct record r = {.origin = STR("o:1"), .lamport = 1}, other = {.origin = STR("o:2")};
+    assert_true(broker_find_checkpoint(d.b, &r, FIRST, &v, &stamp));
+    assert_int_equal(stamp, 7);
+    assert_int_equal(vector_seq(&v, STREAM), 1);
+    assert_false(broker_find_checkpoint(d.b, &other, 0, &v, &stamp));
+    vector_fini(&v);
+    close_desk(&d);
+}
+
+/* Of a client whose record that process wrote; 0: the record does not say which. */
+static uint64_t
+place_told(struct desk *d, uint64_t nonce)
+{
+    const struct record r = {.origin = STR("o:1"), .lamport = 1};
+    struct vector       v;
+    uint64_t            stamp;
+    vector_init(&v);
+    bool     is_told = broker_find_checkpoint(d->b, &r, nonce, &v, &stamp);
+    uint64_t seq     = is_told ? vector_seq(&v, STREAM) : UINT64_MAX;
+    vector_fini(&v);
+    return seq;
+}
+
+/* The peer starts anew, with another nonce, and says where its clients go on. */
+static void
+starts_anew(struct desk *d, uint64_t nonce, struct mark place)
+{
+    if (nonce != FIRST) {
+        close_link(d, 0);
+        link_with(d, nonce);
+    }
+    get(d, 0, &(struct frame){.kind = FRAME_PLACE, .place = {STR("o:1"), place.seq, &place, 1}});
+}
+
+static struct mark
+at(uint64_t seq)
+{
+    return (struct mark){STREAM, seq};
+}
+
+/* Broken when clients of a broker that lost its disk miss messages: the broker does not know them
+ * any more, and what it says of its new clients is taken for theirs. */
+static void
+a_place_is_for_clients_of_one_process(void **state)
+{
+    (void)state;
+    struct desk        d;
+    struct writer      second = writer_of(STREAM + 1);
+    const struct msg   m[3]   = {{.topic = STR("t"), .body = STR("a")},
+                                 {.topic = STR("t"), .body = STR("b")},
+                                 {.topic = STR("t"), .body = STR("c")}};
+    struct batch_parts three  = {.stream        = STREAM,
+                                 .first         = 1,
+                                 .lamport_first = 1,
+                                 .origin        = STR("o:1"),
+                                 .msg           = m,
+                                 .count         = 3};
+    open_linked(&d);
+    get_push(&d, 0, batch_make(&three));
+    get_push(&d, 0, write_one(&second));
+    store_answers_all(&d, ERR_OK);
+    starts_anew(&d, FIRST, at(1));
+    starts_anew(&d, FIRST, at(2));
+    assert_int_equal(place_told(&d, FIRST), 2);
+    assert_int_equal(place_told(&d, 6), UINT64_MAX); /* this broker had not started yet */
+    starts_anew(&d, 8, at(3));
+    assert_int_equal(place_told(&d, FIRST), 2);
+    assert_int_equal(place_told(&d, 8), 3);
+    assert_int_equal(place_told(&d, 0), 2); /* it may be a client of either */
+    starts_anew(&d, 9, (struct mark){STREAM + 1, 1});
+    assert_int_equal(place_told(&d, 9), 0);
+    assert_int_equal(place_told(&d, 0), 0);
+    starts_anew(&d, 10, at(3));
+    assert_int_equal(place_told(&d, FIRST), 2);
+    starts_anew(&d, 11, at(3)); /* nobody needs so many */
+    assert_int_equal(place_told(&d, FIRST), UINT64_MAX);
+    assert_int_equal(place_told(&d, 8), 3);
+    close_desk(&d);
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_place_counts_once_all_before_it_is_here),
+        cmocka_unit_test(a_place_is_for_clients_of_one_process),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,238 @@
+/* broker_qos2_replica.c - SPARE: what a client is in the middle of, at a second broker.  See
+ * takeover.h.
+ */
+#include "core/broker_part.h"
+
+#include "base/blob.h"
+#include "core/types/vector.h"
+
+enum { REPLICA_UNACKED_BYTES_MAX = 3 << 20 }; /* on a link, without an answer */
+
+struct qos2_replica {
+    uint64_t                  key, serial, bytes;
+    struct handover          *what;       /* a blob */
+    struct client_checkpoint *checkpoint; /* what->seen lies behind it; a blob, or NULL */
+    uint8_t                   from;       /* slot of the client's broker */
+    struct list               in;         /* takeover.sparing, until what->after is here */
+};
+
+static bool
+has_key(const void *spare, const void *key)
+{
+    return ((const struct qos2_replica *)spare)->key == *(const uint64_t *)key;
+}
+
+static void
+free_replica(struct takeover *t, struct qos2_replica *s)
+{
+    blob_drop(s->what);
+    blob_drop(s->checkpoint);
+    list_remove(&s->in);
+    map_remove(&t->replica_by_key, s->key, s);
+    pool_give(&t->replicas, s);
+}
+
+void
+spares_init(struct takeover *t)
+{
+    pool_init(&t->replicas, sizeof(struct qos2_replica), TAKES_MAX);
+    map_init(&t->replica_by_key);
+    list_init(&t->unacked_replicas);
+}
+
+void
+spares_fini(struct takeover *t)
+{
+    struct qos2_replica *s;
+    for (uint32_t at = 0; (s = pool_next(&t->replicas, &at));)
+        free_replica(t, s);
+    pool_fini(&t->replicas);
+    map_fini(&t->replica_by_key);
+}
+
+/* ---- ours ---- */
+
+static bool
+can_send_replica(const struct broker *b, uint32_t link)
+{
+    return b->link[link].state == LINK_UP && b->link[link].capabilities & CAN_SPARE;
+}
+
+/* Most clients are near the place that was told last: of thousands of streams, only what moved
+ * since then is said again. */
+static uint8_t
+omit_checkpointed_marks(struct broker *b, struct handover *h)
+{
+    const struct client_checkpoint *p = b->takeover.own_checkpoint;
+    if (!p)
+        return 0;
+    const struct vector checkpoint = {(struct mark *)(uintptr_t)p->seen, p->count, p->count};
+    const struct vector seen = {(struct mark *)(uintptr_t)h->seen, h->seen_count, h->seen_count};
+    if (!vector_covers(&seen, &checkpoint))
+        return 0;
+    struct mark *behind = arena_take(&b->out.arena, (h->seen_count + 1) * sizeof *behind);
+    uint32_t     count  = 0;
+    for (uint32_t i = 0; i < h->seen_count; i++)
+        if (!vector_has(&checkpoint, h->seen[i]))
+            behind[count++] = h->seen[i];
+    h->seen       = behind;
+    h->seen_count = count;
+    return SPARE_BEHIND;
+}
+
+enum err
+broker_spare(struct broker *b, const struct fact *f)
+{
+    struct handover *what  = handover_copy(f->spare.what);
+    uint8_t          flags = omit_checkpointed_marks(b, what);
+    uint64_t         bytes = sizeof *what + what->body.n + what->sent_count * sizeof(struct mark) +
+                     what->seen_count * sizeof(struct mark);
+    enum err e = ERR_NOTFOUND;
+    for (uint32_t i = 0; i < LINKS_MAX; i++) {
+        struct replica_flow *to = &b->takeover.replica_flow[i];
+        if (!can_send_replica(b, i))
+            continue;
+        e = ERR_OK;
+        if (to->sent - to->kept > REPLICA_UNACKED_BYTES_MAX) /* it lags: others may have it */
+            continue;
+        to->sent += bytes;
+        out_send(&b->out, i,
+                 &(struct frame){.kind  = FRAME_SPARE,
+                                 .spare = {.flags  = flags,
+                                           .key    = f->spare.key,
+                                           .serial = f->spare.serial,
+                                           .bytes  = to->sent,
+                                           .what   = *what}});
+    }
+    out_drop(&b->out, what); /* the effects point to it */
+    return e;
+}
+
+void
+spares_link_closed(struct broker *b, uint32_t link)
+{
+    bool is_alone                  = true;
+    b->takeover.replica_flow[link] = (struct replica_flow){0};
+    for (uint32_t i = 0; i < LINKS_MAX; i++)
+        is_alone &= i == link || !can_send_replica(b, i);
+    if (is_alone)
+        out_add(&b->out, &(struct effect){.kind = EFFECT_SPARED});
+}
+
+/* ---- those of others ---- */
+
+static void
+ack_replica(struct broker *b, const struct qos2_replica *s)
+{
+    uint32_t link = link_of(b, s->from);
+    if (link < LINKS_MAX)
+        out_send(&b->out, link,
+                 &(struct frame){.kind  = FRAME_SPARE,
+                                 .spare = {.flags  = SPARE_KEPT,
+                                           .key    = s->key,
+                                           .serial = s->serial,
+                                           .bytes  = s->bytes}});
+}
+
+/* A client may have published weeks ago, and receive ever since. */
+static bool
+is_durable(const struct broker *b, struct mark m)
+{
+    return m.stream == 0 || vector_has(&b->journal.durable, m) ||
+           journal_retired(&b->journal, m.stream);
+}
+
+static void
+keep_replica(struct broker *b, uint8_t from, const struct frame_spare *f)
+{
+    struct takeover         *t = &b->takeover;
+    struct peer_checkpoints *p = &t->checkpoints[from];
+    struct qos2_replica     *s = pool_take(&t->replicas);
+    if (!s)
+        return;
+    s->key        = f->key;
+    s->serial     = f->serial;
+    s->bytes      = f->bytes;
+    s->from       = from;
+    s->what       = handover_copy(&f->what);
+    s->checkpoint = f->flags & SPARE_BEHIND ? (p->next ? p->next : p->usable[0]) : NULL;
+    if (s->checkpoint)
+        blob_keep(s->checkpoint);
+    map_add(&t->replica_by_key, s->key, s);
+    list_init(&s->in);
+    if (is_durable(b, s->what->after))
+        ack_replica(b, s);
+    else
+        list_push_back(&t->unacked_replicas, &s->in);
+}
+
+void
+spare_frame(struct broker *b, uint32_t link, const struct frame *f)
+{
+    const struct frame_spare *s   = &f->spare;
+    struct takeover          *t   = &b->takeover;
+    struct qos2_replica      *old = map_find(&t->replica_by_key, s->key, has_key, &s->key);
+    if (s->flags & SPARE_KEPT) {
+        if (s->bytes >
+            t->replica_flow[link].kept) /* an older one may have waited for its message */
+            t->replica_flow[link].kept = s->bytes;
+        out_add(&b->out, &(struct effect){.kind = EFFECT_SPARED, .spared = {s->key, s->serial}});
+        return;
+    }
+    stamp_client(&b->clock, s->what.stamp);
+    if (old && old->what->stamp > s->what.stamp) /* the client has left that broker */
+        return;
+    if (old)
+        free_replica(t, old);
+    if (s->what.kind != HANDOVER_NOTHING)
+        keep_replica(b, b->link[link].member, s);
+    else /* its bytes are no longer under way */
+        ack_replica(b, &(struct qos2_replica){.key    = s->key,
+                                              .serial = s->serial,
+                                              .bytes  = s->bytes,
+                                              .from   = b->link[link].member});
+}
+
+void
+spares_tick(struct broker *b)
+{
+    struct takeover *t = &b->takeover;
+    if (list_is_empty(&t->unacked_replicas) || t->replica_changes == b->journal.changes)
+        return;
+    t->replica_changes = b->journal.changes;
+    LIST_EACH(at, &t->unacked_replicas)
+    {
+        struct qos2_replica *s = LIST_OF(at, struct qos2_replica, in);
+        if (!is_durable(b, s->what->after))
+            continue;
+        ack_replica(b, s);
+        list_remove(at);
+    }
+}
+
+struct handover *
+spare_take(struct broker *b, uint64_t key, uint64_t stamp)
+{
+    struct takeover     *t = &b->takeover;
+    struct qos2_replica *s = map_find(&t->replica_by_key, key, has_key, &key);
+    if (!s || s->what->stamp >= stamp) /* its own broker speaks of the client */
+        return NULL;
+    struct handover h = *s->what;
+    struct vector   seen;
+    vector_init(&seen);
+    for (uint32_t i = 0; s->checkpoint && i < s->checkpoint->count; i++)
+        if (vector_raise(&seen, s->checkpoint->seen[i]) != ERR_OK)
+            break; /* LIMIT: of the other streams it may get messages again */
+    for (uint32_t i = 0; i < h.seen_count; i++)
+        if (vector_raise(&seen, h.seen[i]) != ERR_OK)
+            break;
+    h.seen       = seen.at;
+    h.seen_count = seen.count;
+    uint64_t seq = vector_seq(&b->journal.durable, h.after.stream);
+    if (seq > h.after.seq) /* the client may send all of it again */
+        h.after.seq = seq;
+    struct handover *all = handover_copy(&h);
+    vector_fini(&seen);
+    free_replica(t, s);
+    return all;
+}

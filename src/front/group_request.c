@@ -1,0 +1,452 @@
+#include "front/group_request.h"
+
+#include "base/digits.h"
+#include "base/mem.h"
+#include "base/when.h"
+#include "core/topics/filter.h"
+#include "core/groups/groups_owner.h"
+#include "core/types/types_text.h"
+#include "front/access.h"
+#include "front/front.h"
+#include "front/render.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum {
+    WAIT_S       = 30,
+    WAIT_S_MAX   = 60,
+    AT_ONCE_MS   = 200, /* the coordinator has to be asked all the same */
+    LIMIT_MAX    = 1000,
+    LEASE_MS     = 30000,
+    LEASE_MS_MIN = 100,
+    RETRY_MS     = 1000,
+    ATTEMPTS     = 10,
+    ATTEMPTS_MAX = 1000000,
+    IN_FLIGHT    = 1000,
+    DAY_MS       = 86400000,
+    ID_BYTES_MIN = DIGITS_HEX64 + 2,
+};
+
+const char *const group_parameter_name[GROUP_PARAMETERS] = {
+    [GROUP_TOPIC]       = "topic",
+    [GROUP_START]       = "start",
+    [GROUP_LEASE]       = "lease",
+    [GROUP_RETRY]       = "retry",
+    [GROUP_ATTEMPTS]    = "attempts",
+    [GROUP_IN_FLIGHT]   = "in_flight",
+    [GROUP_MAX_DELIVER] = "max-deliver",
+    [GROUP_PER_WORKER]  = "per_worker",
+    [GROUP_ORDERED_BY]  = "ordered_by",
+    [GROUP_LIMIT]       = "limit",
+    [GROUP_WAIT]        = "wait",
+    [GROUP_DELAY]       = "delay",
+    [GROUP_ATTEMPT]     = "attempt",
+};
+
+/* ---- parameters ---- */
+
+static bool
+set_refusal(struct group_refusal *w, uint16_t status, const char *code, const char *why)
+{
+    *w = (struct group_refusal){.status = status, .code = code};
+    snprintf(w->why, sizeof w->why, "%s", why);
+    return false;
+}
+
+static bool
+refuse_parameter(struct group_refusal *w, const char *why)
+{
+    return set_refusal(w, 400, "bad_parameter", why);
+}
+
+static bool
+refuse_forbidden(struct group_refusal *w)
+{
+    return set_refusal(
+        w, 403, "forbidden",
+        "the right \"subscribe\" for all topics of this group is missing: log in, or ask "
+        "an administrator for it");
+}
+
+static bool
+is_given(const struct group_request *request, enum group_parameter p)
+{
+    return request->given[p].p != NULL;
+}
+
+/* What is not given stays; likewise below. */
+static bool
+read_ms(const struct group_request *request, enum group_parameter p, uint64_t *ms)
+{
+    return !is_given(request, p) || (str_to_ms(request->given[p], ms) && *ms <= DAY_MS);
+}
+
+static bool
+read_number(const struct group_request *request, enum group_parameter p, uint64_t most, uint64_t *n)
+{
+    return !is_given(request, p) || (str_to_u64(request->given[p], n) && *n > 0 && *n <= most);
+}
+
+/* ---- what there is ---- */
+
+struct group *
+group_request_find(const struct conn *c, struct str name, struct group_refusal *refusal)
+{
+    const struct groups *all = server_groups(conn_server(c));
+    struct group        *g   = groups_find(all, name);
+    if (g && !conn_may_read_all(c, group_filter(g))) {
+        refuse_forbidden(refusal);
+        return NULL;
+    }
+    if (g)
+        return g;
+    const struct group *near = groups_find_similar(all, name);
+    set_refusal(refusal, 404, "no_group",
+                "there is no such group: POST /groups/NAME?topic=FILTER makes it");
+    if (near && conn_may_read_all(c, group_filter(near)))
+        snprintf(refusal->why, sizeof refusal->why, "there is no such group: did you mean %.*s?",
+                 STR_ARG(group_name(near)));
+    return NULL;
+}
+
+static void
+render_number_member(struct buf *out, const char *name, uint64_t n)
+{
+    render(out, STR(",\""));
+    render(out, str_of(name));
+    render(out, STR("\":"));
+    render_u64(out, n);
+}
+
+void
+group_request_render_group(const struct group *g, struct buf *out)
+{
+    const struct group_options *o = group_options_of(g);
+    const struct group_status  *s = group_status(g);
+    char                        time[WALL_TEXT_BYTES];
+    render(out, STR("\"group\":"));
+    render_text(out, group_name(g));
+    render(out, STR(",\"topic\":"));
+    render_text(out, group_filter(g));
+    render_number_member(out, "lease_ms", o->lease_ms);
+    render_number_member(out, "retry_ms", o->retry_ms);
+    render_number_member(out, "attempts", o->attempts);
+    render_number_member(out, "in_flight", o->in_flight);
+    render_number_member(out, "per_worker", o->per_worker);
+    render_number_member(out, "ordered_by", o->ordered_by);
+    if (!s->known)
+        return;
+    render_number_member(out, "backlog", s->backlog);
+    render_number_member(out, "leased", s->leased);
+    render_number_member(out, "wanted", s->waiting);
+    render_number_member(out, "dead", s->dead);
+    render_number_member(out, "removed", s->removed);
+    wall_text((struct wall){s->oldest_ms}, time);
+    render(out, STR(",\"oldest\":"));
+    if (s->oldest_ms != 0)
+        render_text(out, str_of(time));
+    else
+        render(out, STR("null"));
+}
+
+void
+group_request_render_workers(const struct group_workers *workers, struct buf *out)
+{
+    char time[WALL_TEXT_BYTES];
+    render(out, STR(",\"workers\":["));
+    for (uint32_t i = 0; i < workers->count; i++) {
+        const struct group_worker_info *w = &workers->at[i];
+        wall_text(w->since, time);
+        render(out, i > 0 ? STR(",{\"worker\":") : STR("{\"worker\":"));
+        render_text(out, str_of(w->name));
+        render(out, STR(",\"broker\":"));
+        render_text(out, str_of(w->broker));
+        render_number_member(out, "messages", w->messages);
+        render(out, STR(",\"since\":"));
+        render_text(out, str_of(time));
+        render(out, STR("}"));
+    }
+    render(out, STR("]"));
+    if (workers->total > workers->count)
+        render_number_member(out, "more_workers", workers->total - workers->count);
+}
+
+/* ---- making and changing ---- */
+
+static bool
+read_options(const struct group_request *request, struct group_options *o, struct group_refusal *w)
+{
+    if (!read_ms(request, GROUP_LEASE, &o->lease_ms) || o->lease_ms < LEASE_MS_MIN)
+        return refuse_parameter(w, "lease must be a time from 100ms to 1d");
+    if (!read_ms(request, GROUP_RETRY, &o->retry_ms))
+        return refuse_parameter(w, "retry must be a time up to 1d");
+    if (!read_number(request, GROUP_MAX_DELIVER, ATTEMPTS_MAX, &o->attempts) ||
+        !read_number(request, GROUP_ATTEMPTS, ATTEMPTS_MAX, &o->attempts))
+        return refuse_parameter(w, "attempts must be a number from 1 to 1000000");
+    if (!read_number(request, GROUP_IN_FLIGHT, GROUP_OPEN_MAX, &o->in_flight))
+        return refuse_parameter(w, "in_flight must be a number from 1 to 10000");
+    if (is_given(request, GROUP_PER_WORKER) &&
+        (!str_to_u64(request->given[GROUP_PER_WORKER], &o->per_worker) ||
+         o->per_worker > GROUP_OPEN_MAX))
+        return refuse_parameter(w,
+                                "per_worker must be a number from 1 to 10000, or 0 for no limit");
+    return true;
+}
+
+static bool
+read_order(const struct group_request *request, const struct group *g, struct group_options *o,
+           struct group_refusal *w)
+{
+    uint64_t was = o->ordered_by;
+    if (is_given(request, GROUP_ORDERED_BY) &&
+        (!str_to_u64(request->given[GROUP_ORDERED_BY], &o->ordered_by) ||
+         o->ordered_by > TOPIC_LEVELS_MAX))
+        return refuse_parameter(w, "ordered_by must be a number of topic levels from 0 to 32");
+    return !g || o->ordered_by == was ||
+           set_refusal(
+               w, 409, "other_order",
+               "the order of a group cannot change: remove it first, or choose another name");
+}
+
+static bool
+read_start(const struct server *s, const struct group_request *request,
+           struct group_definition *made, struct group_refusal *w)
+{
+    static const struct vector nothing = {0};
+    struct str start = is_given(request, GROUP_START) ? request->given[GROUP_START] : STR("latest");
+    uint64_t   ms;
+    made->start = &nothing;
+    if (str_eq(start, STR("latest")))
+        made->start = server_vector(s);
+    else if (str_to_ms(start, &ms) && ms <= UINT64_C(100000) * DAY_MS)
+        made->since.ms = server_wall(s).ms - (int64_t)ms;
+    else if (!str_eq(start, STR("earliest")) &&
+             !(when_has_zone(start) && when_parse(start, server_wall(s), &made->since)))
+        return refuse_parameter(
+            w, "start must be latest, earliest, or a time such as 10m or 2026-01-02T15:04:05Z");
+    return made->since.ms <= server_wall(s).ms ||
+           refuse_parameter(w, "start lies ahead by this broker's clock: use latest to begin now");
+}
+
+static bool
+read_filter(const struct conn *c, const struct group_request *request, const struct group *g,
+            struct group_definition *made, struct group_refusal *w)
+{
+    if (!g && !is_given(request, GROUP_TOPIC))
+        return refuse_parameter(w, "a new group needs its topics: ?topic=FILTER");
+    made->filter = is_given(request, GROUP_TOPIC) ? request->given[GROUP_TOPIC] : group_filter(g);
+    const char *problem = client_filter_problem(made->filter);
+    if (problem)
+        return set_refusal(w, 400, "bad_filter", problem);
+    if (!conn_may_read_all(c, made->filter) || (g && !conn_may_read_all(c, group_filter(g))))
+        return refuse_forbidden(w);
+    return !g || str_eq(made->filter, group_filter(g)) ||
+           set_refusal(
+               w, 409, "other_topic",
+               "this group has other topics, which cannot change: remove it first, or choose "
+               "another name");
+}
+
+static bool
+options_are_equal(const struct group_options *a, const struct group_options *b)
+{
+    return a->lease_ms == b->lease_ms && a->retry_ms == b->retry_ms && a->attempts == b->attempts &&
+           a->in_flight == b->in_flight && a->ordered_by == b->ordered_by &&
+           a->per_worker == b->per_worker;
+}
+
+static bool
+has_room_for_group(const struct conn *c, struct str name, struct group_refusal *w)
+{
+    const struct server *s = conn_server(c);
+    struct group_counts  others =
+        groups_count_others(server_groups(s), name, server_group_owner(c), server_now(s));
+    if (others.owned >= GROUPS_PER_USER_MAX)
+        return set_refusal(
+            w, 507, "too_many",
+            "this user has made 100 groups, which is the limit: remove some of them, or "
+            "ask an administrator to make this one");
+    return others.all < GROUPS_MAX ||
+           set_refusal(w, 507, "too_many", "there are 1000 groups: remove some first");
+}
+
+static bool
+read_definition(const struct conn *c, const struct group_request *request, const struct group *g,
+                struct group_definition *made, struct group_refusal *w)
+{
+    const struct server *s = conn_server(c);
+    if (!group_name_is_valid(request->name))
+        return set_refusal(w, 400, "bad_group",
+                           "the name of a group has 1 to 64 letters, digits, '-', '_' and '.'");
+    if (!server_may_group(s))
+        return set_refusal(w, 409, "older_broker", GROUP_OLDER_BROKER);
+    if (!read_filter(c, request, g, made, w) || !read_options(request, &made->options, w) ||
+        !read_order(request, g, &made->options, w) || (!g && !read_start(s, request, made, w)))
+        return false;
+    if (is_given(request, GROUP_PER_WORKER) && made->options.per_worker > 0 &&
+        !server_may_limit_workers(s))
+        return set_refusal(
+            w, 409, "older_broker",
+            "a broker of an older release is reachable, which does not know per_worker: "
+            "upgrade it first");
+    return g || has_room_for_group(c, request->name, w);
+}
+
+enum err
+group_request_define(struct conn *c, const struct group_request *request, bool *is_new,
+                     struct group_refusal *refusal, uint64_t ref)
+{
+    const struct group     *g    = groups_find(server_groups(conn_server(c)), request->name);
+    struct group_definition made = {.name    = request->name,
+                                    .options = {LEASE_MS, RETRY_MS, ATTEMPTS, IN_FLIGHT}};
+    *is_new                      = !g;
+    if (g)
+        made.options = *group_options_of(g);
+    if (!read_definition(c, request, g, &made, refusal))
+        return ERR_INVALID;
+    if (g && options_are_equal(&made.options, group_options_of(g)))
+        return ERR_NOTFOUND;
+    return server_define_group(c, &made, ref);
+}
+
+/* ---- messages for a worker ---- */
+
+bool
+group_request_read_take(const struct group_request *request, struct group_take *take,
+                        struct group_refusal *refusal)
+{
+    uint64_t limit = 1, wait = WAIT_S;
+    if (!read_number(request, GROUP_LIMIT, LIMIT_MAX, &limit))
+        return refuse_parameter(refusal, "limit must be a number from 1 to 1000");
+    if (is_given(request, GROUP_WAIT) &&
+        (!str_to_u64(request->given[GROUP_WAIT], &wait) || wait > WAIT_S_MAX))
+        return refuse_parameter(refusal, "wait must be a number of seconds from 0 to 60");
+    *take = (struct group_take){(uint32_t)limit, wait > 0 ? wait * 1000 : AT_ONCE_MS};
+    return true;
+}
+
+/* ---- what became of them ---- */
+
+/* `before` is the text of the id before it, which *m still holds: most have the same stream. */
+static bool
+read_id(struct str text, struct str before, struct mark *m)
+{
+    enum { DASH = DIGITS_HEX64 };
+    if (text.n <= DASH || text.p[DASH] != '-')
+        return false;
+    bool is_known = before.n > 0 && memcmp(text.p, before.p, DASH) == 0;
+    for (size_t i = 0; i < DASH && !is_known; i++) {
+        uint8_t c = text.p[i];
+        if (!((c >= '0' && c <= '9') || (c >= 'a' && c <= 'f')))
+            return false;
+        m->stream = m->stream << 4 | (uint64_t)(c <= '9' ? c - '0' : c - 'a' + 10);
+    }
+    return str_to_u64((struct str){text.p + DASH + 1, text.n - DASH - 1}, &m->seq);
+}
+
+/* *marks by mem_free(), in any case.  How many there are; 0: one of them is no id. */
+static size_t
+read_ids(struct str ids, struct mark **marks)
+{
+    struct str  one, before = {0};
+    struct mark m     = {0};
+    size_t      count = 0;
+    *marks            = mem_new((ids.n / ID_BYTES_MIN + 1) * sizeof **marks);
+    for (; str_next_item(&ids, &one); before = one) {
+        if (!read_id(one, before, &m))
+            return 0;
+        (*marks)[count++] = m;
+    }
+    return count;
+}
+
+bool
+group_request_is_settle_verb(struct str verb)
+{
+    return str_eq(verb, STR("done")) || str_eq(verb, STR("fail")) || str_eq(verb, STR("later")) ||
+           str_eq(verb, STR("extend"));
+}
+
+bool
+group_request_has_unleased(const struct group *g, const struct group_request *request)
+{
+    struct mark             *marks;
+    struct group_worker_load hand;
+    size_t                   count        = read_ids(request->ids, &marks);
+    bool                     has_unleased = false;
+    for (size_t i = 0; i < count && !has_unleased; i++)
+        has_unleased = !group_lease_holder(g, marks[i], &hand) && !group_is_done(g, marks[i]);
+    mem_free(marks);
+    return has_unleased;
+}
+
+static void
+refuse_not_leased(const struct group *g, struct group_settled *s, uint32_t count, struct mark first)
+{
+    char                     id[MARK_TEXT_BYTES], more[32] = "";
+    struct group_worker_load hand;
+    mark_text(first, id);
+    if (count > 1)
+        snprintf(more, sizeof more, " (and %u more)", count - 1);
+    s->first = first;
+    set_refusal(&s->not_leased, 409, "not_leased", "");
+    if (group_lease_holder(g, first, &hand))
+        snprintf(s->not_leased.why, sizeof s->not_leased.why,
+                 "your lease of the message %s%s has ended", id, more);
+    else
+        snprintf(s->not_leased.why, sizeof s->not_leased.why,
+                 "no worker of this broker has the message %s%s", id, more);
+}
+
+void
+group_request_name_holder(const struct group_workers *workers, struct group_refusal *w)
+{
+    const struct group_worker_info *by = workers->at;
+    size_t                          n  = strlen(w->why);
+    if (workers->count > 0)
+        snprintf(w->why + n, sizeof w->why - n, ": %s at the broker %s has it", by->name,
+                 by->broker);
+    else
+        snprintf(w->why + n, sizeof w->why - n,
+                 ", and no other that is in reach: its lease has ended");
+}
+
+bool
+group_request_settle(const struct conn *c, struct group *g, struct str verb,
+                     const struct group_request *request, struct group_settled *s,
+                     struct group_refusal *refusal)
+{
+    struct mono         now     = server_now(conn_server(c));
+    bool                extends = str_eq(verb, STR("extend"));
+    struct group_ending how     = {GROUP_DONE, UINT64_MAX, "its worker refused it"};
+    uint64_t            lease = 0, attempt = 0;
+    uint64_t worker = str_eq(verb, STR("done")) ? 0 : server_group_worker(c); /* late work counts */
+    uint32_t unknown = 0;
+    struct mark *marks, first = {0};
+    if (str_eq(verb, STR("fail")) || str_eq(verb, STR("later")))
+        how.end = str_eq(verb, STR("fail")) ? GROUP_FAILED : GROUP_LATER;
+    *s = (struct group_settled){0};
+    if (!read_ms(request, GROUP_DELAY, &how.delay_ms) || !read_ms(request, GROUP_LEASE, &lease))
+        return refuse_parameter(refusal, "delay and lease must be times up to 1d");
+    if (!read_number(request, GROUP_ATTEMPT, UINT32_MAX, &attempt))
+        return refuse_parameter(refusal, "attempt must be the number that came with the messages");
+    size_t count = read_ids(request->ids, &marks);
+    for (size_t i = 0; i < count; i++) {
+        struct mark m = marks[i];
+        enum err    e = group_is_taken_over(g, m, attempt, worker) ? ERR_NOTFOUND
+                        : extends                                  ? group_extend(g, m, lease, now)
+                                                                   : group_settle(g, m, &how, now);
+        s->done += e == ERR_OK;
+        s->already += e == ERR_STALE;
+        if (e == ERR_NOTFOUND && unknown++ == 0)
+            first = m;
+    }
+    mem_free(marks);
+    if (count == 0)
+        return refuse_parameter(refusal,
+                                "id must be the ids of messages, with commas between them");
+    if (unknown > 0)
+        refuse_not_leased(g, s, unknown, first);
+    return true;
+}

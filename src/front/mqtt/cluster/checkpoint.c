@@ -1,0 +1,391 @@
+#include "front/mqtt/cluster/checkpoint.h"
+
+#include "base/check.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "codec/cursor.h"
+#include "core/types/vector.h"
+#include "front/mqtt/mqtt.h"
+
+#include <string.h>
+
+enum {
+    RENEW_TICKS = 30, /* a client that lags gets another cursor */
+};
+
+/* ---- where it is ---- */
+
+static bool
+has_record(const struct mqtt_session *s)
+{
+    return s->expiry_s > 0 && !s->is_lent && s->subscriptions.count + s->shared.count > 0;
+}
+
+static uint64_t
+min_u64(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* Was it sent by the client's own filters, and not acknowledged? */
+static bool
+is_unacknowledged(const struct flight *f)
+{
+    return f->id != 0 && f->lsn != 0 && !f->has_pubrec && f->share == 0;
+}
+
+/* From here on it may lack messages, or has not acknowledged them.  0: only `seen` tells. */
+static uint64_t
+resume_lsn(const struct mqtt_session *s)
+{
+    const struct mqtt_conn *m   = s->conn ? conn_state(s->conn) : NULL;
+    uint64_t                lsn = s->lsn;
+    if (s->resumes_by_vector)
+        return 0;
+    if (m)
+        lsn = m->sub ? sub_lsn(m->sub) : server_lsn(s->server);
+    if (m && (lsn < m->resend.until || m->resend.rewinds))
+        lsn = m->resend.until;
+    for (uint32_t i = 0; s->flights.count > 0 && i < s->flights.cap; i++) {
+        const struct flight *f = &s->flights.at[i];
+        if (is_unacknowledged(f) && !f->is_history)
+            lsn = min_u64(lsn, f->lsn);
+    }
+    return lsn;
+}
+
+static void
+write_cursor(const struct server *s, struct buf *out, const struct vector *seen, uint64_t stamp)
+{
+    buf_reset(out);
+    if (cursor_encode(out, cursor_cluster_tag(server_facts(s)->cluster), stamp, seen) != ERR_OK)
+        buf_reset(out); /* thousands of streams: it goes on at the place that was told */
+}
+
+static void
+lower_stream(struct vector *v, uint64_t stream, uint64_t seq)
+{
+    if (vector_seq(v, stream) > seq)
+        CHECK(vector_set(v, (struct mark){stream, seq}) == ERR_OK); /* it gets no longer */
+}
+
+/* What was sent and not acknowledged lies behind the place: only this broker knows of it. */
+static void
+leave_out_flights(const struct mqtt_session *s, struct vector *seen, bool is_history)
+{
+    struct vector before;
+    uint64_t      first = UINT64_MAX, stamp;
+    for (uint32_t i = 0; s->flights.count > 0 && i < s->flights.cap; i++) {
+        const struct flight *f = &s->flights.at[i];
+        if (!is_unacknowledged(f) || (f->is_history && !is_history))
+            continue;
+        if (f->mark.stream != 0)
+            lower_stream(seen, f->mark.stream, f->mark.seq - 1);
+        else
+            first = min_u64(first, f->lsn);
+    }
+    vector_init(&before);
+    if (first != UINT64_MAX && server_vector_at(s->server, first, &before, &stamp))
+        for (uint32_t i = seen->count; i-- > 0;)
+            lower_stream(seen, seen->at[i].stream, vector_seq(&before, seen->at[i].stream));
+    vector_fini(&before);
+}
+
+static void
+write_seen(const struct mqtt_session *s, struct buf *out)
+{
+    struct vector all;
+    vector_init(&all);
+    CHECK(vector_copy(&all, &s->seen) == ERR_OK);
+    leave_out_flights(s, &all, false);
+    write_cursor(s->server, out, &all, s->seen_stamp);
+    vector_fini(&all);
+}
+
+/* By a low stamp, streams that are not in it are new to the client, however old they are. */
+void
+mqtt_position_history_cursor(const struct mqtt_session *s, struct vector *seen, uint64_t stamp,
+                             struct buf *out)
+{
+    uint32_t before = seen->count;
+    leave_out_flights(s, seen, true);
+    write_cursor(s->server, out, seen, seen->count == before ? stamp : 0);
+}
+
+static void
+write_position(const struct mqtt_session *s, uint64_t lsn, struct buf *out)
+{
+    uint64_t      stamp;
+    struct vector v;
+    vector_init(&v);
+    buf_reset(out);
+    if (s->resumes_by_vector)
+        write_seen(s, out);
+    else if (server_vector_at(s->server, lsn, &v, &stamp))
+        write_cursor(s->server, out, &v, stamp);
+    vector_fini(&v);
+}
+
+struct str
+mqtt_position_since(const struct mqtt_session *s)
+{
+    struct mqtt_checkpoint *p = &server_mqtt(s->server)->checkpoint;
+    if (p->cursor.n > 0)
+        return buf_str(&p->cursor);
+    write_position(s, resume_lsn(s), &p->since);
+    return buf_str(&p->since);
+}
+
+/* What was told lies before it, if it is so far back that only the disk knows. */
+static void
+make_cursor(struct mqtt_session *s)
+{
+    struct mqtt_server *h   = server_mqtt(s->server);
+    struct buf         *out = &h->text;
+    write_position(s, s->position.lsn, out);
+    struct str text = out->n > 0 ? buf_str(out) : buf_str(&h->checkpoint.cursor);
+    mem_free(s->position.cursor);
+    s->position.cursor = mem_new(text.n + 1);
+    if (text.n > 0)
+        memcpy(s->position.cursor, text.p, text.n);
+}
+
+/* ---- states ---- */
+
+static void
+enter(struct mqtt_session *s, enum position_state next)
+{
+    static const uint8_t allowed[] = {
+        [POSITION_FOLLOWS] = 1 << POSITION_DUE,
+        [POSITION_DUE]     = 1 << POSITION_DUE | 1 << POSITION_WRITTEN,
+        [POSITION_WRITTEN] = 1 << POSITION_DUE | 1 << POSITION_PINNED,
+        [POSITION_PINNED]  = 1 << POSITION_DUE | 1 << POSITION_FOLLOWS,
+    };
+    CHECK(allowed[s->position.state] & 1 << next);
+    s->position.state = next;
+}
+
+static void
+schedule_record(struct mqtt_session *s)
+{
+    s->has_record = false;
+    mqtt_records_update(s);
+}
+
+static void
+pin_at(struct mqtt_session *s, uint64_t lsn)
+{
+    struct mqtt_server *h = server_mqtt(s->server);
+    enter(s, POSITION_DUE);
+    s->position.lsn = lsn;
+    make_cursor(s);
+    if (list_is_empty(&s->position.in))
+        list_push_back(&h->checkpoint.due, &s->position.in);
+    if (server_has_others(s->server))
+        schedule_record(s);
+}
+
+void
+mqtt_position_pin(struct mqtt_session *s)
+{
+    uint64_t lsn = resume_lsn(s);
+    if (!has_record(s) ||
+        (s->position.state != POSITION_FOLLOWS && lsn > 0 && lsn == s->position.lsn))
+        return;
+    pin_at(s, lsn);
+}
+
+void
+mqtt_position_rewrite(struct mqtt_session *s)
+{
+    if (has_record(s))
+        pin_at(s, resume_lsn(s));
+}
+
+void
+mqtt_position_on_written(struct mqtt_session *s)
+{
+    if (s->position.state != POSITION_DUE)
+        return;
+    enter(s, POSITION_WRITTEN);
+    s->position.record_end_lsn = 0;
+    mem_free(s->position.cursor);
+    s->position.cursor = NULL;
+}
+
+void
+mqtt_position_on_lost(struct mqtt_session *s)
+{
+    if (s->position.state == POSITION_WRITTEN)
+        pin_at(s, resume_lsn(s));
+}
+
+void
+mqtt_position_restore(struct mqtt_session *s, bool has_cursor)
+{
+    s->position = (struct mqtt_position){.state = has_cursor ? POSITION_PINNED : POSITION_FOLLOWS,
+                                         .lsn   = has_cursor ? s->lsn : 0};
+    list_init(&s->position.in);
+    if (!has_cursor)
+        mqtt_position_pin(s);
+}
+
+void
+mqtt_position_fini(struct mqtt_session *s)
+{
+    list_remove(&s->position.in);
+    mem_free(s->position.cursor);
+    s->position.cursor = NULL;
+}
+
+/* ---- each second ---- */
+
+/* Not all in the same second: thousands may lag. */
+static bool
+is_renewed_now(const struct mqtt_checkpoint *p, const struct mqtt_session *s)
+{
+    return (p->ticks + s->hash) % RENEW_TICKS == 0;
+}
+
+/* How far the place may go for this session, which is connected. */
+static uint64_t
+check_connected(struct mqtt_session *s, uint64_t limit)
+{
+    const struct mqtt_checkpoint *p = &server_mqtt(s->server)->checkpoint;
+    uint64_t lsn = resume_lsn(s), old = p->head_ring[p->ticks % POSITION_LAG_TICKS];
+    bool     follows = s->position.state == POSITION_FOLLOWS,
+         stays       = s->position.state == POSITION_PINNED;
+    bool is_new      = stays && lsn > s->position.lsn && is_renewed_now(p, s);
+    if (stays && lsn >= p->announced && lsn >= old && lsn > 0) {
+        enter(s, POSITION_FOLLOWS);
+        schedule_record(s);
+    } else if (is_new || (follows && lsn < old)) {
+        pin_at(s, lsn);
+    }
+    return s->position.state == POSITION_FOLLOWS ? min_u64(limit, lsn) : limit;
+}
+
+/* The same for those whose records are on their way to the others. */
+static uint64_t
+check_due(struct mqtt_server *h, uint64_t limit)
+{
+    uint64_t stored = server_own_publishes(h->server).answered;
+    LIST_EACH(at, &h->checkpoint.due)
+    {
+        struct mqtt_session *s = LIST_OF(at, struct mqtt_session, position.in);
+        if (s->position.state == POSITION_DUE && s->has_record)
+            schedule_record(s); /* it was alone */
+        if (s->position.state == POSITION_WRITTEN && s->position.record_end_lsn == 0 &&
+            stored >= s->record_publish_count)
+            s->position.record_end_lsn = server_lsn(h->server);
+        if (s->position.state == POSITION_WRITTEN && s->position.record_end_lsn > 0 &&
+            limit >= s->position.record_end_lsn) {
+            enter(s, POSITION_PINNED);
+            list_remove(at);
+        } else if (s->position.lsn > 0) {
+            limit = min_u64(limit, s->position.lsn);
+        } else {
+            limit = min_u64(limit, h->checkpoint.announced);
+        }
+    }
+    return limit;
+}
+
+static void
+announce_checkpoint(struct mqtt_server *h, uint64_t lsn)
+{
+    struct mqtt_checkpoint *p = &h->checkpoint;
+    struct vector           v;
+    uint64_t                stamp;
+    vector_init(&v);
+    if (lsn > p->announced && server_vector_at(h->server, lsn, &v, &stamp) &&
+        server_announce_checkpoint(h->server, lsn)) {
+        p->announced = lsn;
+        write_cursor(h->server, &p->cursor, &v, stamp);
+    }
+    vector_fini(&v);
+}
+
+/* After a start, clients that lag have no record of that yet: what the last process told counts. */
+void
+mqtt_checkpoint_begin(struct mqtt_server *h)
+{
+    if (h->checkpoint.announced == 0 && list_is_empty(&h->checkpoint.due) &&
+        server_has_others(h->server))
+        announce_checkpoint(h, server_lsn(h->server));
+}
+
+enum { PREFETCH_COUNT = 32 };
+
+/* Thousands of sessions lie all over the memory, and each leads to others that it needs.  To ask
+ * for those of many at once is faster than to wait for each. */
+static uint32_t
+prefetch_sessions(const struct mqtt_server *h, size_t *at, struct mqtt_session *s[PREFETCH_COUNT])
+{
+    const struct mqtt_conn *m[PREFETCH_COUNT];
+    uint32_t                count = 0, conns = 0;
+    while (count < PREFETCH_COUNT && (s[count] = map_next(&h->sessions, at))) {
+        __builtin_prefetch(&s[count]->conn);
+        __builtin_prefetch(&s[count]->flights);
+        __builtin_prefetch(&s[count]->lsn);
+        __builtin_prefetch(&s[count++]->position);
+    }
+    for (uint32_t i = 0; i < count; i++)
+        if (s[i]->conn && has_record(s[i]) && !s[i]->resumes_by_vector)
+            m[conns++] = conn_state(s[i]->conn);
+    for (uint32_t i = 0; i < conns; i++) {
+        __builtin_prefetch(&m[i]->sub);
+        __builtin_prefetch(&m[i]->resend);
+    }
+    for (uint32_t i = 0; i < conns; i++)
+        if (m[i]->sub)
+            sub_lsn(m[i]->sub); /* for what it reads */
+    return count;
+}
+
+void
+mqtt_server_tick(struct mqtt_server *h)
+{
+    struct mqtt_checkpoint *p    = &h->checkpoint;
+    uint64_t                head = server_lsn(h->server), limit = head;
+    size_t                  at        = 0;
+    bool                    is_needed = !list_is_empty(&p->due);
+    h->replicas.left                  = REPLICAS_PER_TICK;
+    mqtt_wills_tick(h);
+    mqtt_memberships_tick(h);
+    mqtt_records_tick(h);
+    if (server_has_others(h->server)) {
+        struct mqtt_session *some[PREFETCH_COUNT];
+        for (uint32_t count; (count = prefetch_sessions(h, &at, some)) > 0;) {
+            for (uint32_t i = 0; i < count; i++) {
+                struct mqtt_session *s = some[i];
+                if (!s->conn || !has_record(s))
+                    continue;
+                limit = check_connected(s, limit);
+                if (is_renewed_now(p, s))
+                    mqtt_history_save_progress(s);
+                mqtt_replica_tick(s);
+                is_needed = true;
+            }
+        }
+        limit = check_due(h, limit);
+        if (is_needed)
+            announce_checkpoint(h, limit);
+    }
+    p->head_ring[p->ticks++ % POSITION_LAG_TICKS] = head;
+}
+
+void
+mqtt_checkpoint_init(struct mqtt_server *h)
+{
+    list_init(&h->checkpoint.due);
+    buf_init(&h->checkpoint.cursor, 0);
+    buf_init(&h->checkpoint.since, 0);
+}
+
+void
+mqtt_checkpoint_fini(struct mqtt_server *h)
+{
+    buf_fini(&h->checkpoint.cursor);
+    buf_fini(&h->checkpoint.since);
+}

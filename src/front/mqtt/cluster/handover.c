@@ -1,0 +1,235 @@
+/* handover.c - a client has connected to another broker, which asks for its session
+ * (core/takeover/takeover.h).
+ *
+ * The old connection is closed, and its will is sent by the same rules as for a new connection
+ * here.  The place in the log and what is in flight go along; the filters are records, which the
+ * other broker has.  What is left here is lent: it ends after a minute, unless the client comes
+ * back because the other broker has died. */
+#include "front/mqtt/mqtt.h"
+
+#include "base/mem.h"
+#include "base/varint.h"
+
+/* ---- what goes along ---- */
+
+enum { TAIL_BYTES_MAX = 2 * VARINT_BYTES_MAX + OWNER_BYTES_MAX }; /* the stamp and the owner */
+
+static void
+put_received(struct buf *b, const struct mqtt_session *s)
+{
+    mqtt_field_put(b, s->awaiting_pubrel_count);
+    for (uint32_t id = 0; s->awaiting_pubrel && id <= UINT16_MAX; id++)
+        if (mqtt_is_awaiting_pubrel(s, (uint16_t)id))
+            mqtt_field_put(b, id);
+}
+
+/* Those that still need a message from the log are in *sent as well, in the same order. */
+static uint32_t
+put_flights(struct buf *b, const struct mqtt_session *s, struct located *sent)
+{
+    struct flight *f = flights_sorted(&s->flights);
+    mqtt_field_put(b, s->flights.count);
+    for (uint32_t i = 0; i < s->flights.count; i++) {
+        mqtt_field_put(b, f[i].id);
+        mqtt_field_put(b, (f[i].has_pubrec ? FLIGHT_RECEIVED : 0u) |
+                              (f[i].wants_pubrec ? FLIGHT_WANTS_PUBREC : 0u) |
+                              (f[i].is_retained ? FLIGHT_RETAINED : 0u));
+        sent[i] = f[i].has_pubrec ? (struct located){0} : (struct located){f[i].lsn, f[i].mark};
+    }
+    mem_free(f);
+    return s->flights.count;
+}
+
+static void
+put_filter_list(struct buf *b, const struct subscriptions *w, bool wants_retained)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < w->count; i++)
+        count += !wants_retained || w->at[i]->retained_upto > 0;
+    mqtt_field_put(b, count);
+    for (uint32_t i = 0; i < w->count; i++)
+        if (!wants_retained || w->at[i]->retained_upto > 0)
+            mqtt_field_put_text(b, w->at[i]->filter);
+}
+
+/* Filters by which messages in flight came, and those of which retained messages are still to be
+ * sent.  Where these are too long for a GIVE, no text stands for all of the latter, and messages of
+ * filters that the client dropped are over. */
+static void
+put_filters(struct buf *b, const struct mqtt_session *s)
+{
+    size_t before = b->n;
+    put_filter_list(b, &s->resend_filters, false);
+    put_filter_list(b, &s->subscriptions, true);
+    if (b->n + TAIL_BYTES_MAX <= HANDOVER_BODY_BYTES_MAX)
+        return;
+    b->n = before;
+    mqtt_field_put(b, 0);
+    mqtt_field_put(b, s->subscriptions.retained_count > 0);
+    mqtt_field_put_text(b, STR(""));
+}
+
+void
+mqtt_session_pack(struct mqtt_server *h, const struct mqtt_session *s, struct handover_reply *reply)
+{
+    static struct located sent[FLIGHTS_MAX];
+    struct buf           *b = &h->payload;
+    buf_reset(b);
+    mqtt_field_put(b, HANDOVER_FORMAT);
+    mqtt_field_put_text(b, s->client);
+    mqtt_field_put(b, s->id);
+    mqtt_field_put(b, s->expiry_s);
+    mqtt_field_put(b, s->flights.id_last);
+    mqtt_field_put(b, (s->has_no_local ? SESSION_NO_LOCAL : 0u) |
+                          (s->has_record ? SESSION_HAS_RECORD : 0u));
+    put_received(b, s);
+    reply->what.sent_count = put_flights(b, s, sent);
+    reply->what.sent       = sent;
+    put_filters(b, s);
+    mqtt_field_put(b, server_stamp(h->server));
+    mqtt_field_put_text(b, mqtt_owner_name(&s->owner));
+    reply->what.body = buf_str(b);
+}
+
+static void
+pack_with_position(struct mqtt_server *h, const struct mqtt_session *s,
+                   struct handover_reply *reply)
+{
+    mqtt_session_pack(h, s, reply);
+    reply->lsn = s->lsn > 0 ? s->lsn : server_lsn(h->server);
+    if (!s->resumes_by_vector)
+        return;
+    reply->lsn             = 0;
+    reply->what.seen       = s->seen.at;
+    reply->what.seen_count = s->seen.count;
+    reply->what.seen_stamp = s->seen_stamp;
+}
+
+/* ---- the session ends here ---- */
+
+/* It may publish what that means for others, with the memory that pack_with_position() uses. */
+static void
+quit_shares(struct mqtt_session *s)
+{
+    for (uint32_t i = 0; i < s->shared.count; i++)
+        mqtt_share_quit(s, s->shared.at[i]->filter);
+    server_mqtt(s->server)->counts.filters -= s->shared.count;
+    subscriptions_free(&s->shared);
+}
+
+static void
+keep_as_lent(struct mqtt_session *s)
+{
+    server_mqtt(s->server)->counts.filters -= s->subscriptions.count;
+    subscriptions_free(&s->subscriptions);
+    mqtt_records_disown(s);
+    s->is_lent     = true;
+    s->is_restored = false;
+    s->ends_at     = mono_after(server_now(s->server), LENT_MS);
+    server_timer(s->server, &s->timer, s->ends_at);
+    mqtt_save_later(s);
+}
+
+/* The will of a client that is not connected here any more.  BUSY: not now. */
+static enum err
+send_or_drop_will(struct mqtt_session *s, const struct handover_request *d, bool is_over)
+{
+    bool is_due = is_over || mono_reached(server_now(s->server), s->will_at);
+    if (!s->will)
+        return ERR_OK;
+    if (d->is_late || !is_due) /* it is connected, or goes on in time */
+        mqtt_session_drop_will(s);
+    else if (!mqtt_session_send_will(s))
+        return ERR_BUSY;
+    return ERR_OK;
+}
+
+static void
+close_old_conn(struct mqtt_session *s, const struct handover_request *d)
+{
+    struct conn      *old   = s->conn;
+    struct mqtt_conn *m     = conn_state(old);
+    bool              sends = s->will && !d->is_late && (d->is_clean || s->will->delay_s == 0);
+    tracef(TRACE_DEBUG, "mqtt: client '%.*s' connected to another broker", STR_ARG(s->client));
+    /* After a cut both may be there: this one is invited to connect again. */
+    mqtt_put_disconnect(conn_out(old), m->version,
+                        d->is_late ? MQTT_ADMINISTRATIVE_ACTION : MQTT_SESSION_TAKEN_OVER);
+    mqtt_session_detach(old, m, sends);
+    conn_finish(old);
+}
+
+/* The session has ended here.  The other broker must have the deletions of its records before it
+ * reads them, or it would send a will that was sent or discarded already. */
+static enum err
+give_nothing(struct mqtt_server *h, const struct handover_request *d, struct handover_reply *reply)
+{
+    if (!mqtt_records_has_recent_deletion(h, d->key))
+        return ERR_OK;
+    mqtt_records_flush_deletions(
+        h); /* if the log takes nothing now, the client does not wait for it */
+    reply->has_published = true;
+    return ERR_OK;
+}
+
+/* The session stays.  A copy that is lent denies nothing: the session may have ended elsewhere. */
+static void
+deny_handover(struct mqtt_session *s, struct handover_reply *reply)
+{
+    if (s->is_lent)
+        return;
+    reply->what = (struct handover){.kind = HANDOVER_DENIED, .body = mqtt_owner_name(&s->owner)};
+    s->replica.link_ups = 0; /* the brokers that were asked have dropped their spares of it */
+}
+
+static enum err
+hand_over_session(struct mqtt_server *h, struct mqtt_session *s, const struct handover_request *d,
+                  struct handover_reply *reply)
+{
+    if (!s->is_lent && !s->is_restored && s->stamp >= d->stamp) {
+        reply->what = (struct handover){.kind = HANDOVER_NEWER, .stamp = s->stamp};
+        return ERR_OK;
+    }
+    reply->has_published = true;
+    if (s->will && d->is_late && mqtt_will_is_ahead(s, d->stamp))
+        mqtt_will_delete_record(
+            s, true); /* as if it was sent: its client's state is to be said again */
+    if (s->conn) {
+        close_old_conn(s, d);
+        s = mqtt_session_find_by_hash(h, d->key);
+    }
+    if (!s)
+        return give_nothing(h, d, reply);
+    bool is_over = d->is_clean || s->expiry_s == 0;
+    if (send_or_drop_will(s, d, is_over) == ERR_BUSY || !mqtt_records_flush_session(s))
+        return ERR_BUSY;
+    if (is_over) {
+        s->ends_at = server_now(h->server);
+        mqtt_session_run_timers(s);
+        return mqtt_records_flush_deletions(h) ? ERR_OK : ERR_BUSY;
+    }
+    quit_shares(s);
+    pack_with_position(h, s, reply);
+    reply->what.kind  = s->is_lent ? HANDOVER_LENT : HANDOVER_SESSION;
+    reply->what.stamp = s->stamp;
+    if (!s->is_lent)
+        keep_as_lent(s);
+    return ERR_OK;
+}
+
+enum err
+mqtt_server_hand_over(struct mqtt_server *h, const struct handover_request *d,
+                      struct handover_reply *reply)
+{
+    struct mqtt_session *s = mqtt_session_find_by_hash(h, d->key);
+    *reply                 = (struct handover_reply){.what = {.kind = HANDOVER_NOTHING}};
+    if (!s)
+        return give_nothing(h, d, reply);
+    enum owner_verdict verdict = mqtt_owner_verdict(s, d->user);
+    if (verdict == OWNER_DENY) {
+        deny_handover(s, reply);
+        return ERR_OK;
+    }
+    struct handover_request allowed = *d;
+    allowed.is_clean |= verdict == OWNER_REPLACE;
+    return hand_over_session(h, s, &allowed, reply);
+}

@@ -1,0 +1,150 @@
+#include "front/mqtt/cluster/qos2_replica.h"
+
+#include "core/types/vector.h"
+#include "front/mqtt/mqtt.h"
+
+/* ---- what others are to keep ---- */
+
+/* Where the client goes on that has all that was written to it.  False: it cannot be told now. */
+static bool
+find_seen(struct mqtt_session *s, struct vector *seen, uint64_t *stamp)
+{
+    const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
+    mqtt_session_update_seen(s);
+    *stamp = s->seen_stamp;
+    if (s->resumes_by_vector)
+        return vector_copy(seen, &s->seen) == ERR_OK;
+    if (!m || m->resubscribe)
+        return false;
+    if (m->sub && !m->resend.at)
+        return server_cursor(s->conn, m->sub, seen, stamp);
+    return server_vector_at(s->server, m->resend.at ? m->resend.until : server_lsn(s->server), seen,
+                            stamp);
+}
+
+/* After a restart, only the log knows the messages that were not sent again yet. */
+static bool
+has_marks(const struct flights *f)
+{
+    for (uint32_t i = 0; i < f->cap; i++)
+        if (f->at[i].id != 0 && f->at[i].lsn != 0 && !f->at[i].has_pubrec &&
+            f->at[i].mark.stream == 0)
+            return false;
+    return true;
+}
+
+/* False: nobody is there to keep it, or it cannot be told. */
+static bool
+send_replica(struct mqtt_session *s)
+{
+    struct mqtt_server   *h       = server_mqtt(s->server);
+    bool                  is_kept = false;
+    struct handover_reply reply   = {0};
+    struct vector         seen;
+    vector_init(&seen);
+    if (has_marks(&s->flights) && find_seen(s, &seen, &reply.what.seen_stamp)) {
+        const struct client_replica spare = {s->hash, ++h->replicas.serial, &reply.what};
+        mqtt_session_pack(h, s, &reply);
+        reply.what.kind       = HANDOVER_LENT;
+        reply.what.stamp      = s->stamp;
+        reply.what.after      = s->replica.after;
+        reply.what.seen       = seen.at;
+        reply.what.seen_count = seen.count;
+        is_kept               = server_send_qos2_replica(s->server, &spare);
+    }
+    vector_fini(&seen);
+    s->replica.is_outdated = false;
+    s->replica.is_sent     = is_kept;
+    s->replica.link_ups    = server_link_ups(s->server);
+    return is_kept;
+}
+
+/* ---- waiting for them ---- */
+
+static void
+on_due(void *ctx)
+{
+    struct mqtt_server *h   = ctx;
+    struct mono         now = server_now(h->server);
+    LIST_EACH(at, &h->saver.writing)
+    {
+        struct mqtt_session *s = LIST_OF(at, struct mqtt_session, commit_link);
+        if (s->replica.serial == 0)
+            continue;
+        if (!mono_reached(now, s->replica.until)) {
+            server_timer(h->server, &h->replicas.timer, s->replica.until);
+            return;
+        }
+        h->replicas.is_silent = true;
+        h->replicas.probed_at = now;
+        mqtt_save_on_replica_done(s);
+    }
+}
+
+void
+mqtt_replicas_init(struct mqtt_server *h)
+{
+    h->replicas.timer = (struct loop_timer){.fire = on_due, .ctx = h};
+}
+
+void
+mqtt_replica_mark_outdated(struct mqtt_session *s)
+{
+    s->replica.is_outdated = s->replica.is_used = s->expiry_s > 0;
+}
+
+void
+mqtt_replica_send(struct mqtt_session *s)
+{
+    struct mqtt_server   *h   = server_mqtt(s->server);
+    struct mqtt_replicas *all = &h->replicas;
+    struct mono           now = server_now(h->server);
+    if (!s->replica.is_outdated || !server_has_others(h->server) ||
+        (all->is_silent && !mono_reached(now, mono_after(all->probed_at, REPLICA_WAIT_MS))))
+        return;
+    all->probed_at = now;
+    if (!send_replica(s) || all->is_silent)
+        return;
+    s->replica.serial = all->serial;
+    s->replica.until  = mono_after(now, REPLICA_WAIT_MS);
+    if (all->timer.slot == 0)
+        server_timer(h->server, &all->timer, s->replica.until);
+}
+
+void
+mqtt_replica_tick(struct mqtt_session *s)
+{
+    struct mqtt_replicas *all = &server_mqtt(s->server)->replicas;
+    if (!s->replica.is_used || all->left == 0 || s->flights.count + s->awaiting_pubrel_count == 0)
+        return;
+    bool is_new  = s->replica.link_ups != server_link_ups(s->server);
+    bool is_free = s->replica.serial == 0 && !all->is_silent;
+    if (!is_free || !(s->replica.is_outdated || is_new))
+        return;
+    all->left--;
+    send_replica(s);
+}
+
+void
+mqtt_replica_end(struct mqtt_session *s)
+{
+    const struct handover none = {.kind = HANDOVER_NOTHING, .stamp = s->stamp};
+    if (s->replica.is_sent && !s->is_lent)
+        s->replica.is_sent =
+            server_send_qos2_replica(s->server, &(struct client_replica){s->hash, 0, &none});
+}
+
+void
+mqtt_server_on_replicated(struct mqtt_server *h, uint64_t client, uint64_t serial)
+{
+    struct mqtt_session *s = client != 0 ? mqtt_session_find_by_hash(h, client) : NULL;
+    h->replicas.is_silent &= client == 0;
+    if (s && serial != 0 && s->replica.serial == serial)
+        mqtt_save_on_replica_done(s);
+    if (client != 0)
+        return;
+    LIST_EACH(at, &h->saver.writing)
+    {
+        mqtt_save_on_replica_done(LIST_OF(at, struct mqtt_session, commit_link));
+    }
+}

@@ -1,0 +1,218 @@
+/* QoS 2 at a broker with peers: what waits for a second broker, for how long, and what is the same
+ * message once more. */
+#include "front/mqtt/mqtt.h"
+#include "tests/front_lab.h"
+
+#define CONNECT_ME STR("\x10\x0e\0\4MQTT\4\0\0\0\0\2me")
+#define SUBSCRIBE_T STR("\x82\6\0\1\0\1t\2")
+#define PUBLISH_7 STR("\x34\6\0\1t\0\7a")
+#define PUBLISH_7_AGAIN STR("\x3c\6\0\1t\0\7a")
+#define PUBLISH_7_OTHER STR("\x3c\6\0\1t\0\7b")
+#define PUBREL_7 STR("\x62\2\0\7")
+
+static uint8_t
+first_of_next(struct conn *c)
+{
+    uint8_t first;
+    lab_turn(c->server);
+    lab_next(c, &first);
+    return first;
+}
+
+static void
+peer_answers(struct server *s)
+{
+    mqtt_server_on_replicated(s->mqtt, lab.spare.key, lab.spare.serial);
+    lab_turn(s);
+}
+
+static struct conn *
+dial(struct server *s)
+{
+    struct conn *c = lab_dial(s);
+    lab_send(c, CONNECT_ME);
+    assert_int_equal(first_of_next(c), 0x20);
+    return c;
+}
+
+/* Broken if a client took a message for settled that only one disk has, or if a peer that is lost
+ * kept it waiting. */
+static void
+a_client_waits_for_a_second_broker(void **state)
+{
+    (void)state;
+    lab_open(2);
+    struct server *s = lab.broker[0];
+    struct conn   *c = dial(s);
+    lab_send(c, SUBSCRIBE_T);
+    assert_int_equal(first_of_next(c), 0x90);
+    lab.spares = true;
+    lab_send(c, PUBLISH_7);
+    assert_int_equal(first_of_next(c), 0);
+    peer_answers(s);
+    assert_int_equal(first_of_next(c), 0x50); /* PUBREC */
+    peer_answers(s);
+    assert_int_equal(first_of_next(c), 0x34);
+    lab_send(c, STR("\x50\2\0\1"));
+    assert_int_equal(first_of_next(c), 0);
+    peer_answers(s);
+    assert_int_equal(first_of_next(c), 0x62); /* PUBREL */
+    lab_send(c, PUBREL_7);
+    assert_int_equal(first_of_next(c), 0);
+    mqtt_server_on_replicated(s->mqtt, 0, 0); /* no peer is left */
+    assert_int_equal(first_of_next(c), 0x70);
+    lab_shut();
+}
+
+/* Broken if a client took a message for settled that only one disk has, because it had published to
+ * a live topic since. */
+static void
+a_live_message_does_not_hide_a_stored_one(void **state)
+{
+    (void)state;
+    lab_open(2);
+    struct server       *s      = lab.broker[0];
+    struct conn         *c      = dial(s);
+    struct mqtt_conn    *m      = conn_state(c);
+    const struct outcome stored = {.mark = {9, 3}}, live = {.live = true};
+    for (int i = 0; i < 2; i++) {
+        mqtt_queue_ack(m, (struct queued_ack){.type = MQTT_PUBREC, .id = 7});
+        mqtt_on_publish_outcome(c, m->ack_next - 1, i == 0 ? &stored : &live);
+    }
+    assert_int_equal(m->session->replica.after.seq, 3);
+    lab_shut();
+}
+
+/* Broken if a peer that hangs delayed each message by a second, or if nobody waited any more once
+ * it is back. */
+static void
+a_peer_that_hangs_delays_once(void **state)
+{
+    (void)state;
+    lab_open(2);
+    struct server *s = lab.broker[0];
+    struct conn   *c = dial(s);
+    lab.spares       = true;
+    lab_send(c, PUBLISH_7);
+    lab.now.ms += REPLICA_WAIT_MS - 1;
+    assert_int_equal(first_of_next(c), 0);
+    lab.now.ms++;
+    assert_int_equal(first_of_next(c), 0x50);
+    lab_send(c, PUBREL_7);
+    assert_int_equal(first_of_next(c), 0x70);
+    uint32_t sent = lab.spares_sent;
+    lab_send(c, PUBLISH_7);
+    assert_int_equal(first_of_next(c), 0x50);
+    assert_int_equal(lab.spares_sent, sent); /* one in a second will do */
+    lab.now.ms += REPLICA_WAIT_MS;
+    lab_send(c, PUBREL_7);
+    assert_int_equal(first_of_next(c), 0x70);
+    assert_int_equal(lab.spares_sent, sent + 1);
+    peer_answers(s);
+    lab_send(c, PUBLISH_7);
+    assert_int_equal(first_of_next(c), 0);
+    lab_shut();
+}
+
+/* Broken if a client got a message twice, because it had connected to its broker again before that
+ * died: who is asked for a client keeps nothing of it any more. */
+static void
+who_connects_again_is_told_of_again(void **state)
+{
+    (void)state;
+    lab_open(2);
+    struct server *s = lab.broker[0];
+    struct conn   *c = dial(s);
+    lab_send(c, SUBSCRIBE_T);
+    assert_int_equal(first_of_next(c), 0x90);
+    lab.spares = true;
+    lab_publish(s, STR("t"), STR("mqtt: 2\n"), STR("x"));
+    lab_turn(s);
+    peer_answers(s);
+    assert_int_equal(first_of_next(c), 0x34);
+    mqtt_server_tick(s->mqtt);
+    uint32_t sent = lab.spares_sent;
+    mqtt_server_tick(s->mqtt);
+    assert_int_equal(lab.spares_sent, sent);
+    lab_close(c);
+    c = dial(s);
+    assert_int_equal(first_of_next(c), 0x3c);
+    mqtt_server_tick(s->mqtt);
+    assert_int_equal(lab.spares_sent, sent + 1);
+    mqtt_server_tick(s->mqtt);
+    assert_int_equal(lab.spares_sent, sent + 1);
+    lab_shut();
+}
+
+/* Broken if a message of which the client does not know whether it arrived was stored twice, or if
+ * one that only looks like it was not stored. */
+static void
+a_publish_comes_once_more_elsewhere(void **state)
+{
+    (void)state;
+    lab_open(2);
+    struct server *a = lab.broker[0], *b = lab.broker[1];
+    lab_send(dial(a), PUBLISH_7);
+    lab_spread();
+    uint32_t     count = b->count;
+    struct conn *c     = dial(b);
+    lab_send(c, PUBLISH_7_OTHER);
+    assert_int_equal(first_of_next(c), 0x50);
+    assert_int_equal(b->count, ++count);
+    lab_send(c, PUBREL_7);
+    assert_int_equal(first_of_next(c), 0x70);
+    lab_send(c, PUBLISH_7_AGAIN); /* the identifier was used since */
+    assert_int_equal(first_of_next(c), 0x50);
+    assert_int_equal(b->count, ++count);
+    lab_shut();
+
+    for (int is_dead = 0; is_dead < 2; is_dead++) {
+        lab_open(2);
+        a = lab.broker[0], b = lab.broker[1];
+        lab_send(dial(a), PUBLISH_7);
+        lab_spread();
+        count      = b->count;
+        a->is_dead = is_dead; /* else it would have said that the message is not over */
+        c          = dial(b);
+        lab_send(c, PUBLISH_7_AGAIN);
+        assert_int_equal(first_of_next(c), 0x50);
+        lab_send(c, PUBREL_7);
+        assert_int_equal(first_of_next(c), 0x70);
+        assert_int_equal(b->count, count + !is_dead);
+        lab_shut();
+    }
+}
+
+/* Broken if the memory for this grew without end. */
+static void
+old_publishes_are_forgotten(void **state)
+{
+    (void)state;
+    lab_open(2);
+    struct mqtt_server *h = lab.broker[0]->mqtt;
+    struct buf          headers;
+    buf_init(&headers, 0);
+    for (uint32_t i = 0; i < DEDUP_PUBLISHES_MAX + 10; i++) {
+        const struct mqtt_meta meta = {.qos = 2, .id = 7, .publisher = 1 + i};
+        buf_reset(&headers);
+        assert_int_equal(headers_write(&headers, &meta), ERR_OK);
+        mqtt_server_on_qos2_stored(h, &(struct msg){.headers = buf_str(&headers)}, 1 + i);
+    }
+    assert_int_equal(h->dedup.by_id.count, DEDUP_PUBLISHES_MAX);
+    buf_fini(&headers);
+    lab_shut();
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_client_waits_for_a_second_broker),
+        cmocka_unit_test(a_live_message_does_not_hide_a_stored_one),
+        cmocka_unit_test(a_peer_that_hangs_delays_once),
+        cmocka_unit_test(who_connects_again_is_told_of_again),
+        cmocka_unit_test(a_publish_comes_once_more_elsewhere),
+        cmocka_unit_test(old_publishes_are_forgotten),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

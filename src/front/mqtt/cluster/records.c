@@ -1,0 +1,560 @@
+#include "front/mqtt/cluster/records.h"
+
+#include "base/digits.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "codec/json.h"
+#include "core/types/types_record.h"
+#include "front/mqtt/mqtt.h"
+#include "front/render.h"
+
+enum {
+    RETRY_MS        = 1000,
+    PUBLISHED_TICKS = 10,  /* seconds until what was published is surely on disk */
+    AT_ONCE         = 128, /* records in PACE_MS: publishes of clients wait for their commit */
+    PACE_MS         = 10,
+    RECENT_MS       = 5000, /* until a deletion has reached the brokers that are linked */
+    KEY_BYTES       = 5 + 3 * (DIGITS_HEX64 + 1),
+};
+
+/* ---- keys ---- */
+
+/* "mqtt/CLIENT/ID", and "/FILTER" where there is one; the number of bytes. */
+static size_t
+write_key(char key[KEY_BYTES], const struct mqtt_session *s, struct str filter)
+{
+    const struct str begin = STR(MQTT_RECORDS);
+    size_t           n     = begin.n;
+    memcpy(key, begin.p, begin.n);
+    digits_hex64(key + n, s->hash);
+    n += DIGITS_HEX64;
+    key[n++] = '/';
+    digits_hex64(key + n, s->id);
+    n += DIGITS_HEX64;
+    if (filter.n == 0)
+        return n;
+    key[n++] = '/';
+    digits_hex64(key + n, hash64(filter));
+    return n + DIGITS_HEX64;
+}
+
+static void
+write_line(struct buf *out, struct str name, const struct mqtt_session *s, struct str filter)
+{
+    char   key[KEY_BYTES];
+    size_t n = write_key(key, s, filter);
+    render(out, name);
+    render(out, (struct str){(const uint8_t *)key, n});
+    render(out, STR("\n"));
+}
+
+/* ---- writing ---- */
+
+static void
+set_timer(struct mqtt_server *h, uint64_t ms)
+{
+    struct mono at = mono_after(server_now(h->server), ms);
+    if (h->records.timer.slot == 0 || at.ms < h->records.timer.at.ms)
+        server_timer(h->server, &h->records.timer, at);
+}
+
+void
+mqtt_render_id(struct buf *out, uint64_t id)
+{
+    char text[DIGITS_HEX64];
+    digits_hex64(text, id);
+    render(out, (struct str){(const uint8_t *)text, sizeof text});
+}
+
+bool
+mqtt_records_publish(struct mqtt_server *h, struct str headers, struct str body)
+{
+    const struct publish_args args = {
+        .topic = STR(RECORD_TOPIC), .headers = headers, .body = body, .keep = true};
+    return server_publish_own(h->server, &args) == ERR_OK;
+}
+
+/* A session of this broker, or a filter, is over: the line at the end of `over` says so.  A record
+ * without a session does not: it may have come back from other brokers, after a disk was lost, and
+ * be all that is left of a session that its client relies on. */
+static void
+save_deletion(struct mqtt_server *h, size_t from)
+{
+    const struct buf *deletions = &h->records.deletions;
+    mqtt_save_deletion(h, str_cut(buf_str(deletions), from, deletions->n - 1), false);
+    set_timer(h, 0);
+}
+
+void
+mqtt_records_restore_deletion(struct mqtt_server *h, struct str line)
+{
+    render(&h->records.deletions, line);
+    render(&h->records.deletions, STR("\n"));
+}
+
+static void
+remember_published(struct mqtt_server *h, struct str line)
+{
+    if (str_starts(line, STR(RECORD_LINE MQTT_RECORDS)) ||
+        str_starts(line, STR(RECORD_ENDS_LINE MQTT_RECORDS)))
+        render(&h->records.published, line);
+}
+
+static bool
+publish_deletions(struct mqtt_server *h, uint32_t *budget)
+{
+    struct buf *deletions = &h->records.deletions;
+    for (; deletions->n > 0 && *budget > 0; (*budget)--) {
+        size_t n = str_index(buf_str(deletions), '\n') + 1;
+        if (str_starts(str_cut(buf_str(deletions), n, deletions->n), STR(WILL_SENT_LINE)))
+            n += STR(WILL_SENT_LINE).n;
+        if (!mqtt_records_publish(h, str_cut(buf_str(deletions), 0, n), STR("")))
+            return false;
+        remember_published(h, str_cut(buf_str(deletions), 0, n));
+        buf_consume(deletions, n);
+    }
+    return deletions->n == 0;
+}
+
+static bool
+publish_session(struct mqtt_server *h, struct mqtt_session *s)
+{
+    struct buf *line = &h->text, *body = &h->payload;
+    buf_reset(line);
+    buf_reset(body);
+    write_line(line, STR(RECORD_LINE), s, STR(""));
+    render(body, STR("{\"client\":"));
+    render_text(body, s->client);
+    render(body, STR(",\"expiry\":"));
+    render_u64(body, s->expiry_s);
+    if (s->owner.bytes > 0) {
+        render(body, STR(",\"user\":"));
+        render_text(body, mqtt_owner_name(&s->owner));
+    }
+    if (s->position.cursor) {
+        render(body, STR(",\"cursor\":\""));
+        render(body, str_of(s->position.cursor));
+        render(body, STR("\""));
+    } else { /* "since" is for a broker that was told no place by this process */
+        render(body, STR(",\"by\":\""));
+        render_u64(body, server_nonce(h->server));
+        render(body, STR("\",\"since\":\""));
+        render(body, mqtt_position_since(s));
+        render(body, STR("\""));
+    }
+    render(body, STR("}"));
+    s->has_record           = mqtt_records_publish(h, buf_str(line), buf_str(body));
+    s->record_publish_count = server_own_publishes(h->server).taken;
+    if (s->has_record)
+        mqtt_position_on_written(s);
+    return s->has_record;
+}
+
+static bool
+publish_subscription(struct mqtt_server *h, struct mqtt_session *s, struct subscription *w)
+{
+    struct buf *line = &h->text, *body = &h->payload;
+    buf_reset(line);
+    buf_reset(body);
+    write_line(line, STR(RECORD_LINE), s, w->filter);
+    render(body, STR("{\"filter\":"));
+    render_text(body, w->filter);
+    render(body, STR(",\"qos\":"));
+    render_u64(body, w->qos);
+    if (w->no_local)
+        render(body, STR(",\"no_local\":true"));
+    if (w->retain_as_published)
+        render(body, STR(",\"retain_as_published\":true"));
+    if (w->id > 0) {
+        render(body, STR(",\"id\":"));
+        render_u64(body, w->id);
+    }
+    if (w->history) {
+        render(body, STR(",\"from\":\""));
+        render(body, str_of(w->history));
+        render(body, STR("\""));
+    }
+    render(body, STR("}"));
+    if (!mqtt_records_publish(h, buf_str(line), buf_str(body)))
+        return false;
+    s->record_publish_count = server_own_publishes(h->server).taken;
+    w->has_record           = true;
+    w->is_record_stale      = false;
+    return true;
+}
+
+/* False: some are left. */
+static bool
+publish_pending(struct mqtt_server *h, struct mqtt_session *s, uint32_t *budget)
+{
+    const struct subscriptions *const all[] = {&s->subscriptions, &s->shared};
+    if (!s->has_record) {
+        if (*budget == 0 || !publish_session(h, s))
+            return false;
+        (*budget)--;
+    }
+    for (int k = 0; k < 2; k++)
+        for (uint32_t i = 0; i < all[k]->count; i++) {
+            if (all[k]->at[i]->has_record && !all[k]->at[i]->is_record_stale)
+                continue;
+            if (*budget == 0 || !publish_subscription(h, s, all[k]->at[i]))
+                return false;
+            (*budget)--;
+        }
+    return true;
+}
+
+/* How many may be written now. */
+static uint32_t *
+refill_budget(struct mqtt_server *h)
+{
+    struct mqtt_records *p   = &h->records;
+    struct mono          now = server_now(h->server);
+    struct own_publishes own = server_own_publishes(h->server);
+    if (mono_reached(now, p->refill_at) && own.taken - own.answered < AT_ONCE) {
+        p->budget    = AT_ONCE;
+        p->refill_at = mono_after(now, PACE_MS);
+    }
+    return &p->budget;
+}
+
+static void
+on_due(void *ctx)
+{
+    struct mqtt_server *h      = ctx;
+    uint32_t           *budget = refill_budget(h);
+    bool                done   = server_may_promise(h->server) && publish_deletions(h, budget) &&
+                mqtt_wills_write(h, budget) && mqtt_memberships_write(h);
+    while (done && !list_is_empty(&h->records.due)) {
+        struct mqtt_session *s = LIST_OF(h->records.due.next, struct mqtt_session, record_link);
+        done                   = publish_pending(h, s, budget);
+        if (done)
+            list_remove(&s->record_link);
+    }
+    if (!done)
+        set_timer(h, *budget == 0 ? PACE_MS : RETRY_MS);
+}
+
+/* ---- what changes ---- */
+
+void
+mqtt_records_update(struct mqtt_session *s)
+{
+    struct mqtt_server *h = server_mqtt(s->server);
+    if (s->expiry_s == 0)
+        return;
+    if (list_is_empty(&s->record_link))
+        list_push_back(&h->records.due, &s->record_link);
+    set_timer(h, 0);
+    mqtt_checkpoint_begin(h);
+}
+
+void
+mqtt_records_drop_subscription(struct mqtt_session *s, struct str filter)
+{
+    struct mqtt_server        *h         = server_mqtt(s->server);
+    bool                       is_shared = str_starts(filter, STR("$share/"));
+    const struct subscription *w =
+        subscriptions_find(is_shared ? &s->shared : &s->subscriptions, filter);
+    if (!w || !w->has_record)
+        return;
+    size_t from = h->records.deletions.n;
+    write_line(&h->records.deletions, STR(RECORD_LINE), s, filter);
+    save_deletion(h, from);
+}
+
+void
+mqtt_records_remember_deletion(const struct mqtt_session *s, uint64_t id)
+{
+    struct mqtt_records *p                        = &server_mqtt(s->server)->records;
+    p->end_is_recent_until[s->hash % RECENT_ENDS] = mono_after(server_now(s->server), RECENT_MS);
+    p->ended_id[id / 2 % RECENT_ENDS]             = id; /* the id of a will is odd */
+}
+
+bool
+mqtt_records_is_being_deleted(const struct mqtt_server *h, struct str key)
+{
+    size_t   from = str_index(key, '/') + 1 + DIGITS_HEX64 + 1; /* behind "KIND/CLIENT/" */
+    uint64_t id   = 0;
+    for (size_t i = from; i < from + DIGITS_HEX64 && i < key.n; i++)
+        id = id << 4 | (uint64_t)(digits_hex_value(key.p[i]) & 15);
+    return id != 0 && h->records.ended_id[id / 2 % RECENT_ENDS] == id;
+}
+
+bool
+mqtt_records_has_recent_deletion(const struct mqtt_server *h, uint64_t client)
+{
+    return !mono_reached(server_now(h->server),
+                         h->records.end_is_recent_until[client % RECENT_ENDS]);
+}
+
+void
+mqtt_records_end_session(struct mqtt_session *s)
+{
+    struct mqtt_server *h = server_mqtt(s->server);
+    list_remove(&s->record_link);
+    if (!s->has_record)
+        return;
+    size_t from = h->records.deletions.n;
+    write_line(&h->records.deletions, STR(RECORD_ENDS_LINE), s, STR(""));
+    mqtt_records_remember_deletion(s, s->id);
+    save_deletion(h, from);
+}
+
+void
+mqtt_records_disown(struct mqtt_session *s)
+{
+    list_remove(&s->record_link);
+    s->has_record = false;
+}
+
+bool
+mqtt_records_flush_deletions(struct mqtt_server *h)
+{
+    uint32_t budget = UINT32_MAX;
+    return publish_deletions(h, &budget);
+}
+
+bool
+mqtt_records_flush_session(struct mqtt_session *s)
+{
+    struct mqtt_server *h      = server_mqtt(s->server);
+    uint32_t            budget = UINT32_MAX;
+    if (!mqtt_records_flush_deletions(h) ||
+        (!list_is_empty(&s->record_link) && !publish_pending(h, s, &budget)))
+        return false;
+    list_remove(&s->record_link);
+    return true;
+}
+
+void
+mqtt_records_expedite(struct mqtt_session *s)
+{
+    struct mqtt_server *h      = server_mqtt(s->server);
+    uint32_t            budget = AT_ONCE;
+    if (!list_is_empty(&s->record_link) && s->subscriptions.count + s->shared.count < AT_ONCE &&
+        server_has_others(h->server) && server_may_promise(h->server) &&
+        publish_deletions(h, &budget) && publish_pending(h, s, &budget))
+        list_remove(&s->record_link);
+}
+
+void
+mqtt_records_schedule(struct mqtt_server *h)
+{
+    set_timer(h, 0);
+}
+
+void
+mqtt_records_delete(struct mqtt_server *h, struct str key)
+{
+    render(&h->records.deletions, STR(RECORD_LINE));
+    render(&h->records.deletions, key);
+    render(&h->records.deletions, STR("\n"));
+    set_timer(h, 0);
+}
+
+void
+mqtt_records_delete_session(struct mqtt_server *h, struct str key)
+{
+    render(&h->records.deletions, STR(RECORD_ENDS_LINE));
+    render(&h->records.deletions, key);
+    render(&h->records.deletions, STR("\n"));
+    set_timer(h, 0);
+}
+
+/* ---- a start ---- */
+
+enum { SESSION_BYTES = KEY_BYTES - DIGITS_HEX64 - 2 }; /* of "mqtt/CLIENT/ID" */
+
+static bool
+is_key(const void *value, const void *key)
+{
+    const struct str *k = key;
+    return memcmp(value, k->p, k->n) == 0 && ((const char *)value)[k->n] == '\0';
+}
+
+static bool
+has_cursor(struct str body)
+{
+    struct json_members m;
+    const char         *why;
+    return json_parse(body, &m, &why) == ERR_OK && json_member(&m, STR("cursor"));
+}
+
+/* The session's own record comes first, and says whose the others are. */
+void
+mqtt_server_restore_record(struct mqtt_server *h, const struct record *r, bool is_own)
+{
+    struct str  key         = r->key;
+    struct buf *foreign_key = &h->records.foreign_key;
+    struct str  session     = str_cut(key, 0, SESSION_BYTES);
+    if (key.n == session.n) {
+        buf_reset(foreign_key);
+        CHECK(is_own || buf_add(foreign_key, key) == ERR_OK);
+    }
+    if (str_eq(buf_str(foreign_key), session) ||
+        (!is_own && !map_find(&h->records.found, hash64(session), is_key, &session)))
+        return;
+    char *copy = mem_new(key.n + 2);
+    if (key.n > 0)
+        memcpy(copy, key.p, key.n);
+    if (key.n == session.n && has_cursor(r->body))
+        copy[key.n + 1] = 1;
+    map_add(&h->records.found, hash64(key), copy);
+}
+
+/* Is there a record of it?  It is no longer among those that were found. */
+static bool
+take_found(struct mqtt_server *h, const struct mqtt_session *s, struct str filter, bool *is_pinned)
+{
+    char       key[KEY_BYTES];
+    struct str text = {(const uint8_t *)key, write_key(key, s, filter)};
+    char      *copy = map_find(&h->records.found, hash64(text), is_key, &text);
+    if (copy)
+        map_remove(&h->records.found, hash64(text), copy);
+    *is_pinned = copy && copy[text.n + 1];
+    mem_free(copy);
+    return copy;
+}
+
+static void
+reconcile_subscriptions(struct mqtt_server *h, struct mqtt_session *s,
+                        const struct subscriptions *all)
+{
+    bool is_pinned;
+    for (uint32_t i = 0; i < all->count; i++) {
+        all->at[i]->has_record = take_found(h, s, all->at[i]->filter, &is_pinned);
+        if (!all->at[i]->has_record)
+            mqtt_records_update(s);
+    }
+}
+
+/* Does the client want the filter again, since it was over? */
+static bool
+is_wanted_again(const struct mqtt_server *h, struct str line)
+{
+    struct str key    = str_cut(line, STR(RECORD_LINE).n, line.n);
+    uint64_t   client = 0;
+    char       own[KEY_BYTES];
+    if (!str_starts(line, STR(RECORD_LINE)))
+        return false;
+    for (size_t i = STR(MQTT_RECORDS).n; i < key.n && key.p[i] != '/'; i++)
+        client = client << 4 | (uint64_t)(digits_hex_value(key.p[i]) & 15);
+    const struct mqtt_session *s = mqtt_session_find_by_hash(h, client);
+    for (int k = 0; s && k < 2; k++) {
+        const struct subscriptions *all = k == 0 ? &s->subscriptions : &s->shared;
+        for (uint32_t i = 0; i < all->count; i++)
+            if (str_eq(key,
+                       (struct str){(const uint8_t *)own, write_key(own, s, all->at[i]->filter)}))
+                return true;
+    }
+    return false;
+}
+
+static void
+cancel_stale_deletions(struct mqtt_server *h)
+{
+    struct buf *deletions = &h->records.deletions;
+    for (size_t n = deletions->n; n > 0;) {
+        struct str line = str_cut(buf_str(deletions), 0, str_index(buf_str(deletions), '\n') + 1);
+        n -= line.n;
+        buf_reset(&h->text);
+        render(&h->text, line);
+        buf_consume(deletions, line.n);
+        line = buf_str(&h->text);
+        if (is_wanted_again(h, str_cut(line, 0, line.n - 1)))
+            mqtt_save_deletion(h, str_cut(line, 0, line.n - 1), true);
+        else
+            render(deletions, line);
+    }
+}
+
+/* The disk was full, or failed: all that was published since the last look may be lost. */
+static void
+republish_lost(struct mqtt_server *h)
+{
+    struct mqtt_records *p  = &h->records;
+    size_t               at = 0;
+    render(&p->deletions, buf_str(&p->published));
+    buf_reset(&p->published);
+    p->published_old_bytes = 0;
+    cancel_stale_deletions(h);
+    set_timer(h, 0);
+    for (struct mqtt_session *s; (s = map_next(&h->sessions, &at));) {
+        if (s->is_lent || s->record_publish_count <= p->answered_at_tick)
+            continue;
+        for (uint32_t i = 0; i < s->subscriptions.count; i++)
+            s->subscriptions.at[i]->has_record = false;
+        for (uint32_t i = 0; i < s->shared.count; i++)
+            s->shared.at[i]->has_record = false;
+        s->has_record = false;
+        mqtt_position_on_lost(s);
+        mqtt_records_update(s);
+    }
+}
+
+void
+mqtt_records_tick(struct mqtt_server *h)
+{
+    struct mqtt_records *p   = &h->records;
+    struct own_publishes own = server_own_publishes(h->server);
+    if (own.lost > p->answered_at_tick)
+        republish_lost(h);
+    p->answered_at_tick = own.answered;
+    if (p->published.n == 0 || ++p->ticks < PUBLISHED_TICKS)
+        return;
+    for (size_t at = 0; at < p->published_old_bytes;) {
+        size_t end = at + str_index(str_cut(buf_str(&p->published), at, p->published.n), '\n');
+        mqtt_save_deletion(h, str_cut(buf_str(&p->published), at, end), true);
+        at = end + 1;
+    }
+    buf_consume(&p->published, p->published_old_bytes);
+    p->published_old_bytes = p->published.n;
+    p->ticks               = 0;
+}
+
+void
+mqtt_records_reconcile(struct mqtt_server *h)
+{
+    size_t at = 0;
+    bool   is_pinned;
+    cancel_stale_deletions(h);
+    for (struct mqtt_session *s; (s = map_next(&h->sessions, &at));) {
+        if (s->is_lent)
+            continue;
+        s->has_record = take_found(h, s, STR(""), &is_pinned);
+        if (s->position.state == POSITION_PINNED)
+            mqtt_position_restore(s, is_pinned);
+        reconcile_subscriptions(h, s, &s->subscriptions);
+        reconcile_subscriptions(h, s, &s->shared);
+    }
+    at = 0;
+    for (char *key; (key = map_next(&h->records.found, &at));)
+        mem_free(key);
+    map_fini(&h->records.found);
+    map_init(&h->records.found);
+    if (h->records.deletions.n > 0)
+        set_timer(h, 0);
+}
+
+/* ---- life ---- */
+
+void
+mqtt_records_init(struct mqtt_server *h)
+{
+    list_init(&h->records.due);
+    buf_init(&h->records.deletions, 0);
+    buf_init(&h->records.published, 0);
+    map_init(&h->records.found);
+    buf_init(&h->records.foreign_key, 0);
+    h->records.timer = (struct loop_timer){.fire = on_due, .ctx = h};
+}
+
+void
+mqtt_records_fini(struct mqtt_server *h)
+{
+    buf_fini(&h->records.deletions);
+    buf_fini(&h->records.published);
+    buf_fini(&h->records.foreign_key);
+    map_fini(&h->records.found);
+}

@@ -1,0 +1,260 @@
+/* restore.c - what a start finds of sessions: their notes (save.h), and publishes with QoS 2 of
+ * which only the log knows.
+ *
+ * All clients are away then.  One that was connected when the process ended gets some seconds to
+ * come back before its will is sent or its session ends. */
+#include "front/mqtt/mqtt.h"
+
+#include "core/types/vector.h"
+
+enum {
+    RETURN_MS      = 10000,   /* for clients that were connected */
+    CLOCK_GRACE_MS = 3600000, /* the clock may be wrong for so long after a start */
+    MS_PER_S       = 1000,
+};
+
+/* ---- notes, by key ---- */
+
+static struct mqtt_session *
+find_or_make_session(struct mqtt_server *h, struct str client)
+{
+    struct mqtt_session *s = mqtt_session_find(h, client);
+    if (s || !(s = mqtt_session_new(h, client)))
+        return s;
+    s->is_restored = true;
+    s->lsn         = server_lsn(h->server);
+    return s;
+}
+
+static void
+restore_flights(struct mqtt_session *s, struct str *row)
+{
+    for (uint64_t left = mqtt_field_get(row); left > 0 && row->n > 0; left--) {
+        uint16_t id    = (uint16_t)mqtt_field_get(row);
+        uint64_t lsn   = mqtt_field_get(row);
+        uint64_t flags = mqtt_field_get(row);
+        if (id == 0 || s->flights.count >= FLIGHTS_MAX || flight_find(&s->flights, id))
+            continue;
+        struct flight *f = flight_put(&s->flights, id, lsn, flags & FLIGHT_WANTS_PUBREC);
+        f->has_pubrec    = flags & FLIGHT_RECEIVED;
+        f->is_retained   = flags & FLIGHT_RETAINED;
+        f->share = (uint32_t)(flags / FLIGHT_FLAGS); /* its place; see resolve_flight_shares() */
+    }
+}
+
+static void
+restore_session(struct mqtt_session *s, struct str row)
+{
+    if (mqtt_field_get(&row) != SAVED_SESSION_FORMAT)
+        return;
+    s->is_saved         = true;
+    s->id               = mqtt_field_get(&row);
+    s->expiry_s         = (uint32_t)mqtt_field_get(&row);
+    s->left_at.ms       = (int64_t)mqtt_field_get(&row);
+    s->lsn              = mqtt_field_get(&row);
+    s->pubrel_scan_lsn  = mqtt_field_get(&row);
+    uint16_t id_last    = (uint16_t)mqtt_field_get(&row);
+    uint64_t flags      = mqtt_field_get(&row);
+    s->has_no_local     = flags & SESSION_NO_LOCAL;
+    s->resends_retained = flags & SESSION_RESENDS_RETAINED;
+    s->is_lent          = flags & SESSION_LENT;
+    for (uint64_t left = mqtt_field_get(&row); left > 0 && row.n > 0; left--)
+        mqtt_set_awaiting_pubrel(s, (uint16_t)mqtt_field_get(&row), true);
+    restore_flights(s, &row);
+    s->flights.id_last = id_last;
+    for (uint64_t left = mqtt_field_get(&row); left > 0 && row.n > 0; left--) {
+        struct str filter = mqtt_field_get_text(&row);
+        if (!subscriptions_find(&s->resend_filters, filter))
+            subscriptions_add(&s->resend_filters, filter);
+    }
+    s->stamp = mqtt_field_get(&row);                     /* what others have of it may be older */
+    s->owner = mqtt_owner_of(mqtt_field_get_text(&row)); /* none in an older file */
+}
+
+static void
+restore_subscription(struct mqtt_session *s, struct str filter, struct str row)
+{
+    struct str           name, rest;
+    bool                 is_shared = mqtt_share_split(filter, &name, &rest);
+    struct subscription *w = subscriptions_add(is_shared ? &s->shared : &s->subscriptions, filter);
+    uint64_t             flags = mqtt_field_get(&row);
+    w->qos                     = flags & FILTER_QOS;
+    w->no_local                = flags & FILTER_NO_LOCAL;
+    w->retain_as_published     = flags & FILTER_RETAIN_AS_PUBLISHED;
+    w->id                      = (uint32_t)mqtt_field_get(&row);
+    w->lsn                     = mqtt_field_get(&row);
+    if (!is_shared)
+        subscriptions_set_history(&s->subscriptions, w, mqtt_field_get_text(&row));
+    server_mqtt(s->server)->counts.filters++;
+    mqtt_sys_subscribe(s, filter, false);
+    if (is_shared)
+        mqtt_share_rejoin(s, filter);
+    else if (flags & FILTER_WANTS_RETAINED && s->resends_retained)
+        mqtt_retained_request(s, w, w->lsn);
+}
+
+void
+mqtt_server_set_orderly_stop(struct mqtt_server *h)
+{
+    h->saver.follows_orderly_stop = true;
+}
+
+static void
+restore_will(struct mqtt_session *s, struct str row)
+{
+    uint32_t           delay_s = (uint32_t)mqtt_field_get(&row);
+    struct stored_will will    = {.delay_s = delay_s};
+    will.topic                 = mqtt_field_get_text(&row);
+    will.headers               = mqtt_field_get_text(&row);
+    will.body                  = mqtt_field_get_text(&row);
+    will.user                  = mqtt_field_get_text(&row); /* none before there were users */
+    s->has_saved_will          = true;
+    if (mqtt_field_get(&row) != SAVED_WILL_IS_CURRENT &&
+        server_mqtt(s->server)->saver.follows_orderly_stop) {
+        mqtt_save_drop_will(s, true);
+        if (!s->is_saved)
+            mqtt_session_forget(s);
+        return;
+    }
+    s->will = mqtt_will_new(&will);
+    if (!s->is_saved) /* of a session that was to end with its connection, only the will is left */
+        s->owner = mqtt_owner_of(will.user);
+}
+
+static void
+restore_seen(struct mqtt_session *s, struct str row)
+{
+    s->has_saved_seen    = true;
+    s->resumes_by_vector = true;
+    s->seen_stamp        = mqtt_field_get(&row);
+    while (row.n > 0) {
+        struct mark m = {mqtt_field_get(&row), 0};
+        m.seq         = mqtt_field_get(&row);
+        if (m.stream == 0 || m.seq == 0 || vector_raise(&s->seen, m) != ERR_OK)
+            return;
+    }
+}
+
+void
+mqtt_server_restore_state(void *home, struct str key, struct str body)
+{
+    struct mqtt_server *h    = home;
+    uint8_t             kind = key.n > 0 ? key.p[0] : 0;
+    struct str          rest = str_cut(key, 1, key.n);
+    size_t              end  = str_index(rest, '\0');
+    struct str          name = str_cut(rest, 0, end), filter = str_cut(rest, end + 1, rest.n);
+    if (kind == SAVED_SHARE)
+        mqtt_share_restore(h, name, body);
+    if (kind == SAVED_MEMBERSHIP)
+        mqtt_membership_restore(h, name, body);
+    if (kind == SAVED_SEARCH_LSN)
+        h->saver.received_lsn = mqtt_field_get(&body);
+    if (kind == SAVED_DELETION)
+        mqtt_records_restore_deletion(h, name);
+    struct mqtt_session *s = kind == SAVED_SESSION || kind == SAVED_WILL || kind == SAVED_SEEN
+                                 ? find_or_make_session(h, name)
+                                 : NULL;
+    if (!s)
+        return;
+    if (kind == SAVED_WILL)
+        restore_will(s, body);
+    else if (kind == SAVED_SEEN)
+        restore_seen(s, body);
+    else if (filter.n == 0)
+        restore_session(s, body);
+    else
+        restore_subscription(s, filter, body);
+}
+
+/* ---- the log ---- */
+
+uint64_t
+mqtt_server_scan_from(const struct mqtt_server *h, struct str *text)
+{
+    *text = STR(MQTT_QOS2_MARKER);
+    return h->saver.received_lsn;
+}
+
+void
+mqtt_server_restore_publish(void *home, uint64_t lsn, struct str headers)
+{
+    struct mqtt_server *h = home;
+    struct mqtt_meta    meta;
+    headers_read(headers, &h->text, &meta);
+    struct mqtt_session *s = mqtt_session_find_by_hash(h, meta.publisher);
+    if (s && meta.qos == 2 && meta.id != 0 && lsn >= s->pubrel_scan_lsn)
+        mqtt_set_awaiting_pubrel(s, meta.id, true);
+}
+
+/* ---- all was read ---- */
+
+/* Of what came by a share, the message has to be found in the log again. */
+static void
+resolve_flight_shares(struct mqtt_session *s)
+{
+    for (uint32_t i = 0; i < s->flights.cap; i++) {
+        struct flight *f      = &s->flights.at[i];
+        struct str     filter = STR("");
+        if (f->id == 0 || f->share == 0)
+            continue;
+        f->share = mqtt_share_at_index(s, f->share, &filter);
+        if (filter.n > 0 && !subscriptions_find(&s->resend_filters, filter))
+            subscriptions_add(&s->resend_filters, filter);
+    }
+}
+
+/* So many seconds after its client went away. */
+static struct mono
+after_disconnect(const struct mqtt_session *s, uint32_t seconds)
+{
+    int64_t away = server_wall(s->server).ms - s->left_at.ms;
+    int64_t left = (int64_t)seconds * MS_PER_S - (away > 0 ? away : 0);
+    return mono_after(server_now(s->server), left > 0 ? (uint64_t)left : 0);
+}
+
+struct mono
+mqtt_restored_session_end(const struct mqtt_session *s)
+{
+    return s->expiry_s == MQTT_NEVER_ENDS ? MONO_NEVER : after_disconnect(s, s->expiry_s);
+}
+
+static void
+start_session_timers(struct mqtt_session *s)
+{
+    struct mono now           = server_now(s->server);
+    bool        was_connected = s->left_at.ms == 0;
+    resolve_flight_shares(s);
+    s->qos0_from_lsn = was_connected ? server_lsn(s->server) : 0;
+    if (was_connected) {
+        s->left_at = server_wall(s->server);
+        mqtt_position_pin(s);
+    } else { /* its record has a cursor: records.c looks */
+        s->position = (struct mqtt_position){.state = POSITION_PINNED, .lsn = s->lsn};
+        list_init(&s->position.in);
+    }
+    s->ends_at = mqtt_restored_session_end(s);
+    if (s->expiry_s > CLOCK_GRACE_MS / MS_PER_S && mono_reached(now, s->ends_at))
+        s->ends_at = mono_after(now, CLOCK_GRACE_MS);
+    if (was_connected && s->ends_at.ms < mono_after(now, RETURN_MS).ms)
+        s->ends_at = mono_after(now, RETURN_MS);
+    if (s->is_lent)
+        s->ends_at = mono_after(now, LENT_MS);
+    s->will_at = s->will ? after_disconnect(s, s->will->delay_s) : MONO_NEVER;
+    if (was_connected && s->will_at.ms < mono_after(now, RETURN_MS).ms)
+        s->will_at = mono_after(now, RETURN_MS);
+    server_timer(s->server, &s->timer, mono_min(s->will_at, s->ends_at));
+}
+
+void
+mqtt_server_finish_restore(struct mqtt_server *h)
+{
+    size_t at = 0;
+    for (struct mqtt_session *s; (s = map_next(&h->sessions, &at));)
+        start_session_timers(s);
+    mqtt_shares_drop_empty(h);
+    mqtt_memberships_sample(h);
+    mqtt_records_reconcile(h);
+    h->wills.start_stamp = server_stamp(h->server);
+    if (h->sessions.count > 0)
+        tracef(TRACE_INFO, "%zu MQTT sessions continue", h->sessions.count);
+}

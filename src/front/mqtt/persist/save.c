@@ -1,0 +1,704 @@
+#include "front/mqtt/persist/save.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "core/types/types_local_state.h"
+#include "front/mqtt/mqtt.h"
+
+enum {
+    LATER_MS        = 250,
+    RETRY_MS        = 1000,
+    NOW_MAX         = 512, /* sessions in a list: publishes of all clients wait for its commit */
+    LATER_MAX       = 128, /* ... that only changed a little */
+    NEXT_BYTES_MAX  = 1 << 20, /* then they are written at once */
+    RECEIVED_IDLE_S = 60,      /* without a publish with QoS 2: the log needs no search */
+    BITS            = 8,
+};
+
+/* ---- keys and fields ---- */
+
+static struct str
+make_key(struct mqtt_saver *n, char kind, struct str name, struct str filter)
+{
+    struct str letter = {(const uint8_t *)&kind, 1};
+    buf_reset(&n->key);
+    CHECK(buf_add(&n->key, letter) == ERR_OK);
+    CHECK(buf_add(&n->key, name) == ERR_OK);
+    CHECK(buf_add(&n->key, (struct str){(const uint8_t *)"", 1}) == ERR_OK);
+    CHECK(buf_add(&n->key, filter) == ERR_OK);
+    return buf_str(&n->key);
+}
+
+void
+mqtt_field_put(struct buf *b, uint64_t value)
+{
+    uint8_t text[VARINT_BYTES_MAX];
+    CHECK(buf_add(b, (struct str){text, varint_put(text, value)}) == ERR_OK);
+}
+
+void
+mqtt_field_put_text(struct buf *b, struct str s)
+{
+    mqtt_field_put(b, s.n);
+    CHECK(buf_add(b, s) == ERR_OK);
+}
+
+uint64_t
+mqtt_field_get(struct str *from)
+{
+    uint64_t value;
+    size_t   n = varint_get(*from, &value);
+    *from      = str_cut(*from, n, from->n);
+    return n > 0 ? value : 0;
+}
+
+struct str
+mqtt_field_get_text(struct str *from)
+{
+    size_t     n = (size_t)mqtt_field_get(from);
+    struct str s = str_cut(*from, 0, n);
+    *from        = str_cut(*from, s.n, from->n);
+    return s;
+}
+
+/* ---- when ---- */
+
+static void write_batch(struct mqtt_server *h);
+static void release_all(struct mqtt_saver *n);
+
+static void
+on_due(void *ctx)
+{
+    write_batch(ctx);
+}
+
+static void
+set_timer(struct mqtt_server *h, struct mono at)
+{
+    struct mqtt_saver *n = &h->saver;
+    if (!n->sent && !n->is_stopping && (n->timer.slot == 0 || at.ms < n->timer.at.ms))
+        server_timer(h->server, &n->timer, at);
+}
+
+static void
+schedule_later(struct mqtt_server *h)
+{
+    struct mono now = server_now(h->server);
+    if (h->saver.later_at.ms == MONO_NEVER.ms)
+        h->saver.later_at = mono_after(now, LATER_MS);
+    set_timer(h, h->saver.next.n > NEXT_BYTES_MAX ? now : h->saver.later_at);
+}
+
+static void
+add_row(struct mqtt_server *h, enum local_state_kind kind, struct str key, struct str body)
+{
+    local_state_add(&h->saver.next, &(struct local_state){kind, key, body});
+    schedule_later(h);
+}
+
+void
+mqtt_save_later(struct mqtt_session *s)
+{
+    struct mqtt_server *h = server_mqtt(s->server);
+    if (s->expiry_s == 0 || !list_is_empty(&s->save_link))
+        return;
+    list_push_back(&h->saver.later, &s->save_link);
+    schedule_later(h);
+}
+
+void
+mqtt_save_await_commit(struct mqtt_session *s)
+{
+    struct mqtt_server *h = server_mqtt(s->server);
+    if (s->is_save_urgent || h->saver.has_failed)
+        return;
+    s->is_save_urgent = true;
+    list_remove(&s->save_link);
+    list_push_back(&h->saver.now, &s->save_link);
+    set_timer(h, server_now(h->server));
+}
+
+void
+mqtt_save_now(struct mqtt_session *s)
+{
+    mqtt_save_later(s);
+    if (s->expiry_s > 0)
+        mqtt_save_await_commit(s);
+}
+
+/* ---- sessions ---- */
+
+/* Where the client goes on in the log; as long as `seen` says it, there at the latest. */
+static uint64_t
+resume_lsn(const struct mqtt_session *s)
+{
+    const struct mqtt_conn *m   = s->conn ? conn_state(s->conn) : NULL;
+    uint64_t                lsn = s->lsn;
+    if (s->resumes_by_vector)
+        return server_lsn(s->server);
+    if (m)
+        lsn = m->sub ? sub_lsn(m->sub) : server_lsn(s->server);
+    return m && (lsn < m->resend.until || m->resend.rewinds) ? m->resend.until : lsn;
+}
+
+/* Identifiers whose messages are on disk.  The others are not known to be received. */
+static void
+put_received(struct buf *b, struct mqtt_session *s)
+{
+    const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
+    mqtt_dedup_hide_pending(s, true);
+    uint32_t count = s->awaiting_pubrel_count;
+    for (uint64_t i = m ? m->ack_first : 0; m && i < m->ack_next; i++) {
+        const struct queued_ack *a = &m->acks[i % m->ack_cap];
+        if (a->type == MQTT_PUBREC && !a->is_known && mqtt_is_awaiting_pubrel(s, a->id)) {
+            s->awaiting_pubrel[a->id / BITS] ^= (uint8_t)(1u << a->id % BITS);
+            count--;
+        }
+    }
+    mqtt_field_put(b, count);
+    for (uint32_t id = 0; count > 0 && id <= UINT16_MAX; id++) {
+        if (id % BITS == 0 && s->awaiting_pubrel[id / BITS] == 0)
+            id += BITS - 1;
+        else if (mqtt_is_awaiting_pubrel(s, (uint16_t)id)) {
+            mqtt_field_put(b, id);
+            count--;
+        }
+    }
+    mqtt_dedup_hide_pending(s, false);
+    for (uint64_t i = m ? m->ack_first : 0; m && i < m->ack_next; i++) {
+        const struct queued_ack *a = &m->acks[i % m->ack_cap];
+        if (a->type == MQTT_PUBREC && !a->is_known && s->awaiting_pubrel)
+            s->awaiting_pubrel[a->id / BITS] |= (uint8_t)(1u << a->id % BITS);
+    }
+}
+
+/* What a share gives to others if the client does not come back is in the share's note, and what is
+ * stored nowhere cannot be sent again. */
+static bool
+is_flight_saved(const struct flight *f)
+{
+    return (f->lsn != 0 || f->has_pubrec) && (f->share == 0 || f->wants_pubrec);
+}
+
+static void
+put_flights(struct buf *b, const struct mqtt_session *s)
+{
+    struct flight *f     = flights_sorted(&s->flights);
+    uint32_t       count = 0;
+    for (uint32_t i = 0; i < s->flights.count; i++)
+        count += is_flight_saved(&f[i]);
+    mqtt_field_put(b, count);
+    for (uint32_t i = 0; i < s->flights.count; i++) {
+        if (!is_flight_saved(&f[i]))
+            continue;
+        mqtt_field_put(b, f[i].id);
+        mqtt_field_put(b, f[i].lsn);
+        mqtt_field_put(b, (uint64_t)mqtt_share_index(s, f[i].share) * FLIGHT_FLAGS +
+                              (f[i].has_pubrec ? FLIGHT_RECEIVED : 0) +
+                              (f[i].wants_pubrec ? FLIGHT_WANTS_PUBREC : 0) +
+                              (f[i].is_retained ? FLIGHT_RETAINED : 0));
+    }
+    mem_free(f);
+}
+
+/* Where it goes on if that is still another broker's word; no note means that `lsn` says it. */
+static void
+save_seen(struct mqtt_server *h, struct mqtt_session *s)
+{
+    struct buf *b = &h->saver.body;
+    mqtt_session_update_seen(s);
+    if (!s->resumes_by_vector && !s->has_saved_seen)
+        return;
+    buf_reset(b);
+    mqtt_field_put(b, s->seen_stamp);
+    for (uint32_t i = 0; i < s->seen.count; i++) {
+        mqtt_field_put(b, s->seen.at[i].stream);
+        mqtt_field_put(b, s->seen.at[i].seq);
+    }
+    s->has_saved_seen = s->resumes_by_vector;
+    local_state_add(&h->saver.next,
+                    &(struct local_state){s->has_saved_seen ? LOCAL_STATE_PUT : LOCAL_STATE_DROP,
+                                          make_key(&h->saver, SAVED_SEEN, s->client, STR("")),
+                                          s->has_saved_seen ? buf_str(b) : STR("")});
+}
+
+static void
+save_session(struct mqtt_server *h, struct mqtt_session *s)
+{
+    struct buf *b = &h->saver.body;
+    if (s->expiry_s == 0)
+        return;
+    save_seen(h, s);
+    buf_reset(b);
+    mqtt_field_put(b, SAVED_SESSION_FORMAT);
+    mqtt_field_put(b, s->id);
+    mqtt_field_put(b, s->expiry_s);
+    mqtt_field_put(b, s->conn || s->left_at.ms < 0 ? 0 : (uint64_t)s->left_at.ms);
+    mqtt_field_put(b, resume_lsn(s));
+    mqtt_field_put(b, server_lsn(h->server));
+    mqtt_field_put(b, s->flights.id_last);
+    mqtt_field_put(b, (s->has_no_local ? SESSION_NO_LOCAL : 0u) |
+                          (s->subscriptions.retained_count > 0 ? SESSION_RESENDS_RETAINED : 0u) |
+                          (s->is_lent ? SESSION_LENT : 0u));
+    put_received(b, s);
+    put_flights(b, s);
+    mqtt_field_put(b, s->resend_filters.count);
+    for (uint32_t i = 0; i < s->resend_filters.count; i++)
+        mqtt_field_put_text(b, s->resend_filters.at[i]->filter);
+    mqtt_field_put(b, s->stamp);
+    mqtt_field_put_text(b, mqtt_owner_name(&s->owner));
+    local_state_add(&h->saver.next,
+                    &(struct local_state){LOCAL_STATE_PUT,
+                                          make_key(&h->saver, SAVED_SESSION, s->client, STR("")),
+                                          buf_str(b)});
+    s->is_saved = true;
+}
+
+void
+mqtt_save_drop_session(struct mqtt_session *s)
+{
+    struct mqtt_server *h = server_mqtt(s->server);
+    list_remove(&s->save_link);
+    if (!s->is_saved)
+        return;
+    if (s->has_saved_seen)
+        add_row(h, LOCAL_STATE_DROP, make_key(&h->saver, SAVED_SEEN, s->client, STR("")), STR(""));
+    add_row(h, LOCAL_STATE_DROP_ALL, make_key(&h->saver, SAVED_SESSION, s->client, STR("")),
+            STR(""));
+    set_timer(h, server_now(h->server)); /* its client may have ended it, and relies on that */
+}
+
+/* ---- what belongs to them ---- */
+
+void
+mqtt_save_subscription(struct mqtt_session *s, const struct subscription *w)
+{
+    struct mqtt_server *h = server_mqtt(s->server);
+    struct buf         *b = &h->saver.body;
+    if (s->expiry_s == 0)
+        return;
+    buf_reset(b);
+    mqtt_field_put(b, w->qos | (w->no_local ? FILTER_NO_LOCAL : 0u) |
+                          (w->retain_as_published ? FILTER_RETAIN_AS_PUBLISHED : 0u) |
+                          (w->retained_upto > 0 ? FILTER_WANTS_RETAINED : 0u));
+    mqtt_field_put(b, w->id);
+    mqtt_field_put(b, w->lsn);
+    mqtt_field_put_text(b, w->history ? str_of(w->history) : STR(""));
+    add_row(h, LOCAL_STATE_PUT, make_key(&h->saver, SAVED_SESSION, s->client, w->filter),
+            buf_str(b));
+    mqtt_save_now(s);
+}
+
+void
+mqtt_save_drop_subscription(struct mqtt_session *s, struct str filter)
+{
+    struct mqtt_server *h = server_mqtt(s->server);
+    if (s->expiry_s == 0)
+        return;
+    add_row(h, LOCAL_STATE_DROP, make_key(&h->saver, SAVED_SESSION, s->client, filter), STR(""));
+    mqtt_save_now(s);
+}
+
+void
+mqtt_save_will(struct mqtt_session *s)
+{
+    struct mqtt_server       *h = server_mqtt(s->server);
+    struct buf               *b = &h->saver.body;
+    const struct stored_will *w = s->will;
+    buf_reset(b);
+    mqtt_field_put(b, w->delay_s);
+    mqtt_field_put_text(b, w->topic);
+    mqtt_field_put_text(b, w->headers);
+    mqtt_field_put_text(b, w->body);
+    mqtt_field_put_text(b, w->user);
+    mqtt_field_put(b, SAVED_WILL_IS_CURRENT);
+    add_row(h, LOCAL_STATE_PUT, make_key(&h->saver, SAVED_WILL, s->client, STR("")), buf_str(b));
+    s->has_saved_will = true;
+}
+
+void
+mqtt_save_drop_will(struct mqtt_session *s, bool is_sent)
+{
+    struct mqtt_server *h = server_mqtt(s->server);
+    if (!s->has_saved_will)
+        return;
+    s->has_saved_will = false;
+    add_row(h, LOCAL_STATE_DROP, make_key(&h->saver, SAVED_WILL, s->client, STR("")), STR(""));
+    if (!is_sent)
+        set_timer(h, server_now(h->server));
+}
+
+void
+mqtt_save_share(struct mqtt_server *h, struct mqtt_share *share)
+{
+    if (!list_is_empty(&share->save_link))
+        return;
+    list_push_back(&h->saver.shares, &share->save_link);
+    schedule_later(h);
+}
+
+void
+mqtt_save_drop_share(struct mqtt_server *h, struct str name)
+{
+    add_row(h, LOCAL_STATE_DROP, make_key(&h->saver, SAVED_SHARE, name, STR("")), STR(""));
+}
+
+void
+mqtt_save_membership(struct mqtt_server *h, struct str share, struct str body)
+{
+    add_row(h, body.n > 0 ? LOCAL_STATE_PUT : LOCAL_STATE_DROP,
+            make_key(&h->saver, SAVED_MEMBERSHIP, share, STR("")), body);
+    set_timer(h, server_now(h->server)); /* nobody says it again */
+}
+
+void
+mqtt_save_deletion(struct mqtt_server *h, struct str line, bool is_published)
+{
+    add_row(h, is_published ? LOCAL_STATE_DROP : LOCAL_STATE_PUT,
+            make_key(&h->saver, SAVED_DELETION, line, STR("")), STR(""));
+}
+
+static void
+save_shares(struct mqtt_server *h)
+{
+    LIST_EACH(at, &h->saver.shares)
+    {
+        struct mqtt_share *share = LIST_OF(at, struct mqtt_share, save_link);
+        struct buf        *b     = &h->saver.body;
+        list_remove(at);
+        buf_reset(b);
+        mqtt_share_encode(share, b);
+        share->is_saved = true;
+        local_state_add(&h->saver.next,
+                        &(struct local_state){
+                            LOCAL_STATE_PUT, make_key(&h->saver, SAVED_SHARE, share->name, STR("")),
+                            buf_str(b)});
+    }
+}
+
+/* ---- publishes with QoS 2 ---- */
+
+static void
+save_search_lsn(struct mqtt_server *h, uint64_t lsn)
+{
+    buf_reset(&h->saver.body);
+    mqtt_field_put(&h->saver.body, lsn);
+    h->saver.received_lsn = lsn;
+    local_state_add(&h->saver.next,
+                    &(struct local_state){LOCAL_STATE_PUT,
+                                          make_key(&h->saver, SAVED_SEARCH_LSN, STR(""), STR("")),
+                                          buf_str(&h->saver.body)});
+}
+
+void
+mqtt_save_on_qos2_publish(struct mqtt_session *s)
+{
+    struct mqtt_server *h = server_mqtt(s->server);
+    h->saver.received_at  = server_now(h->server);
+    if (h->saver.received_lsn == 0)
+        save_search_lsn(h, server_lsn(h->server));
+    else if (s->is_saved)
+        return;
+    mqtt_save_now(s);
+}
+
+/* All notes are up to date: what they say need not be searched for. */
+static void
+advance_search_lsn(struct mqtt_server *h)
+{
+    struct mqtt_saver *n    = &h->saver;
+    struct mono        idle = mono_after(n->received_at, RECEIVED_IDLE_S * UINT64_C(1000));
+    if (n->received_lsn > 0 && list_is_empty(&n->later))
+        save_search_lsn(h, mono_reached(server_now(h->server), idle) ? 0 : server_lsn(h->server));
+}
+
+/* ---- writing ---- */
+
+/* All that was written to the client until now may leave once the note is on disk. */
+static void
+hold_until_commit(struct mqtt_session *s)
+{
+    if (!s->conn)
+        return;
+    struct mqtt_conn *m = conn_state(s->conn);
+    mqtt_hold(s->conn, m);
+    m->held_saving_bytes = m->held.n;
+}
+
+static void
+gather_batch(struct mqtt_server *h)
+{
+    struct mqtt_saver *n = &h->saver;
+    bool     is_later    = n->is_stopping || mono_reached(server_now(h->server), n->later_at);
+    uint32_t left        = n->is_stopping ? UINT32_MAX : NOW_MAX;
+    LIST_EACH(at, &n->now)
+    {
+        struct mqtt_session *s = LIST_OF(at, struct mqtt_session, save_link);
+        if (!list_is_empty(
+                &s->commit_link)) /* its note is on disk, but not yet at another broker */
+            continue;
+        if (left-- == 0)
+            return;
+        hold_until_commit(s);
+        save_session(h, s);
+        list_remove(at);
+        list_push_back(&n->writing, &s->commit_link);
+        s->is_save_urgent = false;
+        s->is_saving      = true;
+        mqtt_replica_send(s);
+    }
+    if (left > LATER_MAX && !n->is_stopping)
+        left = LATER_MAX;
+    LIST_EACH(at, &n->later)
+    {
+        if (!is_later)
+            break;
+        if (left-- == 0)
+            return; /* the rest is due, and follows */
+        list_remove(at);
+        save_session(h, LIST_OF(at, struct mqtt_session, save_link));
+    }
+    save_shares(h);
+    if (!is_later)
+        return;
+    advance_search_lsn(h);
+    n->later_at = MONO_NEVER;
+}
+
+static struct local_state_list *
+take_batch(struct mqtt_saver *n)
+{
+    struct local_state_list *list = blob_new(sizeof *list + n->next.n);
+    list->bytes                   = n->next.n;
+    memcpy(list->at, buf_str(&n->next).p, n->next.n);
+    buf_reset(&n->next);
+    if (n->next.cap > NEXT_BYTES_MAX)
+        buf_clear_free(&n->next);
+    return list;
+}
+
+static void
+write_batch(struct mqtt_server *h)
+{
+    struct mqtt_saver *n = &h->saver;
+    if (!n->sent) {
+        gather_batch(h);
+        if (n->next.n == 0) { /* it was written before */
+            release_all(n);
+            return;
+        }
+        n->sent = take_batch(n);
+    }
+    blob_keep(n->sent);
+    server_note(h->server, n->sent);
+}
+
+void
+mqtt_server_save_all(struct mqtt_server *h)
+{
+    h->saver.is_stopping = true;
+    gather_batch(h);
+    if (h->saver.next.n > 0)
+        server_note(h->server, take_batch(&h->saver));
+}
+
+/* ---- what waits for them ---- */
+
+static bool
+is_waiting(const struct mqtt_session *s)
+{
+    return s->is_save_urgent || !list_is_empty(&s->commit_link);
+}
+
+bool
+mqtt_is_holding(const struct mqtt_conn *m)
+{
+    return m->session && (m->held.n > 0 || m->resubscribe || is_waiting(m->session));
+}
+
+bool
+mqtt_may_send_cached(const struct mqtt_conn *m)
+{
+    return !m->web && !mqtt_is_holding(m);
+}
+
+void
+mqtt_hold(struct conn *c, struct mqtt_conn *m)
+{
+    struct buf *out  = conn_out(c);
+    size_t      from = m->web_framed + m->released_bytes;
+    if (!mqtt_is_holding(m) || out->n == from)
+        return;
+    CHECK(buf_add(&m->held, str_cut(buf_str(out), from, out->n)) == ERR_OK);
+    out->n = from;
+    conn_hold(c, m->held.n);
+}
+
+void
+mqtt_write_large(struct conn *c, struct mqtt_conn *m, const struct large_body *body)
+{
+    if (!mqtt_is_holding(m)) {
+        conn_write_large(c, body);
+        return;
+    }
+    mqtt_hold(c, m);
+    if (m->held_large.blob) { /* rare: the same message, by two filters */
+        conn_write(c, body->bytes);
+        return;
+    }
+    blob_keep(body->blob);
+    m->held_large    = *body;
+    m->held_large_at = m->held.n;
+}
+
+static void
+drop_held_large(struct mqtt_conn *m)
+{
+    blob_drop(m->held_large.blob);
+    m->held_large.blob = NULL;
+}
+
+void
+mqtt_held_drop(struct conn *c, struct mqtt_conn *m)
+{
+    drop_held_large(m);
+    if (m->held.n > 0)
+        conn_hold(c, 0);
+    buf_clear_free(&m->held);
+    m->held_saving_bytes = 0;
+}
+
+static void
+write_held(struct conn *c, struct mqtt_conn *m, size_t bytes)
+{
+    struct str held = str_cut(buf_str(&m->held), 0, bytes);
+    if (m->held_large.blob && m->held_large_at <= bytes) {
+        conn_write(c, str_cut(held, 0, m->held_large_at));
+        m->released_bytes += m->held_large_at;
+        conn_write_large(c, &m->held_large);
+        drop_held_large(m);
+        held = str_cut(held, m->held_large_at, held.n);
+    }
+    conn_write(c, held);
+    m->released_bytes += held.n;
+    m->held_large_at -= m->held_large.blob ? bytes : 0;
+}
+
+static void
+release_output(struct mqtt_session *s)
+{
+    struct conn      *c = s->conn;
+    struct mqtt_conn *m = c ? conn_state(c) : NULL;
+    list_remove(&s->commit_link);
+    if (!m || m->resubscribe || conn_is_closing(c))
+        return;
+    mqtt_hold(c, m); /* what was written since comes behind it */
+    size_t sure = s->is_save_urgent ? m->held_saving_bytes : m->held.n;
+    write_held(c, m, sure);
+    buf_consume(&m->held, sure);
+    conn_hold(c, m->held.n);
+    m->held_saving_bytes = 0;
+    if (m->held.n == 0)
+        buf_clear_free(&m->held);
+    conn_again(c);
+}
+
+void
+mqtt_release(struct mqtt_session *s)
+{
+    if (!is_waiting(s))
+        release_output(s);
+}
+
+static void
+release_all(struct mqtt_saver *n)
+{
+    LIST_EACH(at, &n->writing)
+    {
+        struct mqtt_session *s = LIST_OF(at, struct mqtt_session, commit_link);
+        s->is_saving           = false;
+        if (s->replica.serial == 0)
+            release_output(s);
+    }
+}
+
+void
+mqtt_save_on_replica_done(struct mqtt_session *s)
+{
+    struct mqtt_server *h = server_mqtt(s->server);
+    s->replica.serial     = 0;
+    if (s->is_saving || list_is_empty(&s->commit_link))
+        return;
+    release_output(s);
+    if (s->is_save_urgent)
+        set_timer(h, server_now(h->server));
+}
+
+/* Without the disk, clients are served as before. */
+static void
+release_unsaved(struct mqtt_saver *n)
+{
+    LIST_EACH(at, &n->now)
+    {
+        struct mqtt_session *s = LIST_OF(at, struct mqtt_session, save_link);
+        s->is_save_urgent      = false;
+        list_remove(at);
+        list_push_back(&n->later, at);
+        release_output(s);
+    }
+}
+
+void
+mqtt_server_on_saved(struct mqtt_server *h, enum err err)
+{
+    struct mqtt_saver *n   = &h->saver;
+    struct mono        now = server_now(h->server);
+    if (n->is_stopping)
+        return;
+    if (err != ERR_OK && !n->has_failed)
+        tracef(TRACE_WARN,
+               "MQTT sessions are kept in memory alone until the disk accepts writes again: %s. "
+               "If the broker restarts before that, clients lose the messages that they did not "
+               "acknowledge",
+               err_text(err));
+    n->has_failed = err != ERR_OK;
+    release_all(n);
+    if (err != ERR_OK) {
+        release_unsaved(n);
+        server_timer(h->server, &n->timer, mono_after(now, RETRY_MS));
+        return;
+    }
+    blob_drop(n->sent);
+    n->sent = NULL;
+    if (!list_is_empty(&n->now))
+        set_timer(h, now);
+    else if (n->next.n > 0 || !list_is_empty(&n->later) || !list_is_empty(&n->shares))
+        schedule_later(h);
+}
+
+/* ---- life ---- */
+
+void
+mqtt_saver_init(struct mqtt_server *h)
+{
+    struct mqtt_saver *n = &h->saver;
+    list_init(&n->later);
+    list_init(&n->now);
+    list_init(&n->writing);
+    list_init(&n->shares);
+    buf_init(&n->next, 0);
+    buf_init(&n->key, 0);
+    buf_init(&n->body, 0);
+    n->later_at = MONO_NEVER;
+    n->timer    = (struct loop_timer){.fire = on_due, .ctx = h};
+}
+
+void
+mqtt_saver_fini(struct mqtt_server *h)
+{
+    struct mqtt_saver *n = &h->saver;
+    blob_drop(n->sent);
+    buf_fini(&n->next);
+    buf_fini(&n->key);
+    buf_fini(&n->body);
+}

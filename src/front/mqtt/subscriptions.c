@@ -1,0 +1,231 @@
+#include "front/mqtt/subscriptions.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "core/topics/filter.h"
+
+#include <string.h>
+
+enum { WILD_FEW = 8 };
+
+static bool
+has_filter(const void *subscription, const void *filter)
+{
+    return str_eq(((const struct subscription *)subscription)->filter, *(const struct str *)filter);
+}
+
+static void
+set_slot(struct subscriptions *table, uint32_t index, struct subscription *subscription)
+{
+    table->at[index]    = subscription;
+    subscription->index = index;
+}
+
+void
+subscriptions_free(struct subscriptions *table)
+{
+    for (uint32_t i = 0; i < table->count; i++) {
+        mem_free(table->at[i]->history);
+        mem_free(table->at[i]);
+    }
+    mem_free(table->at);
+    mem_free(table->shapes.at);
+    map_fini(&table->by_filter);
+    *table = (struct subscriptions){0};
+}
+
+struct subscription *
+subscriptions_find(const struct subscriptions *table, struct str filter)
+{
+    return map_find(&table->by_filter, hash64(filter), has_filter, &filter);
+}
+
+struct subscription *
+subscriptions_add(struct subscriptions *table, struct str filter)
+{
+    if (table->count == table->cap) {
+        table->cap = table->cap > 0 ? 2 * table->cap : 1;
+        table->at  = mem_resize(table->at, table->cap * sizeof(void *));
+    }
+    struct subscription *subscription = mem_new(sizeof *subscription + filter.n);
+    memcpy(subscription + 1, filter.p, filter.n);
+    subscription->filter  = (struct str){(const uint8_t *)(subscription + 1), filter.n};
+    subscription->is_wild = !filter_is_literal(filter);
+    set_slot(table, table->count++, subscription);
+    if (subscription->is_wild) { /* it changes places with the first that has none */
+        set_slot(table, subscription->index, table->at[table->wild_count]);
+        set_slot(table, table->wild_count++, subscription);
+        shapes_add(&table->shapes, subscription->filter);
+    }
+    map_add(&table->by_filter, hash64(filter), subscription);
+    return subscription;
+}
+
+void
+subscriptions_set_retained(struct subscriptions *table, struct subscription *subscription,
+                           uint64_t upto)
+{
+    table->retained_count -= subscription->retained_upto > 0;
+    table->retained_count += upto > 0;
+    subscription->retained_upto = upto;
+}
+
+void
+subscriptions_set_history(struct subscriptions *table, struct subscription *subscription,
+                          struct str history)
+{
+    table->history_count -= subscription->history && !subscription->is_history_sent;
+    table->history_count += history.n > 0;
+    table->history_sent_count -= subscription->is_history_sent;
+    mem_free(subscription->history);
+    subscription->history            = NULL;
+    subscription->is_reading_history = false;
+    subscription->is_history_sent    = false;
+    if (history.n == 0)
+        return;
+    subscription->history = mem_new(history.n + 1);
+    memcpy(subscription->history, history.p, history.n);
+}
+
+void
+subscriptions_mark_history_sent(struct subscriptions *table, struct subscription *subscription)
+{
+    subscription->is_reading_history = false;
+    subscription->is_history_sent    = true;
+    table->history_count--;
+    table->history_sent_count++;
+}
+
+struct subscription *
+subscriptions_next_retained(struct subscriptions *table)
+{
+    if (table->retained_count == 0)
+        return NULL;
+    for (;; table->retained_next++) {
+        if (table->retained_next >= table->count)
+            table->retained_next = 0;
+        if (table->at[table->retained_next]->retained_upto > 0)
+            return table->at[table->retained_next];
+    }
+}
+
+/* With the wish at the end of a part, where there is a hole now. */
+static uint32_t
+fill_hole(struct subscriptions *table, uint32_t hole, uint32_t end)
+{
+    if (hole != end)
+        set_slot(table, hole, table->at[end]);
+    return end;
+}
+
+static void
+drop_stale_shapes(struct subscriptions *table)
+{
+    if (!shapes_are_stale(&table->shapes, table->wild_count))
+        return;
+    table->shapes.count = 0;
+    for (uint32_t i = 0; i < table->wild_count; i++)
+        shapes_add(&table->shapes, table->at[i]->filter);
+}
+
+bool
+subscriptions_remove(struct subscriptions *table, struct str filter)
+{
+    struct subscription *subscription = subscriptions_find(table, filter);
+    if (!subscription)
+        return false;
+    subscriptions_set_retained(table, subscription, 0);
+    subscriptions_set_history(table, subscription, STR(""));
+    map_remove(&table->by_filter, hash64(filter), subscription);
+    uint32_t hole = subscription->index;
+    if (subscription->is_wild)
+        hole = fill_hole(table, hole, --table->wild_count);
+    fill_hole(table, hole, --table->count);
+    mem_free(subscription);
+    drop_stale_shapes(table);
+    return true;
+}
+
+static void
+add_id(struct mqtt_match *match, uint32_t id)
+{
+    if (match->id_count == match->id_cap) {
+        match->id_cap = match->id_cap > 0 ? 2 * match->id_cap : 4;
+        match->id     = mem_resize(match->id, match->id_cap * sizeof *match->id);
+    }
+    match->id[match->id_count++] = id;
+}
+
+static void
+add_to_match(const struct subscription *subscription, struct mqtt_match *match)
+{
+    match->is_matched          = true;
+    match->retain_as_published = match->retain_as_published || subscription->retain_as_published;
+    if (subscription->qos > match->qos)
+        match->qos = subscription->qos;
+    if (subscription->id != 0)
+        add_id(match, subscription->id);
+}
+
+static void
+reset_match(struct mqtt_match *match)
+{
+    *match = (struct mqtt_match){.id = match->id, .id_cap = match->id_cap};
+}
+
+void
+subscription_match_one(const struct subscription *subscription, struct mqtt_match *match)
+{
+    reset_match(match);
+    if (subscription)
+        add_to_match(subscription, match);
+}
+
+/* A message. */
+struct offer {
+    uint64_t lsn;
+    bool     is_own, is_history;
+};
+
+static bool
+accepts_offer(const struct subscription *subscription, struct offer o)
+{
+    bool is_new = o.lsn == 0 || o.lsn >= subscription->lsn;
+    return (o.is_history ? subscription->is_reading_history && !is_new : is_new) &&
+           !(o.is_own && subscription->no_local);
+}
+
+static void
+match_offer(const struct subscriptions *table, struct str topic, struct offer o,
+            struct mqtt_match *match)
+{
+    uint8_t  text[SHAPED_BYTES_MAX];
+    bool     are_few = table->wild_count <= WILD_FEW;
+    uint32_t tried   = are_few ? table->wild_count : table->shapes.count;
+    reset_match(match);
+    for (uint32_t i = 0; i < tried; i++) {
+        const struct subscription *subscription =
+            are_few ? table->at[i]
+                    : subscriptions_find(table, shape_filter(&table->shapes.at[i], topic, text));
+        if (subscription && (!are_few || filter_match(subscription->filter, topic)) &&
+            accepts_offer(subscription, o))
+            add_to_match(subscription, match);
+    }
+    const struct subscription *subscription = subscriptions_find(table, topic);
+    if (subscription && accepts_offer(subscription, o))
+        add_to_match(subscription, match);
+}
+
+void
+subscriptions_match(const struct subscriptions *table, struct str topic, uint64_t lsn, bool is_own,
+                    struct mqtt_match *match)
+{
+    match_offer(table, topic, (struct offer){lsn, is_own, false}, match);
+}
+
+void
+subscriptions_match_history(const struct subscriptions *table, struct str topic, uint64_t lsn,
+                            bool is_own, struct mqtt_match *match)
+{
+    match_offer(table, topic, (struct offer){lsn, is_own, true}, match);
+}

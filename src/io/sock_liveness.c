@@ -1,0 +1,107 @@
+/* Is the other side still there?
+ *
+ * A client that sends no more may still listen, or be gone for good; so may one whose input is not
+ * read, since its end stands behind that.  With nothing to read and nothing to write, the poller
+ * does not watch the socket, and nothing would tell of a reset or a failed keepalive.  So a timer
+ * looks for an error now and then.  The system of a client that has closed answers with a reset
+ * only to bytes that it gets, which doubted() may send. */
+#include "io/sock_private.h"
+
+#include <linux/sockios.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <sys/ioctl.h>
+
+enum {
+    CHECK_MS         = 1000,
+    CHECKS_PER_PROBE = 7,
+    CLOCK_SLACK_MS   = 20, /* by which the kernel's clock and the loop's may differ */
+    PROBE_MS_MIN     = 4,  /* until the first look at a probe; it doubles up to CHECK_MS */
+};
+
+static void
+check_after(struct sock *s, uint32_t ms)
+{
+    loop_timer_set(s->loop, &s->timer, mono_after(loop_now(s->loop), ms));
+}
+
+/* Whoever is paused often is looked at no more often than others. */
+void
+sock_schedule_liveness_check(struct sock *s)
+{
+    if (s->timer.slot == 0)
+        check_after(s, CHECK_MS);
+}
+
+bool
+sock_is_hung_up(const struct sock *s)
+{
+    return s->ended || s->is_hung_up;
+}
+
+void
+sock_probe(struct sock *s)
+{
+    if (s->state != SOCK_OPEN || s->is_probed)
+        return;
+    s->is_probed = true;
+    s->probe_ms  = 0;
+    check_after(s, 0);
+}
+
+/* Has all been acknowledged, or at least something since the probe?  A busy sock never has all. */
+static bool
+has_answered(const struct sock *s)
+{
+    int             held = 0;
+    struct tcp_info info;
+    socklen_t       info_bytes = sizeof info;
+    if (sock_pending_bytes(s) == 0 && ioctl(s->fd, SIOCOUTQ, &held) == 0 && held == 0)
+        return true;
+    return getsockopt(s->fd, IPPROTO_TCP, TCP_INFO, &info, &info_bytes) == 0 &&
+           (uint64_t)info.tcpi_last_ack_recv + CLOCK_SLACK_MS <
+               mono_since(loop_now(s->loop), s->probed_at);
+}
+
+static void
+continue_probe(struct sock *s)
+{
+    if (s->probe_ms == 0 && s->task) { /* nothing can be sent now */
+        check_after(s, 1);
+    } else if (s->probe_ms == 0) {
+        s->probe_ms  = PROBE_MS_MIN;
+        s->probed_at = loop_now(s->loop);
+        check_after(s, s->probe_ms);
+        s->events->doubted(s->ctx);
+    } else if (!has_answered(s)) {
+        s->probe_ms = s->probe_ms < CHECK_MS / 2 ? (uint16_t)(2 * s->probe_ms) : CHECK_MS;
+        check_after(s, s->probe_ms);
+    } else {
+        s->is_probed   = false;
+        s->check_count = 1; /* the probe counts as a doubt */
+        sock_schedule_liveness_check(s);
+        s->events->present(s->ctx);
+    }
+}
+
+void
+sock_check_liveness(struct sock *s)
+{
+    struct pollfd p = {.fd = s->fd};
+    if (poll(&p, 1, 0) > 0 && p.revents & (POLLERR | POLLHUP | POLLNVAL)) {
+        sock_doom(s, ERR_IO);
+        return;
+    }
+    if (s->is_probed) {
+        continue_probe(s);
+        return;
+    }
+    if (!s->ended && !s->paused) {
+        s->check_count = 0;
+        return;
+    }
+    sock_schedule_liveness_check(s);
+    if (s->check_count == 0 && s->events->doubted)
+        s->events->doubted(s->ctx);
+    s->check_count = (uint8_t)((s->check_count + 1) % CHECKS_PER_PROBE);
+}

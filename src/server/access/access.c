@@ -1,0 +1,477 @@
+/* access.c - who each conn is, and what it may do.
+ *
+ * Conns of a user that changed end soon, and their clients log in again. */
+#include "server/access/access.h"
+
+#include "base/blob.h"
+#include "base/digits.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "base/trace.h"
+#include "core/topics/filter_cover.h"
+#include "io/file.h"
+#include "server/access/access_private.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* ---- what changes ---- */
+
+/* The user of a caller without a login; NULL: it may do everything. */
+static struct user *
+find_anonymous(const struct access *a)
+{
+    switch (gate_state(a->server)) {
+    case GATE_OPEN:
+        return NULL;
+    case GATE_WAITING:
+        return a->undecided;
+    case GATE_CLOSED:
+        break;
+    }
+    return a->users.has_anonymous ? users_find(&a->users, STR(USER_ANONYMOUS)) : a->nobody;
+}
+
+bool
+access_has_users(const struct server *s)
+{
+    return s->access->users.by_id.count > 0;
+}
+
+bool
+server_knows_users(const struct server *s)
+{
+    const struct access *a = s->access;
+    return gate_state(s) != GATE_WAITING && !a->is_incomplete && a->users.nameless_count == 0;
+}
+
+void
+access_recheck_conns(struct access *a)
+{
+    a->has_changed = true;
+    if (a->sweep.slot == 0)
+        loop_timer_set(a->server->loop, &a->sweep,
+                       mono_after(server_now(a->server), USERS_SWEEP_MS));
+}
+
+static bool
+is_outdated(const struct access *a, const struct conn *c)
+{
+    if (!c->user || c->user == a->nobody || c->user == a->undecided)
+        return c->user != find_anonymous(a);
+    return c->user != a->local && users_find(&a->users, str_of(c->user->name)) != c->user;
+}
+
+/* A part of all conns, so that no turn is long; what changes meanwhile is looked at behind it. */
+static void
+on_sweep(void *ctx)
+{
+    struct access *a = ctx;
+    struct server *s = a->server;
+    struct conn   *c = NULL;
+    if (a->sweep_index == 0)
+        a->has_changed = false;
+    for (uint32_t n = 0; n < USERS_SWEEP_CONNS && (c = pool_next(&s->conns.pool, &a->sweep_index));
+         n++)
+        if (c->user == a->undecided) { /* it was served nothing so far, so it may stay */
+            access_set_anonymous(c);
+        } else if (c->front && c->front->ousted && !conn_is_closing(c) && is_outdated(a, c)) {
+            struct trace_about before = conn_about(c, 0);
+            c->front->ousted(c);
+            trace_about(before);
+        }
+    if (!c)
+        a->sweep_index = 0;
+    if (c || a->has_changed)
+        loop_timer_set(s->loop, &a->sweep, mono_after(server_now(s), c ? 1 : USERS_SWEEP_MS));
+}
+
+/* ---- who a conn is ---- */
+
+static void
+set_user(struct conn *c, struct user *u, struct str client)
+{
+    if (c->user == u && client.n == 0)
+        return;
+    struct filters *may[USER_LISTS] = {NULL, NULL};
+    if (u) {
+        user_keep(u);
+        for (int i = 0; i < USER_LISTS; i++)
+            may[i] = user_filters(u, (enum user_list)i, client);
+    }
+    access_drop_user(c);
+    c->user = u;
+    for (int i = 0; i < USER_LISTS; i++)
+        c->may[i] = may[i];
+    LIST_EACH(at, &c->subs) /* what the user before could read counts no more */
+    {
+        LIST_OF(at, struct sub, in_conn)->is_checked = true;
+    }
+}
+
+void
+access_drop_user(struct conn *c)
+{
+    user_drop(c->user);
+    c->user = NULL;
+    for (int i = 0; i < USER_LISTS; i++) {
+        blob_drop(c->may[i]);
+        c->may[i] = NULL;
+    }
+}
+
+/* As secret_make() writes them: some devices send theirs as the user name. */
+static bool
+is_like_secret(struct str name)
+{
+    size_t n = 0;
+    while (n < name.n && digits_hex_value(name.p[n]) >= 0)
+        n++;
+    return n == name.n && n == SECRET_TEXT_BYTES - 1;
+}
+
+/* A stranger must not fill a disk with lines. */
+static bool
+may_log_refusal(struct access *a, struct mono now)
+{
+    struct mono from = mono_reached(now, a->refusals_logged_until) ? now : a->refusals_logged_until;
+    if (mono_since(from, now) >= REFUSAL_LOG_BURST * REFUSAL_LOG_MS) {
+        a->refusals_unlogged++;
+        return false;
+    }
+    a->refusals_logged_until = mono_after(from, REFUSAL_LOG_MS);
+    return true;
+}
+
+static enum err
+refuse_login(struct conn *c, const struct login *l, uint64_t who)
+{
+    struct access  *a     = c->server->access;
+    struct mono     now   = server_now(a->server);
+    uint32_t        count = failures_add(&a->failures, who, now);
+    struct endpoint from;
+    char            text[ENDPOINT_TEXT_BYTES], more[48] = "";
+    if (!may_log_refusal(a, now))
+        return ERR_REFUSED;
+    if (a->refusals_unlogged > 0)
+        snprintf(more, sizeof more, "; %u more since the last line", a->refusals_unlogged);
+    a->refusals_unlogged = 0;
+    sock_remote(c->sock, &from);
+    endpoint_text(&from, text);
+    bool        is_secret = is_like_secret(l->user);
+    const char *quote     = l->user.n > 0 && !is_secret ? "'" : "";
+    struct str  name      = is_secret       ? STR("a secret in the place of a user name")
+                            : l->user.n > 0 ? l->user
+                                            : STR("a token");
+    tracef(TRACE_WARN,
+           "refused the login of %s%.*s%s from %s: no such user, or a wrong secret (%u in a row%s)",
+           quote, STR_ARG(name), quote, text, count, more);
+    return ERR_REFUSED;
+}
+
+/* Nobody guesses a secret that was generated: who has it waits for no mistakes of others, who may
+ * have the same address. */
+static bool
+has_generated_secret(const struct user *u, struct str secret)
+{
+    struct str hash = str_of(u->hash);
+    return str_starts(hash, STR("sha256:")) && secret_matches(hash, secret);
+}
+
+static enum err
+log_in(struct conn *c, const struct login *l, struct user *u, uint64_t who)
+{
+    struct access *a = c->server->access;
+    struct mono    until;
+    bool           is_verified = u && has_generated_secret(u, l->secret);
+    if (!is_verified && !failures_may_try(&a->failures, who, server_now(a->server), &until)) {
+        login_wait(c, until);
+        return ERR_BUSY;
+    }
+    enum err e = is_verified ? ERR_OK : u ? login_check(c, u, l->secret) : ERR_REFUSED;
+    if (e == ERR_BUSY)
+        return e;
+    if (e != ERR_OK)
+        return refuse_login(c, l, who);
+    failures_clear(&a->failures, who);
+    set_user(c, u, l->client);
+    return ERR_OK;
+}
+
+static struct user *
+find_by_secret(struct access *a, struct str secret)
+{
+    char hash[SECRET_HASH_BYTES];
+    secret_digest(secret, hash);
+    return secret_matches(str_of(a->local->hash), secret)
+               ? a->local
+               : users_find_hash(&a->users, str_of(hash));
+}
+
+/* Who shows a certificate needs no secret. */
+static struct user *
+find_by_certificate(const struct conn *c, struct str claimed)
+{
+    struct user *u = NULL;
+    struct buf   name;
+    if (!server_trusts_client(c))
+        return NULL;
+    buf_init(&name, 0);
+    for (uint32_t i = 0; !u && sock_client_name(c->sock, i, &name); i++) {
+        if (claimed.n == 0 || str_eq(claimed, buf_str(&name)))
+            u = users_find(&c->server->access->users, buf_str(&name));
+        buf_reset(&name);
+    }
+    buf_fini(&name);
+    return u;
+}
+
+/* Another text of the same hash would be taken for this very user's, and gain nothing. */
+static uint64_t
+hash_credentials(struct str said)
+{
+    return said.n > 0 ? hash64(said) | 1 : 0;
+}
+
+bool
+conn_has_login_text(const struct conn *c, struct str said)
+{
+    return c->login_hash != 0 && c->login_hash == hash_credentials(said) &&
+           !is_outdated(c->server->access, c);
+}
+
+/* While the gate waits, a request is held back at first, and refused later. */
+static enum err
+defer_login(struct conn *c)
+{
+    struct mono now = server_now(c->server);
+    if (mono_since(now, c->server->facts.started) >= GATE_HOLD_MS)
+        return ERR_UNAVAILABLE;
+    login_wait(c, now);
+    return ERR_BUSY;
+}
+
+bool
+conn_is_undecided(const struct conn *c)
+{
+    return c->user == c->server->access->undecided;
+}
+
+enum err
+conn_decide(struct conn *c)
+{
+    if (conn_is_undecided(c))
+        access_set_anonymous(c);
+    return conn_is_undecided(c) ? defer_login(c) : ERR_OK;
+}
+
+enum err
+conn_login(struct conn *c, const struct login *l)
+{
+    struct access *a          = c->server->access;
+    c->login_hash             = 0;
+    struct str      anonymous = STR(USER_ANONYMOUS);
+    bool            is_named  = l->user.n > 0 && !str_eq(l->user, anonymous);
+    struct user    *u         = NULL;
+    struct endpoint from;
+    enum gate_state gate = gate_state(c->server);
+    if (gate == GATE_WAITING &&
+        (l->user.n > 0 || !secret_matches(str_of(a->local->hash), l->secret)))
+        return defer_login(c);
+    if (l->secret.n == 0 && (u = find_by_certificate(c, l->user))) {
+        set_user(c, u, l->client);
+        return ERR_OK;
+    }
+    if (is_named)
+        u = users_find(&a->users, l->user);
+    else if (l->user.n == 0 && l->secret.n > 0)
+        u = find_by_secret(a, l->secret);
+    bool is_unknown = !u && (is_named || (l->user.n == 0 && l->secret.n > 0));
+    if (u || (is_unknown && gate != GATE_OPEN)) {
+        sock_remote(c->sock, &from);
+        enum err e    = log_in(c, l, u, failures_key(from.ip, from.family == 6, l->user));
+        c->login_hash = e == ERR_OK ? hash_credentials(l->text) : 0;
+        return e;
+    }
+    set_user(c, find_anonymous(a), l->client);
+    return ERR_OK;
+}
+
+struct str
+conn_user(const struct conn *c)
+{
+    return c->user ? str_of(c->user->name) : STR("");
+}
+
+bool
+conn_is_local(const struct conn *c)
+{
+    struct endpoint from;
+    sock_remote(c->sock, &from);
+    return endpoint_is_loopback(&from);
+}
+
+bool
+conn_is_anonymous(const struct conn *c)
+{
+    return !c->user || c->user == c->server->access->nobody || conn_is_undecided(c) ||
+           strcmp(c->user->name, USER_ANONYMOUS) == 0;
+}
+
+uint64_t
+access_user_id(const struct conn *c)
+{
+    return conn_is_anonymous(c) ? 0 : c->user->id;
+}
+
+bool
+conn_is_stranger(const struct conn *c)
+{
+    return c->user && c->user->role == ROLE_NONE && !c->may[MAY_PUBLISH] && !c->may[MAY_SUBSCRIBE];
+}
+
+void
+access_set_anonymous(struct conn *c)
+{
+    set_user(c, find_anonymous(c->server->access), STR(""));
+}
+
+/* ---- what it may do ---- */
+
+static bool
+has_all_rights(const struct conn *c)
+{
+    return !c->user || c->user->role == ROLE_ADMIN;
+}
+
+bool
+conn_has_right(const struct conn *c, enum right right)
+{
+    return has_all_rights(c) || (right == RIGHT_MONITOR && c->user->role == ROLE_MONITOR);
+}
+
+/* Who watches the broker may also read what it says of itself. */
+static bool
+is_for_monitors(const struct conn *c, struct str topic)
+{
+    return c->user->role == ROLE_MONITOR && str_starts(topic, STR("$SYS/"));
+}
+
+static bool
+is_topic_allowed(const struct conn *c, enum user_list list, struct str topic)
+{
+    return has_all_rights(c) || (c->may[list] && filters_match(c->may[list], topic)) ||
+           (list == MAY_SUBSCRIBE && is_for_monitors(c, topic));
+}
+
+bool
+conn_may_publish(const struct conn *c, struct str topic)
+{
+    return is_topic_allowed(c, MAY_PUBLISH, topic);
+}
+
+bool
+conn_may_read(const struct conn *c, struct str topic)
+{
+    return is_topic_allowed(c, MAY_SUBSCRIBE, topic);
+}
+
+bool
+conn_may_subscribe(const struct conn *c, struct str filter)
+{
+    const struct filters *f = c->may[MAY_SUBSCRIBE];
+    if (has_all_rights(c) || is_for_monitors(c, filter))
+        return true;
+    for (uint32_t i = 0; f && i < f->count; i++)
+        if (filter_overlaps(f->at[i], filter))
+            return true;
+    return false;
+}
+
+bool
+conn_may_read_all(const struct conn *c, struct str filter)
+{
+    const struct filters *f = c->may[MAY_SUBSCRIBE];
+    if (has_all_rights(c) || is_for_monitors(c, filter))
+        return true;
+    for (uint32_t i = 0; f && i < f->count; i++)
+        if (filter_covers(f->at[i], filter))
+            return true;
+    return false;
+}
+
+bool
+server_may_publish_as(const struct server *s, const struct login *who, struct str topic)
+{
+    struct str   name = who->user.n > 0 ? who->user : STR(USER_ANONYMOUS);
+    struct user *u    = users_find(&s->access->users, name);
+    if (gate_state(s) == GATE_WAITING)
+        return false;
+    if (!u || u->role == ROLE_ADMIN)
+        return u || server_is_open(s);
+    struct filters *f          = user_filters(u, MAY_PUBLISH, who->client);
+    bool            is_allowed = f && filters_match(f, topic);
+    blob_drop(f);
+    return is_allowed;
+}
+
+/* ---- life ---- */
+
+#define LOCAL_FILE "local-admin"
+
+/* Who can read it may do what the operator of this machine can do anyway: change the file of the
+ * broker.  It is new at each start. */
+static void
+write_local_admin_file(struct server *s)
+{
+    char secret[SECRET_TEXT_BYTES], path[sizeof s->data_dir + sizeof "/" LOCAL_FILE], text[64];
+    secret_make(secret, s->access->local->hash);
+    snprintf(path, sizeof path, "%s/" LOCAL_FILE, s->data_dir);
+    int n = snprintf(text, sizeof text, "%u %s\n", s->config->port, secret);
+    if (file_put_private(path, (struct str){(const uint8_t *)text, (size_t)n}) != ERR_OK)
+        tracef(TRACE_WARN,
+               "%s cannot be written: 'hearsay user --data' will not work. Check the disk and the "
+               "permissions of the data folder",
+               path);
+}
+
+void
+access_open(struct server *s)
+{
+    access_load_users(s);
+    write_local_admin_file(s);
+}
+
+struct access *
+access_new(struct server *s)
+{
+    struct access *a = mem_new(sizeof *a);
+    a->server        = s;
+    a->local         = user_new(0);
+    a->local->role   = ROLE_ADMIN;
+    a->nobody        = user_new(0);
+    a->undecided     = user_new(0);
+    a->sweep         = (struct loop_timer){.fire = on_sweep, .ctx = a};
+    buf_init(&a->gate.open_warning, 0);
+    users_init(&a->users);
+    logins_init(a);
+    return a;
+}
+
+void
+access_stop(struct access *a)
+{
+    logins_fini(a);
+}
+
+void
+access_free(struct access *a)
+{
+    users_fini(&a->users);
+    user_drop(a->local);
+    user_drop(a->nobody);
+    user_drop(a->undecided);
+    user_updates_free(a->unread);
+    buf_fini(&a->gate.open_warning);
+    mem_free(a);
+}

@@ -1,0 +1,251 @@
+/* user_admin.c - what administrators ask for: the list of users, and changes of them, each of
+ * which is a few records. */
+#include "server/access/access.h"
+
+#include "base/mem.h"
+#include "base/trace.h"
+#include "io/entropy.h"
+#include "server/access/access_private.h"
+#include "server/core_access.h"
+
+#include <stdlib.h>
+
+/* ---- the list ---- */
+
+static int
+compare_names(const void *a, const void *b)
+{
+    const struct user *const *x = a, *const *y = b;
+    return str_compare(str_of((*x)->name), str_of((*y)->name));
+}
+
+static void
+append_text(struct buf *out, struct str s)
+{
+    CHECK(buf_add(out, s) == ERR_OK);
+}
+
+static void
+render_list_entry(const struct user *u, struct buf *out)
+{
+    struct str hash = str_of(u->hash);
+    append_text(out, STR("{"));
+    for (int m = 0; m < USER_MEMBERS; m++)
+        if (m != USER_HASH) {
+            user_render(u, (enum user_member)m, out);
+            append_text(out, STR(","));
+        }
+    append_text(out, STR("\"secret\":\""));
+    append_text(out, hash.n == 0                        ? STR("none")
+                     : str_starts(hash, STR("sha256:")) ? STR("generated")
+                                                        : STR("password"));
+    append_text(out, STR("\"}"));
+}
+
+void
+server_list_users(const struct server *s, struct buf *out)
+{
+    const struct users *all  = &s->access->users;
+    const struct user **user = mem_new((all->by_id.count + 1) * sizeof(void *));
+    size_t              at = 0, n = 0;
+    for (const struct user *u; (u = map_next(&all->by_id, &at));)
+        if (users_find(all, str_of(u->name)) == u)
+            user[n++] = u;
+    qsort(user, n, sizeof(void *), compare_names);
+    for (size_t i = 0; i < n; i++) {
+        append_text(out, i > 0 ? STR(",") : STR(""));
+        render_list_entry(user[i], out);
+    }
+    mem_free(user);
+}
+
+const char *
+server_access_warning(const struct server *s)
+{
+    if (s->access->users.by_id.count == 0 || s->config->cluster_key[0] != '\0' ||
+        s->facts.engine.lacks[FEATURE_PEERS])
+        return NULL;
+    return "no cluster-key is set: whoever poses as a broker can read everything; make a key with "
+           "'hearsay key'";
+}
+
+/* ---- changes ---- */
+
+/* "record: user/ID/role\n" and {"role":...}; for a new user, all of them in one. */
+static enum err
+publish_member(struct conn *c, const struct user *u, int member, uint64_t ref)
+{
+    char       key[USER_KEY_BYTES];
+    struct buf line, body;
+    buf_init(&line, 0);
+    buf_init(&body, 0);
+    user_key(u->id, key);
+    buf_sayf(&line, RECORD_LINE "%s", key);
+    append_text(&body, STR("{"));
+    for (int m = 0; m < USER_MEMBERS; m++)
+        if (m == member || member == USER_MEMBERS) {
+            append_text(&body, body.n > 1 ? STR(",") : STR(""));
+            user_render(u, (enum user_member)m, &body);
+        }
+    append_text(&body, STR("}"));
+    if (member < USER_MEMBERS) {
+        append_text(&line, STR("/"));
+        append_text(&line, user_member_name((enum user_member)member));
+    }
+    append_text(&line, STR("\n"));
+    const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
+                                      .headers = buf_str(&line),
+                                      .body    = buf_str(&body),
+                                      .keep    = true};
+    enum err                  e    = server_publish(c, &args, ref);
+    buf_fini(&line);
+    buf_fini(&body);
+    return e;
+}
+
+static enum err
+publish_removal(struct conn *c, uint64_t id, uint64_t ref)
+{
+    char       key[USER_KEY_BYTES];
+    struct buf line;
+    buf_init(&line, 0);
+    user_key(id, key);
+    buf_sayf(&line, RECORD_ENDS_LINE "%s\n", key);
+    const struct publish_args args = {
+        .topic = STR(RECORD_TOPIC), .headers = buf_str(&line), .keep = true};
+    enum err e = server_publish(c, &args, ref);
+    buf_fini(&line);
+    return e;
+}
+
+static bool
+is_member_equal(const struct user *a, const struct user *b, enum user_member m)
+{
+    struct buf x, y;
+    buf_init(&x, 0);
+    buf_init(&y, 0);
+    user_render(a, m, &x);
+    user_render(b, m, &y);
+    bool same = str_eq(buf_str(&x), buf_str(&y));
+    buf_fini(&x);
+    buf_fini(&y);
+    return same;
+}
+
+/* Each member that differs has a record of its own.  At least one: the answer waits for it. */
+static enum err
+publish_changes(struct conn *c, const struct user *old, const struct user *new, uint64_t ref,
+                uint32_t *answers)
+{
+    uint32_t before = *answers;
+    enum err e      = ERR_OK;
+    for (int m = USER_HASH; m < USER_MEMBERS && e == ERR_OK; m++) {
+        bool is_last = m == USER_MEMBERS - 1 && *answers == before;
+        if (!is_last && is_member_equal(old, new, (enum user_member)m))
+            continue;
+        e = publish_member(c, new, m, ref);
+        *answers += e == ERR_OK;
+    }
+    return e;
+}
+
+/* All of that name: both sides of a cut may have added one. */
+static enum err
+remove_users_named(struct conn *c, struct str name, uint64_t ref, uint32_t *answers)
+{
+    const struct users *all = &c->server->access->users;
+    size_t              at  = 0;
+    enum err            e   = ERR_OK;
+    for (const struct user *u; e == ERR_OK && (u = map_next(&all->by_id, &at));)
+        if (str_eq(str_of(u->name), name)) {
+            e = publish_removal(c, u->id, ref);
+            *answers += e == ERR_OK;
+        }
+    return e;
+}
+
+/* Without the user itself, the broker is closed by its marker or by users whose names were lost.
+ * The end of the id in the marker also opens the other brokers that have noted this id. */
+static enum err
+remove_lost_anonymous(struct conn *c, uint64_t ref, uint32_t *answers)
+{
+    const struct access *a  = c->server->access;
+    size_t               at = 0;
+    enum err             e  = ERR_NOTFOUND;
+    if (a->gate.closed.is_set) {
+        e = publish_removal(c, a->gate.anonymous_id, ref);
+        *answers += e == ERR_OK;
+    }
+    for (const struct user *u;
+         (e == ERR_OK || e == ERR_NOTFOUND) && (u = map_next(&a->users.by_id, &at));)
+        if (u->is_nameless) {
+            e = publish_removal(c, u->id, ref);
+            *answers += e == ERR_OK;
+        }
+    return e;
+}
+
+static enum err
+remove_anonymous(struct conn *c, uint64_t ref, uint32_t *answers)
+{
+    struct endpoint from;
+    char            address[ENDPOINT_TEXT_BYTES];
+    struct str      name = conn_user(c);
+    enum err        e    = c->server->access->users.has_anonymous
+                               ? remove_users_named(c, STR(USER_ANONYMOUS), ref, answers)
+                               : remove_lost_anonymous(c, ref, answers);
+    if (e != ERR_OK)
+        return e;
+    sock_remote(c->sock, &from);
+    endpoint_text(&from, address);
+    tracef(TRACE_WARN,
+           "%.*s%s%s removes the user 'anonymous', which opens every broker of the cluster that "
+           "has no require-login. To close them again, add that user",
+           STR_ARG(name.n > 0 ? name : STR("the local administrator")), name.n > 0 ? " at " : "",
+           name.n > 0 ? address : "");
+    return ERR_OK;
+}
+
+static enum err
+change_user(struct conn *c, const struct user_change *change, struct user *old, uint64_t ref,
+            uint32_t *answers, const char **why)
+{
+    struct user *new = change->add ? user_new(entropy_u64()) : user_copy(old);
+    enum err e       = ERR_INVALID;
+    *why             = user_apply_json(new, change->object);
+    memset(new->name, 0, sizeof new->name);
+    memcpy(new->name, change->name.p, change->name.n);
+    if (!*why && new->hash[0] != '\0' && secret_kind_of(str_of(new->hash)) == SECRET_NONE)
+        *why = "\"hash\" is no hash of a secret: 'hearsay user' makes it";
+    if (!*why && change->add) {
+        e = publish_member(c, new, USER_MEMBERS, ref);
+        *answers += e == ERR_OK;
+    } else if (!*why) {
+        e = publish_changes(c, old, new, ref, answers);
+    }
+    user_drop(new);
+    return e;
+}
+
+enum err
+server_change_user(struct conn *c, const struct user_change *change, uint64_t ref,
+                   uint32_t *answers, const char **why)
+{
+    const struct users *all = &c->server->access->users;
+    struct user        *old = users_find(all, change->name);
+    *why                    = user_name_problem(change->name);
+    if (*why)
+        return ERR_INVALID;
+    if (!broker_may_restrict(server_broker(c->server), server_now(c->server)))
+        return ERR_REFUSED;
+    if (change->remove && str_eq(change->name, STR(USER_ANONYMOUS)))
+        return remove_anonymous(c, ref, answers);
+    if (!change->add && !old)
+        return ERR_NOTFOUND;
+    if (change->add && old)
+        return ERR_STALE;
+    if (change->add && all->by_id.count >= USERS_MAX)
+        return ERR_LIMIT;
+    return change->remove ? remove_users_named(c, change->name, ref, answers)
+                          : change_user(c, change, old, ref, answers, why);
+}

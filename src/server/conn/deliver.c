@@ -1,0 +1,344 @@
+#include "server/conn/deliver.h"
+
+#include "codec/cursor.h"
+#include "core/types/types_expiry.h"
+#include "core/types/vector.h"
+#include "front/access.h"
+#include "front/render.h"
+#include "server/core_access.h"
+#include "server/server_private.h"
+
+typedef uint64_t entry_renderer(struct conn *c, const struct entry *e);
+
+void
+delivery_init(struct delivery *d, struct str cluster)
+{
+    runs_init(&d->runs);
+    vector_init(&d->vector);
+    buf_init(&d->scratch[0], 0);
+    buf_init(&d->scratch[1], 0);
+    d->tag = cursor_cluster_tag(cluster);
+}
+
+void
+delivery_clear(struct delivery *d)
+{
+    runs_clear(&d->runs);
+    vector_fini(&d->vector);
+    buf_clear_free(&d->scratch[0]);
+    buf_clear_free(&d->scratch[1]);
+    parcel_drop(d->page.parcel);
+    d->page.parcel = NULL;
+}
+
+size_t
+delivery_cached_bytes(const struct delivery *d)
+{
+    return d->runs.held + (d->page.parcel ? parcel_size(d->page.parcel) : 0);
+}
+
+/* ---- one entry ---- */
+
+static bool
+pull_entry(struct conn *c, struct sub *sub, struct entry *entry)
+{
+    struct server *s = c->server;
+    if (conn_is_closing(c))
+        return false;
+    bool is_late = budget_is_spent(&s->share, 1);
+    if (!conn_has_room(c) || is_late) {
+        if (sub->stalled.next == &sub->stalled)
+            list_push_back(&c->stalled, &sub->stalled);
+        s->engine->stall(s, sub->session);
+        /* The coming flush may make room without anything having to wait, of
+         * which no event tells. */
+        conn_recheck(c);
+        loop_again(s->loop);
+        sub->is_late = is_late;
+        /* Nor may they publish more in each turn than there is room for until its end. */
+        if ((is_late || !c->is_slow) && s->engine->has_live(s, sub->session))
+            s->live_is_late = true;
+        c->is_slow = false;
+        return false;
+    }
+    enum err e      = s->engine->pull(s, sub->session, entry);
+    sub->is_late    = false;
+    sub->is_reading = e == ERR_BUSY;
+    if (e == ERR_BUSY) {
+        s->dirty = true; /* the next FACT_TURN starts the read */
+        loop_touch(s->loop);
+    }
+    return e == ERR_OK;
+}
+
+/* Live messages are never older than a subscription. */
+static uint64_t
+lsn_or_live(const struct entry *e)
+{
+    return e->live != 0 ? UINT64_MAX : e->lsn;
+}
+
+/* History that somebody reads is not late. */
+static void
+count_delivery(struct server *s, const struct sub *sub, uint64_t lsn, struct wall published,
+               uint32_t messages)
+{
+    int64_t ms = s->wall.ms - published.ms;
+    s->conns.out.from_log += lsn != UINT64_MAX;
+    if (lsn > sub->since)
+        durations_add(&s->counters.delivery, ms > 0 ? (uint64_t)ms * 1000 : 0, messages);
+}
+
+bool
+server_pull(struct conn *c, struct sub *sub, struct entry *entry)
+{
+    struct server *s = c->server;
+    while (pull_entry(c, sub, entry)) {
+        bool is_gap = entry->gap_to != 0;
+        if (is_gap ? !entry_trim_gap(entry) : sub->is_checked && !conn_may_read(c, entry->topic))
+            continue;
+        if (!c->front->minds_expiry && entry_is_expired(entry, s->wall)) {
+            s->counters.expired++;
+            continue;
+        }
+        s->counters.deliveries += !is_gap;
+        s->counters.gaps += is_gap;
+        if (!is_gap)
+            count_delivery(s, sub, lsn_or_live(entry), entry->wall, 1);
+        return true;
+    }
+    return false;
+}
+
+/* ---- shared memory ---- */
+
+void
+conn_write_parcel(struct conn *c, struct parcel *p)
+{
+    sock_write_parcel(c->sock, p);
+}
+
+bool
+conn_may_write_slice(const struct conn *c, struct str bytes, const void *blob)
+{
+    return blob && !c->server->conns.out.is_recording && sock_takes_slice(c->sock, bytes, blob);
+}
+
+void
+conn_write_slice(struct conn *c, struct str bytes, void *blob)
+{
+    sock_write_slice(c->sock, bytes, blob);
+}
+
+struct parcel *
+conn_draft(struct conn *c, parcel_encoder *encode)
+{
+    return c->server->conns.out.is_recording ? NULL : sock_draft(c->sock, encode);
+}
+
+bool
+conn_has_threads(const struct conn *c)
+{
+    return threads_are_in_use(c->server->loop);
+}
+
+static bool
+is_same_entry(const struct entry *a, const struct entry *b)
+{
+    return a->mark.stream == b->mark.stream && a->mark.seq == b->mark.seq && a->live == b->live &&
+           a->lost == b->lost && a->late == b->late;
+}
+
+struct parcel *
+conn_page_start(struct conn *c, const struct entry *e)
+{
+    struct delivery *d = &c->server->conns.out;
+    if (!d->page.parcel || !is_same_entry(&d->page.of, e)) {
+        struct buf text;
+        buf_init(&text, 0);
+        render(&text, STR("{\"messages\":["));
+        render_message(&text, e, STR(""));
+        parcel_drop(d->page.parcel);
+        d->page.parcel = parcel_of(buf_str(&text));
+        buf_fini(&text);
+        d->page.of =
+            (struct entry){.mark = e->mark, .live = e->live, .lost = e->lost, .late = e->late};
+    }
+    parcel_keep(d->page.parcel);
+    return d->page.parcel;
+}
+
+/* ---- runs ---- */
+
+/* What was written to another subscriber.  False: nobody stood there, or there is no room. */
+static bool
+deliver_cached(struct conn *c, struct sub *sub, enum output_format face, uint64_t *note)
+{
+    struct server *s = c->server;
+    if (!conn_has_room(c) || conn_is_closing(c))
+        return false;
+    struct run *run = runs_find(&s->conns.out.runs, server_broker(s), sub->session, face);
+    if (!run || run->expires.ms <= s->wall.ms)
+        return false;
+    /* A shared run takes no more memory, so it need not fit; a copy does, also one for TLS. */
+    bool fits = parcel_size(run->output.bytes) <= conn_room(c) || run->messages + run->gaps == 1;
+    if (!fits && sock_has_tls(c->sock))
+        return false;
+    if (!c->front->may_share || c->front->may_share(c, &run->output))
+        conn_write_parcel(c, run->output.bytes);
+    else if (fits)
+        conn_write(c, parcel_bytes(run->output.bytes));
+    else
+        return false;
+    broker_move(server_broker(s), sub->session, &run->to, run->messages);
+    s->counters.deliveries += run->messages;
+    s->counters.gaps += run->gaps;
+    count_delivery(s, sub, run->lsn, run->wall, run->messages);
+    if (run->note != 0)
+        *note = run->note;
+    return true;
+}
+
+/* Runs end at the same messages wherever they begin, so that subscribers whose sockets were full at
+ * different times soon stand in one place again. */
+static uint64_t
+block_of(const struct entry *e)
+{
+    return (e->live != 0 ? e->live : e->lsn) / RUN_BLOCK;
+}
+
+/* True: the run ends with this entry. */
+static bool
+count_entry(struct run *run, const struct entry *e, uint64_t *block)
+{
+    bool is_last = run->messages + run->gaps > 0 && block_of(e) != *block;
+    *block       = block_of(e);
+    run->lsn     = lsn_or_live(e);
+    run->wall    = e->wall;
+    if (e->headers.n > 0 && entry_expires(e).ms < run->expires.ms)
+        run->expires = entry_expires(e);
+    run->gaps += e->gap_to != 0;
+    run->messages += e->gap_to == 0;
+    return is_last;
+}
+
+static bool
+is_ordinary(enum output_format face, const struct entry *e)
+{
+    return output_format_is_text(face) && e->gap_to == 0 && !entry_is_large(e);
+}
+
+/* Into the draft, or without one to conn_out().  Returns the entry's note, or 0. */
+static uint64_t
+write_ordinary(struct conn *c, struct sub *sub, enum output_format face, const struct entry *e,
+               struct parcel *draft)
+{
+    struct delivery      *d = &c->server->conns.out;
+    struct output_message f = {.format = face, .entry = e, .tag = d->tag};
+    if (e->live == 0) {
+        CHECK(server_cursor(c, sub, &d->vector, &f.stamp)); /* it was pulled from there */
+        f.vector = d->vector;
+    }
+    if (draft)
+        output_format_add_to_draft(draft, &f);
+    else
+        output_format_encode(conn_out(c), &f, d->scratch);
+    return e->live == 0 && face != OUTPUT_JSON ? cursor_note(&f.vector, f.stamp) : 0;
+}
+
+static uint64_t
+write_entry(struct conn *c, struct sub *sub, enum output_format face, const struct entry *e,
+            entry_renderer *render_entry)
+{
+    return is_ordinary(face, e) ? write_ordinary(c, sub, face, e, NULL) : render_entry(c, e);
+}
+
+/* The next entries, encoded here.  *bytes: for others, or NULL.  False: there is no more, or no
+ * room. */
+static bool
+encode_output(struct conn *c, struct sub *sub, struct run *run, entry_renderer *render_entry,
+              struct parcel **bytes)
+{
+    size_t   before = conn_out(c)->n;
+    bool     more = true, is_shared = bytes != NULL, is_whole = false;
+    uint64_t block                    = 0;
+    uint32_t longs                    = c->longs; /* a long body is not among the bytes */
+    c->server->conns.out.is_recording = is_shared;
+    while (!is_whole && c->longs == longs && (!bytes || conn_out(c)->n - before < RUN_BYTES)) {
+        struct entry e;
+        more = server_pull(c, sub, &e);
+        if (!more)
+            break;
+        uint64_t note = write_entry(c, sub, run->face, &e, render_entry);
+        run->note     = note != 0 ? note : run->note;
+        is_shared     = is_shared && note != ENCODED_OUTPUT_PRIVATE;
+        is_whole      = count_entry(run, &e, &block);
+    }
+    c->server->conns.out.is_recording = false;
+    struct buf *out                   = conn_out(c);
+    if (is_shared && c->longs == longs && out->n > before)
+        *bytes = parcel_of(str_cut(buf_str(out), before, out->n));
+    return more;
+}
+
+/* The same as a draft, which a connection thread encodes.  An entry that cannot be drafted ends the
+ * run, and then nobody shares it. */
+static bool
+draft_output(struct conn *c, struct sub *sub, struct run *run, entry_renderer *render_entry,
+             struct parcel **bytes)
+{
+    size_t         room  = conn_room(c) < RUN_BYTES ? conn_room(c) : RUN_BYTES;
+    struct parcel *draft = NULL;
+    bool           more, is_special = false;
+    uint64_t       block = 0, note;
+    struct entry   e;
+    while ((more = server_pull(c, sub, &e))) {
+        is_special = !is_ordinary(run->face, &e) || !e.blob;
+        if (is_special)
+            break;
+        draft     = draft ? draft : parcel_draft(output_format_encode_draft);
+        note      = write_ordinary(c, sub, run->face, &e, draft);
+        run->note = note != 0 ? note : run->note;
+        if (count_entry(run, &e, &block) || parcel_size(draft) >= room)
+            break;
+    }
+    if (draft)
+        conn_write_parcel(c, draft);
+    if (is_special && (note = write_entry(c, sub, run->face, &e, render_entry)) != 0)
+        run->note = note;
+    if (bytes && !is_special)
+        *bytes = draft;
+    else
+        parcel_drop(draft);
+    return more;
+}
+
+/* Runs begin and end at places of core: with another engine each subscriber has its own bytes. */
+uint64_t
+server_deliver(struct conn *c, struct sub *sub, enum output_format face,
+               entry_renderer *render_entry)
+{
+    struct server *s    = c->server;
+    uint64_t       note = 0;
+    bool           is_uncached =
+        !server_broker(s) || broker_sessions(server_broker(s)) == 1 || sub->is_checked;
+    bool drafts = output_format_is_text(face) && threads_are_in_use(s->loop);
+    for (bool more = true; more;) {
+        if (!is_uncached && deliver_cached(c, sub, face, &note))
+            continue;
+        struct run *shared =
+            is_uncached ? NULL
+                        : run_begin(&s->conns.out.runs, server_broker(s), sub->session, face);
+        struct run     own     = {.face = face};
+        struct run    *run     = shared ? shared : &own;
+        struct parcel *bytes   = NULL;
+        uint64_t       expired = s->counters.expired;
+        more                   = (drafts ? draft_output : encode_output)(c, sub, run, render_entry,
+                                                       shared ? &bytes : NULL);
+        note                   = run->note != 0 ? run->note : note;
+        if (bytes && s->counters.expired == expired) /* else it went further than its counts say */
+            run_end(&s->conns.out.runs, run, server_broker(s), sub->session, bytes);
+        parcel_drop(bytes);
+    }
+    return note;
+}

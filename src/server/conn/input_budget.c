@@ -1,0 +1,115 @@
+/* input_budget.c - how much memory clients take with requests that are not whole yet, or wait.
+ *
+ * Nobody waits while that is less than INPUT_BYTES_MAX.  Beyond it, whoever has sent more than
+ * INPUT_SMALL_BYTES is read no more until it is his turn: one at a time, in the order in which they
+ * had to wait.  So all get on, and one that is too slow for its turn is closed.  Others, who send
+ * little, notice nothing. */
+#include "server/server_private.h"
+
+#include "base/trace.h"
+
+enum {
+    INPUT_BYTES_MAX   = 128 << 20,
+    INPUT_SMALL_BYTES = 1 << 20,
+    INPUT_TURN_MS     = 30000,
+};
+
+#define WAITING(node) LIST_OF(node, struct conn, input_wait)
+
+static bool
+is_large(const struct conn *c)
+{
+    return c->input > INPUT_SMALL_BYTES;
+}
+
+static void
+begin_turn(struct server *s, struct conn *c)
+{
+    s->conns.input_turn = c;
+    loop_timer_set(s->loop, &s->conns.input_end, mono_after(server_now(s), INPUT_TURN_MS));
+}
+
+static void
+end_turn(struct server *s)
+{
+    s->conns.input_turn = NULL;
+    loop_timer_stop(s->loop, &s->conns.input_end);
+}
+
+/* There is room, or nobody has a turn: the next one is read again. */
+static void
+resume_next_conn(struct server *s)
+{
+    if (list_is_empty(&s->conns.input_waits) ||
+        (s->conns.input > INPUT_BYTES_MAX && s->conns.input_turn))
+        return;
+    struct conn *c = WAITING(s->conns.input_waits.next);
+    list_remove(&c->input_wait);
+    if (s->conns.input > INPUT_BYTES_MAX)
+        begin_turn(s, c);
+    conn_brake(c, BRAKE_INPUT, false);
+}
+
+static void
+on_turn_over(void *ctx)
+{
+    struct server *s = ctx;
+    struct conn   *c = s->conns.input_turn;
+    if (c->brakes != 0) { /* it waits for us */
+        begin_turn(s, c);
+        return;
+    }
+    end_turn(s);
+    if (s->conns.input > INPUT_BYTES_MAX) {
+        tracef(TRACE_WARN, "a client that sends a large request too slowly is closed, since others "
+                           "wait for the memory that it takes");
+        conn_close(c);
+    }
+    resume_next_conn(s);
+}
+
+void
+input_init(struct server *s)
+{
+    list_init(&s->conns.input_waits);
+    s->conns.input_end = (struct loop_timer){.fire = on_turn_over, .ctx = s};
+}
+
+void
+input_count(struct conn *c, size_t bytes)
+{
+    struct server *s = c->server;
+    if (bytes == c->input)
+        return;
+    s->conns.input += bytes - c->input;
+    c->input = bytes;
+    if (is_large(c) && s->conns.input > INPUT_BYTES_MAX && s->conns.input_turn != c) {
+        if (!s->conns.input_turn) {
+            begin_turn(s, c);
+        } else if (list_is_empty(&c->input_wait)) {
+            list_push_back(&s->conns.input_waits, &c->input_wait);
+            conn_brake(c, BRAKE_INPUT, true);
+        }
+        return;
+    }
+    if (s->conns.input_turn == c && !is_large(c))
+        end_turn(s);
+    resume_next_conn(s);
+}
+
+void
+input_forget(struct conn *c)
+{
+    list_remove(&c->input_wait);
+    if (c->server->conns.input_turn == c)
+        end_turn(c->server);
+    c->server->conns.input -= c->input;
+    c->input = 0;
+    resume_next_conn(c->server);
+}
+
+bool
+conn_waits_for_memory(const struct conn *c)
+{
+    return c->brakes & BRAKE_INPUT;
+}

@@ -1,0 +1,49 @@
+/* Dead letters: what a work group has given up, with the reason, for people. */
+#include "core/topics/filter.h"
+#include "core/types/types_expiry.h"
+#include "core/types/types_retained.h"
+#include "core/types/types_text.h"
+#include "server/dispatch/dispatch.h"
+
+/* A dead letter neither expires nor is retained.  Anybody who may read a topic can cause one, and
+ * must not be able to store messages that retention never removes. */
+static void
+copy_headers(struct buf *to, struct str headers)
+{
+    while (headers.n > 0) {
+        struct str line = str_cut(headers, 0, str_index(headers, '\n') + 1);
+        if (!str_eq(line, STR(RETAIN_HEADER)))
+            expiry_drop(to, line);
+        headers = str_cut(headers, line.n, headers.n);
+    }
+}
+
+enum err
+dispatch_publish_dead_letter(struct server *s, const struct group *g, const struct entry *e,
+                             const char *reason, uint32_t attempt)
+{
+    struct buf topic, headers;
+    char       id[MARK_TEXT_BYTES];
+    buf_init(&topic, 0);
+    buf_init(&headers, 0);
+    mark_text(e->mark, id);
+    buf_sayf(&topic, "$dead/%.*s/%.*s", STR_ARG(group_name(g)), STR_ARG(e->topic));
+    if (topic_problem(buf_str(&topic))) { /* too long or too deep */
+        buf_reset(&topic);
+        buf_sayf(&topic, "$dead/%.*s", STR_ARG(group_name(g)));
+    }
+    copy_headers(&headers, e->headers);
+    size_t own = headers.n;
+    buf_sayf(&headers,
+             "meta-dead-topic: %.*s\nmeta-dead-id: %s\nmeta-dead-reason: %s\n"
+             "meta-dead-attempts: %u\n",
+             STR_ARG(e->topic), id, reason, attempt);
+    struct publish_args args = {
+        .topic = buf_str(&topic), .headers = buf_str(&headers), .body = e->body, .keep = true};
+    if (headers.n > HEADERS_BYTES_MAX) /* its own have no room */
+        args.headers = str_cut(args.headers, own, headers.n);
+    enum err err = server_publish_own(s, &args);
+    buf_fini(&topic);
+    buf_fini(&headers);
+    return err;
+}

@@ -1,0 +1,510 @@
+/* delays.c - messages that are published later.
+ *
+ * Until then, each is a record "delay/ID": every broker has it, no client sees it, and retention
+ * leaves it alone.  In memory is only when it is due.  The coordinator reads the record then,
+ * publishes the message and deletes the record, both in one turn and so in one batch if that has
+ * room.
+ *
+ * A new coordinator begins when it has the newest records of all brokers in reach:
+ * groups_is_informed_leader(). Whoever has just published something reports nothing to it until
+ * that is on disk.  A process that begins takes itself for the coordinator if it was that before,
+ * and waits until it has caught up: by then it has heard of another one.
+ *
+ * A message is published only if its sender may publish to the topic when it is due. */
+#include "server/dispatch/delays.h"
+
+#include "base/check.h"
+#include "base/digits.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "core/types/types_text.h"
+#include "front/access.h"
+#include "front/take.h"
+#include "front/users.h"
+#include "io/entropy.h"
+#include "server/core_access.h"
+#include "server/keys.h"
+#include "server/access/access.h"
+#include "server/dispatch/dispatch.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* The first header line of a waiting message names its sender: a user's id, or CALLER_LOCAL_ADMIN.
+ * Any other value, or no such line, stands for a caller without a login.  The line is not
+ * published; an earlier release may publish it, but shows it to no client. */
+#define USER_LINE "delayed-by: "
+
+enum {
+    READ_MAX          = 100,     /* records at a time, */
+    READ_BYTES        = 1 << 20, /* ... which ends behind the one that reaches so many */
+    STORED_TIMEOUT_MS = 10000,   /* a record that is answered and not told by then is not stored */
+    STALL_MS          = 2000,    /* between two turns: others may have a new coordinator, */
+    STALL_PAUSE_MS    = 2000,    /* ... and this broker hears of it by then */
+    UNDECIDED_MS      = 1000, /* until the next look at a message whose sender may be unreadable */
+    KEY_BYTES         = sizeof DELAY_RECORDS + 16,
+    USER_LINE_BYTES   = sizeof USER_LINE "\n" + DIGITS_U64_MAX,
+    ID_LINE_BYTES     = sizeof "meta-delayed-id: \n" + MARK_TEXT_BYTES,
+};
+
+/* AHEAD is in the heap; the others are in the list of those that are due. */
+enum delay_state { DELAY_WAITING, DELAY_DUE, DELAY_READING, DELAY_PUBLISHED, DELAY_DELETING };
+
+struct delay {
+    uint64_t         id;
+    int64_t          due_ms; /* as a wall clock has it */
+    size_t           bytes;
+    enum delay_state state;
+    bool             is_gone; /* AHEAD: its record was deleted */
+    struct list      in;
+    struct mono      sent_at; /* ENDS */
+    uint64_t         number;  /* likewise: of our own publishes, the last for it */
+};
+
+struct delays {
+    struct server *server;
+    struct map     by_id;
+    struct delay **heap; /* the first is due first */
+    size_t         heap_count, cap;
+    uint64_t       bytes; /* of all records */
+    struct list    due;
+    uint32_t       publishing_count;
+    bool           may_publish, is_reading;
+    struct mono    turn_at, paused_until;
+};
+
+/* ---- those that lie ahead ---- */
+
+static void
+heap_push(struct delays *all, struct delay *d)
+{
+    size_t at = all->heap_count++;
+    if (at == all->cap)
+        all->heap = mem_resize(all->heap, (all->cap = 2 * all->cap + 64) * sizeof(void *));
+    for (; at > 0 && all->heap[(at - 1) / 2]->due_ms > d->due_ms; at = (at - 1) / 2)
+        all->heap[at] = all->heap[(at - 1) / 2];
+    all->heap[at] = d;
+}
+
+static struct delay *
+heap_pop(struct delays *all)
+{
+    struct delay *first = all->heap[0], *last = all->heap[--all->heap_count];
+    size_t        at = 0;
+    for (size_t next; (next = 2 * at + 1) < all->heap_count; at = next) {
+        next += next + 1 < all->heap_count && all->heap[next + 1]->due_ms < all->heap[next]->due_ms;
+        if (all->heap[next]->due_ms >= last->due_ms)
+            break;
+        all->heap[at] = all->heap[next];
+    }
+    all->heap[at] = last;
+    return first;
+}
+
+/* ---- all ---- */
+
+static bool
+has_id(const void *delay, const void *id)
+{
+    return ((const struct delay *)delay)->id == *(const uint64_t *)id;
+}
+
+static struct delay *
+find_delay(const struct delays *all, uint64_t id)
+{
+    return map_find(&all->by_id, id, has_id, &id);
+}
+
+static void
+enter(struct delays *all, struct delay *d, enum delay_state next)
+{
+    static const uint8_t allowed[] = {
+        [DELAY_WAITING]   = 1 << DELAY_DUE,
+        [DELAY_DUE]       = 1 << DELAY_READING,
+        [DELAY_READING]   = 1 << DELAY_WAITING | 1 << DELAY_DUE | 1 << DELAY_PUBLISHED,
+        [DELAY_PUBLISHED] = 1 << DELAY_DELETING,
+        [DELAY_DELETING]  = 1 << DELAY_DUE,
+    };
+    CHECK(allowed[d->state] >> next & 1);
+    all->publishing_count += next == DELAY_PUBLISHED;
+    all->publishing_count -= d->state == DELAY_DELETING;
+    d->state = next;
+}
+
+static void
+drop_delay(struct delays *all, struct delay *d)
+{
+    map_remove(&all->by_id, d->id, d);
+    all->bytes -= d->bytes;
+    all->publishing_count -= d->state == DELAY_PUBLISHED || d->state == DELAY_DELETING;
+    list_remove(&d->in);
+    d->is_gone = true;
+    if (d->state != DELAY_WAITING)
+        mem_free(d);
+}
+
+static bool
+read_id(struct str key, uint64_t *id)
+{
+    key = str_cut(key, sizeof DELAY_RECORDS - 1, key.n);
+    *id = 0;
+    for (size_t i = 0; i < key.n; i++) {
+        uint8_t c = key.p[i];
+        if (i == 16 || !((c >= '0' && c <= '9') || (c >= 'a' && c <= 'f')))
+            return false;
+        *id = *id << 4 | (uint64_t)(c <= '9' ? c - '0' : c - 'a' + 10);
+    }
+    return key.n == 16;
+}
+
+/* "DUE TOPIC_BYTES HEADERS_BYTES " and behind that the topic, the headers and the body. */
+static bool
+read_message(struct str text, int64_t *due_ms, struct publish_args *args)
+{
+    uint64_t number[3];
+    for (int i = 0; i < 3; i++) {
+        size_t end = str_index(text, ' ');
+        if (!str_to_u64(str_cut(text, 0, end), &number[i]))
+            return false;
+        text = str_cut(text, end + 1, text.n);
+    }
+    if (number[1] > text.n || number[2] > text.n - number[1])
+        return false;
+    size_t topic_end = (size_t)number[1], headers_end = topic_end + (size_t)number[2];
+    *due_ms = (int64_t)number[0];
+    *args   = (struct publish_args){.topic   = str_cut(text, 0, topic_end),
+                                    .headers = str_cut(text, topic_end, headers_end),
+                                    .body    = str_cut(text, headers_end, text.n)};
+    return true;
+}
+
+void
+delays_on_record(struct server *s, const struct record *r)
+{
+    struct delays      *all = s->dispatch.delays;
+    struct publish_args args;
+    int64_t             due_ms;
+    uint64_t            id;
+    if (!read_id(r->key, &id))
+        return;
+    groups_require_record(server_groups(s), r->mark);
+    dispatch_wake(s);
+    struct delay *d = find_delay(all, id);
+    if (d && r->body.n == 0)
+        drop_delay(all, d);
+    if (d || r->body.n == 0 || !read_message(r->body, &due_ms, &args))
+        return;
+    if (all->by_id.count == 0) /* there were no turns */
+        all->turn_at = server_now(s);
+    d         = mem_new(sizeof *d);
+    d->id     = id;
+    d->due_ms = due_ms;
+    d->bytes  = r->body.n;
+    list_init(&d->in);
+    all->bytes += d->bytes;
+    map_add(&all->by_id, id, d);
+    heap_push(all, d);
+}
+
+static void
+on_record_loaded(void *ctx, const struct record *r)
+{
+    delays_on_record(ctx, r);
+}
+
+void
+delays_open(struct server *s)
+{
+    s->dispatch.delays         = mem_new(sizeof *s->dispatch.delays);
+    s->dispatch.delays->server = s;
+    map_init(&s->dispatch.delays->by_id);
+    list_init(&s->dispatch.delays->due);
+    if (store_promises_each(server_store(s), STR(DELAY_RECORDS), on_record_loaded, s) != ERR_OK)
+        tracef(TRACE_WARN, "messages that are to be published later could not be read from the "
+                           "disk: check it");
+}
+
+void
+delays_close(struct server *s)
+{
+    if (!s->dispatch.delays)
+        return;
+    while (s->dispatch.delays->heap_count > 0) {
+        struct delay *d = heap_pop(s->dispatch.delays);
+        if (!d->is_gone)
+            map_remove(&s->dispatch.delays->by_id, d->id, d);
+        mem_free(d);
+    }
+    LIST_EACH(at, &s->dispatch.delays->due)
+    {
+        mem_free(LIST_OF(at, struct delay, in));
+    }
+    map_fini(&s->dispatch.delays->by_id);
+    mem_free(s->dispatch.delays->heap);
+    mem_free(s->dispatch.delays);
+    s->dispatch.delays = NULL;
+}
+
+bool
+delays_are_pending(const struct server *s)
+{
+    return s->dispatch.delays->by_id.count > 0;
+}
+
+bool
+delays_are_publishing(const struct server *s)
+{
+    return s->dispatch.delays->publishing_count > 0;
+}
+
+/* ---- a message comes ---- */
+
+bool
+server_may_delay(const struct server *s)
+{
+    return s->dispatch.delays->by_id.count < DELAYS_MAX &&
+           s->dispatch.delays->bytes < DELAYS_BYTES_MAX;
+}
+
+static void
+format_key(uint64_t id, char key[KEY_BYTES])
+{
+    snprintf(key, KEY_BYTES, DELAY_RECORDS "%016llx", (unsigned long long)id);
+}
+
+/* A caller without a login needs the line only if its own headers could be taken for one. */
+static void
+write_sender(const struct conn *c, struct str headers, char line[USER_LINE_BYTES])
+{
+    struct str name = conn_caller_name(c);
+    if (access_user_id(c) != 0)
+        snprintf(line, USER_LINE_BYTES, USER_LINE "%llu\n", (unsigned long long)access_user_id(c));
+    else if (str_eq(name, STR(CALLER_LOCAL_ADMIN)) || str_starts(headers, STR(USER_LINE)))
+        snprintf(line, USER_LINE_BYTES, USER_LINE "%.*s\n", STR_ARG(name));
+}
+
+enum err
+server_publish_later(struct conn *c, const struct publish_args *args, struct wall due, uint64_t ref)
+{
+    char       key[KEY_BYTES], user[USER_LINE_BYTES] = "";
+    struct buf line, body;
+    if (!conn_may_publish(c, args->topic))
+        return ERR_DENIED;
+    write_sender(c, args->headers, user);
+    if (args->headers.n + strlen(user) + KEY_LINE_BYTES + ID_LINE_BYTES > HEADERS_BYTES_MAX)
+        return ERR_LIMIT;
+    buf_init(&line, 0);
+    buf_init(&body, 0);
+    format_key(entropy_u64(), key);
+    buf_sayf(&line, RECORD_LINE "%s\n", key);
+    buf_sayf(&body, "%lld %zu %zu ", (long long)due.ms, args->topic.n,
+             strlen(user) + args->headers.n);
+    CHECK(buf_add(&body, args->topic) == ERR_OK && buf_add(&body, str_of(user)) == ERR_OK &&
+          buf_add(&body, args->headers) == ERR_OK && buf_add(&body, args->body) == ERR_OK);
+    const struct publish_args record = {.topic   = STR(RECORD_TOPIC),
+                                        .headers = buf_str(&line),
+                                        .body    = buf_str(&body),
+                                        .stamp   = args->stamp,
+                                        .keep    = true};
+    enum err                  e      = server_publish(c, &record, ref);
+    buf_fini(&line);
+    buf_fini(&body);
+    return e;
+}
+
+/* ---- a message is due ---- */
+
+/* BUSY: in the next turn. */
+static void
+delete_record(struct delays *all, struct delay *d)
+{
+    char       key[KEY_BYTES];
+    struct buf line;
+    buf_init(&line, 0);
+    format_key(d->id, key);
+    buf_sayf(&line, RECORD_LINE "%s\n", key);
+    const struct publish_args args = {
+        .topic = STR(RECORD_TOPIC), .headers = buf_str(&line), .keep = true};
+    if (server_publish_own(all->server, &args) != ERR_BUSY) { /* FULL: all is begun anew */
+        enter(all, d, DELAY_DELETING);
+        d->sent_at = server_now(all->server);
+        d->number  = server_own_publishes(all->server).taken;
+    }
+    buf_fini(&line);
+}
+
+/* Takes USER_LINE off the headers, and returns its value; empty if there is none. */
+static struct str
+strip_sender(struct str *headers)
+{
+    if (!str_starts(*headers, STR(USER_LINE)))
+        return STR("");
+    size_t     end    = str_index(*headers, '\n');
+    struct str sender = str_cut(*headers, sizeof USER_LINE - 1, end);
+    *headers          = str_cut(*headers, end + 1, headers->n);
+    return sender;
+}
+
+/* Why the sender may not publish to the topic now; NULL if it may.  A delayed message has no MQTT
+ * client id, so a rule with %c allows it neither when it is sent nor now. */
+static const char *
+sender_problem(const struct server *s, struct str sender, struct str topic)
+{
+    struct login who = {0};
+    uint64_t     id;
+    if (str_eq(sender, STR(CALLER_LOCAL_ADMIN)))
+        return NULL;
+    if (str_to_u64(sender, &id) && (who.user = server_user_name(s, id)).n == 0)
+        return "its user was removed";
+    return server_may_publish_as(s, &who, topic) ? NULL
+                                                 : "its sender may no longer publish to the topic";
+}
+
+/* Back into the heap, so that it does not hold up the messages that are due behind it. */
+static void
+postpone_delay(struct delays *all, struct delay *d)
+{
+    enter(all, d, DELAY_WAITING);
+    list_remove(&d->in);
+    d->due_ms = server_wall(all->server).ms + UNDECIDED_MS;
+    heap_push(all, d);
+}
+
+/* The id that its publisher was given is its key (server/keys.h): a broker that has the message
+ * already, but not that its record was deleted, does not publish it again.  Readers get the id,
+ * too, since another broker may.  False: there is no room for it now. */
+static bool
+publish_delayed(struct delays *all, struct delay *d, const struct record *r)
+{
+    char                id[MARK_TEXT_BYTES];
+    struct publish_args args;
+    struct buf          headers;
+    struct key_row      row;
+    int64_t             due_ms;
+    if (!read_message(r->body, &due_ms, &args))
+        return true;
+    mark_text(r->mark, id);
+    const struct key key     = key_of(STR(""), str_of(id), args.topic, args.body);
+    const char      *problem = sender_problem(all->server, strip_sender(&args.headers), args.topic);
+    if (problem && !server_knows_users(all->server)) {
+        postpone_delay(all, d);
+        return true;
+    }
+    if (problem)
+        tracef(TRACE_INFO, "the delayed message %s for '%.*s' is dropped: %s", id,
+               STR_ARG(args.topic), problem);
+    if (problem || keys_find(all->server->keys, &key, server_wall(all->server), &row) == ERR_OK) {
+        enter(all, d, DELAY_PUBLISHED);
+        delete_record(all, d);
+        return true;
+    }
+    buf_init(&headers, 0);
+    key_write(&headers, &key);
+    buf_sayf(&headers,
+             "%.*s"
+             "meta-delayed-id: %s\n",
+             STR_ARG(args.headers), id);
+    args.headers = buf_str(&headers);
+    enum err e   = server_publish_own(all->server, &args);
+    buf_fini(&headers);
+    if (e != ERR_OK) {
+        enter(all, d, DELAY_DUE); /* again in the next turn */
+        return e == ERR_BUSY;
+    }
+    enter(all, d, DELAY_PUBLISHED);
+    delete_record(all, d);
+    return true;
+}
+
+static bool
+has_stalled(const struct delays *all)
+{
+    return mono_since(server_now(all->server), all->turn_at) >= STALL_MS;
+}
+
+static void
+on_read(void *ctx, const struct record_set *records)
+{
+    struct delays *all = ctx;
+    uint64_t       id;
+    bool has_progress = false; /* at once: a disk that fails is tried again at the next tick */
+    bool leads        = all->may_publish && !has_stalled(all);
+    all->is_reading   = false;
+    for (uint32_t i = 0; records && leads && i < records->rows; i++) {
+        struct delay *d = read_id(records->row[i].key, &id) ? find_delay(all, id) : NULL;
+        if (d && d->state == DELAY_READING)
+            has_progress = publish_delayed(all, d, &records->row[i]) || has_progress;
+    }
+    LIST_EACH(at, &all->due)
+    {
+        struct delay *d = LIST_OF(at, struct delay, in);
+        if (d->state != DELAY_READING)
+            continue;
+        if (records && leads) { /* deleted, as another broker knew when both compared */
+            drop_delay(all, d);
+            has_progress = true;
+        } else {
+            enter(all, d, DELAY_DUE);
+        }
+    }
+    if (has_progress)
+        dispatch_wake(all->server);
+}
+
+static void
+read_due(struct delays *all)
+{
+    struct buf keys;
+    char       key[KEY_BYTES];
+    size_t     bytes = 0;
+    uint32_t   count = 0;
+    buf_init(&keys, 0);
+    LIST_EACH(at, &all->due)
+    {
+        struct delay *d = LIST_OF(at, struct delay, in);
+        if (d->state != DELAY_DUE || count == READ_MAX || bytes >= READ_BYTES)
+            continue;
+        enter(all, d, DELAY_READING);
+        format_key(d->id, key);
+        buf_sayf(&keys, "%s\n", key);
+        bytes += d->bytes;
+        count++;
+    }
+    all->is_reading = count > 0;
+    if (count > 0)
+        server_read_records(all->server, buf_str(&keys), on_read, all);
+    buf_fini(&keys);
+}
+
+void
+delays_turn(struct server *s, bool may_publish)
+{
+    struct delays *all = s->dispatch.delays;
+    int64_t        now = server_wall(s).ms;
+    if (has_stalled(all))
+        all->paused_until = mono_after(server_now(s), STALL_PAUSE_MS);
+    all->turn_at     = server_now(s);
+    all->may_publish = may_publish && mono_reached(all->turn_at, all->paused_until);
+    while (all->heap_count > 0 && (all->heap[0]->is_gone || all->heap[0]->due_ms <= now)) {
+        struct delay *d = heap_pop(all);
+        if (d->is_gone) {
+            mem_free(d);
+            continue;
+        }
+        enter(all, d, DELAY_DUE);
+        list_push_back(&all->due, &d->in);
+    }
+    LIST_EACH(at, &all->due)
+    {
+        struct delay *d = LIST_OF(at, struct delay, in);
+        if (d->state == DELAY_PUBLISHED)
+            delete_record(all, d);
+        /* Who leads no more lets go, however long the disk takes: others wait for its report. */
+        if (d->state == DELAY_DELETING &&
+            mono_since(server_now(s), d->sent_at) >= STORED_TIMEOUT_MS &&
+            (!all->may_publish || server_own_publishes(s).answered >= d->number))
+            enter(all, d, DELAY_DUE);
+    }
+    if (all->may_publish && !all->is_reading)
+        read_due(all);
+}

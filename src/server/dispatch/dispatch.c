@@ -1,0 +1,476 @@
+/* dispatch.c - work groups: core/groups/groups.h decides, this file reads and writes the log
+ * for it.
+ *
+ * For each group that this broker hands out, one reader reads the messages that workers can take
+ * now, and another counts what lies behind.  pending_takes.c brings messages to the workers. */
+#include "server/dispatch/dispatch.h"
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "core/log/batch.h"
+#include "core/members/bully.h"
+#include "core/topics/filter.h"
+#include "core/groups/groups_owner.h"
+#include "core/log/journal.h"
+#include "core/types/types_expiry.h"
+#include "core/types/types_text.h"
+#include "core/types/vector.h"
+#include "io/entropy.h"
+#include "server/core_access.h"
+#include "server/dispatch/delays.h"
+#include "server/dispatch/dispatch_private.h"
+#include "server/dispatch/workers.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum {
+    READERS_MAX      = 4096,
+    TICK_MS          = 200,
+    ROUNDS_MAX       = 8,
+    PULLS_MAX        = 2000, /* in a turn, of one reader */
+    GRANT_TIMEOUT_MS = 60000,
+    AGAIN_BYTES      = GROUP_NAME_BYTES_MAX + 12,
+};
+#define READER_REF (UINT64_C(1) << 63) /* no handle has this bit */
+
+struct worker_queries *
+dispatch_worker_queries(const struct server *s)
+{
+    return &s->dispatch.groups->worker_queries;
+}
+
+struct groups *
+server_groups(const struct server *s)
+{
+    return s->dispatch.groups->groups;
+}
+
+bool
+dispatch_has_work(const struct server *s)
+{
+    return s->dispatch.groups->has_work;
+}
+
+void
+dispatch_wake(struct server *s)
+{
+    s->dispatch.groups->has_work = true;
+    loop_touch(s->loop);
+}
+
+static void
+on_tick(void *ctx)
+{
+    struct server *s = ctx;
+    LIST_EACH(at, &s->dispatch.groups->all)
+    {
+        recent_tick(&LIST_OF(at, struct reader, in)->recent);
+    }
+    dispatch_wake(s);
+}
+
+/* ---- at a start ---- */
+
+static bool
+has_mark(const void *ctx, struct mark m)
+{
+    return server_has(ctx, m);
+}
+
+struct own_writer {
+    struct server *server;
+    uint64_t       writer;
+};
+
+static void
+on_record_loaded(void *ctx, const struct record *r)
+{
+    struct own_writer *own = ctx;
+    if (str_eq(r->origin, broker_origin(server_broker(own->server))) &&
+        groups_writer_of_key(r->key) != 0)
+        own->writer = groups_writer_of_key(r->key);
+    groups_on_record(server_groups(own->server), r, server_now(own->server));
+    groups_read_owner(server_groups(own->server), r);
+    if (groups_writer_of_key(r->key) != 0)
+        leftovers_on_record(&own->server->dispatch.groups->leftovers, r);
+}
+
+void
+dispatch_open(struct server *s, uint64_t nonce)
+{
+    struct dispatch  *h   = mem_new(sizeof *h);
+    struct own_writer own = {.server = s};
+    s->dispatch.groups    = h;
+    h->groups             = groups_new(&s->facts.self, nonce, entropy_u64() | 1, has_mark, s);
+    h->tick               = (struct loop_timer){.fire = on_tick, .ctx = s};
+    pool_init(&h->readers, sizeof(struct reader), READERS_MAX);
+    list_init(&h->all);
+    list_init(&h->awake);
+    workers_open(s);
+    leftovers_init(&h->leftovers, s);
+    if (store_promises_each(server_store(s), STR(GROUP_RECORDS), on_record_loaded, &own) != ERR_OK)
+        tracef(TRACE_WARN, "the work groups could not be read from the disk: check it. Messages "
+                           "that were finished may be handed out again");
+    groups_resume_writer(h->groups, own.writer);
+    h->has_work = true;
+}
+
+/* ---- readers ---- */
+
+void
+reader_end(struct server *s, struct reader *r)
+{
+    struct fact fact = {.kind = FACT_UNSUBSCRIBE, .unsubscribe = {r->session}};
+    list_remove(&r->in);
+    list_remove(&r->awake);
+    mem_free(r->wanted);
+    recent_clear(&r->recent);
+    pool_give(&s->dispatch.groups->readers, r);
+    if (fact.unsubscribe.session != 0)
+        server_step(s, &fact);
+}
+
+void
+dispatch_close(struct server *s)
+{
+    if (!s->dispatch.groups)
+        return;
+    workers_close(s);
+    leftovers_fini(&s->dispatch.groups->leftovers);
+    groups_free(s->dispatch.groups->groups);
+    LIST_EACH(at, &s->dispatch.groups->all)
+    {
+        mem_free(LIST_OF(at, struct reader, in)->wanted);
+        recent_clear(&LIST_OF(at, struct reader, in)->recent);
+    }
+    pool_fini(&s->dispatch.groups->readers);
+    mem_free(s->dispatch.groups);
+    s->dispatch.groups = NULL;
+}
+
+/* Where dead letters are published that a group is to have once more. */
+static struct str
+again_topic(const struct group *g, char text[AGAIN_BYTES])
+{
+    snprintf(text, AGAIN_BYTES, "$again/%.*s/#", STR_ARG(group_name(g)));
+    return str_of(text);
+}
+
+void
+reader_restore_topic(const struct group *g, struct entry *e)
+{
+    char text[AGAIN_BYTES];
+    if (e->topic.n == 0 || e->topic.p[0] != '$')
+        return;
+    struct str again = again_topic(g, text);
+    again.n--;
+    if (str_starts(e->topic, again))
+        e->topic = str_cut(e->topic, again.n, e->topic.n);
+}
+
+struct reader *
+reader_new(struct server *s, uint64_t group, enum reader_kind kind)
+{
+    struct reader *r = pool_take(&s->dispatch.groups->readers);
+    if (!r)
+        return NULL;
+    r->kind         = kind;
+    r->group        = group;
+    r->until        = mono_after(server_now(s), GRANT_TIMEOUT_MS);
+    r->recent.bytes = &s->dispatch.groups->recent_bytes;
+    list_init(&r->in);
+    list_init(&r->awake);
+    list_push_back(&s->dispatch.groups->all, &r->in);
+    list_push_back(&s->dispatch.groups->awake, &r->awake);
+    return r;
+}
+
+bool
+reader_subscribe(struct server *s, struct reader *r, const struct vector *from, struct wall since,
+                 uint64_t lsn)
+{
+    char                text[AGAIN_BYTES];
+    const struct group *g        = groups_by_id(server_groups(s), r->group);
+    const struct str    filter[] = {group_filter(g), again_topic(g, text)};
+    struct fact         fact     = {.kind = FACT_SUBSCRIBE};
+    fact.subscribe.filter        = filter;
+    fact.subscribe.filter_count  = 2;
+    fact.subscribe.ref           = READER_REF | pool_handle(r);
+    fact.subscribe.from          = FROM_CURSOR;
+    fact.subscribe.counts        = r->kind == READER_BACKLOG;
+    fact.subscribe.cursor        = *from;
+    fact.subscribe.cursor_stamp  = server_stamp(s);
+    if (from->count == 0) {
+        fact.subscribe.from  = since.ms != 0 ? FROM_SINCE : FROM_EARLIEST;
+        fact.subscribe.since = since;
+    }
+    if (lsn > 0 &&
+        tail_at(&broker_journal(server_broker(s))->tail, lsn)) { /* it need not be looked for */
+        fact.subscribe.from = FROM_LSN;
+        fact.subscribe.lsn  = lsn;
+    }
+    struct fact_answer a = server_step(s, &fact);
+    r->session           = a.err == ERR_OK ? a.id : 0;
+    return a.err == ERR_OK;
+}
+
+void
+dispatch_on_session_ready(struct server *s, uint64_t ref)
+{
+    struct reader *r =
+        ref & READER_REF ? pool_find(&s->dispatch.groups->readers, ref & ~READER_REF) : NULL;
+    if (!r)
+        return;
+    r->is_at_end = false;
+    list_remove(&r->awake);
+    list_push_back(&s->dispatch.groups->awake, &r->awake);
+    s->dispatch.groups->has_work = true;
+}
+
+/* In the next turn. */
+static void
+request_turn(struct server *s)
+{
+    s->dispatch.groups->has_work = true;
+    loop_again(s->loop);
+}
+
+bool
+reader_pull(struct server *s, struct reader *r, struct entry *e)
+{
+    enum err err =
+        budget_is_spent(&s->share, 1) ? ERR_LIMIT : broker_pull(server_broker(s), r->session, e);
+    if (err == ERR_OK)
+        return true;
+    if (err == ERR_LIMIT) {
+        broker_stall(server_broker(s), r->session);
+        request_turn(s);
+        return false;
+    }
+    list_remove(&r->awake); /* dispatch_on_session_ready() follows */
+    r->is_at_end = err == ERR_MORE;
+    if (err == ERR_BUSY) {
+        s->dirty = true;
+        loop_touch(s->loop);
+    }
+    return false;
+}
+
+/* ---- the coordinator ---- */
+
+struct reader *
+reader_of_group(const struct server *s, struct group *g)
+{
+    return pool_find(&s->dispatch.groups->readers, *group_ref(g));
+}
+
+/* Whoever made the group may read what its filter says: no other topic comes as a dead letter. */
+static bool
+belongs_to_group(const struct group *g, struct entry *e)
+{
+    bool is_plain = e->topic.n > 0 && e->topic.p[0] != '$'; /* the session has matched it */
+    reader_restore_topic(g, e);
+    return e->gap_to == 0 && e->live == 0 && e->topic.n > 0 &&
+           (is_plain || filter_match(group_filter(g), e->topic));
+}
+
+static void
+read_group(struct server *s, struct reader *r, struct group *g)
+{
+    struct entry e;
+    uint32_t     wanted = group_wanted_count(g);
+    if (r->kind == READER_BACKLOG)
+        wanted = PULLS_MAX;
+    while (wanted > 0 && reader_pull(s, r, &e)) {
+        if (r->kind == READER_BACKLOG && e.live == 0 && e.lost > 0) /* it stands for so many */
+            group_add_backlog(g, e.lost);
+        if (!belongs_to_group(g, &e))
+            continue;
+        wanted--;
+        if (r->kind == READER_BACKLOG) {
+            group_add_backlog(g, 1);
+            continue;
+        }
+        if (!entry_is_expired(&e, s->wall)) { /* else it counts as removed */
+            group_on_message(g, e.mark, e.wall, e.topic, e.lsn);
+            recent_add(&r->recent, &e);
+        }
+        if (wanted == 0) /* some may have to wait for others */
+            wanted = group_wanted_count(g);
+    }
+    if (wanted == 0 && r->kind == READER_BACKLOG)
+        request_turn(s);
+    if (wanted == 0)
+        broker_stall(server_broker(s), r->session);
+    const struct reader *reader = reader_of_group(s, g);
+    const struct reader *counter =
+        reader ? pool_find(&s->dispatch.groups->readers, reader->worker) : NULL;
+    if (reader && counter && reader->is_at_end && counter->is_at_end &&
+        broker_lsn(server_broker(s), reader->session) ==
+            broker_lsn(server_broker(s), counter->session))
+        group_on_read_to_end(g);
+}
+
+/* NULL: there are too many readers, or sessions. */
+static struct reader *
+open_at_start(struct server *s, const struct group *g, enum reader_kind kind)
+{
+    struct wall          since;
+    const struct vector *from = group_start(g, &since);
+    struct reader       *r    = reader_new(s, group_id(g), kind);
+    if (!r || reader_subscribe(s, r, from, since, 0))
+        return r;
+    reader_end(s, r);
+    return NULL;
+}
+
+/* Both begin at one place, so that the difference between them counts. */
+static void
+open_dispatcher(struct server *s, struct group *g)
+{
+    struct reader *r       = open_at_start(s, g, READER_DISPATCH);
+    *group_ref(g)          = r ? pool_handle(r) : 0;
+    struct reader *counter = r ? open_at_start(s, g, READER_BACKLOG) : NULL;
+    if (counter)
+        r->worker = pool_handle(counter);
+    else if (r)
+        reader_end(s, r); /* it is tried again */
+}
+
+/* ---- what core wants ---- */
+
+static void
+send_frame(struct server *s, struct group_action *act)
+{
+    struct fact fact = {.kind = FACT_GROUP};
+    fact.group.text  = buf_str(&act->text);
+    fact.group.route = (struct frame_route){act->to, s->facts.self, 0};
+    if (addr_cmp(&act->to, &s->facts.self) == 0)
+        groups_on_frame(server_groups(s), &act->to, buf_str(&act->text), server_now(s));
+    else
+        server_step(s, &fact); /* if there is no way, it is said again */
+}
+
+/* False: nothing was to be done. */
+static bool
+run_actions(struct server *s)
+{
+    struct group_action one;
+    struct reader       next = {0};
+    bool                any  = false;
+    for (; groups_next_action(server_groups(s), &one); any = true) {
+        if (one.kind == GROUP_SEND)
+            send_frame(s, &one);
+        else if (one.kind == GROUP_ENDED)
+            pending_take_on_group_ended(s, &one);
+        else
+            grant_add(s, &next, &one);
+        buf_fini(&one.text);
+    }
+    grant_start(s, &next);
+    return any;
+}
+
+bool
+dispatch_position(const struct server *s, struct group *g, struct vector *seen)
+{
+    const struct reader *r = reader_of_group(s, g);
+    uint64_t             stamp;
+    return r && group_is_dispatched_here(g) &&
+           broker_cursor(server_broker(s), r->session, seen, &stamp);
+}
+
+/* ---- turns ---- */
+
+static void
+run_readers(struct server *s, bool counts)
+{
+    LIST_EACH(at, &s->dispatch.groups->awake)
+    {
+        struct reader *r = LIST_OF(at, struct reader, awake);
+        struct group  *g = groups_by_id(server_groups(s), r->group);
+        if ((r->kind == READER_BACKLOG) != counts)
+            continue;
+        if (r->kind == READER_GRANT || r->kind == READER_DEAD_LETTER)
+            grant_read(s, r);
+        else
+            read_group(s, r, g);
+    }
+}
+
+/* Does it read for the group as that is now? */
+static bool
+is_current_reader(const struct server *s, const struct reader *r, struct group *g)
+{
+    const struct reader *now = reader_of_group(s, g);
+    return group_is_dispatched_here(g) && groups_find(server_groups(s), group_name(g)) && now &&
+           (now == r || pool_find(&s->dispatch.groups->readers, now->worker) == r);
+}
+
+/* Offices that are over, and messages that never came. */
+static void
+end_stale_readers(struct server *s)
+{
+    LIST_EACH(at, &s->dispatch.groups->all)
+    {
+        struct reader *r = LIST_OF(at, struct reader, in);
+        if (r->kind == READER_DISPATCH || r->kind == READER_BACKLOG) {
+            if (!is_current_reader(s, r, groups_by_id(server_groups(s), r->group)))
+                reader_end(s, r);
+        } else if (mono_reached(server_now(s), r->until)) {
+            grant_give_back(s, r);
+            reader_end(s, r);
+        }
+    }
+}
+
+void
+dispatch_turn(struct server *s)
+{
+    struct dispatch *h = s->dispatch.groups;
+    struct addr      members[MEMBERS_MAX];
+    if (!h->has_work)
+        return;
+    /* What workers have settled goes to the disk first: their next messages are read meanwhile. */
+    h->has_yielded = s->dirty && !h->has_yielded;
+    if (h->has_yielded)
+        return;
+    h->has_work = false;
+    workers_turn(s);
+    bool is_asked = delays_are_pending(s) || groups_is_report_owed(h->groups);
+    if (groups_count(h->groups) == 0 && list_is_empty(&h->all) && !is_asked) {
+        run_actions(s); /* who waited for the last one is told */
+        return;
+    }
+    if (h->tick.slot == 0)
+        loop_timer_set(s->loop, &h->tick, mono_after(server_now(s), TICK_MS));
+    const struct groups_view v = {.is_asked   = is_asked,
+                                  .holds_back = delays_are_publishing(s),
+                                  .now        = server_now(s),
+                                  .token      = bully_token(broker_bully(server_broker(s))),
+                                  .count      = dispatch_reachable_brokers(s, members),
+                                  .at         = members,
+                                  .has_older =
+                                      !broker_all_know_runs(server_broker(s), server_now(s)),
+                                  .is_full = !broker_disk_works(server_broker(s))};
+    if (!server_may_group(s))
+        return;
+    end_stale_readers(s);
+    int round = 0;
+    for (bool any = true; any && round < ROUNDS_MAX; round += any) {
+        size_t at = 0;
+        groups_turn(h->groups, &v);
+        any = run_actions(s);
+        for (struct group *g; (g = groups_next(h->groups, &at));)
+            if (group_is_dispatched_here(g) && !reader_of_group(s, g))
+                open_dispatcher(s, g);
+        run_readers(s, false);
+        at = 0;
+        for (struct group *g; (g = groups_next(h->groups, &at));)
+            dispatch_write_records(s, g);
+    }
+    run_readers(s, true); /* workers come first */
+    h->has_work = h->has_work || round == ROUNDS_MAX;
+    delays_turn(s, groups_is_informed_leader(h->groups) && broker_has_caught_up(server_broker(s)));
+}

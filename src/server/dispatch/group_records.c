@@ -1,0 +1,150 @@
+/* What is written of work groups: core/groups/groups.h makes the records. */
+#include "base/hash.h"
+#include "core/groups/groups_owner.h"
+#include "core/types/vector.h"
+#include "front/access.h"
+#include "server/core_access.h"
+#include "server/dispatch/dispatch_private.h"
+
+bool
+server_may_group(const struct server *s)
+{
+    return broker_may_group(server_broker(s), server_now(s));
+}
+
+bool
+server_may_limit_workers(const struct server *s)
+{
+    return broker_all_know_runs(server_broker(s), server_now(s));
+}
+
+void
+dispatch_on_record(struct server *s, const struct record *r)
+{
+    groups_on_record(server_groups(s), r, server_now(s));
+    groups_read_owner(server_groups(s), r);
+    leftovers_on_record(&s->dispatch.groups->leftovers, r);
+    dispatch_wake(s);
+}
+
+static enum err
+write_record(struct server *s, struct conn *c, struct group *g, uint64_t ref, bool *is_settlement)
+{
+    struct buf    headers, body;
+    struct vector seen;
+    buf_init(&headers, 0);
+    buf_init(&body, 0);
+    vector_init(&seen);
+    bool has_position = dispatch_position(s, g, &seen);
+    *is_settlement    = group_write(g, has_position ? &seen : NULL, server_now(s), &headers, &body);
+    const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
+                                      .headers = buf_str(&headers),
+                                      .body    = buf_str(&body),
+                                      .keep    = true};
+    enum err e = c && *is_settlement ? server_publish(c, &args, ref) : server_publish_own(s, &args);
+    if (e == ERR_OK)
+        group_on_written(g, server_now(s));
+    else if (e == ERR_FULL)
+        group_on_disk_full(g);
+    vector_fini(&seen);
+    buf_fini(&headers);
+    buf_fini(&body);
+    return e;
+}
+
+/* Where the disk fails, or this broker stops, the write says so. */
+bool
+server_group_has_room(struct conn *c)
+{
+    const struct server *s = c->server;
+    bool has = broker_can_publish(server_broker(s)) || !broker_disk_works(server_broker(s)) ||
+               s->life != LIFE_SERVING;
+    if (!has)
+        server_wait_busy(c);
+    return has;
+}
+
+enum err
+server_group_write(struct conn *c, struct group *g, uint64_t ref)
+{
+    struct server *s             = c->server;
+    bool           is_settlement = false;
+    enum err       e             = ERR_OK;
+    dispatch_wake(s);
+    while (e == ERR_OK && !is_settlement) {
+        if (!group_is_write_due(g, server_now(s)))
+            return ERR_NOTFOUND;
+        e = write_record(s, c, g, ref, &is_settlement);
+    }
+    if (e == ERR_BUSY) /* maybe for what is written in nobody's name */
+        server_wait_busy(c);
+    return e;
+}
+
+void
+dispatch_write_records(struct server *s, struct group *g)
+{
+    bool is_settlement;
+    while (group_is_write_due(g, server_now(s)))
+        if (write_record(s, NULL, g, 0, &is_settlement) != ERR_OK)
+            return; /* in the next turn, or when the disk works again */
+}
+
+uint64_t
+server_group_owner(const struct conn *c)
+{
+    return conn_has_right(c, RIGHT_ADMIN) ? 0 : hash64(conn_user(c)) | 1;
+}
+
+static enum err
+write_owner(struct server *s, struct str group, uint64_t user)
+{
+    struct buf headers, body;
+    buf_init(&headers, 0);
+    buf_init(&body, 0);
+    groups_write_owner(server_groups(s), group, user, &headers, &body);
+    const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
+                                      .headers = buf_str(&headers),
+                                      .body    = buf_str(&body),
+                                      .keep    = true};
+    enum err                  e    = server_publish_own(s, &args);
+    buf_fini(&headers);
+    buf_fini(&body);
+    return e;
+}
+
+static enum err
+write_definition(struct conn *c, const struct group_definition *made, uint64_t ref)
+{
+    struct buf headers, body;
+    buf_init(&headers, 0);
+    buf_init(&body, 0);
+    groups_define(server_groups(c->server), made, &headers, &body);
+    const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
+                                      .headers = buf_str(&headers),
+                                      .body    = buf_str(&body),
+                                      .keep    = true};
+    enum err                  e    = server_publish(c, &args, ref);
+    buf_fini(&headers);
+    buf_fini(&body);
+    return e;
+}
+
+/* The owner is written first, so that no crash leaves a group that counts for nobody. */
+enum err
+server_define_group(struct conn *c, const struct group_definition *made, uint64_t ref)
+{
+    struct server *s      = c->server;
+    bool           is_new = !groups_find(server_groups(s), made->name);
+    uint64_t       user   = is_new ? server_group_owner(c) : 0;
+    enum err       e      = user != 0 ? write_owner(s, made->name, user) : ERR_OK;
+    if (e == ERR_BUSY)
+        server_wait_busy(c);
+    if (e == ERR_OK)
+        e = write_definition(c, made, ref);
+    if (e == ERR_OK && is_new)
+        groups_reserve(server_groups(s), made->name, user, server_now(s));
+    if (e == ERR_OK && made->ends && groups_owner(server_groups(s), made->name) != 0)
+        (void)write_owner(s, made->name, 0); /* if the record stays, it counts for nothing */
+    return e;
+}

@@ -1,0 +1,427 @@
+/* pending_takes.c - the messages that a work group gives to the workers of this broker.
+ *
+ * A shift is one wait of a conn for messages.  A run is a part of what it was granted: messages of
+ * one stream that lie close together.  A grant only names them: the coordinator has just read
+ * them (recent.h), and any other broker reads them from its log. */
+#include "server/dispatch/dispatch_private.h"
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "core/log/journal.h"
+#include "core/types/types_expiry.h"
+#include "core/types/vector.h"
+#include "server/core_access.h"
+
+enum {
+    GRANT_MSGS_MAX  = 256,  /* messages of one reader */
+    GRANT_SPAN_MAX  = 1000, /* ... and so far apart at the most */
+    PROBE_WAIT_MS   = 2000, /* a doubted worker may wait at least so long for its probe */
+    RESUMED_WAIT_MS = 200,  /* and so long for messages once it is trusted again */
+};
+
+/* A conn that waits for messages of a group. */
+struct pending_take {
+    struct pending_take *next; /* of the conn: another group */
+    struct conn         *conn;
+    uint64_t             group, serial;
+    uint32_t             want;
+    uint32_t             left;          /* given, and still to be read */
+    bool                 has_delivered; /* ... of which one came */
+    bool                 is_full;       /* the rest goes to others */
+    bool                 is_buffered;   /* the client sees none before all are there */
+    bool         is_suspended; /* it stands outside of the queue: dispatch_suspend_worker() */
+    struct mono  since;
+    struct mono  stays_until; /* after a doubt, its wait lasts at least until then */
+    group_given *given;
+};
+
+/* ---- what workers get ---- */
+
+static void
+settle_message(struct server *s, const struct reader *r, struct mark m, enum group_end end)
+{
+    const struct group_ending how = {end, 0, NULL};
+    struct group             *g   = groups_by_id(server_groups(s), r->group);
+    (void)!group_settle(g, m, &how, server_now(s)); /* its lease may have ended */
+    s->dispatch.groups->has_work = true;
+}
+
+/* NULL: it does not wait for any of them.  group 0: of the only one for which it does. */
+static struct pending_take *
+find_take(const struct conn *c, uint64_t group)
+{
+    struct pending_take *at = c ? c->shift : NULL;
+    while (at && group != 0 && at->group != group)
+        at = at->next;
+    return at;
+}
+
+/* It waits no more, and is the caller's. */
+static void
+unlink_take(struct pending_take *take)
+{
+    struct conn          *c  = take->conn;
+    struct pending_take **at = &c->shift;
+    while (*at != take)
+        at = &(*at)->next;
+    *at = take->next;
+    group_cancel_wait(groups_by_id(server_groups(c->server), take->group), pool_handle(c));
+    c->server->dispatch.groups->has_work = true;
+}
+
+static void
+end_take(struct pending_take *take)
+{
+    unlink_take(take);
+    take->given(take->conn, take->group, NULL, 0);
+    mem_free(take);
+}
+
+/* For whom it reads; NULL: the conn has ended, or waits anew. */
+static struct pending_take *
+take_of_reader(const struct server *s, const struct reader *r)
+{
+    const struct conn   *c  = pool_find(&s->conns.pool, r->worker);
+    struct pending_take *at = find_take(c, r->group);
+    return at && at->serial == r->take_serial && !conn_is_closing(c) ? at : NULL;
+}
+
+static bool
+is_take_full(const struct server *s, const struct reader *r)
+{
+    const struct pending_take *take = take_of_reader(s, r);
+    return take && take->is_full;
+}
+
+/* So many fewer are to be read for it. */
+static void
+count_down_take(struct pending_take *take, uint32_t count)
+{
+    CHECK(take->left >= count);
+    take->left -= count;
+    if (take->left == 0)
+        end_take(take);
+}
+
+void
+grant_give_back(struct server *s, struct reader *r)
+{
+    struct pending_take *take = take_of_reader(s, r);
+    for (uint32_t i = 0; i < r->count; i++) {
+        if (!r->wanted[i].is_found)
+            settle_message(s, r, r->wanted[i].mark, GROUP_BACK);
+        r->wanted[i].is_found = true;
+    }
+    if (take && r->left > 0)
+        count_down_take(take, r->left);
+    r->left = 0;
+}
+
+static void
+deliver_message(struct server *s, struct reader *r, struct granted_msg *w, const struct entry *e)
+{
+    struct pending_take *take = take_of_reader(s, r);
+    w->is_found               = true;
+    r->left--;
+    if (entry_is_gone(e, s->wall)) {
+        settle_message(s, r, w->mark, GROUP_GONE);
+        if (take && take->left == 1 && !take->has_delivered) { /* it waits for another one */
+            take->left = 0;
+            group_wait(groups_by_id(server_groups(s), r->group), r->worker, take->want);
+            if (sock_is_hung_up(take->conn->sock))
+                dispatch_suspend_worker(take->conn);
+            return;
+        }
+    } else if (!take || take->is_full) {
+        settle_message(s, r, w->mark, GROUP_BACK);
+    } else {
+        take->has_delivered = true;
+        take->is_full       = !take->given(take->conn, take->group, e, w->attempt);
+    }
+    if (take)
+        count_down_take(take, 1);
+}
+
+/* The dead letter, and what says that the message is done, are published in one turn: they go into
+ * one batch, or that of the letter is the first. */
+static void
+move_to_dead_letters(struct server *s, const struct reader *r, const struct granted_msg *w,
+                     const struct entry *e)
+{
+    const struct group *g = groups_by_id(server_groups(s), r->group);
+    if (entry_is_gone(e, s->wall)) {
+        settle_message(s, r, w->mark, GROUP_GONE);
+        return;
+    }
+    enum err err = dispatch_publish_dead_letter(s, g, e, r->reason, w->attempt);
+    if (err == ERR_OK || err == ERR_FULL) /* brokers with room may bury it */
+        settle_message(s, r, w->mark, err == ERR_OK ? GROUP_DONE : GROUP_BACK);
+}
+
+/* The first that is not found yet; NULL: all are. */
+static struct granted_msg *
+next_wanted(struct reader *r)
+{
+    while (r->next < r->count && r->wanted[r->next].is_found)
+        r->next++;
+    return r->next < r->count ? &r->wanted[r->next] : NULL;
+}
+
+static struct granted_msg *
+find_wanted(struct reader *r, const struct entry *e)
+{
+    for (struct granted_msg *w = next_wanted(r); w && w < r->wanted + r->count; w++)
+        if (!w->is_found && w->mark.stream == e->mark.stream && w->mark.seq >= e->mark.seq &&
+            w->mark.seq <= (e->gap_to != 0 ? e->gap_to : e->mark.seq))
+            return w;
+    return NULL;
+}
+
+/* Gives what the coordinator has just read, up to the first message that is not among it. */
+static void
+deliver_recent(struct server *s, struct reader *r)
+{
+    struct reader       *dispatcher = reader_of_group(s, groups_by_id(server_groups(s), r->group));
+    const struct stream *stream =
+        journal_find(broker_journal(server_broker(s)), r->wanted->mark.stream);
+    for (struct granted_msg *w;
+         dispatcher && stream && (w = next_wanted(r)) && !is_take_full(s, r);) {
+        const struct entry *found = recent_find(&dispatcher->recent, w->lsn);
+        if (!found)
+            return;
+        struct entry e = *found;
+        e.origin       = stream->origin;
+        deliver_message(s, r, w, &e);
+    }
+}
+
+/* Opens a session right before the first message that is still wanted.  False: there is no room. */
+static bool
+subscribe_to_grant(struct server *s, struct reader *r)
+{
+    struct mark   before = {r->wanted->mark.stream, UINT64_MAX};
+    uint64_t      lsn    = UINT64_MAX;
+    struct vector from;
+    for (const struct granted_msg *w = r->wanted; w < r->wanted + r->count; w++) {
+        if (!w->is_found && w->mark.seq <= before.seq)
+            before.seq = w->mark.seq - 1;
+        if (!w->is_found && w->lsn < lsn)
+            lsn = w->lsn;
+    }
+    vector_init(&from);
+    bool has_begun = vector_copy(&from, server_vector(s)) == ERR_OK &&
+                     vector_set(&from, before) == ERR_OK &&
+                     reader_subscribe(s, r, &from, (struct wall){0}, lsn);
+    vector_fini(&from);
+    return has_begun;
+}
+
+/* What could not be buried is tried again when its lease ends once more. */
+void
+grant_read(struct server *s, struct reader *r)
+{
+    struct entry        e;
+    struct granted_msg *w;
+    if (r->session == 0)
+        deliver_recent(s, r);
+    if (r->session == 0 && r->left > 0 && !is_take_full(s, r) && !subscribe_to_grant(s, r))
+        grant_give_back(s, r); /* others may have room for it */
+    while (r->left > 0 && !is_take_full(s, r) && reader_pull(s, r, &e)) {
+        reader_restore_topic(groups_by_id(server_groups(s), r->group), &e);
+        while ((w = find_wanted(r, &e))) {
+            if (r->kind == READER_GRANT) {
+                deliver_message(s, r, w, &e);
+                continue;
+            }
+            w->is_found = true;
+            r->left--;
+            move_to_dead_letters(s, r, w, &e);
+        }
+    }
+    if (is_take_full(s, r))
+        grant_give_back(s, r);
+    if (r->left == 0)
+        reader_end(s, r);
+}
+
+/* ---- what core wants ---- */
+
+void
+grant_start(struct server *s, struct reader *collected)
+{
+    if (collected->count == 0)
+        return;
+    struct reader *r = reader_new(s, collected->group, collected->kind);
+    if (r) {
+        r->worker      = collected->worker;
+        r->take_serial = collected->take_serial;
+        r->reason      = collected->reason;
+        r->wanted      = collected->wanted;
+        r->count = r->left = collected->count;
+    } else { /* others may have room for it */
+        grant_give_back(s, collected);
+        mem_free(collected->wanted);
+    }
+    *collected = (struct reader){0};
+}
+
+static bool
+fits_grant(const struct reader *r, const struct group_action *act)
+{
+    const struct mark *first = r->count > 0 ? &r->wanted[0].mark : NULL;
+    return first && r->count < GRANT_MSGS_MAX && r->kind == READER_GRANT &&
+           act->kind == GROUP_GIVE && r->worker == act->worker && r->group == act->group &&
+           first->stream == act->mark.stream && act->mark.seq >= first->seq &&
+           act->mark.seq - first->seq < GRANT_SPAN_MAX;
+}
+
+void
+grant_add(struct server *s, struct reader *next, const struct group_action *act)
+{
+    if (!fits_grant(next, act))
+        grant_start(s, next);
+    if (next->count == 0) {
+        const struct pending_take *take =
+            find_take(pool_find(&s->conns.pool, act->worker), act->group);
+        next->take_serial = take ? take->serial : 0;
+        next->kind        = act->kind == GROUP_GIVE ? READER_GRANT : READER_DEAD_LETTER;
+        next->group       = act->group;
+        next->worker      = act->worker;
+        next->reason      = act->reason;
+        next->wanted      = mem_resize(NULL, GRANT_MSGS_MAX * sizeof *next->wanted);
+    }
+    struct pending_take *waits = take_of_reader(s, next);
+    if (waits) {
+        waits->left++;
+        next->left++;
+    }
+    next->wanted[next->count++] = (struct granted_msg){act->mark, act->lsn, act->attempt, false};
+}
+
+void
+pending_take_on_group_ended(const struct server *s, const struct group_action *act)
+{
+    const struct conn   *c    = pool_find(&s->conns.pool, act->worker);
+    struct pending_take *take = find_take(c, act->group);
+    if (take && take->left == 0 && !conn_is_closing(c))
+        end_take(take);
+}
+
+/* ---- conns ---- */
+
+static void
+enqueue_take(const struct pending_take *take)
+{
+    struct conn *c = take->conn;
+    group_wait(groups_by_id(server_groups(c->server), take->group), pool_handle(c), take->want);
+    workers_set_name(c);
+    c->server->dispatch.groups->has_work = true;
+}
+
+void
+server_group_wait(struct conn *c, struct group *g, uint32_t want, bool is_bound, group_given *given)
+{
+    struct pending_take *take = mem_new(sizeof *take);
+    CHECK(!server_group_awaits(c, g));
+    *take    = (struct pending_take){.next        = c->shift,
+                                     .conn        = c,
+                                     .group       = group_id(g),
+                                     .serial      = ++c->server->dispatch.groups->take_serial,
+                                     .want        = want,
+                                     .is_buffered = true,
+                                     .since       = server_now(c->server),
+                                     .given       = given};
+    c->shift = take;
+    c->works = c->works || is_bound;
+    enqueue_take(take);
+    if (sock_is_hung_up(c->sock))
+        dispatch_suspend_worker(c);
+}
+
+void
+dispatch_suspend_worker(struct conn *c)
+{
+    for (struct pending_take *take = c->shift; take; take = take->next) {
+        struct group *g = groups_by_id(server_groups(c->server), take->group);
+        if (!group_is_waiting(g, pool_handle(c))) /* its messages are on their way */
+            continue;
+        group_cancel_wait(g, pool_handle(c));
+        take->is_suspended = true;
+        dispatch_wake(c->server);
+        if (!c->front->doubted) /* this front cannot probe, and closes the conn anyway */
+            continue;
+        take->stays_until = mono_after(server_now(c->server), PROBE_WAIT_MS);
+        sock_probe(c->sock);
+    }
+}
+
+void
+dispatch_resume_worker(struct conn *c)
+{
+    for (struct pending_take *take = c->shift; take; take = take->next)
+        if (take->is_suspended) {
+            take->is_suspended = false;
+            take->stays_until  = mono_after(server_now(c->server), RESUMED_WAIT_MS);
+            enqueue_take(take);
+            dispatch_wake(c->server);
+        }
+}
+
+void
+dispatch_set_streaming(struct conn *c)
+{
+    c->shift->is_buffered = false;
+}
+
+bool
+server_group_awaits(const struct conn *c, const struct group *g)
+{
+    return find_take(c, group_id(g)) != NULL;
+}
+
+bool
+server_group_leave(struct conn *c, uint64_t group)
+{
+    struct pending_take *take = find_take(c, group);
+    if (take && (take->left > 0 || !mono_reached(server_now(c->server), take->stays_until)))
+        return false;
+    if (take)
+        unlink_take(take);
+    mem_free(take);
+    return true;
+}
+
+/* Of a worker that is gone. */
+static void
+give_back_unread(struct server *s, uint64_t worker)
+{
+    LIST_EACH(at, &s->dispatch.groups->all)
+    {
+        struct reader *r = LIST_OF(at, struct reader, in);
+        if (r->kind == READER_GRANT && r->worker == worker)
+            grant_give_back(s, r);
+    }
+}
+
+/* It has failed at none of the messages that it never saw. */
+void
+dispatch_on_conn_closed(struct conn *c)
+{
+    struct server *s     = c->server;
+    bool           reads = c->shift != NULL;
+    while (c->shift) {
+        struct pending_take *take = c->shift;
+        unlink_take(take);
+        if (take->is_buffered)
+            group_take_back(groups_by_id(server_groups(s), take->group), pool_handle(c),
+                            take->since);
+        mem_free(take);
+    }
+    if (reads)
+        give_back_unread(s, pool_handle(c));
+    if (c->works)
+        groups_worker_left(server_groups(s), pool_handle(c), server_now(s));
+    c->works = false;
+    if (s->dispatch.groups)
+        s->dispatch.groups->has_work = true;
+}

@@ -1,0 +1,124 @@
+#include "server/embedded/store_jobs.h"
+
+#include "core/types/page.h"
+#include "io/clock.h"
+#include "server/keys.h"
+#include "server/access/access.h"
+#include "server/peers/server_take.h"
+
+enum { RETAINING_MESSAGES = 2048 }; /* in one transaction, while retention has something to take */
+
+/* ---- on the store's thread ---- */
+
+static uint32_t
+messages_of(const struct commit *c)
+{
+    return c->kind == COMMIT_BATCH ? c->batch->count : 1;
+}
+
+void
+commit_group_add(struct server *s, struct commit_group *g, struct commit_job *j)
+{
+    g->job[g->count++] = j;
+    g->messages += messages_of(&j->commit);
+    if (g->count == COMMIT_GROUP_MAX || (s->embedded->retains && g->messages >= RETAINING_MESSAGES))
+        commit_group_flush(s, g);
+}
+
+/* A step of retention that goes with a group needs no sync of its own. */
+static void
+commit_retain(struct server *s, const struct commit *commit, uint32_t count,
+              struct commit_result *result, struct commit_job *last)
+{
+    struct retention policy  = retention_of(s);
+    last->has_retention_step = store_commit_retain(
+        s->embedded->store, commit, count, store_job_now(s), result, &policy, &last->retained);
+    if (last->has_retention_step)
+        s->embedded->retains = last->retained && last->retained->more;
+}
+
+void
+commit_group_flush(struct server *s, struct commit_group *g)
+{
+    struct commit        commit[COMMIT_GROUP_MAX];
+    struct commit_result result[COMMIT_GROUP_MAX];
+    if (g->count == 0)
+        return;
+    for (uint32_t i = 0; i < g->count; i++)
+        commit[i] = g->job[i]->commit;
+    uint64_t began = mono_us_now();
+    if (s->embedded->retains)
+        commit_retain(s, commit, g->count, result, g->job[g->count - 1]);
+    else
+        store_commit(s->embedded->store, commit, g->count, store_job_now(s), result);
+    g->job[0]->took_us = mono_us_now() - began;
+    for (uint32_t i = 0; i < g->count; i++) {
+        g->job[i]->result = result[i];
+        if (result[i].err != ERR_OK)
+            continue;
+        g->job[i]->users = access_read_updates(s, &commit[i]);
+        records_find_watched(&commit[i], g->job[i]->is_alone, &g->job[i]->records);
+    }
+    g->job[0]->is_first = true;
+    g->job[0]->disk     = *store_disk(s->embedded->store);
+    g->count = g->messages = 0;
+}
+
+/* ---- on the loop's thread ---- */
+
+void
+server_persist(struct server *s, const struct commit *commit)
+{
+    struct store_job *j = store_job_new(JOB_COMMIT);
+    j->commit.commit    = *commit;
+    j->commit.is_alone  = !server_has_others(s);
+    if (commit->kind == COMMIT_BATCH)
+        j->commit.commit.notes = keys_encode_batch(s->keys, commit->batch, s->wall);
+    buf_init(&j->commit.records, 0);
+    s->counters.commits++;
+    s->embedded->is_tidy = false;
+    store_job_submit(s, j);
+}
+
+void
+embedded_note(struct server *s, struct local_state_list *list)
+{
+    server_persist(s, &(struct commit){.kind = COMMIT_NOTES, .notes = list});
+}
+
+/* Core knows nothing of notes. */
+static void
+report_commit(struct server *s, const struct commit_job *j)
+{
+    struct fact fact = {
+        .kind      = FACT_PERSISTED,
+        .persisted = {j->commit.id, j->result.err, j->result.lsn_first},
+    };
+    if (j->commit.kind == COMMIT_NOTES)
+        mqtt_server_on_saved(s->mqtt, j->result.err);
+    else
+        server_step(s, &fact);
+}
+
+void
+on_commit_done(struct server *s, struct commit_job *j)
+{
+    if (j->result.err != ERR_OK)
+        s->counters.commits_failed++;
+    if (j->is_first) {
+        s->counters.commit_groups++;
+        durations_add(&s->counters.commit, j->took_us, 1);
+    }
+    access_apply_updates(s, j->users);
+    if (j->commit.kind == COMMIT_BATCH && j->commit.notes && j->result.err == ERR_OK)
+        keys_on_stored(s->keys, j->commit.notes, s->wall);
+    if (j->is_first) /* first: core seals the next batch only if the disk has room */
+        server_looked(s, &j->disk);
+    report_commit(s, j);
+    if (j->result.err == ERR_OK && s->life != LIFE_CLOSED)
+        server_dispatch_records(s, &j->commit, buf_str(&j->records), j->result.lsn_first);
+    buf_fini(&j->records);
+    if (j->has_retention_step)
+        on_retain_carried(s, j->retained);
+    commit_drop(&j->commit);
+}

@@ -1,0 +1,186 @@
+#include "server/embedded/store_jobs.h"
+
+#include "base/blob.h"
+#include "base/check.h"
+#include "base/mem.h"
+#include "core/types/page.h"
+#include "core/types/types_expiry.h"
+#include "front/access.h"
+
+#include <string.h>
+
+enum {
+    TOPICS_JOBS_MAX  = 8, /* each holds a part of the list for a moment */
+    LATEST_JOBS_MAX  = 1024,
+    LATEST_GROUP_MAX = 64,       /* between two groups of commits, the rest in the next turn; */
+    LATEST_BYTES_MAX = 16 << 20, /* ... and so much of bodies */
+};
+
+/* ---- the list of topics ---- */
+
+/* Names may still move while topics are listed: lengths now, slices when it is done. */
+struct topic_found {
+    size_t   name_bytes;
+    uint64_t count, newest_lsn;
+};
+
+static void
+add_topic(void *ctx, struct str name, uint64_t count, uint64_t newest_lsn)
+{
+    struct topics_job *j = ctx;
+    struct topic_found f = {name.n, count, newest_lsn};
+    CHECK(buf_add(&j->names, name) == ERR_OK);
+    CHECK(buf_add(&j->found, (struct str){(const uint8_t *)&f, sizeof f}) == ERR_OK);
+}
+
+void
+run_topics(struct server *s, struct topics_job *j)
+{
+    store_topics(s->embedded->store, add_topic, j);
+}
+
+void
+on_topics_done(struct server *s, struct topics_job *j)
+{
+    struct conn              *c        = pool_find(&s->conns.pool, j->conn);
+    const struct topic_found *found    = (const void *)(j->found.p + j->found.start);
+    struct topic_list         list     = {.count = (uint32_t)(j->found.n / sizeof *found)};
+    struct topic_row         *row      = mem_new((list.count + 1) * sizeof *row);
+    struct str                names    = buf_str(&j->names);
+    uint32_t                  readable = 0;
+    for (uint32_t i = 0; i < list.count; i++) {
+        struct str name = str_cut(names, 0, found[i].name_bytes);
+        names           = str_cut(names, found[i].name_bytes, names.n);
+        if (c && conn_may_read(c, name))
+            row[readable++] = (struct topic_row){name, found[i].count, found[i].newest_lsn};
+    }
+    list.at    = row;
+    list.count = readable;
+    s->embedded->topics_waiting--;
+    if (c && !conn_is_closing(c)) {
+        c->front->topics(c, j->ref, &list);
+        conn_count_unsent(c);
+    }
+    mem_free(row);
+    buf_fini(&j->names);
+    buf_fini(&j->found);
+}
+
+enum err
+server_topics(struct conn *c, uint64_t ref)
+{
+    struct server *s = c->server;
+    if (s->embedded->topics_waiting >= TOPICS_JOBS_MAX || s->conns.unsent > UNSENT_BYTES_MAX)
+        return ERR_BUSY;
+    struct store_job *j = store_job_new(JOB_TOPICS);
+    j->topics.conn      = pool_handle(c);
+    j->topics.ref       = ref;
+    buf_init(&j->topics.names, 0);
+    buf_init(&j->topics.found, 0);
+    s->embedded->topics_waiting++;
+    store_job_submit(s, j);
+    return ERR_OK;
+}
+
+/* ---- newest messages ---- */
+
+/* Behind the commits, which they would cut into smaller groups; all that is found is on disk
+ * by then. */
+void
+run_latest(struct server *s, void *const *job, uint32_t count)
+{
+    size_t   bytes = 0;
+    uint32_t asked = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct store_job  *of = job[i];
+        struct latest_job *j  = &of->latest;
+        if (of->kind != JOB_LATEST)
+            continue;
+        j->err = ERR_BUSY;
+        if (asked++ < LATEST_GROUP_MAX && bytes < LATEST_BYTES_MAX)
+            j->err = store_latest(s->embedded->store, buf_str(&j->topic), &j->page);
+        if (j->err == ERR_OK)
+            bytes += j->page->entry->body.n;
+    }
+}
+
+bool
+on_latest_done(struct server *s, struct store_job *of)
+{
+    struct latest_job *j     = &of->latest;
+    struct conn       *c     = pool_find(&s->conns.pool, j->conn);
+    bool               wants = c && !conn_is_closing(c);
+    if (j->err == ERR_BUSY && wants && s->life != LIFE_CLOSED) {
+        store_job_submit(s, of);
+        return false;
+    }
+    if (j->err == ERR_OK && entry_is_expired(j->page->entry, server_wall(s)))
+        j->err = ERR_NOTFOUND;
+    if (j->err == ERR_OK && s->conns.unsent > UNSENT_BYTES_MAX)
+        j->err = ERR_BUSY;
+    s->embedded->latest_waiting--;
+    if (wants) {
+        c->front->latest(c, j->ref, j->err, j->err == ERR_OK ? j->page->entry : NULL);
+        conn_count_unsent(c);
+    }
+    page_drop(j->page);
+    buf_fini(&j->topic);
+    return true;
+}
+
+enum err
+embedded_latest(struct conn *c, struct str topic, uint64_t ref)
+{
+    struct server *s = c->server;
+    if (s->embedded->latest_waiting >= LATEST_JOBS_MAX || s->conns.unsent > UNSENT_BYTES_MAX)
+        return ERR_BUSY;
+    struct store_job *j = store_job_new(JOB_LATEST);
+    j->latest.conn      = pool_handle(c);
+    j->latest.ref       = ref;
+    buf_init(&j->latest.topic, TOPIC_BYTES_MAX);
+    CHECK(buf_add(&j->latest.topic, topic) == ERR_OK);
+    s->embedded->latest_waiting++;
+    store_job_submit(s, j);
+    return ERR_OK;
+}
+
+/* ---- history ---- */
+
+void
+server_read(struct server *s, uint64_t reader, const struct read *read)
+{
+    struct read_job *j     = mem_new(sizeof *j);
+    size_t           bytes = read->have.count * sizeof(struct mark);
+    j->reader              = reader;
+    j->read                = *read;
+    j->read.have.cap       = read->have.count;
+    j->read.have.at        = bytes > 0 ? mem_new(bytes) : NULL;
+    if (bytes > 0)
+        memcpy(j->read.have.at, read->have.at, bytes);
+    if (read->want_ctx)
+        blob_keep((void *)(uintptr_t)read->want_ctx);
+    s->counters.reads++;
+    CHECK(worker_give(s->read_worker, j) == ERR_OK);
+}
+
+void
+run_read(struct server *s, struct read_job *j)
+{
+    j->err = store_read(s->embedded->reader, &j->read, &j->page);
+    if (j->err != ERR_OK)
+        j->page = NULL;
+}
+
+void
+on_read_done(struct server *s, struct read_job *j)
+{
+    struct fact fact = {.kind = FACT_PAGE, .page = {j->reader, j->page}};
+    if (j->err == ERR_CORRUPT) /* whatever failed, the store has said it */
+        server_on_broken_file(s);
+    if (s->life == LIFE_CLOSED)
+        page_drop(j->page);
+    else
+        server_step(s, &fact);
+    mem_free(j->read.have.at);
+    blob_drop((void *)(uintptr_t)j->read.want_ctx);
+}

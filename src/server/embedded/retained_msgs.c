@@ -1,0 +1,135 @@
+/* retained_msgs.c - pages of retained messages, as far as their client may read them.
+ *
+ * The reader's thread skips the topics that the client may not read.  They therefore influence
+ * neither the size of a page nor the name at which the next page begins, which HTTP clients see. */
+#include "server/embedded/store_jobs.h"
+
+#include "base/blob.h"
+#include "base/check.h"
+#include "base/mem.h"
+#include "core/topics/filter.h"
+#include "core/topics/filters.h"
+#include "core/types/page.h"
+#include "front/access.h"
+#include "server/access/users.h"
+
+static bool
+is_readable(const struct retained_msg_job *job, struct str topic)
+{
+    return !job->readable || filters_match(job->readable, topic);
+}
+
+/* Sets `from` to the lowest name after `topic` that one of the filters might match. */
+static enum names_next
+skip_to_readable(const struct filters *readable, struct str topic, struct buf *from)
+{
+    enum names_next then = NAMES_END;
+    struct buf      candidate;
+    buf_init(&candidate, 0);
+    for (uint32_t i = 0; i < readable->count; i++) {
+        buf_reset(&candidate);
+        if (filter_next(&readable->at[i], topic, &candidate) != NAMES_FROM ||
+            (then == NAMES_FROM && str_compare(buf_str(&candidate), buf_str(from)) >= 0))
+            continue;
+        buf_reset(from);
+        CHECK(buf_add(from, buf_str(&candidate)) == ERR_OK);
+        then = NAMES_FROM;
+    }
+    buf_fini(&candidate);
+    return then;
+}
+
+static enum names_next
+want_topic(const void *ctx, struct str topic, struct buf *from)
+{
+    const struct retained_msg_job *job    = ctx;
+    struct str                     filter = buf_str(&job->filter);
+    enum names_next                then   = filter_next(&filter, topic, from);
+    if (then != NAMES_WANTED || is_readable(job, topic))
+        return then;
+    return skip_to_readable(job->readable, topic, from);
+}
+
+void
+run_retained_msgs(struct server *s, struct read_job *j)
+{
+    struct standing_read read = {.from      = buf_str(&j->retained_msgs.from),
+                                 .want      = want_topic,
+                                 .ctx       = &j->retained_msgs,
+                                 .bytes_max = j->retained_msgs.bytes_max};
+    j->err = store_standing(s->embedded->reader, &read, &j->page, &j->retained_msgs.next);
+    if (j->err != ERR_OK)
+        j->page = NULL;
+}
+
+static void
+submit_job(struct server *s, const struct retained_msg_job *job)
+{
+    struct read_job *j = mem_new(sizeof *j);
+    j->kind            = READS_RETAINED_MSGS;
+    j->retained_msgs   = *job;
+    s->embedded->standing_waiting++;
+    s->counters.reads++;
+    CHECK(worker_give(s->read_worker, j) == ERR_OK);
+}
+
+/* The store looks at a limited number of names in one call, and may stop at any of them.  If the
+ * client must not learn that name, the next page begins right after the last topic of this one: a
+ * blank is the lowest character of a topic.  An empty page has no such topic, so the search goes on
+ * instead, behind the reads of other clients. */
+void
+on_retained_msgs_done(struct server *s, struct read_job *j)
+{
+    struct retained_msg_job *of        = &j->retained_msgs;
+    struct conn             *c         = pool_find(&s->conns.pool, of->conn);
+    bool                     is_asked  = c && !conn_is_closing(c) && s->life != LIFE_CLOSED;
+    struct str               next      = buf_str(&of->next);
+    bool                     is_hidden = is_asked && next.n > 0 && !conn_may_read(c, next);
+    s->embedded->standing_waiting--;
+    if (j->err == ERR_CORRUPT)
+        server_on_broken_file(s);
+    if (j->err == ERR_OK && is_hidden && j->page->count == 0) {
+        buf_reset(&of->from);
+        CHECK(buf_add(&of->from, next) == ERR_OK);
+        page_drop(j->page);
+        submit_job(s, of);
+        return;
+    }
+    if (j->err == ERR_OK && is_hidden) {
+        buf_reset(&of->next);
+        buf_sayf(&of->next, "%.*s ", STR_ARG(j->page->entry[j->page->count - 1].topic));
+    }
+    if (is_asked) {
+        c->front->standing(c, of->ref, j->err, j->page, buf_str(&of->next));
+        conn_count_unsent(c);
+    }
+    page_drop(j->page);
+    blob_drop(of->readable);
+    buf_fini(&of->filter);
+    buf_fini(&of->from);
+    buf_fini(&of->next);
+}
+
+enum err
+embedded_standing(struct conn *c, struct str filter, struct str from, size_t bytes, uint64_t ref)
+{
+    struct server *s = c->server;
+    if (s->embedded->standing_waiting >= RETAINED_MSG_JOBS_MAX ||
+        s->conns.unsent > UNSENT_BYTES_MAX)
+        return ERR_BUSY;
+    struct retained_msg_job job = {.conn = pool_handle(c), .ref = ref, .bytes_max = bytes};
+    if (!conn_may_read_all(c, filter)) {
+        job.readable = c->may[MAY_SUBSCRIBE];
+        if (job.readable)
+            blob_keep(job.readable);
+        else
+            job.readable = filters_new(&filter, 0);
+    }
+    buf_init(&job.filter, 0);
+    buf_init(&job.from, 0);
+    buf_init(&job.next, 0);
+    CHECK(buf_add(&job.filter, filter) == ERR_OK);
+    CHECK(buf_add(&job.from, from) == ERR_OK);
+    submit_job(s, &job);
+    return ERR_OK;
+}

@@ -1,0 +1,172 @@
+/* retention.c - when retention takes a step, and with what.
+ *
+ * A step needs a transaction, and so an fsync.  While messages are published, the next group of
+ * commits takes it along; else, or when none came within RETAIN_WAIT_MS, it goes alone. */
+#include "server/embedded/store_jobs.h"
+
+#include "base/blob.h"
+#include "core/topics/filter.h"
+#include "core/types/page.h"
+
+#include <string.h>
+
+enum {
+    RETIRE_MS_MIN       = 7 * 86400000, /* a week: younger streams may go on */
+    RETAIN_EVERY_MIN_MS = 100,
+    RETAIN_EVERY_MAX_MS = 60000,
+    RETAIN_BYTES_MS     = 1000,
+    RETAIN_WAIT_MS      = 20, /* for a group to go with */
+};
+
+/* ---- topics that keep the newest message alone ---- */
+
+/* The operator's; a blob that other threads share. */
+struct topic_rules {
+    uint32_t count;
+    struct keep_rule {
+        struct str filter;
+        bool       keeps_newest;
+    } at[]; /* the filters lie behind them */
+};
+
+static struct topic_rules *
+copy_rules(const struct config_topics *t)
+{
+    size_t bytes = t->count * sizeof(struct keep_rule);
+    for (uint32_t i = 0; i < t->count; i++)
+        bytes += t->rule[i].filter.n;
+    struct topic_rules *rules = blob_new(sizeof *rules + bytes);
+    uint8_t            *text  = (uint8_t *)(rules->at + t->count);
+    rules->count              = t->count;
+    for (uint32_t i = 0; i < t->count; i++)
+        rules->at[i] = (struct keep_rule){str_copy(&text, t->rule[i].filter), t->keeps_newest[i]};
+    return rules;
+}
+
+/* The last rule that matches counts. */
+static bool
+keeps_newest(const void *ctx, struct str topic)
+{
+    const struct topic_rules *rules = ctx;
+    uint32_t                  i     = rules->count;
+    while (i > 0 && !filter_match(rules->at[i - 1].filter, topic))
+        i--;
+    return i > 0 && rules->at[i - 1].keeps_newest;
+}
+
+void
+server_keep_newest(struct server *s, const struct topic_rules *rules)
+{
+    store_keep_newest(s->embedded->store, keeps_newest, rules);
+}
+
+/* ---- on the store's thread ---- */
+
+struct retention
+retention_of(struct server *s)
+{
+    return (struct retention){.age_ms    = s->embedded->retain_ms,
+                              .bytes     = s->embedded->retain_bytes,
+                              .retire_ms = s->embedded->retire_ms};
+}
+
+void
+run_retain(struct server *s, struct retain_job *j)
+{
+    struct retention policy = retention_of(s);
+    s->embedded->retains    = !j->alone;
+    if (!j->alone)
+        return;
+    enum err failed = store_retain(s->embedded->store, &policy, store_job_now(s), &j->retained);
+    (void)failed; /* told; tried again when its time comes */
+}
+
+/* ---- on the loop's thread ---- */
+
+/* How often retention looks, in milliseconds: what is to live for a second must not live for
+ * a minute, and what is to live for a month need not be looked at each second. */
+static uint64_t
+retention_interval_ms(const struct config *c)
+{
+    uint64_t ms = RETAIN_EVERY_MAX_MS;
+    if (c->retention > 0 && c->retention / 20 < ms)
+        ms = c->retention / 20 > RETAIN_EVERY_MIN_MS ? c->retention / 20 : RETAIN_EVERY_MIN_MS;
+    if (c->retention_bytes > 0 && ms > RETAIN_BYTES_MS)
+        ms = RETAIN_BYTES_MS;
+    return ms;
+}
+
+static void
+schedule_retention(struct server *s, uint64_t ms)
+{
+    if (s->life != LIFE_CLOSED)
+        loop_timer_set(s->loop, &s->embedded->retain, mono_after(server_now(s), ms));
+}
+
+/* Core is told.  True: there is more to take. */
+static bool
+report_retention(struct server *s, struct retained *retained)
+{
+    bool more = retained && retained->more;
+    if (retained && s->life != LIFE_CLOSED)
+        server_step(s, &(struct fact){.kind = FACT_RETAINED, .retained = retained});
+    retained_drop(retained);
+    return more;
+}
+
+/* While there is more, the next groups take a step with them too. */
+void
+on_retain_carried(struct server *s, struct retained *retained)
+{
+    s->embedded->retain_waits = false;
+    if (!report_retention(s, retained))
+        schedule_retention(s, retention_interval_ms(s->config));
+}
+
+/* While there is more to take and nothing is published, step follows step. */
+void
+on_retain_done(struct server *s, struct retain_job *j)
+{
+    bool more = report_retention(s, j->retained);
+    if (!j->alone)
+        schedule_retention(s, RETAIN_WAIT_MS);
+    else if (more && s->life != LIFE_CLOSED)
+        server_on_retain(s);
+    else
+        schedule_retention(s, retention_interval_ms(s->config));
+}
+
+/* While commits come, steps go with them.  By itself one is made when none came since the
+ * last time, or none would take it along: they are refused. */
+void
+server_on_retain(void *ctx)
+{
+    struct server    *s           = ctx;
+    struct store_job *j           = store_job_new(JOB_RETAIN);
+    bool              quiet       = s->counters.commits == s->embedded->commits_retained;
+    j->retain.alone               = quiet || s->embedded->retain_waits;
+    s->embedded->retain_waits     = !j->retain.alone;
+    s->embedded->commits_retained = s->counters.commits;
+    store_job_submit(s, j);
+}
+
+/* ---- options ---- */
+
+uint64_t
+server_retire_ms(const struct config *c)
+{
+    uint64_t quiet = c->retention > RETIRE_MS_MIN ? c->retention : RETIRE_MS_MIN;
+    return c->retention > 0 || c->retention_bytes > 0 ? quiet : 0;
+}
+
+void
+server_store_options(struct server *s)
+{
+    s->embedded->retain_ms     = s->config->retention;
+    s->embedded->retain_bytes  = s->config->retention_bytes;
+    s->embedded->reserve_bytes = s->config->disk_reserve;
+    blob_drop(s->embedded->topic_rules);
+    s->embedded->topic_rules = copy_rules(&s->config->topics);
+    if (s->embedded->store_worker)
+        schedule_retention(s, 0);
+}

@@ -1,0 +1,40 @@
+/* topic_list.c - the topics that a front asks for, a part at a time. */
+#include "server/server_private.h"
+
+#include "server/embedded/embedded.h"
+#include "store/topics/store_list.h"
+
+#include <string.h>
+
+enum err
+embedded_topics_part(struct conn *c, const struct topics_ask *ask, uint64_t *number)
+{
+    struct topics_part part = {.prefix_bytes = (uint32_t)ask->prefix.n,
+                               .after_bytes  = (uint32_t)ask->after.n,
+                               .at           = ask->at,
+                               .limit        = ask->limit};
+    if (ask->prefix.n > TOPIC_BYTES_MAX || ask->after.n > TOPIC_BYTES_MAX)
+        return ERR_INVALID;
+    if (ask->at == 0 && c->server->conns.unsent > UNSENT_BYTES_MAX)
+        return ERR_LIMIT;
+    if (ask->prefix.n > 0)
+        memcpy(part.text, ask->prefix.p, ask->prefix.n);
+    if (ask->after.n > 0)
+        memcpy(part.text + ask->prefix.n, ask->after.p, ask->after.n);
+    *number    = store_queue_part(&part);
+    enum err e = server_topics(c, *number);
+    if (e != ERR_OK)
+        store_cancel_part();
+    return e;
+}
+
+void
+embedded_topics_found(struct conn *c, uint64_t number, struct topic_list *list)
+{
+    (void)c;
+    const struct topics_part *part = store_part(number);
+    list->err                      = part->err;
+    list->next                     = part->at;
+    list->places                   = part->places;
+    list->total                    = part->total;
+}

@@ -1,0 +1,445 @@
+/* publishing.c - publishes, from a front to a stream and back.
+ *
+ * Each publish is in two lists: that of its stream, until the stream has answered; and that of its
+ * conn, since a front wants its answers in order, whatever the streams do.
+ *
+ * A stream answers in the order in which it was asked.  When it skips a publish, refuses one or
+ * falls silent, the broker stops sending, waits for a leader, and sends all that have no answer
+ * again, in their order.  Nats-Msg-Id makes the stream store each of them once.  A publish is not
+ * sent again if a later one of its conn to its topic is stored already: it would come second. */
+#include "server/jetstream/jetstream_private.h"
+
+#include "base/blob.h"
+#include "base/digits.h"
+#include "base/mem.h"
+#include "core/types/types_retained.h"
+#include "front/access.h"
+#include "io/clock.h"
+#include "io/wall_us.h"
+#include "server/jetstream/subject.h"
+#include "server/keys.h"
+
+enum {
+    WINDOW       = 4096, /* publishes without an answer, and their bytes: then clients are paused */
+    WINDOW_BYTES = 32 << 20,
+    SILENT_MS    = 1500,
+    BYTES_PER_MS = 8 << 10, /* large messages get more time: as with 8 MiB a second */
+    ATTEMPTS     = 26,      /* that the subject of an answer tells apart */
+};
+
+struct publish {
+    struct list         in_stream; /* in log.unanswered */
+    struct log         *log;
+    struct publish     *next; /* of its conn */
+    struct asker        who;
+    struct outcome      outcome;
+    struct nats_message message; /* lies in `memory` */
+    uint8_t            *memory;
+    size_t              bytes;
+    uint64_t            topic_hash, time_us;
+    uint64_t            head; /* of the stream, before it was sent */
+    struct mono         arrived, sent;
+    struct list         requests;
+    uint32_t            open_attempts; /* attempts that may have been stored */
+    uint8_t             attempt;       /* the last one */
+    bool                was_sent, has_key, is_overtaken;
+    bool                is_done, is_behind; /* another of its conn has no answer yet */
+};
+
+#define PUBLISH_OF(node) LIST_OF(node, struct publish, in_stream)
+
+void
+publishing_init(struct jetstream *js)
+{
+    pool_init(&js->publishes, sizeof(struct publish), WINDOW);
+    buf_init(&js->repeated_origin, 0);
+}
+
+void
+publishing_fini(struct jetstream *js)
+{
+    uint32_t at = 0;
+    for (struct publish *p; (p = pool_next(&js->publishes, &at));)
+        mem_free(p->memory);
+    pool_fini(&js->publishes);
+    buf_fini(&js->repeated_origin);
+}
+
+bool
+publishing_has_room(const struct server *s)
+{
+    return s->jetstream->publishes.used < WINDOW && s->jetstream->publish_bytes < WINDOW_BYTES;
+}
+
+/* While many publishes queue at the servers, a small part of their time is not missed. */
+uint32_t
+publishing_batch_ms(const struct jetstream *js)
+{
+    enum { MANY = 64, PART = 12, BATCH_MS_MAX = 6 };
+    uint64_t ms = js->publishes.used >= MANY ? js->answer_ms / PART : 0;
+    return ms < BATCH_MS_MAX ? (uint32_t)ms : BATCH_MS_MAX;
+}
+
+/* ---- answers ---- */
+
+static void
+finish_publish(struct publish *p, enum err err)
+{
+    struct jetstream *js = p->log->js;
+    struct server    *s  = js->server;
+    list_remove(&p->in_stream);
+    p->is_done     = true;
+    p->outcome.err = err;
+    if (err != ERR_OK)
+        p->outcome.mark = (struct mark){0};
+    while (p && p->is_done && !p->is_behind) {
+        struct publish *next = p->next;
+        if (p->outcome.err == ERR_OK)
+            durations_add(&s->counters.publish, (uint32_t)mono_us_now() - p->who.came_us, 1);
+        if (p->outcome.err == ERR_UNAVAILABLE)
+            js_unavailable(js, p->log->why);
+        if (p->outcome.is_repeated) {
+            js->repeated = p->outcome.mark;
+            buf_reset(&js->repeated_origin);
+            js_append(&js->repeated_origin, p->message.header[NATS_HEADER_ORIGIN]);
+        }
+        if (p->outcome.err != ERR_OK && p->who.conn == 0)
+            tracef(TRACE_WARN, "jetstream: the will of an MQTT client may be lost: %s",
+                   p->log->why);
+        s->counters.publishes_full += p->outcome.err == ERR_FULL;
+        server_answer(s, &p->who, &p->outcome);
+        js->publish_bytes -= p->bytes;
+        mem_free(p->memory);
+        pool_give(&js->publishes, p);
+        if ((p = next))
+            p->is_behind = false;
+    }
+    js_schedule_turn(js);
+}
+
+static void
+give_up(struct publish *p, enum err if_not_stored)
+{
+    finish_publish(p, p->open_attempts > 0 ? ERR_UNKNOWN : if_not_stored);
+}
+
+/* ---- a key that the stream knows ---- */
+
+static void fetch_original(struct publish *p);
+
+static void
+compare_with_original(struct publish *p, const struct message *first)
+{
+    bool is_same = hash64(first->topic) == p->topic_hash && str_eq(first->body, p->message.data);
+    p->outcome.is_repeated =
+        is_same && (first->time_us != p->time_us || first->lamport != p->outcome.lamport);
+    p->outcome.lamport = first->lamport;
+    if (p->outcome.is_repeated) { /* nothing is sent any more: the memory is free for its origin */
+        uint8_t *at = p->memory = mem_resize(p->memory, first->origin.n);
+        p->message =
+            (struct nats_message){.header[NATS_HEADER_ORIGIN] = str_copy(&at, first->origin)};
+    }
+    finish_publish(p, is_same ? ERR_OK : ERR_INVALID);
+}
+
+static void
+on_original(void *ctx, uint32_t is_retry_timer, const struct nats_message *reply)
+{
+    struct publish   *p  = ctx;
+    struct jetstream *js = p->log->js;
+    struct api_answer a;
+    api_parse_reply(reply, &a);
+    struct message *first =
+        a.code == API_OK
+            ? message_from_json(&p->log->partition, json_member(&a.all, STR("message")))
+            : NULL;
+    if (first) {
+        compare_with_original(p, first);
+    } else if (a.code == API_NO_MESSAGE && p->outcome.mark.seq < p->log->first) {
+        p->outcome.is_repeated = true; /* retention was faster: its id is all that is left */
+        p->message = (struct nats_message){.header[NATS_HEADER_ORIGIN] = ORIGIN_UNKNOWN};
+        finish_publish(p, ERR_OK);
+    } else if (js_has_elapsed(js, p->arrived, JS_GIVE_UP_MS)) {
+        finish_publish(p, ERR_UNKNOWN);
+    } else if (is_retry_timer) {
+        fetch_original(p);
+    } else {
+        js_send_request(js, &(struct js_request){.wait_ms  = JS_TICK_MS,
+                                                 .owner    = &p->requests,
+                                                 .on_reply = on_original,
+                                                 .ctx      = p,
+                                                 .tag      = 1});
+    }
+    blob_drop(first);
+}
+
+/* The receipt is that of the first message, and a key that is used for another one is a mistake. */
+static void
+fetch_original(struct publish *p)
+{
+    struct jetstream *js = p->log->js;
+    buf_reset(&js->text);
+    buf_sayf(&js->text, "{\"seq\":%llu}", (unsigned long long)p->outcome.mark.seq);
+    js_send_request(js, &(struct js_request){.call     = "STREAM.MSG.GET",
+                                             .stream   = p->log->name,
+                                             .body     = buf_str(&js->text),
+                                             .wait_ms  = JS_REQUEST_TIMEOUT_MS,
+                                             .owner    = &p->requests,
+                                             .on_reply = on_original,
+                                             .ctx      = p});
+}
+
+/* ---- what a stream answers ---- */
+
+static void
+on_stored(struct publish *p, uint64_t seq, bool is_duplicate)
+{
+    struct log *l     = p->log;
+    bool        skips = l->unanswered.next != &p->in_stream;
+    for (struct list *at = l->unanswered.next; at != &p->in_stream; at = at->next) {
+        struct publish *before = PUBLISH_OF(at);
+        before->is_overtaken |=
+            before->who.conn == p->who.conn && before->topic_hash == p->topic_hash;
+    }
+    l->answered_at   = js_now(l->js);
+    l->js->answer_ms = mono_since(l->answered_at, p->sent);
+    p->outcome.mark  = (struct mark){l->id, seq};
+    log_raise_head(l, seq);
+    if (skips && !is_duplicate) /* servers may name a duplicate before its turn */
+        log_suspect(l, "it left publishes out; try again soon");
+    list_remove(&p->in_stream);
+    if (is_duplicate && p->has_key)
+        fetch_original(p);
+    else
+        finish_publish(p, ERR_OK);
+}
+
+static bool
+means_full(const struct api_answer *a)
+{
+    return a->code == API_SERVER_FULL || a->code == API_ACCOUNT_FULL ||
+           a->code == API_STORAGE_FULL ||
+           (a->code == API_STORE_FAILED &&
+            (str_holds(a->why, STR("no space")) || str_holds(a->why, STR("maximum")) ||
+             str_holds(a->why, STR("large"))));
+}
+
+void
+publishing_on_ack(struct jetstream *js, uint64_t handle, uint8_t attempt,
+                  const struct nats_message *ack)
+{
+    struct publish   *p = pool_find(&js->publishes, handle);
+    struct api_answer a;
+    if (!p || list_is_empty(&p->in_stream))
+        return;
+    api_parse_reply(ack, &a);
+    uint64_t seq = a.code == API_OK ? api_number(&a.all, "seq") : 0;
+    if (seq > 0 && seq <= STAMP_MAX && str_eq(api_text(&a.all, "stream"), str_of(p->log->name))) {
+        if (seq > p->head || api_flag(&a.all, "duplicate"))
+            on_stored(p, seq, api_flag(&a.all, "duplicate"));
+        else if (attempt == p->attempt) /* its id would be that of an earlier message */
+            log_suspect(p->log, "it counts from an earlier message again; try again soon");
+        return;
+    }
+    p->open_attempts -= p->open_attempts > 0 && (a.code == API_NO_RESPONDERS || means_full(&a));
+    if (attempt != p->attempt)
+        return;
+    if (means_full(&a))
+        give_up(p, ERR_FULL);
+    else
+        log_suspect(p->log, "it has no leader, or that refuses them; try again soon");
+}
+
+/* ---- sending ---- */
+
+static void
+send_publish(struct publish *p)
+{
+    struct jetstream   *js = p->log->js;
+    struct nats_message m  = p->message;
+    char                reply[JS_REPLY_BYTES];
+    js->counts.retries += p->was_sent;
+    p->attempt  = (uint8_t)((p->attempt + 1) % ATTEMPTS);
+    p->sent     = js_now(js);
+    p->head     = p->was_sent && p->head < p->log->head ? p->head : p->log->head;
+    p->was_sent = true;
+    p->open_attempts++;
+    m.reply = js_reply_subject(js, 'p', pool_handle(p), p->attempt, reply);
+    nats_link_send(js->link, &m);
+    js_schedule_turn(js);
+}
+
+/* One that no server can have is refused as soon as new ones are. */
+static bool
+has_timed_out(const struct publish *p)
+{
+    const struct log *l = p->log;
+    return js_has_elapsed(l->js, p->arrived, p->open_attempts > 0 ? JS_GIVE_UP_MS : JS_HOLD_MS) ||
+           (l->state != LOG_UP && (l->is_refusing || l->state == LOG_UNKNOWN));
+}
+
+/* No server has this publish, but one may have a later publish of the same conn and topic. */
+static bool
+may_be_overtaken(const struct publish *p)
+{
+    for (const struct publish *later = p->next; p->was_sent && p->open_attempts == 0 && later;
+         later                       = later->next)
+        if (later->topic_hash == p->topic_hash && later->open_attempts > 0)
+            return true;
+    return false;
+}
+
+/* finish_publish() frees only publishes that have left this list. */
+void
+publishing_resume(struct log *l)
+{
+    LIST_EACH(at, &l->unanswered)
+    {
+        struct publish *p = PUBLISH_OF(at);
+        if (p->is_overtaken || may_be_overtaken(p) || has_timed_out(p))
+            give_up(p, ERR_UNAVAILABLE);
+        else
+            send_publish(p);
+    }
+}
+
+void
+publishing_tick(struct log *l)
+{
+    if (list_is_empty(&l->unanswered))
+        return;
+    const struct publish *oldest  = PUBLISH_OF(l->unanswered.next);
+    uint64_t              wait_ms = SILENT_MS + l->js->publish_bytes / BYTES_PER_MS;
+    if (l->state == LOG_UP && js_has_elapsed(l->js, oldest->sent, wait_ms) &&
+        (js_has_elapsed(l->js, l->answered_at, wait_ms) ||
+         js_has_elapsed(l->js, oldest->sent, JS_GIVE_UP_MS)))
+        log_suspect(l, "its servers do not answer; check that a majority of them runs");
+    if (l->state == LOG_UP)
+        return;
+    LIST_EACH(at, &l->unanswered)
+    {
+        if (has_timed_out(PUBLISH_OF(at)))
+            give_up(PUBLISH_OF(at), ERR_UNAVAILABLE);
+    }
+}
+
+/* ---- a publish ---- */
+
+static void
+put_number(struct buf *to, uint64_t n, struct str behind)
+{
+    char text[DIGITS_U64_MAX];
+    js_append(to, (struct str){(const uint8_t *)text, digits_u64(text, n)});
+    js_append(to, behind);
+}
+
+/* A client's key is the same at every broker, and its user's own. */
+static void
+put_id(struct buf *to, struct jetstream *js, const struct conn *c, struct str key)
+{
+    uint64_t half[2] = {js->nonce, ++js->serial};
+    char     text[2 * DIGITS_HEX64];
+    if (key.n > 0) {
+        struct str user = conn_is_anonymous(c) ? STR("") : conn_user(c);
+        struct key k    = key_of(user, key, STR(""), STR(""));
+        for (size_t i = 0; i < sizeof k.name.b; i++)
+            half[i / 8] = half[i / 8] << 8 | k.name.b[i];
+    }
+    digits_hex64(text, half[0]);
+    digits_hex64(text + DIGITS_HEX64, half[1]);
+    js_append(to, (struct str){(const uint8_t *)text, DIGITS_HEX64});
+    size_t from = DIGITS_HEX64; /* every replica stores it, and has it in memory for 2 minutes */
+    while (from < sizeof text && text[from] == '0')
+        from++;
+    js_append(to, (struct str){(const uint8_t *)text + from, sizeof text - from});
+}
+
+/* Subscriptions merge streams by time: no two publishes of this broker have the same. */
+static void
+stamp_publish(struct jetstream *js, struct publish *p, uint64_t client_stamp)
+{
+    enum { CLOCK_STEP_US = 1000 };
+    uint64_t now_us = wall_us_now();
+    js->time_us =
+        now_us <= js->time_us && js->time_us - now_us < CLOCK_STEP_US ? js->time_us + 1 : now_us;
+    js_observe_stamp(js, client_stamp);
+    p->time_us         = js->time_us;
+    p->outcome.lamport = js_next_stamp(js, now_us);
+}
+
+/* False: the servers take nothing that long. */
+static bool
+write_message(struct publish *p, const struct conn *c, const struct publish_args *args)
+{
+    enum { NAMES_BYTES = 128 }; /* of the headers */
+    struct jetstream *js = p->log->js;
+    struct buf       *t  = &js->text;
+    struct msg        m  = {.topic = args->topic, .headers = args->headers};
+    size_t            end[4];
+    rules_apply(&js->rules, &m);
+    buf_reset(t);
+    js_append(t, p->log->partition.prefix);
+    js_append(t, headers_have_retain(m.headers) ? STR(KIND_RETAINED) : STR(KIND_PLAIN));
+    subject_put(t, args->topic);
+    end[0] = t->n;
+    put_id(t, js, c, args->key);
+    end[1] = t->n;
+    put_number(t, p->outcome.lamport, STR(" "));
+    put_number(t, p->time_us, STR(" "));
+    header_put_value(t, str_of(js->origin));
+    end[2] = t->n;
+    header_put_value(t, m.headers);
+    end[3] = t->n;
+    if (t->n - end[0] + NAMES_BYTES + args->body.n > js->payload_bytes_max)
+        return false;
+
+    p->bytes      = t->n + args->body.n;
+    uint8_t   *at = p->memory             = mem_resize(NULL, p->bytes);
+    struct str all                        = str_copy(&at, buf_str(t));
+    p->message.subject                    = str_cut(all, 0, end[0]);
+    p->message.data                       = str_copy(&at, args->body);
+    p->message.header[NATS_HEADER_ID]     = str_cut(all, end[0], end[1]);
+    p->message.header[NATS_HEADER_ORIGIN] = str_cut(all, end[1], end[2]);
+    p->message.header[NATS_HEADER_STORED] = str_cut(all, end[2], end[3]);
+    return true;
+}
+
+enum err
+publishing_start(struct server *s, struct conn *c, const struct publish_args *args,
+                 const struct asker *who)
+{
+    struct jetstream *js = s->jetstream;
+    struct log       *l  = &js->log[subject_stream(args->topic, js->streams)];
+    if (life_is_ending(s->life))
+        return ERR_REFUSED;
+    if (log_refuses_clients(l)) /* a will waits in its session */
+        return c ? js_unavailable(js, l->why) : ERR_BUSY;
+    if (js_is_full(js))
+        return ERR_FULL;
+    if (!publishing_has_room(s))
+        return ERR_BUSY;
+    struct publish *p = pool_take(&js->publishes);
+    p->log            = l;
+    p->who            = *who;
+    p->arrived        = js_now(js);
+    p->has_key        = args->key.n > 0;
+    p->topic_hash     = hash64(args->topic);
+    stamp_publish(js, p, args->stamp);
+    if (!write_message(p, c, args)) {
+        pool_give(&js->publishes, p);
+        return ERR_LIMIT;
+    }
+    js->publish_bytes += p->bytes;
+    list_init(&p->requests);
+    list_push_back(&l->unanswered, &p->in_stream);
+
+    struct publish *before = c ? pool_find(&js->publishes, c->serial) : NULL;
+    p->is_behind           = before;
+    if (before)
+        before->next = p;
+    if (c)
+        c->serial = pool_handle(p);
+    if (l->state == LOG_UP)
+        send_publish(p);
+    return ERR_OK;
+}

@@ -1,0 +1,153 @@
+/* store_records_read.c - reading records: for a comparison with a peer
+ * (core/types/types_compare.h), or all below a key. */
+#include "store/read/store_reader.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "base/trace.h"
+#include "store/records/store_record_table.h"
+
+#include <stdlib.h>
+
+static const char rows[] =
+    "SELECT " RECORD_TABLE_COLUMNS
+    " FROM promises WHERE key > ?1 AND (length(body) > 0 OR ended) ORDER BY key";
+/* missed_upto() of each stream; those that are alive first. */
+static const char seen[] =
+    "SELECT s.stream, ifnull((SELECT min(first) - 1 FROM promised"
+    " WHERE stream = s.stream AND first > 0), max(s.head, ifnull((SELECT last FROM promised"
+    " WHERE stream = s.stream AND first = 0), 0))) FROM streams s"
+    " UNION ALL SELECT stream, last FROM promised WHERE first = 0"
+    " AND stream NOT IN (SELECT stream FROM streams) LIMIT ?1";
+
+struct cursor {
+    struct store_reader *r;
+    sqlite3_stmt        *q;
+    bool                 is_strict; /* who is told that a row is not there would drop its own */
+    enum err             err;
+};
+
+static bool
+next_row(void *ctx, struct record *r)
+{
+    struct cursor *c = ctx;
+    if (c->err != ERR_OK || !sql_next(c->r->db, c->q, &c->err))
+        return false;
+    if (record_table_read_row(c->q, r) || !c->is_strict)
+        return true;
+    tracef(TRACE_WARN, "store: the record %.*s is damaged. Check the disk", STR_ARG(r->key));
+    c->err = ERR_NOTFOUND;
+    return false;
+}
+
+static int
+by_stream(const void *a, const void *b)
+{
+    const struct mark *x = a, *y = b;
+    return x->stream < y->stream ? -1 : x->stream > y->stream;
+}
+
+static enum err
+read_seen(struct store_reader *r, struct record_set *set, struct arena *arena)
+{
+    struct mark  *mark = arena_take(arena, RECORD_MARKS_MAX * sizeof *mark);
+    sqlite3_stmt *q    = NULL;
+    enum err      e    = sql_prepare(r->db, seen, &q);
+    if (e != ERR_OK)
+        return e;
+    sql_bind_u64(q, 1, RECORD_MARKS_MAX);
+    while (sql_next(r->db, q, &e)) {
+        mark[set->seens] = (struct mark){sql_u64(q, 0), sql_u64(q, 1)};
+        set->seens += mark[set->seens].seq > 0;
+    }
+    sqlite3_finalize(q);
+    qsort(mark, set->seens, sizeof *mark, by_stream);
+    set->seen = mark;
+    return e;
+}
+
+static enum err
+build_answer(struct cursor *c, const struct record_set *ask, struct record_set **out)
+{
+    struct arena arena;
+    arena_init(&arena);
+    struct record_set set = record_set_answer(ask, next_row, c, &arena);
+    if (c->err == ERR_OK && (set.spans > 0 || ask->after.n == 0))
+        c->err = read_seen(c->r, &set, &arena);
+    *out = record_set_copy(&set);
+    arena_fini(&arena);
+    return c->err;
+}
+
+enum err
+records_read(struct store_reader *r, const struct read *read, struct record_set **out)
+{
+    const struct record_set *about = read->want_ctx;
+    struct cursor            c     = {.r = r, .is_strict = read->start == READ_RECORDS};
+    enum err                 e     = sql_prepare(r->db, rows, &c.q);
+    if (e != ERR_OK)
+        return e;
+    sql_bind_text(c.q, 1, about->after);
+    if (read->start == READ_SUMS)
+        *out = record_set_ask(about->after, next_row, &c);
+    else
+        c.err = build_answer(&c, about, out);
+    sqlite3_finalize(c.q);
+    return c.err;
+}
+
+/* SQLite keeps the texts of one row at a time. */
+static struct str
+keep_text(struct arena *arena, struct str s)
+{
+    uint8_t *p = arena_take(arena, s.n + 1);
+    return str_copy(&p, s);
+}
+
+struct row_list {
+    struct record *at;
+    uint32_t       count, cap;
+    struct arena   texts;
+};
+
+static enum err
+add_below(struct store_reader *r, struct str prefix, struct row_list *all)
+{
+    enum err      e = r->below ? ERR_OK : sql_prepare(r->db, RECORD_TABLE_BY_PREFIX, &r->below);
+    sqlite3_stmt *q = r->below;
+    if (e != ERR_OK)
+        return e;
+    sql_bind_text(q, 1, prefix);
+    while (sql_next(r->db, q, &e)) {
+        struct record it;
+        if (!record_table_read_row(q, &it))
+            continue;
+        if (all->count == all->cap) {
+            all->cap = all->cap > 0 ? 2 * all->cap : 16;
+            all->at  = mem_resize(all->at, all->cap * sizeof *all->at);
+        }
+        it.key                = keep_text(&all->texts, it.key);
+        it.origin             = keep_text(&all->texts, it.origin);
+        it.body               = keep_text(&all->texts, it.body);
+        all->at[all->count++] = it;
+    }
+    sqlite3_reset(q);
+    return e;
+}
+
+enum err
+records_below(struct store_reader *r, struct str prefixes, struct record_set **out)
+{
+    struct row_list all = {0};
+    enum err        e   = ERR_OK;
+    arena_init(&all.texts);
+    while (prefixes.n > 0 && e == ERR_OK) {
+        size_t n = str_index(prefixes, '\n');
+        e        = add_below(r, str_cut(prefixes, 0, n), &all);
+        prefixes = str_cut(prefixes, n + 1, prefixes.n);
+    }
+    *out = record_set_copy(&(struct record_set){.row = all.at, .rows = all.count});
+    mem_free(all.at);
+    arena_fini(&all.texts);
+    return e;
+}

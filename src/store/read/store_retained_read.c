@@ -1,0 +1,62 @@
+/* store_retained_read.c - reading the messages that stand for their topics. */
+#include "store/read/store_reader.h"
+
+#include "base/check.h"
+
+enum { NAMES_MAX = 65536 }; /* looked at in one call, also those that are passed over */
+
+/* The rows from `from` on; `next` gets where to go on.  *again: at once, since no name between is
+ * wanted. */
+static enum err
+read_names(struct store_reader *r, const struct standing_read *read, struct page_maker *page,
+           const struct buf *from, struct buf *next, bool *again)
+{
+    sqlite3_stmt   *q    = r->sql[READ_STANDING];
+    enum err        e    = ERR_OK;
+    enum names_next then = NAMES_WANTED;
+    buf_reset(next);
+    sql_bind_text(q, 1, buf_str(from));
+    while (then == NAMES_WANTED && sql_next(r->db, q, &e)) {
+        struct str name      = sql_bytes(q, 6);
+        bool       must_stop = r->work++ >= NAMES_MAX;
+        if (!must_stop)
+            then = read->want(read->ctx, name, next);
+        /* A full page ends at a wanted name, so that `next` tells nothing about the others. */
+        if (must_stop ||
+            (then == NAMES_WANTED && page->count > 0 && page->taken >= read->bytes_max)) {
+            e = buf_add(next, name);
+            break;
+        }
+        if (then == NAMES_WANTED && kept_is_whole(q))
+            kept_put(page, q, sql_u64(q, 10));
+    }
+    sqlite3_reset(q);
+    *again = then == NAMES_FROM;
+    return e;
+}
+
+enum err
+store_standing(struct store_reader *r, const struct standing_read *read, struct page **out,
+               struct buf *next)
+{
+    struct page_maker page;
+    struct buf        from;
+    bool              again = true;
+    page_maker_init(&page);
+    buf_init(&from, 0);
+    buf_reset(next);
+    CHECK(buf_add(next, read->from) == ERR_OK); /* without a limit */
+    enum err e = read_begin(r);
+    while (e == ERR_OK && again) {
+        struct buf done = from;
+        from            = *next;
+        *next           = done;
+        e               = read_names(r, read, &page, &from, next, &again);
+    }
+    e = read_end(r, e);
+    if (e == ERR_OK)
+        *out = page_make(&page);
+    page_maker_fini(&page);
+    buf_fini(&from);
+    return e;
+}

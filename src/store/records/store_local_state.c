@@ -1,0 +1,93 @@
+#include "store/records/store_local_state.h"
+
+#include "base/trace.h"
+
+static const char *const text_of[LOCAL_STATE_KIND_COUNT] = {
+    [LOCAL_STATE_PUT]      = "INSERT OR REPLACE INTO notes(key, body, hash) VALUES (?1, ?2, ?3)",
+    [LOCAL_STATE_DROP]     = "DELETE FROM notes WHERE key = ?1",
+    [LOCAL_STATE_DROP_ALL] = "DELETE FROM notes WHERE key >= ?1 AND key < ?2",
+};
+
+uint64_t
+local_state_hash(struct str key, struct str body)
+{
+    return hash64(key) * 31 + hash64(body);
+}
+
+static enum err
+write_entry(struct store *s, sqlite3_stmt *q, const struct local_state *n)
+{
+    sql_bind_blob(q, 1, n->key.p, n->key.n);
+    if (n->kind == LOCAL_STATE_PUT) {
+        sql_bind_blob(q, 2, n->body.p, n->body.n);
+        sql_bind_u64(q, 3, local_state_hash(n->key, n->body));
+    } else if (n->kind == LOCAL_STATE_DROP_ALL) { /* up to the same key with a one at its end */
+        buf_reset(&s->scratch);
+        CHECK(buf_add(&s->scratch, str_cut(n->key, 0, n->key.n - 1)) == ERR_OK);
+        CHECK(buf_add(&s->scratch, STR("\1")) == ERR_OK);
+        sql_bind_blob(q, 2, buf_str(&s->scratch).p, s->scratch.n);
+    }
+    return sql_run(s->db, q);
+}
+
+enum err
+local_state_write(struct store *s, const struct local_state_list *list)
+{
+    sqlite3_stmt      *q[LOCAL_STATE_KIND_COUNT] = {0};
+    struct str         rest                      = {list->at, list->bytes};
+    struct local_state n;
+    enum err           e = ERR_OK;
+    while (e == ERR_OK && local_state_next(&rest, &n)) {
+        if (!q[n.kind])
+            e = sql_prepare(s->db, text_of[n.kind], &q[n.kind]);
+        if (e == ERR_OK)
+            e = write_entry(s, q[n.kind], &n);
+    }
+    for (int i = 0; i < LOCAL_STATE_KIND_COUNT; i++)
+        sqlite3_finalize(q[i]);
+    return e;
+}
+
+enum err
+store_notes(struct store *s, store_note_visitor *visit, void *ctx)
+{
+    sqlite3_stmt *q       = NULL;
+    uint64_t      damaged = 0;
+    enum err      e = sql_prepare(s->db, "SELECT key, body, hash FROM notes ORDER BY key", &q);
+    if (e == ERR_OK)
+        while (sql_next(s->db, q, &e)) {
+            struct str key = sql_bytes(q, 0), body = sql_bytes(q, 1);
+            if (sql_u64(q, 2) == local_state_hash(key, body))
+                visit(ctx, key, body);
+            else
+                damaged++;
+        }
+    sqlite3_finalize(q);
+    if (damaged > 0)
+        tracef(TRACE_WARN,
+               "store: %llu notes on MQTT sessions are damaged and count as lost. Check the disk; "
+               "clients whose sessions are lost have to subscribe again",
+               (unsigned long long)damaged);
+    return e;
+}
+
+static const char with_text[] =
+    "SELECT m.lsn, m.headers FROM messages m JOIN streams s ON s.stream = m.stream"
+    " WHERE m.lsn >= ?1 AND instr(m.headers, ?2) > 0 AND s.origin = ?3 ORDER BY m.lsn";
+
+enum err
+store_find_headers(struct store *s, const struct header_search *search, store_header_visitor *visit,
+                   void *ctx)
+{
+    sqlite3_stmt *q = NULL;
+    enum err      e = sql_prepare(s->db, with_text, &q);
+    if (e == ERR_OK) {
+        sql_bind_u64(q, 1, search->lsn);
+        sql_bind_text(q, 2, search->text);
+        sql_bind_text(q, 3, search->origin);
+        while (sql_next(s->db, q, &e))
+            visit(ctx, sql_u64(q, 0), sql_bytes(q, 1));
+    }
+    sqlite3_finalize(q);
+    return e;
+}

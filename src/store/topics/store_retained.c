@@ -1,0 +1,142 @@
+/* store_retained.c - which message stands for each topic, as commits find out.
+ *
+ * The row is a copy, so retention need not know of it, and it stays when it is empty: a message
+ * that is older than that may still come.  An older release writes messages and no such rows;
+ * those from meta.standing_lsn on are looked at when this one opens the file, the newest million
+ * at once and the others between commits. */
+#include "store/topics/store_retained.h"
+
+#include "base/check.h"
+#include "base/trace.h"
+#include "core/types/types_retained.h"
+
+enum { AT_ONCE = 1000000, AT_A_TIME = 50000 }; /* lsns */
+
+#define COLUMNS                                                                                    \
+    "INSERT INTO standing(topic, name, lsn, stream, seq, lamport, wall_ms, origin, digest,"        \
+    " headers, body) "
+#define IF_NEWER                                                                                   \
+    " ON CONFLICT(topic) DO UPDATE SET lsn = excluded.lsn, stream = excluded.stream,"              \
+    " seq = excluded.seq, lamport = excluded.lamport, wall_ms = excluded.wall_ms,"                 \
+    " origin = excluded.origin, digest = excluded.digest, headers = excluded.headers,"             \
+    " body = excluded.body WHERE (excluded.lamport, excluded.stream, excluded.seq)"                \
+    " >= (standing.lamport, standing.stream, standing.seq)"
+
+const char retained_msgs_put_sql[] =
+    COLUMNS "VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, coalesce(nullif(?8, ''),"
+            " (SELECT origin FROM streams WHERE stream = ?4), ''), ?9, ?10, ?11)" IF_NEWER;
+static const char find[] = COLUMNS
+    "SELECT m.topic, t.name, m.lsn, m.stream, m.seq, m.lamport, m.wall_ms, s.origin, m.digest,"
+    " m.headers, m.body FROM messages m JOIN topics t ON t.id = m.topic"
+    " JOIN streams s ON s.stream = m.stream WHERE m.lsn > ?1 AND m.lsn <= ?2"
+    " AND instr(char(10) || m.headers, char(10) || 'retain: 1' || char(10)) > 0" IF_NEWER;
+
+enum err
+retained_msgs_put(struct store *s, const struct topic *topic, const struct batch *b, uint32_t i,
+                  uint64_t lsn)
+{
+    const struct msg    *m      = &b->msg[i];
+    const struct stream *st     = streams_find(&s->streams, b->stream);
+    struct str           origin = b->origin.n > 0 || !st ? b->origin : st->origin;
+    if (!headers_have_retain(m->headers))
+        return ERR_OK;
+    sqlite3_stmt *q            = s->sql[SQL_STANDS];
+    bool          has_retained = false;
+    enum err      e            = ERR_OK;
+    sql_bind_u64(q, 1, topic->id);
+    while (sql_next(s->db, q, &e))
+        has_retained = sql_u64(q, 0) > 0;
+    q = s->sql[SQL_STANDING];
+    sql_bind_u64(q, 1, topic->id);
+    sql_bind_text(q, 2, m->topic);
+    sql_bind_u64(q, 3, lsn);
+    sql_bind_u64(q, 4, b->stream);
+    sql_bind_u64(q, 5, b->first + i);
+    sql_bind_u64(q, 6, b->lamport_first + i);
+    sql_bind_u64(q, 7, (uint64_t)b->wall.ms);
+    sql_bind_text(q, 8, origin);
+    sql_bind_blob(q, 9, m->digest.b, sizeof m->digest.b);
+    sql_bind_text(q, 10, m->headers);
+    sql_bind_blob(q, 11, m->body.p, m->body.n);
+    if (e == ERR_OK)
+        e = sql_run(s->db, q);
+    if (e == ERR_OK && sqlite3_changes(s->db) > 0)
+        s->standing += (m->body.n > 0 ? 1 : 0) - (has_retained ? UINT64_C(1) : 0);
+    return e;
+}
+
+/* ---- what an older release wrote ---- */
+
+/* Within a transaction: the topmost `count` lsns of those that are left. */
+static enum err
+scan_log(struct store *s, uint64_t count)
+{
+    sqlite3_stmt *q    = NULL;
+    uint64_t      left = s->standing_upto - s->standing_from;
+    uint64_t      from = s->standing_upto - (count < left ? count : left);
+    enum err      e    = sql_prepare(s->db, find, &q);
+    if (e == ERR_OK) {
+        sql_bind_u64(q, 1, from);
+        sql_bind_u64(q, 2, s->standing_upto);
+        e = sql_run(s->db, q);
+    }
+    sqlite3_finalize(q);
+    if (e == ERR_OK)
+        e = sql_prepare(s->db, RETAINED_MSGS_COUNT_SQL, &q);
+    if (e != ERR_OK)
+        return e;
+    while (sql_next(s->db, q, &e))
+        s->standing = sql_u64(q, 0);
+    sqlite3_finalize(q);
+    s->standing_upto = from;
+    return e;
+}
+
+static enum err
+scan_in_transaction(struct store *s, uint64_t count)
+{
+    enum err e = commit_begin(s);
+    if (e == ERR_OK)
+        e = scan_log(s, count);
+    e = commit_end(s, e);
+    /* No commit of core's failed: unless the disk is out of reach, none will be refused. */
+    if (e != ERR_OK && load_state(s) == ERR_OK)
+        s->is_refusing = false;
+    return e;
+}
+
+enum err
+retained_msgs_open(struct store *s)
+{
+    sqlite3_stmt *q  = NULL;
+    enum err      e  = sql_prepare(s->db, "SELECT value FROM meta WHERE name = 'standing_lsn'", &q);
+    s->standing_from = s->lsn_first - 1;
+    s->standing_upto = s->lsn;
+    if (e == ERR_OK)
+        while (sql_next(s->db, q, &e))
+            if (sql_u64(q, 0) > s->standing_from)
+                s->standing_from = sql_u64(q, 0);
+    sqlite3_finalize(q);
+    if (s->standing_from > s->lsn)
+        s->standing_from = s->lsn;
+    if (e == ERR_OK && s->standing_from < s->lsn)
+        e = scan_in_transaction(s, AT_ONCE);
+    return e == ERR_CORRUPT ? e : ERR_OK; /* else retained_msgs_tick() tries again */
+}
+
+void
+retained_msgs_tick(struct store *s)
+{
+    if (s->standing_upto == s->standing_from || !s->is_loaded || s->is_refusing)
+        return;
+    enum err e = scan_in_transaction(s, AT_A_TIME);
+    if (e != ERR_OK)
+        tracef(TRACE_WARN, "store: retained messages from before the upgrade were not listed: %s",
+               err_text(e));
+}
+
+enum err
+retained_msgs_save_progress(struct store *s)
+{
+    return s->standing_upto == s->standing_from ? sql_meta_put(s, "standing_lsn", s->lsn) : ERR_OK;
+}
