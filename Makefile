@@ -70,6 +70,7 @@ help:
 #: make                     build/hearsay and the archives
 #: make check               unit tests and the rules of the source tree
 #: make test                unit tests and golden scenarios
+#: make test-short          those that tests/long-units.txt does not name
 #: make tidy                the rules of the source tree, and linters for new files
 #: make format              clang-format, in place
 #: make golden              rewrites the golden scenarios: read the difference before you commit it
@@ -167,8 +168,15 @@ $(eval $(call tests_of,src/cli,cli client load io codec llhttp base))
 $(eval $(call tests_of,sim,sim store codec llhttp core base))
 $(eval $(call tests_of,tests/scenario,sim store codec llhttp core base))
 
+# The long ones begin first, so that no core is idle while the last of them runs.
+LONG_TESTS  = $(addprefix $(BUILD)/,$(shell grep -v '^\#' tests/long-units.txt))
+SHORT_TESTS = $(filter-out $(LONG_TESTS),$(TESTS))
 test: $(TESTS)
-	tools/run-tests $(TESTS)
+	tools/run-tests $(LONG_TESTS) $(SHORT_TESTS)
+
+test-short: $(SHORT_TESTS)
+	tools/run-tests $^
+.PHONY: test-short
 
 # ./run and ./test quick in a new Debian of its own, as root and as a user.
 fresh:
