@@ -16,7 +16,7 @@ T            ?= 60
 FUZZ_CC      ?= clang
 FUZZ_FOLDERS ?= base core codec store io server
 FUZZ          = $(BUILD)/fuzz
-FUZZ_FLAGS    = $(LANGUAGE) $(INCLUDES) -I/usr/share/include/llhttp -Werror=implicit-function-declaration -O1 -g -MMD -MP \
+FUZZ_FLAGS    = $(LANGUAGE) $(INCLUDES) -I/usr/share/include/llhttp -Werror=implicit-function-declaration -O1 -gline-tables-only -MMD -MP \
                 -fno-omit-frame-pointer $(FUZZ_WATCH) -DSTORE_SEGMENT_LSNS=64
 FUZZ_WATCH    = -fno-sanitize-recover=all -fsanitize=address,undefined -fno-sanitize=pointer-overflow
 FUZZ_TARGETS  = $(patsubst tests/fuzz/%.c,%,$(wildcard tests/fuzz/*_fuzz.c))
