@@ -16,7 +16,8 @@ static const struct option_row extra_rows[] = {
 };
 enum { EXTRA_ROWS = sizeof extra_rows / sizeof *extra_rows };
 
-/* The broker reads its options itself (server/config/config.c): this is their description alone. */
+/* Describes the broker's options as a struct command_line, for the manual and for completion only.
+ * The broker parses its options itself, in server/config/config.c. */
 static void
 describe_broker(struct command_line *c, struct option_row to[CONFIG_ROWS + EXTRA_ROWS])
 {
@@ -36,7 +37,7 @@ describe_broker(struct command_line *c, struct option_row to[CONFIG_ROWS + EXTRA
     };
 }
 
-/* hearsay.conf(5) */
+/* Prints the page hearsay.conf(5). */
 static void
 print_config_page(void)
 {
@@ -58,7 +59,7 @@ print_config_page(void)
     for (unsigned i = 0; i < CONFIG_ROWS; i++) {
         const struct config_row *r = &row[i];
         if (strcmp(r->name, "config") == 0)
-            continue; /* a file names no other */
+            continue; /* a configuration file cannot name another one */
         char text[200];
         manual_item(r->name, r->shape);
         manual_text(r->help);

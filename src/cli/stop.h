@@ -1,15 +1,23 @@
-/* stop.h - Ctrl-C for commands that send many messages: what is on its way is settled first, and
- * told.  A second signal does not wait for that. */
+/* stop.h - lets a command that sends many messages stop cleanly at Ctrl-C.
+ *
+ * If such a command died at once, the user would not know which messages the broker has stored.  So
+ * the first SIGINT, SIGTERM or SIGHUP only sets a flag.  The command polls the flag, waits for the
+ * answers to the messages in flight, and reports how far it got.  Sending the same signal again
+ * ends the process immediately. */
 #ifndef CLI_STOP_H
 #define CLI_STOP_H
 
 #include <stdbool.h>
 
+/* Installs the handlers.  A signal that is ignored, as under nohup, or that already has a handler,
+ * is left alone. */
 void stop_catch(void);
-/* The signal that came; 0: none.  Once all is said, the command raises it. */
+/* Returns the number of the signal that has arrived, or 0 if none has.  After its report, a command
+ * can pass the number to raise(), so that the shell sees it end by that signal. */
 int stop_signal(void);
-/* Until there is something to read, or the end of it.  False: a signal came, also if it did so just
- * before, when a read would wait for ever. */
+/* Blocks until `fd` has input or is at its end, and then returns true.  Returns false if a signal
+ * arrives first, or has already arrived.  Checking stop_signal() before read() would not be enough:
+ * after a signal between the two calls, the read could block for ever. */
 bool stop_wait_for_input(int fd);
 
 #endif

@@ -1,4 +1,4 @@
-/* `hearsay key`: a key for a cluster, on standard output. */
+/* `hearsay key`: prints a new cluster key, 32 random bytes in hex, to standard output. */
 #include "cli/cli.h"
 
 #include <openssl/rand.h>

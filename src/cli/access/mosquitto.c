@@ -11,11 +11,11 @@
 
 enum { PROBLEMS_PRINTED_MAX = 20 };
 
-/* A line of a file. */
+/* The line that is being parsed, with its location for error messages. */
 struct line {
     const char *file;
     unsigned    number;
-    struct str  text; /* without blanks around it */
+    struct str  text; /* without leading and trailing whitespace */
 };
 
 static void __attribute__((format(printf, 3, 4)))
@@ -31,7 +31,7 @@ refuse_line(struct mosquitto *m, const struct line *l, const char *format, ...)
     fputc('\n', stderr);
 }
 
-/* The next one that says something. */
+/* Advances to the next line that is neither empty nor a comment.  Returns false at the end. */
 static bool
 next_line(struct str *rest, struct line *l)
 {
@@ -44,7 +44,8 @@ next_line(struct str *rest, struct line *l)
     return false;
 }
 
-/* False: it is no text; the reason was said. */
+/* Checks that the file is UTF-8 text, and strips a byte order mark.  Otherwise it reports the
+ * problem and returns false. */
 static bool
 check_encoding(struct mosquitto *m, struct line *l, struct str *text)
 {
@@ -109,7 +110,7 @@ check_name(struct mosquitto *m, const struct line *l, struct str name)
     return false;
 }
 
-/* name:hash */
+/* Parses a line of the form "name:hash". */
 static void
 parse_password_line(struct mosquitto *m, const struct line *l)
 {
@@ -146,7 +147,7 @@ mosquitto_read_passwords(struct mosquitto *m, const char *file, struct str text)
 
 /* ---- topics ---- */
 
-/* Takes a word and the blanks behind it off the front. */
+/* Removes the first word, and the whitespace after it, from `rest`, and returns the word. */
 static struct str
 next_word(struct str *rest)
 {
@@ -158,7 +159,8 @@ next_word(struct str *rest)
     return word;
 }
 
-/* NULL: fine.  `pattern`: %u and %c stand for names. */
+/* Returns a sentence on why Hearsay cannot use the filter, or NULL if it can.  The placeholders %u
+ * and %c are allowed only in a `pattern` line. */
 static const char *
 filter_problem(struct str filter, bool pattern)
 {
@@ -204,8 +206,9 @@ add_filter(struct mosquitto *m, const struct line *l, struct mosquitto_user *u, 
         f->at[f->count++] = filter;
 }
 
-/* Takes read, write or readwrite off the front; a topic alone is for both.  False: the reason was
- * said. */
+/* Removes the access word (read, write or readwrite) from the front of `rest`, and sets `may`
+ * accordingly.  A line without an access word grants both.  Reports any other word and returns
+ * false. */
 static bool
 parse_access(struct mosquitto *m, const struct line *l, struct str *rest, bool may[USER_LISTS])
 {
@@ -245,7 +248,8 @@ parse_topic_line(struct mosquitto *m, const struct line *l, struct str rest,
             add_filter(m, l, u, (enum user_list)list, filter);
 }
 
-/* To everybody, but for those that need a user name to those who have none. */
+/* Adds the filters of the `pattern` lines to every user.  "anonymous" does not get filters with %u,
+ * because a client without a login has no user name. */
 static void
 apply_patterns(struct mosquitto *m, const struct line *l, const struct mosquitto_user *patterns)
 {
@@ -278,7 +282,9 @@ mosquitto_read_acls(struct mosquitto *m, const char *file, struct str text)
             parse_topic_line(m, &l, rest, &patterns, true);
         else if (!str_eq(word, STR("topic")))
             refuse_line(
-                m, &l, "'%.*s' is none of user, topic and pattern", /* no hash of a password_file */
+                /* The word is cut at ':', so that a password_file given by mistake does not get its
+                 * hashes printed. */
+                m, &l, "'%.*s' is none of user, topic and pattern",
                 STR_ARG(str_cut(word, 0, str_index(word, ':'))));
         else {
             if (!is_named && !u)
@@ -295,7 +301,7 @@ mosquitto_read_acls(struct mosquitto *m, const char *file, struct str text)
     apply_patterns(m, &l, &patterns);
 }
 
-/* ---- life ---- */
+/* ---- setup and cleanup ---- */
 
 void
 mosquitto_init(struct mosquitto *m)

@@ -1,8 +1,19 @@
-/* mosquitto.h - users out of Mosquitto's password_file and acl_file (mosquitto.conf(5)).
+/* mosquitto.h - reads users from Mosquitto's password_file and acl_file (mosquitto.conf(5)).
  *
- * What Hearsay cannot keep is refused with its line, and then nothing is to be imported.  In an
- * acl_file, topics before the first `user` are those of callers without a login; patterns are those
- * of every user. */
+ * `hearsay user import` uses this module to turn both files into one list of users, each with a
+ * password hash and the topic filters for publishing and subscribing.  For example, the acl_file
+ *
+ *   user lamp
+ *   topic write lamps/hall
+ *   pattern read inbox/%u
+ *
+ * lets "lamp" publish to lamps/hall, and lets every user subscribe to inbox/%u.  `topic` lines
+ * before the first `user` line go to the user "anonymous", which stands for clients without a
+ * login.
+ *
+ * Hearsay cannot express every rule of Mosquitto; it has no `deny`, for example.  The parser prints
+ * such a line's number and the reason to standard error, counts the line in `problems`, and
+ * continues.  The caller must import nothing unless `problems` is 0. */
 #ifndef CLI_ACCESS_MOSQUITTO_H
 #define CLI_ACCESS_MOSQUITTO_H
 
@@ -11,23 +22,26 @@
 #include "cli/access/user.h"
 
 struct mosquitto_user {
-    struct user_change     change; /* hash NULL: the password_file does not have it */
-    struct mosquitto_user *next;   /* in the order of the files */
+    struct user_change     change; /* `hash` is NULL if the password_file lacks the user */
+    struct mosquitto_user *next;   /* the next user, in the order of the files */
 };
 
 struct mosquitto {
-    struct arena           arena; /* of all that follows */
+    struct arena           arena; /* owns the users and their strings */
     struct map             by_name;
     struct mosquitto_user *first, **end;
     size_t                 count;
-    unsigned               problems; /* lines that were refused: the reasons were said */
+    unsigned               problems; /* number of refused lines; the first 20 are printed */
 };
 
 void mosquitto_init(struct mosquitto *m);
 void mosquitto_fini(struct mosquitto *m);
-/* `file` names them in messages; `text` is copied. */
+/* Adds the users of a password_file to `m`.  `text` is the content of the file, and may be freed
+ * after the call.  `file` is the name to show in error messages. */
 void mosquitto_read_passwords(struct mosquitto *m, const char *file, struct str text);
-/* Once, after the passwords.  All users have lists then. */
+/* Adds the rights from an acl_file, and any users that appear only there.  Call it at most once,
+ * after mosquitto_read_passwords(), whose parameters it shares.  Afterwards, both filter lists of
+ * every user are marked `is_given`, even if they are empty. */
 void mosquitto_read_acls(struct mosquitto *m, const char *file, struct str text);
 
 #endif

@@ -27,7 +27,8 @@ end(void **state)
     return 0;
 }
 
-/* "lamp has publish a/# b subscribe c\n" of each user; "has" where there is a hash. */
+/* Describes each user in a line such as "lamp has publish a/# b subscribe c\n".  The word "has"
+ * means that the user has a password hash. */
 static const char *
 users(void)
 {
@@ -86,7 +87,8 @@ users_come_with_their_topics(void **state)
         assert_true(u->change.may[USER_PUBLISH].is_given && u->change.may[USER_SUBSCRIBE].is_given);
 }
 
-/* Broken when a line that says something else here is taken, or only the first one is named. */
+/* Broken if a line that would mean something else in Hearsay is accepted, or if only the first such
+ * line is reported. */
 static void
 what_cannot_be_kept_is_refused(void **state)
 {

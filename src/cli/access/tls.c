@@ -1,7 +1,8 @@
-/* `hearsay tls init`: a certificate authority of one's own, and a certificate of a broker.
+/* `hearsay tls init`: creates a private certificate authority (CA), and a broker certificate that
+ * the CA signs.
  *
- * The authority stays in the folder, and signs the next one, too, so that clients need no second
- * file when a broker is added or a certificate renewed. */
+ * The CA's files stay in the folder, and later runs use the same CA.  So clients keep working with
+ * their one ca.crt when a broker is added or a certificate is renewed. */
 #include "cli/cli.h"
 
 #include "base/host.h"
@@ -24,12 +25,13 @@
 
 enum {
     AUTHORITY_DAYS = 3650,
-    BROKER_DAYS    = 825, /* Apple's devices accept no more */
+    BROKER_DAYS    = 825, /* the longest validity that Apple's devices accept */
     PATH_BYTES     = 600,
-    RSA_BITS       = 2048, /* many small devices accept no more */
+    RSA_BITS       = 2048, /* the largest size that many small devices accept */
     NAME_BYTES_MAX = 253,
     NAMES_BYTES    = OPTION_VALUES_MAX * (sizeof ",DNS:" + NAME_BYTES_MAX),
-    STEM_BYTES_MAX = NAME_MAX - (sizeof ".crt" - 1), /* of a file that is named after a host */
+    /* The longest part of a host name that still fits into a file name. */
+    STEM_BYTES_MAX = NAME_MAX - (sizeof ".crt" - 1),
 };
 
 static const struct option_row rows[] = {
@@ -52,7 +54,7 @@ static const struct command_line usage = {
 
 enum key_type { KEY_EC, KEY_RSA };
 
-/* A key with its certificate. */
+/* A private key and its certificate. */
 struct identity {
     EVP_PKEY *key;
     X509     *cert;
@@ -84,7 +86,7 @@ free_identity(struct identity *i)
 
 /* ---- files ---- */
 
-/* One that exists is somebody's: it is not overwritten. */
+/* Creates a file, but never overwrites one: an existing key or certificate may be in use. */
 static FILE *
 create_file(const char *path, mode_t mode)
 {
@@ -144,7 +146,8 @@ set_serial(X509 *cert)
     return ok;
 }
 
-/* Signed by `issuer`, or by itself where that is NULL.  `names`: as subjectAltName has them. */
+/* Generates a key and its certificate.  With an `issuer`, the result is a broker certificate for
+ * `names`, which are in subjectAltName syntax.  Without one, it is a self-signed CA. */
 static bool
 make_identity(struct identity *out, enum key_type type, const char *common_name, int days,
               const char *names, const struct identity *issuer)
@@ -159,7 +162,7 @@ make_identity(struct identity *out, enum key_type type, const char *common_name,
     out->cert = cert;
     out->key  = key;
     return cert && key && X509_set_version(cert, X509_VERSION_3) == 1 && set_serial(cert) &&
-           X509_gmtime_adj(X509_getm_notBefore(cert), -3600) && /* clocks differ */
+           X509_gmtime_adj(X509_getm_notBefore(cert), -3600) && /* allows for clock skew */
            X509_time_adj_ex(X509_getm_notAfter(cert), days, 0, NULL) &&
            X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_UTF8, (const unsigned char *)common_name,
                                       -1, -1, 0) == 1 &&
@@ -176,7 +179,8 @@ make_identity(struct identity *out, enum key_type type, const char *common_name,
            X509_sign(cert, issuer ? issuer->key : key, EVP_sha256()) > 0;
 }
 
-/* Both files, or neither: *exists says which. */
+/* Loads a certificate and its key.  If neither file exists, it succeeds with *exists set to false.
+ * It prints an error and fails if only one exists, or if they do not belong together. */
 static bool
 load_identity(struct identity *out, const char *cert_path, const char *key_path, bool *exists)
 {
@@ -240,7 +244,8 @@ is_name(const char *host)
            host[strspn(host, allowed)] == '\0' && !host_problem(str_of(host));
 }
 
-/* "DNS:broker.lan,IP:192.0.2.7".  False: the reason was said. */
+/* Writes the --host values in subjectAltName syntax: "DNS:broker.lan,IP:192.0.2.7".  Prints an
+ * error and returns false if there is no value, or an invalid one. */
 static bool
 list_names(const struct option_value *host, char names[NAMES_BYTES])
 {

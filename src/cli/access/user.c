@@ -1,4 +1,4 @@
-/* `hearsay user`: who may publish and subscribe, and to what. */
+/* `hearsay user`: the subcommands that manage users and their rights.  See user.h. */
 #include "cli/access/user.h"
 
 #include "base/nearest.h"
@@ -55,7 +55,8 @@ static const struct command_line usage = {
     CLI_ROWS(rows),
 };
 
-/* A variable that is meant for another program must not open a broker. */
+/* Returns true only if the flag is on the command line.  An environment variable may be meant for
+ * another program, so it must not be able to open a broker to anonymous clients. */
 static bool
 is_given_as_flag(const struct options *o, const char *name)
 {
@@ -81,7 +82,8 @@ user_warn_of_client_ids(const struct user_change *change)
     return false;
 }
 
-/* False: the reason was said. */
+/* Reads the option `name` (--publish or --subscribe) into a filter list.  Prints an error and
+ * returns false if a filter is not UTF-8. */
 static bool
 read_filters(const struct options *o, const char *name, struct user_filters *f)
 {
@@ -110,7 +112,8 @@ read_role(const struct options *o, const char **role)
     return false;
 }
 
-/* One line, with or without its end; at a terminal it is typed unseen. */
+/* Reads a password from standard input and hashes it.  The input must be a single line, with or
+ * without a newline.  At a terminal, the password is not echoed. */
 static bool
 read_password(const char *name, char hash[SECRET_HASH_BYTES])
 {
@@ -130,7 +133,8 @@ read_password(const char *name, char hash[SECRET_HASH_BYTES])
     return ok;
 }
 
-/* Where a hash comes from.  EXIT_OK, or EXIT_USAGE: the reason was said. */
+/* Sets user->hash from a password on standard input or from a newly generated `secret`, as the
+ * options ask.  Returns EXIT_OK, or prints an error and returns EXIT_USAGE. */
 static int
 choose_secret(const struct options *o, struct user_change *user, bool add,
               char secret[SECRET_TEXT_BYTES], char hash[SECRET_HASH_BYTES])
@@ -154,7 +158,8 @@ choose_secret(const struct options *o, struct user_change *user, bool add,
     return EXIT_OK;
 }
 
-/* What somebody has to know who has added or set it.  The exit code. */
+/* After a successful add or set, prints the generated secret, if any, and advice on the user's
+ * rights.  Returns the exit code. */
 static int
 report_change(const struct options *o, const struct user_change *user, bool add, const char *secret)
 {
@@ -248,7 +253,7 @@ remove_user(const struct options *o, const char *name)
     if (status == HEARSAY_OK && opens)
         fprintf(stderr, "hearsay " NAME ": warning: '" USER_ANONYMOUS
                         "' was removed, so " OPENS_CLUSTER "\n");
-    if (status == HEARSAY_OK) /* that login may do what the anonymous may */
+    if (status == HEARSAY_OK) /* the command's own rights may have changed */
         user_fetch_warnings(o, h);
     hearsay_close(h);
     return code;
@@ -296,7 +301,8 @@ list_users(const struct options *o)
 
 /* ---- the command ---- */
 
-/* Options that change a user go with no other word. */
+/* Refuses the options that change a user, which only add and set accept.  `what` is the
+ * subcommand. */
 static bool
 check_no_change_options(const struct options *o, const char *what)
 {
@@ -311,7 +317,8 @@ check_no_change_options(const struct options *o, const char *what)
     return true;
 }
 
-/* What others call it. */
+/* Returns the subcommand that an unknown word probably means, or NULL.  The word may be another
+ * tool's name for the subcommand, or a typo. */
 static const char *
 suggest_subcommand(const char *word)
 {
@@ -327,7 +334,7 @@ suggest_subcommand(const char *word)
     return nearest_name(word, own, sizeof own / sizeof *own);
 }
 
-/* `word`: one that is no command, or NULL. */
+/* Prints a usage error and returns EXIT_USAGE.  `word` is the unknown subcommand, or NULL. */
 static int
 print_usage_error(const char *word)
 {

@@ -1,5 +1,12 @@
-/* user.h - the parts of `hearsay user`: the command, what it asks a broker (user_broker.c), and
- * users that come from Mosquitto (user_import.c). */
+/* user.h - declarations that the source files of `hearsay user` share.
+ *
+ * The command adds, changes, removes and lists the users of a cluster through the /users routes of
+ * one broker (docs/HTTP.md).  Passwords are hashed by the command, so the broker receives only
+ * hashes.
+ *
+ *   user.c          parses the subcommands and their options
+ *   user_broker.c   connects to the broker, sends requests, and prints errors and warnings
+ *   user_import.c   imports the users of Mosquitto */
 #ifndef CLI_ACCESS_USER_H
 #define CLI_ACCESS_USER_H
 
@@ -7,42 +14,57 @@
 #include "cli/print/view.h"
 
 #define USER_COMMAND "user"
-#define USER_ANONYMOUS "anonymous" /* stands for callers without a login */
+#define USER_ANONYMOUS "anonymous" /* the user whose rights apply to clients without a login */
 
 enum { USER_NAME_BYTES_MAX = 64, USER_FILTERS_MAX = 32 };
 
+/* Each user has two lists of topic filters: one for publishing, and one for subscribing. */
 enum user_list { USER_PUBLISH, USER_SUBSCRIBE, USER_LISTS };
 
 struct user_filters {
     const char *at[USER_FILTERS_MAX];
     unsigned    count;
-    bool        is_given; /* else the broker leaves its list as it is */
+    bool        is_given; /* if false, the broker keeps the user's current list */
 };
+/* A new user, or the changes to an existing one.  All strings are borrowed. */
 struct user_change {
-    const char         *name, *hash, *role; /* NULL: the broker leaves them as they are */
+    const char         *name, *hash, *role; /* a NULL hash or role keeps the current value */
     struct user_filters may[USER_LISTS];
 };
 
-/* The broker of the options; with --data, as its administrator.  NULL: the reason was said. */
+/* Returns a handle for the broker that the options name; the caller closes it with hearsay_close().
+ * With --data, the handle leads to the broker that runs in that folder, and logs in with the
+ * administrator's secret from the file local-admin there.  On failure, it prints the reason and
+ * returns NULL. */
 struct hearsay *user_open(const struct options *o);
-/* Its texts are UTF-8.  `add`: there is no such user yet, or REFUSED with hearsay_http_status()
- * 409; else 404. */
+/* Sends `change`, whose strings must be valid UTF-8, to the broker.  If `add` is true, the broker
+ * creates the user, and otherwise it changes an existing one.  The result is HEARSAY_REFUSED, with
+ * hearsay_http_status() 409, if a user to add already exists, and with 404 if a user to change does
+ * not. */
 enum hearsay_status user_send(struct hearsay *h, const struct user_change *change, bool add);
-/* Says what went wrong, and what to do; the exit code. */
+/* Prints why the last request on `h` failed with `status`, and what to do about it.  Returns the
+ * command's exit code. */
 int user_fail(const struct hearsay *h, enum hearsay_status status);
-/* Says what the broker warns of, and that callers without a login may do everything, where they
- * may; `all`: its answer to GET /users. */
+/* Prints the warnings in `all`, which is the broker's answer to GET /users.  It adds a warning if
+ * clients without a login may still do everything. */
 void user_print_warnings(const struct options *o, const struct view *all);
+/* Requests GET /users and prints its warnings.  If the broker now demands a login, as it may after
+ * a change of "anonymous", this prints how to log in instead. */
 void user_fetch_warnings(const struct options *o, struct hearsay *h);
-/* Ends a line on stderr with a command to paste: "hearsay user WHAT NAME", then the options that
- * led to this broker, and `rest`. */
+/* Prints a command for the user to paste, and a newline, to standard error.  The command consists
+ * of "hearsay user WHAT NAME", the connection and login options of the current command line, and
+ * the text `rest`. */
 void user_suggest_command(const struct options *o, const char *what, const char *name,
                           const char *rest);
 
-/* Warns if a filter has %c, which does not keep clients apart.  True: it has warned. */
+/* Prints a warning if a filter of the user contains %c (the MQTT client id).  Such a filter does
+ * not isolate clients from each other, because each client chooses its own id.  Returns true if it
+ * has warned. */
 bool user_warn_of_client_ids(const struct user_change *change);
 
-/* `hearsay user import PASSWORDS [ACLS]`; `acls` may be NULL.  The exit code. */
+/* Runs `hearsay user import`, and returns the exit code.  `passwords` and `acls` are the paths of
+ * Mosquitto's password_file and acl_file; `acls` may be NULL.  `allows_anonymous` corresponds to
+ * Mosquitto's option allow_anonymous. */
 int user_import(const struct options *o, const char *passwords, const char *acls,
                 bool allows_anonymous);
 

@@ -1,4 +1,4 @@
-/* What `hearsay user` asks a broker. */
+/* The connection from `hearsay user` to the broker, and the requests that it sends.  See user.h. */
 #include "cli/access/user.h"
 
 #include "base/check.h"
@@ -14,9 +14,10 @@
 
 enum { PATH_BYTES = 4096, LOCAL_BYTES = 128 };
 
-/* ---- whose broker ---- */
+/* ---- finding the broker ---- */
 
-/* "PORT SECRET": the broker writes the file at each start, for whoever may read its folder. */
+/* Reads the file local-admin, which contains "PORT SECRET".  The broker writes it at each start, so
+ * that anybody who may read the data folder can log in as administrator. */
 static bool
 read_local_admin(const char *dir, uint16_t *port, char secret[LOCAL_BYTES])
 {
@@ -43,7 +44,7 @@ read_local_admin(const char *dir, uint16_t *port, char secret[LOCAL_BYTES])
     return false;
 }
 
-/* Options that --data stands for. */
+/* Refuses options for the port and the login, because --data supplies both. */
 static bool
 check_no_login_options(const struct options *o)
 {
@@ -58,7 +59,9 @@ check_no_login_options(const struct options *o)
     return true;
 }
 
-/* A variable is there for the broker, too, and may be meant for it alone. */
+/* Decides whether to log in through the data folder.  The flag --data always does.  HEARSAY_DATA
+ * may be meant only for the broker, so it counts only if no flag names a broker or a login, and
+ * local-admin is readable. */
 static bool
 uses_data_folder(const struct options *o)
 {
@@ -86,10 +89,13 @@ find_listener(const char *dir, uint16_t port, struct lock_holder *broker)
     return lock_holder_find(path, secret_file.st_uid, port, broker);
 }
 
-/* The handle will send the administrator's secret, so it must not lead to whatever program has the
- * broker's port at localhost.  It leads to the Unix socket in the folder.  An older broker has
- * none, and some file systems cannot hold one: then it leads to an address where the kernel says
- * that the broker listens, or else to a host that the command line names. */
+/* Opens a handle to the broker that runs in the data folder.  The handle will send the
+ * administrator's secret, so it must not connect to just any program that listens on the broker's
+ * port at localhost.
+ *
+ * The first choice is the Unix socket in the folder.  An older broker has none, and some file
+ * systems cannot hold one.  The second choice is the address at which the kernel says that the
+ * broker listens, and the last is a host that the command line names. */
 static struct hearsay *
 open_local(const struct options *o, const struct broker_address *named)
 {
@@ -106,7 +112,7 @@ open_local(const struct options *o, const struct broker_address *named)
     if (is_named && (!is_found || (wants_tls && !broker.is_loopback)))
         return cli_open_at(o, USER_COMMAND, named);
     if (!is_found)
-        return local_open(socket_path); /* its first request fails, and says why */
+        return local_open(socket_path); /* the first request fails, and reports why */
     struct broker_address address = {.tls = wants_tls && !broker.is_loopback, .port = named->port};
     snprintf(address.host, sizeof address.host, "%s", broker.ip);
     return address.tls ? cli_open_at(o, USER_COMMAND, &address)
@@ -133,7 +139,7 @@ user_open(const struct options *o)
     return h;
 }
 
-/* ---- what is asked ---- */
+/* ---- requests and their results ---- */
 
 static void
 write_filters(struct json_writer *w, struct str key, const struct user_filters *f)
@@ -210,7 +216,7 @@ user_fail(const struct hearsay *h, enum hearsay_status status)
     return cli_exit_code(status);
 }
 
-/* As a shell reads it. */
+/* Prints `text` to standard error, quoted for a shell if necessary. */
 static void
 print_shell_word(const char *text)
 {

@@ -1,8 +1,11 @@
-/* `hearsay user import`: what stands in Mosquitto's files is checked as a whole, and then sent user
- * by user.  A user who exists is changed, so that the command can be run again.
+/* `hearsay user import`: copies the users in Mosquitto's files to a broker.
+ *
+ * Both files are checked completely before the first user is sent.  A user who already exists is
+ * updated, so the command can be run again after a failure.
  *
  * Mosquitto refuses clients without a login unless allow_anonymous is set, whatever its acl_file
- * grants them.  That option is in neither file, so the command assumes the default. */
+ * grants them.  That option is in neither file, so the command assumes the default unless it gets
+ * --allow-anonymous. */
 #include "cli/access/mosquitto.h"
 
 #include "base/buf.h"
@@ -63,7 +66,8 @@ read_users(struct mosquitto *m, const char *passwords, const char *acls)
     return ok && m->problems == 0 && m->count > 0;
 }
 
-/* Without an acl_file, Mosquitto lets every user do everything. */
+/* Returns the request that adds `u` as a new user.  Without an acl_file, Mosquitto lets every user
+ * do everything, so both lists become "#". */
 static struct user_change
 change_for_new_user(const struct mosquitto_user *u, bool has_acls)
 {
@@ -77,6 +81,8 @@ struct counts {
     unsigned added, changed, left_out;
 };
 
+/* Adds the user, or updates the user if it exists.  A named user without a password can only be
+ * updated; if the broker does not know that user, it is skipped with a warning. */
 static enum hearsay_status
 send_user(struct hearsay *h, const struct mosquitto_user *u, bool has_acls, struct counts *n)
 {

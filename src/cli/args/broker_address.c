@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* "localhost:3001", "[::1]:3001" to its host and port; an IPv6 address has no port without
- * brackets. */
+/* Splits "localhost:3001" or "[::1]:3001" into host and port; the port keeps its colon.  An IPv6
+ * address without brackets has no port. */
 static void
 split_host_port(struct str s, struct str *host, struct str *port)
 {
@@ -20,9 +20,9 @@ split_host_port(struct str s, struct str *host, struct str *port)
     *port = str_cut(s, colon, s.n);
 }
 
-/* Takes http://, mqtts://... off the front, and off the end what a browser shows there for the
- * broker's page: "/", "/#history".  What Hearsay speaks at one port has a port of its own
- * elsewhere: where the URL has none, mqtt:// means 1883. */
+/* Removes the scheme from the front of a URL.  It also removes a trailing "/" or "/#history", which
+ * a browser shows for the broker's web page.  Other MQTT brokers have a separate port for MQTT, so
+ * mqtt:// without a port means 1883.  Returns NULL, or an error text. */
 static const char *
 strip_scheme(struct str *s, struct broker_address *address)
 {

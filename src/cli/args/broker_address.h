@@ -1,22 +1,28 @@
-/* broker_address.h - a broker as people type it: localhost:3001, [::1], https://broker.example,
- * mqtt://broker.example. */
+/* broker_address.h - parses the address of a broker in the forms that people type.
+ *
+ * Examples are localhost:3001, [::1], https://broker.example and mqtt://broker.example.  A URL's
+ * scheme decides only whether to use TLS and which port is the default.  It does not select the
+ * protocol, because a Hearsay broker speaks all protocols on each port. */
 #ifndef CLI_ARGS_BROKER_ADDRESS_H
 #define CLI_ARGS_BROKER_ADDRESS_H
 
 #include "base/str.h"
 
 struct broker_address {
-    bool     tls; /* https://... */
+    bool tls; /* the scheme was https, mqtts or wss */
+    /* A name or an IP address, without brackets. */
     char     host[256];
-    uint16_t port;        /* 0: it names none */
-    uint16_t scheme_port; /* then: that of the URL's scheme; 0: the one of --port */
+    uint16_t port;        /* 0 if the text has no port */
+    uint16_t scheme_port; /* default port: 1883 for mqtt://, 8883 for mqtts://, otherwise 0 */
 };
 
-/* NULL, or what is wrong with it. */
+/* Parses `s` into *address.  Returns NULL on success, or else a static text that tells the user
+ * what is wrong. */
 const char *broker_address_parse(struct str s, struct broker_address *address);
 
 enum { BROKER_ADDRESS_TEXT_BYTES = 300 };
-/* As libhearsay takes it, for which no port is 3000.  Returns `text`. */
+/* Writes the address into `text` in the form that hearsay_open() accepts, and returns `text`.  If
+ * both ports are 0, the text has no port, and libhearsay uses 3000. */
 const char *broker_address_text(const struct broker_address *address,
                                 char                         text[BROKER_ADDRESS_TEXT_BYTES]);
 

@@ -28,7 +28,8 @@ exit_on_alarm(int signum)
     _exit(EXIT_OK);
 }
 
-/* One that a line cannot hold is left out, and so is what controls a terminal. */
+/* Prints a topic as a candidate, unless it contains a newline or a character that would control the
+ * terminal. */
 static void
 offer_topic(const struct json_value *value, const char *typed)
 {
@@ -61,7 +62,7 @@ fetch_topics(struct hearsay *h, const char *typed)
     mem_free(all);
 }
 
-/* Those of the broker that the line names so far. */
+/* Offers the topics of the broker that the words typed so far name. */
 static void
 offer_topics(const struct command_line *c, int count, char **word, const char *typed)
 {
@@ -71,7 +72,7 @@ offer_topics(const struct command_line *c, int count, char **word, const char *t
     static char     name[] = "complete";
     line[0]                = name;
     memcpy(line + 1, word, (size_t)count * sizeof *line);
-    signal(SIGALRM, exit_on_alarm); /* to look up a name may take long */
+    signal(SIGALRM, exit_on_alarm); /* a DNS lookup may block for a long time */
     alarm(TOTAL_SECONDS);
     if (freopen("/dev/null", "w", stderr) && options_parse(&o, c, count + 1, line) < 0)
         h = cli_open(&o, "complete");
@@ -83,7 +84,7 @@ offer_topics(const struct command_line *c, int count, char **word, const char *t
 
 /* ---- values ---- */
 
-/* The small words within a text such as "yes|no", or "add|set NAME | list". */
+/* Offers the lower-case words in a usage text such as "yes|no" or "add|set NAME | list". */
 static void
 offer_words(const char *text, const char *typed)
 {
@@ -119,7 +120,7 @@ offer_values(const struct command_line *c, const struct option_row *r, int count
             offer_words(known[i].words, typed);
 }
 
-/* ---- a line ---- */
+/* ---- the whole command line ---- */
 
 static void
 offer_options(const struct command_line *c, const char *typed)

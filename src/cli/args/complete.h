@@ -1,10 +1,13 @@
-/* complete.h - what could come next on an unfinished command line.
+/* complete.h - tab completion: lists the words that could come next on a command line.
  *
- * The shells' scripts (src/cli/completion/) call `hearsay --complete WORD...` with the words behind
- * `hearsay`, of which the last is being typed, maybe empty.  A line of the answer is a word, a tab
- * and what it means; "/" alone asks for the names of files.  Topics are a broker's: it has little
- * time to answer, and nobody is told why it did not.  They were named by strangers, so a shell has
- * to quote them. */
+ * The scripts for the shells (src/cli/completion/) know nothing about the options.  They run
+ * `hearsay --complete WORD...` with all words after `hearsay`.  The last word is the one being
+ * typed, and may be empty.  Each line of the output has a candidate, a tab, and a description.  A
+ * line with only "/" tells the script to complete file names.
+ *
+ * Candidates for --topic come from the broker that the command line names.  Completion waits for
+ * the broker for at most a second, and prints no errors.  Any publisher can choose a topic name, so
+ * the scripts must quote the candidates. */
 #ifndef CLI_ARGS_COMPLETE_H
 #define CLI_ARGS_COMPLETE_H
 
@@ -12,9 +15,10 @@
 
 #define COMPLETE_FLAG "--complete"
 
-/* Prints `word` if it begins with `typed`. */
+/* Prints `word` as a candidate with the description `help`, if `word` begins with `typed`. */
 void complete_offer(const char *typed, const char *word, const char *help);
-/* The words behind a command's name; the exit code. */
+/* Prints the candidates for the command `c`.  `word` holds the `count` words after the command's
+ * name, including the one being typed.  Returns the exit code. */
 int complete_line(const struct command_line *c, int count, char **word);
 
 #endif

@@ -16,7 +16,7 @@ enum { NOT_FOUND = 404 };
 
 static const char open_to_others[] = "other users of this machine can read it: chmod 600 ";
 
-/* Its text into c->room.  NULL, or what is wrong with it. */
+/* Reads the file into c->room, and sets *n to its length.  Returns NULL, or an error text. */
 static const char *
 read_file(struct credentials *c, const char *path, size_t *n)
 {
@@ -38,7 +38,7 @@ read_file(struct credentials *c, const char *path, size_t *n)
     return wrong;
 }
 
-/* The only line that says something. */
+/* Finds the only non-empty line of `text`.  Returns NULL, or an error text. */
 static const char *
 find_line(struct str text, struct str *found)
 {
@@ -56,7 +56,8 @@ find_line(struct str text, struct str *found)
     return wrong;
 }
 
-/* Splits the line, in its place. */
+/* Splits the `n` bytes in c->room, in place, into user and password.  A line without a colon is a
+ * secret.  Returns NULL, or an error text. */
 static const char *
 split_login(struct credentials *c, size_t n)
 {
@@ -103,9 +104,10 @@ credentials_read_file(struct credentials *c, const char *path, const char *optio
     return load_file(c, path, option, command);
 }
 
-/* ---- where they are from ---- */
+/* ---- choosing among flags, variables and the prompt ---- */
 
-/* As it is, but for the end of a line that a file of variables left there. */
+/* Copies HEARSAY_PASSWORD into c->room, without the line ending that an environment file may have
+ * left there.  Returns NULL if the variable is unset, empty or too long. */
 static const char *
 password_variable(struct credentials *c)
 {
@@ -137,7 +139,7 @@ credentials_prompt(const char *user)
     return typed && typed[0] != '\0' && strlen(typed) < CREDENTIALS_BYTES ? typed : NULL;
 }
 
-/* The same, kept. */
+/* Prompts for a password and copies it into c->room. */
 static const char *
 prompt_and_store(struct credentials *c, const char *user)
 {
@@ -158,8 +160,8 @@ is_restricted(struct hearsay *broker)
            hearsay_http_status(broker) != NOT_FOUND;
 }
 
-/* The file of --credentials, or NULL.  A variable that names no file is meant for another program,
- * and may hold a secret, so the warning does not show it. */
+/* Returns the path given by --credentials, or NULL.  If HEARSAY_CREDENTIALS names no file, it is
+ * meant for another program and may hold a secret, so the warning does not show its value. */
 static const char *
 find_file(const struct options *o, const char *command)
 {
@@ -195,7 +197,7 @@ credentials_read_for(struct credentials *c, const struct options *o, const char 
         c->user = c->password ? user : NULL;
         return true;
     }
-    if (user && strchr(user, ':')) { /* as curl takes it; everybody sees the words of a command */
+    if (user && strchr(user, ':')) { /* curl's name:password would expose the password */
         fprintf(stderr,
                 "hearsay %s: %s takes the name alone: set HEARSAY_PASSWORD, or use --credentials "
                 "FILE instead\n",

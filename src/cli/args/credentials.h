@@ -1,18 +1,23 @@
-/* credentials.h - who a command is to its broker.
+/* credentials.h - finds the login with which a command connects to its broker.
  *
- * --user NAME with the password in HEARSAY_PASSWORD, or typed at the terminal, or --credentials
- * FILE, which has one line: name:password, or a secret that `hearsay user add` printed.  Flags win
- * over the environment, and no password stands on the command line, which everybody on the machine
- * can read.
+ * Everybody on the machine can read a command line, so these options never carry a password.  There
+ * are two ways to log in:
  *
- * Images and service files set HEARSAY_USER to the account that runs the program.  So that variable
- * alone is no login: it counts only together with a password. */
+ *   --user NAME         the password is in HEARSAY_PASSWORD, or is typed at the terminal
+ *   --credentials FILE  FILE has one line: name:password, or a secret from `hearsay user add`
+ *
+ * HEARSAY_PASSWORD without a user name is taken as such a secret, too.
+ *
+ * Both options can also be given as environment variables, and flags take precedence.  Container
+ * images and service files often set HEARSAY_USER to the Unix account that runs the program.  That
+ * variable is therefore ignored unless a password is set or typed as well. */
 #ifndef CLI_ARGS_CREDENTIALS_H
 #define CLI_ARGS_CREDENTIALS_H
 
 #include "cli/args/options.h"
 #include "hearsay.h"
 
+/* The two options, for a command's table of options. */
 #define CREDENTIALS_ROWS                                                                           \
     {"user", OPTION_TEXT, NULL, "NAME",                                                            \
      "log in as NAME; the password is in HEARSAY_PASSWORD, or asked for"},                         \
@@ -24,21 +29,28 @@
 enum { CREDENTIALS_BYTES = 4096 };
 
 struct credentials {
-    const char *user;     /* NULL: there is a secret alone, or nothing */
-    const char *password; /* NULL: no login */
-    char        room[CREDENTIALS_BYTES];
+    const char *user;     /* NULL if the login is a secret without a name, or absent */
+    const char *password; /* the password or secret; NULL if there is no login */
+    /* Storage for the strings above.  `user` may also point into the options. */
+    char room[CREDENTIALS_BYTES];
 };
 
-/* What somebody types at the terminal, unseen.  NULL: there is no terminal, or it was nothing, or
- * too much; until the next call. */
+/* Asks at the terminal for the password of `user`, without echo.  The result is valid until the
+ * next call.  Returns NULL if there is no terminal, or if the input is empty or does not fit into
+ * CREDENTIALS_BYTES. */
 const char *credentials_prompt(const char *user);
-/* Of a file alone, which an option names.  False: the reason was said. */
+/* Reads a login from the file at `path`, without regard to any option or variable.  If the file is
+ * unreadable or malformed, or its mode gives access to other users, this prints an error and
+ * returns false.  `option` and `command` are the names to show in that error. */
 bool credentials_read_file(struct credentials *c, const char *path, const char *option,
                            const char *command);
-/* False: the reason was said, the exit code is EXIT_USAGE. */
+/* Fills `c` from the options and the environment, and prompts for a password if a user name lacks
+ * one.  Having no login at all is a success.  On an error, it prints the reason and returns false;
+ * the command should then exit with EXIT_USAGE. */
 bool credentials_read(struct credentials *c, const struct options *o, const char *command);
-/* The same, but a name in HEARSAY_USER leads to a password prompt only if `broker` restricts
- * callers without a login. */
+/* Works like credentials_read(), but avoids a needless prompt.  If the only hint of a login is a
+ * name in HEARSAY_USER, it first sends a request to `broker`, and prompts only if the broker
+ * restricts clients without a login. */
 bool credentials_read_for(struct credentials *c, const struct options *o, const char *command,
                           struct hearsay *broker);
 

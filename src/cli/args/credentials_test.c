@@ -22,7 +22,7 @@ make_path(void **state)
     (void)state;
     strcpy(path, "/tmp/credentials_test.XXXXXX");
     int fd = mkstemp(path);
-    if (fd < 0 || !freopen("/dev/null", "r", stdin)) /* or a terminal would be asked */
+    if (fd < 0 || !freopen("/dev/null", "r", stdin)) /* so that no password prompt appears */
         return -1;
     return close(fd);
 }
@@ -44,7 +44,7 @@ write_file(const char *text, size_t n, mode_t mode)
     assert_int_equal(chmod(path, mode), 0);
 }
 
-/* As a command reads them that was started with these flags; NULL: left out. */
+/* Reads the credentials as a command with these flags would.  NULL leaves a flag out. */
 static bool
 try(const char *user, const char *file)
 {
@@ -79,7 +79,7 @@ is(const char *user, const char *password)
         assert_null(c.password);
 }
 
-/* Broken when a file that an editor saved holds another password than was typed. */
+/* Broken if the line ending or byte order mark that an editor adds changes the password. */
 static void
 files_are_read_as_people_save_them(void **state)
 {
@@ -126,13 +126,13 @@ other_files_are_refused(void **state)
     }
     write_file("a:b", 3, 0604);
     assert_false(try(NULL, path));
-    write_file("a:b", 3, 0640); /* its group was given it */
+    write_file("a:b", 3, 0640); /* access for the file's group is allowed */
     assert_true(try(NULL, path));
     assert_false(try(NULL, "/tmp"));
     assert_false(try(NULL, "/tmp/no such file"));
 }
 
-/* Broken when a command is somebody else than was typed. */
+/* Broken if a command logs in as another user than the one that was asked for. */
 static void
 flags_win_over_the_environment(void **state)
 {

@@ -7,7 +7,8 @@
 #include <ctype.h>
 #include <time.h>
 
-/* The text of a cursor, whole or not; that of an empty broker is the shortest. */
+/* Returns true if `s` looks like a cursor, even a truncated one; the broker checks it properly.
+ * The shortest cursor is that of an empty broker. */
 static bool
 may_be_cursor(struct str s)
 {
@@ -15,10 +16,10 @@ may_be_cursor(struct str s)
     for (size_t i = 0; i < s.n; i++)
         if (!isalnum(s.p[i]) && s.p[i] != '-' && s.p[i] != '_')
             return false;
-    return s.n >= SHORTEST && s.p[0] == 'A'; /* its version is 1 */
+    return s.n >= SHORTEST && s.p[0] == 'A'; /* version 1 begins with 'A' */
 }
 
-/* "10m", "2 weeks ago" */
+/* Parses an age such as "10m" or "2 weeks ago". */
 static bool
 read_age(struct str s, uint64_t *ms_ago)
 {
@@ -28,7 +29,8 @@ read_age(struct str s, uint64_t *ms_ago)
     return text_to_ms(s, ms_ago);
 }
 
-/* Each release of a broker knows milliseconds ago, and its clock may be another one. */
+/* Parses an age or a past moment, and returns it as an age.  Brokers of every release accept an age
+ * in milliseconds, and an age is right even if the broker's clock differs from ours. */
 static bool
 read_time(struct str s, uint64_t *ms_ago)
 {

@@ -1,15 +1,22 @@
-/* from.h - where a subscription begins, as people type it. */
+/* from.h - parses the option --from, which says where a subscription starts.
+ *
+ * People type more forms than a broker accepts, so the command translates them:
+ *
+ *   earliest, latest, or a cursor        stays as it is; "now" becomes "latest"
+ *   10m, "2 weeks ago"                   becomes an age in milliseconds, such as "600000ms"
+ *   yesterday, "2026-01-31 14:30"        becomes an age, too, by this machine's clock */
 #ifndef CLI_ARGS_FROM_H
 #define CLI_ARGS_FROM_H
 
 #include "base/buf.h"
 
+/* The accepted forms, for error messages. */
 #define FROM_EXPECTED                                                                              \
     "earliest, latest, a cursor, a time ago such as 10m, or a past moment such as yesterday or "   \
     "\"2026-01-31 14:30\""
 
-/* Replaces what is in `from` by what a broker takes, zero-terminated.  False: it is none of these,
- * or lies ahead. */
+/* Translates `given`, and replaces the content of `from` with the zero-terminated result.  Returns
+ * false if `given` has none of the forms above, or is a time in the future. */
 bool from_parse(struct buf *from, const char *given);
 
 #endif

@@ -1,4 +1,4 @@
-/* `--from '1h30m ago'` refused, or read as another moment, would show the wrong messages. */
+/* Broken if a value such as `--from '1h30m ago'` is refused, or is read as another moment. */
 #include "cli/args/from.h"
 
 #include "tests/unit.h"

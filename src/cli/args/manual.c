@@ -59,7 +59,7 @@ manual_begin(const char *page, int section, const char *what)
     manual_text(what);
 }
 
-/* "LAG: ..." explains a word, and begins a paragraph of its own. */
+/* A line such as "LAG: ..." defines a term, and begins a new paragraph. */
 static bool
 is_definition(const char *line)
 {

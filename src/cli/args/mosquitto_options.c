@@ -6,8 +6,9 @@
 
 enum { URL_BYTES_MAX = 2048 };
 
-/* Where commands look for it (credentials.h), and no longer where others see it: in the words of
- * the command, which are this process's own to write to. */
+/* Moves a password to HEARSAY_PASSWORD, where credentials.h looks for it, and erases the original
+ * so that `ps` no longer shows it.  The cast is safe, because a process may write to its own
+ * arguments. */
 static void
 hide_password(const char *text)
 {
@@ -15,7 +16,8 @@ hide_password(const char *text)
     explicit_bzero((char *)(uintptr_t)text, strlen(text));
 }
 
-/* The text before `end`, which becomes its end; NULL: there is no `end`, and *rest stays. */
+/* Terminates *rest at the first `end` character, advances *rest past it, and returns the text
+ * before it.  If there is no such character, it returns NULL and changes nothing. */
 static char *
 cut_at(char **rest, char end)
 {
@@ -27,7 +29,8 @@ cut_at(char **rest, char end)
     return text;
 }
 
-/* mqtt://ada:secret@localhost:1883/lamps/hall.  False: it is none. */
+/* Sets the options from a URL such as mqtt://ada:secret@localhost:1883/lamps/hall.  Returns false
+ * if the text has no scheme, or is too long. */
 static bool
 apply_url(struct options *o, const char *given)
 {
@@ -39,7 +42,7 @@ apply_url(struct options *o, const char *given)
     char *rest = url, *host = cut_at(&rest, '/'), *topic = host ? rest : NULL;
     if (!host)
         host = url;
-    char *login = host, *end = strrchr(host, '@'); /* a password may have that, too */
+    char *login = host, *end = strrchr(host, '@'); /* a password may contain '@' */
     if (end) {
         *end       = '\0';
         host       = end + 1;

@@ -1,13 +1,18 @@
-/* mosquitto_options.h - the options that mosquitto_pub and mosquitto_sub share, for `hearsay pub`
- * and `hearsay sub`.
+/* mosquitto_options.h - the options that `hearsay pub` and `hearsay sub` take over from both
+ * mosquitto_pub and mosquitto_sub.
  *
- * What people have typed for years has to work.  What means nothing to Hearsay is accepted where
- * that harms nobody, and else refused with what to do instead. */
+ * Command lines written for Mosquitto's tools should keep working, although Hearsay's commands
+ * speak HTTP and not MQTT.  Some options, such as -h and -P, are aliases for Hearsay's options.
+ * The others have no equivalent.  They are ignored where that does no harm (-q, -k), and are
+ * otherwise refused with a hint on what to do instead (--will-topic).
+ *
+ * The macros expand to entries of the tables in options.h. */
 #ifndef CLI_ARGS_MOSQUITTO_OPTIONS_H
 #define CLI_ARGS_MOSQUITTO_OPTIONS_H
 
 #include "cli/cli.h"
 
+/* Options that only `pub` and `sub` have (struct option_row). */
 #define MOSQUITTO_ROWS                                                                             \
     {"password", OPTION_TEXT, NULL, "PASSWORD",                                                    \
      "the user's password; other users of this machine may see it, unlike HEARSAY_PASSWORD"},      \
@@ -15,6 +20,7 @@
         "url", OPTION_TEXT, NULL, "URL",                                                           \
             "broker, login and topic at once: mqtt://USER:PASSWORD@HOST:PORT/TOPIC"                \
     }
+/* Mosquitto's names for Hearsay's options (struct option_alias). */
 #define MOSQUITTO_ALIASES                                                                          \
     {"-h", "host"}, {"-p", "port"}, {"-t", "topic"}, {"-u", "user"}, {"--username", "user"},       \
         {"-P", "password"}, {"--pw", "password"},                                                  \
@@ -26,6 +32,8 @@
 #define MOSQUITTO_NO_CERTIFICATE "log in with -u and -P; over MQTT, certificates are a login, too"
 #define MOSQUITTO_NO_CIPHERS "the best that both sides know is used"
 #define MOSQUITTO_CAFILE "--cafile FILE names the certificate to trust"
+/* Options without an equivalent (struct option_foreign): the name, whether it takes a value, and
+ * the hint with which it is refused, or NULL if it is ignored. */
 #define MOSQUITTO_FOREIGN                                                                          \
     {"-d", false, NULL}, {"--debug", false, NULL}, {"-i", true, NULL}, {"--id", true, NULL},       \
         {"-I", true, NULL}, {"--id-prefix", true, NULL}, {"-k", true, NULL},                       \
@@ -50,8 +58,10 @@
         "--will-retain", false, MOSQUITTO_NO_WILL                                                  \
     }
 
-/* Takes --url apart, and takes a password out of sight.  False: the reason was said, the exit code
- * is EXIT_USAGE. */
+/* Splits --url into the options host, user and topic, and moves a password from --url or --password
+ * to the variable HEARSAY_PASSWORD.  It then erases both arguments from the process's command line,
+ * which other users can read.  Call it after options_parse().  If the URL is malformed, it prints
+ * an error and returns false; the command should then exit with EXIT_USAGE. */
 bool mosquitto_apply_login(struct options *o, const char *command);
 
 #endif

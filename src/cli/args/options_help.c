@@ -1,4 +1,4 @@
-/* What --help prints of a command's table. */
+/* Prints `hearsay COMMAND --help` from the command's table of options (options.h). */
 #include "cli/cli.h"
 
 #include <stdio.h>
@@ -6,7 +6,7 @@
 
 enum { LINE_COLUMNS = 80 };
 
-/* "-m", where an alias is a letter; NULL: none is. */
+/* Returns the option's one-letter alias, such as "-m", or NULL if it has none. */
 static const char *
 letter_of(const struct command_line *c, const struct option_row *r)
 {

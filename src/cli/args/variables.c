@@ -11,7 +11,8 @@
 
 enum { KEY_BYTES_MAX = 255 };
 
-/* No name may be added: that would stop the scripts that use it for something else. */
+/* Do not add names to this list: scripts that use such a variable for another purpose would start
+ * to fail. */
 static const char *const basic[] = {
     "acks",   "broker", "count", "cursor-file", "from",      "host",        "ids",
     "json",   "lines",  "once",  "port",        "publish",   "publishers",  "quiet",
@@ -46,7 +47,8 @@ static bool
 is_moment(const char *text)
 {
     struct wall when;
-    return when_parse(str_of(text), (struct wall){INT32_MAX * INT64_C(500)}, &when); /* any day */
+    return when_parse(str_of(text), (struct wall){INT32_MAX * INT64_C(500)},
+                      &when); /* only the syntax matters */
 }
 
 static bool

@@ -10,10 +10,13 @@
 
 #include <stdbool.h>
 
-/* `option` is the name without dashes, such as "cursor-file". */
+/* Returns true if the variable of `option` is one of the basic variables.  `option` is the name
+ * without the leading dashes, such as "cursor-file". */
 bool variable_is_basic(const char *option);
-/* Checks an option whose kind accepts every text.  Returns what the option expects, as in "a time
- * such as 10m", or NULL if the text fits. */
+/* Checks the value `text` of a variable whose option accepts any text as far as options.h is
+ * concerned, such as --delay of `publish`.  Returns NULL if the value is plausible, or if the
+ * option has no such check.  Otherwise it returns what the option expects, as in "a time such as
+ * 10m". */
 const char *variable_check(const char *command, const char *option, const char *text);
 
 #endif

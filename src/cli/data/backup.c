@@ -1,4 +1,7 @@
-/* `hearsay backup`: a copy of the broker.db of a running broker, as it is at one moment. */
+/* `hearsay backup`: writes a consistent snapshot of a broker.db, even while its broker runs.
+ *
+ * The snapshot is checked before it gets its final name.  For standard output, the command writes
+ * and checks a temporary file first, and then sends that. */
 #include "cli/cli.h"
 #include "cli/data/data_file.h"
 
@@ -55,7 +58,8 @@ send_to_stdout(int fd, bool quiet)
     return n == 0;
 }
 
-/* A name that nobody can guess: who made the file before us could read what root writes there. */
+/* Chooses the temporary file for a backup to standard output.  The name is random, because a user
+ * who created the file first could read what root then writes into it. */
 static bool
 choose_temp(char path[PATH_MAX])
 {
@@ -74,7 +78,9 @@ choose_temp(char path[PATH_MAX])
     return true;
 }
 
-/* Its broker would go on writing to the file that was replaced, or start with a WAL of that. */
+/* Returns true, after printing an error, if the destination is or may be a broker's own broker.db.
+ * That broker would keep writing to the replaced file, or would start later with the old file's
+ * write-ahead log (WAL). */
 static bool
 is_in_use(const struct new_file *to)
 {

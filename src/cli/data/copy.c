@@ -1,8 +1,14 @@
-/* `hearsay copy`: the messages of one cluster go to another one, each once.
+/* `hearsay copy`: copies the messages of an old cluster (--from) to a new one (--to), each message
+ * once, even if the command is interrupted and run again.
  *
- * A copy gets an id of its own, so its meta says which message it is of ("copy-of").  The new
- * cluster is the only address where it is kept what was copied: each run first reads that there,
- * and keeps a bit for each message of the old log. */
+ * The new cluster gives each copy a new id, so the copy carries the id of its original in the meta
+ * entry "copy-of".  Those entries are the only record of progress; the command keeps no state file.
+ * A run has these steps:
+ *
+ *   1. Read the new cluster, and set a bit for each message of the old log that has a copy.
+ *   2. Read the old cluster, and publish each message whose bit is not set.
+ *   3. Read the new copies back, and compare their count and checksum with the originals'.
+ *   4. With --follow, keep copying new messages until a signal arrives. */
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -56,7 +62,8 @@ static const struct command_line usage = {
 struct id {
     uint64_t stream, seq;
 };
-/* Of messages in whatever order. */
+/* A checksum of a set of messages that does not depend on their order: the count, and the sums of
+ * both halves of their 128-bit hashes. */
 struct sum {
     uint64_t count, high, low;
 };
@@ -66,21 +73,26 @@ struct copy {
     struct source         from, to;
     struct target         out;
     struct progress       progress;
-    uint8_t             **copied_bits; /* for each stream of the old log: a bit for each message */
-    struct id *outside_ids; /* retained messages that were copied, and that the old log has no
-                    more; sorted */
+    /* A bitmap for each stream of the old log, with a bit for each message that has a copy. */
+    uint8_t **copied_bits;
+    /* The sorted ids of copied messages that the bitmaps do not cover: messages that retention has
+     * removed from the old log, such as old retained ones, and messages beyond the heads that this
+     * run saw at its start. */
+    struct id *outside_ids;
     size_t     outside_count;
-    struct sum originals, copies; /* what the old log has; the copies of that */
-    uint64_t   duplicates;        /* copies of a message that was copied before */
-    uint64_t   found;             /* all copies that were read from --to */
-    uint64_t   number;            /* of the message that is sent */
+    struct sum originals, copies; /* of the old log's messages, and of their copies */
+    uint64_t   duplicates;        /* additional copies of the same original */
+    uint64_t   found;             /* number of copies read from --to */
+    uint64_t   number;            /* running number of the last message sent */
     struct buf line, text;
-    bool       has_begun, is_interrupted; /* both brokers answered; then one failed */
+    /* `has_begun`: both brokers have answered.  `is_interrupted`: an error ended the run early. */
+    bool has_begun, is_interrupted;
 };
 
-/* ---- what a message says ---- */
+/* ---- checksums of messages ---- */
 
-/* Of texts as they were before they became JSON: another release may write that in another way. */
+/* Appends a key and its value to the text to be hashed.  Strings are unescaped first, because
+ * brokers of different releases may escape the same string differently. */
 static void
 add_text(struct buf *to, struct str key, const struct json_value *value)
 {
@@ -102,8 +114,9 @@ is_copy_meta(struct str key)
     return str_eq(key, STR(OF)) || str_eq(key, STR(TIME));
 }
 
-/* The members that a copy takes over as they are: NULL stands for one that readers do not see, and
- * for meta, to which the marks are added. */
+/* The JSON members that a copy takes over unchanged.  The entry is NULL for a member that readers
+ * never see, and for "meta", which is handled separately because it gains "copy-of" and
+ * "copy-time". */
 static const char *const carried[] = {
     "topic",
     "body",
@@ -115,7 +128,7 @@ static const char *const carried[] = {
 };
 enum { CARRIED = sizeof carried / sizeof *carried };
 
-/* NULL: it has none. */
+/* Opens the message's meta object as `meta`.  Returns NULL if the message has none. */
 static const struct json_value *
 meta_of(const struct source_message *m, struct view *meta)
 {
@@ -144,7 +157,7 @@ add_sum(struct copy *c, struct sum *sum, const struct source_message *m)
     sum->low += half[1];
 }
 
-/* ---- what was copied before ---- */
+/* ---- finding the existing copies ---- */
 
 static int
 compare_ids(const void *a, const void *b)
@@ -163,7 +176,8 @@ add_outside_id(struct copy *c, struct id id)
     c->outside_ids[c->outside_count++] = id;
 }
 
-/* NULL: the old log does not have the message, or it came there after the start. */
+/* Returns the byte that holds the message's bit, and sets *bit to its mask.  Returns NULL if the
+ * old log no longer has the message, or received it after this run started. */
 static uint8_t *
 find_bit(struct copy *c, struct id id, unsigned *bit)
 {
@@ -188,7 +202,7 @@ is_copied(struct copy *c, struct id id)
     return c->outside_ids && bsearch(&id, c->outside_ids, c->outside_count, sizeof id, compare_ids);
 }
 
-/* m is a copy of it. */
+/* Records that `m`, read from the new cluster, is a copy of the message `id`. */
 static void
 count_copy(struct copy *c, struct id id, const struct source_message *m)
 {
@@ -205,7 +219,7 @@ count_copy(struct copy *c, struct id id, const struct source_message *m)
     }
 }
 
-/* Reads what the new cluster has, as far as it was not read yet. */
+/* Reads the new cluster from where the last call stopped, and records the copies in it. */
 static int
 read_copies(struct copy *c, const char *activity)
 {
@@ -280,7 +294,8 @@ append_member(struct buf *to, struct str key, const struct json_value *value)
     append_text(to, is_text ? STR("\"") : STR(""));
 }
 
-/* As a line to POST /topics.  Of a copy of a copy the first time stays. */
+/* Encodes the copy of `m` as a line for POST /topics.  If `m` is itself a copy, its "copy-time" is
+ * kept, so that it remains the time of the first original. */
 static struct str
 write_line(struct copy *c, const struct source_message *m)
 {
@@ -322,7 +337,8 @@ copy_all(struct copy *c)
     return sent != EXIT_OK ? sent : code;
 }
 
-/* Until a signal comes.  What an earlier run copied beyond the heads is among `lone`. */
+/* Copies new messages until a signal arrives.  Messages beyond the initial heads that an earlier
+ * run has copied are in `outside_ids`, and are skipped. */
 static int
 copy_new(struct copy *c)
 {
@@ -353,7 +369,8 @@ copy_new(struct copy *c)
 
 /* ---- both brokers ---- */
 
-/* NULL: the reason was said. */
+/* Opens the broker that the option named `option` gives, and logs in with the file from the option
+ * named `login`.  On failure, it prints the reason and returns NULL. */
 static struct hearsay *
 open_broker(const struct options *o, const char *option, const char *login)
 {
@@ -412,7 +429,7 @@ compare_sums(const struct copy *c)
 static int
 run_once(struct copy *c, struct hearsay *from, struct hearsay *to)
 {
-    struct option_value same = {0}; /* topics that the new cluster will have */
+    struct option_value same = {0}; /* read the same topics at the new cluster */
     int                 code = source_open(&c->from, NAME, from, options_value(c->o, "topic"));
     for (unsigned i = 0; i < c->from.filter_count; i++)
         same.text[same.count++] = c->from.filter[i];
@@ -456,7 +473,8 @@ free_copy(struct copy *c)
     mem_free(c->outside_ids);
 }
 
-/* After a failure only the new cluster knows what it has, so the next run reads that again. */
+/* Runs the copy; with --follow, it starts over after each failure.  Only the new cluster knows
+ * which copies were stored before a failure, so each attempt reads it again. */
 static int
 run_until_done(const struct options *o, struct hearsay *from, struct hearsay *to)
 {

@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-/* ---- while it is read ---- */
+/* ---- progress and errors ---- */
 
 static void
 on_fault(void *ctx, const char *line)
@@ -40,7 +40,8 @@ make_watch(struct data_file *d, const char *activity)
                                    .now      = {(int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000}};
 }
 
-/* The outcome of a call, with its reason. */
+/* Clears the progress line, prints `problem` if the step failed, and frees it.  Returns true if the
+ * step succeeded. */
 static bool
 finish_step(struct data_file *d, const char *path, enum err e, struct buf *problem)
 {
@@ -51,7 +52,7 @@ finish_step(struct data_file *d, const char *path, enum err e, struct buf *probl
     return e == ERR_OK;
 }
 
-/* ---- what the commands ask for ---- */
+/* ---- opening and checking ---- */
 
 bool
 data_file_open(struct data_file *d, const char *command, const char *given, bool is_quiet)
@@ -97,7 +98,8 @@ data_file_check(struct data_file *d)
 
 /* ---- copies ---- */
 
-/* Better now than when the disk is full, which would stop a broker, too. */
+/* Checks for free space before copying.  Filling up the disk would also stop a broker that uses the
+ * same disk. */
 static bool
 has_room(const struct data_file *from, const struct new_file *to)
 {
@@ -122,7 +124,8 @@ copy_database(struct data_file *from, const struct new_file *to)
     return finish_step(from, to->path, whole_copy(from->whole, to->temp, &w, &problem), &problem);
 }
 
-/* By what the head of an SQLite file says of its pages; 0: not known. */
+/* Returns the size of an SQLite file from its header (page size times page count), or 0 if `head`
+ * is no such header. */
 static uint64_t
 file_bytes(const uint8_t *head, size_t n)
 {
@@ -160,7 +163,8 @@ copy_input(const struct new_file *to)
     return n == 0;
 }
 
-/* What was copied is read again: a fault would otherwise be found on the day of the restore. */
+/* The copy is read back and checked now, because otherwise a fault would be found only on the day
+ * of the restore. */
 bool
 data_file_copy(struct data_file *d, struct data_file *from, struct new_file *to, bool accept_damage)
 {
@@ -182,7 +186,7 @@ data_file_copy(struct data_file *d, struct data_file *from, struct new_file *to,
     return is && (d->found.faults == 0 || accept_damage);
 }
 
-/* ---- for people ---- */
+/* ---- the summary ---- */
 
 static const char *
 show_time(struct wall at, char text[24])

@@ -1,5 +1,8 @@
-/* data_file.h - what the commands that read a broker.db share: which one, its check, and how far
- * they are. */
+/* data_file.h - opens, checks and copies a broker.db for `hearsay backup`, `restore` and `verify`.
+ *
+ * The store does the actual work (store/whole/whole.h).  This module adds what the three commands
+ * have in common: it finds the file, shows progress on the terminal, and prints errors.  A function
+ * that returns false has already printed the reason to standard error. */
 #ifndef CLI_DATA_DATA_FILE_H
 #define CLI_DATA_DATA_FILE_H
 
@@ -9,28 +12,36 @@
 
 #include <limits.h>
 
-#define DATA_FOLDER "hearsay-data/localhost-3000" /* of a broker with the default options */
+#define DATA_FOLDER "hearsay-data/localhost-3000" /* the data folder with default options */
 
 struct data_file {
-    const char         *command;
-    char                path[PATH_MAX];
-    struct whole       *whole; /* NULL: not open */
+    /* The name of the command, for error messages. */
+    const char   *command;
+    char          path[PATH_MAX];
+    struct whole *whole; /* the open database, or NULL */
+    /* The result of the last check: counts of messages, topics and faults. */
     struct whole_report found;
-    const char         *activity; /* "checking" */
+    const char         *activity; /* label of the progress line, such as "checking" */
     struct progress     progress;
-    bool                is_quiet; /* no progress */
+    bool                is_quiet; /* suppresses the progress line */
 };
 
-/* `given`: a broker.db, or the folder that has one.  False: the reason was said. */
+/* Opens a database for reading; its broker may be running.  `given` is the path of the file, or of
+ * a folder that contains a broker.db.  After success, call data_file_close(). */
 bool data_file_open(struct data_file *d, const char *command, const char *given, bool is_quiet);
 void data_file_close(struct data_file *d);
-/* Says each fault; how many there are is in d->found.  False: it cannot be read. */
+/* Checks the whole database, prints the faults that it finds, and fills d->found.  It returns true
+ * even if there are faults, so look at d->found.faults.  False means that the file could not be
+ * read. */
 bool data_file_check(struct data_file *d);
-/* Copies `from`, or standard input where that is NULL, and checks the copy, which `d` describes
- * then.  With faults it counts only if `damaged`.  False: the reason was said. */
+/* Copies the open database `from`, or standard input if `from` is NULL, into the temporary file of
+ * `to`, and checks the copy.  `d` receives the result of that check, and need not be closed.
+ * Returns false if copying fails, or if the copy has faults and `accept_damage` is false.  After
+ * success, the caller gives the copy its final name with new_file_finish(). */
 bool data_file_copy(struct data_file *d, struct data_file *from, struct new_file *to,
                     bool accept_damage);
-/* "1234 messages in 5 topics, from 2026-01-02 03:04:05 to 2026-01-03 04:05:06 UTC" */
+/* Writes a summary of d->found into `text`, and returns `text`.  For example: "1234 messages in 5
+ * topics, from 2026-01-02 03:04:05 to 2026-01-03 04:05:06 UTC". */
 const char *data_file_describe(const struct data_file *d, char text[200]);
 
 #endif

@@ -1,4 +1,4 @@
-/* `hearsay export`: all messages of a broker, as lines of JSON or as a table. */
+/* `hearsay export`: writes all messages of a broker as JSON lines, or as a CSV table. */
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/utf8.h"
@@ -39,12 +39,12 @@ static const struct command_line usage = {
 enum { OUT_BYTES = 64 << 10 };
 
 struct sink {
-    const struct new_file *file; /* NULL: standard output */
+    const struct new_file *file; /* NULL for standard output */
     bool                   is_terminal;
     struct buf             out;
 };
 
-/* False: the reason was said. */
+/* Writes the buffered output.  On failure, it prints the reason and returns false. */
 static bool
 flush_output(struct sink *s)
 {
@@ -71,7 +71,8 @@ append_text(struct sink *s, struct str text)
 
 /* ---- as JSON ---- */
 
-/* The same text; what controls a terminal is written as \u009b. */
+/* Appends JSON text.  Characters that would control a terminal become escapes such as \u009b, which
+ * leaves the JSON value unchanged. */
 static void
 append_json(struct sink *s, struct str json)
 {
@@ -96,7 +97,7 @@ append_json(struct sink *s, struct str json)
 static const char *const column[] = {"time", "topic", "id", "type", "body", "body_base64"};
 enum { COLUMNS = sizeof column / sizeof *column };
 
-/* "-21.5" */
+/* Returns true for a plain number such as "-21.5". */
 static bool
 is_number(struct str text)
 {
@@ -106,7 +107,8 @@ is_number(struct str text)
     return strspn(number, "+-.0123456789e") == text.n && end == number + text.n;
 }
 
-/* A spreadsheet would run it.  The last four are for Japanese ones. */
+/* Returns true if a spreadsheet would run the cell as a formula.  The last four prefixes are
+ * full-width characters, which Japanese spreadsheets accept, too. */
 static bool
 is_formula(struct str cell)
 {
@@ -118,8 +120,10 @@ is_formula(struct str cell)
     return false;
 }
 
-/* Where a comma is part of numbers, spreadsheets take a semicolon for the end of a cell, and quotes
- * behind the first cell for text: then a line ends at each newline, too. */
+/* Returns the length of `text` up to the first character at which a spreadsheet might start a new
+ * cell, so that each part can be checked for a formula.  In locales with a decimal comma,
+ * spreadsheets split cells at semicolons.  They then treat our quotes after the first cell as
+ * ordinary text, so every newline starts a new row, too. */
 static size_t
 cell_bytes(struct str text)
 {
@@ -176,7 +180,7 @@ append_row(struct sink *s, const struct view *message)
     append_text(s, STR("\r\n"));
 }
 
-/* ---- all of them ---- */
+/* ---- the command ---- */
 
 static int
 write_all(struct source *from, struct sink *to, const struct options *o)

@@ -1,6 +1,10 @@
-/* `hearsay import`: the retained messages of another MQTT broker, such as Mosquitto, are published
- * here as its clients had published them, with all properties.  What this broker knows of a topic
- * already is newer, and stays.  A file of messages is import_lines.c's. */
+/* `hearsay import`: its options, and the import of retained messages with --from.  The import of a
+ * file is in import_lines.c.
+ *
+ * With --from, the command reads all retained messages of another MQTT broker (the source), such as
+ * Mosquitto, into memory.  It then publishes them over MQTT to the Hearsay broker (the target),
+ * with all their properties.  If a topic already has a retained message at the target, that message
+ * is assumed to be newer, and stays unless --replace is given. */
 #include "cli/cli.h"
 #include "cli/data/import_lines.h"
 #include "cli/data/mqtt_link.h"
@@ -49,22 +53,24 @@ static const struct command_line usage = {
 };
 
 enum {
-    PACKETS_BYTES_MAX = 1 << 30, /* of all retained messages of a broker */
-    OUTSTANDING       = 1000,
-    OUT_BYTES         = 1 << 20, /* that wait for the socket, beside one message */
+    PACKETS_BYTES_MAX = 1 << 30, /* all retained messages of one broker together */
+    /* The most publishes that may wait for their PUBACK. */
+    OUTSTANDING = 1000,
+    OUT_BYTES   = 1 << 20, /* unsent bytes to buffer, plus one message */
 };
 
 struct copy {
     struct mqtt_link target;
     uint64_t         ms;
-    struct map       known; /* topics that have a retained message here */
+    struct map       known; /* topics that have a retained message at the target */
     uint64_t         sent, answered, copied, skipped, refused;
     uint16_t         id;
 };
 
-/* ---- packets of retained messages, one behind the other ---- */
+/* ---- buffers of PUBLISH packets ---- */
 
-/* False: that was the last one, or the broker sent nonsense; then some are left. */
+/* Decodes the first PUBLISH in `packets`, and removes it.  Returns false at the end, or at a
+ * malformed packet; in the second case, `packets` is not empty. */
 static bool
 next_publish(struct str *packets, uint8_t version, struct mqtt_packet *p)
 {
@@ -115,7 +121,7 @@ read_retained(struct mqtt_link *l, const struct options *o, uint64_t ms, struct 
                              : mqtt_link_read_retained(l, all, 1, ms, packets);
 }
 
-/* ---- here ---- */
+/* ---- the target broker ---- */
 
 static int
 report_link_error(const char *broker, const struct mqtt_link *l, const char *login)
@@ -131,7 +137,8 @@ report_target_error(const struct copy *c)
     return report_link_error("this broker", &c->target, "--user NAME, or --credentials FILE");
 }
 
-/* Which topics have a retained message here.  The exit code. */
+/* Fills c->known with the topics that have a retained message at the target.  Returns an exit
+ * code. */
 static int
 read_known_topics(struct copy *c, const struct options *o)
 {
@@ -147,7 +154,7 @@ read_known_topics(struct copy *c, const struct options *o)
     return ok ? EXIT_OK : report_target_error(c);
 }
 
-/* Until there are at most so many outstanding. */
+/* Reads PUBACKs until at most `most` publishes are unacknowledged.  Returns an exit code. */
 static int
 wait_for_pubacks(struct copy *c, uint64_t most)
 {
@@ -204,9 +211,10 @@ copy_all(struct copy *c, struct str packets, uint8_t version, bool replaces)
     return EXIT_ERROR;
 }
 
-/* ---- there ---- */
+/* ---- the source broker ---- */
 
-/* The login of the other broker stands in a file: HEARSAY_PASSWORD is for this one. */
+/* Reads the login for the source.  It must come from a file, because HEARSAY_PASSWORD belongs to
+ * the target. */
 static bool
 read_login(struct credentials *login, const struct options *o)
 {
@@ -254,7 +262,7 @@ print_counts(const struct copy *c)
     fprintf(stderr, "\n");
 }
 
-/* The old broker's messages have been read. */
+/* Connects to the target, and publishes the `packets` that were read from the source. */
 static int
 publish_retained(struct copy *c, const struct options *o, const struct broker_address *address,
                  const struct credentials *login, struct str packets, uint8_t version)

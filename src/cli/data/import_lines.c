@@ -15,14 +15,16 @@
 
 #define NAME "import"
 
-enum { OBJECT_BYTES_MAX = 32 << 20 }; /* as a broker has it */
+enum { OBJECT_BYTES_MAX = 32 << 20 }; /* the broker's limit for one line */
 
-/* ---- how far it is ---- */
+/* ---- progress ---- */
 
 struct import {
     struct target   to;
     struct progress progress;
-    uint64_t        number, skip, bytes, total; /* the line; of the file, 0: not known */
+    /* `number` is the current line, and `skip` the value of --skip.  `bytes` of `total` have been
+     * imported; `total` is 0 if the size of the input is unknown. */
+    uint64_t number, skip, bytes, total;
 };
 
 static void
@@ -37,14 +39,15 @@ show_progress(struct import *i)
 
 /* ---- lines ---- */
 
-/* What `hearsay subscribe --json` tells of gaps is no message. */
+/* Skips empty lines, and the gap reports that `hearsay subscribe --json` writes among messages. */
 static bool
 is_message(struct str line)
 {
     return str_trim(line).n > 0 && !str_starts(line, STR("{\"gap\":"));
 }
 
-/* What people have beside such a file, by its first line.  NULL: it may be one. */
+/* Recognises, by the first line, other files that people may mistake for an export.  Returns advice
+ * for the user, or NULL if the file may be an export. */
 static const char *
 wrong_file_hint(struct str line)
 {
@@ -65,7 +68,7 @@ import_all(struct import *i, struct lines *in)
     enum err   e    = ERR_OK;
     while (code == EXIT_OK && e != ERR_NOTFOUND && e != ERR_IO && stop_signal() == 0) {
         e = lines_next(in, LINES_ONLY_WHAT_IS_THERE, &line);
-        if (e == ERR_MORE) { /* of a pipe: nothing waits for what is not there yet */
+        if (e == ERR_MORE) { /* send the batch before blocking on a pipe */
             code = target_flush(&i->to);
             e    = code == EXIT_OK ? lines_next(in, LINES_WAIT, &line) : e;
         }
@@ -97,7 +100,7 @@ import_all(struct import *i, struct lines *in)
     return e == ERR_IO ? EXIT_ERROR : code;
 }
 
-/* False: the reason was said. */
+/* Opens the input and sets i->total.  On failure, it prints the reason and returns false. */
 static bool
 open_input(const struct options *o, struct import *i, int *fd)
 {

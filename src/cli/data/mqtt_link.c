@@ -10,14 +10,15 @@
 
 enum {
     IN_BYTES_MAX = MQTT_PACKET_BYTES_MAX + (1 << 16),
-    QUIET_MS     = 1000, /* after the last retained message and the answer to a ping */
+    QUIET_MS     = 1000, /* wait for more retained messages after the PINGRESP */
     LENGTH_BYTES = 4,
     FIRST_ID     = 1,
 };
 
 /* ---- packets ---- */
 
-/* False: it is not complete, or, with *wrong, makes no sense. */
+/* Finds the first packet in `in`.  Returns false if the packet is incomplete, or if its length is
+ * malformed, which also sets *wrong. */
 static bool
 split_packet(struct str in, struct mqtt_on_publish_outcome *a, bool *wrong)
 {
@@ -78,7 +79,8 @@ put_connect(struct mqtt_link *l, const struct credentials *login)
     mqtt_end(&w);
 }
 
-/* OK, or why not: STALE asks for an older version. */
+/* Sends CONNECT and reads the CONNACK.  ERR_STALE means that the caller should try again with MQTT
+ * 3.1.1. */
 static enum err
 shake_hands(struct mqtt_link *l, const struct credentials *login, uint64_t ms)
 {
@@ -98,7 +100,7 @@ shake_hands(struct mqtt_link *l, const struct credentials *login, uint64_t ms)
     if (l->version == MQTT_5 && (reason == 1 || reason == MQTT_UNSUPPORTED_VERSION))
         return ERR_STALE;
     l->wants_login = reason == 4 || reason == 5 || reason == MQTT_BAD_LOGIN ||
-                     reason == MQTT_NOT_AUTHORIZED; /* the numbers of 3.1.1, and those of 5.0 */
+                     reason == MQTT_NOT_AUTHORIZED; /* 4 and 5 are the codes of 3.1.1 */
     if (l->wants_login)
         snprintf(l->text, sizeof l->text, "%s",
                  login->password ? "wrong user name or password" : "a login is needed");
@@ -182,7 +184,8 @@ put_subscribe(struct mqtt_link *l, const char *const *filter, unsigned count)
     mqtt_end(&w);
 }
 
-/* Each filter has a code, at the end of SUBACK. */
+/* Checks that the broker accepted every filter.  A SUBACK ends with one reason code for each
+ * filter, in the order of the SUBSCRIBE (MQTT-3.9.3-1). */
 static bool
 check_suback(struct mqtt_link *l, struct str suback, const char *const *filter, unsigned count)
 {
@@ -203,7 +206,8 @@ mqtt_link_read_retained(struct mqtt_link *l, const char *const *filter, unsigned
     struct mono                    quiet        = mono_after(mono_now(), ms);
     bool                           has_pingresp = false;
     put_subscribe(l, filter, count);
-    /* What is published meanwhile keeps the line busy, so a deadline ends it. */
+    /* New messages may keep the connection busy, so only retained messages and the PINGRESP extend
+     * the deadline. */
     for (struct mono now = mono_now(); !mono_reached(now, quiet); now = mono_now()) {
         enum err e = mqtt_link_next(l, quiet.ms - now.ms, &a);
         if (e == ERR_TIMEOUT)

@@ -37,7 +37,7 @@ watch_signals(const char *temp)
     }
 }
 
-/* ---- where it goes ---- */
+/* ---- opening ---- */
 
 static bool
 report_write_error(const struct new_file *f, const char *path, const char *what)
@@ -46,7 +46,8 @@ report_write_error(const struct new_file *f, const char *path, const char *what)
     return false;
 }
 
-/* Its folder without links, and its name there. */
+/* Sets f->path to the absolute path without symbolic links.  The file need not exist, but its
+ * folder must. */
 static bool
 resolve_path(struct new_file *f, const char *path)
 {
@@ -81,7 +82,8 @@ may_replace(const struct new_file *f)
     return f->force || report_write_error(f, f->path, "it exists already; --force replaces it");
 }
 
-/* Empty, and nobody else's: who held the lock may have removed it meanwhile. */
+/* Opens, locks and empties the temporary file.  The previous holder of the lock may have removed
+ * the file between our open() and flock(), so the inode is compared afterwards. */
 static bool
 lock_temp(struct new_file *f)
 {
@@ -92,7 +94,7 @@ lock_temp(struct new_file *f)
     if (flock(f->fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
         return report_write_error(f, f->path, "another command is writing it");
     if (fstat(f->fd, &here) != 0 || lstat(f->temp, &there) != 0 || here.st_ino != there.st_ino) {
-        f->temp[0] = '\0'; /* that one is not ours to remove */
+        f->temp[0] = '\0'; /* the file at that path belongs to another process */
         return report_write_error(f, f->path, "another command is writing it");
     }
     if (!S_ISREG(here.st_mode) || fchmod(f->fd, FILE_MODE) != 0 || ftruncate(f->fd, 0) != 0)
@@ -116,9 +118,10 @@ new_file_open(struct new_file *f, const char *command, const char *path, bool fo
     return true;
 }
 
-/* ---- its end ---- */
+/* ---- finishing ---- */
 
-/* Not every file system can sync a folder; what cannot has no later moment either. */
+/* Syncs the folder.  Some file systems cannot do that at all, which counts as success, because
+ * trying later would not help. */
 static bool
 sync_folder(const struct new_file *f)
 {
@@ -134,7 +137,8 @@ sync_folder(const struct new_file *f)
     return is;
 }
 
-/* Of two commands that began without such a file one wins. */
+/* Without `force`, the rename fails if the file has appeared meanwhile, so that only one of two
+ * competing commands succeeds.  A file system without RENAME_NOREPLACE gets a plain rename. */
 static int
 rename_temp(const struct new_file *f)
 {

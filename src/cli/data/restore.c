@@ -1,4 +1,4 @@
-/* `hearsay restore`: a backup becomes the log of a broker. */
+/* `hearsay restore`: checks a backup, and installs it as the broker.db of a stopped broker. */
 #include "cli/cli.h"
 #include "cli/data/data_file.h"
 #include "io/lockdir.h"
@@ -33,8 +33,9 @@ static const struct command_line usage = {
     CLI_ROWS(rows),
 };
 
-/* Root's own files would keep the broker from starting.  A folder that root has to make belongs to
- * whom the one around it belongs. */
+/* Creates the data folder if necessary, and locks it.  Files that belong to root would keep the
+ * broker from starting.  So under root, the lock file gets the owner of the folder, and a new
+ * folder gets the owner of its parent. */
 static enum err
 lock_folder(const char *dir, bool is_new, int *lock, struct buf *problem)
 {
@@ -51,7 +52,8 @@ lock_folder(const char *dir, bool is_new, int *lock, struct buf *problem)
     return e;
 }
 
-/* A folder that was made for nothing.  Whoever starts here meanwhile keeps it: it is not empty. */
+/* Removes the folder that a failed restore has created.  If a broker has started there meanwhile,
+ * the folder is not empty, and stays. */
 static void
 remove_folder(const char *dir)
 {
@@ -78,7 +80,8 @@ report_write_error(const struct new_file *to, int error)
     return false;
 }
 
-/* A WAL that is left without its file has messages, too.  False: says why it has to stay. */
+/* A write-ahead log (WAL) may hold messages even if its broker.db is missing.  Returns true if
+ * there is no WAL, or an empty one.  Otherwise it prints why the WAL has to stay. */
 static bool
 may_remove_wal(const char *wal)
 {
@@ -95,7 +98,8 @@ may_remove_wal(const char *wal)
     return false;
 }
 
-/* The lock is held. */
+/* Copies the backup into the folder and checks it, and then replaces the old broker.db.  The caller
+ * holds the folder's lock. */
 static bool
 install_backup(const struct options *o, const char *dir, struct data_file *d)
 {
@@ -104,7 +108,7 @@ install_backup(const struct options *o, const char *dir, struct data_file *d)
     char             path[PATH_MAX], wal[PATH_MAX];
     struct stat      st;
     bool             is_input = strcmp(o->operand[0], "-") == 0, force = options_flag(o, "force");
-    snprintf(path, sizeof path, "%s/broker.db", dir); /* the lock beside it has a longer path */
+    snprintf(path, sizeof path, "%s/broker.db", dir);
     snprintf(wal, sizeof wal, "%s/broker.db-wal", dir);
     if (!force && stat(path, &st) != 0 && !may_remove_wal(wal))
         return false;

@@ -39,7 +39,7 @@ source_parse_id(const struct json_value *id, uint64_t *stream, uint64_t *seq)
             return false;
         *stream = *stream << 4 | (uint64_t)digit;
     }
-    *seq = 0; /* of a stream alone */
+    *seq = 0; /* for a stream id without a number */
     return id->raw.n == DIGITS_HEX64 ||
            (id->raw.p[DIGITS_HEX64] == '-' &&
             str_to_u64(str_cut(id->raw, DIGITS_HEX64 + 1, id->raw.n), seq));
@@ -68,7 +68,7 @@ source_has(const struct source *s, uint64_t stream, uint64_t seq)
     return at && seq > at->floor;
 }
 
-/* Where its log ends now.  What was known of the floors stays. */
+/* Replaces the list of streams with the heads from GET /cluster, and keeps the known floors. */
 static void
 read_heads(struct source *s, const struct view *cluster)
 {
@@ -112,9 +112,10 @@ fetch_heads(struct source *s, struct buf *name)
     return EXIT_OK;
 }
 
-/* ---- what is asked for ---- */
+/* ---- requests ---- */
 
-/* '#' matches no topic that begins with '$': each first level of those needs a filter. */
+/* Builds the filters for all topics.  "#" matches no topic that begins with '$' (MQTT-4.7.2-1), so
+ * each first level of such topics gets a filter of its own, such as "$dead/#". */
 static int
 add_default_filters(struct source *s)
 {
@@ -159,8 +160,9 @@ add_default_filters(struct source *s)
     return code == EXIT_ERROR ? code : EXIT_OK;
 }
 
-/* The answer is ours from then on: other calls use the handle meanwhile.  -1: there is no such
- * path. */
+/* Sends a GET, and parses the answer into `all`.  The answer is copied to s->page, because other
+ * requests may use the handle while the page is read.  Returns an exit code, or -1 without an error
+ * message if the broker answers 404. */
 static int
 fetch_page(struct source *s, const char *path, const struct hearsay_pair *param, size_t count,
            struct view *all)
@@ -179,7 +181,8 @@ fetch_page(struct source *s, const char *path, const struct hearsay_pair *param,
     return EXIT_ERROR;
 }
 
-/* Those before the first message say where the log begins. */
+/* Applies the gaps of a page.  A gap at the start of a stream raises the stream's floor, and any
+ * later gap counts as missing messages. */
 static void
 read_gaps(struct source *s, const struct view *all)
 {
@@ -201,7 +204,7 @@ read_gaps(struct source *s, const struct view *all)
     }
 }
 
-/* Is the cursor at the head of each stream, or behind it? */
+/* Returns true if the cursor has reached or passed the head of every stream. */
 static bool
 has_passed_heads(const struct source *s)
 {
@@ -218,7 +221,7 @@ has_passed_heads(const struct source *s)
     return passed == s->stream_count;
 }
 
-/* The next page of the log; an empty one is its end. */
+/* Fetches the next page of the log.  An empty page means that the log has ended. */
 static int
 read_page(struct source *s)
 {
@@ -240,7 +243,8 @@ read_page(struct source *s)
     return EXIT_OK;
 }
 
-/* The next page of retained messages; *more: there may be another one. */
+/* Fetches the next page of retained messages for the current filter.  Sets *more if another page
+ * may follow. */
 static int
 read_retained(struct source *s, bool *more)
 {
@@ -253,7 +257,7 @@ read_retained(struct source *s, bool *more)
     int code = fetch_page(s, text_of(&path), &from, s->next.n > 0 ? 1 : 0, &all);
     buf_fini(&path);
     s->rest = (struct str){0};
-    if (code != EXIT_OK) /* older releases have none */
+    if (code != EXIT_OK) /* older releases have no /retained */
         return code < 0 ? EXIT_OK : code;
     s->rest                       = view_items(view_get(&all, "messages"));
     const struct json_value *next = view_get(&all, "next");
@@ -268,10 +272,11 @@ read_retained(struct source *s, bool *more)
     return EXIT_OK;
 }
 
-/* ---- from the first to the last ---- */
+/* ---- iteration ---- */
 
-/* A cursor that has seen the first `count` streams up to their heads.  One that has seen nothing,
- * other than `earliest`, is told what retention has removed. */
+/* Sets the cursor to the heads of the first `count` streams.  With `count` 0, the cursor has seen
+ * nothing.  Unlike `earliest`, such a cursor makes the broker report the messages that retention
+ * has removed as gaps. */
 static void
 reset_cursor(struct source *s, size_t count)
 {
@@ -310,10 +315,10 @@ source_open(struct source *s, const char *command, struct hearsay *h,
     if (code == EXIT_OK) {
         s->tag = cursor_cluster_tag(buf_str(&cluster));
         reset_cursor(s, 0);
-        code = read_page(s); /* for what it says of the floors */
+        code = read_page(s); /* only to learn the floors from the gaps */
         reset_cursor(s, 0);
     }
-    if (code == EXIT_OK && s->is_unordered) /* such a broker knows the heads once it has read */
+    if (code == EXIT_OK && s->is_unordered) /* JetStream's heads are known only after a read */
         code = fetch_heads(s, NULL);
     for (size_t i = 0; i < s->stream_count; i++)
         s->expected += s->stream[i].head - s->stream[i].floor;
@@ -346,13 +351,13 @@ source_follow(struct source *s)
     struct str        rest = s->rest;
     struct json_value item;
     if (!s->follows && s->is_unordered)
-        reset_cursor(s, s->stream_count); /* back to what was passed over */
+        reset_cursor(s, s->stream_count); /* return to the messages that were skipped */
     s->follows = true;
     s->state   = SOURCE_LOG;
     return s->rest.n > 0 && view_next(&rest, &item) ? EXIT_OK : read_page(s);
 }
 
-/* The next page, if there is one. */
+/* Fetches the next page, or moves on to the next filter or to the end. */
 static int
 turn_page(struct source *s)
 {
@@ -373,7 +378,9 @@ turn_page(struct source *s)
     return code;
 }
 
-/* False: it is left out. */
+/* Decides whether source_next() returns the message.  A retained message is skipped if the log
+ * still has it.  After a failover to another broker, whose log may have a different order, the
+ * noted heads no longer mark the end. */
 static bool
 should_return(struct source *s, const struct source_message *m)
 {
@@ -384,7 +391,7 @@ should_return(struct source *s, const struct source_message *m)
         return true;
     if (s->is_unordered)
         return false;
-    s->state = SOURCE_ENDED; /* it came after the start, and so did all behind it */
+    s->state = SOURCE_ENDED; /* this message and all later ones arrived after the start */
     return false;
 }
 
@@ -403,7 +410,7 @@ source_next(struct source *s, struct source_message *m, int *code)
             if (should_return(s, m))
                 return true;
             if (s->state == SOURCE_ENDED)
-                s->rest = before; /* for source_extend() */
+                s->rest = before; /* keep the message for source_extend() */
         } else if (s->state == SOURCE_RETAINED && s->retained_filter_index == s->filter_count)
             s->state = SOURCE_LOG;
         else

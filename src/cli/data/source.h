@@ -1,8 +1,15 @@
-/* source.h - all messages of a broker, from the oldest on, as JSON objects (docs/HTTP.md).
+/* source.h - reads all messages of a broker over HTTP, for `hearsay export` and `hearsay copy`.
  *
- * First come the retained messages that its log has no more, then the log in its order, up to where
- * it was at the start: a busy broker has no other end.  With engine = jetstream the streams have no
- * common order, so newer messages are passed over until every stream has reached that place. */
+ * A source is an iterator over messages in their JSON form (docs/HTTP.md).  It first returns the
+ * retained messages that retention has removed from the log, and then the log in its order.
+ *
+ * The log of a busy broker keeps growing, so the source needs a point at which to stop.  When it is
+ * opened, it notes the head (the highest sequence number) of each stream, and it ends at the first
+ * message beyond those heads.  With engine = jetstream the streams have no common order, so the
+ * source instead skips newer messages until every stream has reached its noted head.
+ *
+ * A function that returns an int returns an exit code (cli.h), and has printed the reason for any
+ * failure. */
 #ifndef CLI_DATA_SOURCE_H
 #define CLI_DATA_SOURCE_H
 
@@ -11,11 +18,12 @@
 
 enum { SOURCE_FILTERS_MAX = 16 };
 
-/* A stream of the broker. */
+/* A stream: the numbered sequence of messages that one broker process has accepted. */
 struct source_stream {
-    uint64_t id, head, floor; /* the log has what lies above the floor, up to the head */
+    uint64_t id, head, floor; /* the log holds the numbers floor + 1 to head */
 };
 
+/* A message as JSON text and in parsed form, and the two parts of its id. */
 struct source_message {
     struct str  json;
     struct view view;
@@ -27,39 +35,50 @@ struct source {
     struct hearsay       *h;
     const char           *filter[SOURCE_FILTERS_MAX];
     unsigned              filter_count;
-    struct source_stream *stream; /* sorted by id */
+    struct source_stream *stream; /* the broker's streams, sorted by id */
     size_t                stream_count;
-    struct buf            filters;    /* the texts of those that were not given */
-    struct buf            cursor;     /* behind the page */
-    struct buf            page, next; /* the answer; where to go on among retained messages */
-    struct str            rest;       /* of the page */
-    unsigned              retained_filter_index; /* the filter whose retained messages are read */
-    char                  broker[300];           /* the broker whose streams these are */
-    uint32_t              tag;                   /* of its cursors */
-    bool                  is_unordered, is_last_page, follows;
-    uint64_t              expected, missing; /* messages; gone before they could be read */
+    struct buf            filters;    /* storage for the default filters */
+    struct buf            cursor;     /* the position after the current page of the log */
+    struct buf            page, next; /* the last answer; the start of the next retained page */
+    struct str            rest;       /* the unread messages in `page` */
+    /* The filter whose retained messages are being read. */
+    unsigned retained_filter_index;
+    char     broker[300]; /* the broker that reported the heads */
+    uint32_t tag;         /* the cluster's tag, which each cursor contains */
+    /* `is_unordered`: the engine is JetStream.  `is_last_page`: with JetStream, the current page
+     * reaches all heads.  `follows`: source_follow() has been called. */
+    bool is_unordered, is_last_page, follows;
+    /* `expected` is the number of messages in the log at the start, of all topics, for the progress
+     * line.  `missing` counts those that were removed or lost before they could be read. */
+    uint64_t expected, missing;
     enum source_state { SOURCE_RETAINED, SOURCE_LOG, SOURCE_ENDED } state;
 };
 
-/* `filter`: what was given, or none for all topics.  The exit code; the reason was said. */
+/* Starts reading from the broker `h`.  `filter` holds the values of --topic.  If it has none, all
+ * topics are read, including those that begin with '$'.  The source borrows `h` and the filter
+ * strings.  Call source_close() even after a failure. */
 int source_open(struct source *s, const char *command, struct hearsay *h,
                 const struct option_value *filter);
-/* The handle stays. */
+/* Frees the source, but does not close its handle. */
 void source_close(struct source *s);
-/* After the end: the log goes on, up to where it is now. */
+/* Moves the end of a finished source to the broker's current heads, so that source_next() returns
+ * the messages that have arrived since. */
 int source_extend(struct source *s);
-/* After the end: the next page of new messages, for which it waits up to a second.  source_next()
- * ends with that page.  The streams stay as they were known. */
+/* Fetches one page of new messages for a finished source, and waits up to a second for them.
+ * source_next() then returns the messages of that page, and ends again.  The noted heads do not
+ * change. */
 int source_follow(struct source *s);
-/* True: the next message, until the next call.  False: the end, or *code is another than EXIT_OK,
- * and the reason was said. */
+/* Returns true with the next message in *m, which is valid until the next call.  Returns false at
+ * the end, with *code set to EXIT_OK, or after an error, with another exit code in *code. */
 bool source_next(struct source *s, struct source_message *m, int *code);
-/* NULL: the log has nothing of this stream. */
+/* Returns the stream with this id, or NULL if the broker did not report it. */
 const struct source_stream *source_stream(const struct source *s, uint64_t id);
-/* Does the log have this message, or did retention take it? */
+/* Returns true if the stream is known and `seq` is above its floor, which means that retention has
+ * not removed the message from the log.  It does not compare `seq` with the head. */
 bool source_has(const struct source *s, uint64_t stream, uint64_t seq);
 
-/* "5f0c6a1b2d3e4f50-17"; false: it is none. */
+/* Parses a message id such as "5f0c6a1b2d3e4f50-17" into stream and sequence number.  A stream id
+ * alone gives the number 0.  Returns false if `id` is NULL or malformed. */
 bool source_parse_id(const struct json_value *id, uint64_t *stream, uint64_t *seq);
 
 #endif

@@ -24,14 +24,16 @@ target_fini(struct target *t)
 
 /* ---- answers ---- */
 
-/* A disk that is full, or a broker that stops: what follows would fail, too. */
+/* Returns true if the broker is stopping or its disk is full.  The following messages would fail,
+ * too, but a later run may succeed. */
 static bool
 is_temporary(uint64_t status)
 {
     return status == 503 || status == 507;
 }
 
-/* A copy by the id that its message has where it is from, others by their number. */
+/* Prints why a message was refused.  A copy is named by the id of its original, and any other
+ * message by its number. */
 static void
 report_refused(struct target *t, uint64_t number, struct str sent, const struct view *answer)
 {
@@ -58,8 +60,8 @@ next_line(struct str *rest)
     return line;
 }
 
-/* One line for each message, in their order.  t->first moves behind those that need not be sent
- * again. */
+/* Reads the broker's answer, which has one line for each message, in order.  Advances t->first past
+ * the messages that need not be sent again. */
 static int
 read_answers(struct target *t, struct str body)
 {
@@ -75,7 +77,7 @@ read_answers(struct target *t, struct str body)
             break;
         if (view_get(&answer, "status") && json_u64(view_get(&answer, "status"), &status) &&
             status >= 300) {
-            if (code == EXIT_OK) /* behind a full disk, all are refused for the same reason */
+            if (code == EXIT_OK) /* after a full disk, the rest fail for the same reason */
                 report_refused(t, t->first + seen, one, &answer);
             t->failed++;
             code = is_temporary(status) ? EXIT_REFUSED : code;

@@ -1,4 +1,4 @@
-/* `hearsay verify`: is a broker.db as it was written? */
+/* `hearsay verify`: checks a broker.db or a backup for damage, without changing it. */
 #include "cli/cli.h"
 #include "cli/data/data_file.h"
 

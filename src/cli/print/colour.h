@@ -1,13 +1,18 @@
-/* colour.h - colours of what is printed for people: only on a terminal that knows them, and not
- * where NO_COLOR is set (no-color.org). */
+/* colour.h - ANSI escape sequences for coloured output.
+ *
+ * The functions return "" unless standard output is a terminal whose TERM is set and is not "dumb".
+ * So callers can print the results without checking where the output goes. */
 #ifndef CLI_PRINT_COLOUR_H
 #define CLI_PRINT_COLOUR_H
 
+/* Bold for headings, bold red for problems, and the return to normal text. */
 enum colour { COLOUR_HEADING, COLOUR_BAD, COLOUR_RESET };
 
-/* The bytes that begin it, or end each; "" where there are no colours. */
+/* Returns the static escape sequence that switches to the colour `s`.  It also returns "" if
+ * NO_COLOR is set and not empty (no-color.org). */
 const char *colour_escape(enum colour s);
-/* The same for such a terminal: back to the top of an empty screen. */
+/* Returns the static escape sequence that clears the screen and moves the cursor to the top.
+ * NO_COLOR does not affect it. */
 const char *colour_clear_screen(void);
 
 #endif

@@ -9,7 +9,7 @@
 #include <time.h>
 
 static const char letters[] = "tpxXlmCIUrqj%";
-/* What stands for the byte behind it. */
+/* Each pair is the character after a backslash, and the byte that it stands for. */
 static const char escapes[][2] = {{'n', '\n'}, {'t', '\t'},   {'r', '\r'}, {'0', '\0'},
                                   {'a', '\a'}, {'e', '\033'}, {'v', '\v'}, {'\\', '\\'}};
 
@@ -54,7 +54,8 @@ add_text(struct buf *out, struct str text, bool plain)
         CHECK(buf_add(out, text) == ERR_OK);
 }
 
-/* The broker's time of day, "2026-01-02T03:04:05.678Z", as seconds: "1767323045.678". */
+/* Converts the broker's time, such as "2026-01-02T03:04:05.678Z", to seconds since 1970, such as
+ * "1767323045.678", and appends them. */
 static void
 add_seconds(struct buf *out, const char *time)
 {

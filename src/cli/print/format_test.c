@@ -30,20 +30,21 @@ static void
 prints_a_message(void **state)
 {
     (void)state;
-    /* Broken: scripts that read `subscribe --format` would read something else. */
+    /* Broken if the output of `subscribe --format` changes, on which scripts depend. */
     check("%t %p|", false, STR("lamps/\033[2J on\n\007|"));
     check("%t %p|", true, STR("lamps/?[2J on\n?|"));
     check("%m %l %x %X %C %q%r %j", false, STR("a1-7 4 6f6e0a07 6F6E0A07  00 {}"));
     check("%I %U 100%%", false, STR("2026-01-02T03:04:05.678Z 1767323045.678 100%"));
     check("a\\tb\\n\\0\\\\", false, STR("a\tb\n\0\\"));
-    check("\\e[1m%l\\e[0m", true, STR("\033[1m4\033[0m")); /* the user's own */
+    check("\\e[1m%l\\e[0m", true, STR("\033[1m4\033[0m")); /* escapes in the format are kept */
 }
 
 static void
 knows_what_it_does_not_know(void **state)
 {
     (void)state;
-    /* Broken: a mistake in a format would be printed with each message, or read beyond its end. */
+    /* Broken if an invalid format is accepted: it would garble each message, or be read beyond its
+     * end. */
     assert_string_equal(format_find_invalid("%t %y"), "%y");
     assert_string_equal(format_find_invalid("\\x"), "\\x");
     assert_string_equal(format_find_invalid("%t %"), "%");

@@ -10,7 +10,8 @@ plain_is_control(uint32_t c)
            (c >= 0x2066 && c <= 0x2069);
 }
 
-/* Of text that has lines: a carriage return alone would write over the line. */
+/* Returns true if `rest` begins with a tab or a line ending.  A carriage return without a line feed
+ * does not count, because it would let later text overwrite the line. */
 static bool
 is_layout(struct str rest)
 {

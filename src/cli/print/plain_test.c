@@ -6,7 +6,7 @@ static void
 leaves_nothing_that_controls_a_terminal(void **state)
 {
     (void)state;
-    /* Broken: whoever publishes would type into the terminal of whoever reads. */
+    /* Broken if a publisher can control the terminal of a subscriber. */
     static const struct {
         const char *text, *line, *lines;
     } row[] = {

@@ -14,7 +14,7 @@
 
 enum { OWN_VARIABLES = 5 };
 
-/* "NAME=value", to be freed. */
+/* Returns "NAME=value"; the caller frees it with mem_free(). */
 static char *
 variable(const char *name, const char *value)
 {
@@ -24,7 +24,7 @@ variable(const char *name, const char *value)
     return text;
 }
 
-/* Does it say what one of the message's own says? */
+/* Returns true if the environment entry `text` has the name of one of the message's variables. */
 static bool
 is_overridden(char *const own[OWN_VARIABLES], const char *text)
 {
@@ -34,7 +34,8 @@ is_overridden(char *const own[OWN_VARIABLES], const char *text)
     return false;
 }
 
-/* Those of this process, and the message's own, which win. */
+/* Returns this process's environment plus the message's variables, which replace any with the same
+ * names. tests/e2e/test_manual.py reads the names from the calls below. */
 static char **
 make_environment(const struct hearsay_message *m)
 {
@@ -62,7 +63,8 @@ free_environment(char **all)
     mem_free(all);
 }
 
-/* A file without a name: a command that reads none of it stops nobody.  -1: errno. */
+/* Returns an anonymous in-memory file with the body, or -1 with errno set.  Unlike a pipe, a file
+ * cannot block this process if the command does not read its input. */
 static int
 open_body(const struct hearsay_message *m)
 {
@@ -84,14 +86,16 @@ open_body(const struct hearsay_message *m)
     return fd;
 }
 
-/* 0, or an errno. */
+/* Starts the program with `body` as its standard input.  Returns 0, or an errno value. */
 static int
 spawn_program(char *const words[], int body, char **environment, pid_t *pid)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t          as;
     sigset_t                   none;
-    sigemptyset(&none); /* this process may hold some until its place is kept */
+    /* The caller may have blocked signals until it has saved its cursor or reported the result.
+     * The child must not inherit that mask. */
+    sigemptyset(&none);
     posix_spawn_file_actions_init(&files);
     posix_spawn_file_actions_adddup2(&files, body, STDIN_FILENO);
     posix_spawnattr_init(&as);

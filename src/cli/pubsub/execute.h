@@ -1,8 +1,9 @@
-/* execute.h - subscribe --exec, and work: a command for each message.
+/* execute.h - runs a program for a message, for `hearsay subscribe --exec` and `hearsay work`.
  *
- * The command is the user's own text, and a shell reads it.  Nothing that a stranger published is
- * part of that text: the body is standard input, and the rest is in the environment, where a shell
- * takes it for text, never for commands. */
+ * Anybody may have published the message, so no part of it is ever put into the command's text,
+ * where a shell could execute it.  The program gets the body as its standard input, and the rest in
+ * the environment variables MESSAGE_TOPIC, MESSAGE_ID, MESSAGE_TIME, MESSAGE_ORIGIN and
+ * MESSAGE_TYPE.  It inherits standard output and standard error. */
 #ifndef CLI_PUBSUB_EXECUTE_H
 #define CLI_PUBSUB_EXECUTE_H
 
@@ -14,15 +15,18 @@
 
 enum { EXECUTE_WHY_BYTES = 200 };
 
-/* Waits until it has ended.  True: with 0.  Else `why` is "exit code 3", "signal 9 (Killed)", or
- * why it could not be started. */
+/* Runs `command` with /bin/sh for the message `m`, and waits until it ends.  Returns true if it
+ * exits with 0.  Otherwise `why` receives a text such as "exit code 3" or "signal 9 (Killed)", or
+ * the reason why the command could not be started. */
 bool execute_shell(const char *command, const struct hearsay_message *m,
                    char why[EXECUTE_WHY_BYTES]);
 
-/* Starts a program with its arguments, ended by NULL, that is looked for in PATH.  0: `why` not. */
+/* Starts a program for the message `m`, without a shell and without waiting.  `words` is its
+ * argument list, ending with NULL; words[0] is looked up in PATH.  Returns the process id, which
+ * the caller must pass to waitpid().  On failure, it returns 0 and writes the reason to `why`. */
 pid_t execute_start(char *const words[], const struct hearsay_message *m,
                     char why[EXECUTE_WHY_BYTES]);
-/* How it ended, by its status. */
+/* Writes a text such as "exit code 3" to `why`, for a `status` from waitpid(). */
 void execute_describe_status(int status, char why[EXECUTE_WHY_BYTES]);
 
 #endif

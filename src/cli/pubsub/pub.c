@@ -1,4 +1,4 @@
-/* `hearsay pub`: hearsay publish with the options of mosquitto_pub. */
+/* `hearsay pub`: `hearsay publish` with the options of mosquitto_pub. */
 #include "cli/args/mosquitto_options.h"
 #include "cli/pubsub/publish_lines.h"
 
@@ -51,7 +51,7 @@ static const struct command_line usage = {
     .foreign_count = sizeof foreign / sizeof *foreign,
 };
 
-/* False: the reason was said. */
+/* Redirects standard input to the file.  On failure, it prints the reason and returns false. */
 static bool
 read_from_file(const char *path)
 {
@@ -64,7 +64,8 @@ read_from_file(const char *path)
     return true;
 }
 
-/* Not with a terminal, nor with /dev/null, which services and cron jobs have. */
+/* Returns true if standard input may carry a message.  A terminal does not count, and neither does
+ * /dev/null, which is the standard input of services and cron jobs. */
 static bool
 is_piped(void)
 {
@@ -72,7 +73,9 @@ is_piped(void)
     return fstat(STDIN_FILENO, &st) == 0 && !S_ISCHR(st.st_mode);
 }
 
-/* Exactly one says what the message is.  EXIT_OK, or the reason was said. */
+/* Checks that the command line gives the message in only one way, and turns that into the operand
+ * or the standard input that publish_run() expects.  Returns EXIT_OK, or prints the reason and
+ * returns another exit code. */
 static int
 choose_message(struct options *o)
 {

@@ -54,7 +54,8 @@ read_expire(struct publish_members *m, const char *duration, struct hearsay_publ
     return true;
 }
 
-/* People type local times, and brokers want an offset. */
+/* Converts --at, which people type in local time, to a timestamp with a time zone, which the broker
+ * requires. */
 static bool
 read_at(struct publish_members *m, const struct options *o, const char *at)
 {
@@ -113,7 +114,7 @@ read_member(struct publish_members *m, const struct options *o, enum publish_mem
     case PUBLISH_TIMEOUT:
         p->acks_timeout_ms = options_ms(o, option);
         break;
-    case PUBLISH_KEY: /* each message has its own: publish_use_key() */
+    case PUBLISH_KEY: /* set for each message by publish_use_key() */
     case PUBLISH_MEMBER_COUNT:
         break;
     }

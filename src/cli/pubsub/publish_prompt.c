@@ -19,7 +19,8 @@ publish_can_prompt(void)
     return isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
 }
 
-/* One read of a terminal is one line.  False: Ctrl-D, or nobody is there any more. */
+/* Prompts for one line; each read() from a terminal returns one.  Returns false after Ctrl-D, or if
+ * the terminal is gone. */
 static bool
 prompt_line(const struct options *o, struct answer *a, const char *what, const char *fallback)
 {
@@ -31,7 +32,7 @@ prompt_line(const struct options *o, struct answer *a, const char *what, const c
         while (got < 0 && errno == EINTR);
         a->n       = got > 0 ? (size_t)got : 0;
         bool ended = a->n > 0 && a->text[a->n - 1] == '\n';
-        if (!ended) /* Ctrl-D moves no cursor */
+        if (!ended) /* the terminal echoes no newline for Ctrl-D */
             fputc('\n', stderr);
         if (got <= 0)
             return false;

@@ -1,17 +1,22 @@
-/* publish_prompt.h - hearsay publish without a topic, on a terminal: it asks for topic and message,
- * again and again, until Ctrl-D. */
+/* publish_prompt.h - the interactive mode of `hearsay publish`.
+ *
+ * If the command runs on a terminal without a topic, it asks for a topic and a message, publishes
+ * the message, and repeats this until the user presses Ctrl-D. */
 #ifndef CLI_PUBSUB_PUBLISH_PROMPT_H
 #define CLI_PUBSUB_PUBLISH_PROMPT_H
 
 #include "cli/cli.h"
 
-/* A terminal gives a line of at most so many bytes with its newline, and drops the rest of it. */
+/* The longest line that a terminal delivers, including the newline.  The terminal silently drops
+ * the rest of a longer line, so a line of this length is refused with TERMINAL_CUT. */
 enum { TERMINAL_LINE_BYTES = 4096 };
 #define TERMINAL_CUT "the terminal cut the line at 4095 bytes; publish it from a file with < FILE"
 
-/* Is there somebody to ask? */
+/* Returns true if standard input and standard error are both terminals. */
 bool publish_can_prompt(void);
-/* `p` is complete but for topic and body.  The exit code: that of the last failure, if any. */
+/* Runs the prompt loop.  The caller fills in all of *p except the topic and the body, which this
+ * function sets for each message.  A failed publish does not end the loop.  Returns the exit code
+ * of the last failed publish, or EXIT_OK if none failed. */
 int publish_prompt(struct hearsay *h, const struct options *o, struct hearsay_publish *p);
 
 #endif

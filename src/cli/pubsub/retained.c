@@ -15,7 +15,8 @@ set_text(struct buf *to, const char *text)
     CHECK(buf_addf(to, "%s%c", text, '\0') == ERR_OK);
 }
 
-/* Where the following page begins, zero-terminated; empty: there is none. */
+/* Sets `next` to the zero-terminated topic at which the following page begins, or empties it if
+ * this is the last page. */
 static void
 read_next(struct str answer, struct buf *next)
 {
@@ -34,7 +35,8 @@ read_next(struct str answer, struct buf *next)
     buf_grew(next, text.n + 1);
 }
 
-/* Of one answer.  False: it is none, or no more are wanted. */
+/* Passes each message of one page to the handler.  Returns false if the page is malformed, or if
+ * the handler wants to stop. */
 static bool
 deliver_page(struct page *p, struct str answer, retained_handler *handler, void *data)
 {
@@ -72,7 +74,9 @@ retained_read(struct hearsay *h, const char *filter, retained_handler *handler, 
         struct str answer = {(const uint8_t *)body, n};
         more              = deliver_page(&page, answer, handler, data);
         read_next(answer, &next);
-        if (cursor->n <= 1) /* of the first page: what changes meanwhile comes again */
+        /* Keep the first page's cursor, so that a message that changes while later pages are read
+         * is delivered again and not missed. */
+        if (cursor->n <= 1)
             set_text(cursor, (const char *)buf_str(&page.cursor).p);
     } while (more && next.n > 0);
     buf_fini(&next);

@@ -1,4 +1,8 @@
-/* retained.h - the retained messages of a filter: what a newcomer is told of its topics. */
+/* retained.h - fetches the retained messages that match a filter, with GET /retained/{filter}.
+ *
+ * Like mosquitto_sub, `hearsay sub` prints the retained messages before any new ones.  The commands
+ * speak HTTP, where retained messages need a request of their own.  That request also returns a
+ * cursor, so that the subscription can continue without missing a message. */
 #ifndef CLI_PUBSUB_RETAINED_H
 #define CLI_PUBSUB_RETAINED_H
 
@@ -7,11 +11,17 @@
 
 #include <stdbool.h>
 
-/* What is done with each; false: no more of them.  It makes no call on the handle. */
+/* Receives each retained message, and returns false to stop reading.  `m` is valid only during the
+ * call.  The function must not use the handle, which owns the page that is being read. */
 typedef bool retained_handler(void *data, const struct hearsay_message *m);
 
-/* Asks the broker, page by page.  OK: `cursor`, zero-terminated, is where to go on reading for what
- * is published since; "" at a broker that knows no retained messages.  Else hearsay_text(). */
+/* Fetches the retained messages page by page, and calls `handler` with `data` for each.  On
+ * HEARSAY_OK, `cursor` holds the zero-terminated cursor from which to read the messages that were
+ * published since the first page.  An older broker without retained messages gives HEARSAY_OK and
+ * the cursor "".
+ *
+ * Returns HEARSAY_INVALID if the filter is too long.  For any other status, hearsay_text() has the
+ * reason. */
 enum hearsay_status retained_read(struct hearsay *h, const char *filter, retained_handler *handler,
                                   void *data, struct buf *cursor);
 

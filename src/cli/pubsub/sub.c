@@ -1,4 +1,4 @@
-/* `hearsay sub`: hearsay subscribe with the options, and the output, of mosquitto_sub. */
+/* `hearsay sub`: `hearsay subscribe` with the options and the output of mosquitto_sub. */
 #include "cli/args/mosquitto_options.h"
 #include "cli/pubsub/subscribe.h"
 

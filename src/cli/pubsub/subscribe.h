@@ -1,10 +1,15 @@
-/* subscribe.h - what `hearsay subscribe` and `hearsay sub` share. */
+/* subscribe.h - the implementation that `hearsay subscribe` and `hearsay sub` share.
+ *
+ * Both commands read messages from a broker, and print each or run a command for it.  `sub`
+ * imitates mosquitto_sub, so it has other defaults and some more options.  Each command parses its
+ * own options, describes its behaviour in a struct subscribe_how, and calls subscribe_run(). */
 #ifndef CLI_PUBSUB_SUBSCRIBE_H
 #define CLI_PUBSUB_SUBSCRIBE_H
 
 #include "cli/cli.h"
 
-/* Besides these, its options have `timeout` and `quiet`. */
+/* The options of both commands.  Each command's table must also have CLI_BROKER_ROWS, "timeout" and
+ * "quiet". */
 #define SUBSCRIBE_ROWS                                                                             \
     {"topic", OPTION_LIST, NULL, "FILTER",                                                         \
      "topics to read: + matches one level, # the rest; repeatable [all topics]"},                  \
@@ -22,7 +27,7 @@
         "count", OPTION_NUMBER, NULL, "N", "exit after N messages [0: never]"                      \
     }
 
-/* What --help says of two of them. */
+/* The paragraphs of --help that explain --format and --exec. */
 #define SUBSCRIBE_ABOUT                                                                            \
     "In FORMAT, %t is the topic, %p the body, %x or %X the body in hex, %l its length, %m\n"       \
     "the id, %C the type, %I and %U the time, and %j the whole message as JSON. %r is 1 for\n"     \
@@ -31,14 +36,15 @@
     "MESSAGE_TIME, MESSAGE_ORIGIN and MESSAGE_TYPE."
 
 struct subscribe_how {
-    bool with_topic;    /* print it before the body */
-    bool no_newline;    /* add none to a body or format that lacks it */
-    bool is_total;      /* --timeout is for the whole run */
-    bool retained;      /* first print retained messages, unless it begins elsewhere than now */
-    bool only_retained; /* and then end */
+    bool with_topic;    /* print the topic before the body */
+    bool no_newline;    /* do not add a newline to output that lacks one */
+    bool is_total;      /* --timeout limits the whole run, not each wait for a message */
+    bool retained;      /* print retained messages first, if reading starts at "latest" */
+    bool only_retained; /* print the retained messages and exit */
 };
 
-/* The exit code. */
+/* Connects to the broker that the options name, and handles messages until --count, --timeout or an
+ * error ends the run.  Returns the exit code. */
 int subscribe_run(const struct options *o, const struct subscribe_how *how);
 
 #endif

@@ -1,7 +1,12 @@
-/* `hearsay work`: a command for each message that a work group gives to this worker (docs/WORK.md).
+/* `hearsay work`: runs a command for each message that a work group hands out (docs/WORK.md).
  *
- * A signal that ends the program waits while a command runs.  Its message is kept by asking for
- * more time, over the same connection; when that ends, others get the message. */
+ * Each of the --jobs workers is a process with its own connection.  A worker takes one message,
+ * runs the command, and reports the result: "done" for exit code 0, "later" for 75, and "fail"
+ * otherwise.  While the command runs, the worker extends the message's lease over the same
+ * connection.  If that connection closes, the broker gives the message to another worker.
+ *
+ * SIGTERM, SIGINT and SIGHUP are blocked while a command runs, so a worker finishes its message
+ * before it exits. */
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/limits.h"
@@ -25,16 +30,16 @@
 
 enum {
     JOBS_MAX            = 64,
-    EXTEND_MS           = 5000,  /* how often more time is asked for, unless leases are short */
-    FIRST_EXTEND_MS     = 30,    /* a command that ends by then needs no more time */
-    ANSWER_MS           = 45000, /* a worker waits for 30 s */
+    EXTEND_MS           = 5000,  /* longest interval between extensions of a lease */
+    FIRST_EXTEND_MS     = 30,    /* delay of the first extension; fast commands need none */
+    ANSWER_MS           = 45000, /* must exceed the 30 s for which a take waits */
     RETRY_S             = 1,
     FORM_BYTES          = 4096,
     GROUP_BYTES         = 128,
-    DEAD_GROUP_STEM_MAX = 59, /* a longer name has no room for ".dead" */
+    DEAD_GROUP_STEM_MAX = 59, /* longest group name to which ".dead" can be added */
     META_MAX            = 64,
-    LINE_EXTRA_BYTES    = 512, /* beside a topic */
-    EX_TEMP_FAIL        = 75,  /* as sysexits.h has it */
+    LINE_EXTRA_BYTES    = 512, /* room in a printed line, in addition to a topic */
+    EX_TEMP_FAIL        = 75,  /* EX_TEMPFAIL of sysexits.h */
 };
 
 static const struct option_row rows[] = {
@@ -70,7 +75,8 @@ struct worker {
     char                 *words[OPERANDS_MAX];
 };
 
-/* A line.  Names and topics in it are from outside: a terminal would obey what controls it. */
+/* Prints a line to standard error.  Names and topics in it are untrusted, so characters that would
+ * control a terminal are replaced. */
 static void __attribute__((format(printf, 1, 2))) print_line(const char *format, ...)
 {
     char       text[TOPIC_BYTES_MAX + LINE_EXTRA_BYTES];
@@ -87,7 +93,8 @@ static void __attribute__((format(printf, 1, 2))) print_line(const char *format,
 
 /* ---- requests ---- */
 
-/* `verb`: "" or "/take"...; `form` as the body of a form. */
+/* Posts `form` to /groups/NAME followed by `verb`, which is "" or a path such as "/take". *answer
+ * is valid until the next request. */
 static enum hearsay_status
 post_to_group(const struct worker *w, const char *verb, const char *form, struct str *answer)
 {
@@ -105,7 +112,8 @@ post_to_group(const struct worker *w, const char *verb, const char *form, struct
     return s;
 }
 
-/* "topic=" and the filter, percent-encoded. */
+/* Creates the group for the filter `topic`, unless it exists.  On failure, it prints the reason and
+ * returns false. */
 static bool
 make_group(const struct worker *w, const char *topic, const char *start)
 {
@@ -122,7 +130,8 @@ make_group(const struct worker *w, const char *topic, const char *start)
 
 /* ---- a message ---- */
 
-/* Three times in each lease, as the group has it now. */
+/* Returns the interval between extensions: a third of the group's current lease time, but at most
+ * EXTEND_MS. */
 static long
 extend_every_ms(const struct worker *w)
 {
@@ -153,13 +162,16 @@ wait_and_extend(const struct worker *w, pid_t pid, const char *form, int *status
         const struct timespec next = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000};
         if (sigtimedwait(&child, NULL, &next) >= 0)
             continue;
-        (void)post_to_group(w, "/extend", form, &answer); /* the end tells whether it was in vain */
+        /* An error is ignored here; the final report shows whether the lease was lost. */
+        (void)post_to_group(w, "/extend", form, &answer);
         if (every == 0)
             every = extend_every_ms(w);
     }
 }
 
-/* After a lost connection, another worker may have the message: only "done" concerns it then. */
+/* Runs the command for one message, and reports the result.  After a lost connection, another
+ * worker may hold the message.  "later" and "fail" therefore name the attempt, so that they cannot
+ * affect that worker's lease, whereas "done" counts for any attempt. */
 static void
 process_message(const struct worker *w, const struct hearsay_message *m, const char *attempt)
 {
@@ -171,7 +183,7 @@ process_message(const struct worker *w, const struct hearsay_message *m, const c
     snprintf(form, sizeof form, "%s&attempt=%s", done, attempt);
     setenv("MESSAGE_ATTEMPT", attempt, 1);
     pid_t pid = execute_start(w->words, m, why);
-    if (pid == 0) { /* a misspelt command is no fault of the messages: they keep their attempts */
+    if (pid == 0) { /* a misspelt command must not use up the message's attempts */
         (void)post_to_group(w, "/later", form, &answer);
         print_line("%s: %s", w->words[0], why);
         _exit(EXIT_ERROR);
@@ -186,7 +198,8 @@ process_message(const struct worker *w, const struct hearsay_message *m, const c
         print_line("%s comes again: %s", id, hearsay_text(w->h));
 }
 
-/* What it was given up for is not said once more. */
+/* Publishes a dead letter to its group again, and marks the dead letter as done.  The "dead-" meta
+ * entries, which describe the earlier failure, are left out. */
 static bool
 retry_dead_letter(const struct worker *w, const struct hearsay_message *m)
 {
@@ -220,7 +233,8 @@ retry_dead_letter(const struct worker *w, const struct hearsay_message *m)
     return s == HEARSAY_OK;
 }
 
-/* False: the answer is none, or the reason was said. */
+/* Handles the message in the answer to a take.  Returns false if the answer is malformed, or if a
+ * dead letter could not be sent back, which has then been reported. */
 static bool
 handle_take_answer(const struct worker *w, struct str answer)
 {
@@ -233,7 +247,7 @@ handle_take_answer(const struct worker *w, struct str answer)
     char                   attempt[24] = "1";
     page_init(&page);
     buf_init(&text, 0);
-    /* A page has a cursor: there is none here. */
+    /* The page parser requires a cursor, which this answer lacks, so an empty one is added. */
     CHECK(buf_addf(&text, "%.*s,\"cursor\":\"\"}", (int)answer.n - 2, (const char *)answer.p) ==
           ERR_OK);
     bool ok = page_start(&page, buf_str(&text), &why) == ERR_OK && view_open(&all, buf_str(&text));
@@ -250,7 +264,8 @@ handle_take_answer(const struct worker *w, struct str answer)
     return ok;
 }
 
-/* Signals that end the program wait, or come now. */
+/* Blocks or unblocks the signals that end the program.  A pending signal is delivered as soon as it
+ * is unblocked. */
 static void
 hold_signals(bool hold)
 {
@@ -262,7 +277,8 @@ hold_signals(bool hold)
     sigprocmask(hold ? SIG_BLOCK : SIG_UNBLOCK, &ends, NULL);
 }
 
-/* Until a signal comes, or the broker refuses. */
+/* Takes and processes messages until a signal arrives or the broker refuses.  After a connection
+ * failure or a 503, it tries again. */
 static int
 run_take_loop(struct worker *w)
 {
@@ -283,7 +299,8 @@ run_take_loop(struct worker *w)
     }
 }
 
-/* The dead letters have a group of their own, so that each is sent back once. */
+/* Implements --retry-dead.  The dead letters are read through a work group of their own, so that
+ * each is sent back only once. */
 static int
 retry_dead(struct worker *w)
 {
@@ -305,7 +322,7 @@ retry_dead(struct worker *w)
     return s == HEARSAY_OK ? EXIT_OK : cli_fail(NAME, w->h, s);
 }
 
-/* ---- several ---- */
+/* ---- worker processes ---- */
 
 static int
 run_worker(const struct options *o)
@@ -329,8 +346,8 @@ run_worker(const struct options *o)
     return code;
 }
 
-/* Each worker is a process; this one passes on what ends them.  The first that gives up ends all,
- * since the others would, too. */
+/* Forks the workers, and forwards a terminating signal to them as SIGTERM.  When one worker exits,
+ * it stops the others, since they would fail for the same reason. */
 static int
 run_workers(const struct options *o, long jobs)
 {
