@@ -1,4 +1,8 @@
-/* Messages of a work group for the program: docs/WORK.md. */
+/* groups.c - the calls of libhearsay for work groups: hearsay_group(), hearsay_take() and
+ * hearsay_settle().
+ *
+ * Each call is one HTTP request below /groups/NAME (docs/WORK.md), sent on the handle's connection
+ * for publishing.  include/hearsay.h has their contracts. */
 #include "client/handle.h"
 
 #include "client/request.h"
@@ -10,7 +14,9 @@
 
 enum { NAME_BYTES_MAX = 64, PATH_BYTES = NAME_BYTES_MAX + 20, WAIT_S_MAX = 60 };
 
-/* "/groups/NAME" and `verb`; false: it is no name, and could lead elsewhere. */
+/* Writes "/groups/GROUP" and then `verb` into `path`.  Returns false, and sets the handle's error
+ * text, if `group` is not a valid name.  An unchecked name could turn the path into that of another
+ * request. */
 static bool
 make_path(struct hearsay *h, char path[PATH_BYTES], const char *group, const char *verb)
 {
@@ -43,7 +49,8 @@ hearsay_group(struct hearsay *h, const char *group, const struct hearsay_pair *p
     return status;
 }
 
-/* The answer stays as it is while other calls use the line. */
+/* Parses the response to a take into *m.  The response's buffer is first swapped out of the
+ * connection, so that *m stays valid while other calls use the connection. */
 static enum hearsay_status
 parse_taken_message(struct hearsay *h, struct hearsay_message *m)
 {
@@ -61,7 +68,8 @@ parse_taken_message(struct hearsay *h, struct hearsay_message *m)
     return HEARSAY_OK;
 }
 
-/* One that is lost with its connection goes to another worker: so it may be asked for again. */
+/* Asks the broker for one message.  With hold=1, a message whose connection fails goes to another
+ * worker, so handle_call() may safely repeat the request at the next broker. */
 static enum hearsay_status
 request_message(struct hearsay *h, const char *path, int wait_s, struct hearsay_message *m)
 {
@@ -77,7 +85,7 @@ request_message(struct hearsay *h, const char *path, int wait_s, struct hearsay_
     if (status == HEARSAY_OK)
         return h->http_status == 204 ? handle_say(h, HEARSAY_TIMEOUT, "no message came in time")
                                      : parse_taken_message(h, m);
-    if (status == HEARSAY_REFUSED && h->http_status == 503) { /* another may be ready */
+    if (status == HEARSAY_REFUSED && h->http_status == 503) { /* another broker may be ready */
         line_close(&h->pub);
         (void)brokers_failed(&h->pub.brokers, mono_now());
     }
@@ -109,7 +117,8 @@ hearsay_settle(struct hearsay *h, const char *group, const char *id, enum hearsa
     static const char *const verb[] = {"/done", "/fail", "/later", "/extend"};
     char                     path[PATH_BYTES], time[24];
     struct hearsay_pair      param[3] = {{"id", id}};
-    /* With a type it is sent once: elsewhere nobody knows this lease. */
+    /* handle_call() sends a request that has a `type` only once.  A retry at another broker would
+     * be useless, because that broker does not know this lease. */
     struct request_call what = {.method      = "POST",
                                 .path        = path,
                                 .param       = param,
@@ -127,7 +136,9 @@ hearsay_settle(struct hearsay *h, const char *group, const char *id, enum hearsa
     if (ms > 0 && how != HEARSAY_DONE)
         param[what.param_count++] =
             (struct hearsay_pair){how == HEARSAY_EXTEND ? "lease" : "delay", time};
-    /* After a lost connection, another worker may have it: only "done" concerns it then. */
+    /* After a lost connection, another worker may have the message.  The number of the attempt
+     * keeps this call from ending or extending that worker's lease.  "done" needs no such guard,
+     * because it counts even when it is late. */
     if (how != HEARSAY_DONE && strcmp(id, h->given_id) == 0 && strcmp(group, h->given_group) == 0)
         param[what.param_count++] = (struct hearsay_pair){"attempt", h->given_attempt};
     enum hearsay_status status = handle_call(h, &what, &body, &n);

@@ -1,11 +1,19 @@
-/* brokers.c - the other brokers on the same streams, and what operators are shown.
+/* brokers.c - messages between the brokers that share the streams, and /cluster and /metrics.
  *
- * Brokers need nothing from each other to store or deliver messages.  They greet each other every
- * second on a subject that no stream keeps, so that the page can go on at another one; and they
- * tell each other which MQTT clients connect, so that a client has one connection.
+ * Brokers need nothing from each other to store or deliver messages.  They exchange only two kinds
+ * of JSON message, on a subject that no stream stores.
+ *
+ * Each broker sends a heartbeat every second.  From the heartbeats, /cluster lists the other
+ * brokers, so that the web page can switch to one of them when its own broker fails:
  *
  *     {"broker":"9d2b...","lamport":16,"host":"a","ip":"10.0.0.1","port":3000,"ready":true,...}
- *     {"broker":"9d2b...","lamport":17,"client":"71aa..."} */
+ *
+ * A broker also announces each MQTT client that connects to it, so that the other brokers close any
+ * older connection with the same client id (MQTT-3.1.4-3):
+ *
+ *     {"broker":"9d2b...","lamport":17,"client":"71aa...",...}
+ *
+ * Neither message is acknowledged or sent again. */
 #include "server/jetstream/jetstream_private.h"
 
 #include "base/digits.h"
@@ -19,23 +27,24 @@
 #include <stdio.h>
 
 enum {
-    OTHERS_MAX = MEMBERS_MAX - 1, /* that are shown; any number works */
-    SILENT_MS  = 3500,
-    FORGET_MS  = 30000, /* brokers come and go at will */
+    OTHERS_MAX = MEMBERS_MAX - 1, /* limits only /cluster; any number of brokers can run */
+    SILENT_MS  = 3500,            /* without a heartbeat for this long, a broker is unreachable */
+    FORGET_MS  = 30000,           /* after this long it is forgotten: brokers come and go freely */
 };
 
 struct other_broker {
-    uint64_t    nonce; /* 0: the place is free */
+    uint64_t    nonce; /* the random id of its process; 0 if this slot is free */
     struct addr addr;
     char        host[HOST_BYTES_MAX + 1];
-    struct mono heard;
+    struct mono heard; /* the time of its last heartbeat */
     bool        is_ready;
 };
 
 struct js_brokers {
     struct other_broker other[OTHERS_MAX];
-    struct mono         lower_nonce_heard_at; /* one with a lower nonce */
-    struct buf          engine_json;
+    /* the last heartbeat of a broker with a lower nonce */
+    struct mono lower_nonce_heard_at;
+    struct buf  engine_json;
 };
 
 void
@@ -52,13 +61,14 @@ js_brokers_fini(struct jetstream *js)
     mem_free(js->brokers);
 }
 
-/* ---- telling ---- */
+/* ---- sending ---- */
 
+/* Appends `before` as it is, and then `text` as a JSON string. */
 static void
 put_text(struct buf *to, const char *before, struct str text)
 {
     js_append(to, str_of(before));
-    if (json_add_text(to, text) != ERR_OK) /* cut in the middle of a character */
+    if (json_add_text(to, text) != ERR_OK) /* the text was truncated within a UTF-8 character */
         js_append(to, STR("\"?\""));
 }
 
@@ -93,7 +103,7 @@ js_brokers_send_heartbeat(struct jetstream *js, bool is_leaving)
     send_message(js);
 }
 
-/* No broker has a session to hand over, so the client need not wait for the others. */
+/* No broker has a session to hand over, so the client need not wait for replies. */
 enum err
 js_announce_takeover(struct conn *c, const struct take_args *args, uint64_t *stamp)
 {
@@ -106,9 +116,9 @@ js_announce_takeover(struct conn *c, const struct take_args *args, uint64_t *sta
     return ERR_NOTFOUND;
 }
 
-/* ---- hearing ---- */
+/* ---- receiving ---- */
 
-/* 0: it is none. */
+/* Returns the value of 16 hex digits, or 0 if the text has another length. */
 static uint64_t
 read_hex(struct str text)
 {
@@ -124,6 +134,8 @@ is_known(const struct jetstream *js, const struct other_broker *o)
     return o->nonce != 0 && !js_has_elapsed(js, o->heard, FORGET_MS);
 }
 
+/* Records the sender in the slot that has its address, or else in a free slot.  A new broker gets a
+ * heartbeat in return at once, so that it need not wait a second to learn of this one. */
 static void
 on_heartbeat(struct jetstream *js, uint64_t nonce, const struct json_members *m)
 {
@@ -172,12 +184,14 @@ js_brokers_on_message(struct jetstream *js, struct str text)
         on_heartbeat(js, nonce, &m);
         return;
     }
-    /* It is connected there by now, and may have said so: its old will would come behind that. */
+    /* The client is already connected to the other broker, and may have published that it is
+     * online.  The will of its old connection would arrive after that message, so `is_late`
+     * suppresses the will. */
     const struct handover_request d = {
         client, api_number(&m, "lamport"), .is_clean = true, .is_late = true,
         .user = {read_hex(api_text(&m, "user")), api_flag(&m, "admin")}};
     enum err e = mqtt_server_hand_over(js->server->mqtt, &d, &left);
-    (void)e; /* BUSY: its connection is closed all the same, and its session ends by itself */
+    (void)e; /* Even after BUSY the connection is closed, and the session then ends by itself. */
 }
 
 bool
@@ -256,11 +270,14 @@ js_cluster(const struct server *s, struct cluster_view *v)
                                     .lag       = is_heard ? 0 : CLUSTER_UNKNOWN,
                                     .heard_ms  = mono_since(js_now(js), o->heard)};
     }
-    for (uint32_t i = 1; i < v->member_count; i++) /* those that this one hears hear each other */
+    /* Heartbeats go to all brokers, so assume that the brokers that this one hears also hear each
+     * other. */
+    for (uint32_t i = 1; i < v->member_count; i++)
         if (v->member[i].linked)
             v->member[i].links |= v->member[0].links & ~(1u << i);
 }
 
+/* Returns whether `text` is the "host:port" of a broker, by its name or by its IP address. */
 static bool
 is_address_of(struct str text, struct str host, const struct addr *addr)
 {

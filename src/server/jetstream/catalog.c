@@ -1,3 +1,9 @@
+/* catalog.c - builds and caches the catalogs of catalog.h, and answers GET /topics from them.
+ *
+ * The request STREAM.INFO with a "subjects_filter" returns a stream's matching subjects with their
+ * message counts, in pages.  All logs are asked in parallel.  If retention has removed messages
+ * from a log, its kept stream is asked afterwards, because some topics may remain only there.  When
+ * the last reply has arrived, the names are sorted and duplicates are merged. */
 #include "server/jetstream/catalog.h"
 
 #include "base/mem.h"
@@ -9,32 +15,35 @@
 #include <stdlib.h>
 
 enum {
-    CATALOGS_MAX         = 32,
-    KEEP_MS              = 10000,
-    LIST_MS              = 5000, /* a server may have to read all of a stream's index */
-    PART_ROWS            = 1000,
-    INLINE_SORT_ROWS_MAX = 2000,      /* rows: more are sorted on another thread */
-    NAMES_BYTES_MAX      = 128 << 20, /* of the names in all catalogs */
+    CATALOGS_MAX = 32,    /* cached, or being built */
+    KEEP_MS      = 10000, /* how long an unused catalog stays cached */
+    /* request timeout: a server may have to read a stream's whole index */
+    LIST_MS              = 5000,
+    PART_ROWS            = 1000,      /* the most topics in one page */
+    INLINE_SORT_ROWS_MAX = 2000,      /* larger catalogs are sorted on another thread */
+    NAMES_BYTES_MAX      = 128 << 20, /* for the names in all catalogs together */
 };
 
-/* What one stream has said so far. */
+/* How far the listing of one log has come. */
 struct stream_progress {
-    uint64_t offset;
-    bool     is_kept;
+    uint64_t offset;  /* the number of subjects received so far */
+    bool     is_kept; /* the log is done, and its kept stream is being listed */
 };
 
+/* A catalog that is being built, or is finished and cached. */
 struct cached_catalog {
     struct catalog         catalog;
     struct background_work work;
     struct jetstream      *js;
     struct list            in_all, requests;
-    struct buf             filter, names; /* names: a struct name_head and the name, for each row */
-    bool                   is_retained, is_lent;
-    uint64_t               owner;
-    void (*found)(void *ctx, const struct catalog *c); /* NULL: nobody waits */
+    /* `names` holds a struct name_head and then the name, for each subject received. */
+    struct buf filter, names;
+    bool       is_retained, is_lent; /* is_lent: the callback is running */
+    uint64_t   owner;
+    void (*found)(void *ctx, const struct catalog *c); /* NULL while no caller waits */
     void                  *ctx;
     struct mono            used;
-    uint32_t               streams_pending; /* streams that have more to say */
+    uint32_t               streams_pending; /* logs whose listing is not complete */
     struct stream_progress progress[];
 };
 
@@ -57,7 +66,8 @@ free_catalog(struct cached_catalog *k)
     mem_free(k);
 }
 
-/* The one who is told may ask for the same catalog again at once. */
+/* Passes the catalog to the waiting caller, and frees it if it has failed.  The callback may
+ * request the same catalog again, so `found` is cleared before the call. */
 static void
 call_back(struct cached_catalog *k)
 {
@@ -79,8 +89,10 @@ compare_rows(const void *a, const void *b)
     return str_compare(((const struct topic_row *)a)->name, ((const struct topic_row *)b)->name);
 }
 
-/* A topic has two subjects, each in two streams.  The page takes `newest_lsn` as a sign of change,
- * and the servers tell no position: so it is the count. */
+/* Builds the sorted rows from `names`, and merges duplicates: a topic can have two subjects (plain
+ * and retained), each in the log and in the kept stream.  The web page watches `newest_lsn` to see
+ * that a topic has changed.  The servers report no position for a subject, so the message count
+ * stands in for it.  This function may run on another thread. */
 static void
 sort_rows(struct background_work *w)
 {
@@ -140,7 +152,8 @@ fail_catalog(struct cached_catalog *k, const char *why)
     call_back(k);
 }
 
-/* Takes a member "SUBJECT":COUNT off the front. */
+/* Parses one JSON member "SUBJECT":COUNT and removes it from the front of *rest.  Returns false if
+ * *rest does not begin with such a member. */
 static bool
 next_subject(struct str *rest, struct str *subject, uint64_t *count)
 {
@@ -158,8 +171,9 @@ next_subject(struct str *rest, struct str *subject, uint64_t *count)
     return true;
 }
 
-/* The object with the subjects has far more members than json_parse() takes: it is read here, and
- * `without` gets the answer with that object empty.  How many subjects there were. */
+/* Adds the topics in a reply to k->names, and returns the number of subjects in the reply.  The
+ * object "subjects" has far more members than json_parse() accepts, so it is parsed here.
+ * `without` receives the reply with that object emptied, for json_parse(). */
 static uint64_t
 collect_subjects(struct cached_catalog *k, const struct log *l, struct str answer,
                  struct buf *without)
@@ -203,6 +217,8 @@ on_retry_timer(void *ctx, uint32_t index, const struct nats_message *reply)
     request_subjects(ctx, index);
 }
 
+/* Asks the log again after a tick.  Fails the catalog instead if the engine is not ready, or if the
+ * catalog has taken too long. */
 static void
 schedule_retry(struct cached_catalog *k, const struct log *l)
 {
@@ -338,7 +354,7 @@ catalog_get(struct jetstream *js, const struct catalog_request *a)
     return ERR_OK;
 }
 
-/* Those that nobody waits for go first when memory is short. */
+/* Only catalogs for which no caller waits are freed, also when memory is short. */
 void
 catalogs_tick(struct jetstream *js)
 {
@@ -354,12 +370,14 @@ catalogs_tick(struct jetstream *js)
 
 /* ---- GET /topics ---- */
 
+/* A request for a page of topics that waits for its catalog. */
 struct listing {
     struct jetstream *js;
     uint64_t          conn;
-    struct topics_ask ask; /* its texts lie behind it */
+    struct topics_ask ask; /* its texts follow this struct, in the same allocation */
 };
 
+/* Returns the page of the catalog that `ask` selects.  The rows point into the catalog. */
 static struct topic_list
 slice_catalog(const struct catalog *c, const struct topics_ask *ask)
 {
@@ -406,7 +424,8 @@ js_topics_found(struct conn *c, uint64_t number, struct topic_list *list)
     *list = c->server->jetstream->listed;
 }
 
-/* The servers look only at the whole levels of the prefix. */
+/* The servers can match only whole levels, so the prefix "home/li" becomes the filter "home/#".
+ * slice_catalog() then applies the rest of the prefix. */
 enum err
 js_topics_part(struct conn *c, const struct topics_ask *ask, uint64_t *number)
 {

@@ -1,14 +1,18 @@
-/* feed.c - the newest messages of a stream, in memory, for all subscriptions of this broker.
+/* feed.c - keeps the newest messages of a log in memory, for all subscriptions of this broker.
  *
- * A stream republishes each message that it stores, with its sequence number.  The broker listens
- * only while a subscription may match topics of that stream, so a broker that only publishes, or
- * serves a few topics, receives little.
+ * A stream republishes each message that it stores, together with its sequence number.  The broker
+ * subscribes to these messages only while one of its sessions may match a topic of that log.  So a
+ * broker that only publishes, or serves only a few topics, receives little.
  *
- *     OFF --> STARTING --> ON --> OFF       STARTING: it listens, and asks where the stream stands
+ *     OFF --> STARTING --> ON --> OFF
  *
- * What is republished may get lost.  The tail has no holes: messages behind one wait in `ahead`
- * while a reader fills it.  If the hole is too large for that, the tail begins anew behind it, and
- * each subscription reads by itself what it needs. */
+ * In STARTING, the broker has subscribed and sent a poll.  The first message or the poll's reply,
+ * whichever comes first, sets the sequence number at which the feed begins.
+ *
+ * Invariant: the tail holds consecutive messages.  NATS may lose a republished message, which
+ * leaves a hole.  For example, if the tail ends at 7 and message 10 arrives, then 10 waits in
+ * `after_hole` while a reader fetches 8 and 9.  If a hole is too large for that, the tail starts
+ * again after the hole, and each session fetches the messages that it needs with its own reader. */
 #include "server/jetstream/reader.h"
 
 #include "base/blob.h"
@@ -17,8 +21,9 @@
 #include "io/wall_us.h"
 
 enum {
-    LINGER_MS            = 15000, /* without a subscription: long polls come and go */
-    HOLE_MAX             = 50000,
+    /* How long a feed stays on without a session, because long polls come and go. */
+    LINGER_MS            = 15000,
+    HOLE_MAX             = 50000, /* the largest hole that the feed fills, in messages */
     AFTER_HOLE_BYTES_MAX = 16 << 20,
     RING_FIRST           = 8,
 };
@@ -76,7 +81,8 @@ drop_oldest(struct feed *f)
     f->tail_floor++;
 }
 
-/* Each stream has its share of the memory, and its newest message however large. */
+/* Each log gets an equal share of tail-bytes, but always keeps its newest message, however
+ * large. */
 static void
 append_to_tail(struct log *l, struct message *m)
 {
@@ -89,6 +95,7 @@ append_to_tail(struct log *l, struct message *m)
         drop_oldest(f);
 }
 
+/* Empties the tail and continues after `seq`, skipping the messages in between. */
 static void
 jump_to(struct log *l, uint64_t seq)
 {
@@ -98,7 +105,9 @@ jump_to(struct log *l, uint64_t seq)
     f->tail_floor = f->tail_end = seq;
 }
 
-/* With its reference.  False: it lies behind a hole, and stays the caller's. */
+/* Appends `m` to the tail if it is the next message, skips ahead if it is a gap, or drops it if it
+ * is old.  In these cases the function takes over the reference and returns true.  Returns false if
+ * earlier messages are missing; the caller then still owns `m`. */
 static bool
 accept_message(struct log *l, struct message *m)
 {
@@ -118,7 +127,8 @@ accept_message(struct log *l, struct message *m)
 
 static void on_filled(void *ctx);
 
-/* `until`: so far the stream is known to go, if nothing is ahead. */
+/* Moves messages from `after_hole` to the tail where possible, and starts a read for those that are
+ * still missing.  The hole ends before the first waiting message or, if none waits, at `until`. */
 static void
 fill_hole(struct log *l, uint64_t until)
 {
@@ -156,7 +166,7 @@ on_filled(void *ctx)
     fill_hole(l, r->target);
 }
 
-/* ---- life ---- */
+/* ---- events of a feed ---- */
 
 static void
 start_feed(struct log *l, uint64_t seq)
@@ -240,7 +250,9 @@ feed_reset(struct log *l)
         start_feed(l, l->head);
 }
 
-/* The last message may be lost, too: then only the head tells of it. */
+/* If the newest message was lost, no later message reveals the hole; only the log's head does.  The
+ * head of the previous tick is used, so that a message that is merely on its way has time to
+ * arrive. */
 void
 feed_tick(struct log *l)
 {

@@ -1,3 +1,8 @@
+/* jetstream.c - the JetStream engine's options, start and stop, timer, and table of functions.
+ *
+ * This file connects the parts that jetstream.h lists.  It passes the events of the NATS link to
+ * them, calls them on every tick, and decides whether the broker is ready.  It also has the Lamport
+ * clock, and the members of struct engine that are too small for a file of their own. */
 #include "server/jetstream/jetstream.h"
 
 #include "base/blob.h"
@@ -17,10 +22,13 @@
 enum {
     TICKS_PER_S    = 1000 / JS_TICK_MS,
     TICKS_PER_WAKE = 5,
-    HEADER_BYTES   = 50 << 10, /* of max_payload: the longest headers, with every byte escaped */
+    /* The part of max_payload that is reserved for headers.  It fits the longest headers, even with
+     * every byte escaped. */
+    HEADER_BYTES = 50 << 10,
 };
 _Static_assert(SLOT_FEEDS + JS_STREAMS_MAX <= NATS_SLOTS_MAX, "each feed has a slot");
 
+/* The texts with which fronts refuse the features that this engine lacks. */
 #define BUT " with engine = jetstream: "
 /* NOLINTBEGIN(bugprone-suspicious-missing-comma): BUT joins the two halves of each text */
 static const struct engine_facts facts = {
@@ -48,7 +56,7 @@ static const struct engine_facts facts = {
 };
 /* NOLINTEND(bugprone-suspicious-missing-comma) */
 
-/* ---- for the parts ---- */
+/* ---- helpers for the other files of the engine ---- */
 
 void
 js_schedule_turn(struct jetstream *js)
@@ -68,8 +76,10 @@ js_unavailable(struct jetstream *js, const char *why)
     return ERR_UNAVAILABLE;
 }
 
-/* Brokers keep no clock across restarts and tell each other little.  So the Lamport clock runs with
- * the wall clock in microseconds, ahead of it by as much as any time that the broker has seen. */
+/* Brokers do not save their Lamport clock across restarts, and exchange few messages with each
+ * other, so a plain counter would not order their publishes.  The clock therefore follows the wall
+ * clock in microseconds.  When the broker sees a later time, js_observe_stamp() records the
+ * difference in `ahead_us`, and the clock keeps that lead. */
 uint64_t
 js_next_stamp(struct jetstream *js, uint64_t now_us)
 {
@@ -149,7 +159,8 @@ check_options(struct server *s, struct buf *problem)
     return e == ERR_OK ? js_monitor_check(c, problem) : e;
 }
 
-/* A message has to fit into the servers' max_payload together with its headers. */
+/* Lowers the broker's limit on the size of a message if necessary, because a message and its
+ * headers must fit into the servers' max_payload together. */
 static void
 apply_payload_limit(struct jetstream *js)
 {
@@ -187,8 +198,9 @@ warn_of_ignored_options(struct server *s, bool is_reload)
                            "cluster-key; users of an earlier broker.db do not count");
 }
 
-/* ---- what the link says ---- */
+/* ---- callbacks of the NATS link ---- */
 
+/* Subscriptions do not survive a connection, so all are made again here. */
 static void
 on_up(void *ctx, struct str server, size_t payload_bytes_max)
 {
@@ -253,10 +265,12 @@ on_message(void *ctx, uint32_t slot, const struct nats_message *m)
     loop_touch(js->server->loop);
 }
 
-/* ---- time ---- */
+/* ---- readiness and the tick ---- */
 
-/* NULL: it is ready.  One stream that elects a leader must not take all brokers out of a load
- * balancer; but at its start a broker waits for all. */
+/* Returns a log that keeps the broker from being ready, or NULL if the broker is ready.  At its
+ * start, a broker waits until all logs are UP.  After that, one working log is enough, because an
+ * election in one stream must not take all brokers out of a load balancer.  A log that is UNKNOWN
+ * always blocks. */
 static const struct log *
 find_blocking_log(const struct jetstream *js)
 {
@@ -301,7 +315,8 @@ on_trimmed(struct background_work *w)
     (void)w;
 }
 
-/* Once, after a second without messages, and again when the feeds have let go of theirs. */
+/* Returns free memory to the system after a second without activity.  This happens once for each
+ * idle period, and again when the feeds have released their messages. */
 static void
 release_idle_memory(struct jetstream *js)
 {
@@ -335,8 +350,10 @@ on_tick(void *ctx)
     readers_tick(js);
     catalogs_tick(js);
     js_monitor_tick(js);
+    /* A log that is down begins to refuse clients merely because time passes, so waiting
+     * sessions must check again. */
     if (++js->ticks % TICKS_PER_WAKE == 0)
-        js_sessions_wake(js, UINT64_MAX); /* a stream that is down begins to refuse */
+        js_sessions_wake(js, UINT64_MAX);
     if (js->ticks % TICKS_PER_S != 0 || life_is_ending(s->life))
         return;
     js_brokers_send_heartbeat(js, false);
@@ -357,10 +374,10 @@ static struct mono
 get_deadline(const struct server *s)
 {
     (void)s;
-    return MONO_NEVER; /* it has a timer of its own */
+    return MONO_NEVER; /* the engine has a timer of its own */
 }
 
-/* ---- life ---- */
+/* ---- start and stop ---- */
 
 static void
 build_subjects(struct jetstream *js)
@@ -399,7 +416,7 @@ open_engine(struct server *s, struct buf *problem)
 {
     const struct config *c  = s->config;
     struct jetstream    *js = s->jetstream = mem_new(sizeof *js);
-    (void)problem; /* without servers it starts all the same */
+    (void)problem; /* the engine starts even if no server is reachable */
     js->server   = s;
     js->streams  = (uint32_t)c->streams;
     js->replicas = (uint32_t)c->nats_replicas;
@@ -494,7 +511,7 @@ free_engine(struct server *s)
     mem_free(js);
 }
 
-/* ---- the small calls ---- */
+/* ---- small members of struct engine ---- */
 
 static const struct vector *
 get_vector(const struct server *s)
@@ -533,7 +550,8 @@ stores_topic(const struct server *s, struct str topic)
     return true;
 }
 
-/* Fronts refuse to wait for more than a majority, which every acknowledgement has. */
+/* Always true: every acknowledgement means a majority, and fronts refuse requests for more
+ * copies. */
 static bool
 has_copies(const struct server *s, const struct outcome *of, int wanted, uint32_t *copies)
 {
@@ -556,6 +574,8 @@ get_origin(const struct server *s)
     return str_of(s->jetstream->origin);
 }
 
+/* A publish that repeated an idempotency key has the origin of the first message with that key.
+ * Every other publish that a front asks about originates from this broker. */
 static struct str
 origin_of(const struct server *s, struct mark m)
 {
@@ -581,7 +601,8 @@ on_local_state_discarded(void *ctx, uint32_t tag, const struct nats_message *rep
     mqtt_server_on_saved(((struct server *)ctx)->mqtt, ERR_OK);
 }
 
-/* Notes are for the next start, and this broker stores nothing. */
+/* Local state is saved for the broker's next start, but with this engine a broker stores nothing.
+ * The list is dropped, and success is reported at the end of the turn. */
 static void
 discard_local_state(struct server *s, struct local_state_list *list)
 {
@@ -591,7 +612,7 @@ discard_local_state(struct server *s, struct local_state_list *list)
                                                        .ctx      = s});
 }
 
-/* ---- what only lasting sessions, live topics and peers need: there are none ---- */
+/* ---- stubs: this engine has no persistent sessions, unstored topics or peers ---- */
 
 static bool
 answer_false(const struct server *s)
@@ -635,7 +656,7 @@ drop_retired(const struct server *s, struct vector *cursor, uint64_t highest)
     (void)s, (void)cursor, (void)highest;
 }
 
-/* Readers give up by themselves what nobody takes. */
+/* A stalled client needs no action, because reader.c drops unused queues when memory is short. */
 static void
 ignore_stall(struct server *s, uint64_t session)
 {

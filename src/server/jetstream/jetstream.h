@@ -1,25 +1,38 @@
-/* jetstream.h - the engine that keeps messages in the streams of a NATS cluster: docs/ENGINES.md.
+/* jetstream.h - the engine that stores messages in a NATS JetStream cluster (docs/ENGINES.md).
  *
- *   jetstream.c   options, life, and the table of engine.h
- *   requests.c    questions to the servers, and their answers
- *   streams.c     creates and checks the streams; asks each second where they stand
- *   publishing.c     publishes, and their retries
- *   reader.c      reads a part of a stream
- *   feed.c        the newest messages of a stream, in memory, while somebody subscribes
- *   sessions.c    subscriptions
- *   queries.c      the newest and the retained messages of topics
- *   catalog.c     the names of topics
- *   brokers.c     other brokers on the same streams; /cluster and /metrics
- *   monitor.c     what an acknowledgement means; whether the servers have room
+ * The embedded engine keeps all messages at every broker, so one disk limits the whole cluster.
+ * With this engine a broker stores nothing.  It divides the topics among several NATS streams,
+ * forwards each publish to the stream of its topic, and reads the streams for its subscribers.  In
+ * this folder, a "server" in prose is a NATS server, while `struct server` is the broker.
  *
- * The broker makes no consumers.  A stream republishes what it stores, and history is read by
- * sequence number from any replica.  So the servers keep nothing for a broker, ten thousand clients
- * that reconnect ask nothing of their meta group, and reading needs no majority. */
+ * The broker creates no JetStream consumers.  Each stream republishes new messages on an ordinary
+ * subject, and the broker reads history by sequence number from any replica.  So the servers keep
+ * no state for a broker, ten thousand clients that reconnect put no load on JetStream's meta group,
+ * and reading needs no majority.
+ *
+ *   jetstream.c    checks the options, starts and stops the engine, and fills in struct engine
+ *   nats_link.c    keeps the connection to NATS, on a thread of its own
+ *   requests.c     sends requests to the JetStream API, and matches the replies
+ *   streams.c      creates and checks the streams, and polls their state each second
+ *   publishing.c   sends publishes to the streams, and retries them
+ *   feed.c         keeps the newest messages of a stream in memory, while a client subscribes
+ *   reader.c       reads a range of a stream's history
+ *   sessions.c     finds the next message of each subscription
+ *   queries.c      finds the newest message of a topic, and retained messages
+ *   catalog.c      lists the names of topics
+ *   brokers.c      exchanges heartbeats with other brokers; answers /cluster and /metrics
+ *   monitor.c      checks whether the servers sync to disk, and whether they have free space
+ *   js_users.c     loads the users from the configuration file
+ *   subject.c      converts between topics and NATS subjects
+ *   message.c      decodes the messages and replies that the servers send
+ *
+ * jetstream_private.h explains the terms that these files share. */
 #ifndef SERVER_JETSTREAM_JETSTREAM_H
 #define SERVER_JETSTREAM_JETSTREAM_H
 
 #include "server/engine.h"
 
+/* The implementation of server/engine.h for the option `engine = jetstream`. */
 extern const struct engine engine_jetstream;
 
 #endif

@@ -1,4 +1,23 @@
-/* jetstream_private.h - the engine from within, for the files that jetstream.h lists. */
+/* jetstream_private.h - the state and functions that the files of the JetStream engine share.
+ *
+ * jetstream.h gives an overview of the engine.  Its files use these terms:
+ *
+ * - A log is one of the NATS streams among which the topics are divided by their hash.  The stream
+ *   numbers its messages from 1 (`seq`).  The head of a log is the highest number that this broker
+ *   knows of.
+ * - The kept stream of a log is a second NATS stream, which holds the last message of each subject
+ *   even after retention has removed that message from the log.
+ * - A poll is a request for the settings, leader and head of a log, sent about once a second.
+ * - The feed of a log is this broker's NATS subscription to the log's new messages.  The newest of
+ *   them stay in memory, in the feed's tail.
+ * - A session is the engine's side of one client subscription.  It is not an MQTT session.
+ *
+ * A publish goes to its log (publishing.c), comes back through the feed of every broker that has a
+ * matching subscriber (feed.c), and wakes the sessions there (sessions.c).  A session that needs
+ * older messages than the tail holds fetches them with a reader (reader.h).
+ *
+ * All functions here run on the loop's thread.  A "tick" is the engine's timer, which fires every
+ * JS_TICK_MS. */
 #ifndef SERVER_JETSTREAM_JETSTREAM_PRIVATE_H
 #define SERVER_JETSTREAM_JETSTREAM_PRIVATE_H
 
@@ -7,134 +26,190 @@
 #include "server/server_private.h"
 
 enum {
-    JS_STREAMS_MAX        = 64, /* a bit for each in a uint64_t */
+    JS_STREAMS_MAX        = 64, /* a set of logs is a uint64_t, with one bit for each */
     JS_TICK_MS            = 100,
-    JS_REQUEST_TIMEOUT_MS = 2000, /* of a server */
-    JS_HOLD_MS    = 2000,  /* a stream that is down keeps clients waiting; then they get 503 */
-    JS_GIVE_UP_MS = 10000, /* for what has begun: an election takes the servers up to 9 s */
-    JS_PENDING_REPLY_BYTES =
-        16 << 20, /* of answers that readers wait for, and again of those that looks do */
-    JS_NAME_BYTES = 240,
-    JS_WHY_BYTES  = 640,
+    JS_REQUEST_TIMEOUT_MS = 2000, /* how long a server may take to reply to a request */
+    JS_HOLD_MS = 2000, /* how long clients wait for a log that is down, before they get 503 */
+    /* How long the broker retries an operation that it has started.  An election takes the servers
+     * up to 9 s. */
+    JS_GIVE_UP_MS = 10000,
+    /* The budget for replies that were requested and have not arrived yet.  Readers have one such
+     * budget, and the lookups of queries.c have another. */
+    JS_PENDING_REPLY_BYTES = 16 << 20,
+    JS_NAME_BYTES          = 240, /* size of a buffer for a stream name or subject prefix */
+    JS_WHY_BYTES           = 640, /* size of a buffer for an error text */
 };
+/* The subscription slots of the NATS link: replies, messages of other brokers, and from SLOT_FEEDS
+ * on one slot for the feed of each log. */
 enum { SLOT_INBOX, SLOT_BROKERS, SLOT_FEEDS };
 
-/* Messages in their order, with a reference of each. */
+/* A growing first-in, first-out queue that holds one reference to each of its messages.  A ring of
+ * all zeros is empty. */
 struct message_ring {
     struct message **at;
-    uint32_t         cap, first, count;
-    size_t           bytes;
+    uint32_t         cap, first, count; /* `cap` is 0 or a power of two */
+    size_t           bytes;             /* memory used by the messages */
 };
 
+/* STARTING: the broker has subscribed, but does not yet know at which seq the feed begins. */
 enum feed_state { FEED_OFF, FEED_STARTING, FEED_ON };
 struct feed {
     enum feed_state state;
-    uint32_t        wanted;               /* by so many sessions */
-    struct mono     wanted_at;            /* ... the last time */
-    uint64_t        start;                /* ON: the head of the stream when it began */
-    uint64_t        tail_floor, tail_end; /* ON: `tail` has all above the one, up to the other */
-    uint64_t        head_at_tick;         /* at the last tick */
-    struct message_ring tail, after_hole; /* ahead: behind a hole */
-    struct reader      *hole_reader;      /* of that hole */
+    uint32_t        wanted;    /* the number of sessions that need this feed */
+    struct mono     wanted_at; /* when a session last needed it */
+    uint64_t        start;     /* while ON: the last seq before the feed began */
+    /* While ON, `tail` holds exactly the messages with tail_floor < seq <= tail_end. */
+    uint64_t tail_floor, tail_end;
+    uint64_t head_at_tick; /* the head of the log at the previous tick */
+    /* `after_hole` holds messages that arrived while earlier ones were still missing (a hole). */
+    struct message_ring tail, after_hole;
+    struct reader      *hole_reader; /* fetches the missing messages; NULL if there is no hole */
 };
 
 enum log_state {
-    LOG_UNKNOWN, /* not checked yet, missing, or with foreign settings: nobody uses it */
-    LOG_UP,
-    LOG_DOWN, /* it takes no publishes for now, and may be read */
+    LOG_UNKNOWN, /* not checked yet, never created, or with wrong settings: unusable */
+    LOG_UP,      /* accepts publishes */
+    LOG_DOWN,    /* accepts no publishes for now, but may still be readable */
 };
+/* What this broker knows about one log.  streams.c keeps it up to date. */
 struct log {
     struct jetstream       *js;
     struct stream_partition partition;
-    char                    name[JS_NAME_BYTES], prefix[JS_NAME_BYTES];
-    enum log_state          state;
-    char                    why[JS_WHY_BYTES]; /* it is not up */
-    uint64_t                id;                /* in marks; 0: it was never checked */
-    uint64_t                first, head; /* the oldest seq that it has, and the newest known */
-    uint64_t                messages, bytes;
-    char                    leader[64];
-    uint32_t                replicas, alive;
-    bool                    has_kept, is_kept_checked; /* the stream of its newest messages */
-    bool                    is_refusing; /* DOWN without a majority: nobody need wait */
-    bool                    is_problem_logged, are_limits_logged;
-    bool                    is_polling;
-    uint64_t                head_at_poll; /* `head` when the question left */
-    uint64_t                poll_number, answered_poll,
-        answered_head; /* by js.questions; the last with an answer */
+    /* The name of the stream, and the beginning of all its subjects. */
+    char           name[JS_NAME_BYTES], prefix[JS_NAME_BYTES];
+    enum log_state state;
+    char           why[JS_WHY_BYTES]; /* the reason why the log is not UP, for clients */
+    /* The random number that identifies the stream in message ids and cursors; 0 until the first
+     * successful poll. */
+    uint64_t id;
+    uint64_t first, head;     /* the oldest seq that the log has, and the newest known */
+    uint64_t messages, bytes; /* the size of the log at the last poll */
+    char     leader[64];      /* the name of the leading server; empty if there is none */
+    uint32_t replicas, alive; /* the number of replicas, and how many respond */
+    /* Whether the log needs a kept stream, and whether that stream is known to exist with the right
+     * settings. */
+    bool     has_kept, is_kept_checked;
+    bool     is_refusing; /* DOWN without a majority: refuse clients at once */
+    bool     is_problem_logged, are_limits_logged; /* each warning is logged once */
+    bool     is_polling;                           /* a poll is in flight */
+    uint64_t head_at_poll;                         /* `head` at the time when that poll was sent */
+    uint64_t poll_number, answered_poll,
+        /* `poll_number` is the number of the latest poll, counted by jetstream.polls.
+         * `answered_poll` is the number of the last poll that reported the log's state, and
+         * `answered_head` the head after it. */
+        answered_head;
+    /* When the next poll is due, when the last one was sent, when the log last ceased to be UP, and
+     * when log_suspect() was last called. */
     struct mono poll_at, polled_at, down_at, suspected_at;
-    struct mono missing_since, behind_since; /* since when the servers say so; 0: they do not */
-    struct mono leader_until;                /* some replica does not answer: ask the leader */
-    struct list requests;
-    struct list unanswered; /* publishes, in their order */
-    struct mono answered_at;
+    /* Since when the servers have reported that the stream does not exist, and that it ends before
+     * `head_at_poll`.  Each is 0 while they do not report that. */
+    struct mono missing_since, behind_since;
+    /* A replica failed to answer a direct get, so readers ask the leader until this time. */
+    struct mono leader_until;
+    struct list requests;    /* the pending polls, for js_drop_requests() */
+    struct list unanswered;  /* the publishes without an acknowledgement, oldest first */
+    struct mono answered_at; /* when the stream last acknowledged a publish */
     struct feed feed;
 };
 
+/* The state of the engine.  There is one for each broker. */
 struct jetstream {
     struct server    *server;
     struct nats_link *link;
-    struct log       *log;
-    uint32_t          streams, replicas;
-    uint64_t          nonce, clock, ahead_us; /* Lamport time; see js_next_stamp() */
-    uint64_t          time_us;                /* of the last publish */
-    struct vector     heads;
-    struct rules      rules;
+    struct log       *log;               /* an array of `streams` logs */
+    uint32_t          streams, replicas; /* the options streams and nats-replicas */
+    /* `nonce` is a random id of this process.  `clock` is the Lamport clock, which runs `ahead_us`
+     * ahead of the wall clock: see js_next_stamp(). */
+    uint64_t          nonce, clock, ahead_us;
+    uint64_t          time_us; /* the wall-clock time that the last publish was given */
+    struct vector     heads;   /* the head of each log, by the log's id */
+    struct rules      rules;   /* the [topic] sections of the configuration */
     struct loop_timer tick;
-    uint64_t          polls;           /* where a stream stands, so far */
-    uint64_t          ticks, activity; /* a sum that changes unless the broker is idle */
-    bool              is_idle;         /* `activity` did not change during the last tick */
-    bool              is_connected, was_ready, is_ready;
-    size_t            payload_bytes_max;
-    char              origin[HOST_BYTES_MAX + 8], connected_server[HOST_BYTES_MAX + 8];
-    char              inbox[32], brokers_subject[JS_NAME_BYTES], flush_subject[JS_NAME_BYTES];
-    char              why[JS_WHY_BYTES], link_why[JS_WHY_BYTES], refusal[JS_WHY_BYTES];
-    char              copies_text[200], too_large_text[200];
-    struct buf        cluster, subject, text; /* the name as a token; scratch */
+    uint64_t          polls; /* the number of polls sent so far, for all logs */
+    /* `ticks` counts the ticks.  `activity` is a sum of counters, which stays the same only while
+     * the broker is idle. */
+    uint64_t ticks, activity;
+    bool     is_idle; /* `activity` did not change during the last second */
+    /* `was_ready` stays true once the engine has been ready. */
+    bool   is_connected, was_ready, is_ready;
+    size_t payload_bytes_max; /* the server's max_payload; 0 until connected */
+    /* "host:port" of this broker, and of the server that it is connected to. */
+    char origin[HOST_BYTES_MAX + 8], connected_server[HOST_BYTES_MAX + 8];
+    /* The prefix of reply subjects, the subject of heartbeats, and
+     * nats_link_config.flush_subject. */
+    char inbox[32], brokers_subject[JS_NAME_BYTES], flush_subject[JS_NAME_BYTES];
+    /* Error texts: the one that fronts show for UNAVAILABLE, the reason why the link is down, and
+     * the last operation that the server refused on this connection. */
+    char why[JS_WHY_BYTES], link_why[JS_WHY_BYTES], refusal[JS_WHY_BYTES];
+    /* The texts with which fronts refuse too many `acks`, and a message that is too large. */
+    char copies_text[200], too_large_text[200];
+    /* `cluster` is the cluster's name as a subject token.  `subject` and `text` are scratch
+     * buffers. */
+    struct buf cluster, subject, text;
 
+    /* requests.c.  `pending` lists the requests that wait for a reply or a timeout, and `deferred`
+     * those that complete at the end of this turn. */
     struct pool requests;
     struct list pending, deferred;
 
+    /* publishing.c */
     struct pool publishes;
-    uint64_t    serial, answer_ms; /* how long the last acknowledgement took */
-    size_t      publish_bytes;
-    struct mark repeated; /* the first message of the last publish that was repeated, and ... */
+    /* `serial` counts publishes, for their Nats-Msg-Id.  `answer_ms` is how long the last
+     * acknowledgement took. */
+    uint64_t serial, answer_ms;
+    size_t   publish_bytes; /* memory used by the messages in `publishes` */
+    /* For the last publish that repeated an idempotency key: the mark and the origin of the message
+     * that first used the key. */
+    struct mark repeated;
     struct buf  repeated_origin;
 
+    /* reader.c.  `readers_holding` lists the readers with queued messages, least recently used
+     * first. */
     struct list readers_waiting, readers_holding, readers_backing_off;
-    uint32_t    readers_running, readers_max;
-    size_t      read_bytes;
+    uint32_t    readers_running, readers_max; /* rounds in flight, and their current limit */
+    size_t      read_bytes;                   /* memory used by the queues of all readers */
 
+    /* sessions.c */
     struct pool      sessions;
-    struct subs      subs;
-    struct subs_hits hits;
-    struct list      ready, waiting;
-    uint64_t         waiting_for, lsn; /* a bit for each stream; see sessions.c */
-    struct message  *lent;
+    struct subs      subs; /* finds the sessions whose filters match a topic */
+    struct subs_hits hits; /* scratch for the result of that search */
+    /* The sessions that js_next_ready() will return, and those that wait for news of a log. */
+    struct list ready, waiting;
+    /* `waiting_for` has a bit for each log that a session waits for.  `lsn` is the number of the
+     * next pin (see sessions.c). */
+    uint64_t        waiting_for, lsn;
+    struct message *lent; /* keeps the last result of js_pull() alive */
 
-    struct list          queries, catalogs, lookups_waiting;
-    uint32_t             query_count, catalog_count, lookups_pending;
-    const struct vector *reply_heads; /* in the place of `heads`, during an answer; or NULL */
-    struct topic_list    listed;      /* during an answer */
+    /* queries.c and catalog.c */
+    struct list queries, catalogs, lookups_waiting;
+    uint32_t    query_count, catalog_count, lookups_pending;
+    /* During a front's latest() callback, the vector to report instead of `heads`; otherwise
+     * NULL. */
+    const struct vector *reply_heads;
+    struct topic_list    listed; /* the page of topics, during a front's topics() callback */
 
     struct js_brokers *brokers;
     struct js_monitor *monitor;
     struct {
-        uint64_t connects, retries, reads;
+        uint64_t connects, retries, reads; /* for metrics.def */
     } counts;
 };
 
+/* Returns the loop's monotonic time. */
 static inline struct mono
 js_now(const struct jetstream *js)
 {
     return loop_now(js->server->loop);
 }
 
+/* Returns whether at least `ms` milliseconds have passed since the time `since`. */
 static inline bool
 js_has_elapsed(const struct jetstream *js, struct mono since, uint64_t ms)
 {
     return mono_since(js_now(js), since) >= ms;
 }
 
+/* Appends `text` to a buffer that has no size limit, so that the call cannot fail. */
 static inline void
 js_append(struct buf *to, struct str text)
 {
@@ -143,143 +218,259 @@ js_append(struct buf *to, struct str text)
 
 /* ---- jetstream.c ---- */
 
-/* The turn has work for the engine. */
+/* Makes the loop call the engine at the end of this turn.  The engine then completes the deferred
+ * requests and flushes the NATS link. */
 void js_schedule_turn(struct jetstream *js);
-/* Sets the reason for fronts, and returns UNAVAILABLE. */
+/* Sets the error text that fronts show to clients, and returns UNAVAILABLE.  The text is `why`,
+ * unless the link is down or the server has refused an operation: those reasons take precedence. */
 enum err js_unavailable(struct jetstream *js, const char *why);
-/* The Lamport clock: its next time; it has seen this one. */
+/* Advances the Lamport clock and returns its new value.  `now_us` is the wall clock in
+ * microseconds. */
 uint64_t js_next_stamp(struct jetstream *js, uint64_t now_us);
-void     js_observe_stamp(struct jetstream *js, uint64_t stamp);
-/* js_users.c: those of the configuration file are the users from now on. */
+/* Raises the Lamport clock to `stamp`, a time seen in a message, but by no more than
+ * STAMP_AHEAD_MAX. */
+void js_observe_stamp(struct jetstream *js, uint64_t stamp);
+/* Replaces the broker's users with those of the configuration file, and checks the open connections
+ * again if any user has changed.  This function is in js_users.c. */
 void js_load_users(struct server *s);
 
 /* ---- requests.c ---- */
 
-/* `reply` NULL: none came in time. */
+/* Receives the reply to a request, which is valid only during the call.  `reply` is NULL if the
+ * request timed out, the connection was lost, or the request was only a timer. */
 typedef void js_reply_fn(void *ctx, uint32_t tag, const struct nats_message *reply);
+/* A request to the JetStream API, on the subject "$JS.API.CALL" or "$JS.API.CALL.STREAM".  A
+ * request without a `call` sends nothing, and serves as a timer. */
 struct js_request {
-    const char  *call;    /* behind "$JS.API."; NULL: nothing is sent, and it only waits */
-    const char  *stream;  /* behind that; or NULL */
-    bool         is_kept; /* of the stream with the newest messages of that one */
+    const char  *call;    /* such as "STREAM.INFO"; NULL for a timer */
+    const char  *stream;  /* the name of the log; NULL if the call takes none */
+    bool         is_kept; /* address the log's kept stream instead of the log */
     struct str   body;
-    uint64_t     wait_ms;  /* 0, without a call: until the end of this turn */
-    struct list *owner;    /* for js_drop_requests() */
-    js_reply_fn *on_reply; /* once, and never within js_send_request() */
+    uint64_t     wait_ms;  /* the timeout; a timer of 0 fires at the end of this turn */
+    struct list *owner;    /* the caller's list of requests, for js_drop_requests() */
+    js_reply_fn *on_reply; /* called once, with `ctx` and `tag` */
     void        *ctx;
     uint32_t     tag;
 };
-#define KEPT_SUFFIX "-kept"
+#define KEPT_SUFFIX "-kept" /* appended to a log's name, this names its kept stream */
+/* Initialises the pool and the lists of requests. */
 void js_requests_init(struct jetstream *js);
+/* Sends the request, or starts the timer.  The texts of `r` are needed only during this call.
+ * r->on_reply() is called exactly once unless the request is dropped, and never before this
+ * function has returned.  Timeouts are checked at each tick; while the link is down, a request
+ * fails at the next tick. */
 void js_send_request(struct jetstream *js, const struct js_request *r);
+/* Cancels all requests in the list `owner`, without calling their callbacks. */
 void js_drop_requests(struct jetstream *js, struct list *owner);
-/* The subject for an answer, in `room`: `kind` is 'r' for a request, or 'p' for a publish. */
 enum { JS_REPLY_BYTES = 64 };
+/* Writes the subject on which a reply is expected into `room`, and returns it.  `kind` is 'r' for a
+ * request or 'p' for a publish, `handle` is its pool handle, and `attempt` (0 to 25) tells the
+ * retries of a publish apart. */
 struct str js_reply_subject(const struct jetstream *js, char kind, uint64_t handle, uint8_t attempt,
                             char room[JS_REPLY_BYTES]);
-void       js_on_reply(struct jetstream *js, const struct nats_message *m);
-/* `all`: no answer will come any more. */
+/* Passes a message that arrived on a reply subject to its request or publish.  A reply that comes
+ * too late is ignored. */
+void js_on_reply(struct jetstream *js, const struct nats_message *m);
+/* Completes the requests whose time is up, with a NULL reply.  Pass `all` when the connection is
+ * lost: every request that was sent then fails at once, while timers keep running. */
 void js_expire_requests(struct jetstream *js, bool all);
+/* Fires the timers of 0 ms.  The engine calls this at the end of a turn. */
 void js_run_deferred(struct jetstream *js);
 
 /* ---- streams.c ---- */
 
+/* Initialises js->log[index], in the state UNKNOWN. */
 void log_init(struct jetstream *js, uint32_t index);
+/* Polls the log if a poll is due, and logs a warning once if the log is down and refuses
+ * clients. */
 void log_tick(struct log *l);
-/* Ask where it stands, now or as soon as the last question has its answer. */
+/* Polls the log now, or after the poll that is in flight has been answered. */
 void log_poll_soon(struct log *l);
-/* It takes no publishes until its leader has answered a question. */
+/* Marks a log that was UP as DOWN, because of `why`.  The log accepts publishes again when a poll
+ * that was sent after this call finds it healthy. */
 void log_suspect(struct log *l, const char *why);
+/* Records that the log has a message with this `seq`.  The head never moves back through this
+ * call. */
 void log_raise_head(struct log *l, uint64_t seq);
-/* Is there a stream with its newest messages?  `is_missing`: a server has just said no. */
+/* Returns whether the log has a kept stream that can be read.  Pass `is_missing` if a server has
+ * just reported that the kept stream does not exist; the next poll then checks it again. */
 bool log_has_kept(struct log *l, bool is_missing);
-/* Clients are refused, since waiting is futile or has taken too long. */
+/* Returns whether clients get an error instead of waiting for the log.  That is so if the log is
+ * UNKNOWN, has lost its majority, or has been DOWN for JS_HOLD_MS. */
 bool log_refuses_clients(const struct log *l);
 
 /* ---- publishing.c ---- */
 
-void     publishing_init(struct jetstream *js);
-void     publishing_fini(struct jetstream *js);
+/* These two create and free the pool of publishes.  Publishes that remain at the end get no
+ * answer. */
+void publishing_init(struct jetstream *js);
+void publishing_fini(struct jetstream *js);
+/* Implements engine.publish: copies the message and sends it to the log of its topic, at once if
+ * the log is UP and otherwise when it recovers.  `c` is NULL for the broker's own publishes, such
+ * as wills.  Returns:
+ *   OK           server_answer() follows, for each connection in the order of its publishes
+ *   REFUSED      the broker is stopping
+ *   UNAVAILABLE  the log refuses clients
+ *   FULL         the servers have less free space than disk-reserve
+ *   BUSY         too many publishes are in flight, or the log refuses and `c` is NULL; retry later
+ *   LIMIT        the message with its headers exceeds the servers' max_payload */
 enum err publishing_start(struct server *s, struct conn *c, const struct publish_args *args,
                           const struct asker *who);
-bool     publishing_has_room(const struct server *s);
-void     publishing_on_ack(struct jetstream *js, uint64_t handle, uint8_t attempt,
-                           const struct nats_message *ack);
-/* The stream is up again. */
+/* Returns whether the number and the bytes of the publishes in flight allow another one. */
+bool publishing_has_room(const struct server *s);
+/* Handles a stream's reply to a publish.  `handle` and `attempt` come from the reply subject. */
+void publishing_on_ack(struct jetstream *js, uint64_t handle, uint8_t attempt,
+                       const struct nats_message *ack);
+/* Sends the log's unacknowledged publishes in their order, after the log has become UP.  A publish
+ * fails instead if it has timed out, or if it could be stored after a later one of its connection
+ * and topic. */
 void publishing_resume(struct log *l);
+/* Suspects a log whose acknowledgements are overdue.  While the log is not UP, fails the publishes
+ * that have waited too long. */
 void publishing_tick(struct log *l);
-/* For nats_link_flush(). */
+/* Returns the interval for nats_link_flush(): up to 6 ms under heavy load, and otherwise 0. */
 uint32_t publishing_batch_ms(const struct jetstream *js);
 
 /* ---- feed.c ---- */
 
-void            ring_push(struct message_ring *r, struct message *m); /* with its reference */
+/* Appends `m` to the ring, which takes over the caller's reference. */
+void ring_push(struct message_ring *r, struct message *m);
+/* Returns the message at `index`, where 0 is the oldest.  The ring keeps its reference. */
 struct message *ring_at(const struct message_ring *r, uint32_t index);
-struct message *ring_pop(struct message_ring *r); /* the first, with its reference */
-void            ring_clear(struct message_ring *r);
+/* Removes the oldest message of a ring that is not empty.  The caller takes over the reference. */
+struct message *ring_pop(struct message_ring *r);
+/* Releases all messages and the ring's memory.  The ring remains usable. */
+void ring_clear(struct message_ring *r);
 
+/* Counts one more session that needs the log's feed, and starts the feed if it is off. */
 void feed_add_session(struct log *l);
+/* Subscribes to the log's new messages at the NATS link, or unsubscribes if the feed is off.  The
+ * engine also calls this after each new connection. */
 void feed_update_subscription(struct log *l);
+/* Handles a message that the log has republished: adds it to the tail and wakes the matching
+ * sessions, or holds it back until earlier messages have been fetched. */
 void feed_on_message(struct log *l, const struct nats_message *m);
-/* The servers have said where the stream stands. */
+/* Updates the feed after a poll: turns on a feed that was starting, and drops the messages that
+ * retention has removed from the log. */
 void feed_on_state(struct log *l);
-/* What it has is of another stream of that name. */
+/* Discards the feed's messages and restarts it at the head, because the log was created again or
+ * has lost its newest messages. */
 void feed_reset(struct log *l);
+/* Fetches messages that the feed has missed, and stops a feed that no session has needed for 15
+ * s. */
 void feed_tick(struct log *l);
+/* Frees the feed's messages and its reader. */
 void feed_fini(struct log *l);
 
 /* ---- sessions.c ---- */
 
+/* These two create and free the pool of sessions and the index of their filters. */
 void js_sessions_init(struct jetstream *js);
 void js_sessions_fini(struct jetstream *js);
-/* The feed has one more. */
+/* Wakes the sessions whose filters match `m`.  The feed calls this when it adds `m` to its tail,
+ * before it advances `tail_end`. */
 void js_sessions_on_message(struct log *l, const struct message *m);
-/* The feed is about to leave out what follows l->feed.fed. */
+/* Wakes all sessions that use the log.  The feed calls this before it skips the messages after
+ * `tail_end`, so that each session fetches them with its own reader. */
 void js_sessions_on_jump(struct log *l);
-/* The stream is a new one, or has lost its end: nobody has seen more of it than this. */
+/* Moves every session's position in the log back to `seq` at most, because the log was created
+ * again or has lost its newest messages. */
 void js_sessions_rewind(struct log *l, uint64_t seq);
-/* Something has happened to these streams: sessions that wait for them look again. */
+/* Makes the sessions ready that wait for one of the logs in the bit mask `streams`. */
 void js_sessions_wake(struct jetstream *js, uint64_t streams);
-/* For front/mqtt/retained.c: 0, unless the conn's subscription has the message still to deliver. */
+/* Returns the lsn of the retained message `m` if the connection's MQTT subscription has yet to
+ * deliver that message, and otherwise 0.  The MQTT front uses the lsn to skip a retained message
+ * that was published after the client subscribed, and so arrives through the subscription
+ * anyway. */
 uint64_t js_retained_lsn(const struct conn *c, const struct log *l, const struct message *m);
 
+/* The rest of this section implements the members of struct engine with the same names.  `session`
+ * is the handle that js_subscribe() has stored in sub->session.
+ *
+ * js_subscribe() creates a session that starts where `args` says.  It returns UNAVAILABLE while any
+ * log is UNKNOWN, or LIMIT if the broker has too many sessions or filters.  `parked` is ignored. */
 enum err js_subscribe(struct conn *c, struct sub *sub, const struct subscribe_args *args,
                       const struct sub *parked);
-void     js_unsubscribe(struct server *s, uint64_t session);
+/* Frees the session and its readers. */
+void js_unsubscribe(struct server *s, uint64_t session);
+/* Adds and removes filters of the session.  Returns LIMIT, and changes nothing, if there would be
+ * too many filters. */
 enum err js_change_filters(struct server *s, uint64_t session, const struct filter_change *change);
+/* Returns the lsn of the session's position: the number of the last pin that it has reached in all
+ * logs (see sessions.c). */
 uint64_t js_session_lsn(const struct server *s, uint64_t session);
-bool     js_next_ready(struct server *s, uint64_t *session, uint64_t *ref);
+/* Takes the next session that may have something to deliver off the ready list.  Sets *ref to the
+ * handle of its struct sub.  Returns false if the list is empty. */
+bool js_next_ready(struct server *s, uint64_t *session, uint64_t *ref);
+/* Sets *entry to the session's next message or gap, which is valid until the next js_pull() for any
+ * session.  Returns MORE if there is nothing to deliver now, or BUSY if the session waits for a
+ * read.  In both cases, the session returns to the ready list when it can continue. */
 enum err js_pull(struct server *s, uint64_t session, struct entry *entry);
-bool     js_cursor(struct conn *c, struct sub *sub, struct vector *cursor, uint64_t *stamp);
+/* Sets *cursor to the session's position in each log, and *stamp to the highest Lamport time that
+ * it has seen.  Returns false while the session still searches for its start time. */
+bool js_cursor(struct conn *c, struct sub *sub, struct vector *cursor, uint64_t *stamp);
+/* Checks whether the session has delivered all that its logs held when it first asked, and polls
+ * the logs to find out.  Returns OK if so, or MORE if the session will become ready again and the
+ * caller should ask then.  Returns UNAVAILABLE if one of its logs refuses clients and no reader is
+ * making progress. */
 enum err js_caught_up(struct conn *c, struct sub *sub, struct vector *scratch);
 
 /* ---- queries.c ---- */
 
+/* Starts to look up the newest message of `topic`, retained or not.  After OK, the front's latest()
+ * callback receives the result with `ref`, unless the connection closes first.  Returns UNAVAILABLE
+ * while any log is UNKNOWN, or BUSY if too many queries are open or clients have too much unread
+ * output. */
 enum err js_query_latest(struct conn *c, struct str topic, uint64_t ref);
+/* Starts to look up one page of the retained messages that match `filter` and that the client may
+ * read.  The page is sorted by topic, begins at the topic `from`, and holds about `bytes` bytes.
+ * After OK, the front's callback for retained messages receives it.  Errors are as for
+ * js_query_latest(). */
 enum err js_query_retained(struct conn *c, struct str filter, struct str from, size_t bytes,
                            uint64_t ref);
-void     js_queries_fini(struct jetstream *js);
+/* Frees all open queries, without answering them. */
+void js_queries_fini(struct jetstream *js);
 
 /* ---- brokers.c ---- */
 
+/* These two create and free the table of other brokers. */
 void js_brokers_init(struct jetstream *js);
 void js_brokers_fini(struct jetstream *js);
-/* Tells the others of this broker; `leaves`: for the last time. */
+/* Sends this broker's address and readiness to the other brokers.  `is_leaving` marks the last
+ * heartbeat of a broker that stops. */
 void js_brokers_send_heartbeat(struct jetstream *js, bool is_leaving);
+/* Handles a heartbeat or a takeover announcement of another broker.  Malformed JSON is ignored. */
 void js_brokers_on_message(struct jetstream *js, struct str text);
-/* Of all brokers that were heard lately, this is the one to create streams. */
-bool     js_is_first_broker(const struct jetstream *js);
+/* Returns whether this broker has the lowest nonce of all that were heard in the last 3.5 s.  That
+ * broker creates missing streams; the others do so only after a longer wait. */
+bool js_is_first_broker(const struct jetstream *js);
+/* Tells the other brokers that an MQTT client has connected here, so that they close its old
+ * connection.  Sets *stamp to the Lamport time of the announcement.  Always returns NOTFOUND, which
+ * tells the front that no broker will hand over a session. */
 enum err js_announce_takeover(struct conn *c, const struct take_args *args, uint64_t *stamp);
-void     js_cluster(const struct server *s, struct cluster_view *view);
-bool     js_is_member(const struct server *s, struct str text);
-void     js_render_metrics(const struct server *s, struct buf *out);
+/* Fills in *view for GET /cluster.  Its texts point into the engine, so use them at once. */
+void js_cluster(const struct server *s, struct cluster_view *view);
+/* Returns whether `text`, a "host:port" by name or address, is this broker or one that was heard in
+ * the last 30 s. */
+bool js_is_member(const struct server *s, struct str text);
+/* Appends the metrics of metrics.def to `out`, in the text format of Prometheus. */
+void js_render_metrics(const struct server *s, struct buf *out);
 
 /* ---- monitor.c ---- */
 
+/* Checks the URLs of the option nats-monitor.  Returns INVALID, with the reason in `problem`, if
+ * one is malformed. */
 MUST_USE enum err js_monitor_check(const struct config *c, struct buf *problem);
-void              js_monitor_init(struct jetstream *js);
-void              js_monitor_tick(struct jetstream *js);
-bool              js_is_full(const struct jetstream *js);
-void              js_monitor_fini(struct jetstream *js);
-const char       *js_monitor_durability(const struct jetstream *js); /* for people */
+/* Creates the monitor, and starts its thread if the option nats-monitor is given. */
+void js_monitor_init(struct jetstream *js);
+/* Updates the result of js_is_full(), and polls the account and the monitoring ports once a
+ * second. */
+void js_monitor_tick(struct jetstream *js);
+/* Returns whether the NATS account or a monitored server has less free space than disk-reserve. */
+bool js_is_full(const struct jetstream *js);
+/* Waits for the monitor's thread to end, and frees the monitor. */
+void js_monitor_fini(struct jetstream *js);
+/* Returns a sentence for operators that says whether an acknowledged message is on disk. */
+const char *js_monitor_durability(const struct jetstream *js);
 
 #endif

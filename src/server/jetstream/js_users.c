@@ -1,5 +1,7 @@
-/* js_users.c - with this engine, users come from the configuration file
- * (server/config/config_users.h). */
+/* js_users.c - loads the broker's users from the configuration file.
+ *
+ * With the JetStream engine the broker has no database in which to store users, so they come from
+ * the [user] sections of the file (server/config/config_users.h), at the start and on SIGHUP. */
 #include "server/jetstream/jetstream_private.h"
 
 #include "base/mem.h"
@@ -14,7 +16,7 @@ is_in_file(const struct config_users *file, uint64_t id)
     return false;
 }
 
-/* Only the clients of users that changed have to log in again. */
+/* Unchanged users are left alone, so only the clients of changed users have to log in again. */
 void
 js_load_users(struct server *s)
 {

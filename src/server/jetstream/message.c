@@ -1,3 +1,4 @@
+/* message.c - the decoders of message.h.  All their input is untrusted. */
 #include "server/jetstream/message.h"
 
 #include "base/blob.h"
@@ -11,7 +12,7 @@
 
 #define TIME_US_MAX UINT64_C(253402300799000000) /* the end of the year 9999 */
 
-/* Takes what stands before `c`, and `c`, off the front. */
+/* Returns the text before the first `c`, and removes that text and `c` from the front of *rest. */
 static struct str
 cut_until(struct str *rest, uint8_t c)
 {
@@ -20,6 +21,7 @@ cut_until(struct str *rest, uint8_t c)
     return word;
 }
 
+/* Returns 0 unless the text is a decimal number up to STAMP_MAX. */
 static uint64_t
 parse_number(struct str text)
 {
@@ -27,7 +29,8 @@ parse_number(struct str text)
     return str_to_u64(text, &n) && n <= STAMP_MAX ? n : 0;
 }
 
-/* "2026-01-02T03:04:05.678901234Z"; 0: it is none. */
+/* Converts a time such as "2026-01-02T03:04:05.678901234Z" to microseconds since 1970.  Returns 0
+ * if the text is too short or the time is out of range. */
 static uint64_t
 read_time_us(struct str text)
 {
@@ -68,7 +71,10 @@ are_valid_headers(struct str text)
            (text.n == 0 || text.p[text.n - 1] == '\n');
 }
 
-/* The subject alone says whether a message is retained, also if another program published it. */
+/* Decodes the value of Hearsay-Headers to *at, advances *at, and returns the result.  Malformed
+ * headers are dropped.  Only the subject decides whether a message is retained, even if another
+ * program published it.  So the header that marks a retained message is added where it is missing,
+ * and headers that claim it falsely are dropped. */
 static struct str
 decode_headers(uint8_t **at, struct str value, bool is_retained)
 {
@@ -90,7 +96,8 @@ message_from_nats(const struct stream_partition *partition, const struct nats_me
     struct str subject = in->header[NATS_HEADER_SUBJECT], topic;
     uint8_t    room[TOPIC_BYTES_MAX];
     uint64_t   seq = parse_number(in->header[NATS_HEADER_SEQUENCE]);
-    if (partition->is_kept_stream) { /* "STREAM SEQ ...": where the log had it */
+    /* The source header is "STREAM SEQ ...", where SEQ is the message's number in the log. */
+    if (partition->is_kept_stream) {
         cut_until(&source, ' ');
         seq = parse_number(cut_until(&source, ' '));
     }
@@ -123,7 +130,7 @@ message_from_nats(const struct stream_partition *partition, const struct nats_me
     return m;
 }
 
-/* "NATS/1.0\r\nName: value\r\n..." */
+/* Finds the known headers in a raw header block: "NATS/1.0\r\nName: value\r\n...". */
 static void
 read_header_lines(struct str text, struct nats_message *m)
 {

@@ -1,12 +1,14 @@
-/* monitor.c - what an acknowledgement of the servers means, and whether they have room.
+/* monitor.c - checks whether the NATS servers sync to disk, and whether they have free space.
  *
- * A stream acknowledges a message when a majority of its servers has written it, but they sync
- * their files only every sync_interval.  Only their monitoring port tells that setting.
+ * A stream acknowledges a message when a majority of its servers has written it, but the servers
+ * sync their files only every sync_interval.  Operators should know whether a power cut can lose
+ * acknowledged messages.  Only a server's HTTP monitoring port reveals the setting, so a thread of
+ * the monitor fetches /varz from each URL in the option nats-monitor.
  *
- * Servers must not run full: in nats-server 2.9 a replica that reaches its limit first leaves
- * messages out, and differs from the others from then on.  So the broker refuses publishes while
- * less than disk-reserve is left, at a server or in the account.  It asks about both each second.
- */
+ * The servers must also never run full.  In nats-server 2.9, the replica that reaches its limit
+ * first skips messages, and differs from the other replicas from then on.  So the broker refuses
+ * publishes while a server or the NATS account has less free space than disk-reserve.  It polls
+ * both every second. */
 #include "server/jetstream/jetstream_private.h"
 
 #include "base/mem.h"
@@ -22,23 +24,25 @@ enum {
     NS_PER_MS    = 1000000,
 };
 
-/* The worst of all servers counts. */
+/* When a server syncs to disk, from best to worst.  The broker reports the worst of all servers.
+ * UNREACHABLE: /varz could not be fetched.  UNREPORTED: /varz has no sync_interval, as before
+ * nats-server 2.10. */
 enum sync { SYNC_ALWAYS, SYNC_UNREACHABLE, SYNC_INTERVAL, SYNC_UNREPORTED };
 
 struct js_monitor {
     struct jetstream *js;
-    struct worker    *worker; /* NULL: there is no port to ask */
+    struct worker    *worker; /* NULL without the option nats-monitor */
     struct mono       poll_at;
     char              durability[JS_WHY_BYTES];
     _Atomic bool      is_stopping;
-    uint64_t    server_free_bytes, account_free_bytes; /* UINT64_MAX: not known, or no limit */
+    uint64_t    server_free_bytes, account_free_bytes; /* UINT64_MAX if unknown or unlimited */
     struct list requests;
     bool        is_full;
-    /* The thread's, while it runs: */
+    /* The monitor's thread owns the following members while it polls. */
     const char *urls, *ca;
     enum sync   sync;
-    uint64_t    free_bytes; /* of the fullest */
-    char        found[JS_WHY_BYTES];
+    uint64_t    free_bytes;          /* of the fullest server */
+    char        found[JS_WHY_BYTES]; /* the next value of `durability` */
 };
 
 struct url {
@@ -47,6 +51,7 @@ struct url {
     bool     has_tls;
 };
 
+/* Parses "http://HOST[:PORT]" or "https://HOST[:PORT]", optionally followed by "/" or "/varz". */
 static bool
 read_url(struct str text, struct url *u)
 {
@@ -88,7 +93,8 @@ js_monitor_check(const struct config *c, struct buf *problem)
 
 /* ---- on the monitor's thread ---- */
 
-/* False: `why` says what went wrong. */
+/* Reads a server's whole HTTP response for /varz into `in`.  Returns false, with the reason in
+ * `why`, if that fails. */
 static bool
 fetch_varz(const struct js_monitor *m, const struct url *u, struct buf *in, struct buf *why)
 {
@@ -123,7 +129,8 @@ fetch_varz(const struct js_monitor *m, const struct url *u, struct buf *in, stru
     return is_whole;
 }
 
-/* The answer has more members than json_parse() takes.  Empty: it is not there. */
+/* Returns the number or word that follows `key` in the JSON text, or an empty text if the key is
+ * missing.  /varz has more members than json_parse() accepts, so this is a plain text search. */
 static struct str
 find_value(struct str text, struct str key)
 {
@@ -137,12 +144,15 @@ find_value(struct str text, struct str key)
     return str_cut(value, 0, n);
 }
 
+/* A limit (`most`) of 0 means that there is no limit. */
 static uint64_t
 bytes_left(uint64_t most, uint64_t used)
 {
     return most == 0 ? UINT64_MAX : most > used ? most - used : 0;
 }
 
+/* Fetches one server's /varz, and merges it into the worst sync setting and the least free space
+ * found so far. */
 static void
 poll_server(struct js_monitor *m, const struct url *u)
 {

@@ -1,12 +1,21 @@
-/* Three threads meet here: the loop's; the link's own, which connects and sends; and the one on
- * which libnats calls back.  They exchange records in two buffers under one lock, and each side
- * takes all that waits at once, so a message costs no allocation and a batch one wake-up.
+/* nats_link.c - the threads and buffers behind nats_link.h.
  *
- * Connections are numbered.  The loop says for which one it wrote a batch, so nothing that it gave
- * up on can leave on the next connection, behind what it sends there. */
+ * Three threads meet here: the loop's thread, the link's own thread, which connects and sends, and
+ * the thread on which libnats calls back.  They exchange serialised records through two shared
+ * buffers, `out` and `in`, under one lock:
+ *
+ *     loop:     writing --> out --> sending    link's thread
+ *     libnats:               in --> reading    loop
+ *
+ * The receiving side takes everything that waits at once, by swapping buffers.  So passing a
+ * message needs no allocation, and a whole batch needs only one wake-up.
+ *
+ * Connections are numbered, and a batch is submitted only if the connection for which the loop
+ * wrote it is still the current one.  Otherwise a message that the loop has given up on could leave
+ * on the next connection, after newer messages. */
 #include "server/jetstream/nats_link.h"
 
-#ifndef HAS_LIBNATS /* the Makefile says it */
+#ifndef HAS_LIBNATS /* normally defined by the Makefile */
 #define HAS_LIBNATS __has_include(<nats/nats.h>)
 #endif
 
@@ -70,20 +79,24 @@ nats_link_flush(struct nats_link *l, uint32_t batch_ms)
 #define LIBRARY LIBRARY_OF(NATS_VERSION_MAJOR, NATS_VERSION_MINOR)
 
 enum {
-    CONNECT_MS   = 2000,
-    RETRY_MS     = 250, /* after every server was tried; twice as long each time, up to ... */
+    CONNECT_MS = 2000,
+    /* The pause after all servers have been tried.  It doubles each time, up to RETRY_MS_MAX. */
+    RETRY_MS     = 250,
     RETRY_MS_MAX = 2000,
     PING_MS      = 1000,
-    PINGS_MAX    = 3, /* without an answer: the server stands still, and the next one is tried */
-    WRITE_MS     = 3000,
-    CLOSE_MS     = 1000,
-    IN_BYTES_MAX = 64 << 20,
-    IDLE_BUFFER_BYTES = 1 << 20, /* of a buffer that is empty */
-    TURN_RECORDS      = 512,     /* then others have their turn */
+    /* After this many unanswered pings the server counts as hung, and the link tries the next
+     * one. */
+    PINGS_MAX         = 3,
+    WRITE_MS          = 3000,
+    CLOSE_MS          = 1000,
+    IN_BYTES_MAX      = 64 << 20, /* above this, incoming messages are dropped */
+    IDLE_BUFFER_BYTES = 1 << 20,  /* an empty buffer that is larger than this is freed */
+    TURN_RECORDS      = 512,      /* handled in one turn, so that clients are served too */
     WHY_BYTES         = 400,
     LOCK_SPINS        = 50,
 };
 
+/* Pointers to the functions of libnats, which nats_link_check() fills in. */
 static struct {
 #define FUNCTION(name) __typeof__(&(name)) name; /* NOLINT(bugprone-macro-parentheses): a field */
 #include "server/jetstream/libnats.def"
@@ -93,10 +106,11 @@ static struct {
 enum record_kind { RECORD_MESSAGE, RECORD_LISTEN, RECORD_UP, RECORD_DOWN, RECORD_REFUSED };
 enum { TEXTS = 3 + NATS_HEADER_COUNT };
 
-/* Its texts follow, each with a zero byte behind it. */
+/* The header of a record in a buffer.  The subject, the reply subject, the data and the NATS
+ * headers follow it, each with a terminating zero byte. */
 struct record {
     enum record_kind kind;
-    uint32_t         number; /* a slot; UP: of the connection */
+    uint32_t         number; /* the slot; for RECORD_UP, the number of the connection */
     uint32_t         payload_bytes_max;
     uint32_t         bytes[TEXTS];
 };
@@ -111,27 +125,28 @@ struct nats_link {
     struct loop_waker      *waker;
     pthread_t               thread;
 
-    /* The loop's. */
+    /* Used only by the loop's thread. */
     struct loop      *loop;
     struct loop_timer batch_timer;
     uint32_t          batch_ms;
     struct buf        writing, reading;
-    uint32_t          current_number; /* the connection that is up; 0: none */
+    uint32_t          current_number; /* the connection that the loop knows to be up; 0 if none */
 
-    /* The link's thread's. */
+    /* Used only by the link's thread. */
     struct buf  sending;
     struct slot slot[NATS_SLOTS_MAX];
     struct str  server[NATS_SERVERS_MAX];
     uint32_t    server_count, server_next;
 
-    /* Under the lock. */
+    /* Shared, and protected by `lock`. */
     pthread_mutex_t lock;
     pthread_cond_t  changed;
     struct buf      out, in;
     natsConnection *conn;
-    uint32_t        number; /* of `conn` */
+    uint32_t        number; /* the number of `conn` */
     bool            has_ended, stop_requested;
-    bool            is_batching; /* the loop alone writes it, and so reads it without the lock */
+    /* Only the loop writes this member, so the loop may read it without the lock. */
+    bool is_batching;
 };
 
 /* ---- records ---- */
@@ -156,7 +171,8 @@ put_record(struct buf *to, struct record r, const struct nats_message *m)
     buf_grew(to, bytes);
 }
 
-/* The one at the front; how many bytes it takes. */
+/* Decodes the record at the front of `from` without consuming it, and returns its size in bytes.
+ * The texts of *m point into the buffer. */
 static size_t
 get_record(const struct buf *from, struct record *r, struct nats_message *m)
 {
@@ -178,7 +194,7 @@ text_of(struct str terminated)
     return terminated.n > 0 ? (const char *)terminated.p : NULL;
 }
 
-/* `empty` gets what `full` has. */
+/* Moves the contents of `full` to `empty` by exchanging the two buffers. */
 static void
 swap_buffers(struct buf *empty, struct buf *full)
 {
@@ -189,6 +205,7 @@ swap_buffers(struct buf *empty, struct buf *full)
     *full          = was;
 }
 
+/* Queues a record for the loop's thread.  RECORD_UP and RECORD_DOWN are never dropped. */
 static void
 post_to_loop(struct nats_link *l, struct record r, const struct nats_message *m)
 {
@@ -220,7 +237,8 @@ on_message(natsConnection *conn, natsSubscription *sub, natsMsg *msg, void *ctx)
     for (int i = NATS_HEADER_ID + 1; i < NATS_HEADER_COUNT; i++) {
         const char **value = NULL;
         int          count = 0;
-        /* The server adds its headers behind those of the publisher, who may use the same names. */
+        /* A publisher may use the same header names as the server.  The server adds its own headers
+         * last, so the last value is the one to trust. */
         if (libnats.natsMsgHeader_Values(msg, nats_header_name[i], &value, &count) == NATS_OK &&
             count > 0 && value[count - 1])
             m.header[i] = str_of(value[count - 1]);
@@ -237,7 +255,7 @@ on_error(natsConnection *conn, natsSubscription *sub, natsStatus status, void *c
 {
     const char *why = NULL;
     (void)sub;
-    if (status == NATS_SLOW_CONSUMER) /* what was dropped is read again from the streams */
+    if (status == NATS_SLOW_CONSUMER) /* the engine reads dropped messages again from the streams */
         return;
     libnats.natsConnection_GetLastError(conn, &why);
     post_reason(ctx, RECORD_REFUSED, why && *why ? why : libnats.natsStatus_GetText(status));
@@ -272,7 +290,7 @@ set_login(natsOptions *o, const struct nats_link_config *c, bool wants_tls)
     return s;
 }
 
-/* libnats begins its reasons with the place in its source. */
+/* Returns the last error text of libnats, without the source location at its beginning. */
 static const char *
 last_reason(natsStatus status)
 {
@@ -280,7 +298,7 @@ last_reason(natsStatus status)
     return behind ? behind + sizeof "):" : why && *why ? why : libnats.natsStatus_GetText(status);
 }
 
-/* Files are read anew each time, so renewed credentials and certificates need no restart. */
+/* The credentials and certificates are read on each attempt, so renewing them needs no restart. */
 static natsStatus
 connect_to_server(struct nats_link *l, struct str url, natsConnection **conn)
 {
@@ -295,7 +313,8 @@ connect_to_server(struct nats_link *l, struct str url, natsConnection **conn)
         libnats.natsOptions_SetPingInterval(o, PING_MS);
         libnats.natsOptions_SetMaxPingsOut(o, PINGS_MAX);
         libnats.natsOptions_SetWriteDeadline(o, WRITE_MS);
-        libnats.natsOptions_UseGlobalMessageDelivery(o, true); /* one thread: one order */
+        /* One delivery thread for all subscriptions keeps their messages in order. */
+        libnats.natsOptions_UseGlobalMessageDelivery(o, true);
         libnats.natsOptions_SetClosedCB(o, on_closed, l);
         libnats.natsOptions_SetErrorHandler(o, on_error, l);
         s = libnats.natsOptions_SetURL(o, text);
@@ -318,7 +337,9 @@ is_stopping(struct nats_link *l)
     return stop_requested;
 }
 
-/* Each server once.  The reason of one that answered says more than that of one that is off. */
+/* Tries each server once, and returns the first connection.  If all fail, reports RECORD_DOWN and
+ * returns NULL.  The report prefers the error of a server that answered, which says more than that
+ * of a server that is unreachable. */
 static natsConnection *
 connect_to_any(struct nats_link *l, struct str *server)
 {
@@ -369,9 +390,11 @@ subscribe_slot(natsConnection *conn, struct slot *slot, struct str subject)
     return libnats.natsConnection_Subscribe(&slot->sub, conn, text_of(subject), on_message, slot);
 }
 
-/* libnats holds publishes back for a millisecond, to send more at once, but sends a request and all
- * before it right away.  So each batch ends with a request to nobody, whose answer is not waited
- * for.  False: the connection broke. */
+/* Sends the records in l->sending.  Returns false if the connection has broken.
+ *
+ * libnats holds publishes back for a millisecond in order to send more at once, but it sends a
+ * request, and everything before it, immediately.  So each batch ends with a request to a subject
+ * without subscribers, and the link does not wait for the reply. */
 static bool
 send_batch(struct nats_link *l, natsConnection *conn)
 {
@@ -393,7 +416,8 @@ send_batch(struct nats_link *l, natsConnection *conn)
     return s == NATS_OK || s == NATS_TIMEOUT || s == NATS_NO_RESPONDERS;
 }
 
-/* Until the connection ends or the link stops. */
+/* Sends the loop's batches until the connection ends or the link stops, and then closes the
+ * connection. */
 static void
 serve_connection(struct nats_link *l, natsConnection *conn, struct str server)
 {
@@ -444,8 +468,9 @@ sleep_unless_stopping(struct nats_link *l, uint64_t ms)
     pthread_mutex_unlock(&l->lock);
 }
 
-/* libnats frees each message on a thread of its own, which it starts here and wakes for each one.
- * As a batch thread, that one waits for its turn and then frees many. */
+/* libnats frees each message on a thread of its own, which it starts in nats_Open() and wakes for
+ * every message.  That thread inherits SCHED_BATCH from this call, so it does not preempt others
+ * when it is woken, and frees many messages at a time. */
 static void
 open_library(void)
 {
@@ -479,9 +504,9 @@ run_link_thread(void *ctx)
         retry_ms = retry_ms < RETRY_MS_MAX ? 2 * retry_ms : retry_ms;
     }
     libnats.nats_ReleaseThreadMemory();
-    libnats.nats_CloseAndWait(0); /* nothing is called back from now on */
-    /* At the exit of the process, libnats 3.4 frees a list that OpenSSL frees again, unless it is
-     * open. */
+    libnats.nats_CloseAndWait(0); /* no callback runs after this */
+    /* Unless libnats 3.4 is open when the process exits, it frees a list that OpenSSL then frees a
+     * second time. */
     libnats.nats_Open(LOCK_SPINS);
     return NULL;
 }
@@ -516,8 +541,10 @@ dispatch_record(struct nats_link *l, const struct record *r, const struct nats_m
 static void
 on_wake(void *ctx)
 {
-    struct nats_link *l        = ctx;
-    bool              has_more = l->reading.n > 0; /* `in` may have filled up meanwhile */
+    struct nats_link *l = ctx;
+    /* While old records remain, `in` may fill without a wake-up, so this function must run
+     * again. */
+    bool has_more = l->reading.n > 0;
     if (!has_more) {
         pthread_mutex_lock(&l->lock);
         swap_buffers(&l->reading, &l->in);
@@ -550,6 +577,7 @@ nats_link_listen(struct nats_link *l, uint32_t slot, struct str subject)
                    &(struct nats_message){.subject = subject});
 }
 
+/* Passes the queued records to the link's thread, or drops them if their connection has ended. */
 static void
 submit_batch(struct nats_link *l)
 {
@@ -629,11 +657,13 @@ nats_link_new(struct loop *loop, const struct nats_link_config *config)
         l->slot[i].link = l;
     while (l->server_count < NATS_SERVERS_MAX && str_next_item(&list, &l->server[l->server_count]))
         l->server_count++;
-    l->server_next = (uint32_t)entropy_u64(); /* brokers spread over the servers */
+    /* A random start spreads the brokers over the servers. */
+    l->server_next = (uint32_t)entropy_u64();
     pthread_mutex_init(&l->lock, NULL);
     pthread_cond_init(&l->changed, NULL);
 
-    sigfillset(&every); /* the threads of libnats inherit it: no signal interrupts their calls */
+    /* The threads of libnats inherit this mask, so no signal interrupts their system calls. */
+    sigfillset(&every);
     pthread_sigmask(SIG_SETMASK, &every, &before);
     CHECK(pthread_create(&l->thread, NULL, run_link_thread, l) == 0);
     pthread_sigmask(SIG_SETMASK, &before, NULL);

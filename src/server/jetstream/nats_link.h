@@ -1,20 +1,25 @@
-/* nats_link.h - one connection to a NATS cluster, for the loop's thread, which never waits for it.
+/* nats_link.h - one connection to a NATS cluster that never blocks the event loop.
  *
- * libnats speaks the protocol, logs in and does TLS.  Its calls block, so a thread of the link
- * makes them, and connects to the next server whenever the connection ends.  Nothing is sent twice
- * and no subscription survives: what was sent before down() may or may not have arrived.
+ * libnats speaks the protocol, logs in and does TLS, but its calls block.  The link therefore makes
+ * those calls on a thread of its own.  The loop's thread only queues messages and receives
+ * callbacks.  Whenever the connection ends, the link connects to the next server of its list.
  *
- * The library is loaded when a link is made, so a broker with another engine pays nothing for it.
- */
+ * The link sends nothing twice, and does not restore subscriptions.  After the callback down(), any
+ * message that was sent before may or may not have arrived.  After each up(), the caller must
+ * subscribe again with nats_link_listen().
+ *
+ * libnats is loaded with dlopen() in nats_link_check(), so a broker with another engine neither
+ * needs the library nor pays for it.  Call all functions of a link on the loop's thread. */
 #ifndef SERVER_JETSTREAM_NATS_LINK_H
 #define SERVER_JETSTREAM_NATS_LINK_H
 
 #include "base/buf.h"
 #include "io/loop.h"
 
+/* A slot is a number, chosen by the caller, that holds one NATS subscription. */
 enum { NATS_SERVERS_MAX = 32, NATS_SLOTS_MAX = 66 };
 
-/* The headers that the broker writes or reads. */
+/* The NATS headers that the broker writes or reads: X(name of the constant, name on the wire). */
 #define NATS_HEADERS(X)                                                                            \
     X(ID, "Nats-Msg-Id")                                                                           \
     X(ORIGIN, "Hearsay")                                                                           \
@@ -32,48 +37,64 @@ enum nats_header {
 };
 extern const char *const nats_header_name[NATS_HEADER_COUNT];
 
-/* What is empty is not there.  Only `data` may contain a zero byte. */
+/* A message to or from NATS.  An empty text means that the field or header is absent.  Only `data`
+ * may contain a zero byte. */
 struct nats_message {
     struct str subject, reply, data;
     struct str header[NATS_HEADER_COUNT];
 };
 
 struct nats_link_config {
-    /* Borrowed while the link lives; empty: not given.  `servers` has commas between them. */
+    /* The options nats, nats-user and so on.  The strings must outlive the link; an empty string
+     * means that the option is not given.  `servers` is a comma-separated list of URLs. */
     const char *servers, *user, *password, *credentials, *ca, *cert, *key;
-    const char *name;          /* of this client, for the servers' operators */
-    const char *flush_subject; /* a subject that nobody subscribes to */
+    const char *name; /* the name of this client, as the servers show it to operators */
+    /* A subject without subscribers.  The link sends a request to it to make libnats flush its
+     * buffer. */
+    const char *flush_subject;
 
-    /* On the loop's thread.  A server is "host:port", without a password. */
+    /* The callbacks run on the loop's thread, and their arguments are valid only during the call.
+     *
+     * up() reports a new connection.  `server` is "host:port", without any password, and
+     * `payload_bytes_max` is that server's max_payload. */
     void (*up)(void *ctx, struct str server, size_t payload_bytes_max);
-    /* The connection ended, or none of the servers took a new one. */
+    /* Reports that the connection has ended, or that no server accepted a new one. */
     void (*down)(void *ctx, struct str why);
-    /* The server refused something, such as a subject that this user may not use. */
+    /* Reports that the server refused an operation, such as the use of a forbidden subject. */
     void (*refused)(void *ctx, struct str why);
+    /* Delivers a message that arrived for the subscription in `slot`. */
     void (*message)(void *ctx, uint32_t slot, const struct nats_message *m);
     void *ctx;
 };
 
 struct nats_link;
 
-/* Is libnats there?  INVALID: `problem` names the package. */
+/* Loads libnats.  Returns INVALID if the library is missing or the program was built without it;
+ * `problem` then names the package to install. */
 MUST_USE enum err nats_link_check(struct buf *problem);
-/* After nats_link_check().  One for each process: libnats has threads of its own. */
+/* Creates a link and starts to connect in the background.  nats_link_check() must have succeeded.
+ * A process may have only one link, because libnats has process-wide threads. */
 struct nats_link *nats_link_new(struct loop *loop, const struct nats_link_config *config);
-/* Sends what is left, and waits some seconds at most. */
+/* Sends the messages that are still queued, closes the connection and frees the link.  This call
+ * blocks, but for a few seconds at most. */
 void nats_link_free(struct nats_link *l);
 
-/* These two are carried out in their order, at the next nats_link_flush(), and dropped unless the
- * link is up.  Callers bound how much they send without an answer. */
+/* Queues a copy of the message, which is sent after the next nats_link_flush().  Messages and
+ * nats_link_listen() calls take effect in the order in which they were queued; while the link is
+ * down, both are dropped.  The queue has no limit, so callers must limit how much they send without
+ * a reply. */
 void nats_link_send(struct nats_link *l, const struct nats_message *m);
-/* In the place of what this slot subscribed to before; empty: nothing.  Messages are dropped while
- * the loop is 64 MiB behind. */
+/* Queues a subscription to `subject`, which replaces the previous subscription in `slot`.  An empty
+ * subject only unsubscribes.  Incoming messages are dropped while 64 MiB of them wait for the
+ * loop. */
 void nats_link_listen(struct nats_link *l, uint32_t slot, struct str subject);
-/* `batch_ms` above 0: until the next call, messages go both ways at this interval instead of at
- * once, which saves most wake-ups. */
+/* Hands the queue to the link's thread, at once if `batch_ms` is 0.  With a larger value, the link
+ * sends and delivers messages in batches at that interval, which saves most thread wake-ups.  The
+ * interval stays in force until the next call. */
 void nats_link_flush(struct nats_link *l, uint32_t batch_ms);
 
-/* NULL, or what is wrong with this item of `servers`.  *shown: its "host:port". */
+/* Checks one URL of `servers`.  Returns NULL if the URL is valid, or else a text that says what is
+ * wrong.  Sets *shown to the "host:port" part of `url`, without the login, for use in messages. */
 const char *nats_url_problem(struct str url, struct str *shown);
 
 #endif

@@ -1,4 +1,5 @@
-/* nats_url.c - the part of nats_link.h that needs no libnats. */
+/* nats_url.c - the parts of nats_link.h that need no libnats: header names and the check of
+ * URLs. */
 #include "server/jetstream/nats_link.h"
 
 const char *const nats_header_name[NATS_HEADER_COUNT] = {

@@ -1,12 +1,17 @@
-/* publishing.c - publishes, from a front to a stream and back.
+/* publishing.c - sends publishes to their logs, retries them, and answers the clients in order.
  *
- * Each publish is in two lists: that of its stream, until the stream has answered; and that of its
- * conn, since a front wants its answers in order, whatever the streams do.
+ * Each publish is in two lists.  It is in its log's list until the stream has acknowledged it.  It
+ * is also in a chain of its connection's publishes, because a front needs its answers in the order
+ * of the publishes, even if different streams reply in another order.
  *
- * A stream answers in the order in which it was asked.  When it skips a publish, refuses one or
- * falls silent, the broker stops sending, waits for a leader, and sends all that have no answer
- * again, in their order.  Nats-Msg-Id makes the stream store each of them once.  A publish is not
- * sent again if a later one of its conn to its topic is stored already: it would come second. */
+ * A stream acknowledges publishes in the order in which it received them.  When it skips a publish,
+ * refuses one or falls silent, the broker suspects the log: it stops sending, and waits until a
+ * poll finds a leader.  It then sends all unacknowledged publishes again, in their order.  A retry
+ * has the same Nats-Msg-Id as the first attempt, so the stream stores each message only once.
+ *
+ * A publish is not sent again if a later publish of the same connection and topic is already
+ * stored, because the two would change places.  It fails instead: with UNKNOWN if an earlier
+ * attempt may have been stored, and otherwise with UNAVAILABLE. */
 #include "server/jetstream/jetstream_private.h"
 
 #include "base/blob.h"
@@ -20,30 +25,35 @@
 #include "server/keys.h"
 
 enum {
-    WINDOW       = 4096, /* publishes without an answer, and their bytes: then clients are paused */
+    /* The limits on the number and the bytes of unanswered publishes.  At either, clients are
+     * paused. */
+    WINDOW       = 4096,
     WINDOW_BYTES = 32 << 20,
-    SILENT_MS    = 1500,
-    BYTES_PER_MS = 8 << 10, /* large messages get more time: as with 8 MiB a second */
-    ATTEMPTS     = 26,      /* that the subject of an answer tells apart */
+    SILENT_MS    = 1500,    /* a log is suspected after this long without an acknowledgement */
+    BYTES_PER_MS = 8 << 10, /* extra time for the bytes in flight, at about 8 MB a second */
+    ATTEMPTS     = 26,      /* the number of attempts that a reply subject can tell apart */
 };
 
 struct publish {
-    struct list         in_stream; /* in log.unanswered */
+    struct list         in_stream; /* node in log.unanswered */
     struct log         *log;
-    struct publish     *next; /* of its conn */
+    struct publish     *next; /* the next publish of the same connection */
     struct asker        who;
     struct outcome      outcome;
-    struct nats_message message; /* lies in `memory` */
+    struct nats_message message; /* its texts point into `memory` */
     uint8_t            *memory;
     size_t              bytes;
     uint64_t            topic_hash, time_us;
-    uint64_t            head; /* of the stream, before it was sent */
+    uint64_t            head; /* the log's head before this publish was sent */
     struct mono         arrived, sent;
     struct list         requests;
-    uint32_t            open_attempts; /* attempts that may have been stored */
-    uint8_t             attempt;       /* the last one */
-    bool                was_sent, has_key, is_overtaken;
-    bool                is_done, is_behind; /* another of its conn has no answer yet */
+    uint32_t            open_attempts; /* the attempts that the stream may have stored */
+    uint8_t             attempt;       /* the number of the latest attempt, modulo ATTEMPTS */
+    /* is_overtaken: a later publish of the same connection and topic has been stored. */
+    bool was_sent, has_key, is_overtaken;
+    /* is_done: the outcome is known.  is_behind: an earlier publish of the same connection has not
+     * been answered yet. */
+    bool is_done, is_behind;
 };
 
 #define PUBLISH_OF(node) LIST_OF(node, struct publish, in_stream)
@@ -71,7 +81,8 @@ publishing_has_room(const struct server *s)
     return s->jetstream->publishes.used < WINDOW && s->jetstream->publish_bytes < WINDOW_BYTES;
 }
 
-/* While many publishes queue at the servers, a small part of their time is not missed. */
+/* While many publishes queue at the servers, a delay of a twelfth of their latency hardly matters,
+ * and it saves thread wake-ups. */
 uint32_t
 publishing_batch_ms(const struct jetstream *js)
 {
@@ -82,6 +93,8 @@ publishing_batch_ms(const struct jetstream *js)
 
 /* ---- answers ---- */
 
+/* Records the outcome of `p`.  If no earlier publish of its connection is unanswered, answers and
+ * frees `p` and the finished publishes that follow it. */
 static void
 finish_publish(struct publish *p, enum err err)
 {
@@ -117,16 +130,21 @@ finish_publish(struct publish *p, enum err err)
     js_schedule_turn(js);
 }
 
+/* Fails the publish: with UNKNOWN if an attempt may have been stored, and else with
+ * `if_not_stored`. */
 static void
 give_up(struct publish *p, enum err if_not_stored)
 {
     finish_publish(p, p->open_attempts > 0 ? ERR_UNKNOWN : if_not_stored);
 }
 
-/* ---- a key that the stream knows ---- */
+/* ---- an idempotency key that the stream has seen before ---- */
 
 static void fetch_original(struct publish *p);
 
+/* Finishes a publish that the stream reported as a duplicate of `first`.  A different topic or body
+ * means that the client has reused the key (INVALID).  With the same time and Lamport time, `first`
+ * is this very publish, stored by an earlier attempt.  Otherwise the client has repeated it. */
 static void
 compare_with_original(struct publish *p, const struct message *first)
 {
@@ -134,7 +152,8 @@ compare_with_original(struct publish *p, const struct message *first)
     p->outcome.is_repeated =
         is_same && (first->time_us != p->time_us || first->lamport != p->outcome.lamport);
     p->outcome.lamport = first->lamport;
-    if (p->outcome.is_repeated) { /* nothing is sent any more: the memory is free for its origin */
+    /* The message will not be sent again, so its memory can hold the origin of the original. */
+    if (p->outcome.is_repeated) {
         uint8_t *at = p->memory = mem_resize(p->memory, first->origin.n);
         p->message =
             (struct nats_message){.header[NATS_HEADER_ORIGIN] = str_copy(&at, first->origin)};
@@ -156,7 +175,8 @@ on_original(void *ctx, uint32_t is_retry_timer, const struct nats_message *reply
     if (first) {
         compare_with_original(p, first);
     } else if (a.code == API_NO_MESSAGE && p->outcome.mark.seq < p->log->first) {
-        p->outcome.is_repeated = true; /* retention was faster: its id is all that is left */
+        /* Retention has removed the original, so only its id is known. */
+        p->outcome.is_repeated = true;
         p->message = (struct nats_message){.header[NATS_HEADER_ORIGIN] = ORIGIN_UNKNOWN};
         finish_publish(p, ERR_OK);
     } else if (js_has_elapsed(js, p->arrived, JS_GIVE_UP_MS)) {
@@ -173,7 +193,8 @@ on_original(void *ctx, uint32_t is_retry_timer, const struct nats_message *reply
     blob_drop(first);
 }
 
-/* The receipt is that of the first message, and a key that is used for another one is a mistake. */
+/* Fetches the message that first used the publish's key.  The client's receipt must describe that
+ * message, and the broker must refuse a key that is reused for a different message. */
 static void
 fetch_original(struct publish *p)
 {
@@ -189,7 +210,7 @@ fetch_original(struct publish *p)
                                              .ctx      = p});
 }
 
-/* ---- what a stream answers ---- */
+/* ---- acknowledgements ---- */
 
 static void
 on_stored(struct publish *p, uint64_t seq, bool is_duplicate)
@@ -205,7 +226,7 @@ on_stored(struct publish *p, uint64_t seq, bool is_duplicate)
     l->js->answer_ms = mono_since(l->answered_at, p->sent);
     p->outcome.mark  = (struct mark){l->id, seq};
     log_raise_head(l, seq);
-    if (skips && !is_duplicate) /* servers may name a duplicate before its turn */
+    if (skips && !is_duplicate) /* servers may acknowledge a duplicate out of order */
         log_suspect(l, "it left publishes out; try again soon");
     list_remove(&p->in_stream);
     if (is_duplicate && p->has_key)
@@ -237,7 +258,9 @@ publishing_on_ack(struct jetstream *js, uint64_t handle, uint8_t attempt,
     if (seq > 0 && seq <= STAMP_MAX && str_eq(api_text(&a.all, "stream"), str_of(p->log->name))) {
         if (seq > p->head || api_flag(&a.all, "duplicate"))
             on_stored(p, seq, api_flag(&a.all, "duplicate"));
-        else if (attempt == p->attempt) /* its id would be that of an earlier message */
+        /* The stream has assigned a number that it had used before, so the message's id would not
+         * be unique. */
+        else if (attempt == p->attempt)
             log_suspect(p->log, "it counts from an earlier message again; try again soon");
         return;
     }
@@ -269,7 +292,9 @@ send_publish(struct publish *p)
     js_schedule_turn(js);
 }
 
-/* One that no server can have is refused as soon as new ones are. */
+/* Returns whether the broker should stop trying.  A publish that may have been stored is retried
+ * for JS_GIVE_UP_MS.  One that no server can have waits only for JS_HOLD_MS, like a new publish.
+ * Neither waits for a log that has no majority or is UNKNOWN. */
 static bool
 has_timed_out(const struct publish *p)
 {
@@ -278,7 +303,8 @@ has_timed_out(const struct publish *p)
            (l->state != LOG_UP && (l->is_refusing || l->state == LOG_UNKNOWN));
 }
 
-/* No server has this publish, but one may have a later publish of the same conn and topic. */
+/* Returns whether all attempts of this publish were refused, while a server may have stored a later
+ * publish of the same connection and topic. */
 static bool
 may_be_overtaken(const struct publish *p)
 {
@@ -289,7 +315,8 @@ may_be_overtaken(const struct publish *p)
     return false;
 }
 
-/* finish_publish() frees only publishes that have left this list. */
+/* The loop is safe although give_up() may free several publishes, because finish_publish() frees
+ * only publishes that have already left this list. */
 void
 publishing_resume(struct log *l)
 {
@@ -323,7 +350,7 @@ publishing_tick(struct log *l)
     }
 }
 
-/* ---- a publish ---- */
+/* ---- a new publish ---- */
 
 static void
 put_number(struct buf *to, uint64_t n, struct str behind)
@@ -333,7 +360,9 @@ put_number(struct buf *to, uint64_t n, struct str behind)
     js_append(to, behind);
 }
 
-/* A client's key is the same at every broker, and its user's own. */
+/* Appends the Nats-Msg-Id.  Without an idempotency key, the id is this broker's nonce and a serial
+ * number.  With a key, it is a hash of the user and the key, so that it is the same at every broker
+ * and differs between users. */
 static void
 put_id(struct buf *to, struct jetstream *js, const struct conn *c, struct str key)
 {
@@ -348,13 +377,17 @@ put_id(struct buf *to, struct jetstream *js, const struct conn *c, struct str ke
     digits_hex64(text, half[0]);
     digits_hex64(text + DIGITS_HEX64, half[1]);
     js_append(to, (struct str){(const uint8_t *)text, DIGITS_HEX64});
-    size_t from = DIGITS_HEX64; /* every replica stores it, and has it in memory for 2 minutes */
+    /* Leading zeros of the second half are left out, because every replica stores the id and keeps
+     * it in memory for 2 minutes. */
+    size_t from = DIGITS_HEX64;
     while (from < sizeof text && text[from] == '0')
         from++;
     js_append(to, (struct str){(const uint8_t *)text + from, sizeof text - from});
 }
 
-/* Subscriptions merge streams by time: no two publishes of this broker have the same. */
+/* Gives the publish its wall-clock time and its Lamport time.  Sessions merge the logs by
+ * wall-clock time, so each publish of this broker gets a later time than the one before, unless the
+ * clock has stepped back by a millisecond or more. */
 static void
 stamp_publish(struct jetstream *js, struct publish *p, uint64_t client_stamp)
 {
@@ -367,11 +400,12 @@ stamp_publish(struct jetstream *js, struct publish *p, uint64_t client_stamp)
     p->outcome.lamport = js_next_stamp(js, now_us);
 }
 
-/* False: the servers take nothing that long. */
+/* Builds the NATS message in p->memory.  Returns false if it would exceed the servers'
+ * max_payload. */
 static bool
 write_message(struct publish *p, const struct conn *c, const struct publish_args *args)
 {
-    enum { NAMES_BYTES = 128 }; /* of the headers */
+    enum { NAMES_BYTES = 128 }; /* an allowance for the names of the headers */
     struct jetstream *js = p->log->js;
     struct buf       *t  = &js->text;
     struct msg        m  = {.topic = args->topic, .headers = args->headers};
@@ -412,7 +446,7 @@ publishing_start(struct server *s, struct conn *c, const struct publish_args *ar
     struct log       *l  = &js->log[subject_stream(args->topic, js->streams)];
     if (life_is_ending(s->life))
         return ERR_REFUSED;
-    if (log_refuses_clients(l)) /* a will waits in its session */
+    if (log_refuses_clients(l)) /* after BUSY, a will stays in its session for a retry */
         return c ? js_unavailable(js, l->why) : ERR_BUSY;
     if (js_is_full(js))
         return ERR_FULL;

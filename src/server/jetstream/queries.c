@@ -1,8 +1,14 @@
-/* queries.c - the newest message of a topic, and the retained messages of a filter.
+/* queries.c - finds the newest message of a topic, and the retained messages that match a filter.
  *
- * Both are the last message of a subject.  The log has it, unless retention has removed it: then
- * the log's second stream does.  The leaders are asked, so that a client finds what it has just
- * published; without a leader, any replica is. */
+ * Both come down to a lookup: a request for the last message of one subject.  The log has that
+ * message, unless retention has removed it; the lookup then tries the log's kept stream.  A lookup
+ * asks the stream's leader, so that a client finds what it has just published.  If there is no
+ * leader, or the leader does not reply, the lookup asks any replica with a direct get.
+ *
+ * A query is one request of a client.  For the newest message of a topic, it makes two lookups, for
+ * the plain and the retained subject, and returns the later message.  For retained messages, it
+ * gets the matching topics from a catalog (catalog.h), and looks them up in batches until the page
+ * is full. */
 #include "server/jetstream/catalog.h"
 
 #include "base/blob.h"
@@ -15,36 +21,43 @@
 
 enum {
     QUERIES_MAX  = 1024,
-    LOOKUPS_MAX  = 32, /* of one query at a time */
-    LOOKUP_BYTES = 1 << 20,
-    NAMES_MAX    = 2000, /* that one page looks at */
+    LOOKUPS_MAX  = 32,      /* the most lookups in one batch of a query */
+    LOOKUP_BYTES = 1 << 20, /* the expected size of a batch's replies, at most */
+    NAMES_MAX    = 2000,    /* the most topics that are looked up for one page */
 };
 
-/* For the last message of one subject. */
+/* The search for the last message of one subject. */
 struct lookup {
-    struct str      topic;
-    struct log     *log;
+    struct str  topic;
+    struct log *log;
+    /* The flags describe the next request.  is_retained: it asks for the topic's retained subject.
+     * is_kept: it goes to the kept stream.  is_direct: it goes to any replica instead of the
+     * leader.  is_backing_off: it is only a timer, which delays the retry. */
     bool            is_retained, is_kept, is_direct, is_backing_off;
-    bool            is_pending;
+    bool            is_pending; /* counted in jetstream.lookups_pending */
     struct message *found;
     struct query   *query;
-    struct list     waiting; /* for the answers to others */
+    struct list     waiting; /* node in jetstream.lookups_waiting */
 };
 
 struct query {
-    struct jetstream   *js;
-    struct list         in_all, requests;
-    uint64_t            conn, ref;
-    struct mono         began;
-    bool                wants_retained;
-    struct vector       heads;        /* the newest message is not older than these */
-    struct buf          filter, from; /* of a page; `from` becomes where the next one begins */
-    struct buf          names;        /* to look at, each with a zero behind it */
-    size_t              names_done;   /* bytes of them */
+    struct jetstream *js;
+    struct list       in_all, requests;
+    uint64_t          conn, ref;
+    struct mono       began;
+    bool              wants_retained;
+    struct vector     heads; /* the heads of the logs when the query began */
+    /* For retained messages: the filter, and the first topic of the page.  Later, `from` becomes
+     * the first topic of the next page, or empty if there is none. */
+    struct buf          filter, from;
+    struct buf          names;      /* the topics to look up, each with a terminating zero */
+    size_t              names_done; /* the bytes of `names` whose lookups have been started */
     size_t              bytes_max;
     struct message_ring found;
-    uint32_t            count, pending, window;
-    struct lookup       lookup[LOOKUPS_MAX];
+    /* The lookups in the current batch, how many of them are unfinished, and the size of the next
+     * batch. */
+    uint32_t      count, pending, window;
+    struct lookup lookup[LOOKUPS_MAX];
 };
 
 static void
@@ -66,7 +79,7 @@ free_query(struct query *q)
     mem_free(q);
 }
 
-/* NULL: it is gone. */
+/* Returns the query's connection, or NULL if the connection has closed or is closing. */
 static struct conn *
 conn_of(const struct query *q)
 {
@@ -101,7 +114,8 @@ answer_latest(struct query *q, struct conn *c)
     struct message *m = !plain || (retained && retained->seq > plain->seq) ? retained : plain;
     struct entry    e = m ? message_entry(m, q->lookup[0].log->id) : (struct entry){0};
     bool            is_there = m && m->topic.n > 0 && !entry_is_expired(&e, server_wall(c->server));
-    /* A replica may lag: a reader that goes on from here must not miss what it lacked. */
+    /* A replica may lag and return an older message.  The reported cursor then points at that
+     * message, so that a client that continues from the cursor still receives the newer ones. */
     if (q->lookup[0].is_direct || q->lookup[1].is_direct)
         CHECK(vector_set(&q->heads, (struct mark){q->lookup[0].log->id, m ? m->seq : 0}) == ERR_OK);
     q->js->reply_heads = &q->heads;
@@ -133,11 +147,12 @@ answer_retained(struct query *q, struct conn *c)
     blob_drop(page);
 }
 
-/* ---- looking ---- */
+/* ---- lookups ---- */
 
 static void send_lookup(struct lookup *k);
 
-/* Each answer may be of the largest size, and a server drops a client for which 64 MiB wait. */
+/* Sends as many waiting lookups as the budget for replies allows.  Each reply may be as large as
+ * max_payload, and a server disconnects a client for which 64 MiB of output are waiting. */
 static void
 send_waiting_lookups(struct jetstream *js)
 {
@@ -161,7 +176,7 @@ add_lookup(struct query *q, struct str topic, bool is_retained)
     send_waiting_lookups(q->js);
 }
 
-/* False: there are no more names. */
+/* Starts the next batch of lookups.  Returns false if no topics are left. */
 static bool
 start_next_lookups(struct query *q)
 {
@@ -175,7 +190,8 @@ start_next_lookups(struct query *q)
     return q->count > 0;
 }
 
-/* False: the page is full, and `from` is where the next one begins. */
+/* Adds the results of a finished batch to the page.  Returns false if the page is full; `from` is
+ * then the first topic of the next page. */
 static bool
 collect_lookups(struct query *q)
 {
@@ -188,7 +204,7 @@ collect_lookups(struct query *q)
             return false;
         }
         if (!m || m->body.n == 0 || !str_eq(m->topic, q->lookup[i].topic))
-            continue; /* an empty one says that there is none */
+            continue; /* an empty body means that the retained message was deleted */
         ring_push(&q->found, m);
         q->lookup[i].found = NULL;
         largest            = m->body.n > largest ? m->body.n : largest;
@@ -199,6 +215,8 @@ collect_lookups(struct query *q)
     return true;
 }
 
+/* Starts the next batch if the query needs one.  Otherwise answers the client and frees the
+ * query. */
 static void
 continue_query(struct query *q)
 {
@@ -214,7 +232,8 @@ continue_query(struct query *q)
     free_query(q);
 }
 
-/* OK, NOTFOUND, or TIMEOUT: no answer that says either. */
+/* Decodes a reply into k->found.  Returns OK, NOTFOUND if the stream has no such message, or
+ * TIMEOUT if the reply is missing or says neither. */
 static enum err
 read_answer(struct lookup *k, const struct nats_message *reply)
 {
@@ -236,6 +255,9 @@ read_answer(struct lookup *k, const struct nats_message *reply)
     return k->found ? ERR_OK : ERR_TIMEOUT;
 }
 
+/* Finishes the lookup, or sends its next attempt.  After NOTFOUND in the log, that goes to the kept
+ * stream.  After a failure at the leader it goes to any replica, and after a failure there the
+ * lookup pauses for a tick and starts again. */
 static void
 handle_lookup_reply(struct query *q, struct lookup *k, const struct nats_message *reply)
 {
@@ -296,7 +318,7 @@ send_lookup(struct lookup *k)
                                .tag      = (uint32_t)(k - q->lookup)});
 }
 
-/* ---- the calls ---- */
+/* ---- starting a query ---- */
 
 static enum err
 new_query(struct conn *c, uint64_t ref, struct query **out)
@@ -359,7 +381,8 @@ on_catalog(void *ctx, const struct catalog *catalog)
         fail_query(q, catalog->why);
         return;
     }
-    /* Only wanted names count, and the next page begins at one: the client gets to see it. */
+    /* Topics that the client may not read are skipped before they are counted.  The client sees the
+     * topic at which the next page begins, so that must be a permitted one too. */
     uint32_t at = catalog_find(catalog, buf_str(&q->from));
     for (uint32_t count = 0; c && at < catalog->count; at++) {
         if (!is_wanted(q, c, catalog->row[at].name))

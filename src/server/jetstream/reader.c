@@ -1,26 +1,44 @@
+/* reader.c - the rounds of the readers that reader.h describes.
+ *
+ *     IDLE --> WAITING --> RUNNING --> IDLE           the round made progress
+ *                                  --> WAITING        the leader must confirm, or a search
+ * continues
+ *                                  --> BACKING_OFF    no progress; WAITING again at the next tick
+ *
+ * All readers share one limit on the rounds in flight, which adjust_concurrency() adapts, and one
+ * limit on the memory of their queues. */
 #include "server/jetstream/reader.h"
 
 #include "base/blob.h"
 #include "base/mem.h"
 
 enum {
-    WINDOW_FIRST   = 1,
-    WINDOW_MAX     = 64,
-    ROUND_BYTES    = 1 << 20,
-    UNFILTERED_MAX = 8, /* messages to the target: all are read, which needs no leader */
-    MISSING_ROUNDS_MAX =
-        10, /* rounds before a message that the stream counts is taken for deleted */
-    LEADER_MS = 10000,
+    WINDOW_FIRST = 1,
+    WINDOW_MAX   = 64,
+    /* the window is limited so that a round's replies are about this size */
+    ROUND_BYTES = 1 << 20,
+    /* If at most this many messages remain, all are read without the pattern, which needs no
+     * confirmation by the leader. */
+    UNFILTERED_MAX = 8,
+    /* After this many failed rounds, a message that lies below the head but that the leader
+     * does not return is considered deleted. */
+    MISSING_ROUNDS_MAX = 10,
+    LEADER_MS = 10000, /* how long readers ask the leader after a replica failed to reply */
 };
 
+/* NONE: no usable reply.  MISSING: the server has no such message. */
 enum result { RESULT_NONE, RESULT_FOUND, RESULT_MISSING };
 
-/* With a pattern there is one get more, the probe: for the first number, without the pattern.  If
- * it skips messages then retention has removed them, and they may have matched.  A leader is also
- * asked for the target: right after its election, it may not have that yet. */
+/* The requests of one round, and their replies.  Index i < count is the get for the sequence number
+ * `next` + i.  A round with a pattern has up to two more gets, both without the pattern:
+ *
+ * - Index `count` asks for `next`.  If the reply is a later message, retention has removed the
+ *   messages in between.  They may have matched, so the reader reports a gap.
+ * - Index `count` + 1 asks for `target`, if the round goes to the leader.  Right after its
+ *   election, a leader may not have that message yet, and its "no match" would then be wrong. */
 struct round {
     uint32_t        count, pending;
-    size_t          bytes; /* of its answers; SIZE_MAX: one did not come */
+    size_t          bytes; /* the size of the replies; SIZE_MAX if one timed out */
     bool            has_pattern, asks_leader;
     enum result     result[WINDOW_MAX + 2];
     struct message *message[WINDOW_MAX + 2];
@@ -74,6 +92,7 @@ js_reader_pop(struct reader *r)
     return m;
 }
 
+/* Discards the queued messages, and moves `next` back so that they are read again. */
 static void
 drop_queue(struct reader *r)
 {
@@ -84,6 +103,8 @@ drop_queue(struct reader *r)
     list_remove(&r->holding);
 }
 
+/* Drops the least recently used queues until all fit into READ_BYTES_MAX.  Stops at the queue of
+ * `but`, which has just been filled. */
 static void
 make_room(struct jetstream *js, const struct reader *but)
 {
@@ -106,7 +127,10 @@ free_round(struct reader *r)
     r->round = NULL;
 }
 
-/* The leader has no message from `next` on. */
+/* Handles a reply that says that there is no message from `next` on.  A replica may lag, so the
+ * leader must confirm it.  With a pattern, the leader's reply counts once the leader is known to
+ * have `target`.  Without a pattern, the messages should exist, so they become a gap only after
+ * MISSING_ROUNDS_MAX failed rounds. */
 static void
 handle_end_of_stream(struct reader *r, bool has_pattern)
 {
@@ -121,6 +145,9 @@ handle_end_of_stream(struct reader *r, bool has_pattern)
     }
 }
 
+/* Queues the messages of a finished round in order, and adapts the window.  The window doubles if
+ * more than a quarter of the gets were useful and more than a quarter of the messages passed were
+ * queued; otherwise it is halved. */
 static void
 chain_replies(struct reader *r)
 {
@@ -162,15 +189,17 @@ middle_of(const struct reader *r)
     return r->next + (r->target - r->next) / 2;
 }
 
-/* In doubt it ends too early: the client gets more than it asked for, never less. */
+/* Takes one step of the binary search by time, and returns whether the range became smaller.  In
+ * doubt, the search chooses the earlier half: the client may get more messages than it asked for,
+ * but never fewer. */
 static bool
 narrow_search(struct reader *r)
 {
     const struct message *m = r->round->message[0];
     if (r->round->result[0] == RESULT_NONE)
         return false;
-    r->needs_leader =
-        !m && !r->round->asks_leader && r->log->state == LOG_UP; /* the replica may lag */
+    /* A replica that found nothing may lag, so the leader must confirm that. */
+    r->needs_leader = !m && !r->round->asks_leader && r->log->state == LOG_UP;
     if (r->needs_leader)
         return false;
     if (m && m->stored_us < r->since_us)
@@ -180,9 +209,10 @@ narrow_search(struct reader *r)
     return true;
 }
 
-/* Nobody knows beforehand how long the answers are, and a server drops a client for which 64 MiB
- * wait.  So rounds run side by side only as far as the last ones were small and were answered.
- * Each round counts as at least one message of the largest size. */
+/* Adapts the number of rounds that may run at once, after a round whose replies had `bytes` bytes.
+ * The size of replies is not known in advance, and a server disconnects a client for which 64 MiB
+ * of output are waiting.  So the limit rises by one after a small round, and falls at once after a
+ * large round or a timeout.  Each round counts as at least one message of the largest size. */
 static void
 adjust_concurrency(struct jetstream *js, size_t bytes)
 {
@@ -279,6 +309,8 @@ request_message(struct reader *r, uint32_t index, uint64_t seq, bool has_pattern
                                  .tag      = index});
 }
 
+/* Ends a round that sent no request, because retention has removed the messages at `next`, or
+ * because a search has an empty range. */
 static void
 on_answered_locally(void *ctx, uint32_t tag, const struct nats_message *reply)
 {
@@ -302,7 +334,7 @@ start_round(struct reader *r)
     enter(r, READER_RUNNING);
     if (r->since_us != 0 && r->next < l->first)
         r->next = l->first;
-    if (r->next < l->first || r->next > r->target) { /* the servers need not be asked */
+    if (r->next < l->first || r->next > r->target) { /* no request is needed */
         js_send_request(
             l->js,
             &(struct js_request){.owner = &r->requests, .on_reply = on_answered_locally, .ctx = r});
@@ -362,7 +394,7 @@ js_reader_search(struct reader *r, uint64_t since_us)
     start_waiting(r->log->js);
 }
 
-/* ---- life ---- */
+/* ---- creating and freeing ---- */
 
 void
 readers_init(struct jetstream *js)
@@ -391,7 +423,7 @@ js_reader_new(struct log *l, struct str pattern, void (*changed)(void *ctx), voi
     return r;
 }
 
-/* Others that wait for its round start at the next tick. */
+/* If the reader had a round in flight, a waiting reader takes its turn at the next tick. */
 void
 js_reader_free(struct reader *r)
 {

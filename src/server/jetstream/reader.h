@@ -1,60 +1,89 @@
-/* reader.h - reads a part of a stream, in rounds, into a queue for its owner.
+/* reader.h - reads a range of a NATS stream's history into a queue, without a JetStream consumer.
  *
- * A direct get asks any replica for the first message from a sequence number on that matches a
- * subject.  A round sends one for each of the next numbers at once, and chains the answers: the
- * answer for 7 is message 9, so the next one that counts is the answer for 10.  The window of a
- * round grows while most answers count, so dense history needs few round trips and sparse history
- * few answers.
+ * The tool for this is the "direct get": a request that any replica answers with the first message
+ * at or after a sequence number whose subject matches a pattern.  One get at a time would cost a
+ * round trip for each message.  So a reader works in rounds.  In a round it sends one get for each
+ * of the next few sequence numbers at once, and then chains the replies:
  *
- * A replica may lag.  What it finds is right all the same, since it has a prefix of the stream; but
- * that there is nothing more, only the leader can say.  Without a leader, the reader asks for every
- * message, which it can count.
+ *     get from:   7   8   9   10   11
+ *     reply:      9   9   9   10   14       the queue receives 9, 10 and 14
  *
- * Promised: each message that matches is put into the queue, or a gap that covers it, in order. */
+ * The reply for 7 is message 9, so the next reply that counts is the one for 10.  The number of
+ * gets in a round (the window) grows while the matching messages lie close together, and shrinks
+ * otherwise.  Dense history thus needs few round trips, and sparse history causes few redundant
+ * replies.
+ *
+ * A replica may lag.  Any message that it finds is still the right one, because a replica holds a
+ * prefix of the stream.  But only the leader can confirm that no further message matches.  While
+ * the stream has no leader, the reader drops the pattern and fetches every message, so that the
+ * sequence numbers show whether any is missing.
+ *
+ * Guarantee: every matching message of the range enters the queue in order, or a gap that covers it
+ * does.  The queue may also receive messages that do not match, so the owner must filter them.
+ *
+ * The owner calls js_reader_read(), waits for the callback, empties the queue with js_reader_pop(),
+ * and repeats this from the reader's `next` until that has passed `target`. */
 #ifndef SERVER_JETSTREAM_READER_H
 #define SERVER_JETSTREAM_READER_H
 
 #include "server/jetstream/jetstream_private.h"
 
-enum { READ_BYTES_MAX = 64 << 20 }; /* in all queues: those that waited longest are read again */
+/* The limit on the bytes in the queues of all readers together.  Above it, the queues that were
+ * least recently used are emptied, and their readers' `next` moves back so that the messages are
+ * read again. */
+enum { READ_BYTES_MAX = 64 << 20 };
 
 enum reader_state {
-    READER_IDLE,
-    READER_WAITING, /* for the round of another reader to end */
-    READER_RUNNING,
-    READER_BACKING_OFF, /* its last round got nowhere */
+    READER_IDLE,        /* no round is pending; the owner may start one */
+    READER_WAITING,     /* too many rounds of other readers are running */
+    READER_RUNNING,     /* the requests of a round are in flight */
+    READER_BACKING_OFF, /* the last round made no progress; retried at the next tick */
 };
 
 struct reader {
-    struct log         *log;
-    enum reader_state   state;
-    uint64_t            next, target; /* all below `next` is in the queue, or was not wanted */
+    struct log       *log;
+    enum reader_state state;
+    /* `next` is the first sequence number still to read: all earlier messages were queued or did
+     * not match.  `target` is the last sequence number to read. */
+    uint64_t            next, target;
     struct message_ring queue;
-    void (*changed)(void *ctx); /* a round has ended; it may free the reader */
+    /* Called when the reader has become IDLE or BACKING_OFF.  The callback may free the reader. */
+    void (*changed)(void *ctx);
     void *ctx;
 
-    struct buf    pattern; /* empty: all */
+    struct buf pattern; /* the subject pattern to match; empty for all subjects */
+    /* The number of gets in the next round, and of rounds in a row that made no progress. */
     uint32_t      window, failures;
-    bool          needs_leader; /* a replica found nothing: the leader is asked next */
-    uint64_t      since_us;     /* not 0: it searches, between `next` and `target` */
-    struct round *round;
-    struct list   in_state, holding, requests;
+    bool          needs_leader; /* a replica found nothing, so the next round asks the leader */
+    uint64_t      since_us;     /* the time that js_reader_search() looks for; else 0 */
+    struct round *round;        /* the round in flight, or NULL */
+    /* Nodes in the engine's lists of readers by state and of readers with queued messages, and the
+     * list of this reader's requests. */
+    struct list in_state, holding, requests;
 };
 
+/* Initialises the state that all readers of the engine share. */
 void readers_init(struct jetstream *js);
-/* Every tick. */
+/* Retries the readers that are backing off, and starts waiting rounds.  Called on every tick. */
 void readers_tick(struct jetstream *js);
 
-/* `pattern`: as subject_put_common() writes it. */
+/* Returns a new, idle reader for the log `l`.  `pattern` selects the topics, in the form that
+ * subject_put_common() writes; ">" selects all.  The pattern is copied. */
 struct reader *js_reader_new(struct log *l, struct str pattern, void (*changed)(void *ctx),
                              void *ctx);
-void           js_reader_free(struct reader *r); /* NULL is fine */
-/* IDLE, with an empty queue: read on from `next`, which is not above `target`. */
+/* Frees the reader with its queue, and cancels its requests.  `r` may be NULL. */
+void js_reader_free(struct reader *r);
+/* Starts to read at the sequence number `next`, towards `target`.  The reader must be IDLE with an
+ * empty queue, and `next` must not exceed `target`.  The reader retries until one round has made
+ * progress, and then becomes IDLE again, usually before it has reached `target`. */
 void js_reader_read(struct reader *r, uint64_t next, uint64_t target);
-/* IDLE: find the first message that was stored at this time or later.  When it is idle again,
- * `next` is that one. */
+/* Starts a binary search for the first message that the servers stored at or after `since_us`
+ * (microseconds since 1970).  The reader must be IDLE.  When it is IDLE again, `next` is the
+ * sequence number of that message, or lies after the end of the log if there is none.  Nothing is
+ * queued. */
 void js_reader_search(struct reader *r, uint64_t since_us);
-/* The first of the queue, with its reference. */
+/* Removes the first message from the queue, which must not be empty.  The caller releases the
+ * message with blob_drop(). */
 struct message *js_reader_pop(struct reader *r);
 
 #endif

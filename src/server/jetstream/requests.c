@@ -1,10 +1,14 @@
-/* requests.c - questions to the servers.  The subject for the answer has the handle of the
- * question, so an answer that comes too late finds nothing. */
+/* requests.c - sends requests to the JetStream API, and passes each reply to its callback.
+ *
+ * The reply subject of a request contains the request's pool handle: "_INBOX.NONCE.raHANDLE".  A
+ * handle becomes invalid when its request is freed, so a reply that arrives after a timeout or a
+ * cancellation finds no request and is ignored.  Publishes use the same inbox, with 'p' in place of
+ * 'r' and a letter for the attempt in place of 'a'. */
 #include "server/jetstream/jetstream_private.h"
 
 #include "base/digits.h"
 
-/* Callers bound what they ask far below. */
+/* Callers limit their own requests to far fewer than this, so the pool never runs out. */
 enum { REQUESTS_MAX = 1 << 20 };
 
 struct request {
@@ -13,7 +17,7 @@ struct request {
     js_reply_fn *on_reply;
     void        *ctx;
     uint32_t     tag;
-    bool         was_sent;
+    bool         was_sent; /* false for a timer */
 };
 
 void
@@ -101,8 +105,9 @@ js_on_reply(struct jetstream *js, const struct nats_message *m)
         publishing_on_ack(js, handle, (uint8_t)(rest.p[1] - 'a'), m);
 }
 
-/* An answer may drop any other request, and make new ones: those that are due get a list of their
- * own first. */
+/* Completes the requests in `from` whose deadline has passed and, with `all_sent`, all that were
+ * sent.  A callback may cancel any other request or create new ones, so the due requests move to a
+ * separate list before the first callback runs. */
 static void
 complete_due_requests(struct jetstream *js, struct list *from, bool all_sent)
 {

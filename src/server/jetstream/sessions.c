@@ -1,17 +1,25 @@
-/* sessions.c - subscriptions: where each stands in each stream, and its next message.
+/* sessions.c - tracks each subscription's position in each log, and finds its next message.
  *
- * A session has `seen`, the last seq that it has passed in each stream.  What follows comes from
- * the tail of the feed, or from a reader of its own if it lies below that.  Of the next messages of
- * all its streams it delivers the oldest.
+ * A session is the engine's side of a subscription.  `seen[i]` is the last sequence number that the
+ * session has passed in log i.  The following message comes from the tail of the log's feed or, if
+ * it is older than the tail, from the session's own reader.  Of the next messages of all its logs,
+ * the session delivers the one with the earliest time.
  *
- * Invariant: a session sleeps in a stream only while nothing between `seen` and the end of the feed
- * matches it.  So a message costs nothing for the sessions that do not want it.
+ * In each log, a session is either awake or asleep.  Invariant: it sleeps only while no message
+ * between `seen[i]` and the end of the feed matches its filters.  A new message wakes only the
+ * sessions that match it, and so costs nothing for all others.
  *
- * Pins.  MQTT asks whether a message is older than a filter, by comparing lsns; but several streams
- * have no common order.  So each subscribe takes a pin, a numbered copy of the heads, and the lsn
- * of a message is the number of the last pin that is not behind it.  While a feed is off, the
- * broker knows the head only as it was up to a second ago: for what lies between that and the start
- * of the feed, the time of the message decides. */
+ * Pins.  The MQTT front needs to know whether a message was published before or after a filter was
+ * added, and compares lsns (positions in the broker's log) to find out.  But several NATS streams
+ * have no common order.  So a session takes a pin whenever it gets new filters: a numbered copy of
+ * the heads of all logs.  The lsn of a message is the number of the last pin that was taken before
+ * it.  For example, if pin 5 has head 10 for a log and pin 8 has head 14, then that log's messages
+ * 11 to 14 have lsn 5, and later ones have lsn 8.  Messages up to 10 precede the first pin, and
+ * have lsn 4.
+ *
+ * While a feed is off, the broker knows the log's head only from the last poll, up to a second ago.
+ * For a message between that head and the start of the feed, the message's time decides whether it
+ * came before the pin. */
 #include "server/jetstream/reader.h"
 
 #include "base/blob.h"
@@ -23,39 +31,44 @@
 #include "server/jetstream/subject.h"
 
 enum {
-    SCAN_MAX   = 4096, /* messages that one pull passes over: then others have their turn */
-    PINS_EXTRA = 16,   /* beside one for each filter */
+    SCAN_MAX   = 4096, /* messages that one pull may skip before other sessions get a turn */
+    PINS_EXTRA = 16,   /* a session keeps this many pins, plus one for each filter */
 };
 
 struct pin {
-    uint64_t lsn, time_us;
-    uint64_t inexact; /* streams whose feed was not on */
+    uint64_t lsn, time_us; /* the pin's number, and when it was taken */
+    uint64_t inexact;      /* the logs whose feed was not on, so that `head` may be too low */
     uint64_t head[];
 };
 
 struct js_session {
     struct jetstream *js;
     struct conn      *conn;
-    uint64_t          ref, stamp;
+    uint64_t          ref, stamp; /* handle of the struct sub; highest Lamport time seen */
     struct filters   *filters;
-    /* A bit for each stream: */
-    uint64_t wanted;     /* it may have topics that the filters match */
-    uint64_t awake;      /* of these: there may be something to deliver */
-    uint64_t searching;  /* `seen` is not known yet */
-    uint64_t hides_gaps; /* it began at the oldest message: what went before is no gap */
-    uint64_t awaited;    /* while it is in js.waiting */
-    uint64_t checked;    /* by js_caught_up() */
-    uint64_t
-         poll_number; /* js_caught_up() waits for the answers to this one or later ones; 0: none */
-    bool is_new_only, has_lsns;
-    struct buf      pins;
+    /* Sets of logs, with one bit for each: */
+    uint64_t wanted;    /* logs that may have topics that the filters match */
+    uint64_t awake;     /* wanted logs that may have something to deliver */
+    uint64_t searching; /* logs in which a reader still searches for the start time */
+    /* Logs in which the session has just started at the oldest message or at a time.  Messages that
+     * retention removed before that start are not reported as a gap. */
+    uint64_t hides_gaps;
+    uint64_t awaited; /* logs that the session waits for, in jetstream.waiting */
+    uint64_t checked; /* logs in which js_caught_up() has found the session at the head */
+    /* js_caught_up() accepts only the replies to this poll and later ones; 0 before it has
+     * polled. */
+    uint64_t poll_number;
+    /* is_new_only: deliver no message from before the first pin (FROM_LATEST).  has_lsns: the
+     * session was started with FROM_LSN, as MQTT does. */
+    bool            is_new_only, has_lsns;
+    struct buf      pins; /* an array of struct pin, oldest first */
     struct list     ready, waiting;
-    struct reader **reader; /* for each stream, or NULL; NULL: none ever */
+    struct reader **reader; /* a reader or NULL for each log; allocated on first use */
     uint64_t        seen[];
 };
 
 #define BIT(i) (UINT64_C(1) << (i))
-/* `i` takes each bit of the mask as it is at the beginning. */
+/* Loops over the index `i` of each bit that is set in `mask`.  The mask is evaluated only once. */
 #define EACH_STREAM(i, mask)                                                                       \
     for (uint64_t rest_ = (mask), i; rest_ != 0 && ((i) = (uint64_t)__builtin_ctzll(rest_), true); \
          rest_ &= rest_ - 1)
@@ -80,7 +93,9 @@ session_of(const struct server *s, uint64_t handle)
     return session;
 }
 
-/* All up to here is delivered, or was not wanted. */
+/* Returns the sequence number in log i up to which every message was delivered or did not match.
+ * `seen[i]` is not updated while the session sleeps, so the end of the feed counts then; in a log
+ * that the session does not want, the head counts. */
 static uint64_t
 position_of(const struct js_session *s, uint64_t i)
 {
@@ -121,6 +136,7 @@ add_pin(struct js_session *s)
     buf_grew(&s->pins, pin_bytes(s));
 }
 
+/* Returns whether the message was published before the pin was taken. */
 static bool
 is_before(const struct pin *p, const struct log *l, const struct message *m)
 {
@@ -129,6 +145,7 @@ is_before(const struct pin *p, const struct log *l, const struct message *m)
             (l->feed.state != FEED_ON || m->seq <= l->feed.start));
 }
 
+/* Returns whether the session has passed every message that was published before the pin. */
 static bool
 has_passed(const struct js_session *s, const struct pin *p)
 {
@@ -142,7 +159,8 @@ has_passed(const struct js_session *s, const struct pin *p)
     return true;
 }
 
-/* An MQTT client reads its history by a second session, which counts by the pins of its first. */
+/* Returns the connection's session that was started with FROM_LSN, or NULL.  An MQTT client reads
+ * history through a second session, whose lsns must come from the pins of its main session. */
 static const struct js_session *
 find_pinned(const struct conn *c)
 {
@@ -156,7 +174,7 @@ find_pinned(const struct conn *c)
     return NULL;
 }
 
-/* Of a message; without one, of where the session stands. */
+/* Returns the lsn of the message `m` of log `l` or, if `m` is NULL, of the session's position. */
 static uint64_t
 find_lsn(const struct js_session *s, const struct log *l, const struct message *m)
 {
@@ -164,7 +182,7 @@ find_lsn(const struct js_session *s, const struct log *l, const struct message *
         s->has_lsns || s->conn->sub_count < 2 ? NULL : find_pinned(s->conn);
     of         = of ? of : s;
     size_t low = 0, high = of->pins.n / pin_bytes(of);
-    while (low < high) { /* the pins below `low` are passed */
+    while (low < high) { /* binary search: the pins below `low` have been passed */
         size_t            middle = low + (high - low) / 2;
         const struct pin *p      = pin_at(of, middle);
         if (m ? !is_before(p, l, m) : has_passed(s, p))
@@ -214,6 +232,7 @@ wake_in_stream(struct js_session *s, uint64_t i)
     make_ready(s);
 }
 
+/* Makes the session wait until js_sessions_wake() is called for one of these logs. */
 static void
 wait_for(struct js_session *s, uint64_t streams)
 {
@@ -301,12 +320,14 @@ js_next_ready(struct server *server, uint64_t *session, uint64_t *ref)
 
 /* ---- the next message ---- */
 
+/* Returns the set of logs that can hold topics that match the filter. */
 static uint64_t
 streams_of(const struct jetstream *js, struct str filter)
 {
     return filter_is_literal(filter) ? BIT(subject_stream(filter, js->streams)) : all_streams(js);
 }
 
+/* Returns the session's reader for log i, and creates it if necessary. */
 static struct reader *
 reader_for(struct js_session *s, uint64_t i)
 {
@@ -342,14 +363,17 @@ advance_past(struct js_session *s, uint64_t i, const struct message *m)
     s->hides_gaps &= m->gap_to != 0 ? UINT64_MAX : ~BIT(i);
 }
 
+/* The result of looking for a session's next message in one log. */
 enum next {
     NEXT_FOUND,
     NEXT_NONE,
-    NEXT_PENDING, /* soon, if there is any: others wait for it */
-    NEXT_STUCK,   /* the stream cannot be read now: others go on without it */
+    NEXT_PENDING, /* the result will be known soon, and the other logs wait for it */
+    NEXT_STUCK,   /* the log cannot be read now, and the other logs do not wait */
 };
 
-/* NONE: the rest is in the tail, or will be. */
+/* Looks for the session's next message among those that are older than the tail, and starts a read
+ * if necessary.  Returns NEXT_NONE if no such messages are left, so that the caller continues in
+ * the tail. */
 static enum next
 peek_history(struct js_session *s, uint64_t i, struct message **m)
 {
@@ -377,6 +401,8 @@ peek_history(struct js_session *s, uint64_t i, struct message **m)
     return NEXT_PENDING;
 }
 
+/* Sets *m to the session's next message in log i, without consuming it.  The session falls asleep
+ * in that log if it has reached the end of the feed.  *scanned counts the skipped messages. */
 static enum next
 peek_stream(struct js_session *s, uint64_t i, struct message **m, uint32_t *scanned)
 {
@@ -422,7 +448,9 @@ js_pull(struct server *server, uint64_t session, struct entry *entry)
             from   = i;
         }
     }
-    /* To wait keeps messages in the order of their times, and their memory from other readers. */
+    /* Waiting for a pending log keeps the messages in the order of their times.  But a waiting
+     * session also holds on to its queues, so it stops waiting when the readers have used half of
+     * their memory. */
     if (s->searching != 0 || (pending != 0 && (!oldest || js->read_bytes < READ_BYTES_MAX / 2)))
         return ERR_BUSY;
     if (!oldest)
@@ -440,8 +468,9 @@ js_pull(struct server *server, uint64_t session, struct entry *entry)
     return ERR_OK;
 }
 
-/* What another broker has just acknowledged may still be on its way here, so the streams are asked
- * where they end.  Returns those of which the session may lack something. */
+/* Returns the logs in which the session may still lack messages.  A message that another broker has
+ * just acknowledged may still be on its way here, so the first call polls each log, and the session
+ * must reach the head that the poll reports. */
 static uint64_t
 check_heads(struct js_session *s)
 {
@@ -509,7 +538,8 @@ remove_filters(struct js_session *s, const struct str *filter, uint32_t count)
         CHECK(subs_remove(&s->js->subs, filter[i], s) == ERR_OK);
 }
 
-/* LIMIT: nothing changed.  Streams that are new to the session begin at their heads. */
+/* Registers the filters.  In a log that is new to the session, the session starts at the head.
+ * Returns LIMIT, and changes nothing, if the broker has too many filters. */
 static enum err
 add_filters(struct js_session *s, const struct str *filter, uint32_t count)
 {
@@ -554,14 +584,16 @@ js_change_filters(struct server *server, uint64_t session, const struct filter_c
     add_pin(s);
     EACH_STREAM(i, s->awake)
     {
-        drop_reader(s, i); /* it looks for the old filters alone */
+        drop_reader(s, i); /* its pattern covers only the old filters */
         make_ready(s);
     }
     return ERR_OK;
 }
 
-/* ---- life ---- */
+/* ---- creating and freeing ---- */
 
+/* Moves a new session back to the start that `args` asks for.  With FROM_LATEST and FROM_LSN it
+ * stays at the heads, where add_filters() has put it. */
 static void
 set_start_positions(struct js_session *s, const struct subscribe_args *args)
 {
@@ -590,7 +622,7 @@ js_subscribe(struct conn *c, struct sub *sub, const struct subscribe_args *args,
              const struct sub *parked)
 {
     struct jetstream *js = c->server->jetstream;
-    (void)parked; /* nothing is live */
+    (void)parked; /* parking concerns only unstored messages, and this engine has none */
     for (uint32_t i = 0; i < js->streams; i++)
         if (js->log[i].state == LOG_UNKNOWN)
             return js_unavailable(js, js->log[i].why);
@@ -646,7 +678,7 @@ js_sessions_init(struct jetstream *js)
     subs_hits_init(&js->hits);
     list_init(&js->ready);
     list_init(&js->waiting);
-    js->lsn = 2; /* what lies before the first pin has 1, since 0 means that there is none */
+    js->lsn = 2; /* Messages before the first pin get lsn 1, because 0 means "no lsn". */
 }
 
 void

@@ -1,14 +1,20 @@
-/* streams.c - the streams of this cluster: created if they are missing, checked, and watched.
+/* streams.c - creates the NATS streams if they are missing, checks their settings, and polls them.
  *
- * Each part of the topics has a log, "hearsay-CLUSTER-3".  Retention empties a log without regard
- * to topics, so the servers copy it into a second stream, "hearsay-CLUSTER-3-kept", which keeps the
- * last message of each subject for ever.  That one is no mirror, since a mirror would answer direct
- * gets in the place of its log, with most of the messages left out.
+ * The topics are divided among logs with names such as "hearsay-CLUSTER-3".  Retention removes a
+ * log's old messages whatever their topics, even a topic's only retained message.  So the servers
+ * copy the log into its kept stream, "hearsay-CLUSTER-3-kept", which holds the last message of each
+ * subject for ever.  The kept stream has the log as a "source" and is not a "mirror": a mirror
+ * would answer direct gets on behalf of the log, although it lacks most of the messages.
  *
- *     UNKNOWN --> UP <--> DOWN        and back to UNKNOWN if it vanishes or its settings change
+ * The replies to polls move each log between these states:
  *
- * The description of a log holds a random number, which names it in ids and cursors.  A log that is
- * deleted and created again counts from 1, and so must be another one to every reader. */
+ *     UNKNOWN --> UP <--> DOWN
+ *
+ * A log returns to UNKNOWN if its settings become wrong, or if it is missing and cannot be created.
+ *
+ * The description of a stream contains a random number, which identifies the log in message ids and
+ * cursors.  A stream that is deleted and created again counts its messages from 1 again.  Its new
+ * number keeps readers from mistaking those messages for the old ones. */
 #include "server/jetstream/jetstream_private.h"
 
 #include "base/digits.h"
@@ -19,13 +25,19 @@
 #include <stdio.h>
 
 enum {
-    POLL_MS      = 1000,
-    POLL_DOWN_MS = 200,
-    CREATE_MS    = 5000,
-    MISSING_MS   = 300, /* before the first broker creates a stream: all have heard of it by then */
-    VANISHED_MS  = 5000,           /* before others do; or any, of a stream that was there */
-    SILENT_MS    = 3000,           /* a replica counts as gone: its leader greets it each second */
-    DEDUP_WINDOW_MS      = 120000, /* for which a stream knows a Nats-Msg-Id again */
+    POLL_MS      = 1000, /* between polls of a log that is UP */
+    POLL_DOWN_MS = 200,  /* between polls of any other log */
+    CREATE_MS    = 5000, /* timeout of a request that creates a stream */
+    /* The first broker (js_is_first_broker) waits this long before it creates stream 0.  By then,
+     * the brokers have heard each other's heartbeats and agree on which one is the first. */
+    MISSING_MS = 300,
+    /* The other brokers wait this long before they create a stream.  All brokers do if the stream
+     * has existed before. */
+    VANISHED_MS = 5000,
+    /* A replica that is silent for this long counts as gone; its leader contacts it every
+     * second. */
+    SILENT_MS            = 3000,
+    DEDUP_WINDOW_MS      = 120000, /* how long a log remembers a Nats-Msg-Id */
     KEPT_DEDUP_WINDOW_MS = 100,
     NS_PER_MS            = 1000000,
 };
@@ -56,7 +68,8 @@ enter(struct log *l, enum log_state next)
     publishing_resume(l);
 }
 
-/* `next`: DOWN or UNKNOWN.  A stream that nobody has checked stays unknown. */
+/* Moves the log to `next`, which is DOWN or UNKNOWN, and records the reason for clients.  A log
+ * that is UNKNOWN stays so, because its settings have not passed the check. */
 static void __attribute__((format(printf, 3, 4)))
 report_problem(struct log *l, enum log_state next, const char *format, ...)
 {
@@ -121,6 +134,7 @@ put_live_prefix(struct buf *to, const struct log *l)
     buf_sayf(to, "hearsay.%.*s.live.%u.", STR_ARG(buf_str(&l->js->cluster)), l->partition.index);
 }
 
+/* Returns this log's share of retention-bytes, rounded up; 0 means no limit. */
 static uint64_t
 bytes_max_of(const struct log *l)
 {
@@ -128,7 +142,8 @@ bytes_max_of(const struct log *l)
            l->partition.streams;
 }
 
-/* The servers keep nothing for less than 100 ms. */
+/* Returns the stream's max_age, where 0 means no limit.  The servers accept no max_age below 100
+ * ms. */
 static uint64_t
 age_ms_of(const struct log *l)
 {
@@ -138,6 +153,7 @@ age_ms_of(const struct log *l)
 
 #define KEPT_DESCRIPTION "Hearsay, the newest message of each topic of %016llx"
 
+/* Appends the JSON body of the request that creates the log, or its kept stream. */
 static void
 put_settings(struct buf *to, const struct log *l, bool is_kept)
 {
@@ -164,7 +180,7 @@ put_settings(struct buf *to, const struct log *l, bool is_kept)
     buf_sayf(to, "%016llx\"}", (unsigned long long)(entropy_u64() >> 1 | 1));
 }
 
-/* Is it the string `prefix` with a '>' behind it? */
+/* Returns whether `value` is the JSON string that consists of `prefix` and '>'. */
 static bool
 is_pattern(const struct json_value *value, struct str prefix)
 {
@@ -173,7 +189,8 @@ is_pattern(const struct json_value *value, struct str prefix)
     return value && json_text_is(value, str_of(text));
 }
 
-/* False: it is no array of one item. */
+/* Sets *item to the only item of the array `name`.  Returns false if the member is not an array of
+ * exactly one item. */
 static bool
 get_only_item(const struct json_members *m, const char *name, struct json_value *item)
 {
@@ -185,7 +202,8 @@ get_only_item(const struct json_members *m, const char *name, struct json_value 
     return json_items_next(&rest, item) && !json_items_next(&rest, &more);
 }
 
-/* These three return the name of the first setting that the broker cannot work with, or NULL. */
+/* This function and the next two check a stream's configuration `c`.  Each returns the name of the
+ * first setting that the broker cannot work with, or NULL if all are right. */
 static const char *
 check_common_settings(const struct log *l, const struct json_members *c)
 {
@@ -227,6 +245,7 @@ check_kept_settings(const struct log *l, const struct json_members *c)
                                                       : check_common_settings(l, c);
 }
 
+/* Also reads the log's id from the description into *id, which must be 0 before the call. */
 static const char *
 check_log_settings(const struct log *l, const struct json_members *c, uint64_t *id)
 {
@@ -281,13 +300,14 @@ report_bad_setting(struct log *l, const struct json_members *c, const char *sett
             l->name, is_kept ? KEPT_SUFFIX : "", setting, STR_ARG(seen));
 }
 
-/* Other limits are no reason to stop: operators change them while brokers run. */
+/* Decides whether the log needs a kept stream, and warns if its limits differ from the options.  A
+ * difference is no reason to stop, because operators change the limits while brokers run. */
 static void
 compare_limits(struct log *l, const struct json_members *c, const struct json_members *state)
 {
     uint64_t age_ms = api_number(c, "max_age") / NS_PER_MS, bytes = api_number(c, "max_bytes");
     bool     differ = age_ms != age_ms_of(l) || bytes != bytes_max_of(l);
-    /* Limits that it had earlier may have removed messages. */
+    /* Even a log without limits needs a kept stream if earlier limits have removed messages. */
     l->has_kept = age_ms > 0 || bytes > 0 || api_number(c, "max_msgs") > 0 ||
                   api_number(state, "first_seq") > 1;
     if (differ && !l->are_limits_logged)
@@ -299,8 +319,9 @@ compare_limits(struct log *l, const struct json_members *c, const struct json_me
     l->are_limits_logged = differ;
 }
 
-/* ---- what the servers say ---- */
+/* ---- polls and their replies ---- */
 
+/* Forgets the log's position, and continues with this id and head. */
 static void
 rewind_to(struct log *l, uint64_t id, uint64_t head)
 {
@@ -312,7 +333,9 @@ rewind_to(struct log *l, uint64_t id, uint64_t head)
     feed_reset(l);
 }
 
-/* False: its leader knows less than this broker, as one does for a moment after its election. */
+/* Applies the "state" of a poll's reply.  Returns false if the leader reports fewer messages than
+ * this broker knew of when it sent the poll.  That is normal for a moment after an election.  If it
+ * lasts for JS_GIVE_UP_MS, the servers have lost those messages, and the broker rewinds. */
 static bool
 apply_stream_state(struct log *l, const struct json_members *state, bool has_leader)
 {
@@ -343,7 +366,8 @@ apply_stream_state(struct log *l, const struct json_members *state, bool has_lea
     return true;
 }
 
-/* A server that is not in a cluster says nothing of one. */
+/* Records the stream's leader, and counts the replicas that respond.  The reply of a server that is
+ * not in a cluster has no member "cluster". */
 static void
 apply_cluster_info(struct log *l, const struct json_members *all, const struct json_members *config)
 {
@@ -361,12 +385,16 @@ apply_cluster_info(struct log *l, const struct json_members *all, const struct j
     while (leader.n > 0 && rest.n > 0 && json_items_next(&rest, &item)) {
         if (!api_parse_object(&item, &replica) || api_flag(&replica, "offline"))
             continue;
-        uint64_t silent_ns = api_number(&replica, "active"); /* 0: just now, or never */
+        /* `active` is 0 both for a replica that was heard just now and for one that was never
+         * heard. */
+        uint64_t silent_ns = api_number(&replica, "active");
         l->alive +=
             silent_ns > 0 ? silent_ns / NS_PER_MS < SILENT_MS : api_flag(&replica, "current");
     }
 }
 
+/* Chooses the log's state after a poll.  `is_current` is the result of apply_stream_state().  Only
+ * a poll that was sent after the last log_suspect() can bring the log UP. */
 static void
 update_log_state(struct log *l, bool is_current)
 {
@@ -391,6 +419,7 @@ update_log_state(struct log *l, bool is_current)
     }
 }
 
+/* Handles a successful reply about the log or, with `is_kept`, about its kept stream. */
 static void
 apply_stream_info(struct log *l, const struct json_members *all, bool is_kept)
 {
@@ -427,11 +456,13 @@ apply_stream_info(struct log *l, const struct json_members *all, bool is_kept)
     update_log_state(l, apply_stream_state(l, &state, l->leader[0] != '\0'));
 }
 
+/* Flags of a poll: it concerns the kept stream; it creates the stream. */
 enum { POLL_KEPT = 1, POLL_CREATE = 2 };
 static void send_poll(struct log *l, uint32_t flags);
 static void poll_if_due(struct log *l);
 
-/* Two brokers that create a stream at the same moment may both be told that they did. */
+/* Creates a missing stream after a delay.  The delays let one broker go first, because two brokers
+ * that create a stream at the same moment may both be told that they succeeded. */
 static void
 on_missing(struct log *l, uint32_t flags)
 {
@@ -507,7 +538,8 @@ send_poll(struct log *l, uint32_t flags)
                                  .tag      = flags});
 }
 
-/* The first stream says how many there are, so the others wait for it. */
+/* The description of stream 0 says how many streams the cluster has.  The other logs wait until it
+ * has been checked, so that a broker with a wrong option `streams` creates nothing. */
 static void
 poll_if_due(struct log *l)
 {

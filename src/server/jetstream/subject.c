@@ -1,3 +1,4 @@
+/* subject.c - the encodings of topics and header values that subject.h describes. */
 #include "server/jetstream/subject.h"
 
 #include "base/digits.h"
@@ -24,7 +25,8 @@ put_escape(uint8_t *to, uint8_t b)
     return to;
 }
 
-/* The byte that the escape at the front of `text` stands for; -1: it is broken. */
+/* Returns the byte that the "=XX" at the front of `text` stands for, or -1 if the escape is
+ * malformed.  Lower-case digits are malformed, so that each byte has only one escape. */
 static int
 get_escape(struct str text)
 {
@@ -80,7 +82,7 @@ subject_put(struct buf *to, struct str topic)
     append_text(to, STR(END));
 }
 
-/* How many levels at their fronts are the same, `most` at most. */
+/* Returns how many leading levels two filters have in common, up to `most`.  '#' does not count. */
 static uint32_t
 count_same_levels(struct str a, struct str b, uint32_t most)
 {
@@ -110,7 +112,8 @@ subject_put_common(struct buf *to, const struct str *filter, uint32_t count)
     append_text(to, STR(">"));
 }
 
-/* Appends the level to room[0, *n). */
+/* Decodes one token, appends it to the *n bytes in `room`, and updates *n.  Returns false if
+ * subject_put() would not have written this token for a level, or if `room` is full. */
 static bool
 get_level(struct str token, uint8_t room[TOPIC_BYTES_MAX], size_t *n)
 {

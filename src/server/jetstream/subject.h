@@ -1,35 +1,46 @@
-/* subject.h - topics as subjects of NATS, and back; docs/ENGINES.md shows the mapping.
+/* subject.h - converts topics to NATS subjects and back.
+ *
+ * A topic may contain dots, spaces and empty levels, which a NATS subject cannot express directly.
+ * So each level of the topic becomes one escaped token of the subject:
  *
  *     home/living room/2.5    <->    home.living=20room.2=2E5._
  *
- * Each level is a token.  Letters, digits, '-' and '_' stand for themselves, every other byte is
- * '=' and two upper-case hex digits, and an empty level is '='.  So each topic has exactly one
- * text.  The last token, '_', belongs to no level: it lets "home.>" match the topic "home", as the
- * filter "home/#" does.
+ * Letters, digits, '-' and '_' stand for themselves.  Every other byte becomes '=' and two
+ * upper-case hex digits, and an empty level becomes '='.  Each topic thus has exactly one encoding.
  *
- * Streams keep these texts, so nothing here may ever change.  All functions append to `to`. */
+ * The final token, '_', belongs to no level.  In NATS, '>' matches one token or more, whereas
+ * MQTT's '#' also matches the parent level.  The extra token lets "home.>" match the topic "home",
+ * as the filter "home/#" does.
+ *
+ * The streams store these encodings, so they must never change. */
 #ifndef SERVER_JETSTREAM_SUBJECT_H
 #define SERVER_JETSTREAM_SUBJECT_H
 
 #include "base/buf.h"
 #include "base/limits.h"
 
-/* Any text as one token. */
+/* Appends any text to `to` as one escaped token. */
 void subject_put_token(struct buf *to, struct str text);
-/* A valid topic, or a valid filter: '+' becomes '*', and '#' becomes '>'. */
+/* Appends the tokens of a valid topic or filter to `to`.  In a filter, '+' becomes '*' and '#'
+ * becomes '>'. */
 void subject_put(struct buf *to, struct str topic);
-/* A pattern that matches at least what all of these valid filters match. */
+/* Appends one subject pattern that matches every topic that any of the `count` valid filters
+ * matches, and possibly more.  For several filters, the pattern is their common leading levels and
+ * '>': "a/b/c" and "a/b/d" give "a.b.>". */
 void subject_put_common(struct buf *to, const struct str *filter, uint32_t count);
-/* False: subject_put() does not write this for any topic that a client may use. */
+/* Decodes the output of subject_put() into *topic, which points into `room`.  Returns false unless
+ * `tokens` is exactly the encoding of a topic that clients may use. */
 MUST_USE bool subject_get(struct str tokens, uint8_t room[TOPIC_BYTES_MAX], struct str *topic);
 
-/* Which of so many streams has the messages of this topic. */
+/* Returns the index of the stream that stores `topic`, from 0 to `streams` - 1. */
 uint32_t subject_stream(struct str topic, uint32_t streams);
 
-/* Any bytes as the value of a header, without blanks.  The servers search a message's headers for
- * names such as "Nats-Rollup" without regard to where they stand, so "Nats" is escaped, too. */
+/* Appends any bytes to `to` as the value of a NATS header.  Spaces, control characters, non-ASCII
+ * bytes and '=' are escaped as "=XX".  The 'N' of "Nats" is escaped too, because the servers search
+ * the whole header block for names such as "Nats-Rollup", and would find them inside a value. */
 void header_put_value(struct buf *to, struct str text);
-/* The opposite, into `room`, which has value.n bytes.  False: an escape is broken. */
+/* Decodes the output of header_put_value() into *text, which points into `room`.  `room` must have
+ * space for value.n bytes.  Returns false if an escape is malformed. */
 MUST_USE bool header_get_value(struct str value, uint8_t *room, struct str *text);
 
 #endif

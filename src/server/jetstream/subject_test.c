@@ -52,7 +52,7 @@ random_name(struct prng *dice, bool is_filter, uint8_t room[64])
     return (struct str){room, (size_t)(at - room)};
 }
 
-/* As the servers do it. */
+/* Returns whether a subject matches a pattern, by the rules of the NATS servers. */
 static bool
 matches(struct str pattern, struct str subject)
 {
@@ -69,7 +69,8 @@ matches(struct str pattern, struct str subject)
     return pattern.n == 0 && subject.n == 0;
 }
 
-/* Broken if a topic comes back as another one, or the servers hold back what a filter matches. */
+/* Broken if a topic decodes to a different topic, or if the pattern of a filter misses the subject
+ * of a topic that the filter matches. */
 static void
 topics_come_back_and_filters_match(void **state)
 {
@@ -100,8 +101,8 @@ topics_come_back_and_filters_match(void **state)
     assert_true(matched > 1000);
 }
 
-/* Broken if another program could make up a topic that clients may not use, or a second subject for
- * one. */
+/* Broken if another program could publish a subject that decodes to a topic that clients may not
+ * use, or a second subject that decodes to the same topic. */
 static void
 other_subjects_have_no_topic(void **state)
 {
