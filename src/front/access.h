@@ -1,9 +1,13 @@
-/* access.h - who a client is, and what it may do; SECURITY.md.
+/* access.h - which user a connection belongs to, and what that user may do (SECURITY.md).
  *
- * A caller that has not logged in is the user "anonymous", and may do everything while the broker
- * is open (server/access/gate.h).
- * The server itself checks each publish, each message that is delivered, and what is listed;
- * a front asks here to refuse in time, and with a reason. */
+ * Every protocol has its own way to send credentials, but all share the same users and rights.  A
+ * front (front.h) reads the credentials and passes them to conn_login().  A client that has not
+ * logged in counts as the user "anonymous".  While the broker is open (server/access/gate.h), such
+ * a client may do everything.
+ *
+ * The server itself checks each publish and each message that it delivers.  A front uses the
+ * queries below to refuse a request early, with a reason in the words of its protocol, and to leave
+ * out of a list the items that the client may not see. */
 #ifndef FRONT_ACCESS_H
 #define FRONT_ACCESS_H
 
@@ -14,64 +18,126 @@
 struct conn;
 struct server;
 
+/* The credentials of a client.  If `user` and `secret` are both empty, the client has sent none.  A
+ * secret without a user is a generated token, which identifies its user. */
 struct login {
-    struct str user, secret; /* both empty: none.  Without a user: a secret that was generated */
-    struct str client;       /* what an MQTT client calls itself */
-    struct str text;         /* where requests repeat it: the text that it was read from */
+    struct str user, secret;
+    struct str client; /* the MQTT client id; empty for other protocols */
+    /* For HTTP, where every request repeats the credentials: the text that they were read from.
+     * See conn_has_login_text(). */
+    struct str text;
 };
-/* From now on the conn is that user's.  REFUSED: it is not, and neither is it "anonymous".  BUSY:
- * keep the request and stop parsing; resume() follows, and then ask again with the same.
- * UNAVAILABLE: the broker admits nobody yet; ACCESS_NEWCOMER_TEXT says why. */
+
+/* Checks the credentials, and gives the connection the rights of their user.  A login without
+ * credentials makes the connection anonymous, and so does an unknown user on an open broker.  A
+ * trusted client certificate can replace the secret.
+ *
+ *   OK           The connection has the new rights.
+ *   REFUSED      The user is unknown or the secret is wrong.  The connection keeps its previous
+ *                user, and the front must not serve the request as an anonymous one.
+ *   BUSY         The check has to wait.  The front keeps the request and stops parsing; when the
+ *                server calls resume(), the front calls this again with the same credentials.
+ *   UNAVAILABLE  The broker does not know its users yet.  ACCESS_NEWCOMER_TEXT tells the client. */
 MUST_USE enum err conn_login(struct conn *c, const struct login *l);
 #define ACCESS_NEWCOMER_TEXT                                                                       \
     "this broker started empty, and serves no clients until it has the users of its cluster: "     \
     "start the other brokers. For a first start without them, set accept-empty = yes"
-/* True if the conn came while the broker admitted nobody, and has not logged in since.  A front
- * whose clients need not log in calls conn_decide() before it serves such a conn.  That returns OK,
- * or BUSY or UNAVAILABLE as conn_login() does. */
-bool              conn_is_undecided(const struct conn *c);
+
+/* Returns true if the connection was opened while the broker did not know its users yet, and the
+ * server has not decided on the connection's rights since. */
+bool conn_is_undecided(const struct conn *c);
+
+/* Gives an undecided connection the rights of an anonymous client.  A front whose clients need not
+ * log in calls this before it serves a request.  Returns OK once the connection is decided, or BUSY
+ * or UNAVAILABLE as conn_login() does. */
 MUST_USE enum err conn_decide(struct conn *c);
-/* It logged in with this very text, and is still that user's. */
-bool       conn_has_login_text(const struct conn *c, struct str text);
+
+/* Returns true if the connection's last login succeeded with this `text` (see struct login), and
+ * the user has not changed since.  The front can then skip conn_login(). */
+bool conn_has_login_text(const struct conn *c, struct str text);
+
+/* Returns the name of the connection's user.  The name may be empty if the client has not logged
+ * in. */
 struct str conn_user(const struct conn *c);
-bool       conn_is_local(const struct conn *c);     /* from a loopback address */
-bool       conn_is_anonymous(const struct conn *c); /* it has not logged in */
-/* It may do nothing yet: most such clients have not logged in, and must do so first. */
+
+/* Returns true if the client connects from a loopback address. */
+bool conn_is_local(const struct conn *c);
+
+/* Returns true if the client has not logged in as a named user. */
+bool conn_is_anonymous(const struct conn *c);
+
+/* Returns true if the connection has no rights at all.  Most such "strangers" are clients that
+ * still have to log in (stranger.h). */
 bool conn_is_stranger(const struct conn *c);
-/* Of these names, for what is published in the name of a client that is away. */
+
+/* Returns true if the user who->user, with the client id who->client, may publish to `topic` now.
+ * This is for messages whose sender may be disconnected: wills and delayed messages.  An empty user
+ * means "anonymous", and the secret is not checked. */
 bool server_may_publish_as(const struct server *s, const struct login *who, struct str topic);
-enum { LOGIN_BYTES_MAX = 8 << 10 }; /* that a client may send before, while strangers are refused */
+
+/* The size limit for a request from a stranger. */
+enum { LOGIN_BYTES_MAX = 8 << 10 };
+
+/* ---- rights ---- */
 
 enum right { RIGHT_MONITOR, RIGHT_ADMIN };
+
+/* Returns true if the connection has this right.  An administrator has all rights. */
 bool conn_has_right(const struct conn *c, enum right right);
+
+/* Returns true if the connection may publish to `topic`. */
 bool conn_may_publish(const struct conn *c, struct str topic);
+
+/* Returns true if the connection may receive the messages of `topic`. */
 bool conn_may_read(const struct conn *c, struct str topic);
-/* Some of what the filter matches; that alone is delivered. */
+
+/* Returns true if the connection may read at least one topic that `filter` matches.  A subscription
+ * delivers only the topics that the connection may read. */
 bool conn_may_subscribe(const struct conn *c, struct str filter);
-/* All of it. */
+
+/* Returns true if the connection may read every topic that `filter` matches. */
 bool conn_may_read_all(const struct conn *c, struct str filter);
 
-/* ---- of administrators ---- */
+/* ---- administration of users ---- */
 
-/* Append a list of JSON objects, by name. */
+/* Appends one JSON object for each user to `out`, sorted by name and separated by commas.  The
+ * caller writes the brackets. */
 void server_list_users(const struct server *s, struct buf *out);
-bool server_is_open(const struct server *s); /* callers without a login may do everything */
-/* If it is open and listens beyond loopback: a warning, with the way to close it.  Else NULL. */
+
+/* Returns true if clients without a login may do everything. */
+bool server_is_open(const struct server *s);
+
+/* If the broker is open and listens on more than loopback, returns a warning that says how to close
+ * the broker.  Otherwise returns NULL. */
 const char *server_open_warning(const struct server *s);
-/* False while users may be missing that were not removed: the broker is waiting for those of its
- * cluster, or could not read all of its own. */
+
+/* Returns false while a user can be missing without having been removed: the broker is waiting for
+ * the users of its cluster, or could not read all of its own. */
 bool server_knows_users(const struct server *s);
-/* What administrators should know; NULL: nothing. */
+
+/* Returns a warning for administrators if the broker has users but no cluster key, so that anybody
+ * could pose as a broker.  Otherwise returns NULL. */
 const char *server_access_warning(const struct server *s);
 
-/* What a request wants of a user. */
+/* A request to add, change or remove a user.  If neither flag is set, the user is changed. */
 struct user_change {
-    struct str name, object; /* members of JSON; what is not there stays */
+    struct str name, object; /* `object` is JSON; properties that it omits keep their values */
     bool       add, remove;
 };
-/* answer(ref) follows as often as *answers rises.  BUSY: as for server_publish().
- * INVALID: *why.  NOTFOUND.  STALE: there is one already.  REFUSED: a broker of an older release is
- * near, and would serve everybody.  LIMIT: there are too many. */
+
+/* Publishes the records that make up the change.  For each record it increments *answers, and the
+ * server later calls the front's answer(ref).  That also holds for records that were published
+ * before an error.
+ *
+ *   OK        All records were published.
+ *   BUSY      Try again after resume(), as for server_publish().
+ *   INVALID   The name or the object is not valid; *why is the reason.
+ *   NOTFOUND  The user to change or remove does not exist.
+ *   STALE     The user to add exists already.
+ *   REFUSED   A broker of an older release is reachable, which would still serve everybody.
+ *   LIMIT     The cluster has too many users.
+ *
+ * Other errors are those of server_publish(). */
 MUST_USE enum err server_change_user(struct conn *c, const struct user_change *change, uint64_t ref,
                                      uint32_t *answers, const char **why);
 

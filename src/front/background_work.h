@@ -1,5 +1,9 @@
-/* background_work.h - work that would take the loop's thread too long, such as reading a message of
- * 16 MiB out of JSON.  Nobody else may use what it works on until it is done. */
+/* background_work.h - runs a slow computation on another thread.
+ *
+ * All clients wait while the event loop works, so a job such as parsing a JSON message of 16 MiB
+ * must run elsewhere.  The caller embeds a struct background_work in its own struct, next to the
+ * job's input and output.  There are no locks: nothing else may touch that data until done() is
+ * called. */
 #ifndef FRONT_BACKGROUND_WORK_H
 #define FRONT_BACKGROUND_WORK_H
 
@@ -7,16 +11,22 @@
 
 struct server;
 
-enum { BACKGROUND_WORK_BYTES = 256 << 10 }; /* a shorter text is read at once */
+enum { BACKGROUND_WORK_BYTES = 256 << 10 }; /* the loop handles input up to this size itself */
 
 struct background_work {
-    void (*run)(struct background_work *w);  /* on another thread */
-    void (*done)(struct background_work *w); /* on the loop's, and always: its user may be gone */
+    /* Does the job, on another thread. */
+    void (*run)(struct background_work *w);
+    /* Runs afterwards on the loop's thread.  It is always called, even if the connection that asked
+     * for the job has closed. */
+    void (*done)(struct background_work *w);
 };
 
+/* Queues the job; *w must stay valid until done() is called.  If the queue is full, run() and
+ * done() are both called before this function returns. */
 void server_start_background_work(struct server *s, struct background_work *w);
-/* Empties a buffer and gives its memory back: if that is much, on another thread, since the system
- * takes milliseconds for it. */
+
+/* Empties the buffer and frees its memory; the buffer can be used again at once.  A large
+ * allocation is freed on another thread, because the system takes milliseconds to unmap it. */
 void server_free_buf(struct server *s, struct buf *b);
 
 #endif

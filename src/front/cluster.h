@@ -1,4 +1,8 @@
-/* cluster.h - the cluster as this broker sees it, as plain data for GET /cluster. */
+/* cluster.h - a snapshot of the cluster as this broker sees it.
+ *
+ * GET /cluster shows the members, their links and the coordinator, but a front must not look into
+ * the engine that knows them.  server_cluster() (front.h) therefore copies that state into the
+ * plain structs below.  Another broker may have a different view at the same moment. */
 #ifndef FRONT_CLUSTER_H
 #define FRONT_CLUSTER_H
 
@@ -6,37 +10,54 @@
 #include "core/types/types_request.h"
 #include "core/types/types.h"
 
-#define CLUSTER_UNKNOWN UINT64_MAX /* of `lag` and `heard_ms` */
+#define CLUSTER_UNKNOWN UINT64_MAX /* `lag` or `heard_ms` is not known */
 
+/* One broker of the cluster. */
 struct cluster_member {
     struct addr addr;
-    struct str  host;  /* as its operator wrote it */
-    uint64_t    nonce; /* 0: not known */
-    bool        self, linked, reachable, able, away, coordinator;
-    bool        records;  /* it knows them: while one does not and is reachable, none is written */
-    bool        large;    /* it takes messages of more than 1 MiB, others get their digests */
-    uint32_t    links;    /* a bit for each cluster_view.member that hears it and that it hears */
-    uint64_t    lag;      /* messages that are here and that it is not known to have */
-    uint64_t    heard_ms; /* how long ago anything was heard of it, also through others */
+    struct str  host;  /* the host name, as the member's operator wrote it */
+    uint64_t    nonce; /* random id of the member's current process; 0: not known */
+    /* Flags:
+     *
+     *   self         the member is this broker
+     *   linked       this broker has a direct link to the member
+     *   reachable    the member can be reached, directly or through others
+     *   able         the member can be elected: its disk works, and it has been up for 3 s
+     *   away         the member has announced that it is stopping
+     *   coordinator  the member is the coordinator */
+    bool self, linked, reachable, able, away, coordinator;
+    /* The member's release understands records.  No broker writes records while a member without
+     * this flag is reachable. */
+    bool     records;
+    bool     large; /* accepts messages above 1 MiB; other members get only their digests */
+    uint32_t links; /* bit i is set if this member and cluster_view.member[i] hear each other */
+    /* Number of messages that this broker has and the member is not known to have. */
+    uint64_t lag;
+    uint64_t heard_ms; /* time since the last news of the member, direct or through others */
 };
 
-struct cluster_view { /* texts are borrowed until the next turn */
-    struct readiness             ready;
-    bool                         disk_works;
-    uint64_t                     lamport, stamp; /* the clock; the highest time on disk */
-    uint64_t                     lack; /* messages that peers announced and that are not here */
-    uint64_t                     epoch;
-    const char                  *election; /* the state of it */
+/* The strings in a view are borrowed until the end of the current turn of the loop. */
+struct cluster_view {
+    struct readiness ready;
+    bool             disk_works;
+    /* The Lamport clock; the highest Lamport time on disk. */
+    uint64_t lamport, stamp;
+    /* Number of messages that peers have announced and this broker lacks. */
+    uint64_t                     lack;
+    uint64_t                     epoch;    /* the epoch of the coordinator's election */
+    const char                  *election; /* the name of this broker's election state */
     bool                         has_coordinator;
-    struct cluster_member        coordinator; /* of it addr, host and nonce */
+    struct cluster_member        coordinator; /* only addr, host and nonce are set */
     uint32_t                     member_count;
     struct cluster_member        member[MEMBERS_MAX];
-    const struct cluster_member *self;   /* one of them */
-    struct str                   engine; /* a JSON object of what it says of itself; may be empty */
+    const struct cluster_member *self; /* points into `member` */
+    /* The engine's own status as a JSON object; may be empty. */
+    struct str engine;
 };
 
 struct server;
-/* Does "host:port" name a member? */
+
+/* Returns true if `text`, of the form "host:port", names a member of the cluster. */
 bool server_is_member(const struct server *s, struct str text);
 
 #endif

@@ -1,30 +1,33 @@
-/* feature.h - what not every engine can do (server/engine.h).
+/* feature.h - the features that an engine may lack.
  *
- * A front never asks which engine it runs on.  It looks into server_facts()->lacks, and passes the
- * reason that it finds there on to its client. */
+ * A broker keeps its messages either in its own store or in NATS JetStream (server/engine.h), and
+ * the two engines cannot do the same things.  A front never asks which engine it runs on.  Before
+ * it uses a feature, it looks at server_facts()->engine.lacks[feature].  If that is not NULL, the
+ * front refuses the request and passes the text on to its client. */
 #ifndef FRONT_FEATURE_H
 #define FRONT_FEATURE_H
 
 enum feature {
     FEATURE_GROUPS,   /* work groups */
-    FEATURE_DELAYS,   /* messages that are published later */
-    FEATURE_USERS,    /* clients add, change and remove users */
-    FEATURE_PEERS,    /* links with other brokers, and forgetting them */
+    FEATURE_DELAYS,   /* delayed messages */
+    FEATURE_USERS,    /* adding, changing and removing users at run time */
+    FEATURE_PEERS,    /* links with other brokers, and forgetting a member */
     FEATURE_SESSIONS, /* MQTT sessions that outlive their connections */
-    FEATURE_SHARES,   /* shared subscriptions of MQTT */
-    FEATURE_AFTER,    /* AWAIT_AFTER */
-    FEATURE_COVERED,  /* AWAIT_COVERED */
-    FEATURE_COPIES,   /* AWAIT_COPIES for all, or for more than `copies_max` */
+    FEATURE_SHARES,   /* MQTT shared subscriptions */
+    FEATURE_AFTER,    /* publishing after the messages that a cursor covers (AWAIT_AFTER) */
+    FEATURE_COVERED,  /* reading only once the broker covers a cursor (AWAIT_COVERED) */
+    FEATURE_COPIES,   /* waiting for all copies, or for more than `copies_max` (AWAIT_COPIES) */
     FEATURE_COUNT
 };
 
-/* All texts are for people, and say what to do. */
+/* An engine's limits, and its error messages.  Each text is a sentence for users that says what to
+ * do next. */
 struct engine_facts {
-    const char *lacks[FEATURE_COUNT]; /* why it is refused; NULL: the engine can do it */
-    int         copies_max;
-    const char *unavailable; /* why calls get UNAVAILABLE now */
-    const char *unknown;     /* why a publish gets UNKNOWN; NULL: a commit failed */
-    const char *full;        /* why a publish gets FULL; NULL: this broker's disk is */
+    const char *lacks[FEATURE_COUNT]; /* why the feature is refused; NULL: the engine has it */
+    int         copies_max;  /* the most copies that a publish can ask for without FEATURE_COPIES */
+    const char *unavailable; /* why calls return UNAVAILABLE at present */
+    const char *unknown;     /* why a publish ends with UNKNOWN; NULL: because a commit failed */
+    const char *full; /* why a publish ends with FULL; NULL: because this broker's disk is full */
 };
 
 #endif

@@ -16,7 +16,7 @@
 enum {
     WAIT_S       = 30,
     WAIT_S_MAX   = 60,
-    AT_ONCE_MS   = 200, /* the coordinator has to be asked all the same */
+    AT_ONCE_MS   = 200, /* for wait=0: asking the coordinator still takes time */
     LIMIT_MAX    = 1000,
     LEASE_MS     = 30000,
     LEASE_MS_MIN = 100,
@@ -75,7 +75,8 @@ is_given(const struct group_request *request, enum group_parameter p)
     return request->given[p].p != NULL;
 }
 
-/* What is not given stays; likewise below. */
+/* Reads a duration of at most one day.  Like read_number(), it returns false for an invalid value,
+ * and leaves the output unchanged if the parameter was not given. */
 static bool
 read_ms(const struct group_request *request, enum group_parameter p, uint64_t *ms)
 {
@@ -88,7 +89,7 @@ read_number(const struct group_request *request, enum group_parameter p, uint64_
     return !is_given(request, p) || (str_to_u64(request->given[p], n) && *n > 0 && *n <= most);
 }
 
-/* ---- what there is ---- */
+/* ---- finding and showing a group ---- */
 
 struct group *
 group_request_find(const struct conn *c, struct str name, struct group_refusal *refusal)
@@ -172,7 +173,7 @@ group_request_render_workers(const struct group_workers *workers, struct buf *ou
         render_number_member(out, "more_workers", workers->total - workers->count);
 }
 
-/* ---- making and changing ---- */
+/* ---- creating and changing a group ---- */
 
 static bool
 read_options(const struct group_request *request, struct group_options *o, struct group_refusal *w)
@@ -310,7 +311,7 @@ group_request_define(struct conn *c, const struct group_request *request, bool *
     return server_define_group(c, &made, ref);
 }
 
-/* ---- messages for a worker ---- */
+/* ---- taking messages ---- */
 
 bool
 group_request_read_take(const struct group_request *request, struct group_take *take,
@@ -326,9 +327,10 @@ group_request_read_take(const struct group_request *request, struct group_take *
     return true;
 }
 
-/* ---- what became of them ---- */
+/* ---- settling messages ---- */
 
-/* `before` is the text of the id before it, which *m still holds: most have the same stream. */
+/* Parses a message id, "STREAM-SEQ".  `before` is the text of the previous id, whose value *m still
+ * holds.  Most ids in a list have the same stream, which then need not be parsed again. */
 static bool
 read_id(struct str text, struct str before, struct mark *m)
 {
@@ -345,7 +347,9 @@ read_id(struct str text, struct str before, struct mark *m)
     return str_to_u64((struct str){text.p + DASH + 1, text.n - DASH - 1}, &m->seq);
 }
 
-/* *marks by mem_free(), in any case.  How many there are; 0: one of them is no id. */
+/* Parses a comma-separated list of ids into a new array, which the caller frees with mem_free()
+ * even after a failure.  Returns the number of ids, or 0 if the list is empty or one id is not
+ * valid. */
 static size_t
 read_ids(struct str ids, struct mark **marks)
 {
@@ -421,8 +425,9 @@ group_request_settle(const struct conn *c, struct group *g, struct str verb,
     bool                extends = str_eq(verb, STR("extend"));
     struct group_ending how     = {GROUP_DONE, UINT64_MAX, "its worker refused it"};
     uint64_t            lease = 0, attempt = 0;
-    uint64_t worker = str_eq(verb, STR("done")) ? 0 : server_group_worker(c); /* late work counts */
-    uint32_t unknown = 0;
+    /* "done" counts even if the lease has passed to another worker. */
+    uint64_t     worker  = str_eq(verb, STR("done")) ? 0 : server_group_worker(c);
+    uint32_t     unknown = 0;
     struct mark *marks, first = {0};
     if (str_eq(verb, STR("fail")) || str_eq(verb, STR("later")))
         how.end = str_eq(verb, STR("fail")) ? GROUP_FAILED : GROUP_LATER;

@@ -1,4 +1,16 @@
-/* groups.h - work groups (core/groups/groups.h) between the server and the protocols. */
+/* groups.h - the server's calls through which fronts use work groups.
+ *
+ * A work group hands each message to one worker at a time, under a lease.  The rules are in
+ * core/groups/groups.h; this header connects them with the connections of workers.  A worker goes
+ * through these steps:
+ *
+ *   1. server_group_wait() queues the connection, and a callback brings the leased messages.
+ *   2. The worker reports each result, and the front "settles" the message in memory
+ *      (group_request.h).
+ *   3. server_group_write() stores the results, and the front's answer() acknowledges them.
+ *
+ * A message that is not settled before its lease ends is handed out again.  A `uint64_t group`
+ * below is the id of a group, as group_id() returns it. */
 #ifndef FRONT_GROUPS_H
 #define FRONT_GROUPS_H
 
@@ -7,68 +19,116 @@
 struct conn;
 struct server;
 
+/* Returns the table of all work groups. */
 struct groups *server_groups(const struct server *s);
-/* Not while a broker of an older release is in reach. */
+
+/* Returns true if work groups can be used.  Returns false while a broker of an older release
+ * without work groups is reachable; GROUP_OLDER_BROKER is the error message for that. */
 bool server_may_group(const struct server *s);
-/* A broker of an earlier release would misread `per_worker`. */
+
+/* Returns true if the option `per_worker` can be used.  Returns false while a broker of an older
+ * release is reachable, because that broker would misread the option. */
 bool server_may_limit_workers(const struct server *s);
 #define GROUP_OLDER_BROKER                                                                         \
     "a broker of an older release is reachable, which knows no work groups: 'hearsay status' "     \
     "names it; upgrade it first"
 
-/* The owner of the groups that this connection makes (core/groups/groups_owner.h).  0: it is an
- * administrator or the broker is open, and only GROUPS_MAX applies. */
+/* Returns the owner id for the groups that this connection creates, under which they count against
+ * the user's limit (core/groups/groups_owner.h).  Returns 0 for an administrator and on an open
+ * broker; only GROUPS_MAX applies then. */
 uint64_t server_group_owner(const struct conn *c);
-/* Makes, changes or ends a group: answer(ref) follows.  Errors as for server_publish(). */
+
+/* Publishes the record that creates, changes or removes a group.  The result and the callback
+ * answer(ref) are those of server_publish(). */
 MUST_USE enum err server_define_group(struct conn *c, const struct group_definition *made,
                                       uint64_t ref);
 
-/* A message of a group, borrowed for the call; or NULL: that was all.  False: no more fit. */
+/* ---- taking messages ---- */
+
+/* Receives one leased message of the group with the id `group`.  `e` is borrowed for the call, and
+ * `attempt` counts from 1.  The callback returns false if it has no room for more messages; the
+ * rest then go back to the group.  A last call with `e` NULL ends the wait. */
 typedef bool group_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt);
-/* given() follows for up to `want` messages.  `is_bound`: what it has goes to others as soon as the
- * conn ends.  Not while it waits for some of this group already. */
+
+/* Queues the connection for up to `want` messages of the group, which the server passes to given().
+ * The wait has no timeout of its own; see server_group_leave().  If `is_bound` is set, the
+ * connection's leases end as soon as the connection does, so that other workers need not wait for
+ * them to expire.  The connection must not be waiting for this group already. */
 void server_group_wait(struct conn *c, struct group *g, uint32_t want, bool is_bound,
                        group_given *given);
-/* It waits no more; group 0: for the only one.  False: messages are or may be on their way;
- * ask again soon. */
+
+/* Cancels the connection's wait for the group with this id, or its only wait if `group` is 0.
+ * Returns true if the connection waits no longer; given() is then not called again.  Returns false
+ * if messages are or may be on their way.  The wait then continues, and the front should try again
+ * soon. */
 bool server_group_leave(struct conn *c, uint64_t group);
+
+/* Returns true if the connection is waiting for messages of this group. */
 bool server_group_awaits(const struct conn *c, const struct group *g);
-/* Its client, which is gone, never saw what given() brought since then. */
+
+/* Gives back the messages that the connection has leased since the time `since`, without counting
+ * an attempt.  A front calls this when its client is gone and never received them. */
 void server_group_return_unseen(struct conn *c, uint64_t group, struct mono since);
+
+/* ---- listing workers ---- */
 
 enum { GROUP_WORKERS_SHOWN_MAX = 100, GROUP_BROKER_BYTES = HOST_BYTES_MAX + 8 };
 
 struct group_worker_info {
+    /* The worker and its broker. */
     char        name[GROUP_WORKER_BYTES], broker[GROUP_BROKER_BYTES];
-    uint64_t    messages;
-    struct wall since; /* it has the oldest of them, or waits */
+    uint64_t    messages; /* number of messages that the worker holds */
+    struct wall since;    /* when the worker got the oldest of them, or began to wait */
 };
+
 /* The workers of a group, at all brokers that answered within a second. */
 struct group_workers {
+    /* Number of workers, including those that do not fit into `at`. */
     uint64_t                 total;
-    uint32_t                 count; /* that are shown */
+    uint32_t                 count; /* number of entries in `at` */
     struct group_worker_info at[GROUP_WORKERS_SHOWN_MAX];
 };
+
+/* Receives the result of server_find_workers(), which is borrowed for the call. */
 typedef void group_workers_found(struct conn *c, const struct group_workers *workers);
-/* found() follows, unless the conn ends.  `of`: only who has this message; or NULL. */
+
+/* Asks all reachable brokers for their workers of the group.  The server calls found() in a later
+ * turn, unless the connection ends first.  If `of` is not NULL, only the worker that holds this
+ * message is listed. */
 void server_find_workers(struct conn *c, const struct group *g, const struct mark *of,
                          group_workers_found *found);
-/* For group_is_taken_over(); 0: the conn does not keep what it takes, so it may speak for anybody.
- */
+
+/* ---- settling messages ---- */
+
+/* Returns the connection's worker id, for group_is_taken_over().  Returns 0 if the connection has
+ * never waited with `is_bound`: such a connection may settle the messages of any worker, because an
+ * HTTP client can take on one connection and settle on another. */
 uint64_t server_group_worker(const struct conn *c);
-/* Can be stored what will be settled?  False: BUSY, before anything is: see front.h. */
+
+/* Returns true if the server can accept a write now.  A front asks before it settles messages,
+ * because settling cannot be undone.  False has the meaning of BUSY (front.h): the front keeps the
+ * request, and tries again after resume(). */
 bool server_group_has_room(struct conn *c);
-/* What was settled is stored: answer(ref) follows.  NOTFOUND: there is nothing to store. */
+
+/* Publishes the results that were settled in this group.  After OK, the server calls the front's
+ * answer(ref) when they are stored.  NOTFOUND means that there was nothing to store, and no
+ * callback follows.  Other errors are those of server_publish(). */
 MUST_USE enum err server_group_write(struct conn *c, struct group *g, uint64_t ref);
 
-/* ---- for a protocol that is told nothing of what it settles ---- */
+/* ---- for MQTT, whose workers get no answer when they settle a message ---- */
 
+/* Returns true if a group with this name and exactly this topic filter exists. */
 bool server_has_group(const struct server *s, struct str name, struct str filter);
-/* server_group_wait(), bound, unless the conn waits for it already.  `worker`: its name, for
- * people. */
+
+/* Calls server_group_wait() with `is_bound` for the group of this name.  Does nothing if there is
+ * no such group, or if the connection is waiting for it already.  `worker` is the name under which
+ * lists show the connection. */
 void server_group_work(struct conn *c, struct str group, struct str worker, uint32_t want,
                        group_given *given);
-/* If it is leased still; and, unless it is done, in this attempt and to this conn. */
+
+/* Settles the message `m` as `how` says, if the message is still leased; the server stores the
+ * result by itself.  GROUP_DONE counts even if it comes late.  Any other result is ignored if the
+ * message has since been leased again, in a later attempt than `attempt` or to another worker. */
 void server_group_settle(struct conn *c, uint64_t group, struct mark m, uint32_t attempt,
                          const struct group_ending *how);
 

@@ -4,7 +4,7 @@
 #include "codec/http_write.h"
 #include "front/render.h"
 
-/* What a face adds to a message, roughly. */
+/* Estimates of the encoded size: the fixed text around a message, and one mark of its cursor. */
 enum { FRAME_BYTES = 200, MARK_BYTES = 20 };
 
 static void
@@ -44,12 +44,15 @@ output_format_encode(struct buf *out, const struct output_message *f, struct buf
     }
 }
 
-/* The marks of the vector follow, and the origin: that is the one text that the blob may lack. */
+/* One message in a draft.  The marks of the cursor's vector follow the struct, and then the origin,
+ * which is the only string of an entry that may lie outside its blob. */
 struct draft_entry {
     struct output_message message;
     struct entry          entry;
 };
 
+/* Returns the size of a draft entry with the data that follows it, padded to align the next
+ * entry. */
 static size_t
 draft_entry_bytes(const struct output_message *f, const struct entry *e)
 {

@@ -1,48 +1,67 @@
-/* output_format.h - one message as subscribers get it over a JSON socket or HTTP.
+/* output_format.h - encodes a message for a subscriber on a JSON socket or over HTTP.
  *
- * Those bytes depend on nothing but the message and the cursor behind it, so a connection thread
- * can encode them from notes (base/parcel.h).  Gaps and long messages are the fronts' own business.
- */
+ * The same message looks different in each protocol.  As a Server-Sent Event, for example, it is
+ *
+ *   id: CURSOR
+ *   data: {"id":...,"topic":...,"body":...}
+ *
+ * The bytes depend only on the format, the message, and the cursor that points just after the
+ * message.  That has two uses.  Subscribers with the same format, filters and log position can
+ * share the encoded bytes.  And a busy event loop can leave the encoding to a connection thread:
+ * the loop only adds the inputs to a draft (base/parcel.h), which the thread encodes.
+ *
+ * This module does not encode gaps or large messages (large_body.h); each front does that
+ * itself. */
 #ifndef FRONT_OUTPUT_FORMAT_H
 #define FRONT_OUTPUT_FORMAT_H
 
 #include "base/parcel.h"
 #include "core/types/types.h"
 
-/* What bytes look like, besides what they say.  Subscribers with the same face can share them. */
+/* The _CHUNKED formats wrap each message in a chunk of HTTP/1.1. */
 enum output_format {
-    OUTPUT_JSON,
+    OUTPUT_JSON, /* a line on a JSON socket */
     OUTPUT_SSE,
     OUTPUT_SSE_CHUNKED,
     OUTPUT_NDJSON,
     OUTPUT_NDJSON_CHUNKED,
-    OUTPUT_PAGE, /* of a long poll, behind its first message; it has no cursor */
-    /* The MQTT front encodes these four: QoS 0, and neither aliases nor identifiers. */
+    OUTPUT_PAGE, /* a further message in a long poll's answer: a leading comma, and no cursor */
+    /* The MQTT front encodes these four itself.  They are for QoS 0 without topic aliases and
+     * subscription identifiers.  _AS_PUBLISHED keeps the publisher's RETAIN flag. */
     OUTPUT_MQTT_3,
     OUTPUT_MQTT_3_AS_PUBLISHED,
     OUTPUT_MQTT_5,
     OUTPUT_MQTT_5_AS_PUBLISHED,
 };
 
+/* Returns true for the formats that this module encodes, which are all except those of MQTT. */
 static inline bool
 output_format_is_text(enum output_format format)
 {
     return format < OUTPUT_MQTT_3;
 }
 
-/* A message and its cursor, which a live message does not have. */
+/* The input of the encoder: a message and its cursor.  A live message, which is not stored, has no
+ * cursor. */
 struct output_message {
-    enum output_format  format; /* one that is text */
+    enum output_format  format; /* must be a text format */
     const struct entry *entry;
-    uint32_t            tag; /* these three as for cursor_encode() */
+    uint32_t            tag; /* tag, stamp and vector are the cursor, as for cursor_encode() */
     uint64_t            stamp;
     struct vector       vector;
 };
 
-/* `scratch`: two buffers without a limit, whose contents do not matter. */
+/* Appends the encoded message to `out`.  `scratch` is two initialised buffers without a size limit,
+ * which the function overwrites. */
 void output_format_encode(struct buf *out, const struct output_message *f, struct buf scratch[2]);
-/* Adds it to a draft of output_format_encode_draft().  Its entry has a blob. */
-void           output_format_add_to_draft(struct parcel *draft, const struct output_message *f);
+
+/* Adds the message to `draft`, to be encoded later by output_format_encode_draft().  The entry must
+ * have a blob.  The draft keeps a reference to that blob and copies everything else, so *f need not
+ * outlive the call. */
+void output_format_add_to_draft(struct parcel *draft, const struct output_message *f);
+
+/* The encoder for such a draft.  It appends, for each message, the bytes that
+ * output_format_encode() would have written, and may run on any thread. */
 parcel_encoder output_format_encode_draft;
 
 #endif

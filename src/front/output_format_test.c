@@ -3,8 +3,8 @@
 #include "base/blob.h"
 #include "tests/unit.h"
 
-/* Broken if a connection thread encodes other bytes than the loop does, needs anything that its
- * notes do not keep, or leaves memory behind. */
+/* Broken if a connection thread encodes other bytes than the loop does, needs data that the draft
+ * does not keep, or leaks memory. */
 static void
 a_draft_becomes_the_same_bytes(void **state)
 {

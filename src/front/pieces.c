@@ -23,7 +23,8 @@ pieces_fini(struct pieces *p)
     buf_fini(&p->chunk);
 }
 
-/* So many bytes from `at` on, or a few less: no character is cut. */
+/* Returns the next `bytes` of the body, or up to three fewer so that no UTF-8 character is
+ * split. */
 static struct str
 next_whole_characters(const struct pieces *p, size_t bytes)
 {
@@ -35,7 +36,7 @@ next_whole_characters(const struct pieces *p, size_t bytes)
     return str_cut(all, p->at, end);
 }
 
-/* Says whether that is known now. */
+/* Checks the next part of the body.  Returns true once it is known whether the body is UTF-8. */
 static bool
 scan_for_utf8(struct pieces *p)
 {
@@ -71,7 +72,8 @@ begin_member(struct pieces *p)
     return buf_str(&p->text);
 }
 
-/* Of a string in JSON, without its quotes. */
+/* Encodes the next piece as part of a JSON string.  The opening quote was sent with the name, and
+ * only the last piece has the closing quote. */
 static struct str
 encode_member_piece(struct pieces *p)
 {

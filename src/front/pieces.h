@@ -1,10 +1,13 @@
-/* pieces.h - a long body on its way to a client, written in pieces as the client takes them.
+/* pieces.h - encodes a large body (large_body.h) in pieces, as fast as the client reads them.
  *
- * Nobody copies it: all clients that get it share its memory.  As a member of a JSON object it is
- * text if it is UTF-8, and base64 if not, so all of it is looked through before the name is
- * written:
+ * Encoding many megabytes at once would block the event loop, and would need a copy for each
+ * client.  This iterator encodes 48 KiB at a time, straight from the memory that all clients share.
  *
- *   LOOKS -> NAMES -> TELLS -> OVER        raw bytes begin with TELLS */
+ * As a member of a JSON object, a body is a string if it is valid UTF-8, as in ,"body":"...".
+ * Otherwise it is base64 under another name, ,"body_base64":"...".  The iterator must therefore
+ * scan the whole body before it can write the name:
+ *
+ *   SCAN -> NAME -> BODY -> DONE        a raw body starts at BODY */
 #ifndef FRONT_PIECES_H
 #define FRONT_PIECES_H
 
@@ -13,28 +16,36 @@
 #include "front/large_body.h"
 
 enum {
-    PIECE_BYTES       = 48 << 10, /* of the body; a multiple of three, as base64 wants it */
-    PIECES_SCAN_BYTES = 512 << 10,
+    PIECE_BYTES       = 48 << 10,  /* body bytes in a piece; a multiple of 3, as base64 needs */
+    PIECES_SCAN_BYTES = 512 << 10, /* body bytes that one call checks for UTF-8 */
 };
 
 enum pieces_state { PIECES_SCAN, PIECES_NAME, PIECES_BODY, PIECES_DONE };
 
 struct pieces {
-    struct large_body body; /* of the blob one reference */
+    struct large_body body; /* holds one reference to the blob */
     enum pieces_state state;
-    size_t            at;
-    bool              is_text;
-    struct buf        text, chunk;
+    /* Offset in the body up to which it is scanned (SCAN) or encoded (BODY). */
+    size_t     at;
+    bool       is_text;     /* the body is valid UTF-8 as far as it is scanned */
+    struct buf text, chunk; /* the current piece, without and with its HTTP chunk framing */
 };
 
+/* Starts the iterator at the beginning of the body, and takes a reference to the body's blob. */
 void pieces_init(struct pieces *p, const struct large_body *body);
+
+/* Frees the iterator's buffers and drops the reference. */
 void pieces_fini(struct pieces *p);
 
-/* OK    *piece is the next one, borrowed until the next call.
- * MORE  it was looked at for long enough; go on in another turn.
- * STALE there is none left. */
+/* Produces the next piece of output.
+ *
+ *   OK     *piece is set, and is valid until the next call.
+ *   MORE   The call has scanned a part of the body and has no output yet.  Call again in a
+ *          later turn of the loop.
+ *   STALE  The whole body has been produced. */
 MUST_USE enum err pieces_next(struct pieces *p, struct str *piece);
-/* Bytes of the body that were not told yet. */
+
+/* Returns the number of body bytes that have not been encoded yet. */
 size_t pieces_left(const struct pieces *p);
 
 #endif

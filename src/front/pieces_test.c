@@ -11,7 +11,7 @@
 
 enum { BYTES = 3 * PIECE_BYTES + 1001 };
 
-/* All that is told of `bytes`; how many pieces it took. */
+/* Appends all pieces of `bytes` to `out`, and returns the number of pieces. */
 static size_t
 tell(struct buf *out, struct str bytes, const char *name, bool is_chunked)
 {
@@ -35,7 +35,7 @@ tell(struct buf *out, struct str bytes, const char *name, bool is_chunked)
 
 static uint8_t body[BYTES + 64];
 
-/* Broken if a client gets a long body cut, changed or without its frame. */
+/* Broken if a client gets a large body truncated, changed or without its framing. */
 static void
 raw_bytes_come_whole(void **state)
 {
@@ -53,8 +53,8 @@ raw_bytes_come_whole(void **state)
     buf_fini(&out);
 }
 
-/* Broken if a long text reads otherwise than a short one: where a piece ends there may be a
- * character of several bytes, or one that is escaped. */
+/* Broken if a large text is encoded differently from a short one.  A piece may end at a multi-byte
+ * character, or at one that is escaped. */
 static void
 text_is_as_json_writes_it(void **state)
 {
@@ -83,7 +83,8 @@ text_is_as_json_writes_it(void **state)
     buf_fini(&wanted);
 }
 
-/* Broken if one byte that is no text, at the very end, makes the answer no JSON. */
+/* Broken if one byte that is not UTF-8, at the very end of the body, makes the answer invalid
+ * JSON. */
 static void
 what_is_no_text_is_base64(void **state)
 {

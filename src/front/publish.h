@@ -1,4 +1,13 @@
-/* publish.h - what clients publish, and what becomes of it. */
+/* publish.h - how a front publishes a message, and how it learns the result.
+ *
+ * Storing a message takes a disk commit, and the event loop must not wait for that.  A publish
+ * therefore has two steps.  server_publish() accepts or refuses the message at once.  For each
+ * accepted message, the server later calls the front's answer() (front.h) with a struct outcome,
+ * and the front acknowledges the message to its client.  The answers of a connection come in the
+ * order of its publishes.
+ *
+ * With the embedded engine, a successful outcome says only that this broker has stored the message.
+ * To wait for copies on other brokers, the front calls server_await() afterwards. */
 #ifndef FRONT_PUBLISH_H
 #define FRONT_PUBLISH_H
 
@@ -9,34 +18,57 @@
 struct conn;
 struct server;
 
-/* What became of a publish. */
+/* The result of an accepted publish. */
 struct outcome {
-    enum err    err; /* OK; UNKNOWN: it may or may not be stored (503) */
-    struct mark mark;
-    uint64_t    lamport;
-    bool        live;        /* its topic is not stored: it was delivered, and has no mark */
-    bool        is_large;    /* not every member may take it: for AWAIT_COPIES */
-    bool        is_repeated; /* of an earlier publish with the same key */
+    /* OK, or the failure; UNKNOWN: the message may or may not be stored (HTTP 503). */
+    enum err    err;
+    struct mark mark;    /* the id of the message */
+    uint64_t    lamport; /* the Lamport time of the message */
+    bool        live; /* the topic is not stored: the message was only delivered, and has no mark */
+    bool        is_large; /* not every broker may accept the body, which matters for AWAIT_COPIES */
+    bool        is_repeated; /* this is the outcome of an earlier publish with the same key */
 };
 
 struct publish_args {
-    struct str  topic, headers, body; /* valid by filter.h and limits.h; copied */
-    uint64_t    stamp;                /* 0: none */
-    struct buf *memory;               /* NULL, or where `body` lies: taken over if that is long */
-    bool        keep;                 /* stored even if its topic is not; what stands for it is so
-                                       * anyway: core/types/types_retained.h */
-    struct str      key;              /* empty: none; else by PUBLISH_KEY_BYTES_MAX */
-    struct outcome *first;            /* with a key: filled when STALE or INVALID comes back */
+    /* The caller has validated these three (core/topics/filter.h, base/limits.h).  The server
+     * copies them. */
+    struct str topic, headers, body;
+    uint64_t   stamp; /* the message gets a Lamport time later than this; 0: no such demand */
+    /* NULL, or the buffer that holds `body`.  If the body is large, the server may take over the
+     * buffer's memory instead of copying the body. */
+    struct buf *memory;
+    /* Store the message even if its topic is not stored.  A retained message is stored in any
+     * case. */
+    bool keep;
+    /* An idempotency key of at most PUBLISH_KEY_BYTES_MAX bytes, or empty.  The server stores a
+     * message only once if a client sends it again with the same key. */
+    struct str key;
+    /* Required with a key: receives the earlier outcome on STALE or INVALID. */
+    struct outcome *first;
 };
 enum { PUBLISH_KEY_BYTES_MAX = 255 };
-/* OK: answer(ref) follows.  BUSY: see front.h.  FULL: 507.  REFUSED: we are stopping.
- * LIMIT: it would not fit a batch (headers).  STALE: the same was published with this key before,
- * and no answer follows.  INVALID: the key was used for another message.  UNAVAILABLE: it is not
- * stored; see feature.h. */
+
+/* Publishes a message in the name of the connection's user.  `ref` is any number by which the front
+ * recognises the answer.  The callback follows only after OK.
+ *
+ *   OK           The server will call the front's answer(ref).
+ *   BUSY         Keep the request, stop parsing, and try again after resume() (front.h).
+ *   DENIED       The user may not publish to this topic.
+ *   FULL         The disk is full (HTTP 507).
+ *   REFUSED      The broker is shutting down.
+ *   LIMIT        The message would not fit into a batch, because its headers are too long.
+ *   STALE        The same message was published with this key before; see args->first.
+ *   INVALID      The key was used for a different message.
+ *   UNAVAILABLE  The engine cannot be reached (feature.h), and the message is not stored. */
 MUST_USE enum err server_publish(struct conn *c, const struct publish_args *args, uint64_t ref);
-/* "host:port" of the broker that took a message, borrowed for the turn. */
+
+/* Returns "host:port" of the broker that first accepted the message `m`.  The text is borrowed
+ * until the end of the current turn of the loop. */
 struct str server_origin_of(const struct server *s, struct mark m);
-/* In nobody's name: no answer follows.  BUSY: try again soon. */
+
+/* Publishes a message on behalf of the broker itself, such as a record or a will.  No rights are
+ * checked and no callback follows.  After BUSY there is no resume() either, so the caller has to
+ * try again soon by itself. */
 MUST_USE enum err server_publish_own(struct server *s, const struct publish_args *args);
 
 #endif

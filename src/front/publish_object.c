@@ -8,7 +8,7 @@ enum { ESCAPED_NAME_BYTES_MAX = 128 }; /* enough for each name with every letter
 #define BIT(member) (UINT32_C(1) << (member))
 _Static_assert(PUBLISH_MEMBER_COUNT <= 32, "struct publish_object has a bit for each member");
 
-/* PUBLISH_MEMBER_COUNT: the table does not have this name. */
+/* Returns the member with this name, or PUBLISH_MEMBER_COUNT if there is none. */
 static enum publish_member
 find_member(struct str name)
 {
@@ -49,9 +49,9 @@ publish_object_has_headers(const struct publish_object *object)
     return object->given & (BIT(PUBLISH_TYPE) | BIT(PUBLISH_ENCODING) | BIT(PUBLISH_META));
 }
 
-/* ---- what is stored with the message ---- */
+/* ---- headers that are stored with the message ---- */
 
-/* Can it be a part of a stored line "name: value"? */
+/* Returns true if `s` can be the name or the value in a stored line "name: value". */
 static bool
 fits_header_line(struct str s, bool is_name)
 {
@@ -76,8 +76,8 @@ add_header(struct buf *headers, struct str prefix, struct str name, const struct
     return true;
 }
 
-/* Programs have long sent a "meta" of their own over sockets, so numbers and flags are stored as
- * text there. */
+/* Appends each member of `meta` as a stored header.  On a socket, numbers and booleans are accepted
+ * and stored as text, because existing programs send a "meta" of their own there. */
 static bool
 add_meta(struct buf *headers, const struct json_value *meta, enum publish_path path, uint8_t *room)
 {
@@ -101,7 +101,8 @@ add_meta(struct buf *headers, const struct json_value *meta, enum publish_path p
 
 /* ---- one member ---- */
 
-/* The value as publish_options_read() takes it.  False: it is of another JSON type. */
+/* Converts a JSON value to the text that publish_options_read() expects.  Returns false if the
+ * value has the wrong JSON type or is an empty string. */
 static bool
 read_text(enum publish_member member, const struct json_value *v, uint8_t **room, struct str *text)
 {
@@ -139,7 +140,7 @@ read_member(const struct publish_object *object, enum publish_member member, uin
         return add_header(headers, STR("content-"), STR("encoding"), v, *room);
     if (member == PUBLISH_META)
         return add_meta(headers, v, object->path, *room);
-    if (member == PUBLISH_DELAY && is_zero_time(v)) /* it is published at once */
+    if (member == PUBLISH_DELAY && is_zero_time(v)) /* a delay of 0 means no delay */
         return true;
     /* A timeout limits the wait for copies.  Without that wait it changes nothing, and a program
      * may mean something else by this common word. */

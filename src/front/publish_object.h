@@ -1,30 +1,42 @@
-/* publish_object.h - the members of a publish (base/publish.def) in a JSON object, for lines of
- * POST /topics and for JSON sockets.  For any thread.
+/* publish_object.h - reads the optional members of a publish (base/publish.def) from JSON.
  *
- * Where the two have different names for a member, each also takes the name of the other, unless
- * that is "type" on a socket.  Members that the table does not know are ignored, and so is null. */
+ * A line of POST /topics and a publish on a JSON socket are both JSON objects with members such as
+ * "retain", "delay" or "meta".  This module reads those members for both.  publish_object_find()
+ * locates them in a parsed object, and publish_object_read() converts their values.  The functions
+ * use no server state, so any thread may call them.
+ *
+ * A few members have different names on the two paths, such as "lamport" in a line and
+ * "lamport_timestamp" on a socket.  Each path also accepts the other's name, except for "type" on a
+ * socket, where it names the type of the request.  Unknown members and null values are ignored. */
 #ifndef FRONT_PUBLISH_OBJECT_H
 #define FRONT_PUBLISH_OBJECT_H
 
 #include "codec/json.h"
 #include "front/publish_options.h"
 
-/* The members that an object has. */
+/* The publish members that were found in one object. */
 struct publish_object {
-    enum publish_path        path;
-    uint32_t                 given;                       /* a bit for each enum publish_member */
-    const struct json_value *value[PUBLISH_MEMBER_COUNT]; /* only those that are given are set */
+    enum publish_path path;  /* a line or a socket */
+    uint32_t          given; /* a bit for each enum publish_member */
+    /* Valid only where the bit in `given` is set. */
+    const struct json_value *value[PUBLISH_MEMBER_COUNT];
 };
 
+/* Fills *object with the publish members among `m`, the members of a parsed object.  *object points
+ * into *m.  If a member appears under both of its names, the name of `path` wins. */
 void publish_object_find(struct publish_object *object, const struct json_members *m,
                          enum publish_path path);
-/* Does it have a type, an encoding or meta? */
+
+/* Returns true if the object has a member that is stored as a header: type, encoding or meta. */
 bool publish_object_has_headers(const struct publish_object *object);
 
-/* Sets the members that the object has in *o, over the defaults that are there, and appends type,
- * encoding and meta to `headers` as they are stored.  Texts with escapes are put into `room`, which
- * has as many bytes as the values.  `headers` may be NULL for an object without such members.
- * Returns NULL, or a sentence that names the wrong member. */
+/* Converts the members that were found.  Options go into *o, which the caller has filled with the
+ * defaults.  Type, encoding and meta are appended to `headers` in their stored form, as "name:
+ * value" lines; `headers` may be NULL if publish_object_has_headers() is false.
+ *
+ * Strings with escapes are decoded into `room`, which must be as large as all values together; *o
+ * may point into `room` afterwards.  Returns NULL on success, or a static sentence that names the
+ * invalid member. */
 const char *publish_object_read(const struct publish_object *object, uint8_t *room,
                                 struct publish_options *o, struct buf *headers);
 

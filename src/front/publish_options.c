@@ -1,5 +1,5 @@
-/* The values of the members of a publish.  Nothing here needs a server, so that connection threads
- * can call it; publish_problem.c has the checks that do. */
+/* publish_options.c - parses the values of publish options.  Nothing here needs a server, so
+ * connection threads can call it.  The checks that do need one are in publish_problem.c. */
 #include "front/publish_options.h"
 
 #include "base/when.h"
@@ -33,7 +33,7 @@ publish_options_read(struct publish_options *o, enum publish_member member, stru
         return expiry_read(value, &o->expire_s);
     case PUBLISH_DELAY:
         return str_to_ms(value, &o->delay_ms) && o->delay_ms > 0 && o->delay_ms <= DELAY_MS_MAX;
-    case PUBLISH_AT: /* a moment has a date and an offset, so the present does not matter */
+    case PUBLISH_AT: /* the value has a date and an offset, so the current time is not needed */
         o->has_at = true;
         return when_has_zone(value) && when_parse(value, (struct wall){0}, &o->at);
     case PUBLISH_KEY:

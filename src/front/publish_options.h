@@ -1,8 +1,16 @@
-/* publish_options.h - what the members of a publish (base/publish.def) mean to a broker.
+/* publish_options.h - the options of a publish, independent of the protocol.
  *
- * Each protocol finds the members in its own syntax and passes their values to
- * publish_options_read().  publish_options_problem() then says whether this broker can honour them
- * together, and publish_options_submit() publishes the message. */
+ * A client can add options to a publish, such as an expiry, a delay or a number of copies.
+ * base/publish.def lists them as the "members" of a publish.  Each arrives in one of three
+ * syntaxes, called paths: the head of an HTTP request, a line of POST /topics, or an object on a
+ * JSON socket.  "Hearsay-Delay: 10m" and "delay":"10m" must mean the same, so all paths go through
+ * these steps:
+ *
+ *   1. The front finds each member, and publish_options_read() parses the value.
+ *   2. publish_options_problem() checks that this broker can honour the combination.
+ *   3. publish_options_write() adds the stored headers, and publish_options_submit() publishes.
+ *
+ * The front itself waits for `after` before the publish, and for `copies` after it. */
 #ifndef FRONT_PUBLISH_OPTIONS_H
 #define FRONT_PUBLISH_OPTIONS_H
 
@@ -14,29 +22,33 @@
 
 enum { PUBLISH_TIMEOUT_MS = 5000 }; /* the default wait for copies */
 
-/* The texts are borrowed from the request. */
+/* The strings are borrowed from the request. */
 struct publish_options {
-    struct str  key;   /* empty: none */
-    struct str  after; /* a cursor that is not decoded yet, if has_after */
-    uint64_t    stamp; /* 0: none */
-    uint64_t    delay_ms;
-    struct wall at;       /* if has_at */
-    uint32_t    expire_s; /* 0: never */
-    uint32_t    timeout_ms;
-    int         copies; /* as in struct await_args */
-    bool        retain, has_after, has_at;
+    struct str  key;   /* the idempotency key; empty: none */
+    struct str  after; /* if has_after: publish after all that this cursor covers; still as text */
+    uint64_t    stamp; /* the message gets a Lamport time later than this; 0: no such demand */
+    uint64_t    delay_ms;   /* publish after this delay; 0: no delay */
+    struct wall at;         /* if has_at: publish at this time */
+    uint32_t    expire_s;   /* the lifetime of the message; 0: unlimited */
+    uint32_t    timeout_ms; /* the longest wait for copies */
+    /* Brokers that must store the message: a number, or COPIES_MAJORITY or _ALL. */
+    int  copies;
+    bool retain, has_after, has_at;
 };
 #define PUBLISH_OPTIONS_DEFAULT                                                                    \
     ((struct publish_options){.copies = 1, .timeout_ms = PUBLISH_TIMEOUT_MS})
 
-/* Sets a member from its value as text; a flag is "0" or "1".  False: the value is wrong.  Type,
- * encoding and meta are no options: the caller stores them with the message.  For any thread. */
+/* Parses `value` and sets the member in *o; a flag is "0" or "1".  Returns false if the value is
+ * not valid.  Type, encoding and meta are ignored here, because the caller stores them as headers.
+ * Any thread may call this. */
 MUST_USE bool publish_options_read(struct publish_options *o, enum publish_member member,
                                    struct str value);
-/* The sentence that refuses a wrong value, with the name that the member has on this path. */
+
+/* Returns the static error message for an invalid value of `member`.  The message uses the name
+ * that the member has on `path`. */
 const char *publish_options_rule(enum publish_member member, enum publish_path path);
 
-/* Appends the stored headers that say that a message expires, and that it is retained. */
+/* Appends the stored headers for the expiry and for the retain flag, where those are set. */
 static inline void
 publish_options_write(const struct publish_options *o, struct buf *headers)
 {
@@ -46,26 +58,31 @@ publish_options_write(const struct publish_options *o, struct buf *headers)
         CHECK(buf_add(headers, STR(RETAIN_HEADER)) == ERR_OK);
 }
 
+/* Returns true if the options ask for a delay or for a time of publication. */
 static inline bool
 publish_options_are_delayed(const struct publish_options *o)
 {
     return o->delay_ms > 0 || o->has_at;
 }
 
-/* False: publish_options_problem() would find nothing, so a hot path need not call it. */
+/* Returns false if publish_options_problem() would certainly find nothing, so that a hot path can
+ * skip that call. */
 static inline bool
 publish_options_can_fail(const struct publish_options *o)
 {
     return o->key.n > 0 || o->has_after || o->copies != 1 || publish_options_are_delayed(o);
 }
 
-/* Why this broker cannot honour the options for such a message; status 0: it can.  *due is when the
- * message is to be published; 0: now.  An empty topic leaves out what depends on the topic. */
+/* Checks whether this broker can honour the options for a message with this topic and body size.
+ * Returns a problem with status 0 if it can, and otherwise the refusal, worded for `path`.  Sets
+ * *due to the time at which the message is to be published, or to 0 for now.  If `topic` is empty,
+ * only the time and the engine's features are checked. */
 struct http_problem publish_options_problem(const struct server *s, const struct publish_options *o,
                                             enum publish_path path, struct str topic,
                                             size_t body_bytes, struct wall *due);
 
-/* Publishes the message now, or stores it until `due`.  Returns what server_publish() does. */
+/* Publishes the message now if `due` is 0, and otherwise stores it until `due`.  The result and the
+ * callback answer(ref) are those of server_publish(). */
 MUST_USE static inline enum err
 publish_options_submit(struct conn *c, const struct publish_args *args, struct wall due,
                        uint64_t ref)
@@ -73,6 +90,7 @@ publish_options_submit(struct conn *c, const struct publish_args *args, struct w
     return due.ms != 0 ? server_publish_later(c, args, due, ref) : server_publish(c, args, ref);
 }
 
+/* The error message for INVALID from server_publish(). */
 #define PUBLISH_KEY_REUSED                                                                         \
     "another topic or body was published with this key in the last 24 hours: use a new key for "   \
     "each message, and the same only to repeat it"

@@ -1,5 +1,8 @@
-/* Which members of a publish this broker cannot honour: together, for this topic, or with its
- * engine.  Every protocol refuses them with the same sentences. */
+/* publish_problem.c - checks whether this broker can honour the options of a publish.
+ *
+ * Options that are valid one by one can still be impossible: in combination (a delayed message
+ * cannot be retained), for the topic (one that is not stored has no copies), or with this engine.
+ * All protocols use these checks, so they refuse such a publish for the same reasons. */
 #include "front/groups.h"
 #include "front/publish_options.h"
 
@@ -11,8 +14,8 @@ refuse_member(enum publish_path path, const char *in_http, const char *in_json)
     return (struct http_problem){400, "bad_parameter", path == PUBLISH_BY_HTTP ? in_http : in_json};
 }
 
-/* Many programs put the time of an event into a JSON member "at".  A time that has passed there
- * means "now", so that the broker takes their messages. */
+/* Sets *due from "delay" or "at".  Many programs put the time of an event into a JSON member "at".
+ * In JSON, a time in the past therefore means "now", so that the broker accepts their messages. */
 static struct http_problem
 find_due(const struct publish_options *o, enum publish_path path, struct wall now, struct wall *due)
 {

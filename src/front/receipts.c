@@ -4,11 +4,11 @@
 #include "front/front.h"
 #include "front/shared_output.h"
 
-enum { ACK_BYTES = 90, LINE_BYTES = 130 }; /* roughly, without their texts */
+enum { ACK_BYTES = 90, LINE_BYTES = 130 }; /* estimated sizes without the strings */
 
 /* ---- JSON sockets ---- */
 
-/* The ref follows. */
+/* An acknowledgement in a draft.  The bytes of the ref follow the struct. */
 struct ack_draft_entry {
     struct mark mark;
     uint64_t    lamport;
@@ -45,7 +45,7 @@ receipts_write_ack(struct conn *c, struct mark m, uint64_t lamport, enum causal 
 
 /* ---- NDJSON ---- */
 
-/* The origin and the cursor follow. */
+/* A receipt in a draft.  The bytes of the origin and of the cursor follow the struct. */
 struct line_draft_entry {
     struct receipt receipt;
     bool           is_chunked;

@@ -1,8 +1,15 @@
-/* shared_output.h - bytes that many conns send from the same memory, or that another thread
- * encodes.
+/* shared_output.h - output that does not pass through the connection's own buffer.
  *
- * They leave behind what was written to conn_out(), and before what will be.  The leaving() of a
- * front is called for what was written before, and never sees the shared bytes. */
+ * A front normally copies its output into conn_out().  For a message with a thousand subscribers,
+ * that means a thousand copies, all made by the event loop.  This header offers three cheaper ways:
+ *
+ * - a parcel (base/parcel.h) holds encoded bytes that many connections send from the same memory;
+ * - a slice is a part of a message body, sent from the blob (base/blob.h) that already holds it;
+ * - a draft is a parcel that holds only the values to encode, which a connection thread encodes.
+ *
+ * Such output is sent after everything that was written to conn_out() before, and before everything
+ * that is written later.  A front's leaving() callback (front.h) is called for the earlier bytes,
+ * but never sees the shared ones. */
 #ifndef FRONT_SHARED_OUTPUT_H
 #define FRONT_SHARED_OUTPUT_H
 
@@ -11,19 +18,34 @@
 
 struct conn;
 
-enum { SHARED_BODY_BYTES = 512 }; /* a shorter body is copied */
+enum { SHARED_BODY_BYTES = 512 }; /* a shorter body is copied instead of shared */
 
+/* Queues the parcel's bytes for sending.  The caller keeps its own reference, and may drop it at
+ * once. */
 void conn_write_parcel(struct conn *c, struct parcel *p);
-/* False: what is written now is recorded for others, or a copy is better for another reason. */
+
+/* Returns true if conn_write_slice() may be used for these bytes.  Returns false if the front has
+ * to copy them: `blob` is NULL, the server is recording this output to reuse it for other
+ * subscribers, or a copy is cheaper. */
 bool conn_may_write_slice(const struct conn *c, struct str bytes, const void *blob);
-/* `blob` keeps the bytes. */
+
+/* Queues `bytes`, which lie in `blob`, without copying them.  The connection holds a reference to
+ * the blob for as long as it needs the bytes. */
 void conn_write_slice(struct conn *c, struct str bytes, void *blob);
-/* A draft for notes that `encode` turns into the conn's next bytes; borrowed until anything else is
- * written.  NULL: the caller has to write the bytes itself. */
+
+/* Returns a draft to which the caller adds entries, and which `encode` later turns into the
+ * connection's next bytes.  The draft is borrowed until anything else is written to the connection.
+ * Returns NULL if no draft is possible or worthwhile; the caller then encodes into conn_out()
+ * itself. */
 struct parcel *conn_draft(struct conn *c, parcel_encoder *encode);
-/* Do connection threads work at present? */
+
+/* Returns true if connection threads are in use at present, so that a draft would be encoded
+ * outside the event loop. */
 bool conn_has_threads(const struct conn *c);
-/* {"messages":[ and this message, for all the polls that it wakes.  The caller drops it. */
+
+/* Returns the beginning of a long poll's answer: {"messages":[ followed by the message `e`.  One
+ * message often wakes many polls, and they all get the same parcel.  The caller drops the returned
+ * reference. */
 struct parcel *conn_page_start(struct conn *c, const struct entry *e);
 
 #endif

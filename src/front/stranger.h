@@ -11,9 +11,10 @@
 
 struct conn;
 
-/* True if the connection has not logged in and may do nothing without a login. */
+/* Returns true if the connection has not logged in and may do nothing without a login. */
 bool conn_needs_login(const struct conn *c);
-/* Takes the user and the rights from the connection, which may then log in again. */
+/* Makes the connection anonymous again.  The client may then log in anew, and the time limit
+ * applies to that login. */
 void conn_log_out(struct conn *c);
 
 #endif

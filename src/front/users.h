@@ -15,7 +15,8 @@ struct server;
 #define CALLER_ANONYMOUS "anonymous"
 #define CALLER_LOCAL_ADMIN "local:admin"
 
-/* The name of the connection's user, or one of the two above; never empty. */
+/* Returns the name of the connection's user, or one of the two names above.  The name is never
+ * empty. */
 struct str conn_caller_name(const struct conn *c);
 
 enum user_status {
@@ -24,9 +25,12 @@ enum user_status {
     USER_STATUS_ORDINARY,
     USER_STATUS_ADMIN,
 };
+
+/* Returns whether a user with this name exists, and whether that user is an administrator. */
 enum user_status server_user_status(const struct server *s, struct str name);
 
-/* The name of the user with this id, borrowed until users change; empty if the user is missing. */
+/* Returns the name of the user with this id, or an empty string if the user is missing.  The name
+ * is borrowed until the users change. */
 struct str server_user_name(const struct server *s, uint64_t id);
 
 #endif

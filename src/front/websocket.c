@@ -9,12 +9,13 @@
 
 struct websocket {
     wslay_event_context_ptr frames;
-    struct str              in;            /* during a call */
-    struct buf             *payload, *out; /* likewise */
-    bool                    is_control;    /* the frame that is being read */
-    bool                    is_text;       /* there was one: nothing behind it counts */
-    bool                    is_in_message; /* its last frame is still to begin */
-    uint64_t taken_bytes, frames_bytes;    /* given to wslay; of all frames that have begun */
+    struct str              in;            /* the unread input of the current call */
+    struct buf             *payload, *out; /* the output buffers of the current call */
+    bool                    is_control;    /* the current frame is a control frame */
+    bool                    is_text;       /* a text frame came; all later data is ignored */
+    bool                    is_in_message; /* the last frame of a message has not begun yet */
+    /* The number of bytes passed to wslay, and the total size of all frames that have begun. */
+    uint64_t taken_bytes, frames_bytes;
 };
 
 enum { SHORT_MAX = 125, MASK_BYTES = 4 };
@@ -41,7 +42,7 @@ copy_front(struct str *in, uint8_t *to, size_t n)
     return (ssize_t)part.n;
 }
 
-/* ---- what wslay asks for ---- */
+/* ---- callbacks of wslay ---- */
 
 static ssize_t
 supply_input(wslay_event_context_ptr frames, uint8_t *to, size_t n, int flags, void *websocket)
@@ -91,7 +92,7 @@ on_payload(wslay_event_context_ptr frames, const struct wslay_event_on_frame_rec
         CHECK(buf_add(w->payload, (struct str){chunk->data, chunk->data_length}) == ERR_OK);
 }
 
-/* ---- the whole ---- */
+/* ---- the interface ---- */
 
 struct websocket *
 websocket_new(void)
@@ -125,7 +126,8 @@ websocket_receive(struct websocket *w, struct str in, struct buf *payload, struc
     w->out     = out;
     w->taken_bytes += in.n;
     bool works = wslay_event_recv(w->frames) == 0;
-    works      = wslay_event_send(w->frames) == 0 && works; /* also why it does not */
+    /* Also sends the close frame after an error. */
+    works = wslay_event_send(w->frames) == 0 && works;
     return works && !w->is_text && wslay_event_want_read(w->frames) ? ERR_OK : ERR_REFUSED;
 }
 

@@ -1,7 +1,12 @@
-/* websocket.h - the server's side of a WebSocket (RFC 6455), as a stream of bytes each way.
+/* websocket.h - the server side of a WebSocket (RFC 6455), as a byte stream in each direction.
  *
- * Frames mean nothing: a protocol that counts its bytes itself finds them in the same order,
- * however they were cut.  Pings and the end are answered here.  wslay reads the frames. */
+ * Browsers can speak MQTT only inside a WebSocket.  MQTT packets carry their own lengths and need
+ * not be aligned with frames (MQTT-6.0.0-2), so this module ignores frame boundaries.  It unwraps
+ * the binary frames from the client into one stream of payload bytes, and wraps the broker's output
+ * in frames.  It also answers pings and the closing handshake.  A text frame ends the connection
+ * (MQTT-6.0.0-1).
+ *
+ * The module only works on buffers and does no I/O.  The library wslay parses the frames. */
 #ifndef FRONT_WEBSOCKET_H
 #define FRONT_WEBSOCKET_H
 
@@ -10,30 +15,47 @@
 
 struct websocket;
 
+/* Returns the state for one connection whose opening handshake is complete. */
 struct websocket *websocket_new(void);
-void              websocket_free(struct websocket *w);
 
-/* Take all of `in`.  What the frames held is appended to `payload`, what is to be answered to
- * `out`. REFUSED: the other side has ended it, or broke a rule, which `out` says; what came before
- * is in `payload`. */
+/* Frees the state.  `w` may be NULL. */
+void websocket_free(struct websocket *w);
+
+/* Consumes all of `in`, which may begin and end in the middle of a frame.  Appends the data of
+ * binary frames to `payload`.  Appends the frames that must be sent in reply, such as a pong, to
+ * `out`.
+ *
+ * Returns OK, or REFUSED if the client has closed the WebSocket or broken a rule.  After REFUSED,
+ * `out` has the close frame, and `payload` has the data that came before. */
 MUST_USE enum err websocket_receive(struct websocket *w, struct str in, struct buf *payload,
                                     struct buf *out);
-/* True: a new message begins behind the next *rest_bytes, which may be 0.  False: that place
- * is not known yet. */
+
+/* Finds where the client's next WebSocket message begins, so that websocket_unwrap_frames() can
+ * start there.  Returns true if it begins after *rest_bytes more bytes of input, which may be 0.
+ * Returns false if that position is not known yet. */
 bool websocket_find_next(const struct websocket *w, size_t *rest_bytes);
-/* On any thread, where a message begins.  Appends the payloads of the whole, binary messages of one
- * frame each at the front of `in`, and returns their length.  The caller keeps those bytes from
- * websocket_receive(). */
+
+/* The fast path for connection threads; it needs no struct websocket.  `in` must start at the
+ * beginning of a message.  The function appends the data of the leading complete, unfragmented
+ * binary messages to `payload`, and stops at anything else.  Returns the number of bytes of `in`
+ * that it used; the caller must not pass those to websocket_receive(). */
 size_t websocket_unwrap_frames(struct str in, struct buf *payload);
-/* Make one frame of what stands in `out` from `at` on. */
+
+/* Turns the bytes of `out` from offset `at` to the end into one binary frame, by inserting a frame
+ * header before them. */
 void websocket_frame(struct buf *out, size_t at);
-/* The same of one of which so many bytes follow. */
+
+/* Does the same as websocket_frame(), for a frame that also includes the next `more` bytes that the
+ * caller sends. */
 void websocket_frame_before(struct buf *out, size_t at, size_t more);
-/* Say the end, unless that was said. */
+
+/* Appends a close frame to `out`, unless one was sent already. */
 void websocket_end(struct websocket *w, struct buf *out);
 
 enum { WEBSOCKET_ACCEPT_BYTES = 28 };
-/* Sec-WebSocket-Accept for a Sec-WebSocket-Key; appended. */
+
+/* Appends the value of the header Sec-WebSocket-Accept that answers the client's Sec-WebSocket-Key
+ * `key`.  The value has WEBSOCKET_ACCEPT_BYTES bytes. */
 void websocket_accept(struct buf *out, struct str key);
 
 #endif

@@ -38,7 +38,8 @@ assert_bytes(const struct buf *got, struct str want)
     assert_memory_equal(buf_str(got).p, want.p, want.n);
 }
 
-/* All frames of a client, with the mask 0: the payload is as it is.  A ping within a message. */
+/* Frames from a client, with a ping inside a fragmented message.  The mask is 0, so the payload is
+ * readable. */
 #define MASK "\0\0\0\0"
 #define FRAMES                                                                                     \
     "\x02\x82" MASK "ab"                                                                           \
@@ -46,7 +47,7 @@ assert_bytes(const struct buf *got, struct str want)
     "\x80\x81" MASK "c"                                                                            \
     "\x82\x81" MASK "d"
 
-/* Broken if a packet that came in several frames, or several in one, were not one stream. */
+/* Broken if a packet in several frames, or several packets in one frame, do not form one stream. */
 static void
 payloads_make_a_stream_however_they_are_cut(void **state)
 {
@@ -86,7 +87,7 @@ add_random_frame(struct buf *to, struct prng *r, bool *is_in_message)
         assert_int_equal(buf_add(to, (struct str){&byte, 1}), ERR_OK);
 }
 
-/* Broken if the stream is another one where a thread opens some of the frames. */
+/* Broken if the stream differs when a connection thread unwraps some of the frames. */
 static void
 frames_may_be_opened_elsewhere(void **state)
 {
@@ -135,7 +136,7 @@ broken_frames_are_not_opened_elsewhere(void **state)
     assert_int_equal(f->payload.n, 0);
 }
 
-/* Broken if a client's mask stayed on its bytes. */
+/* Broken if the payload is not unmasked. */
 static void
 masks_are_taken_off(void **state)
 {
@@ -146,7 +147,8 @@ masks_are_taken_off(void **state)
     assert_bytes(&f->payload, STR("hello"));
 }
 
-/* Broken if text were taken for packets [MQTT-6.0.0-1], or the client were not told why it ends. */
+/* Broken if a text frame is taken for packets [MQTT-6.0.0-1], or the client is not told why the
+ * connection ends. */
 static void
 text_ends_it(void **state)
 {
@@ -159,7 +161,7 @@ text_ends_it(void **state)
     assert_bytes(&f->out, STR("\x88\x02\x03\xeb"));
 }
 
-/* Broken if a client that says the end heard nothing, or heard it twice. */
+/* Broken if a client's close frame is not answered, or is answered twice. */
 static void
 an_end_is_answered_once(void **state)
 {
@@ -170,7 +172,7 @@ an_end_is_answered_once(void **state)
     assert_bytes(&f->out, STR("\x88\x02\x03\xe8"));
 }
 
-/* Broken if frames that a browser may not send were taken (RFC 6455, 5.1 and 5.2). */
+/* Broken if frames that a client must not send are accepted (RFC 6455, 5.1 and 5.2). */
 static void
 broken_frames_end_it(void **state)
 {
@@ -180,8 +182,8 @@ broken_frames_end_it(void **state)
     } wrong[] = {
         {"\x82\x01z", 3},                        /* no mask */
         {"\xc2\x81" MASK "z", 7},                /* a reserved bit */
-        {"\x83\x81" MASK "z", 7},                /* a reserved kind */
-        {"\x80\x81" MASK "z", 7},                /* goes on with nothing */
+        {"\x83\x81" MASK "z", 7},                /* a reserved opcode */
+        {"\x80\x81" MASK "z", 7},                /* continues no message */
         {"\x89\xfe\0\x7e" MASK, 8},              /* a long ping */
         {"\x82\xff\xff\0\0\0\0\0\0\0" MASK, 14}, /* a length beyond 63 bits */
     };
@@ -196,8 +198,7 @@ broken_frames_end_it(void **state)
     *state = NULL;
 }
 
-/* Broken if a browser found no end to what it is sent, or a length in another form than the
- * shortest. */
+/* Broken if a frame states a wrong length, or states it in a form that is not the shortest. */
 static void
 frames_say_their_length(void **state)
 {
@@ -225,7 +226,7 @@ frames_say_their_length(void **state)
     }
 }
 
-/* Broken if no browser accepted the answer.  From RFC 6455, section 1.3. */
+/* Broken if browsers would reject the handshake.  The example is from RFC 6455, section 1.3. */
 static void
 the_key_is_answered(void **state)
 {

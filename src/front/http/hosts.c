@@ -8,8 +8,9 @@
 #include <arpa/inet.h>
 #include <string.h>
 
-/* Of "name:port", "[::1]:port" or either alone; without the dot that ends a full name.  Some health
- * checks leave out the brackets, and then the port too. */
+/* Returns the host part of "name:port" or "[::1]:port", where the port is optional, without the
+ * trailing dot of a fully qualified name.  Some health checks send an IPv6 address without
+ * brackets, and then also without a port. */
 static struct str
 host_without_port(struct str host)
 {
@@ -45,8 +46,8 @@ static bool
 is_address(struct str name)
 {
     char            text[INET6_ADDRSTRLEN] = {0};
-    struct in6_addr any;                 /* large enough for both */
-    if (name.n >= 2 && name.p[0] == '[') /* with its bracket at the end: see host_without_port() */
+    struct in6_addr any;                 /* large enough for IPv4 and IPv6 */
+    if (name.n >= 2 && name.p[0] == '[') /* host_without_port() has kept the closing bracket */
         name = str_cut(name, 1, name.n - 1);
     if (name.n >= sizeof text)
         return false;

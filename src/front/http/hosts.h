@@ -1,37 +1,46 @@
-/* hosts.h - the names by which clients ask for a broker: the Host of a request against the option
- * allowed-hosts.
+/* hosts.h - checks the Host header of a request against the option allowed-hosts.
  *
- * A web page whose name its owner points at a broker's address ("DNS rebinding") is of the same
- * origin as the broker for a browser, and could read all that is here.  Its name gives it away. */
+ * The owner of a web page can point the page's DNS name at a broker's address ("DNS rebinding").  A
+ * browser then treats the broker as part of the page's own origin, and the page could read all
+ * messages.  But the browser still sends the page's name as Host, so the broker can refuse names
+ * that it does not know.
+ *
+ * If the option is not set, the broker serves every name and only logs the unknown ones.  In the
+ * functions below, `list` is the value of the option, `own` is the broker's own host name, and
+ * `host` is the Host header as it arrived, with or without a port. */
 #ifndef FRONT_HTTP_HOSTS_H
 #define FRONT_HTTP_HOSTS_H
 
 #include "base/str.h"
 
 enum {
-    HOSTS_LOGGED_MAX = 32, /* names in the log: after so many, no more are told */
-    HOST_SHOWN_MAX   = 100,
+    HOSTS_LOGGED_MAX = 32,  /* the most unknown names that are logged */
+    HOST_SHOWN_MAX   = 100, /* a name is cut to this many bytes in the log and in errors */
 };
 
-/* Names that were told already. */
+/* The unknown names that were logged already.  All zeros at first. */
 struct hosts_logged {
     uint64_t hash[HOSTS_LOGGED_MAX];
     uint32_t count;
 };
 
-/* What is wrong with a comma list for the option, and what to write instead; NULL: nothing.  Each
- * item is a name, or "*.name" for all names that end so. */
+/* Validates a value for the option: a comma-separated list in which each item is a name, or
+ * "*.name" for all names that end in ".name".  Returns NULL if the list is valid, or else a static
+ * sentence that says what to write instead. */
 const char *hosts_problem(struct str list);
 
-/* Is the Host of a request, as it came, an address, localhost, `own`, in the list, or empty? */
+/* Returns true if `host` is empty, an IP address, "localhost", `own`, or matched by `list`.  The
+ * port and the case of letters are ignored. */
 bool hosts_is_known(struct str own, struct str list, struct str host);
 
-/* Is the page with this Origin at the very name or address that was asked for, as a page of the
- * broker is, or one that a proxy serves beside it?  And is that no name that the page's owner can
- * point here? */
+/* Returns true if the request comes from a page at the same host as the request itself, such as the
+ * broker's own page or one that a proxy serves beside it.  For that, the Origin header `origin`
+ * must be "http://" or "https://" followed by `host`.  `host` must also pass hosts_is_known(),
+ * which rules out a rebound name. */
 bool hosts_is_same_origin(struct str own, struct str list, struct str host, struct str origin);
 
-/* Log a name that is unknown while the option is not set; once each. */
+/* Logs that a client used the unknown name `host`, with the advice to set the option.  Each name is
+ * logged once, up to HOSTS_LOGGED_MAX names. */
 void hosts_log_unknown(struct hosts_logged *logged, struct str host);
 
 #endif

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Broken when a page that rebinds its name gets in, or when a client is refused that asks by an
- * address or a listed name, however it writes it. */
+/* Broken if a page that rebinds its name gets in, or if a client is refused that uses an address or
+ * a listed name, in any spelling. */
 static void
 knows_our_names(void **state)
 {
@@ -54,8 +54,8 @@ knows_our_names(void **state)
             fail_msg("'%s'", row[i].host);
 }
 
-/* Broken when a page that a proxy serves under a listed name could not publish; or when a page
- * could that only says the name of another. */
+/* Broken if a page that a proxy serves under a listed name cannot publish, or if a page from
+ * another host can. */
 static void
 a_page_of_the_host_that_was_asked_for_is_ours(void **state)
 {
@@ -81,7 +81,8 @@ a_page_of_the_host_that_was_asked_for_is_ours(void **state)
             fail_msg("%s for %s", row[i].origin, row[i].host);
 }
 
-/* Broken when a broker starts with a name that no client will ever send, or that lets all in. */
+/* Broken if the option accepts a name that no client will ever send, or one that admits every
+ * page. */
 static void
 takes_names_alone(void **state)
 {
@@ -121,7 +122,7 @@ count_lines(void *ctx, enum trace_level level, const char *line)
     ++*(int *)ctx;
 }
 
-/* Broken when strangers could fill the log, or the memory, with names that they make up. */
+/* Broken if clients can fill the log or the memory with invented names. */
 static void
 tells_each_name_once_and_not_all(void **state)
 {

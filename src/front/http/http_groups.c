@@ -1,4 +1,7 @@
-/* Work groups: /groups.  What is settled is answered once it is on disk. */
+/* http_groups.c - the handlers of /groups.
+ *
+ * front/group_request.h validates and applies the requests; this file reads them from the query or
+ * a form, and writes the answers.  A definition or a settlement is answered once it is on disk. */
 #include "front/http/http_groups.h"
 
 #include "base/blob.h"
@@ -11,17 +14,17 @@
 #include <string.h>
 
 enum {
-    TAKE_BYTES = PAGE_BYTES_MAX - (3 << 19), /* no further message after this */
+    TAKE_BYTES = PAGE_BYTES_MAX - (3 << 19), /* an answer of this size is full */
     READ_MS    = 200,
 };
 
-/* What was asked for, until it is answered. */
+/* The state of a request that is not answered yet. */
 struct http_group {
-    struct buf               body; /* the answer's */
+    struct buf               body; /* the body of the answer */
     uint32_t                 count;
     struct large_body_insert large;
     bool                     is_take;
-    struct group_refusal     not_leased; /* some of the messages; status 0: all were */
+    struct group_refusal     not_leased; /* set if some messages were not leased; else status 0 */
 };
 
 static enum err
@@ -38,7 +41,8 @@ reply_refusal(struct conn *c, struct http_conn *h, const struct group_refusal *w
 
 /* ---- parameters ---- */
 
-/* All that have this name, as libraries write forms: "id=A%2CB" or "id=A&id=B". */
+/* Appends the values of all "id" parameters to `ids`, each followed by a comma.  Libraries encode a
+ * list either as "id=A%2CB" or as "id=A&id=B".  Returns false for invalid percent-encoding. */
 static bool
 add_ids(struct str form, struct buf *ids)
 {
@@ -57,7 +61,8 @@ add_ids(struct str form, struct buf *ids)
     return true;
 }
 
-/* In the query, or in the body as of a form.  What was decoded lies in h->text. */
+/* Reads the parameters from the query, or from the body as a form.  The decoded values are kept in
+ * h->text.  Returns false for invalid percent-encoding. */
 static bool
 read_group_request(struct http_conn *h, const struct http_ask *ask, struct group_request *a)
 {
@@ -120,7 +125,7 @@ reply_group_call(struct conn *c, struct http_conn *h)
     buf_fini(&body);
 }
 
-/* ---- what there is ---- */
+/* ---- showing groups ---- */
 
 static void
 on_workers_found(struct conn *c, const struct group_workers *workers)
@@ -182,7 +187,9 @@ reply_failure(struct conn *c, struct http_conn *h, enum err e)
     http_reply_problem(c, h, p.status, p.code, p.detail);
 }
 
-/* BUSY: the same request is carried out again. */
+/* Continues a request whose write returned `e`.  After OK, http_group_answer() sends the prepared
+ * answer later.  After NOTFOUND there was nothing to write, and the answer is sent now.  Returns
+ * BUSY if the request has to be handled again, and otherwise OK. */
 static enum err
 wait_for_disk(struct conn *c, struct http_conn *h, enum err e)
 {
@@ -209,7 +216,7 @@ http_group_answer(struct conn *c, struct http_conn *h, const struct outcome *o)
         reply_failure(c, h, o->err);
 }
 
-/* ---- making, changing, removing ---- */
+/* ---- creating, changing and removing a group ---- */
 
 static enum err
 define_group(struct conn *c, struct http_conn *h, const struct group_request *ask)
@@ -245,7 +252,7 @@ http_group_remove(struct conn *c, struct http_conn *h, const struct http_ask *as
     return wait_for_disk(c, h, server_define_group(c, &made, HTTP_REF_GROUP));
 }
 
-/* ---- messages for a worker ---- */
+/* ---- taking messages ---- */
 
 static void
 end_take(struct conn *c, struct http_conn *h)
@@ -280,7 +287,7 @@ on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt
     } else {
         render_message(&call->body, e, STR(""));
     }
-    call->body.n--; /* its brace: one member more */
+    call->body.n--; /* reopen the object to add a member */
     render(&call->body, STR(",\"attempt\":"));
     render_u64(&call->body, attempt);
     render(&call->body, STR("}"));
@@ -314,11 +321,11 @@ http_group_deadline(struct conn *c, struct http_conn *h)
         return;
     if (server_group_leave(c, 0))
         end_take(c, h);
-    else /* what it was given is still read, and may be gone */
+    else /* its messages are still being read, and may turn out to be removed */
         http_set_timer(c, h, HTTP_TIMER_POLL, mono_after(server_now(conn_server(c)), READ_MS));
 }
 
-/* ---- what became of them ---- */
+/* ---- settling messages ---- */
 
 static enum err
 settle_messages(struct conn *c, struct http_conn *h, const struct group_request *a, struct group *g,
@@ -331,7 +338,7 @@ settle_messages(struct conn *c, struct http_conn *h, const struct group_request 
     if (!group_request_settle(c, g, verb, a, &s, &refusal))
         return reply_refusal(c, h, &refusal);
     struct http_group *call = begin_group_call(h);
-    if (s.not_leased.status != 0) { /* what was settled is written all the same */
+    if (s.not_leased.status != 0) { /* the server still stores the other results */
         call->not_leased = s.not_leased;
         server_find_workers(c, g, &s.first, on_workers_found);
         return ERR_OK;
@@ -345,7 +352,7 @@ settle_messages(struct conn *c, struct http_conn *h, const struct group_request 
                          s.done > 0 ? server_group_write(c, g, HTTP_REF_GROUP) : ERR_NOTFOUND);
 }
 
-/* "NAME", "NAME/take", ... */
+/* Handles POST /groups/NAME, which defines a group, and POST /groups/NAME/VERB. */
 enum err
 http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
@@ -355,7 +362,7 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     h->as.unread             = false;
     a.name                   = str_cut(ask->param, 0, end);
     struct str verb          = str_cut(ask->param, end + 1, ask->param.n);
-    if (ask->body.n > HTTP_FORM_BYTES_MAX) { /* a million ids would hold up everybody */
+    if (ask->body.n > HTTP_FORM_BYTES_MAX) { /* a million ids would block the loop */
         http_reply_problem(c, h, 413, "body_too_large",
                            "the body is longer than 272 KiB: name fewer messages at a time");
         return ERR_OK;

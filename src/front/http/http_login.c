@@ -1,5 +1,7 @@
-/* Who sent a request, and whether that call is for them: Basic (RFC 7617), Bearer (RFC 6750), and
- * ?access_token= where a browser cannot send a header. */
+/* http_login.c - reads the credentials of a request, and checks them against its route.
+ *
+ * The credentials are Basic (RFC 7617), Bearer (RFC 6750), or ?access_token= for cases in which a
+ * browser cannot send a header. */
 #include "front/http/http_login.h"
 
 #include "codec/base64.h"
@@ -21,7 +23,7 @@ bad_header(void)
         "Authorization must be 'Basic' with base64 of user:password, or 'Bearer' with a secret"};
 }
 
-/* Decoded into `room`. */
+/* Reads the base64 of "user:password".  The strings in *l point into `room`. */
 static bool
 read_basic(struct str text, uint8_t *room, struct login *l)
 {
@@ -34,7 +36,8 @@ read_basic(struct str text, uint8_t *room, struct login *l)
     return colon < both.n && l->user.n > 0;
 }
 
-/* "Scheme rest", of which `rest` is set. */
+/* Splits a header value of the form "Scheme rest".  Sets *rest, and returns true if the scheme is
+ * `scheme`. */
 static bool
 is_scheme(struct str value, struct str scheme, struct str *rest)
 {
@@ -43,7 +46,8 @@ is_scheme(struct str value, struct str scheme, struct str *rest)
     return str_eq_nocase(str_cut(value, 0, blank), scheme);
 }
 
-/* Basic or Bearer, and a blank, which ?access_token= cannot have. */
+/* Reads an Authorization header.  A valid one contains a space, which a query cannot, so
+ * conn_has_login_text() never confuses a header with an ?access_token=. */
 static bool
 read_header(struct str value, uint8_t room[LOGIN_TEXT_MAX], struct login *l)
 {
@@ -60,7 +64,8 @@ read_token(struct str value, uint8_t room[LOGIN_TEXT_MAX], struct login *l)
     return value.n <= LOGIN_TEXT_MAX && http_url_decode(value, room, &l->secret) == ERR_OK;
 }
 
-/* As conn_login().  INVALID: the broker is closed, and the login cannot be read.
+/* Logs the connection in with the request's credentials.  The results are those of conn_login(),
+ * and INVALID if the credentials cannot be read and the broker is not open.
  *
  * An open broker serves such a request as one without a login: gateways and client libraries send
  * credentials that are meant for somebody else, such as Negotiate or AWS4-HMAC-SHA256. */

@@ -23,7 +23,7 @@ is_header(struct str name, struct str wanted)
 
 /* ---- options ---- */
 
-/* PUBLISH_MEMBER_COUNT: the table has no such header. */
+/* Returns the member that this header sets, or PUBLISH_MEMBER_COUNT if there is none. */
 static enum publish_member
 find_member(struct str name)
 {
@@ -70,7 +70,8 @@ read_query(struct str query, struct publish_options *o)
     if (wrong)
         return (struct http_problem){400, "bad_parameter", wrong};
     for (enum publish_member member = 0; member < PUBLISH_MEMBER_COUNT; member++) {
-        uint8_t    room[SHORT_BYTES]; /* no right value is longer, and no option keeps its text */
+        /* No valid value is longer, and none of these options keeps a pointer to its text. */
+        uint8_t    room[SHORT_BYTES];
         struct str value;
         if (header_of(member).n > 0 ||
             !http_query_find(query, publish_member_name(member, PUBLISH_BY_LINE), &value))
@@ -94,8 +95,8 @@ http_options_read(const struct http_request *r, struct publish_options *o)
         if (member == PUBLISH_MEMBER_COUNT || member == PUBLISH_TYPE ||
             member == PUBLISH_ENCODING || member == PUBLISH_META)
             continue;
-        /* Two values are a mistake of the client or of a proxy, and we do not guess which counts.
-         */
+        /* Two different values are a mistake of the client or a proxy; do not guess which
+         * counts. */
         bool differs = first[member] && !str_eq(*first[member], *value);
         if (differs && member != PUBLISH_RETAIN)
             p = (struct http_problem){
@@ -119,7 +120,7 @@ http_options_list_headers(struct buf *out)
     }
 }
 
-/* ---- what is stored with the message ---- */
+/* ---- headers that are stored with the message ---- */
 
 static struct str
 add_lower_case(struct buf *out, struct str s)
@@ -132,7 +133,7 @@ add_lower_case(struct buf *out, struct str s)
     return str_cut(buf_str(out), before, out->n);
 }
 
-/* Do these stored headers have a line with this name? */
+/* Returns true if the stored headers have a line with this name. */
 static bool
 has_line(struct str stored, struct str name)
 {
@@ -144,8 +145,9 @@ has_line(struct str stored, struct str name)
     return false;
 }
 
-/* A header's value as it is stored, in UTF-8.  Node, Python and browsers send what fits in as
- * ISO-8859-1, whose letters beyond ASCII hardly ever make UTF-8. */
+/* Appends a header's value in UTF-8, as it is stored.  Node, Python and browsers send ISO-8859-1
+ * where the text fits into it.  Such text with letters beyond ASCII is hardly ever valid UTF-8, so
+ * a value that is not valid UTF-8 is converted from ISO-8859-1. */
 static void
 add_value(struct buf *out, struct str value)
 {
@@ -159,7 +161,7 @@ add_value(struct buf *out, struct str value)
     }
 }
 
-/* Content-Type, and Content-Encoding where there is one. */
+/* Returns true for Content-Type, and for a Content-Encoding that names a real encoding. */
 static bool
 describes_body(struct str name, struct str value)
 {
@@ -196,7 +198,7 @@ http_options_add_headers(const struct http_headers *headers, bool is_message,
     }
     if (o->expire_s > 0 && has_line(buf_str(out), STR("meta-message-expiry")))
         return refuse_headers("send Hearsay-Expire or Hearsay-Meta-Message-Expiry, not both");
-    size_t before = out->n; /* the options count, but the caller appends them */
+    size_t before = out->n; /* the options count for the limit, but the caller appends them */
     publish_options_write(o, out);
     bool fits = out->n <= HEADERS_BYTES_MAX;
     out->n    = before;

@@ -1,16 +1,31 @@
-/* http_options.h - the members of a publish (base/publish.def) in the head of an HTTP request. */
+/* http_options.h - reads the options of a publish from the head of an HTTP request.
+ *
+ * Over HTTP, the optional members of a publish (base/publish.def) arrive as headers, such as
+ * "Hearsay-Retain: 1", or in the query, such as "?acks=2".  Some control the publish, and become a
+ * struct publish_options.  Others describe the message, and are stored with it as lines of the form
+ * "name: value": "Hearsay-Meta-Room: 12" becomes "meta-room: 12". */
 #ifndef FRONT_HTTP_HTTP_OPTIONS_H
 #define FRONT_HTTP_HTTP_OPTIONS_H
 
 #include "front/publish_options.h"
 
-/* Reads the query and the headers; status 0: all values are right.  *o borrows from the request. */
+/* Sets *o to the defaults, and then to the options in the request's query and headers.  Returns a
+ * problem with status 0 on success.  Returns a 400 for an invalid value, a header that is repeated
+ * with another value, or a misspelt parameter (http_param.h).  The strings in *o point into the
+ * request. */
 struct http_problem http_options_read(const struct http_request *r, struct publish_options *o);
-/* Appends the Hearsay-Meta-* headers as they are stored, and Content-Type and Content-Encoding if
- * the body of the request is the message.  Status 0: they can be stored with these options. */
+
+/* Appends the Hearsay-Meta-* headers to `out` in their stored form.  If `is_message` is set, the
+ * request's body is the message itself, and Content-Type and Content-Encoding are stored too.
+ *
+ * Returns a problem with status 0 on success.  Returns a 400 if a header is repeated, conflicts
+ * with the expiry in *o, or if the headers are too long.  The length includes the lines that the
+ * caller will append with publish_options_write(). */
 struct http_problem http_options_add_headers(const struct http_headers *headers, bool is_message,
                                              const struct publish_options *o, struct buf *out);
-/* Appends all headers of the table, each followed by ", ". */
+
+/* Appends the name of each header in base/publish.def, followed by ", ", for the answer to a CORS
+ * preflight.  The prefix Hearsay-Meta- is left out. */
 void http_options_list_headers(struct buf *out);
 
 #endif

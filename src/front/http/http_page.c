@@ -1,11 +1,11 @@
-/* The page for browsers: GET / and GET /page/{file}.
+/* http_page.c - serves the broker's web page: GET / and GET /page/{file}.
  *
- * Its files lie in src/page and are part of the program, packed with gzip.  Browsers keep them, and
- * ask each time whether they have changed.
+ * The files in src/page are compiled into the program, both plain and compressed with gzip.
+ * Browsers cache them, and revalidate them by their ETag on each use.
  *
- * What the page may do is written in its Content-Security-Policy: run these files, and talk to the
- * brokers of the cluster.  So a message that holds a script stays text, even if the page had a
- * mistake. */
+ * The page shows messages, which anybody may have written.  Its Content-Security-Policy therefore
+ * allows it only to run these files and to connect to the brokers of the cluster.  A script inside
+ * a message stays text, even if the page has a bug. */
 #include "front/http/http.h"
 
 #include "base/hash.h"
@@ -29,7 +29,7 @@ http_wants_page(const struct http_request *r)
 
 /* ---- headers ---- */
 
-/* A policy names hosts by letters, digits, dots and hyphens alone. */
+/* Returns true if a policy can name this host: it has only letters, digits, dots and hyphens. */
 static bool
 fits_policy(struct str host)
 {
@@ -52,7 +52,8 @@ allow_host(struct buf *out, struct str host, uint16_t port)
     render_u64(out, port);
 }
 
-/* Each member by its name and by its address, of which a browser may reach one alone. */
+/* Appends the Content-Security-Policy header.  It allows each member both by name and by address,
+ * because a browser may be able to reach only one of the two. */
 static void
 add_policy(struct buf *out, const struct server *s)
 {
@@ -88,7 +89,8 @@ accepts_gzip(const struct http_headers *headers)
     return false;
 }
 
-/* If-None-Match; a proxy that packs may have made the tag weak. */
+/* Returns true if If-None-Match lists `tag`.  A proxy that compresses may have made the tag
+ * weak. */
 static bool
 matches_etag(const struct http_headers *headers, struct str tag)
 {
@@ -112,7 +114,7 @@ reply_with_file(struct conn *c, struct http_conn *h, const struct http_ask *ask,
     char                       tag[64];
     buf_reset(&h->text);
     add_policy(&h->text, conn_server(c));
-    /* With other members it is another answer. */
+    /* The ETag covers the policy, so that browsers notice when the members change. */
     snprintf(tag, sizeof tag, "\"%s-%016llx%s\"", f->tag,
              (unsigned long long)hash64(buf_str(&h->text)), packed ? "" : "-plain");
     render(&h->text, STR("ETag: "));
@@ -137,7 +139,8 @@ find_file(struct str name)
     return NULL;
 }
 
-/* Some monitors ask as browsers do: they read the status, and people the page. */
+/* Some monitors send the same Accept header as a browser.  The page therefore comes with the status
+ * of /readyz: the monitor reads the status, and a person still sees the page. */
 enum err
 http_root(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {

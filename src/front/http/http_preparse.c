@@ -2,7 +2,8 @@
 
 #include "front/http/line_simple.h"
 
-enum { HEADS_MAX = 2 * HTTP_DUE_MAX }; /* of one read: the loop stops before it has taken them */
+/* The most heads to parse from one read.  The loop pauses before it has handled this many. */
+enum { HEADS_MAX = 2 * HTTP_DUE_MAX };
 
 static void
 parse_heads(struct str bytes, struct parsed *p)

@@ -1,16 +1,27 @@
-/* http_preparse.h - what a connection thread parses ahead: heads of requests, and lines of NDJSON.
- */
+/* http_preparse.h - lets a connection thread parse HTTP input before the event loop sees it.
+ *
+ * Parsing takes much of the event loop's time when clients send many small requests.  The thread
+ * that reads the socket can do that work in advance (base/parsed.h), for request heads and for the
+ * NDJSON lines of POST /topics.  The loop uses such a result if there is one for the bytes that it
+ * has reached, and otherwise parses them itself.  The outcome is the same either way. */
 #ifndef FRONT_HTTP_HTTP_PREPARSE_H
 #define FRONT_HTTP_HTTP_PREPARSE_H
 
 #include "front/http/http.h"
 
-/* For struct front. */
+/* The parser() callback of the HTTP front.  Returns the parser for the connection's next input: one
+ * for request heads, one for lines, or none if the connection is reading another kind of body or
+ * has unprocessed input left. */
 struct parser http_parser(const struct conn *c);
-/* As http_request_decode(). */
+
+/* Decodes the request head at the start of `in`, or takes the pre-parsed result if there is one.
+ * The results are those of http_request_decode(): OK sets *r and *used, MORE means that the head is
+ * incomplete, and PROTO sets *problem. */
 MUST_USE enum err http_next_head(struct conn *c, struct str in, struct http_request *r,
                                  size_t *used, struct http_problem *problem);
-/* By http_lines.c: a body is being read whose lines are objects of JSON. */
+
+/* Returns true if the connection is reading a body whose lines are JSON objects.  It is defined in
+ * http_lines.c. */
 bool http_lines_are_objects(const struct http_conn *h);
 
 #endif

@@ -4,8 +4,13 @@
 #include "front/http/hosts.h"
 #include "front/stranger.h"
 
-/* Links have a key of their own, and health checks know no certificate; "/" is one, unless it
- * becomes MQTT.  Neither does `hearsay user --data`, whose login does not leave this machine. */
+/* Returns true if the request meets the broker's demand for TLS, or is exempt from it.  Exempt are:
+ *
+ * - links between brokers, which have a key of their own;
+ * - health checks, which know no certificate.  "/" counts as one, unless it asks for the web page
+ *   or for MQTT over WebSocket;
+ * - /users from a loopback address, for `hearsay user --data`.  That command knows no certificate
+ *   either, and its login does not leave this machine. */
 static bool
 may_be_plain(const struct conn *c, const struct http_request *r)
 {
@@ -16,7 +21,7 @@ may_be_plain(const struct conn *c, const struct http_request *r)
            (conn_is_local(c) && (str_eq(path, STR("/users")) || str_starts(path, STR("/users/"))));
 }
 
-/* Brokers may reach each other by any name. */
+/* /peer is exempt from the check of Host, because brokers may reach each other by any name. */
 bool
 http_check_head(struct conn *c, const struct http_request *r, struct http_reply_as *as,
                 struct http_problem *problem, char why[HTTP_WHY_BYTES])
@@ -47,7 +52,7 @@ http_admit_body(struct conn *c, const struct http_request *r, struct http_proble
     char                     why[HTTP_WHY_BYTES];
     const struct http_route *to = http_route_find(r, &param);
     if (!to || !http_check_head(c, r, &as, problem, why))
-        return ERR_OK; /* it is refused later, without a look at its login */
+        return ERR_OK; /* the request is refused later, whatever its login is */
     enum err e = http_admit(c, r, to->needs, problem);
     if (e != ERR_OK || to->needs == HTTP_NEEDS_NOTHING || !conn_is_stranger(c))
         return e;

@@ -1,8 +1,11 @@
-/* GET /retained/{filter}: the message that stands for each topic that matches, by name, a page at
- * a time.
+/* http_retained.c - GET /retained/{filter}: the retained messages of all matching topics.
  *
- * The cursor is from before the page is read, so whoever goes on there misses nothing; what
- * changed in between comes twice. */
+ * The messages are sorted by topic and come in pages.  A page that is not the last has "next",
+ * which the client passes as ?from= to get the following page.
+ *
+ * Each page also has a cursor, which is taken before the page is read.  A client that subscribes
+ * from that cursor therefore misses no change, but may receive a message of the page a second
+ * time. */
 #include "front/http/http.h"
 
 #include "base/check.h"
@@ -14,16 +17,18 @@
 #include "front/http/http_param.h"
 #include "front/render.h"
 
-enum { RETAINED_BYTES = 1 << 20 }; /* no further message after this */
+enum { RETAINED_BYTES = 1 << 20 }; /* a page of this size is full */
 
-/* The `next` of a page is a topic, or a topic with a blank behind it. */
+/* The `next` of a page is a topic, or a topic followed by a space, so it may be one byte longer
+ * than a topic. */
 static bool
 is_too_long(struct str from)
 {
     return from.n > TOPIC_BYTES_MAX + 1 || (from.n > TOPIC_BYTES_MAX && from.p[from.n - 1] != ' ');
 }
 
-/* Decoded into `room`, which has as many bytes. */
+/* Reads and checks the filter and the parameter "from".  Both are decoded into `room`, which must
+ * be as large as the request's head.  Returns a problem with status 0 on success. */
 static struct http_problem
 read_request(const struct conn *c, const struct http_ask *ask, uint8_t *room, struct str *filter,
              struct str *from)
@@ -98,7 +103,8 @@ http_retained_answer(struct conn *c, struct http_conn *h, enum err err, const st
         if (!first)
             render(&body, STR(","));
         first = false;
-        if (i + 1 == page->count && entry_is_large(e)) { /* no other is: it fills the page */
+        /* A large message fills the page, so only the last one can be large. */
+        if (i + 1 == page->count && entry_is_large(e)) {
             render_message_around(&body, e, (struct str){NULL, 0}, &said.longer.at);
             said.longer.body = (struct large_body){e->body, e->blob, "body", .mark = e->mark};
         } else {

@@ -1,8 +1,10 @@
-/* From a method and a path to a call; and what is answered where there is none: OPTIONS, the
- * preflights of browsers (Fetch, "CORS-preflight request"), 405 and 404.
+/* http_route.c - finds the route (routes.def) for a method and a path.
  *
- * A path is compared as it was sent, not decoded and with each of its slashes: a proxy in front
- * that forbids /cluster has then forbidden all that leads there. */
+ * This file also answers the requests that have no route: OPTIONS, the preflights of browsers
+ * (Fetch standard, "CORS-preflight request"), 405 and 404.
+ *
+ * A path is compared exactly as it was sent, without decoding it or merging slashes.  A proxy that
+ * forbids /cluster can therefore not be bypassed with another spelling of that path. */
 #include "front/http/http.h"
 
 #include "front/http/http_options.h"
@@ -16,7 +18,8 @@ static const struct http_route route[] = {
 };
 enum { ROUTES = sizeof route / sizeof *route };
 
-/* Does `path` have this shape?  *param is what stands for {x}. */
+/* Returns true if `path` matches the pattern of a route.  Sets *param to the part that matches
+ * {x}. */
 static bool
 path_fits(const char *pattern, struct str path, struct str *param)
 {
@@ -36,7 +39,7 @@ http_route_find(const struct http_request *r, struct str *param)
     return NULL;
 }
 
-/* ---- no call ---- */
+/* ---- requests without a route ---- */
 
 static const char *
 method_text(enum http_method m)
@@ -44,7 +47,8 @@ method_text(enum http_method m)
     return m == METHOD_GET ? "GET, HEAD" : m == METHOD_POST ? "POST" : "DELETE";
 }
 
-/* What Allow says of a path, and of "*": all that there is.  False: there is no such path. */
+/* Appends the value of the header Allow for `path`; for the path "*", that is every method of any
+ * route.  Returns false if no route has this path. */
 static bool
 find_allowed(struct str path, struct buf *allowed)
 {
@@ -72,9 +76,10 @@ is_preflight(const struct http_ask *ask)
            http_header_find(&ask->request->headers, STR("Access-Control-Request-Method"), &method);
 }
 
-/* What a browser asks before it sends a request of a page that `cors` allows.  The path may be
- * unknown: the page then reads that in the answer to its request.  The headers asked for are
- * named beside the star, which stands neither for Authorization nor, in old browsers, for any. */
+/* Answers the preflight that a browser sends before a request from a page that `cors` allows.  The
+ * preflight succeeds even for an unknown path, so that the page can read the 404 of the real
+ * request.  The requested headers are listed besides "*", because "*" does not cover Authorization,
+ * and old browsers do not understand it at all. */
 static void
 answer_preflight(struct conn *c, struct http_conn *h, const struct http_headers *headers)
 {
@@ -100,7 +105,8 @@ answer_preflight(struct conn *c, struct http_conn *h, const struct http_headers 
                    .status = 204, .extra = extra, .extra_count = 2, .lines = buf_str(&h->text)});
 }
 
-/* HAProxy asks "/", unless told otherwise, to know whether to send clients here. */
+/* By default, HAProxy checks a server's health with "OPTIONS /".  That request therefore gets the
+ * answer of /readyz while the broker is not ready. */
 static void
 answer_options(struct conn *c, struct http_conn *h, const struct http_ask *ask, struct str allowed)
 {

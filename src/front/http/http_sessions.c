@@ -1,4 +1,8 @@
-/* GET /sessions: the MQTT clients of this broker, a part at a time. */
+/* http_sessions.c - GET /sessions: lists the MQTT sessions of this broker.
+ *
+ * The list comes in parts of `limit` sessions.  A part that is not the last has a number in "next",
+ * which the client passes as ?from= to continue.  ?client= shows the session of a single client
+ * id. */
 #include "front/http/http.h"
 
 #include "codec/http_url.h"
@@ -29,7 +33,8 @@ is_later_part(struct str value, const void *ctx)
     return str_to_u64(value, &n) && n > 0;
 }
 
-/* NULL, or what is wrong. */
+/* Reads the parameters; the client id is decoded into `room`.  Returns NULL, or the error
+ * message. */
 static const char *
 read_query(struct str query, uint8_t *room, struct sessions_query *ask)
 {

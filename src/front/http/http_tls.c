@@ -1,5 +1,8 @@
-/* A client that speaks TLS, as for https://, is told so in plain HTTP: its library then reports a
- * wrong version, or that this is no TLS, where a connection that is closed says nothing. */
+/* http_tls.c - the front for a client that starts a TLS handshake with a broker without TLS.
+ *
+ * Closing the connection would give the user no hint.  This front answers in plain HTTP instead.
+ * The client's TLS library then reports a wrong version, or that the answer is not TLS, which
+ * points to the mistake. */
 #include "front/http/http.h"
 
 static enum err

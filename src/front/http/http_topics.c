@@ -1,8 +1,9 @@
-/* GET /topics: the list of topics.
+/* http_topics.c - GET /topics: the list of topics.
  *
- * It may be longer than memory would like, so it is asked for a part at a time, and the next part
- * when the client has taken the one before.  What fits one part is answered with its length, as
- * anything else is; the rest as a stream. */
+ * The list can be too long to hold in memory.  This file therefore asks the server for one part at
+ * a time, and asks for the next part only when the connection has room for more output.  A short
+ * list is sent as an ordinary answer with a Content-Length.  Once the text reaches STREAM_BYTES and
+ * more parts are to come, the answer becomes a stream. */
 #include "front/http/http.h"
 
 #include "base/check.h"
@@ -13,23 +14,24 @@
 #include "front/render.h"
 
 enum {
-    STREAM_BYTES = 48 << 10, /* a longer list is a stream */
-    RETRY_MS     = 4,        /* when others come first, or the client does not read; then ... */
-    RETRY_MS_MAX = 256,      /* ... twice as long each time */
+    STREAM_BYTES = 48 << 10, /* a longer list is sent as a stream */
+    RETRY_MS     = 4,        /* first retry if the server is busy or the client does not read */
+    RETRY_MS_MAX = 256,      /* the delay doubles up to this limit */
 };
 
 struct http_topics {
-    struct buf prefix, after; /* `after`: until there was a part */
-    uint64_t   number;        /* of the part that is asked for */
+    struct buf prefix, after; /* `after` is used only for the first part */
+    uint64_t   number;        /* the server's number for the requested part */
     uint32_t   retry_ms;
-    uint32_t   at, left; /* of the next part; how many topics may still come */
+    uint32_t   at, left; /* where the next part starts; how many topics the limit still allows */
     uint32_t   shown;
     bool       limited, any, streams;
 };
 
 /* ---- the request ---- */
 
-/* Of the query or of a body as of a form; INVALID: it was refused. */
+/* Appends the decoded parameter `name` to `to`, if the query in[0] or the form body in[1] has it.
+ * Returns INVALID after it has answered the request with an error. */
 static enum err
 read_text(struct conn *c, struct http_conn *h, const struct str in[2], struct str name,
           struct buf *to)
@@ -86,7 +88,7 @@ request_part(struct conn *c, struct http_conn *h)
     struct topics_ask   part = {.prefix = buf_str(&t->prefix), .after = buf_str(&t->after)};
     part.at                  = t->at;
     part.limit =
-        conn_may_read_all(c, STR("#")) ? t->left : UINT32_MAX; /* add_rows() leaves some out */
+        conn_may_read_all(c, STR("#")) ? t->left : UINT32_MAX; /* add_rows() drops forbidden ones */
     enum err e = conn_has_room(c) ? server_topics_part(c, &part, &t->number) : ERR_BUSY;
     if (e == ERR_OK)
         t->retry_ms = 0;
@@ -104,7 +106,8 @@ request_part(struct conn *c, struct http_conn *h)
         http_reply_problem(c, h, 503, "too_many", server_limit_text(c, LIMIT_TOPICS));
 }
 
-/* The same for a topic that the user may not read: nobody learns from it which topics exist. */
+/* Refuses an `after` that is not a topic.  A topic that the user may not read gets the same answer,
+ * so that the answer does not reveal which topics exist. */
 static void
 refuse_after(struct conn *c, struct http_conn *h)
 {

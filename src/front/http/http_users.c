@@ -1,4 +1,7 @@
-/* The calls of `hearsay user`: GET /users, POST and DELETE /users/{name}. */
+/* http_users.c - the requests behind `hearsay user`: GET /users, POST and DELETE /users/{name}.
+ *
+ * A change to a user is published as one or more records (front/access.h), and the request is
+ * answered when all of them are stored. */
 #include "front/http/http.h"
 
 #include "codec/http_url.h"
@@ -48,7 +51,7 @@ reply_refusal(struct conn *c, struct http_conn *h, enum err e, const char *why)
     }
 }
 
-/* The answer follows those to the records of which the change consists. */
+/* Starts the change.  If that succeeds, http_users_answer() sends the answer later. */
 static enum err
 change_user(struct conn *c, struct http_conn *h, const struct http_ask *ask, struct user_change *of)
 {
@@ -61,7 +64,7 @@ change_user(struct conn *c, struct http_conn *h, const struct http_ask *ask, str
     }
     enum err e = server_change_user(c, of, HTTP_REF_USER, &h->user_answers, &why);
     if (e == ERR_BUSY) {
-        h->busy = false; /* the same request is carried out again */
+        h->busy = false; /* the same request is handled again */
         return e;
     }
     h->user_waits   = e == ERR_OK;
@@ -100,7 +103,7 @@ http_users_answer(struct conn *c, struct http_conn *h, const struct outcome *o)
 {
     h->user_answers--;
     if (!h->user_waits)
-        return; /* of a try that ended half-way, or of a change that has failed */
+        return; /* a record of an interrupted attempt, or of a change that has failed */
     if (o->err != ERR_OK) {
         h->user_waits = false;
         reply_refusal(c, h, o->err, NULL);

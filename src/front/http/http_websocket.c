@@ -1,4 +1,8 @@
-/* GET /mqtt, and GET / of a client that asks for it: MQTT over WebSocket (RFC 6455 section 4.2). */
+/* http_websocket.c - the opening handshake for MQTT over WebSocket (RFC 6455, section 4.2).
+ *
+ * A client sends GET /mqtt or GET / with "Upgrade: websocket".  After the answer 101, the
+ * connection switches to the MQTT front.  That frees the HTTP state, which the handler reports by
+ * returning STALE. */
 #include "front/http/http.h"
 
 #include "front/render.h"
@@ -7,7 +11,8 @@
 static const struct str protocol[] = {{(const uint8_t *)"mqtt", 4},
                                       {(const uint8_t *)"mqttv3.1", 8}};
 
-/* The first of the client's that is spoken here.  False: none is; *offers: there was one. */
+/* Sets *picked to the first subprotocol that the client offers and the broker speaks.  Returns
+ * false if there is none.  *offers says whether the client offered any subprotocol at all. */
 static bool
 pick_protocol(const struct http_headers *h, struct str *picked, bool *offers)
 {
@@ -34,7 +39,7 @@ write_header(struct buf *out, struct str name, struct str value)
     render(out, STR("\r\n"));
 }
 
-/* Sixteen random bytes in base64. */
+/* Returns true if `key` has the length and the padding of 16 bytes in base64. */
 static bool
 is_websocket_key(struct str key)
 {

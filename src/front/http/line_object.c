@@ -6,6 +6,8 @@
 #include "front/publish_object.h"
 #include "front/render.h"
 
+/* Sets *out to the value of a JSON string, which is unescaped into `room` if necessary.  Returns
+ * the unused rest of `room`, or NULL if `v` is missing or not a string. */
 static uint8_t *
 read_string(const struct json_value *v, uint8_t *room, struct str *out)
 {
@@ -15,7 +17,7 @@ read_string(const struct json_value *v, uint8_t *room, struct str *out)
     return room + (v->escaped ? out->n : 0);
 }
 
-/* Does one of the stored headers have this name, in any case? */
+/* Returns true if one of the stored headers has this name, ignoring case. */
 static bool
 has_header(struct str headers, struct str wanted)
 {
@@ -26,7 +28,7 @@ has_header(struct str headers, struct str wanted)
     return false;
 }
 
-/* Appends those of the request's meta headers that the line does not have itself. */
+/* Appends the request's meta headers, except those that the line sets itself. */
 static void
 add_request_meta(struct buf *headers, struct str meta)
 {

@@ -23,9 +23,12 @@ line_simple_read(struct str line, uint8_t *room, struct line_simple *simple)
            !client_topic_problem(simple->topic);
 }
 
-/* All texts are copied to `room`, which has as many bytes as the line.  A line with an option that
- * struct line_simple does not have is left to the loop.  No line can ask for 0 copies or for the
- * longest timeout, so these values show that it has neither member. */
+/* Reads a line that is not simple with the complete parser, and copies its strings to `room`, which
+ * has as many bytes as the line.  Returns false for an invalid line, and for one with an option
+ * that struct line_simple cannot hold; the event loop parses those.
+ *
+ * No line can ask for 0 copies or for a timeout of UINT32_MAX.  If these initial values are
+ * unchanged, the line has neither member. */
 static bool
 read_general_line(struct str line, uint8_t *room, struct buf scratch[2], struct line_simple *found)
 {

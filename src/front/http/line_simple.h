@@ -1,24 +1,35 @@
-/* line_simple.h - the most common lines of POST /topics, read in one pass and on any thread.
+/* line_simple.h - the fast path for the most common lines of POST /topics.
  *
- * A simple line is a flat object (codec/json_flat.h) with a valid "topic", a "body" and nothing
- * else.  It means exactly what line_object_read() makes of it. */
+ * Most lines look like {"topic":"lamp/1","body":"on"}, and need none of the work of the complete
+ * parser (line_object.h).  A "simple" line is a flat object (codec/json_flat.h) with a valid
+ * "topic", a "body" and nothing else.  This module reads such a line in one pass, on any thread,
+ * with exactly the result that line_object_read() would give.  It never reports an error: it
+ * declines the line, and the complete parser takes over. */
 #ifndef FRONT_HTTP_LINE_SIMPLE_H
 #define FRONT_HTTP_LINE_SIMPLE_H
 
 #include "base/parsed.h"
 
+/* A parsed line.  The members after `body` are empty or zero for a simple line; only
+ * line_simple_parse() sets them, for other lines. */
 struct line_simple {
     struct str topic, body;
-    struct str headers, key, after; /* empty in a simple line */
+    struct str headers, key, after;
     uint64_t   stamp;
     bool       retain;
 };
 
-/* `line` is without its end.  The texts are slices of it, or if they had escapes, of `room`, which
- * has as many bytes.  False: it is no simple line. */
+/* Reads `line`, which is given without its line ending, into *simple.  Returns false if the line is
+ * not simple.  The strings in *simple point into `line`, or into `room` if they had escapes.
+ * `room` must have as many bytes as the line. */
 bool line_simple_read(struct str line, uint8_t *room, struct line_simple *simple);
-/* Tries every line, also those that only frame the chunks of a body.  Objects that are not simple
- * are read as in a request without any option, and with no limit on the body. */
+
+/* The parser for connection threads (base/parsed.h), which adds a struct line_simple for each line
+ * that it can read.  It tries every line of the input, including those that only frame HTTP chunks.
+ *
+ * It also reads lines that are not simple, if their options fit into the struct.  The thread does
+ * not know the request's head, so it reads them as if the head had no options, and without the
+ * configured limit on the body.  The event loop has to allow for both. */
 preparse_fn line_simple_parse;
 
 #endif

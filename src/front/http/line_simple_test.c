@@ -2,7 +2,7 @@
 
 #include "tests/unit.h"
 
-/* Broken if the quick way takes a line that has more to say, or that has to be refused. */
+/* Broken if the fast path accepts a line that has further members, or that has to be refused. */
 static void
 other_lines_are_declined(void **state)
 {
@@ -23,7 +23,7 @@ other_lines_are_declined(void **state)
         assert_false(line_simple_read(str_of(other[i]), room, &simple));
 }
 
-/* Broken if a thread misses lines between the frames of chunks, or their texts overlap. */
+/* Broken if a thread misses lines between the framing of chunks, or if their strings overlap. */
 static void
 lines_are_found_in_chunks(void **state)
 {

@@ -5,15 +5,18 @@
 #include "front/render.h"
 
 enum {
-    ESCAPE_BYTES = 6,   /* the longest, for one byte */
-    FRAME_BYTES  = 300, /* the most that a message has besides its texts */
+    ESCAPE_BYTES = 6,   /* the longest JSON escape of one byte */
+    FRAME_BYTES  = 300, /* upper bound for a message's JSON without its strings */
 };
 
-/* The last note.  Before it stand the notes of the messages, and then these three texts. */
+/* The trailer of a finished draft, whose layout is
+ *
+ *   the messages | head | text before the messages | text after them | struct ending */
 struct ending {
     size_t head_bytes, before_bytes, after_bytes;
 };
 
+/* Appends `head`, with the 0 of its Content-Length replaced by `body_bytes`. */
 static void
 render_head(struct buf *out, struct str head, size_t body_bytes)
 {

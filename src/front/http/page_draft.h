@@ -1,26 +1,37 @@
-/* page_draft.h - the answer to a long poll, encoded by the connection's thread.
+/* page_draft.h - lets a connection thread encode the answer to a long poll.
  *
- * The loop writes the first messages of a page itself, and notes the others (base/parcel.h).  Only
- * the thread learns how long they are, so it also puts the Content-Length into the head.  A draft
- * takes only as much as fits into a page if every byte has to be escaped. */
+ * A page of messages can have megabytes of JSON, and encoding it would take time from the event
+ * loop.  The loop therefore encodes only the first messages of a page.  It adds the others to a
+ * draft (base/parcel.h), which the connection's thread encodes.
+ *
+ * Only that thread learns the encoded length, so the draft also carries the response head, and the
+ * thread fills in the Content-Length.  To keep the page within its size limit, the loop assumes the
+ * worst case, in which every byte has to be escaped. */
 #ifndef FRONT_HTTP_PAGE_DRAFT_H
 #define FRONT_HTTP_PAGE_DRAFT_H
 
 #include "base/parcel.h"
 #include "core/types/types.h"
 
-/* All zeros at first. */
+/* All zeros is an empty draft. */
 struct page_draft {
-    struct parcel *entries;   /* NULL: none */
-    size_t         bytes_max; /* their size once encoded, at worst */
+    struct parcel *entries;   /* the messages; NULL: none yet */
+    size_t         bytes_max; /* their encoded size in the worst case */
 };
 
-/* False: the draft might then exceed `room_bytes`, or the message is long or has no blob. */
+/* Adds the message `e`, which will be encoded with a leading comma.  Returns false and adds nothing
+ * if the encoded draft could then exceed `room_bytes`, or if the message is large or has no
+ * blob. */
 bool page_draft_add(struct page_draft *d, const struct entry *e, size_t room_bytes);
-/* Appends the messages to `out`, here and now.  The draft is empty afterwards. */
+
+/* Encodes the draft's messages at once, on the calling thread, and appends them to `out`.  The
+ * draft is empty afterwards. */
 void page_draft_encode(struct page_draft *d, struct buf *out);
-/* The whole answer; the caller drops it.  `head` says "Content-Length: 0"; the body is `before`,
- * the messages and `after`.  The draft is empty afterwards. */
+
+/* Turns a draft that is not empty into a parcel with the whole HTTP response: `head`, before[0],
+ * before[1], the messages, and `after`.  `head` must contain "Content-Length: 0", and the encoder
+ * replaces the 0 with the real length.  The strings are copied.  The caller drops the parcel, and
+ * the draft is empty afterwards. */
 struct parcel *page_draft_answer(struct page_draft *d, struct str head, const struct str before[2],
                                  struct str after);
 

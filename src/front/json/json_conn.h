@@ -1,10 +1,19 @@
-/* json_conn.h - what the files of the JSON protocol share; nobody else includes it.
+/* json_conn.h - the state of a JSON socket (docs/JSON.md), private to the files of this folder.
  *
- *   json.c          objects in, and what they ask for
- *   json_pending.c      answers, in the order of the requests
- *   json_groups.c   work groups
+ * A client sends JSON objects over TCP, and need not wait for one answer before it sends the next
+ * request.  The answers must leave in the order of the requests, although a publish waits for the
+ * disk while an error is known at once.  Each connection therefore has a queue of pending answers.
+ * If a client sends a publish and then an invalid request, the error waits in the queue until the
+ * publish is acknowledged.
+ *
+ * A request that cannot be handled yet returns BUSY.  It stays in the input, the connection stops
+ * parsing, and resume() (front.h) starts with the same request again.
+ *
+ *   json.c          finds the objects in the input and dispatches them; subscriptions and logins
+ *   json_request.c  decodes one object
+ *   json_pending.c  the queue of pending answers
  *   json_publish.c  publishes, from the request to its answer
- *   json_request.c  what one object says */
+ *   json_groups.c   work groups */
 #ifndef FRONT_JSON_JSON_CONN_H
 #define FRONT_JSON_JSON_CONN_H
 
@@ -13,142 +22,194 @@
 #include "front/json/json_request.h"
 #include "front/background_work.h"
 
-enum { JSON_KEEP_BYTES = 64 << 10 }; /* of memory that lies empty */
+enum { JSON_KEEP_BYTES = 64 << 10 }; /* an empty buffer keeps at most this much memory */
 
 struct json_take;
 
+/* The kinds of pending answers.  Each has a text in json_conn.texts.  "ref" is the client's own tag
+ * for a request, which the answer repeats. */
 enum json_pending_kind {
-    PENDING_PUBLISH, /* its text is the `ref` */
-    PENDING_TEXT,    /* ... the whole line */
-    PENDING_GROUP,   /* ... the `ref`, and the line for when it is on disk */
-    PENDING_TAKE,    /* ... the `ref`; behind it stand only mistakes */
+    PENDING_PUBLISH, /* waits for the outcome of a publish; the text is the ref */
+    PENDING_TEXT,    /* is complete, and waits for earlier answers; the text is the whole line */
+    PENDING_GROUP,   /* waits for a write of a work group; the text is the ref, then the line */
+    /* Waits for the messages or the workers of a group; the text is the ref.  Only errors for
+     * unreadable input can be queued behind it. */
+    PENDING_TAKE,
 };
 
+/* One item in the queue of pending answers. */
 struct json_pending {
-    struct wall publish_at; /* PUBLISH: when readers get the message; 0: at once */
-    uint32_t    text_n, request;
-    uint16_t    ref_n;        /* GROUP: of the text */
-    uint8_t     kind, causal; /* enum json_pending_kind, enum causal */
-    bool        ack;
+    struct wall publish_at;      /* PUBLISH: when subscribers get the message; 0: at once */
+    uint32_t    text_n, request; /* the length of the text; the request's number, for the log */
+    uint16_t    ref_n;           /* GROUP: the length of the ref at the start of the text */
+    uint8_t     kind, causal;    /* enum json_pending_kind, enum causal */
+    bool        ack;             /* PUBLISH: the client wants an acknowledgement of success */
 };
 
+/* The progress of a publish with "after", which waits until this broker has all messages that the
+ * given cursor covers. */
 enum after { AFTER_NONE, AFTER_WAITING, AFTER_COVERED, AFTER_GIVEN_UP };
 
 enum json_copies_state {
     JSON_COPIES_NONE,
     JSON_COPIES_STORING, /* the message is on its way to this broker's disk */
-    JSON_COPIES_STORED,  /* the wait for copies begins in resume() */
-    JSON_COPIES_AWAITED,
+    JSON_COPIES_STORED,  /* the message is stored; resume() starts the wait for copies */
+    JSON_COPIES_AWAITED, /* waiting for the copies on other brokers */
 };
 
-/* A publish that asks for more than one copy.  It is the last item of `due`: the connection carries
- * out no further request until it is answered. */
+/* A publish that asks for more than one copy.  It is the last item in the queue, because the
+ * connection handles no further request until this one is answered. */
 struct json_copies {
     enum json_copies_state state;
-    int                    wanted; /* as in struct await_args */
+    int                    wanted; /* the number of copies, as in struct await_args */
     struct mono            deadline;
     struct outcome         outcome;
 };
 
-enum { JSON_AWAIT_AFTER, JSON_AWAIT_COPIES }; /* the refs of server_await() */
+enum { JSON_AWAIT_AFTER, JSON_AWAIT_COPIES }; /* the refs for server_await() */
 
 #define JSON_ASK_FOR_IT "log in, or ask an administrator for it"
 
+/* A subscription.  Its messages must not overtake its "subscribed" answer, so they are held back
+ * until pending_first reaches `not_before`. */
 struct json_sub {
     struct sub *sub;
-    uint64_t    not_before; /* of the ring: its `subscribed` must leave first; 0: free to go */
+    uint64_t    not_before; /* 0: the messages are not held back */
 };
 
-/* A long object is read on another thread, which has the input meanwhile. */
+/* A large object that another thread is decoding.  The job owns the connection's input buffer until
+ * it is done. */
 struct json_reading {
     struct background_work work;
-    struct conn           *conn;           /* NULL: it is gone */
-    struct buf             in, room, body; /* body: of a message that was not unescaped */
-    struct str             object;
-    struct json_request    request;
-    enum err               err;
-    const char            *why;
-    bool                   is_done;
+    struct conn           *conn; /* NULL: the connection has closed */
+    /* The input; the unescaped strings; and a copy of a large message that had no escapes. */
+    struct buf          in, room, body;
+    struct str          object;
+    struct json_request request;
+    enum err            err;
+    const char         *why;
+    bool                is_done;
 };
 
 struct json_conn {
-    struct json_reading *reading; /* NULL: none is under way, or waits to be carried out */
-    bool                 reads_large;
+    struct json_reading *reading;     /* a large object being decoded or not yet handled; or NULL */
+    bool                 reads_large; /* the next object is large, and its job is yet to start */
     struct json_scan     scan;
-    struct buf           in;                  /* not taken yet */
-    size_t               object_at, object_n; /* found at the front of the input and still to do */
-    struct buf           room;                /* what was unescaped */
-    struct json_pending *pending;
-    uint64_t    pending_first, pending_next; /* both only rise; index = number % pending_cap */
-    uint32_t    pending_cap;
-    struct buf  texts;
-    bool        paused;
-    enum after  after;
-    struct buf  after_covered; /* text of the last `after` that was found covered */
-    struct mono after_end;     /* so long waits what is in the first after_bytes of the ... */
-    size_t      after_bytes;   /* ... input: it was here when that wait began */
-    size_t      left;          /* of the input, from the object on that is carried out */
+    struct buf           in; /* input that is not consumed yet */
+    /* The offset and length of a complete object that was found in the input and is not handled
+     * yet.  object_n is 0 if there is none. */
+    size_t               object_at, object_n;
+    struct buf           room;    /* the unescaped strings of the current request */
+    struct json_pending *pending; /* the queue of pending answers, a ring */
+    /* The numbers of the first item and of the next free one.  Both only grow, and the index of an
+     * item is its number % pending_cap. */
+    uint64_t   pending_first, pending_next;
+    uint32_t   pending_cap;
+    struct buf texts;  /* the texts of the pending items, one after another */
+    bool       paused; /* parsing has stopped until resume() */
+    enum after after;
+    struct buf after_covered; /* the last "after" cursor that was found to be covered */
+    /* The deadline for "after" that is shared by all requests in the first `after_bytes` of the
+     * input.  They had already arrived when the wait began, so their timeouts do not add up. */
+    struct mono        after_end;
+    size_t             after_bytes;
+    size_t             left; /* input bytes from the start of the current object on */
     struct json_copies copies;
-    struct json_sub   *sub; /* SUBSCRIPTIONS_PER_CONN of them, or NULL */
+    struct json_sub   *sub; /* NULL, or an array of SUBSCRIPTIONS_PER_CONN */
     uint32_t           sub_count;
-    uint32_t           held; /* of them, with a not_before */
-    struct sub        *delivered;
-    struct json_take  *take; /* NULL: it waits for no messages of a work group */
-    uint32_t           tag;
-    uint32_t           requests; /* carried out so far */
-    struct vector      vector;   /* scratch */
-    struct buf         cursor;   /* scratch, also for headers */
+    uint32_t           held;      /* the number of subscriptions with a `not_before` */
+    struct sub        *delivered; /* the subscription whose messages are being written */
+    struct json_take  *take;      /* the pending take or query for workers; or NULL */
+    uint32_t           tag;       /* the cluster's tag in cursors */
+    uint32_t           requests;  /* the number of requests handled so far */
+    struct vector      vector;    /* scratch */
+    struct buf         cursor;    /* scratch for cursors, headers and answers */
 };
 
 /* ---- json_pending.c ---- */
 
+/* Returns the number of pending answers. */
 uint64_t json_pending_count(const struct json_conn *j);
-void     json_pending_add(struct json_conn *j, struct json_pending item, struct str text);
-/* The text of the first item, borrowed until json_pending_drop(). */
+
+/* Appends an item to the queue, with a copy of `text`.  The queue grows as needed. */
+void json_pending_add(struct json_conn *j, struct json_pending item, struct str text);
+
+/* Returns the text of the first item, borrowed until the queue changes. */
 struct str json_pending_text(const struct json_conn *j);
-void       json_pending_drop(struct json_conn *j);
-/* Lines that stood behind a publish and are free to leave. */
+
+/* Removes the first item and its text. */
+void json_pending_drop(struct json_conn *j);
+
+/* Sends and removes the complete answers (PENDING_TEXT) at the front of the queue. */
 void json_pending_flush(struct conn *c, struct json_conn *j);
-/* An answer that is known at once; `line` is no part of j->texts. */
+
+/* Sends `line` as the answer to the current request, or queues it if earlier answers are pending.
+ * `line` must not point into j->texts. */
 void json_reply(struct conn *c, struct json_conn *j, struct str line);
-/* Of the request that comes next. */
+
+/* Does the same with an error whose text is `why`, and logs the refusal.  `ref` is the client's
+ * tag, or empty.  The function overwrites j->cursor. */
 void json_reply_error(struct conn *c, struct json_conn *j, const char *why, struct str ref);
+
+/* Logs at debug level that the request with this number was refused. */
 void json_trace_refusal(const struct conn *c, uint32_t request, const char *why);
 
 /* ---- json.c ---- */
 
-/* The first item of `due` was answered: go on. */
+/* Removes the first pending item, whose answer the caller has written.  Then sends the answers that
+ * waited for it, and lets a paused connection continue. */
 void json_answered(struct conn *c, struct json_conn *j);
 
 /* ---- json_publish.c ---- */
 
-/* BUSY: it has to wait. */
+/* Handles a publish request.  Returns OK if the request is consumed, which includes a refusal with
+ * an error answer.  Returns BUSY if the request has to wait. */
 MUST_USE enum err json_publish(struct conn *c, struct json_conn *j, const struct json_request *r);
-/* The first item of `due` is a publish, and this is its outcome. */
+
+/* Handles the outcome of the publish that is first in the queue.  It answers the publish, unless
+ * the client has asked for more copies; then it schedules resume(). */
 void json_publish_answer(struct conn *c, struct json_conn *j, const struct outcome *o);
-/* Begins to wait for copies of a message that was stored. */
+
+/* Starts the wait for copies if a publish is in the state JSON_COPIES_STORED. */
 void json_publish_resume(struct conn *c, struct json_conn *j);
-/* That wait has ended. */
+
+/* Answers the publish whose wait for copies has ended.  `copies` brokers have the message, and
+ * `reached` says whether those are as many as the client wanted. */
 void json_publish_copied(struct conn *c, struct json_conn *j, bool reached, uint32_t copies);
-/* Why a publish was refused, or may have failed. */
+
+/* Returns the static error message for a publish that was refused or may have failed with `e`. */
 const char *json_failure(enum err e);
-/* The same, in the words of the engine if it has its own. */
+
+/* Does the same, but prefers the engine's own explanation (feature.h), and also explains a reused
+ * idempotency key. */
 const char *json_engine_failure(const struct conn *c, enum err e);
 
 /* ---- json_groups.c ---- */
 
-/* BUSY: it has to wait. */
+/* Handles a request for a work group.  The results are those of json_publish(). */
 MUST_USE enum err json_group_call(struct conn *c, struct json_conn *j,
                                   const struct json_request *r);
-/* What was settled, or a group that was made, is on disk, or is not. */
+
+/* Writes the answer for the PENDING_GROUP item that is first in the queue, given the outcome of its
+ * write.  The caller then calls json_answered(). */
 void json_group_answer(struct conn *c, struct json_conn *j, const struct outcome *o);
-/* Something stands behind it: it waits no longer than it must. */
+
+/* Shortens the wait of the pending take to 200 ms from its start, because another request is
+ * waiting behind it.  j->take must not be NULL. */
 void json_take_hurry(struct conn *c, const struct json_conn *j);
-/* What stood before it was answered. */
+
+/* Sends the answer of a finished take if that has now reached the front of the queue. */
 void json_take_resume(struct conn *c, struct json_conn *j);
+
+/* Ends the pending take, whose waiting time is over.  If messages are still on their way, the
+ * function sets a short deadline and tries again. */
 void json_take_deadline(struct conn *c, struct json_conn *j);
-/* The client is gone. */
+
+/* Handles the end of the connection: gives the messages of a finished take back to their group if
+ * the answer was never sent. */
 void json_take_gone(struct conn *c, const struct json_conn *j);
+
+/* Frees j->take, if there is one, without sending an answer. */
 void json_take_close(struct json_conn *j);
 
 #endif

@@ -1,6 +1,12 @@
-/* Work groups: docs/WORK.md.  What is settled is answered once it is on disk, in the order of the
- * requests.  A take lets nothing be carried out behind it, so its answer leaves whenever messages
- * came and what stood before it was answered. */
+/* json_groups.c - work groups on a JSON socket (docs/WORK.md).
+ *
+ * front/group_request.h validates and applies the requests; this file reads them from JSON and
+ * writes the answers.  A definition or a settlement is answered once it is on disk, in the order of
+ * the requests.
+ *
+ * A take waits for messages, and the connection handles no later request meanwhile.  Its answer is
+ * sent when the take has ended and all earlier answers have been sent.  A query for the workers of
+ * a group waits in the same way. */
 #include "front/json/json_conn.h"
 
 #include "base/blob.h"
@@ -12,26 +18,28 @@
 #include <string.h>
 
 enum {
-    REQUEST_BYTES_MAX = 256 << 10,                  /* a million ids would hold up everybody */
-    TAKE_BYTES        = PAGE_BYTES_MAX - (3 << 19), /* no further message after this */
+    REQUEST_BYTES_MAX = 256 << 10,                  /* a million ids would block the loop */
+    TAKE_BYTES        = PAGE_BYTES_MAX - (3 << 19), /* an answer of this size is full */
     HURRY_MS          = 200,
 };
 
-/* ... or a question for workers. */
+/* A pending take, or a pending query for the workers of a group. */
 struct json_take {
-    bool                     is_question;
-    bool                     is_ready;   /* but something before it has no answer yet */
-    struct group_refusal     not_leased; /* status 0: the whole group is shown */
+    bool is_question;
+    bool is_ready; /* finished, but an earlier answer is still pending */
+    /* Query: the refusal to complete; status 0: show the group. */
+    struct group_refusal     not_leased;
     struct buf               text;
     uint32_t                 count;
-    uint64_t                 group; /* of the messages */
+    uint64_t                 group; /* the id of the group that gave the messages */
     struct large_body_insert large;
     struct mono              began;
 };
 
-/* ---- what was asked ---- */
+/* ---- reading the request ---- */
 
-/* A number as it stands; a text, unescaped into `room`. */
+/* Sets *text to the digits of a number, or to the value of a string, which is unescaped into `room`
+ * if necessary.  Returns false for any other value. */
 static bool
 read_text(const struct json_value *v, struct buf *room, struct str *text)
 {
@@ -48,7 +56,7 @@ read_text(const struct json_value *v, struct buf *room, struct str *text)
     return true;
 }
 
-/* One, or a list of them. */
+/* Reads one id, or an array of ids, as a comma-separated list. */
 static bool
 read_ids(const struct json_value *v, struct buf *room, struct str *ids)
 {
@@ -68,7 +76,7 @@ read_ids(const struct json_value *v, struct buf *room, struct str *ids)
     return true;
 }
 
-/* NULL: it is read. */
+/* Fills *request from the members of the object.  Returns NULL, or the error message. */
 static const char *
 read_group_request(const struct json_members *m, struct buf *room, struct group_request *request)
 {
@@ -117,7 +125,9 @@ send_refusal(struct conn *c, struct json_conn *j, const struct group_refusal *w,
     return ERR_OK;
 }
 
-/* `line` follows when the disk has what e is about.  BUSY: the same is carried out again. */
+/* Answers a request whose write returned `e`.  After OK, `line` is queued until the write is on
+ * disk.  After NOTFOUND there was nothing to write, and `line` is the answer at once.  Returns BUSY
+ * if the request has to be handled again, and otherwise OK. */
 static enum err
 wait_for_disk(struct conn *c, struct json_conn *j, enum err e, const struct buf *line,
               struct str ref)
@@ -153,7 +163,7 @@ json_group_answer(struct conn *c, struct json_conn *j, const struct outcome *o)
                  str_cut(text, 0, d->ref_n));
 }
 
-/* ---- a group ---- */
+/* ---- defining and showing a group ---- */
 
 static bool
 is_definition(const struct group_request *request)
@@ -164,7 +174,7 @@ is_definition(const struct group_request *request)
     return false;
 }
 
-/* What comes behind it waits until it is answered. */
+/* Creates j->take and queues its answer.  Later requests wait until that answer is sent. */
 static struct json_take *
 begin_take(struct conn *c, struct json_conn *j, struct str ref)
 {
@@ -231,9 +241,10 @@ define_group(struct conn *c, struct json_conn *j, const struct group_request *re
     return e;
 }
 
-/* ---- messages for a worker ---- */
+/* ---- taking messages ---- */
 
-/* Behind it may stand answers to what could not even be read. */
+/* Returns true if the take is first in the queue.  The length of the queue does not tell, because
+ * errors for unreadable input may be queued behind the take. */
 static bool
 take_is_first(const struct json_conn *j)
 {
@@ -285,7 +296,7 @@ on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt
     } else {
         render_delivery(&t->text, e, STR(""));
     }
-    t->text.n -= sizeof "}\n" - 1; /* one member more */
+    t->text.n -= sizeof "}\n" - 1; /* reopen the object to add a member */
     render(&t->text, STR(",\"attempt\":"));
     render_u64(&t->text, attempt);
     render(&t->text, STR("}"));
@@ -325,7 +336,7 @@ json_take_deadline(struct conn *c, struct json_conn *j)
 {
     if (server_group_leave(c, 0))
         end_take(c, j);
-    else /* what it was given is still read, and may be gone */
+    else /* its messages are still being read, and may turn out to be removed */
         conn_deadline(c, mono_after(server_now(conn_server(c)), HURRY_MS));
 }
 
@@ -347,7 +358,7 @@ json_take_close(struct json_conn *j)
     j->take = NULL;
 }
 
-/* ---- what became of them ---- */
+/* ---- settling messages ---- */
 
 static enum err
 settle_messages(struct conn *c, struct json_conn *j, const struct group_request *request,
@@ -357,14 +368,14 @@ settle_messages(struct conn *c, struct json_conn *j, const struct group_request 
     struct group_settled s;
     struct buf           line;
     if (json_pending_count(j) > 0 && group_request_has_unleased(g, request))
-        return ERR_BUSY; /* others may have to be asked */
+        return ERR_BUSY; /* the refusal needs a query, which must be first in the queue */
     if (!server_group_has_room(c))
         return ERR_BUSY;
     if (!group_request_settle(c, g, r->group_call, request, &s, &refusal))
         return send_refusal(c, j, &refusal, r->ref);
     if (s.not_leased.status != 0 && json_pending_count(j) > 0)
         return send_refusal(c, j, &s.not_leased, r->ref);
-    if (s.not_leased.status != 0) { /* what was settled is written all the same */
+    if (s.not_leased.status != 0) { /* the server still stores the other results */
         struct json_take *t = begin_take(c, j, r->ref);
         t->is_question      = true;
         t->not_leased       = s.not_leased;
@@ -397,7 +408,8 @@ json_group_call(struct conn *c, struct json_conn *j, const struct json_request *
     }
     CHECK(json_parse(r->object, &m, &why) == ERR_OK);
     buf_reset(&j->room);
-    CHECK(buf_room(&j->room, 2 * r->object.n + JSON_MEMBERS_MAX, &room) == ERR_OK); /* it stays */
+    /* Reserve all memory now, so that the buffer does not move while the request points into it. */
+    CHECK(buf_room(&j->room, 2 * r->object.n + JSON_MEMBERS_MAX, &room) == ERR_OK);
     why = read_group_request(&m, &j->room, &request);
     if (why) {
         json_reply_error(c, j, why, r->ref);

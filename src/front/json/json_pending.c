@@ -1,4 +1,7 @@
-/* Answers leave in the order of the requests. */
+/* json_pending.c - the queue that keeps a JSON socket's answers in the order of its requests.
+ *
+ * The items are in a ring that doubles when it is full.  Their texts follow one another in a single
+ * buffer, so the first item's text is always at the start of that buffer.  See json_conn.h. */
 #include "front/json/json_conn.h"
 
 #include "base/mem.h"

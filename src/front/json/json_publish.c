@@ -1,4 +1,9 @@
-/* A publish on a JSON socket, from the request to its answer. */
+/* json_publish.c - a publish on a JSON socket, from the request to its answer.
+ *
+ * A publish can wait at three points.  With "after", the request stays in the input until this
+ * broker has all messages that the cursor covers, for at most a second.  Then the message waits for
+ * the disk, while the connection handles further requests.  With "acks", it finally waits for
+ * copies on other brokers. */
 #include "front/json/json_conn.h"
 
 #include "codec/cursor.h"
@@ -40,7 +45,9 @@ json_engine_failure(const struct conn *c, enum err e)
 
 /* ---- the request ---- */
 
-/* OK: `after` is settled; BUSY: wait; INVALID: it is no cursor. */
+/* Waits for the messages that the "after" cursor `text` covers.  Returns OK when the wait is over,
+ * and j->after says whether they arrived.  Returns BUSY while the wait lasts, and INVALID with *why
+ * if `text` is not a cursor. */
 static enum err
 settle_after(struct conn *c, struct json_conn *j, struct str text, const char **why)
 {
@@ -73,7 +80,8 @@ settle_after(struct conn *c, struct json_conn *j, struct str text, const char **
     return j->after == AFTER_WAITING ? ERR_BUSY : ERR_OK;
 }
 
-/* Where a long message may be taken over; NULL: it has to be copied. */
+/* Returns the buffer that holds `message`, if the server may take over that buffer for a large
+ * message.  Returns NULL if the message has to be copied. */
 static struct buf *
 memory_of(struct json_conn *j, struct str message)
 {
@@ -142,7 +150,8 @@ json_publish(struct conn *c, struct json_conn *j, const struct json_request *r)
 
 /* ---- the answer ---- */
 
-/* For an acknowledgement that says more than most do.  `copies` is 0 if none were asked for. */
+/* Writes an acknowledgement with the rarer members: copies, duplicate and due.  `copies` is 0 if
+ * the client did not ask for any. */
 static void
 write_full_ack(struct conn *c, const struct json_conn *j, const struct outcome *o, bool reached,
                uint32_t copies)
@@ -193,7 +202,7 @@ json_publish_resume(struct conn *c, struct json_conn *j)
                                     .deadline = j->copies.deadline};
     j->copies.state              = JSON_COPIES_AWAITED; /* awaited() may come within the call */
     if (server_await(c, &args, JSON_AWAIT_COPIES) != ERR_OK)
-        json_publish_copied(c, j, false, 1); /* too many wait already */
+        json_publish_copied(c, j, false, 1); /* the server's table of waits is full */
 }
 
 void

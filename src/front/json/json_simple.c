@@ -25,7 +25,8 @@ name_of(enum publish_member member)
     return publish_member_name(member, PUBLISH_BY_SOCKET);
 }
 
-/* As read_member(), for the rare members.  It is not inlined, to keep the common case fast. */
+/* Does the work of read_member() for the rare members.  It is not inlined, to keep the common case
+ * fast. */
 __attribute__((noinline)) static enum member
 read_option(const struct json_member *m, uint8_t *room, struct json_simple *p)
 {
@@ -44,7 +45,8 @@ read_option(const struct json_member *m, uint8_t *room, struct json_simple *p)
     return OTHER;
 }
 
-/* Which member it is; OTHER also if its value is wrong.  `room`: for its value. */
+/* Reads one member into *p, and returns which member it is.  Returns OTHER for an unknown member or
+ * an invalid value.  `room` receives the value if that has to be decoded. */
 static enum member
 read_member(const struct json_member *m, uint8_t *room, struct json_simple *p)
 {
@@ -85,7 +87,8 @@ json_simple_read(struct str in, uint8_t *room, struct json_simple *publish)
     return (met & needed) == needed ? used : 0;
 }
 
-/* Behind a failure it goes on at the next line that has an object, so no byte is read often. */
+/* After an object that it declines, the parser skips to the end of the line with the next '}', so
+ * that no byte is read many times. */
 void
 json_simple_parse(struct str bytes, struct parsed *p)
 {

@@ -1,28 +1,38 @@
-/* json_simple.h - the publishes that nearly all clients send, read in one pass and on any thread.
+/* json_simple.h - the fast path for ordinary publishes on a JSON socket.
  *
- * A simple publish is a flat object (codec/json_flat.h) that is right in every way, and has no
- * member twice and none that struct json_simple does not have.  It means exactly what
- * json_request_decode() makes of it, which reads all other members of base/publish.def. */
+ * Nearly all requests look like {"type":"publish","topic":"lamp/1","message":"on"}, and need none
+ * of the work of the complete decoder, json_request_decode().  A "simple" publish is a valid, flat
+ * object (codec/json_flat.h) that repeats no member and has only the members of struct json_simple.
+ * This module reads such a publish in one pass, on any thread, with exactly the result that the
+ * complete decoder would give.  It never reports an error: it declines the object, and the complete
+ * decoder takes over. */
 #ifndef FRONT_JSON_JSON_SIMPLE_H
 #define FRONT_JSON_JSON_SIMPLE_H
 
 #include "base/parsed.h"
 
-enum { JSON_SIMPLE_BYTES_MAX = 64 << 10 }; /* a longer one that is declined would be read twice */
+/* The size limit for a simple publish.  An object that is declined is read twice, and the limit
+ * bounds that waste. */
+enum { JSON_SIMPLE_BYTES_MAX = 64 << 10 };
 
-/* As in struct json_request. */
+/* The members mean the same as those in struct json_request and its options. */
 struct json_simple {
     struct str topic, message, ref;
-    struct str after; /* empty: there is none */
+    struct str after; /* empty: the request has no "after" */
     uint64_t   stamp;
     uint32_t   expire_s;
     bool       ack, retain;
 };
 
-/* Its length, with the blanks before it; 0: something else is at the front of `in`.  Texts with
- * escapes are put into `room`, which has the bytes of `in`, or JSON_SIMPLE_BYTES_MAX. */
+/* Reads a simple publish from the start of `in` into *publish.  Returns the number of bytes used,
+ * including leading white space, or 0 if `in` does not start with a complete simple publish.
+ *
+ * The strings in *publish point into `in`, or into `room` if they had to be decoded.  `room` must
+ * have as many bytes as `in`, but never needs more than JSON_SIMPLE_BYTES_MAX. */
 size_t json_simple_read(struct str in, uint8_t *room, struct json_simple *publish);
-/* Finds those that begin a line or follow one another. */
+
+/* The parser for connection threads (base/parsed.h).  It adds a struct json_simple for each simple
+ * publish that starts a line or directly follows another one. */
 preparse_fn json_simple_parse;
 
 #endif

@@ -44,7 +44,8 @@ static const char *const member[] = {
     "\"type\":\"subscribe\"",
 };
 
-/* Broken if the quick way takes a publish that the full one refuses, or reads it differently. */
+/* Broken if the fast path accepts a publish that the complete decoder refuses, or reads it
+ * differently. */
 static void
 a_simple_publish_means_what_any_request_does(void **state)
 {
@@ -86,8 +87,8 @@ a_simple_publish_means_what_any_request_does(void **state)
     buf_fini(&room);
 }
 
-/* Broken if a thread finds nothing behind a broken beginning, or the loop gets a result for other
- * bytes than those at which it stands. */
+/* Broken if a thread finds no publish after invalid input, or if the loop gets a result for other
+ * bytes than those that it has reached. */
 static void
 results_are_found_by_their_place(void **state)
 {

@@ -1,4 +1,5 @@
-/* A worker's connection without a server: answers of `take` and what stands around them. */
+/* Tests a worker's connection against a fake server: the answer to `take`, and its order among the
+ * other answers. */
 #include "tests/unit.h"
 
 #include "front/access.h"
@@ -210,7 +211,7 @@ assert_said(struct conn *c, const char *line)
     buf_consume(&c->out, end + 1);
 }
 
-/* Broken if a worker got no answer, for ever, since something wrong stood behind its `take`. */
+/* Broken if a worker never gets an answer because invalid input follows its `take`. */
 static void
 a_mistake_holds_no_messages_up(void **state)
 {
@@ -228,8 +229,8 @@ a_mistake_holds_no_messages_up(void **state)
     end(&c);
 }
 
-/* Broken if what a client sent right before its end was lost where the broker had no time for it at
- * once. */
+/* Broken if a client's last requests before it closes are lost when the broker has no time to
+ * handle them at once. */
 static void
 what_came_before_the_end_counts(void **state)
 {
@@ -249,7 +250,8 @@ what_came_before_the_end_counts(void **state)
     end(&c);
 }
 
-/* Broken if a client could fill the memory with answers to nonsense while it waits for messages. */
+/* Broken if a client can fill the memory with errors for invalid input while it waits for
+ * messages. */
 static void
 mistakes_take_no_memory_without_bound(void **state)
 {
@@ -272,7 +274,8 @@ mistakes_take_no_memory_without_bound(void **state)
     end(&c);
 }
 
-/* Broken if a worker waited for ever since what it was given was removed while it was read. */
+/* Broken if a worker waits forever because its message was removed while the broker was reading
+ * it. */
 static void
 a_wait_ends_though_its_message_is_gone(void **state)
 {
@@ -291,8 +294,8 @@ a_wait_ends_though_its_message_is_gone(void **state)
     end(&c);
 }
 
-/* Broken if messages lost an attempt, or were set aside, though they only waited behind an answer
- * when their worker left. */
+/* Broken if messages lose an attempt, or become dead letters, although they were only queued behind
+ * another answer when their worker left. */
 static void
 what_was_never_sent_goes_back(void **state)
 {
