@@ -1,4 +1,5 @@
-/* broker_checkpoint.c - PLACE: where clients go on when their broker dies.  See takeover.h. */
+/* broker_checkpoint.c - sends and keeps checkpoints (PLACE frames): the log positions at which the
+ * clients of a dead broker resume.  See takeover.h. */
 #include "core/broker_part.h"
 
 #include "base/blob.h"
@@ -32,7 +33,7 @@ vector_of(const struct client_checkpoint *p)
     return (struct vector){(struct mark *)(uintptr_t)p->seen, p->count, p->count};
 }
 
-/* ---- ours ---- */
+/* ---- this broker's checkpoint ---- */
 
 static void
 send_own_checkpoint(struct broker *b, uint32_t link)
@@ -40,7 +41,7 @@ send_own_checkpoint(struct broker *b, uint32_t link)
     struct client_checkpoint *p = b->takeover.own_checkpoint;
     if (!p || b->link[link].state != LINK_UP || !(b->link[link].capabilities & CAN_TAKE))
         return;
-    blob_keep(p); /* the effect points to it */
+    blob_keep(p); /* the effect points into the checkpoint */
     out_drop(&b->out, p);
     out_send(
         &b->out, link,
@@ -63,7 +64,8 @@ broker_tell_place(struct broker *b, const struct fact *f)
     return ERR_OK;
 }
 
-/* What was sent over an earlier link may be lost. */
+/* Frames sent over an earlier link to this peer may have been lost, so the peer gets the checkpoint
+ * again, and will be told of all clients again. */
 void
 takeover_link_up(struct broker *b, uint32_t link)
 {
@@ -76,10 +78,11 @@ takeover_link_up(struct broker *b, uint32_t link)
     send_own_checkpoint(b, link);
 }
 
-/* ---- those of others ---- */
+/* ---- the checkpoints of other brokers ---- */
 
-/* What a process told stays when its broker starts anew: some of its clients may be known to no
- * other one. */
+/* Makes the newest checkpoint usable if all messages before it are on this disk.  The checkpoints
+ * of the broker's earlier processes are kept, because its new process may not know their
+ * clients. */
 static void
 promote_checkpoint(struct broker *b, struct peer_checkpoints *t)
 {
@@ -108,7 +111,7 @@ takeover_on_place(struct broker *b, uint32_t link, const struct frame *f)
     t->next->nonce = roster_member(&b->roster, slot)->nonce;
 }
 
-/* Only what both have. */
+/* Lowers `p` so that it covers only the messages that both checkpoints cover. */
 static void
 intersect_checkpoint(struct client_checkpoint *p, const struct client_checkpoint *other)
 {

@@ -1,4 +1,4 @@
-/* Where clients go on when their broker dies. */
+/* Checkpoints: the positions at which clients resume when their broker dies. */
 #include "core/broker.h"
 #include "core/takeover/takeover.h"
 #include "core/types/vector.h"
@@ -25,8 +25,8 @@ open_linked(struct desk *d)
     settle(d);
 }
 
-/* Broken when a client whose broker has died misses what that had not sent, or goes on at a place
- * for which the records are not here yet. */
+/* Broken when a client whose broker has died misses messages that the broker had not sent, or
+ * resumes at a checkpoint before the records that precede it have arrived. */
 static void
 a_place_counts_once_all_before_it_is_here(void **state)
 {
@@ -59,7 +59,7 @@ a_place_counts_once_all_before_it_is_here(void **state)
     close_desk(&d);
 }
 
-/* Of a client whose record that process wrote; 0: the record does not say which. */
+/* Looks up the checkpoint of a client whose record that process wrote; 0: the record names none. */
 static uint64_t
 place_told(struct desk *d, uint64_t nonce)
 {
@@ -73,7 +73,7 @@ place_told(struct desk *d, uint64_t nonce)
     return seq;
 }
 
-/* The peer starts anew, with another nonce, and says where its clients go on. */
+/* The peer restarts with another nonce, and announces a checkpoint. */
 static void
 starts_anew(struct desk *d, uint64_t nonce, struct mark place)
 {
@@ -90,8 +90,8 @@ at(uint64_t seq)
     return (struct mark){STREAM, seq};
 }
 
-/* Broken when clients of a broker that lost its disk miss messages: the broker does not know them
- * any more, and what it says of its new clients is taken for theirs. */
+/* Broken when clients of a broker that lost its disk miss messages: the broker no longer knows
+ * them, and the checkpoint for its new clients is applied to them. */
 static void
 a_place_is_for_clients_of_one_process(void **state)
 {

@@ -1,19 +1,20 @@
-/* broker_owned.c - the clients that are connected here, for brokers that could not hear of them.
+/* broker_owned.c - announces the connected clients to brokers that have missed their TAKEs.
  *
- * Both sides of a network cut may have a connection of one client.  When a link opens, both brokers
- * say which clients they have (TAKE, late), and the lower stamp loses. */
+ * During a network partition, one client may have a connection on each side.  So when a link opens,
+ * both brokers send a TAKE with the flag TAKE_LATE for each of their clients.  Nobody answers these
+ * TAKEs, but the connection with the lower stamp is closed.  See takeover.h. */
 #include "core/broker_part.h"
 
-enum { ANNOUNCED_AT_ONCE = 128 }; /* in a turn */
+enum { ANNOUNCED_AT_ONCE = 128 }; /* most clients announced in one turn */
 
-/* Handles of takes never have this bit. */
+/* Distinguishes the handles of connected clients from those of takes, which never have this bit. */
 #define OWNED_BIT (UINT64_C(1) << 63)
 
 uint64_t
 owned_add(struct takeover *t, const struct owned *client)
 {
     struct owned *o = pool_take(&t->owned);
-    if (!o) /* nobody is told of it */
+    if (!o) /* the pool is full: this client is not announced on later links */
         return 0;
     *o = *client;
     return pool_handle(o) | OWNED_BIT;
@@ -75,13 +76,14 @@ void
 owned_tick(struct broker *b)
 {
     uint32_t left = ANNOUNCED_AT_ONCE;
-    if (!b->takeover.has_unannounced) /* nearly always */
+    if (!b->takeover.has_unannounced) /* the usual case */
         return;
     b->takeover.has_unannounced = b->takeover.can_announce = false;
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         struct announcing *a = &b->takeover.announcing[i];
         b->takeover.has_unannounced |= a->is_on;
-        if (b->link[i].state != LINK_UP) /* it is closed, or may go on: LINK_RIVAL */
+        /* The link is closed, or is a LINK_RIVAL that may still come up. */
+        if (b->link[i].state != LINK_UP)
             continue;
         if (a->is_on)
             announce_some_clients(b, i, &left);

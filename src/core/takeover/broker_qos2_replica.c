@@ -1,19 +1,25 @@
-/* broker_qos2_replica.c - SPARE: what a client is in the middle of, at a second broker.  See
+/* broker_qos2_replica.c - sends and keeps QoS 2 replicas (SPARE frames): copies of the unfinished
+ * handshakes of a client, which a peer keeps in memory in case the client's broker dies.  See
  * takeover.h.
- */
+ *
+ * A peer keeps one replica for each client.  It acknowledges the replica only when the client's
+ * last QoS 2 publish is on its disk too; otherwise the handshake would survive without its
+ * message. */
 #include "core/broker_part.h"
 
 #include "base/blob.h"
 #include "core/types/vector.h"
 
-enum { REPLICA_UNACKED_BYTES_MAX = 3 << 20 }; /* on a link, without an answer */
+enum { REPLICA_UNACKED_BYTES_MAX = 3 << 20 }; /* most unacknowledged bytes on one link */
 
 struct qos2_replica {
-    uint64_t                  key, serial, bytes;
-    struct handover          *what;       /* a blob */
-    struct client_checkpoint *checkpoint; /* what->seen lies behind it; a blob, or NULL */
-    uint8_t                   from;       /* slot of the client's broker */
-    struct list               in;         /* takeover.sparing, until what->after is here */
+    uint64_t         key, serial, bytes;
+    struct handover *what; /* a blob */
+    /* The checkpoint from which what->seen lists only the differences; a blob, or NULL. */
+    struct client_checkpoint *checkpoint;
+    uint8_t                   from; /* member slot of the client's broker */
+    /* Link in takeover.unacked_replicas, until what->after is on this disk. */
+    struct list in;
 };
 
 static bool
@@ -50,7 +56,7 @@ spares_fini(struct takeover *t)
     map_fini(&t->replica_by_key);
 }
 
-/* ---- ours ---- */
+/* ---- replicas of this broker's clients ---- */
 
 static bool
 can_send_replica(const struct broker *b, uint32_t link)
@@ -58,8 +64,9 @@ can_send_replica(const struct broker *b, uint32_t link)
     return b->link[link].state == LINK_UP && b->link[link].capabilities & CAN_SPARE;
 }
 
-/* Most clients are near the place that was told last: of thousands of streams, only what moved
- * since then is said again. */
+/* Shortens the client's vector to the streams that have advanced since the last checkpoint, and
+ * returns the flag that says so.  A vector may have thousands of streams, and most clients are near
+ * the checkpoint.  If the client has not reached the checkpoint, returns 0 and changes nothing. */
 static uint8_t
 omit_checkpointed_marks(struct broker *b, struct handover *h)
 {
@@ -93,7 +100,8 @@ broker_spare(struct broker *b, const struct fact *f)
         if (!can_send_replica(b, i))
             continue;
         e = ERR_OK;
-        if (to->sent - to->kept > REPLICA_UNACKED_BYTES_MAX) /* it lags: others may have it */
+        /* This peer lags; another one may keep the replica. */
+        if (to->sent - to->kept > REPLICA_UNACKED_BYTES_MAX)
             continue;
         to->sent += bytes;
         out_send(&b->out, i,
@@ -104,7 +112,7 @@ broker_spare(struct broker *b, const struct fact *f)
                                            .bytes  = to->sent,
                                            .what   = *what}});
     }
-    out_drop(&b->out, what); /* the effects point to it */
+    out_drop(&b->out, what); /* the effects point into `what` */
     return e;
 }
 
@@ -119,7 +127,7 @@ spares_link_closed(struct broker *b, uint32_t link)
         out_add(&b->out, &(struct effect){.kind = EFFECT_SPARED});
 }
 
-/* ---- those of others ---- */
+/* ---- replicas of other brokers' clients ---- */
 
 static void
 ack_replica(struct broker *b, const struct qos2_replica *s)
@@ -134,7 +142,8 @@ ack_replica(struct broker *b, const struct qos2_replica *s)
                                            .bytes  = s->bytes}});
 }
 
-/* A client may have published weeks ago, and receive ever since. */
+/* Is the message on this disk, or gone for good?  A client may have last published weeks ago and
+ * only received since, so its stream may have been retired. */
 static bool
 is_durable(const struct broker *b, struct mark m)
 {
@@ -173,20 +182,22 @@ spare_frame(struct broker *b, uint32_t link, const struct frame *f)
     struct takeover          *t   = &b->takeover;
     struct qos2_replica      *old = map_find(&t->replica_by_key, s->key, has_key, &s->key);
     if (s->flags & SPARE_KEPT) {
-        if (s->bytes >
-            t->replica_flow[link].kept) /* an older one may have waited for its message */
+        /* Acknowledgements can overtake each other, because an older replica may have waited
+         * for its message. */
+        if (s->bytes > t->replica_flow[link].kept)
             t->replica_flow[link].kept = s->bytes;
         out_add(&b->out, &(struct effect){.kind = EFFECT_SPARED, .spared = {s->key, s->serial}});
         return;
     }
     stamp_client(&b->clock, s->what.stamp);
-    if (old && old->what->stamp > s->what.stamp) /* the client has left that broker */
+    /* The client has left the sender for another broker. */
+    if (old && old->what->stamp > s->what.stamp)
         return;
     if (old)
         free_replica(t, old);
     if (s->what.kind != HANDOVER_NOTHING)
         keep_replica(b, b->link[link].member, s);
-    else /* its bytes are no longer under way */
+    else /* the session has ended; acknowledge for flow control */
         ack_replica(b, &(struct qos2_replica){.key    = s->key,
                                               .serial = s->serial,
                                               .bytes  = s->bytes,
@@ -215,21 +226,22 @@ spare_take(struct broker *b, uint64_t key, uint64_t stamp)
 {
     struct takeover     *t = &b->takeover;
     struct qos2_replica *s = map_find(&t->replica_by_key, key, has_key, &key);
-    if (!s || s->what->stamp >= stamp) /* its own broker speaks of the client */
+    /* The TAKE is for the connection of this replica, or for an older one. */
+    if (!s || s->what->stamp >= stamp)
         return NULL;
     struct handover h = *s->what;
     struct vector   seen;
     vector_init(&seen);
     for (uint32_t i = 0; s->checkpoint && i < s->checkpoint->count; i++)
         if (vector_raise(&seen, s->checkpoint->seen[i]) != ERR_OK)
-            break; /* LIMIT: of the other streams it may get messages again */
+            break; /* LIMIT: the client may get messages of the remaining streams again */
     for (uint32_t i = 0; i < h.seen_count; i++)
         if (vector_raise(&seen, h.seen[i]) != ERR_OK)
             break;
     h.seen       = seen.at;
     h.seen_count = seen.count;
     uint64_t seq = vector_seq(&b->journal.durable, h.after.stream);
-    if (seq > h.after.seq) /* the client may send all of it again */
+    if (seq > h.after.seq) /* the client may send any later message of this stream again, too */
         h.after.seq = seq;
     struct handover *all = handover_copy(&h);
     vector_fini(&seen);

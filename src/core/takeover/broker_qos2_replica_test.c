@@ -1,4 +1,4 @@
-/* What a client is in the middle of at one broker, as its peers keep it (broker_qos2_replica.c). */
+/* QoS 2 replicas: a client's unfinished handshakes, as the peers of its broker keep them. */
 #include "core/broker.h"
 #include "core/broker_part.h"
 #include "tests/broker_kit.h"
@@ -94,8 +94,8 @@ get_batch(struct desk *d, uint64_t first)
     get_batch_over(d, 0, first);
 }
 
-/* Broken when a client waits for a second broker that is not there, or does not know what it is
- * told, or when the word of one that has it does not come back. */
+/* Broken when a client waits for a peer that does not exist or does not know SPARE, or when the
+ * acknowledgement of a peer is not passed on. */
 static void
 peers_are_told_and_answer(void **state)
 {
@@ -121,8 +121,8 @@ peers_are_told_and_answer(void **state)
     close_desk(&d);
 }
 
-/* Broken when thousands of streams are said again for each message, or a client that lags is
- * thought to have what most others have. */
+/* Broken when a vector of thousands of streams is sent for each message, or when a lagging client
+ * is taken to have reached the checkpoint. */
 static void
 only_what_lies_behind_the_place_is_said(void **state)
 {
@@ -164,8 +164,9 @@ a_peer_that_lags_is_told_no_more(void **state)
     close_desk(&d);
 }
 
-/* Broken when a peer that keeps up gets no more spares, and clients rely on one disk from then on:
- * its answers may come in another order, and the ends of sessions are answered as well. */
+/* Broken when a peer that keeps up gets no more replicas, so that clients rely on one disk from
+ * then on.  Its acknowledgements may come out of order, and the ends of sessions are acknowledged
+ * as well. */
 static void
 a_peer_that_keeps_up_is_told_all(void **state)
 {
@@ -226,8 +227,8 @@ the_answer_waits_for_the_message(void **state)
     close_desk(&d);
 }
 
-/* Broken when a client that published a month ago, and has received ever since, waits a second for
- * each message: what it published is gone everywhere. */
+/* Broken when a client that last published a month ago waits a second for each message that it
+ * receives, because its publish has been deleted everywhere. */
 static void
 what_was_retired_is_not_waited_for(void **state)
 {
@@ -250,8 +251,8 @@ what_was_retired_is_not_waited_for(void **state)
     close_desk(&d);
 }
 
-/* Broken when a client whose broker has died gets messages again, or when what is left of an older
- * connection counts. */
+/* Broken when a client whose broker has died gets messages again, or when the replica of an older
+ * connection is used. */
 static void
 who_asks_gets_the_spare(void **state)
 {
@@ -285,7 +286,7 @@ who_asks_gets_the_spare(void **state)
     get_batch(&d, 2);
     get_spare(&d, 0, 2, &it);
     it.stamp = 49;
-    get_spare(&d, 0, 3, &it); /* the client has left who says so */
+    get_spare(&d, 0, 3, &it); /* the client has left the sender */
     assert_null(spare_sent(&d, 0));
     got = spare_take(d.b, KEY, 51);
     assert_int_equal(got->after.seq, 2); /* all that the client may send again */
@@ -299,7 +300,8 @@ who_asks_gets_the_spare(void **state)
     close_desk(&d);
 }
 
-/* Broken when the broker where the client connects next does not use what it has kept itself. */
+/* Broken when the broker where the client connects next does not use the replica that it keeps
+ * itself. */
 static void
 the_next_broker_has_it_itself(void **state)
 {
@@ -342,7 +344,7 @@ a_neighbour_answers_for_the_dead(void **state)
     assert_int_equal(d.last.at[0].send.frame.kind, FRAME_GIVE);
     assert_true(give->id == 44 && give->what.kind == HANDOVER_NOTHING);
     assert_int_equal(give->route.from.port, THIRD);
-    take.take.id = 0; /* who only tells awaits no answer */
+    take.take.id = 0; /* an announcement expects no answer */
     get(&d, 0, &take);
     assert_int_equal(d.last.count, 0);
     get(&d, 0, &(struct frame){.kind = FRAME_GIVE, .give = {.route = take.take.route, .id = 44}});
@@ -350,8 +352,8 @@ a_neighbour_answers_for_the_dead(void **state)
     close_desk(&d);
 }
 
-/* Broken when a client waits for the answer of a broker that dies meanwhile, or when that broker's
- * words, such as an old will, are not expected any more. */
+/* Broken when a client waits for the answer of a broker that dies meanwhile, or when late messages
+ * of that broker, such as an old will, are no longer expected. */
 static void
 the_question_ends_with_the_broker(void **state)
 {
@@ -367,7 +369,7 @@ the_question_ends_with_the_broker(void **state)
     assert_int_equal(count_seen(&d, EFFECT_TAKEN), 0); /* the other one is still asked */
     link_with(&d, 1, THIRD + 1, ALL);
     close_link(&d, 1); /* it was not asked */
-    get(&d, 0,         /* what a neighbour says for the dead */
+    get(&d, 0,         /* a neighbour answers for the dead broker */
         &(struct frame){.kind = FRAME_GIVE,
                         .give = {.route = {at_port(SELF_PORT), at_port(THIRD), 0}, .id = id}});
     get(&d, 0,

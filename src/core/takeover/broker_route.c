@@ -1,10 +1,16 @@
-/* broker_route.c - frames for a member with which there may be no link: TAKE, GIVE and GROUP. */
+/* broker_route.c - delivers TAKE, GIVE and GROUP frames to a member, also without a direct link.
+ *
+ * Each of these frames names its sender and its addressee.  A broker that has no link to the
+ * addressee sends the frame to a neighbour on a shortest path, which relays it, for at most
+ * ROUTE_HOPS_MAX hops.  Delivery is not guaranteed.  If a TAKE cannot be relayed, the relaying
+ * broker answers it with an empty GIVE, so that the client does not wait for a dead broker. */
 #include "core/broker_part.h"
 
 #include "core/log/batch.h"
 
-/* The link over which a member is reached: its own, or that of a neighbour on the way, but for the
- * one that asks. */
+/* Returns the direct link to the member in `slot`, or else the link to a neighbour on a shortest
+ * path to it, but not the link `except`, from which the frame came.  LINKS_MAX: there is no
+ * path. */
 static uint32_t
 find_link_to(const struct broker *b, uint8_t slot, uint32_t except)
 {
@@ -25,8 +31,8 @@ find_link_to(const struct broker *b, uint8_t slot, uint32_t except)
     return LINKS_MAX;
 }
 
-/* The frame for a peer without CAN_OWNER.  It gets no user; and instead of a denial it hears that
- * the client connected here later, which also ends with a refused CONNECT. */
+/* Adapts a frame for an older peer without CAN_OWNER.  A TAKE loses its user.  A denial becomes
+ * HANDOVER_NEWER ("the client connected here later"), which also ends with a refused CONNECT. */
 static struct frame
 without_users(struct frame f)
 {
@@ -44,7 +50,7 @@ route_send_on(struct broker *b, uint32_t link, const struct frame *f)
     out_send(&b->out, link, &sent);
 }
 
-/* False: there is no way. */
+/* Returns false if there is no path, or if the next broker does not know this kind of frame. */
 static bool
 send_avoiding_link(struct broker *b, uint32_t except, const struct addr *to, const struct frame *f)
 {
@@ -63,7 +69,8 @@ route_send(struct broker *b, const struct addr *to, const struct frame *f)
     return send_avoiding_link(b, LINKS_MAX, to, f);
 }
 
-/* Nobody reaches the broker that is asked: it has just died, and its clients do not wait for it. */
+/* Answers a TAKE with an empty GIVE in the name of its addressee.  That broker has probably just
+ * died, and its clients should not wait for it. */
 static void
 answer_for_unreachable(struct broker *b, const struct frame_take *t)
 {

@@ -1,4 +1,9 @@
-/* broker_take.c - clients that move between brokers: takeover.h. */
+/* broker_take.c - the state machines of takes and gives, which takeover.h describes.
+ *
+ * Each take and give is in the list for its state, and takeover_tick() moves it on.  Brokers store
+ * the same messages in different orders, so an lsn means nothing to another broker.  A give
+ * therefore translates its lsns into marks, and a take translates the marks into lsns of its own
+ * log. */
 #include "core/broker_part.h"
 
 #include "base/blob.h"
@@ -65,8 +70,8 @@ is_rival(const void *take, const void *rival)
     return t->key == r->key && (t->user.key == r->user.key || t->user.key == 0 || r->user.key == 0);
 }
 
-/* The take that a new connection of this client competes with; or NULL.  A connection of another
- * user must not end it: the fronts decide between users. */
+/* Returns the take that competes with a new connection of this client, or NULL.  The take of
+ * another user is no rival: only the fronts decide between users. */
 static struct take *
 find_rival(const struct takeover *all, uint64_t key, struct client_user user)
 {
@@ -94,7 +99,7 @@ answer_take(struct broker *b, struct take *t, enum err err, struct record_set *r
         e.taken.take              = owned_add(&b->takeover, &client);
         owned_tell(b, &client, roster_linked(&b->roster) & ~t->sent_to);
     }
-    if (t->best) { /* the effect points to it */
+    if (t->best) { /* the effect points into the handover */
         blob_keep(t->best);
         out_drop(&b->out, t->best);
     }
@@ -102,7 +107,7 @@ answer_take(struct broker *b, struct take *t, enum err err, struct record_set *r
     end_take(b, t);
 }
 
-/* All have answered, or had their time. */
+/* Enters TAKE_STORES, when all brokers have answered or their time is over. */
 static void
 begin_storing(struct broker *b, struct take *t)
 {
@@ -110,10 +115,11 @@ begin_storing(struct broker *b, struct take *t)
     t->until = mono_after(b->now, TAKE_STORE_MS);
     list_remove(&t->in);
     list_push_back(&b->takeover.storing, &t->in);
-    b->takeover.changes = 0; /* all may be here already */
+    b->takeover.changes = 0; /* check at the next tick: everything may be on disk already */
 }
 
-/* False: there is no way to it, or it was forgotten meanwhile. */
+/* Sends TAKE to the member in `slot`. Returns false if there is no path to the member, or if it has
+ * been removed from the cluster meanwhile. */
 static bool
 send_take(struct broker *b, const struct take *t, uint8_t slot, uint8_t flags)
 {
@@ -139,13 +145,14 @@ broker_take(struct broker *b, const struct fact *f)
     if (f->take.is_here || roster_count(&b->roster) == 1 || !broker_may_take(b, b->now)) {
         const struct owned client = {f->take.key, b->answer.stamp, f->take.user};
         b->answer.take            = owned_add(all, &client);
-        /* After a cut that has just healed, another broker may have it as well. */
+        /* If a partition has just healed, another broker may have a connection of this client
+         * too. */
         if (f->take.is_here && broker_may_take(b, b->now))
             owned_tell(b, &client, roster_linked(&b->roster));
         return ERR_NOTFOUND;
     }
     struct take *before = find_rival(all, f->take.key, f->take.user);
-    if (before) /* the client has connected once more */
+    if (before) /* the client has connected again before its last take ended */
         answer_take(b, before, ERR_STALE, NULL);
     struct take *t = pool_take(&all->takes);
     if (!t)
@@ -164,7 +171,8 @@ broker_take(struct broker *b, const struct fact *f)
     if (t->records_bytes > 0)
         memcpy(t->records, f->take.records.p, t->records_bytes);
     for (uint32_t slot = 1; slot < MEMBERS_MAX; slot++) {
-        uint8_t flags = all->silent >> slot & 1 ? TAKE_LATE : 0; /* it is not waited for */
+        /* A silent member is only informed; the take does not wait for it. */
+        uint8_t flags = all->silent >> slot & 1 ? TAKE_LATE : 0;
         if (near >> slot & 1 && send_take(b, t, (uint8_t)slot, flags))
             t->awaited |= 1u << slot;
     }
@@ -199,7 +207,8 @@ takeover_link_down(struct broker *b, uint32_t link)
     LIST_EACH(at, &b->takeover.asking)
     {
         struct take *t = LIST_OF(at, struct take, in);
-        if (!(t->awaited >> slot & 1) || send_take(b, t, slot, 0)) /* by a neighbour */
+        /* Ask again through a neighbour. */
+        if (!(t->awaited >> slot & 1) || send_take(b, t, slot, 0))
             continue;
         t->is_alone = true;
         t->awaited &= ~(1u << slot);
@@ -208,7 +217,8 @@ takeover_link_down(struct broker *b, uint32_t link)
     }
 }
 
-/* A session outranks a denial: its broker has let go of it, so it would be lost otherwise. */
+/* Is the handover `a` preferable to `than`? A session outranks a denial, because its broker has
+ * given the session up, and it would be lost otherwise. */
 static bool
 is_better(const struct handover *a, const struct handover *than)
 {
@@ -218,7 +228,8 @@ is_better(const struct handover *a, const struct handover *than)
            (a->kind == than->kind && a->stamp > than->stamp);
 }
 
-/* The client is here now, whatever the clocks say. */
+/* The member claims that the client connected to it later.  But the client is here now, whatever
+ * the clocks say, so the take asks again with a higher stamp. */
 static void
 retry_take(struct broker *b, struct take *t, uint8_t slot)
 {
@@ -252,7 +263,8 @@ on_give(struct broker *b, const struct frame_give *g)
         return;
     }
     t->awaited &= ~(1u << slot);
-    /* A neighbour may have said so for a broker that has died. */
+    /* Without a direct link, an empty answer may come from a neighbour on behalf of a dead
+     * broker. */
     t->is_alone |= what->kind == HANDOVER_NOTHING && link_of(b, (uint8_t)slot) == LINKS_MAX;
     if (what->after.stream != 0 && t->after_count < MEMBERS_MAX)
         t->after[t->after_count++] = what->after;
@@ -269,7 +281,7 @@ on_give(struct broker *b, const struct frame_give *g)
 static void
 send_give(struct broker *b, struct give *g)
 {
-    if (g->id != 0) /* else nobody waits for it */
+    if (g->id != 0) /* a TAKE with id 0 is an announcement, and expects no answer */
         route_send(
             b, &g->to,
             &(struct frame){.kind = FRAME_GIVE,
@@ -279,7 +291,7 @@ send_give(struct broker *b, struct give *g)
     pool_give(&b->takeover.gives, g);
 }
 
-/* Our client connected later. */
+/* Answers a TAKE with HANDOVER_NEWER: the client connected to this broker later. */
 static void
 refuse_take(struct broker *b, const struct frame_take *t, uint64_t stamp)
 {
@@ -291,8 +303,9 @@ refuse_take(struct broker *b, const struct frame_take *t, uint64_t stamp)
                                         .what  = {.kind = HANDOVER_NEWER, .stamp = stamp}}});
 }
 
-/* Both brokers have asked for the client of the other one.  False: ours has won.  Else what it was
- * given so far is for the other one. */
+/* Decides between our take and another broker's TAKE for the same client.  Returns false if our
+ * take wins.  Otherwise our take ends with STALE, and *best gets a reference to the handover that
+ * it had received, if any, which now goes to the other broker. */
 static bool
 yield_to_rival(struct broker *b, struct take *ours, const struct frame_take *t,
                struct handover **best)
@@ -309,8 +322,9 @@ yield_to_rival(struct broker *b, struct take *ours, const struct frame_take *t,
     return true;
 }
 
-/* The client is connected there, so whoever asked before was told late as well.  True: the question
- * itself still waits. */
+/* Handles a late TAKE, which says that the client is connected to its sender.  So all waiting gives
+ * for earlier connections of the client are late as well.  Returns true if one of those gives
+ * belongs to this same TAKE, which then needs no new give. */
 static bool
 mark_late(const struct takeover *all, const struct frame_take *t)
 {
@@ -323,7 +337,7 @@ mark_late(const struct takeover *all, const struct frame_take *t)
         g->is_late = true;
         if (g->id != t->id || addr_cmp(&g->to, &t->route.from) != 0)
             continue;
-        g->stamp = t->stamp; /* it may have connected there once more */
+        g->stamp = t->stamp; /* the sender may have retried with a higher stamp */
         waits    = true;
     }
     return waits;
@@ -336,14 +350,15 @@ on_take(struct broker *b, const struct frame_take *t)
     struct take     *ours = find_rival(all, t->key, t->user);
     struct handover *best = NULL;
     stamp_client(&b->clock, t->stamp);
-    if (t->flags & TAKE_LATE && mark_late(all, t)) /* this process was asleep, or the link */
+    /* The first TAKE still waits, because this process or the link had stalled. */
+    if (t->flags & TAKE_LATE && mark_late(all, t))
         return;
     if (ours && !yield_to_rival(b, ours, t, &best))
         return;
     if (!best)
         best = spare_take(b, t->key, t->stamp);
     struct give *g = pool_take(&all->gives);
-    if (!g) { /* the taker goes on without this broker */
+    if (!g) { /* the asking broker times out and continues without this one */
         blob_drop(best);
         return;
     }
@@ -365,7 +380,8 @@ takeover_stalled(struct broker *b, struct mono now)
     b->takeover.ask_at = mono_after(now, TAKE_STALL_MS);
 }
 
-/* When all that could be read was: a question may be followed by the word that it is late. */
+/* Sends EFFECT_ASKED for the waiting gives.  This happens only after all available input was read,
+ * because a TAKE may be followed by the notice that it is late. */
 static void
 ask_front(struct broker *b)
 {
@@ -374,7 +390,8 @@ ask_front(struct broker *b)
     LIST_EACH(at, &b->takeover.asked)
     {
         struct give *g = LIST_OF(at, struct give, in);
-        /* The front keeps a client with the same stamp: of two brokers only the higher one may. */
+        /* The front keeps its client if the stamps are equal.  Only the broker with the higher
+         * address may do that, so the other broker's front sees a stamp that is higher by one. */
         uint64_t stamp = g->stamp + (addr_cmp(&g->to, &b->self) > 0);
         list_remove(at);
         out_add(&b->out, &(struct effect){.kind  = EFFECT_ASKED,
@@ -416,16 +433,17 @@ takeover_frame(struct broker *b, uint32_t link, const struct frame *f)
         on_give(b, &f->give);
 }
 
-/* ---- places ---- */
+/* ---- translating between lsns and marks ---- */
 
-/* What a read is to find. */
+/* What one read of the store is to find: the vector before `lsn`, the messages in `sent`, and the
+ * records with the key prefixes in `records`. */
 struct lookup {
     uint64_t               lsn;
     const struct handover *sent; /* NULL: no messages */
     struct str             records;
 };
 
-/* False: others come first. */
+/* Returns false if TAKE_READS_MAX reads are running already. */
 static bool
 start_lookup(struct broker *b, uint64_t *reader, const struct lookup *w)
 {
@@ -451,7 +469,8 @@ start_lookup(struct broker *b, uint64_t *reader, const struct lookup *w)
     return true;
 }
 
-/* The vector just before a place that is in memory.  False: it is not. */
+/* Translates the give's lsn into a vector without reading the store.  Returns false if that part of
+ * the log is no longer in memory, or if the store must be read for the messages anyway. */
 static bool
 find_seen(struct broker *b, struct give *g)
 {
@@ -470,7 +489,8 @@ find_seen(struct broker *b, struct give *g)
     return true;
 }
 
-/* What was asked for is on disk: who asked needs the names that all brokers know. */
+/* Continues a give whose publishes are on disk: notes the last of them for the asking broker to
+ * wait for, and translates the lsns into marks, which all brokers understand. */
 static void
 locate_give(struct broker *b, struct give *g)
 {
@@ -511,7 +531,8 @@ give_on_page(struct broker *b, struct give *g, const struct page *page)
     send_give(b, g);
 }
 
-/* A message that is not here yet will come, and must not be taken for one that was seen. */
+/* Removes the message `m`, and the later ones of its stream, from `seen`. The message has not
+ * reached this broker yet, and must be delivered when it does. */
 static void
 lower_seen(struct mark *seen, uint32_t *count, struct mark m)
 {
@@ -541,7 +562,7 @@ locate_sent(struct broker *b, struct take *t, const struct page *page)
     }
     h.sent               = sent;
     h.seen               = seen;
-    struct handover *all = handover_copy(&h); /* its body lies in `best` */
+    struct handover *all = handover_copy(&h); /* copy before the drop: h.body points into `best` */
     blob_drop(t->best);
     t->best = all;
 }
@@ -551,7 +572,7 @@ take_on_page(struct broker *b, struct take *t, const struct page *page)
 {
     if (t->best && t->best->sent_count > 0)
         locate_sent(b, t, page);
-    if (page->records) { /* the effect points to it */
+    if (page->records) { /* the effect points into the records */
         blob_keep(page->records);
         out_drop(&b->out, page->records);
     }
@@ -578,7 +599,7 @@ takeover_page(struct broker *b, uint64_t reader, struct page *page)
         if (page)
             take_on_page(b, t, page);
         else
-            move_to_list(at, &all->take_reads); /* once more */
+            move_to_list(at, &all->take_reads); /* the read failed: retry */
     }
     LIST_EACH(at, &all->gives_reading)
     {
@@ -615,7 +636,7 @@ begin_reads(struct broker *b)
     }
 }
 
-/* ---- time ---- */
+/* ---- ticks and deadlines ---- */
 
 static bool
 is_durable(const struct broker *b, struct mark m)
@@ -623,7 +644,8 @@ is_durable(const struct broker *b, struct mark m)
     return vector_has(&b->journal.durable, m) || journal_retired(&b->journal, m.stream);
 }
 
-/* What was found here stays, so each mark is looked for until it is. */
+/* Does this disk have all messages that the take waits for?  A message that is stored stays stored,
+ * so each call continues at the first mark that was missing. */
 static bool
 is_stored(const struct broker *b, struct take *t)
 {

@@ -8,7 +8,7 @@
 
 enum { KEY = 77, REF = 5, STREAM = 9, OTHER = 3000, THIRD = 3002 };
 
-/* What was sent and told of late, with what lies behind it. */
+/* Copies of the recent frames and effects, and of the data that they point to. */
 struct heard {
     struct frame_take take;
     struct handover   give, taken;
@@ -200,8 +200,8 @@ a_client_waits_for_what_came_before(void **state)
     close_desk(&d);
 }
 
-/* Broken when a client gets messages again under other identifiers than before, or its broker loses
- * what else came with them. */
+/* Broken when a client gets messages again under other identifiers than before, or when its new
+ * broker loses the rest of the handover. */
 static void
 what_is_in_flight_is_looked_up(void **state)
 {
@@ -332,7 +332,8 @@ who_refuses_is_asked_with_a_higher_stamp(void **state)
     close_desk(&d);
 }
 
-/* Broken when the taker gets places that mean something else to it, or before a will is stored. */
+/* Broken when the asking broker gets lsns, which mean something else in its log, or gets the answer
+ * before a will is stored. */
 static void
 a_session_is_given_when_all_is_on_disk(void **state)
 {
@@ -373,7 +374,7 @@ a_session_is_given_when_all_is_on_disk(void **state)
     close_desk(&d);
 }
 
-/* Broken when a client loses what only a neighbour can ask for. */
+/* Broken when a client loses a session at a broker that can be reached only through a neighbour. */
 static void
 a_neighbour_passes_questions_on(void **state)
 {
@@ -395,7 +396,7 @@ a_neighbour_passes_questions_on(void **state)
     close_desk(&d);
 }
 
-/* Broken when a broker that joins knows no place until clients get another message. */
+/* Broken when a broker that joins gets no checkpoint until clients get another message. */
 static void
 a_new_link_is_told_the_place(void **state)
 {
@@ -414,7 +415,7 @@ a_new_link_is_told_the_place(void **state)
     close_desk(&d);
 }
 
-/* Broken when both sides of a cut keep their connection of one client. */
+/* Broken when both sides of a network partition keep their connection of one client. */
 static void
 a_new_link_is_told_who_is_connected(void **state)
 {
@@ -514,7 +515,7 @@ reads_wait_for_each_other(void **state)
     close_desk(&d);
 }
 
-/* Broken when what concerns clients that have left, or brokers that have, ends the process. */
+/* Broken when a frame or fact about a client or broker that has left crashes the process. */
 static void
 what_comes_too_late_is_ignored(void **state)
 {
@@ -566,8 +567,8 @@ who_refuses_and_goes_is_not_asked_again(void **state)
     close_desk(&d);
 }
 
-/* Broken when a session is lost because a read failed, or because its place is said to lie beyond
- * the log. */
+/* Broken when a session is lost because a read failed, or because its position lies beyond the end
+ * of the log. */
 static void
 a_give_is_read_once_more(void **state)
 {

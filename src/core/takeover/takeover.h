@@ -1,43 +1,60 @@
-/* takeover.h - one client, one owner: what a client left at another broker comes to where it
- * connects now.
+/* takeover.h - moves a client's session to the broker where the client has just connected.
  *
- * Its new broker (the taker) asks all others in reach with TAKE.  Each closes the client's old
- * connection and answers with GIVE: what it has of the client's session, or that it has nothing.
+ * A client may connect to any broker of the cluster, but it must have only one connection, and its
+ * session must follow it (MQTT-3.1.4-3).  The new broker does not know where the session is, so it
+ * sends a TAKE frame to every broker that it can reach.  Each of them closes the client's old
+ * connection, if it has one, and answers with a GIVE frame.  GIVE carries a `struct handover`: the
+ * session, or the statement that the broker has none.
  *
- *   take   ASKS    until all have answered, or TAKE_MS are over
- *          STORES  until this disk has all that the client has seen, and what the others published
- *                  last, such as its will; TAKE_STORE_MS at most
- *          READS   looks up where the messages that the client may have lie here, and its records
- *          ... and EFFECT_TAKEN
- *   give   ASKED   at the end of the turn EFFECT_ASKED is sent, and FACT_GIVE follows
- *          STORES  until what was published here by then is on disk
- *          READS   looks up what other brokers call the messages and the place
- *          ... and GIVE
+ * The asking broker keeps a `struct take`, which goes through these states and ends with
+ * EFFECT_TAKEN:
  *
- * When a link opens, after a network cut for example, both brokers say which clients are connected
- * to them.  Of two connections the one with the lower stamp ends, without a will.
+ *   TAKE_ASKS    waits until all brokers have answered, for at most TAKE_MS
+ *   TAKE_STORES  waits, for at most TAKE_STORE_MS, until the local disk has every message that
+ *                the client has seen, and what the other brokers published last, such as its will
+ *   TAKE_READS   reads the client's records, and finds its unacknowledged messages in this log
  *
- * When a broker dies, its clients go on elsewhere by what it told before.  Once a second it sends
- * PLACE: most of its clients have all that lies before that place in the log.  Where others go on
- * their records say.  These lie before the place, too, so a PLACE counts as soon as all before it
- * is on this disk.
+ * An answering broker keeps a `struct give`, which goes through these states and ends with GIVE:
  *
- * So that messages with QoS 2 come once even then, the client's broker sends SPARE to its peers
- * when a handshake goes on: what GIVE would say now.  Before it tells the client, it waits until
- * one of them has that.  Who asks for the client gets the spare if its broker says nothing.
+ *   GIVE_ASKED   asks the protocol front for the session: EFFECT_ASKED at the end of the turn,
+ *                which the front answers with FACT_GIVE
+ *   GIVE_STORES  waits until everything that this broker has published so far is on its disk
+ *   GIVE_READS   translates lsns, which are valid only in this log, into marks and a vector,
+ *                which all brokers understand
  *
- * A client that connects to two brokers at once has two takes.  Their stamps decide, and if these
- * are equal the addresses: the lower one ends with STALE.  A broker that refuses because the client
- * connected there later is asked again with a higher stamp, since the client is here now: clocks of
- * brokers differ a little.
+ * A dead broker cannot answer, so each broker sends two things in advance:
  *
- * TAKE also says which user has logged in.  A broker whose session belongs to another user keeps it
- * and answers with a denial (front/mqtt/owner.h).  Takes of different users do not end each other.
+ * Checkpoints.  Once a second, a broker sends a log position in a PLACE frame.  Its clients have
+ * received all messages before that position.  The exceptions, such as slow clients, have a
+ * position of their own in their records.  Those records lie before the checkpoint in the log, so a
+ * peer uses a checkpoint only when everything before it is on the peer's disk.
  *
- * A member that left a question unanswered is told that it is late: it closes the client's old
- * connection without a will, since the client is connected.  It is not waited for again until it
- * answers a question, so a broker that hangs delays few clients.  While a member is in reach that
- * does not know TAKE, none is asked, and sessions stay where they are. */
+ * QoS 2 replicas.  Whenever a QoS 2 handshake advances, the client's broker sends its peers a SPARE
+ * frame with the handover that GIVE would carry now.  The broker answers the client only when one
+ * peer has acknowledged that replica.  If the broker dies, the next take gets the replica instead
+ * of the session, so that messages with QoS 2 are still delivered exactly once.
+ *
+ * Conflicts are decided by stamps: the Lamport times at which the connections began.
+ *
+ *   - A client that connects to two brokers at once starts two takes.  The take with the lower
+ *     stamp ends with STALE; if the stamps are equal, that of the lower broker address does.
+ *   - A broker refuses a TAKE if the client connected to it with a later stamp.  Clocks differ a
+ *     little, and the client is at the asking broker now, so that broker retries with a higher one.
+ *   - When a link opens, for example after a network partition, both brokers announce their
+ *     connected clients.  Of two connections of one client, the one with the lower stamp is
+ *     closed, and its will is not sent.
+ *
+ * TAKE also names the user who has logged in.  If the session belongs to another user, its broker
+ * keeps it and answers with a denial (front/mqtt/owner.h).  Takes of different users do not end
+ * each other.
+ *
+ * A broker that does not answer in time gets a second TAKE with the flag TAKE_LATE.  It then closes
+ * the old connection without sending the will, because the client is connected again.  Later takes
+ * do not wait for this "silent" broker until it has answered once, so a broker that hangs delays
+ * only a few clients.
+ *
+ * While a broker of an older release without TAKE is reachable, no broker is asked, and sessions
+ * stay where they are. */
 #ifndef CORE_TAKEOVER_TAKEOVER_H
 #define CORE_TAKEOVER_TAKEOVER_H
 
@@ -48,128 +65,161 @@
 #include "core/types/types_take.h"
 
 enum {
-    TAKE_MS       = 1000,
-    TAKE_STORE_MS = 2500, /* some clients give up after 4 s; a neighbour's neighbour may need 1 s */
-    TAKES_MAX     = 100000, /* and as many gives: further clients are refused, or begin anew */
-    TAKE_STALL_MS = 100,    /* after a stall: what waits to be read may say that others are late */
-    TAKE_AGAIN_MAX = 3,     /* with a higher stamp */
-    TAKE_READS_MAX = 32,    /* under way */
+    TAKE_MS = 1000,
+    /* Longest time in TAKE_STORES.  Some clients give up after 4 s, and a message from a broker two
+     * links away may need 1 s. */
+    TAKE_STORE_MS = 2500,
+    /* Most takes, and most gives, at a time.  A further client connects without the session that
+     * another broker may have. */
+    TAKES_MAX = 100000,
+    /* After this process has stalled, gives wait so long before they ask the front, because unread
+     * frames may say that their TAKEs are late. */
+    TAKE_STALL_MS  = 100,
+    TAKE_AGAIN_MAX = 3,  /* most retries with a higher stamp */
+    TAKE_READS_MAX = 32, /* most reads of the store at a time */
 };
 
-/* Readers have this bit and that of gossip. */
+/* These bits mark the reader ids of this module: a bit of its own, and that of gossip. */
 #define TAKEOVER_READER (GOSSIP_READER | UINT64_C(1) << 54)
 
 enum take_state { TAKE_ASKS, TAKE_STORES, TAKE_READS };
 
+/* This broker's search for the session of a client that has connected here. */
 struct take {
     enum take_state    state;
     uint64_t           key, ref, stamp;
     struct client_user user;
     bool               is_clean;
     bool               is_alone; /* some broker did not answer in time, or could not be asked */
-    uint8_t            retries;  /* asked anew so often */
-    uint32_t           awaited;  /* slots of members whose answers are awaited */
-    uint32_t           sent_to;  /* ... and of all that were asked */
+    uint8_t            retries;  /* number of retries with a higher stamp */
+    uint32_t           awaited;  /* a bit for the slot of each member that has yet to answer */
+    uint32_t           sent_to; /* a bit for each member that was sent TAKE over its current link */
     struct mono        until;
     struct mark        after[MEMBERS_MAX];
     uint32_t           after_count;
-    uint32_t           stored; /* of these, and then of best->seen, so many are here */
-    struct handover   *best;   /* one reference; NULL: nobody had anything */
-    struct list        in;     /* in the list of its state */
-    uint64_t           reader;
-    uint8_t            records_bytes;
-    uint8_t            records[RECORD_KEY_BYTES_MAX]; /* lines: keys that begin like one of them */
+    /* How many marks of `after`, and then of best->seen, are on this disk. */
+    uint32_t stored;
+    /* The best answer so far, with one reference; NULL: no broker had anything. */
+    struct handover *best;
+    struct list      in; /* link in the list for its state */
+    uint64_t         reader;
+    uint8_t          records_bytes;
+    /* Key prefixes of the records to read, one on each line. */
+    uint8_t records[RECORD_KEY_BYTES_MAX];
 };
 
 enum give_state { GIVE_ASKED, GIVE_STORES, GIVE_READS };
 
+/* This broker's answer, still in preparation, to the TAKE of another broker. */
 struct give {
-    enum give_state    state;
-    struct addr        to;
-    uint64_t           id, key, stamp; /* of the TAKE, as are the next three */
+    enum give_state state;
+    struct addr     to;
+    /* Copied from the TAKE, as are `user`, `is_clean` and `is_late`. */
+    uint64_t           id, key, stamp;
     struct client_user user;
     bool               is_clean, is_late;
-    uint64_t           serial;       /* STORES: so far all publishes have to be answered */
-    uint64_t           lsn;          /* the place in this log; 0: `what` has it as a vector */
-    bool               is_unlocated; /* `what` has messages by their lsns */
-    struct handover   *what; /* one reference; ASKED: what a take of ours was given, or NULL */
-    struct list        in;
-    uint64_t           reader;
+    /* GIVE_STORES waits until the publishes up to this serial are answered. */
+    uint64_t serial;
+    uint64_t lsn; /* the client's position in this log; 0: `what` has it as a vector */
+    /* `what` names its messages by lsns, and their marks must be looked up. */
+    bool is_unlocated;
+    /* The answer, with one reference.  In GIVE_ASKED it is a QoS 2 replica, the handover that a
+     * take of this broker had received, or NULL. */
+    struct handover *what;
+    struct list      in;
+    uint64_t         reader;
 };
 
-/* The place of all clients of a broker that follow it. */
+/* A checkpoint: the position at which a broker's clients resume if that broker dies, unless their
+ * records say otherwise. */
 struct client_checkpoint {
-    uint64_t    nonce; /* of the process that told it */
+    uint64_t    nonce; /* identifies the broker process that announced the checkpoint */
     uint64_t    stamp;
     uint32_t    count, origin_bytes;
-    struct mark seen[]; /* behind it: the origin */
+    struct mark seen[]; /* the position as a vector; the broker's origin follows the last mark */
 };
-/* A broker that starts without its disk, or with an old one, does not know the clients that it had,
- * so a place is only for those whose records the same process wrote. */
+/* A broker that restarts without its disk, or with an old one, does not know its former clients.
+ * So a checkpoint is valid only for clients whose records the same process wrote, and peers keep
+ * the last checkpoint of this many processes of each broker. */
 enum { CHECKPOINT_PROCESSES = 4 };
 struct peer_checkpoints {
-    struct client_checkpoint
-        *next; /* a blob; counts once all before it is here: records are, then */
-    struct client_checkpoint
-        *usable[CHECKPOINT_PROCESSES]; /* likewise, of each process; the last comes first */
+    /* The newest checkpoint, a blob, or NULL.  It becomes usable when all messages before it,
+     * and with them the clients' records, are on this disk. */
+    struct client_checkpoint *next;
+    /* The last usable checkpoint of each process, the newest process first. */
+    struct client_checkpoint *usable[CHECKPOINT_PROCESSES];
 };
 
-/* A client that is connected here. */
+/* A client that is connected to this broker. */
 struct owned {
     uint64_t           key, stamp;
     struct client_user user;
 };
-/* What a link is told of them. */
+/* The progress of announcing this broker's clients on one link.  `is_new`: the link has opened, and
+ * the peer has not sent MEMBERS yet.  `is_on`: clients are left to be announced. */
 struct announcing {
     bool     is_new, is_on;
-    uint32_t at; /* in takeover.owned */
+    uint32_t at; /* index of the next client in takeover.owned */
 };
 
-/* Bytes of SPAREs on a link, and of those that were answered. */
+/* Flow control for the QoS 2 replicas on one link: the bytes sent, and the bytes acknowledged. */
 struct replica_flow {
     uint64_t sent, kept;
 };
 
-enum { RELAYED_MAX = 64 }; /* questions to a broker that dies before it answers */
+/* Number of relayed TAKEs that are remembered, so that this broker can answer them if their
+ * addressee dies. */
+enum { RELAYED_MAX = 64 };
 
 struct takeover {
-    struct pool               takes, gives;
-    struct map                by_key;                 /* takes */
-    struct list               asking, storing;        /* takes, the oldest first */
-    struct list               asked;                  /* gives of which the front is to be told */
-    struct mono               ask_at;                 /* ... not before */
-    struct list               publishing;             /* gives in STORES, likewise */
-    struct list               take_reads, give_reads; /* those in READS that wait for others */
-    struct list               takes_reading, gives_reading;
-    uint32_t                  reads; /* under way */
-    uint64_t                  readers;
-    uint64_t                  changes; /* journal.changes when `storing` was looked at last */
-    uint32_t                  silent;  /* slots: see above */
+    struct pool takes, gives;
+    struct map  by_key; /* the takes, by client key */
+    /* Takes in TAKE_ASKS and TAKE_STORES, the oldest first. */
+    struct list asking, storing;
+    struct list asked;      /* gives for which EFFECT_ASKED is still to be sent */
+    struct mono ask_at;     /* earliest time for sending EFFECT_ASKED */
+    struct list publishing; /* gives in GIVE_STORES, the oldest first */
+    /* Takes and gives that wait to start their read, because TAKE_READS_MAX reads are running. */
+    struct list take_reads, give_reads;
+    struct list takes_reading, gives_reading;
+    uint32_t    reads; /* number of reads that are running */
+    uint64_t    readers;
+    /* journal.changes + 1 when `storing` was last checked; 0: check again. */
+    uint64_t changes;
+    /* A bit for each member that missed a TAKE and has not answered since. */
+    uint32_t                  silent;
     struct pool               owned;
     struct announcing         announcing[LINKS_MAX];
-    bool                      has_unannounced; /* some are left to be told ... */
-    bool                      can_announce;    /* ... and can be */
-    struct client_checkpoint *own_checkpoint;  /* what was told last; a blob, or NULL */
+    bool                      has_unannounced; /* on some link, clients are left to be announced */
+    bool                      can_announce;    /* at least one such link is up */
+    struct client_checkpoint *own_checkpoint;  /* the checkpoint announced last; a blob, or NULL */
     struct peer_checkpoints   checkpoints[MEMBERS_MAX];
-    struct pool               replicas; /* of clients of others */
+    struct pool               replicas; /* QoS 2 replicas of other brokers' clients */
     struct map                replica_by_key;
-    struct list               unacked_replicas; /* those that are to be answered */
-    uint64_t                  replica_changes;  /* journal.changes when it was looked at last */
-    struct replica_flow       replica_flow[LINKS_MAX];
-    struct frame_take         relayed[RELAYED_MAX]; /* for others, last; a ring */
-    uint32_t                  relayed_next;
+    /* Replicas to be acknowledged when their client's last publish is on this disk. */
+    struct list         unacked_replicas;
+    uint64_t            replica_changes; /* journal.changes when that list was last checked */
+    struct replica_flow replica_flow[LINKS_MAX];
+    /* Ring of the last TAKEs relayed for other brokers. */
+    struct frame_take relayed[RELAYED_MAX];
+    uint32_t          relayed_next;
 };
 
 void takeover_init(struct takeover *t);
 void takeover_fini(struct takeover *t);
 
-/* A client is connected; 0: there are too many.  False: it is no such handle. */
+/* Registers a connected client, so that it is announced on links that open later.  Returns a handle
+ * for owned_drop(), or 0 if TAKES_MAX clients are registered already. */
 uint64_t owned_add(struct takeover *t, const struct owned *client);
-bool     owned_drop(struct takeover *t, uint64_t handle);
+/* Unregisters a client.  Returns false if `handle` is not that of a registered client. */
+bool owned_drop(struct takeover *t, uint64_t handle);
 
-/* Where the client with this record goes on, which follows the process with this nonce that wrote
- * it; 0: the record does not say, and the first place counts of all that its broker told.  False:
- * not known. */
+/* Finds the checkpoint at which the client with the session record `r` resumes.  `nonce` names the
+ * broker process that wrote the record.  If `nonce` is 0, the record does not name one, and the
+ * result is the earliest position among the checkpoints of the record's origin.
+ *
+ * The function raises `seen`, which the caller has initialised, to the checkpoint and sets *stamp.
+ * It returns false if no usable checkpoint is known, or if `seen` cannot hold it. */
 MUST_USE bool broker_find_checkpoint(struct broker *b, const struct record *r, uint64_t nonce,
                                      struct vector *seen, uint64_t *stamp);
 

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-/* Copies to *at, which moves behind it; of nothing, NULL. */
+/* Copies the bytes to *at, advances *at, and returns the copy.  Returns NULL for 0 bytes. */
 static const void *
 copy_and_advance(uint8_t **at, const void *from, size_t bytes)
 {

@@ -1,8 +1,10 @@
-/* types_take.h - what goes between brokers when a client moves from one to another
- * (core/takeover/takeover.h).
+/* types_take.h - the data that brokers exchange when a client moves from one broker to another.
+ * core/takeover/takeover.h describes the protocol.
  *
- * Core knows a client by a key, the hash of its name.  What else its session has is for the fronts
- * at both ends. */
+ * Core knows a client only by its key, the hash of its client id.  Of a session, core understands
+ * the position in the log and the unacknowledged messages, because it must translate them between
+ * the logs of two brokers.  The rest is an opaque body, which the old broker's protocol front
+ * writes and the new broker's front reads. */
 #ifndef CORE_TYPES_TYPES_TAKE_H
 #define CORE_TYPES_TYPES_TAKE_H
 
@@ -10,82 +12,103 @@
 #include "core/types/types_store.h"
 
 enum {
-    HANDOVER_SENT_MAX       = 4096, /* messages that a client did not acknowledge */
+    HANDOVER_SENT_MAX       = 4096, /* most unacknowledged messages in a handover */
     HANDOVER_BODY_BYTES_MAX = 512 << 10,
 };
 
 enum handover_kind {
-    HANDOVER_NOTHING, /* this broker has no session with that key any more */
-    HANDOVER_LENT,    /* what is left of one that another broker took: better than nothing */
+    HANDOVER_NOTHING, /* the broker has no session with that key */
+    /* A copy that may be out of date: the remains of a session that another broker took over, or a
+     * QoS 2 replica.  It is used only if no broker has the session itself. */
+    HANDOVER_LENT,
     HANDOVER_SESSION,
-    HANDOVER_NEWER,  /* the client connected here later than there */
-    HANDOVER_DENIED, /* the session here belongs to another user, whose name is the body */
+    HANDOVER_NEWER,  /* refusal: the client connected here later than to the asking broker */
+    HANDOVER_DENIED, /* refusal: the session belongs to another user, whose name is the body */
     HANDOVER_KIND_COUNT
 };
 
 /* The user as whom a client has logged in. */
 struct client_user {
-    uint64_t key; /* a hash of the name; 0: not known, since an older broker asks */
+    /* A hash of the user name; 0: unknown, because the asking broker is an older release. */
+    uint64_t key;
     bool     is_admin;
 };
 
+/* One broker's answer to the question what it has of a client's session. */
 struct handover {
     enum handover_kind kind;
-    uint64_t           stamp; /* when the client connected to who had it last, as Lamport time */
-    struct mark        after; /* to be on disk before the client is answered; stream 0: nothing */
-    const struct mark *seen;  /* its place in the log, as a vector ... */
-    uint64_t           seen_stamp; /* ... with the highest stamp in it, as in a cursor */
-    const struct located *sent;    /* what it may have, in the order in which it was sent */
+    /* Lamport time at which the client connected to the session's last broker. */
+    uint64_t stamp;
+    /* A message, such as the will, that must be on the new broker's disk before the client is
+     * answered.  Stream 0: there is none. */
+    struct mark           after;
+    const struct mark    *seen;       /* the client's position in the log, as a vector */
+    uint64_t              seen_stamp; /* no message in `seen` has a higher stamp */
+    const struct located *sent;       /* unacknowledged messages, in the order of sending */
     uint32_t              seen_count, sent_count;
-    struct str            body; /* for the front */
+    struct str            body; /* the rest of the session; opaque to core */
 };
 
-/* A blob with one reference. */
+/* Returns a deep copy of `h` in a single blob.  The caller owns its one reference. */
 struct handover *handover_copy(const struct handover *h);
 
-/* ---- between core and the fronts, as facts and effects ---- */
+/* ---- the facts and effects between core and the fronts ---- */
 
-/* A client connected here.  Out: its stamp; and take; and OK, then one TAKEN; or LIMIT; or
- * NOTFOUND: no other broker has anything of it, or says so. */
+/* FACT_TAKE: a client has connected to this broker.  Core's answer has the stamp of the connection,
+ * a handle for FACT_TAKE_DROP, and one of these results:
+ *
+ *   OK        the other brokers are being asked, and one EFFECT_TAKEN follows
+ *   NOTFOUND  no broker is asked: there is none, one is too old, or `is_here` is set
+ *   LIMIT     too many takes are running */
 struct client_connected {
-    uint64_t           key, ref; /* the client's; given back in client_taken */
-    struct str         records;  /* it is told of those whose keys begin like one of these lines */
-    bool               is_clean; /* its session ends, wherever it is */
-    bool               is_here;  /* it was connected here before: nobody else is asked */
+    uint64_t           key, ref; /* the client's key; any value, which comes back in client_taken */
+    struct str         records;  /* key prefixes of the records to read, one on each line */
+    bool               is_clean; /* the client's session ends, wherever it is */
+    bool               is_here;  /* the client has another connection here, so no broker is asked */
     struct client_user user;
 };
 
-/* All that other brokers had of it; borrowed. */
+/* EFFECT_TAKEN: the result of a take.  The pointers are borrowed. */
 struct client_taken {
-    uint64_t                 ref;
-    enum err                 err;      /* OK; STALE: it connected elsewhere meanwhile */
-    uint64_t                 stamp;    /* when it connected, as Lamport time */
-    uint64_t                 take;     /* OK: for FACT_TAKE_DROP, when it leaves */
-    bool                     is_alone; /* something may come late, such as an old will */
-    const struct handover   *what;     /* NULL: nothing; messages by their lsns and marks */
-    const struct record_set *records;  /* its rows; NULL: none were asked for */
+    uint64_t ref;
+    enum err err;   /* OK; STALE: the client has connected again meanwhile */
+    uint64_t stamp; /* Lamport time of the connection */
+    uint64_t take;  /* if OK, the handle for FACT_TAKE_DROP when the client leaves */
+    /* A broker did not answer, or a message did not arrive in time.  So an old will, for example,
+     * may still arrive. */
+    bool is_alone;
+    /* The best handover, with the lsns and marks of its messages; NULL: none. */
+    const struct handover   *what;
+    const struct record_set *records; /* the records that were found; NULL: none were asked for */
 };
 
-/* A client connected to another broker: its connection here ends, and client_given must follow. */
+/* EFFECT_ASKED: a client has connected to another broker.  The front closes the client's connection
+ * to this broker, and must answer with FACT_GIVE. */
 struct client_asked {
     uint64_t           give, key, stamp;
-    bool               is_clean; /* its session ends */
-    bool               is_late;  /* it is connected there, so its will is no news any more */
+    bool               is_clean; /* the client's session ends */
+    bool               is_late; /* the client is connected there already, so its will is not sent */
     struct client_user user;
 };
+/* FACT_GIVE: the front's answer to EFFECT_ASKED. */
 struct client_given {
-    uint64_t               give;          /* of client_asked */
-    uint64_t               lsn;           /* its place in this log; 0: what->seen is */
-    bool                   has_published; /* what concerns it: the other broker waits for that */
-    const struct handover *what;          /* borrowed; messages by their lsns */
+    uint64_t give; /* copied from client_asked */
+    uint64_t lsn;  /* the client's position in this log; 0: what->seen has it */
+    /* The front may have published the client's will or records, and the other broker must wait for
+     * them. */
+    bool                   has_published;
+    const struct handover *what; /* borrowed; names its messages by their lsns */
 };
 
-/* What a client here is in the middle of: other brokers keep it in case this one dies. */
+/* FACT_SPARE: the unfinished QoS 2 handshakes of a client of this broker.  The peers keep this
+ * replica in case this broker dies. */
 struct client_replica {
-    uint64_t               key, serial; /* both are given back */
-    const struct handover *what;        /* borrowed; messages by their marks; NOTHING: it is over */
+    uint64_t key, serial; /* both come back in client_replica_ack */
+    /* Borrowed; names its messages by their marks.  HANDOVER_NOTHING deletes the replica. */
+    const struct handover *what;
 };
-/* Another broker has it; key 0: none is left that could. */
+/* EFFECT_SPARED: a peer keeps the replica with this serial.  Key 0 means that the last link to a
+ * peer that could keep replicas has closed. */
 struct client_replica_ack {
     uint64_t key, serial;
 };

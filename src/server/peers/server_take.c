@@ -1,5 +1,5 @@
-/* server_take.c - clients that move between brokers: core/takeover/takeover.h.  Core counts on the
- * fronts to say what they have of a client, and tells them what others had. */
+/* server_take.c - the embedded engine's side of front/take.h: translates MQTT's calls into facts
+ * for core, and core's effects into calls of MQTT.  See server_take.h. */
 #include "server/peers/server_take.h"
 
 #include "base/blob.h"
@@ -20,7 +20,7 @@
 
 #include <string.h>
 
-/* ---- a client came ---- */
+/* ---- a client has connected here ---- */
 
 enum err
 embedded_take(struct conn *c, const struct take_args *args, uint64_t *stamp)
@@ -57,7 +57,7 @@ server_take_drop(struct conn *c)
     c->take = 0;
 }
 
-/* ---- a client came to another broker ---- */
+/* ---- a client has connected to another broker ---- */
 
 struct pending_handover {
     uint64_t                give;
@@ -93,7 +93,7 @@ server_answer_asked(struct server *s)
     }
 }
 
-/* ---- where clients go on if a broker dies ---- */
+/* ---- resuming after the death of a broker ---- */
 
 struct str
 embedded_origin(const struct server *s)
@@ -113,7 +113,8 @@ embedded_has_others(const struct server *s)
     return roster_count(broker_roster(server_broker(s))) > 1;
 }
 
-/* At a start the log is read at once: nobody else does so yet. */
+/* Reads the vector before `lsn` from the disk, blocking.  That is possible only during the start,
+ * before the read worker uses the store's reader. */
 static bool
 read_vector(struct server *s, uint64_t lsn, struct vector *seen)
 {
@@ -165,9 +166,9 @@ server_find_checkpoint(const struct server *s, const struct record *r, uint64_t 
     return broker_find_checkpoint(server_broker(s), r, nonce, seen, stamp);
 }
 
-/* ---- wills of brokers that died ---- */
+/* ---- watched messages, and reading records ---- */
 
-/* A publish with QoS 2, which its client may send once more to another broker? */
+/* Is this a QoS 2 publish, which its client may send again to another broker? */
 static bool
 is_qos2_publish(const struct msg *m)
 {
