@@ -1,3 +1,8 @@
+/* checkpoint.c - computes the checkpoint, and pins the sessions that would hold it back.  See
+ * checkpoint.h.
+ *
+ * Each second, mqtt_server_tick() starts with the end of the log as the `limit`, and lowers it to
+ * the position of each session that is not PINNED.  The result is the next checkpoint. */
 #include "front/mqtt/cluster/checkpoint.h"
 
 #include "base/check.h"
@@ -10,10 +15,10 @@
 #include <string.h>
 
 enum {
-    RENEW_TICKS = 30, /* a client that lags gets another cursor */
+    RENEW_TICKS = 30, /* seconds between new cursors for a connected client that lags */
 };
 
-/* ---- where it is ---- */
+/* ---- the position of a session ---- */
 
 static bool
 has_record(const struct mqtt_session *s)
@@ -27,14 +32,16 @@ min_u64(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-/* Was it sent by the client's own filters, and not acknowledged? */
+/* Is this a stored message that the client has not acknowledged?  Messages of shares do not count,
+ * because a share has a position of its own. */
 static bool
 is_unacknowledged(const struct flight *f)
 {
     return f->id != 0 && f->lsn != 0 && !f->has_pubrec && f->share == 0;
 }
 
-/* From here on it may lack messages, or has not acknowledged them.  0: only `seen` tells. */
+/* Returns the lsn of the first message that the client has not received or not acknowledged.
+ * Returns 0 if the session's position is the vector `seen`. */
 static uint64_t
 resume_lsn(const struct mqtt_session *s)
 {
@@ -59,17 +66,19 @@ write_cursor(const struct server *s, struct buf *out, const struct vector *seen,
 {
     buf_reset(out);
     if (cursor_encode(out, cursor_cluster_tag(server_facts(s)->cluster), stamp, seen) != ERR_OK)
-        buf_reset(out); /* thousands of streams: it goes on at the place that was told */
+        buf_reset(out); /* too many streams: the client will resume at the checkpoint */
 }
 
 static void
 lower_stream(struct vector *v, uint64_t stream, uint64_t seq)
 {
     if (vector_seq(v, stream) > seq)
-        CHECK(vector_set(v, (struct mark){stream, seq}) == ERR_OK); /* it gets no longer */
+        CHECK(vector_set(v, (struct mark){stream, seq}) == ERR_OK); /* lowering needs no memory */
 }
 
-/* What was sent and not acknowledged lies behind the place: only this broker knows of it. */
+/* Lowers `seen` to before the unacknowledged messages, so that another broker sends them again;
+ * only this broker knows that they are in flight.  History messages count only with
+ * `is_history`. */
 static void
 leave_out_flights(const struct mqtt_session *s, struct vector *seen, bool is_history)
 {
@@ -102,7 +111,8 @@ write_seen(const struct mqtt_session *s, struct buf *out)
     vector_fini(&all);
 }
 
-/* By a low stamp, streams that are not in it are new to the client, however old they are. */
+/* If a stream was removed from `seen`, the cursor gets the stamp 0.  Streams that such a cursor
+ * does not list are new to the client, however old they are. */
 void
 mqtt_position_history_cursor(const struct mqtt_session *s, struct vector *seen, uint64_t stamp,
                              struct buf *out)
@@ -136,7 +146,8 @@ mqtt_position_since(const struct mqtt_session *s)
     return buf_str(&p->since);
 }
 
-/* What was told lies before it, if it is so far back that only the disk knows. */
+/* Encodes the session's position for its record.  If that part of the log is no longer in memory,
+ * the last checkpoint is used instead, which lies before the position. */
 static void
 make_cursor(struct mqtt_session *s)
 {
@@ -240,14 +251,15 @@ mqtt_position_fini(struct mqtt_session *s)
 
 /* ---- each second ---- */
 
-/* Not all in the same second: thousands may lag. */
+/* Spreads the renewals over RENEW_TICKS seconds, because thousands of clients may lag. */
 static bool
 is_renewed_now(const struct mqtt_checkpoint *p, const struct mqtt_session *s)
 {
     return (p->ticks + s->hash) % RENEW_TICKS == 0;
 }
 
-/* How far the place may go for this session, which is connected. */
+/* Pins or unpins a connected session as needed.  Returns `limit`, lowered to the session's position
+ * if the session follows. */
 static uint64_t
 check_connected(struct mqtt_session *s, uint64_t limit)
 {
@@ -265,7 +277,8 @@ check_connected(struct mqtt_session *s, uint64_t limit)
     return s->position.state == POSITION_FOLLOWS ? min_u64(limit, lsn) : limit;
 }
 
-/* The same for those whose records are on their way to the others. */
+/* Advances the sessions in DUE and WRITTEN.  Returns `limit`, lowered to the positions of those
+ * that are not PINNED yet. */
 static uint64_t
 check_due(struct mqtt_server *h, uint64_t limit)
 {
@@ -274,7 +287,7 @@ check_due(struct mqtt_server *h, uint64_t limit)
     {
         struct mqtt_session *s = LIST_OF(at, struct mqtt_session, position.in);
         if (s->position.state == POSITION_DUE && s->has_record)
-            schedule_record(s); /* it was alone */
+            schedule_record(s); /* it was pinned while the cluster had no other broker */
         if (s->position.state == POSITION_WRITTEN && s->position.record_end_lsn == 0 &&
             stored >= s->record_publish_count)
             s->position.record_end_lsn = server_lsn(h->server);
@@ -306,7 +319,8 @@ announce_checkpoint(struct mqtt_server *h, uint64_t lsn)
     vector_fini(&v);
 }
 
-/* After a start, clients that lag have no record of that yet: what the last process told counts. */
+/* After a restart, the records of lagging clients may have no cursor yet.  While sessions are due,
+ * no checkpoint is announced here, and that of the previous process stays valid. */
 void
 mqtt_checkpoint_begin(struct mqtt_server *h)
 {
@@ -317,8 +331,9 @@ mqtt_checkpoint_begin(struct mqtt_server *h)
 
 enum { PREFETCH_COUNT = 32 };
 
-/* Thousands of sessions lie all over the memory, and each leads to others that it needs.  To ask
- * for those of many at once is faster than to wait for each. */
+/* Fills `s` with the next sessions, and returns their count.  Thousands of sessions are scattered
+ * in memory, and each points to further structures.  Prefetching a batch of them is faster than
+ * waiting for each cache miss in turn. */
 static uint32_t
 prefetch_sessions(const struct mqtt_server *h, size_t *at, struct mqtt_session *s[PREFETCH_COUNT])
 {
@@ -339,7 +354,7 @@ prefetch_sessions(const struct mqtt_server *h, size_t *at, struct mqtt_session *
     }
     for (uint32_t i = 0; i < conns; i++)
         if (m[i]->sub)
-            sub_lsn(m[i]->sub); /* for what it reads */
+            sub_lsn(m[i]->sub); /* called only to load its data into the cache */
     return count;
 }
 

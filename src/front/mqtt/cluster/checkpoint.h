@@ -1,24 +1,30 @@
-/* checkpoint.h - tells the other brokers where each client goes on, should this one die.
+/* checkpoint.h - tells the other brokers where in the log each client resumes if this broker dies.
  *
- * Once a second they hear of a place in the log: all sessions that *follow* have what lies before
- * it (server_announce_checkpoint()).  So thousands of busy clients cost a few hundred bytes a
- * second.
+ * Writing a record for each acknowledged message would cost too much.  Instead, the broker
+ * announces one position for all its clients once a second: the checkpoint.  A session "follows"
+ * the checkpoint if its client has received and acknowledged everything before it.  So thousands of
+ * busy clients cost a few hundred bytes a second.  After a failure, they get the messages since the
+ * last checkpoint again.
  *
- * The record of every other session has a cursor: clients that are away, and those that read or
- * acknowledge so slowly that they would hold the place back.
+ * A client that is disconnected, or slow, would hold the checkpoint back.  Its session is therefore
+ * "pinned": the session's record (records.h) gets a "cursor" with a position of its own.  The
+ * states of a session are:
  *
- * The record of a session that follows says "by" which process, for a broker that starts without
- * its disk does not know the sessions that it had: what it tells then is not for them.  It also has
- * the place of then as "since", for brokers that have started since and heard of no other.
+ *     FOLLOWS -> DUE      the client disconnected, or lags by POSITION_LAG_TICKS seconds
+ *     DUE     -> WRITTEN  the record with the cursor was published
+ *     WRITTEN -> PINNED   the checkpoint can pass that record, so every broker that uses
+ *                         the checkpoint also has the record
+ *     PINNED  -> FOLLOWS  the client is connected and has caught up; the cursor is removed
+ *     any     -> DUE      the cursor has changed, or its record was lost on a full disk
  *
- *     FOLLOWS -> DUE      it left, or lags by LAG_TICKS seconds: its record is to get a cursor
- *     DUE     -> WRITTEN  it was published
- *     WRITTEN -> DUE      ... and lost: the disk was full
- *     WRITTEN -> STAYS    the place is behind that record, so who knows the place has the record
- *     STAYS   -> FOLLOWS  it is connected, and has caught up with the place: no cursor any more
+ * The invariant: the checkpoint passes a session's position only in state PINNED.  This also holds
+ * after another broker has taken the session over, because a third broker may know only this
+ * broker's record.
  *
- * The place never passes a session that is not in STAYS, also if another broker has it by now: who
- * goes on there may know only this broker's record. */
+ * The record of a following session has two other members instead of "cursor". "by" names the
+ * process whose checkpoints apply: a broker that restarts without its disk does not know its former
+ * sessions, so its new checkpoints are not valid for them. "since" is the checkpoint at the time of
+ * writing, for brokers that started later and have received no checkpoint from that process. */
 #ifndef FRONT_MQTT_CLUSTER_CHECKPOINT_H
 #define FRONT_MQTT_CLUSTER_CHECKPOINT_H
 
@@ -33,45 +39,55 @@ enum position_state { POSITION_FOLLOWS, POSITION_DUE, POSITION_WRITTEN, POSITION
 
 enum { POSITION_LAG_TICKS = 10 };
 
-/* Of a session. */
+/* The state of one session's position, as the other brokers know it. */
 struct mqtt_position {
     enum position_state state;
-    uint64_t            lsn;            /* but for FOLLOWS: its cursor is there */
-    uint64_t            record_end_lsn; /* WRITTEN: the record lies before it; 0: not known yet */
-    char               *cursor;         /* DUE: for the record */
-    struct list         in;             /* DUE, WRITTEN: mqtt_places.due */
+    uint64_t            lsn; /* the position of the session's cursor; unused in FOLLOWS */
+    /* WRITTEN: the record lies before this lsn; 0: not on disk yet. */
+    uint64_t    record_end_lsn;
+    char       *cursor; /* DUE: the encoded cursor for the record; owned */
+    struct list in;     /* DUE and WRITTEN: link in mqtt_checkpoint.due */
 };
+/* The checkpoint of this broker. */
 struct mqtt_checkpoint {
     struct list due;
-    uint64_t    announced;                     /* an lsn; 0: none was */
-    uint64_t    head_ring[POSITION_LAG_TICKS]; /* server_lsn() in the last seconds, a ring */
+    uint64_t    announced; /* lsn of the last checkpoint; 0: none was announced */
+    uint64_t    head_ring[POSITION_LAG_TICKS]; /* server_lsn() at each of the last ticks */
     uint32_t    ticks;
-    struct buf  cursor; /* of `told` */
-    struct buf  since;  /* of one session, while none was */
+    struct buf  cursor; /* the last checkpoint, encoded as a cursor */
+    struct buf  since;  /* the result of mqtt_position_since() while there is no checkpoint */
 };
 
 void mqtt_checkpoint_init(struct mqtt_server *h);
 void mqtt_checkpoint_fini(struct mqtt_server *h);
 
-/* A session gets its first record: from now on there is a place. */
+/* Announces the first checkpoint, if there is none yet and no session is being pinned.  Call it
+ * when a session is about to get a record. */
 void mqtt_checkpoint_begin(struct mqtt_server *h);
-/* Its client is away now, or was found to be so at a start or by another broker. */
+/* Pins the session at its current position, unless it has that cursor already.  Call it when the
+ * client disconnects, and for a session that was restored or taken over.  Sessions without a record
+ * are ignored. */
 void mqtt_position_pin(struct mqtt_session *s);
-/* Its record is to be written again, with the place where its client is now. */
+/* Pins the session at its current position and rewrites its record, even if the position is
+ * unchanged. */
 void mqtt_position_rewrite(struct mqtt_session *s);
-/* The record of the session was published as it is to be. */
+/* Reports that the session's record was published, which moves DUE to WRITTEN. */
 void mqtt_position_on_written(struct mqtt_session *s);
-/* ... but the disk was full. */
+/* Reports that the session's record may have been lost on a full disk, which moves WRITTEN back to
+ * DUE. */
 void mqtt_position_on_lost(struct mqtt_session *s);
-/* At a start: its client was away before, and has its place in a record, or not yet. */
+/* Sets the state of a restored session whose client had disconnected before the restart.
+ * `has_cursor` says whether its record has a cursor; if not, the session is pinned now. */
 void mqtt_position_restore(struct mqtt_session *s, bool has_cursor);
-/* For the record of a session that follows: where it was, or before; until the next call. */
+/* Returns the value of "since" for the record of a following session: a cursor at or before the
+ * client's position.  The text is valid until the next call or the next checkpoint. */
 struct str mqtt_position_since(const struct mqtt_session *s);
-/* A cursor for history that was read up to `seen`, which is changed: before what the client did not
- * acknowledge.  Empty: it would be too long. */
+/* Writes to `out` the cursor at which the session's history resumes.  `seen` and `stamp` say how
+ * far the history was read; the function lowers `seen` to before all unacknowledged messages.
+ * `out` is empty if the cursor would be too long. */
 void mqtt_position_history_cursor(const struct mqtt_session *s, struct vector *seen, uint64_t stamp,
                                   struct buf *out);
-/* The session goes. */
+/* Releases the position's memory and list link.  Call it before the session is freed. */
 void mqtt_position_fini(struct mqtt_session *s);
 
 #endif

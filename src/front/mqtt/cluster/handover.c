@@ -1,18 +1,22 @@
-/* handover.c - a client has connected to another broker, which asks for its session
+/* handover.c - hands a session over to the broker where its client has just connected
  * (core/takeover/takeover.h).
  *
- * The old connection is closed, and its will is sent by the same rules as for a new connection
- * here.  The place in the log and what is in flight go along; the filters are records, which the
- * other broker has.  What is left here is lent: it ends after a minute, unless the client comes
- * back because the other broker has died. */
+ * This broker closes the old connection (MQTT-3.1.4-3), and sends or drops its will by the same
+ * rules as if the client had reconnected here.  The handover carries the position in the log and
+ * the unfinished handshakes.  It does not carry the subscriptions, which the other broker reads
+ * from the records.
+ *
+ * The session then stays here as a "lent" copy for LENT_MS, one minute.  The copy is used if the
+ * other broker dies and the client connects again within that time. */
 #include "front/mqtt/mqtt.h"
 
 #include "base/mem.h"
 #include "base/varint.h"
 
-/* ---- what goes along ---- */
+/* ---- the body of a handover ---- */
 
-enum { TAIL_BYTES_MAX = 2 * VARINT_BYTES_MAX + OWNER_BYTES_MAX }; /* the stamp and the owner */
+/* Room for the last two fields: the stamp and the owner. */
+enum { TAIL_BYTES_MAX = 2 * VARINT_BYTES_MAX + OWNER_BYTES_MAX };
 
 static void
 put_received(struct buf *b, const struct mqtt_session *s)
@@ -23,7 +27,8 @@ put_received(struct buf *b, const struct mqtt_session *s)
             mqtt_field_put(b, id);
 }
 
-/* Those that still need a message from the log are in *sent as well, in the same order. */
+/* Writes the messages in flight, and returns their count.  sent[i] gets the lsn and mark of the
+ * i-th, or zeros if the client has sent PUBREC and the message itself is no longer needed. */
 static uint32_t
 put_flights(struct buf *b, const struct mqtt_session *s, struct located *sent)
 {
@@ -52,9 +57,10 @@ put_filter_list(struct buf *b, const struct subscriptions *w, bool wants_retaine
             mqtt_field_put_text(b, w->at[i]->filter);
 }
 
-/* Filters by which messages in flight came, and those of which retained messages are still to be
- * sent.  Where these are too long for a GIVE, no text stands for all of the latter, and messages of
- * filters that the client dropped are over. */
+/* Writes two lists of filters: those needed to send the messages in flight again, and those whose
+ * retained messages are still to be sent.  If the lists are too long for a GIVE, the first is left
+ * empty, which gives up the messages in flight of filters that the client has unsubscribed.  The
+ * second is then replaced by one empty filter, which stands for all subscriptions. */
 static void
 put_filters(struct buf *b, const struct mqtt_session *s)
 {
@@ -105,9 +111,10 @@ pack_with_position(struct mqtt_server *h, const struct mqtt_session *s,
     reply->what.seen_stamp = s->seen_stamp;
 }
 
-/* ---- the session ends here ---- */
+/* ---- giving up the session ---- */
 
-/* It may publish what that means for others, with the memory that pack_with_position() uses. */
+/* Call this before packing the session: leaving a share may publish a record, which overwrites the
+ * buffer that holds the packed body. */
 static void
 quit_shares(struct mqtt_session *s)
 {
@@ -130,14 +137,16 @@ keep_as_lent(struct mqtt_session *s)
     mqtt_save_later(s);
 }
 
-/* The will of a client that is not connected here any more.  BUSY: not now. */
+/* Sends or drops the will of a client that is no longer connected here.  Returns BUSY if the log
+ * cannot take the will now. */
 static enum err
 send_or_drop_will(struct mqtt_session *s, const struct handover_request *d, bool is_over)
 {
     bool is_due = is_over || mono_reached(server_now(s->server), s->will_at);
     if (!s->will)
         return ERR_OK;
-    if (d->is_late || !is_due) /* it is connected, or goes on in time */
+    /* The client is connected, or is back within the delay (MQTT-3.1.3-9). */
+    if (d->is_late || !is_due)
         mqtt_session_drop_will(s);
     else if (!mqtt_session_send_will(s))
         return ERR_BUSY;
@@ -151,34 +160,37 @@ close_old_conn(struct mqtt_session *s, const struct handover_request *d)
     struct mqtt_conn *m     = conn_state(old);
     bool              sends = s->will && !d->is_late && (d->is_clean || s->will->delay_s == 0);
     tracef(TRACE_DEBUG, "mqtt: client '%.*s' connected to another broker", STR_ARG(s->client));
-    /* After a cut both may be there: this one is invited to connect again. */
+    /* After a partition, two live clients may share the id; this reason invites ours to
+     * reconnect. */
     mqtt_put_disconnect(conn_out(old), m->version,
                         d->is_late ? MQTT_ADMINISTRATIVE_ACTION : MQTT_SESSION_TAKEN_OVER);
     mqtt_session_detach(old, m, sends);
     conn_finish(old);
 }
 
-/* The session has ended here.  The other broker must have the deletions of its records before it
- * reads them, or it would send a will that was sent or discarded already. */
+/* Answers for a client that has no session here.  If the session has just ended, the other broker
+ * must have the deletions of its records before it reads them.  Otherwise it would send a will that
+ * was sent or discarded already. */
 static enum err
 give_nothing(struct mqtt_server *h, const struct handover_request *d, struct handover_reply *reply)
 {
     if (!mqtt_records_has_recent_deletion(h, d->key))
         return ERR_OK;
-    mqtt_records_flush_deletions(
-        h); /* if the log takes nothing now, the client does not wait for it */
+    mqtt_records_flush_deletions(h); /* if the log takes nothing now, the client does not wait */
     reply->has_published = true;
     return ERR_OK;
 }
 
-/* The session stays.  A copy that is lent denies nothing: the session may have ended elsewhere. */
+/* Refuses the handover, and keeps the session.  A lent copy refuses nothing, because its session
+ * may have ended at another broker. */
 static void
 deny_handover(struct mqtt_session *s, struct handover_reply *reply)
 {
     if (s->is_lent)
         return;
     reply->what = (struct handover){.kind = HANDOVER_DENIED, .body = mqtt_owner_name(&s->owner)};
-    s->replica.link_ups = 0; /* the brokers that were asked have dropped their spares of it */
+    /* The brokers that were asked have dropped their replicas: send a new one. */
+    s->replica.link_ups = 0;
 }
 
 static enum err
@@ -191,8 +203,9 @@ hand_over_session(struct mqtt_server *h, struct mqtt_session *s, const struct ha
     }
     reply->has_published = true;
     if (s->will && d->is_late && mqtt_will_is_ahead(s, d->stamp))
-        mqtt_will_delete_record(
-            s, true); /* as if it was sent: its client's state is to be said again */
+        /* Mark the will as sent, so that the new broker publishes the client's birth message
+         * again. */
+        mqtt_will_delete_record(s, true);
     if (s->conn) {
         close_old_conn(s, d);
         s = mqtt_session_find_by_hash(h, d->key);

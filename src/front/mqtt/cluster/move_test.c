@@ -1,4 +1,5 @@
-/* A client that moves: what its broker hands over, and what the next one makes of it. */
+/* A client moves between brokers: what the old broker hands over, and how the new one rebuilds the
+ * session. */
 #include "front/mqtt/mqtt.h"
 #include "tests/front_lab.h"
 
@@ -9,7 +10,7 @@
 
 #include <time.h>
 
-/* MQTT 3.1.1, and the session stays. */
+/* MQTT 3.1.1, with a persistent session. */
 #define CONNECT_ME STR("\x10\x0e\0\4MQTT\4\0\0\0\0\2me")
 #define SHARE "$share/g/t/#"
 #define SUBSCRIBE_SHARE STR("\x82\x11\0\1\0\x0c" SHARE "\1")
@@ -69,8 +70,8 @@ assert_is_of_me(struct str body)
     assert_true(str_eq(mqtt_field_get_text(&body), STR("me")));
 }
 
-/* Broken if a client with thousands of long filters, of which it has not got the retained messages,
- * ended the link between its old broker and its new one: such a GIVE breaks the protocol. */
+/* Broken if a client with thousands of long filters, whose retained messages are still to be sent,
+ * ended the link between its old broker and its new one: so large a GIVE breaks the protocol. */
 static void
 no_session_is_too_long(void **state)
 {
@@ -125,8 +126,8 @@ the_longest_session_has_room_for_all(void **state)
     lab_shut();
 }
 
-/* Broken if a client lost its session because its broker had just started: that has to say first
- * that it has no members of a shared subscription. */
+/* Broken if a client lost its session because its broker had just started, and first had to
+ * announce that it has no members of a shared subscription. */
 static void
 a_member_departs_right_after_a_start(void **state)
 {
@@ -142,7 +143,7 @@ a_member_departs_right_after_a_start(void **state)
     lab_shut();
 }
 
-/* Broken if a record that makes no sense, from whatever broker, got into the memory behind a filter
+/* Broken if an invalid record, from whatever broker, made the broker access memory beyond a filter
  * or a packet, or gave a client the brokers' own topics. */
 static void
 senseless_filters_are_left_out(void **state)
@@ -208,7 +209,7 @@ lent_sessions_cost_a_start_little(void **state)
     lab_shut();
 }
 
-/* How many records end or delete something of MQTT sessions. */
+/* Counts the records that end or delete MQTT sessions or subscriptions. */
 static uint32_t
 ends_at(const struct server *s)
 {
@@ -222,7 +223,7 @@ ends_at(const struct server *s)
     return ends;
 }
 
-/* Where the newest record says that the client goes on, in this stream. */
+/* Returns the client's position in this stream, according to the newest record. */
 static uint64_t
 place_at(const struct server *s, uint64_t stream)
 {
@@ -313,7 +314,7 @@ of_two_sessions_the_first_place_counts(void **state)
     lab_shut();
 }
 
-/* Has a record of a will ended as if the will was sent? */
+/* Was the record of a will deleted with the mark that the will was sent? */
 static bool
 has_sent(const struct server *s)
 {
@@ -324,8 +325,8 @@ has_sent(const struct server *s)
     return false;
 }
 
-/* Another broker took this one for dead: the will's record is gone, and the client's state is said
- * again. */
+/* Another broker took this one for dead: the will's record is gone, and the client's birth message
+ * is published again. */
 static void
 lose_will(struct server *s)
 {
@@ -340,8 +341,8 @@ lose_will(struct server *s)
     assert_true(s->stamp > stamp + 1);
 }
 
-/* Broken if a device was shown in an older state for ever, after its broker had been out of reach:
- * what it had said there counted as newer, since its next broker had heard nothing of it. */
+/* Broken if a device was shown in an old state for ever after its broker had been unreachable: its
+ * birth message there counted as newer, because its next broker had never received that message. */
 static void
 what_a_device_said_last_stands(void **state)
 {
@@ -372,8 +373,8 @@ what_a_device_said_last_stands(void **state)
     }
 }
 
-/* Broken if a client that lagged missed messages, because its broker was killed and started, and
- * told others a place before it had said that this client's is another one. */
+/* Broken if a lagging client missed messages because its broker was killed, restarted, and
+ * announced a checkpoint before it had written a cursor for this client. */
 static void
 a_start_tells_no_place_too_early(void **state)
 {
@@ -451,9 +452,9 @@ who_is_not_ready_makes_no_session(void **state)
     lab_shut();
 }
 
-/* Broken if a session or filter came back at another broker although its client had ended it,
- * because the broker was restarted before it could say so; or if a filter did not, because its
- * client had dropped it once and wanted it again. */
+/* Broken if a session or subscription that its client had ended came back at another broker,
+ * because its broker was restarted before it could publish the deletion; or if a subscription was
+ * lost that its client had dropped and then made again. */
 static void
 ends_are_told_after_a_restart(void **state)
 {
@@ -511,8 +512,8 @@ records_leave_in_small_groups(void **state)
     lab_shut();
 }
 
-/* Broken if a client missed messages because its broker died while its disk was slow: others had
- * heard of a place behind the client's own, and not yet of that. */
+/* Broken if a client missed messages because its broker died while its disk was slow: the others
+ * had a checkpoint beyond the client's position, but not yet the record with its cursor. */
 static void
 wait_for_the_record_of(bool goes_elsewhere)
 {
@@ -529,7 +530,7 @@ wait_for_the_record_of(bool goes_elsewhere)
     else
         lab_close(c);
     lab_publish(a, STR("t"), STR("mqtt: 1\n"), STR("x"));
-    c = lab_dial(a); /* there is a place for others */
+    c = lab_dial(a); /* so that there is a checkpoint */
     lab_send(c, STR("\x10\x0f\0\4MQTT\4\0\0\0\0\3you"));
     lab_send(c, STR("\x82\6\0\1\0\1t\1"));
     lab_wait(30);
@@ -580,8 +581,8 @@ what_a_full_disk_lost_is_written_again(void **state)
     lab_shut();
 }
 
-/* Broken if a client missed messages because its broker was killed before it could say where the
- * client had left, and said after its start that all others may go on further ahead. */
+/* Broken if a client missed messages because its broker was killed before it could publish the
+ * position at which the client had left, and announced a later checkpoint after its restart. */
 static void
 a_start_says_where_clients_left(void **state)
 {
@@ -634,8 +635,8 @@ go_on_without_a_place(bool is_alone)
     lab_shut();
 }
 
-/* Broken if a client lost its session because its broker died, and the other one had started since
- * and heard of no place. */
+/* Broken if a client lost its session because its broker died, and the other broker had restarted
+ * since and had received no checkpoint. */
 static void
 who_was_told_no_place_has_an_older_one(void **state)
 {
@@ -710,7 +711,8 @@ a_spare_is_no_newer_than_the_notes(void **state)
     assert_false(session_at(a)->resumes_by_vector);
     buf_fini(&body);
 
-    /* Since the start it has not come here, so it is elsewhere, whatever the clocks say. */
+    /* The client has not connected here since the restart, so it is elsewhere, whatever the clocks
+     * say. */
     lab_wait(1);
     lab_restart(a);
     const struct handover_request d    = {.key = hash64(STR("me")), .stamp = 1};

@@ -4,13 +4,14 @@
 #include "base/mem.h"
 #include "front/mqtt/mqtt.h"
 
-enum { PAYLOAD_BYTES = 64 << 10 }; /* of a long one only these, and its length, are compared */
+/* Of a larger payload, only these first bytes and the length are compared. */
+enum { PAYLOAD_BYTES = 64 << 10 };
 
-/* ---- to this broker ---- */
+/* ---- repeats at the same broker ---- */
 
-/* A publish without an answer, whose conn has ended. */
+/* A publish whose connection ended before the disk answered it. */
 struct pending_publish {
-    struct list          in; /* session.pending */
+    struct list          in; /* link in mqtt_session.unanswered */
     struct mqtt_server  *home;
     struct mqtt_session *session;
     uint64_t             ref;
@@ -21,7 +22,7 @@ uint64_t
 mqtt_dedup_first_ref(struct mqtt_server *h)
 {
     enum { CONNS = 1 << 22, REF_BITS = 40 };
-    const uint64_t is_mqtt = UINT64_C(1) << 62; /* no other protocol has refs like that */
+    const uint64_t is_mqtt = UINT64_C(1) << 62; /* no other protocol sets this bit in its refs */
     return is_mqtt | (++h->dedup.refs % CONNS) << REF_BITS;
 }
 
@@ -85,7 +86,7 @@ mqtt_dedup_hide_pending(struct mqtt_session *s, bool on)
     }
 }
 
-/* The client may use the identifier for another message. */
+/* Forgets the pending publishes with this identifier, which the client may now reuse. */
 static void
 forget_pending_id(const struct mqtt_session *s, uint16_t id)
 {
@@ -123,7 +124,7 @@ mqtt_server_on_late_answer(struct mqtt_server *h, uint64_t ref, enum err err)
         mqtt_answer_repeated(s->conn, id, err);
 }
 
-/* ---- to another one ---- */
+/* ---- repeats at another broker ---- */
 
 struct stored_publish {
     uint64_t    client, lamport, digest;

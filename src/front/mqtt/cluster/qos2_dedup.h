@@ -1,12 +1,20 @@
-/* qos2_dedup.h - a client that publishes with QoS 2 is cut off before PUBREC, and sends the message
- * once more.
+/* qos2_dedup.h - recognises a QoS 2 publish that a client repeats after it has lost its connection.
  *
- * Here, it gets PUBREC once the first is on disk; if that failed, the message counts as new.
- * Another broker may have it from the first.
+ * A client that gets no PUBREC sends its PUBLISH again on its next connection, and the message must
+ * not be delivered twice (MQTT-4.3.3-10).  Normally the session's set of identifiers that wait for
+ * PUBREL detects the repeat.  This module covers two cases in which that set is not enough.
  *
- * It is the same message if the client says that it sends it again (DUP), and topic and payload are
- * equal, and the broker knows of no PUBREL for the first.  In doubt the message is stored: a repeat
- * is better than a loss.  Brokers of a cluster remember the last DEDUP_PUBLISHES_MAX publishes. */
+ * The client reconnects to the same broker while the first publish is still "pending", that is, on
+ * its way to the disk.  The repeat gets its PUBREC only when the first publish is stored.  If
+ * storing fails, the identifier is freed, and the message counts as new when the client sends it
+ * again.
+ *
+ * The client reconnects to another broker, because its broker has died.  The new broker may have
+ * received the message by replication, without the session's identifiers.  So each broker of a
+ * cluster remembers the client, identifier and digest of the last DEDUP_PUBLISHES_MAX stored QoS 2
+ * publishes of all brokers.  A publish is a duplicate if it has the DUP flag, its client,
+ * identifier, topic and payload match, and the broker knows of no PUBREL for the first one.  In
+ * doubt the message is stored: a duplicate is better than a loss. */
 #ifndef FRONT_MQTT_CLUSTER_QOS2_DEDUP_H
 #define FRONT_MQTT_CLUSTER_QOS2_DEDUP_H
 
@@ -25,33 +33,44 @@ enum { DEDUP_PUBLISHES_MAX = 65536 };
 
 struct mqtt_dedup {
     struct pool pool;
-    struct map  by_id;   /* of the client, and of its packet */
-    struct list oldest;  /* first */
-    struct map  pending; /* publishes whose conns ended before they were answered, by their refs */
+    struct map  by_id;   /* the stored publishes, by client and packet identifier */
+    struct list oldest;  /* the same publishes, the oldest first */
+    struct map  pending; /* the pending publishes of ended connections, by their refs */
     uint64_t    refs;
 };
 
 void mqtt_dedup_init(struct mqtt_server *h);
 void mqtt_dedup_fini(struct mqtt_server *h);
-/* Of the first publish of a conn: no other publish of any conn has the same. */
+/* Returns the ref for the first publish of a new connection, which counts up from there.  A ref
+ * matches the server's answer to its publish, and these refs are unique across connections, so that
+ * an answer can be matched after its connection has ended. */
 uint64_t mqtt_dedup_first_ref(struct mqtt_server *h);
-/* The session leaves its conn: what is not answered yet will be. */
+/* Call this when the connection `m` leaves its session.  The session keeps the connection's QoS 2
+ * publishes that the disk has not answered yet as pending, and frees the identifiers of failed
+ * ones. */
 void mqtt_dedup_keep_pending(struct mqtt_session *s, const struct mqtt_conn *m);
-/* Is the first one on its way to the disk? */
+/* Is a publish with this identifier, from an earlier connection, still on its way to the disk? */
 bool mqtt_dedup_is_pending(const struct mqtt_session *s, uint16_t id);
-/* While it is, it does not count as received in a note. */
+/* With `on`, removes the identifiers of the pending publishes from the session's set that waits for
+ * PUBREL; without, puts them back.  The session is saved in between, because its row must list only
+ * messages that are on disk. */
 void mqtt_dedup_hide_pending(struct mqtt_session *s, bool on);
-/* The session ends. */
+/* Frees the pending publishes of a session that ends. */
 void mqtt_dedup_forget_pending(struct mqtt_session *s);
-/* publish.c: the first one is stored, or that failed. */
+/* Answers the repeats that wait for the pending publish `id`, which was stored or has failed with
+ * `err`. The function is in publish.c. */
 void mqtt_answer_repeated(struct conn *c, uint16_t id, enum err err);
 
-/* The broker that had this client before said that no PUBREL has come for this identifier. */
+/* Records that a copy of the session from another broker lists this identifier as waiting for
+ * PUBREL.  The stored publish with that identifier then counts for mqtt_dedup_is_duplicate(),
+ * although it is older than the copy. */
 void mqtt_dedup_mark_unreleased(struct mqtt_session *s, uint16_t id);
-/* Is this publish, with DUP, stored already? */
+/* Is this publish, which has the DUP flag, a repeat of a stored publish that still waits for
+ * PUBREL? */
 bool mqtt_dedup_is_duplicate(const struct mqtt_session *s, uint16_t id, struct str topic,
                              struct str payload);
-/* The client may use the identifier for another message.  Did a publish wait for PUBREL? */
+/* Handles PUBREL: forgets the pending and stored publishes with this identifier, which the client
+ * may now reuse (MQTT-4.3.3-12).  Returns true if a stored publish was waiting for this PUBREL. */
 bool mqtt_dedup_release(const struct mqtt_session *s, uint16_t id);
 
 #endif

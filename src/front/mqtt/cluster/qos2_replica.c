@@ -3,9 +3,10 @@
 #include "core/types/vector.h"
 #include "front/mqtt/mqtt.h"
 
-/* ---- what others are to keep ---- */
+/* ---- building a replica ---- */
 
-/* Where the client goes on that has all that was written to it.  False: it cannot be told now. */
+/* Finds the position after everything that was written to the client.  Returns false if it cannot
+ * be determined now. */
 static bool
 find_seen(struct mqtt_session *s, struct vector *seen, uint64_t *stamp)
 {
@@ -22,7 +23,8 @@ find_seen(struct mqtt_session *s, struct vector *seen, uint64_t *stamp)
                             stamp);
 }
 
-/* After a restart, only the log knows the messages that were not sent again yet. */
+/* Does each message in flight have its mark?  After a restart, a message has only its lsn until it
+ * is sent again. */
 static bool
 has_marks(const struct flights *f)
 {
@@ -33,7 +35,7 @@ has_marks(const struct flights *f)
     return true;
 }
 
-/* False: nobody is there to keep it, or it cannot be told. */
+/* Returns false if no peer is linked, or if the replica cannot be built now. */
 static bool
 send_replica(struct mqtt_session *s)
 {
@@ -59,8 +61,9 @@ send_replica(struct mqtt_session *s)
     return is_kept;
 }
 
-/* ---- waiting for them ---- */
+/* ---- waiting for a peer ---- */
 
+/* Releases the clients that have waited REPLICA_WAIT_MS for a peer. */
 static void
 on_due(void *ctx)
 {

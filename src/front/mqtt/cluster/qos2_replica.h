@@ -1,11 +1,17 @@
-/* qos2_replica.h - QoS 2 across the death of a broker: another one keeps what each client is in the
- * middle of (core/takeover/takeover.h), as handover.c would hand it over.
+/* qos2_replica.h - keeps QoS 2 exactly-once when the client's broker dies.
  *
- * When a handshake goes on, the client is told once a peer has that: mqtt_save_now() holds back
- * what is written to the client until the note is on disk, and with mqtt_replica_mark_outdated()
- * until the spare is elsewhere, too.  A peer that does not answer delays clients by
- * REPLICA_WAIT_MS, and only once.
- */
+ * A client that resumes at a checkpoint gets recent messages again under new packet identifiers,
+ * which is allowed for QoS 1 but not for QoS 2.  So whenever a QoS 2 handshake advances, the broker
+ * sends its peers a replica of the session's unfinished handshakes.  The replica has the format of
+ * a handover, and the peers keep it in memory (core/takeover/takeover.h).
+ *
+ * The client gets the next packet only when one peer has acknowledged the replica.  To achieve
+ * this, the caller calls both mqtt_save_now(), which holds back the output until the session is on
+ * the local disk, and mqtt_replica_mark_outdated(), which extends that wait to the replica.
+ *
+ * If no peer answers within REPLICA_WAIT_MS, the waiting clients are released.  Then no client
+ * waits until a peer answers again, so a peer that hangs causes only one delay.  During that time,
+ * and while no peer is linked, the handshakes exist only at this broker. */
 #ifndef FRONT_MQTT_CLUSTER_QOS2_REPLICA_H
 #define FRONT_MQTT_CLUSTER_QOS2_REPLICA_H
 
@@ -18,37 +24,47 @@ struct handover_reply;
 
 enum { REPLICA_WAIT_MS = 1000, REPLICAS_PER_TICK = 1000 };
 
-/* Of a session. */
+/* The state of one session's replica. */
 struct mqtt_replica {
-    uint64_t    serial; /* its client waits for this one; 0: for none */
+    uint64_t    serial; /* serial of the replica that the client waits for; 0: none */
     struct mono until;
-    struct mark after;       /* the client's last publish with QoS 2: the peer needs that as well */
-    uint64_t    link_ups;    /* server_link_ups() when it was sent */
-    bool        is_used;     /* its client uses QoS 2 */
-    bool        is_outdated; /* a handshake went on since */
-    bool        is_sent;     /* others may have one */
+    struct mark after; /* the client's last QoS 2 publish, which the peer must also have stored */
+    uint64_t    link_ups;    /* server_link_ups() when the last replica was sent */
+    bool        is_used;     /* the client uses QoS 2 */
+    bool        is_outdated; /* a handshake has advanced since the last replica */
+    bool        is_sent;     /* peers may have a replica */
 };
 struct mqtt_replicas {
-    uint64_t          serial;
-    uint32_t          left;      /* for new peers, in this second */
-    struct mono       probed_at; /* while is_silent: the last one was sent then */
-    bool              is_silent; /* nobody answered in time: clients wait no more until one does */
+    uint64_t serial;
+    /* Number of replicas that mqtt_replica_tick() may still send in this second. */
+    uint32_t left;
+    /* While is_silent: when the last replica was sent to probe the peers. */
+    struct mono probed_at;
+    /* No peer answered in time, and clients do not wait until one does. */
+    bool              is_silent;
     struct loop_timer timer;
 };
 
-/* What another broker needs to go on with it, but for its place, with messages by their lsns and
- * marks.  Borrowed until the next call. */
+/* Packs the session for a handover or a replica: sets the body of reply->what, and its messages in
+ * flight with their lsns and marks.  The caller adds the position in the log.  The result is
+ * borrowed until the next use of h->payload.  The function is in handover.c. */
 void mqtt_session_pack(struct mqtt_server *h, const struct mqtt_session *s,
                        struct handover_reply *reply);
 
 void mqtt_replicas_init(struct mqtt_server *h);
-/* A handshake went on. */
+/* Records that a QoS 2 handshake has advanced, so that the session's next urgent save also sends a
+ * replica.  It has no effect on a session that ends with its connection. */
 void mqtt_replica_mark_outdated(struct mqtt_session *s);
-/* Send what is owed.  The client has to wait if spare.serial is not 0 then. */
+/* Sends a replica if the last one is outdated.  If s->replica.serial is not 0 afterwards, the
+ * client must wait until mqtt_save_on_replica_done() is called.  While the peers are silent, the
+ * broker sends only one replica in REPLICA_WAIT_MS, as a probe. */
 void mqtt_replica_send(struct mqtt_session *s);
-/* Each second, of a session whose client is connected: has a new peer heard of it? */
+/* Call this each second for a connected session.  If it has unfinished handshakes, and its replica
+ * is outdated or a new peer has linked, the function sends a replica for which the client does not
+ * wait. */
 void mqtt_replica_tick(struct mqtt_session *s);
-/* The session ends, or another broker has it. */
+/* Tells the peers to delete the replica of a session that ends.  It does nothing for a lent
+ * session, whose replica is now the business of its new broker. */
 void mqtt_replica_end(struct mqtt_session *s);
 
 #endif

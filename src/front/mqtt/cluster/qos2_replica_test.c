@@ -1,5 +1,5 @@
-/* QoS 2 at a broker with peers: what waits for a second broker, for how long, and what is the same
- * message once more. */
+/* QoS 2 at a broker with peers: which packets wait for a replica, for how long, and which publishes
+ * count as duplicates. */
 #include "front/mqtt/mqtt.h"
 #include "tests/front_lab.h"
 
@@ -35,8 +35,8 @@ dial(struct server *s)
     return c;
 }
 
-/* Broken if a client took a message for settled that only one disk has, or if a peer that is lost
- * kept it waiting. */
+/* Broken if a client was told that a message is settled while only one disk has it, or if a lost
+ * peer kept the client waiting. */
 static void
 a_client_waits_for_a_second_broker(void **state)
 {
@@ -64,8 +64,8 @@ a_client_waits_for_a_second_broker(void **state)
     lab_shut();
 }
 
-/* Broken if a client took a message for settled that only one disk has, because it had published to
- * a live topic since. */
+/* Broken if a client was told that a message is settled while only one disk has it, because the
+ * client had published to a live topic since. */
 static void
 a_live_message_does_not_hide_a_stored_one(void **state)
 {
@@ -83,8 +83,8 @@ a_live_message_does_not_hide_a_stored_one(void **state)
     lab_shut();
 }
 
-/* Broken if a peer that hangs delayed each message by a second, or if nobody waited any more once
- * it is back. */
+/* Broken if a peer that hangs delayed each message by a second, or if clients did not wait for
+ * replicas again once the peer is back. */
 static void
 a_peer_that_hangs_delays_once(void **state)
 {
@@ -114,8 +114,8 @@ a_peer_that_hangs_delays_once(void **state)
     lab_shut();
 }
 
-/* Broken if a client got a message twice, because it had connected to its broker again before that
- * died: who is asked for a client keeps nothing of it any more. */
+/* Broken if a client got a message twice because it had reconnected to its broker before that
+ * broker died: a peer that is asked for a client drops its replica. */
 static void
 who_connects_again_is_told_of_again(void **state)
 {
@@ -144,8 +144,8 @@ who_connects_again_is_told_of_again(void **state)
     lab_shut();
 }
 
-/* Broken if a message of which the client does not know whether it arrived was stored twice, or if
- * one that only looks like it was not stored. */
+/* Broken if a publish that the client repeats for lack of a PUBREC was stored twice, or if a
+ * different publish that resembles it was not stored. */
 static void
 a_publish_comes_once_more_elsewhere(void **state)
 {
@@ -183,7 +183,7 @@ a_publish_comes_once_more_elsewhere(void **state)
     }
 }
 
-/* Broken if the memory for this grew without end. */
+/* Broken if the memory for de-duplication grew without limit. */
 static void
 old_publishes_are_forgotten(void **state)
 {

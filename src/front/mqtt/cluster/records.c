@@ -1,3 +1,10 @@
+/* records.c - writes and deletes the records of sessions and subscriptions.  See records.h.
+ *
+ * The deletion of a local session or subscription passes through three stages:
+ *
+ *     1. its header line is in `deletions`, and is saved as a local row;
+ *     2. it was published, and the line is in `published`, from where a full disk returns it to 1;
+ *     3. 10 to 20 seconds later it counts as stored, and the line and the row are dropped. */
 #include "front/mqtt/cluster/records.h"
 
 #include "base/digits.h"
@@ -10,16 +17,17 @@
 
 enum {
     RETRY_MS        = 1000,
-    PUBLISHED_TICKS = 10,  /* seconds until what was published is surely on disk */
-    AT_ONCE         = 128, /* records in PACE_MS: publishes of clients wait for their commit */
-    PACE_MS         = 10,
-    RECENT_MS       = 5000, /* until a deletion has reached the brokers that are linked */
-    KEY_BYTES       = 5 + 3 * (DIGITS_HEX64 + 1),
+    PUBLISHED_TICKS = 10, /* seconds after which a published record is taken to be on disk */
+    /* Most records in PACE_MS: the publishes of clients wait for their commit. */
+    AT_ONCE   = 128,
+    PACE_MS   = 10,
+    RECENT_MS = 5000, /* time for a deletion to reach the linked brokers */
+    KEY_BYTES = 5 + 3 * (DIGITS_HEX64 + 1),
 };
 
 /* ---- keys ---- */
 
-/* "mqtt/CLIENT/ID", and "/FILTER" where there is one; the number of bytes. */
+/* Writes "mqtt/CLIENT/ID", followed by "/FILTER" unless `filter` is empty.  Returns the length. */
 static size_t
 write_key(char key[KEY_BYTES], const struct mqtt_session *s, struct str filter)
 {
@@ -74,9 +82,10 @@ mqtt_records_publish(struct mqtt_server *h, struct str headers, struct str body)
     return server_publish_own(h->server, &args) == ERR_OK;
 }
 
-/* A session of this broker, or a filter, is over: the line at the end of `over` says so.  A record
- * without a session does not: it may have come back from other brokers, after a disk was lost, and
- * be all that is left of a session that its client relies on. */
+/* Saves the last line of `deletions`, which begins at `from`, as a local row.  The start cannot
+ * simply delete each record that has no session instead.  After the loss of a disk, such a record
+ * may have come back from other brokers, and be all that is left of a session that its client
+ * relies on. */
 static void
 save_deletion(struct mqtt_server *h, size_t from)
 {
@@ -135,7 +144,7 @@ publish_session(struct mqtt_server *h, struct mqtt_session *s)
         render(body, STR(",\"cursor\":\""));
         render(body, str_of(s->position.cursor));
         render(body, STR("\""));
-    } else { /* "since" is for a broker that was told no place by this process */
+    } else { /* "since" is for brokers that have no checkpoint of this process */
         render(body, STR(",\"by\":\""));
         render_u64(body, server_nonce(h->server));
         render(body, STR("\",\"since\":\""));
@@ -183,7 +192,7 @@ publish_subscription(struct mqtt_server *h, struct mqtt_session *s, struct subsc
     return true;
 }
 
-/* False: some are left. */
+/* Publishes the session's missing and changed records.  Returns false if some are left. */
 static bool
 publish_pending(struct mqtt_server *h, struct mqtt_session *s, uint32_t *budget)
 {
@@ -204,7 +213,7 @@ publish_pending(struct mqtt_server *h, struct mqtt_session *s, uint32_t *budget)
     return true;
 }
 
-/* How many may be written now. */
+/* Refills the budget if that is due and the disk keeps up.  Returns a pointer to the budget. */
 static uint32_t *
 refill_budget(struct mqtt_server *h)
 {
@@ -235,7 +244,7 @@ on_due(void *ctx)
         set_timer(h, *budget == 0 ? PACE_MS : RETRY_MS);
 }
 
-/* ---- what changes ---- */
+/* ---- changes ---- */
 
 void
 mqtt_records_update(struct mqtt_session *s)
@@ -268,13 +277,14 @@ mqtt_records_remember_deletion(const struct mqtt_session *s, uint64_t id)
 {
     struct mqtt_records *p                        = &server_mqtt(s->server)->records;
     p->end_is_recent_until[s->hash % RECENT_ENDS] = mono_after(server_now(s->server), RECENT_MS);
-    p->ended_id[id / 2 % RECENT_ENDS]             = id; /* the id of a will is odd */
+    /* Halved, because the id of a will is always odd. */
+    p->ended_id[id / 2 % RECENT_ENDS] = id;
 }
 
 bool
 mqtt_records_is_being_deleted(const struct mqtt_server *h, struct str key)
 {
-    size_t   from = str_index(key, '/') + 1 + DIGITS_HEX64 + 1; /* behind "KIND/CLIENT/" */
+    size_t   from = str_index(key, '/') + 1 + DIGITS_HEX64 + 1; /* skip "KIND/CLIENT/" */
     uint64_t id   = 0;
     for (size_t i = from; i < from + DIGITS_HEX64 && i < key.n; i++)
         id = id << 4 | (uint64_t)(digits_hex_value(key.p[i]) & 15);
@@ -362,9 +372,9 @@ mqtt_records_delete_session(struct mqtt_server *h, struct str key)
     set_timer(h, 0);
 }
 
-/* ---- a start ---- */
+/* ---- the start, and repairs after a full disk ---- */
 
-enum { SESSION_BYTES = KEY_BYTES - DIGITS_HEX64 - 2 }; /* of "mqtt/CLIENT/ID" */
+enum { SESSION_BYTES = KEY_BYTES - DIGITS_HEX64 - 2 }; /* length of "mqtt/CLIENT/ID" */
 
 static bool
 is_key(const void *value, const void *key)
@@ -381,7 +391,9 @@ has_cursor(struct str body)
     return json_parse(body, &m, &why) == ERR_OK && json_member(&m, STR("cursor"));
 }
 
-/* The session's own record comes first, and says whose the others are. */
+/* Collects the keys of this broker's records in `found`. A session's record comes before those of
+ * its subscriptions, and decides which broker they belong to.  A byte after the key's terminating
+ * zero says whether the record has a cursor. */
 void
 mqtt_server_restore_record(struct mqtt_server *h, const struct record *r, bool is_own)
 {
@@ -403,7 +415,8 @@ mqtt_server_restore_record(struct mqtt_server *h, const struct record *r, bool i
     map_add(&h->records.found, hash64(key), copy);
 }
 
-/* Is there a record of it?  It is no longer among those that were found. */
+/* Removes the record of the session, or of one of its filters, from `found`. Returns whether it was
+ * there, and sets *is_pinned if it has a cursor. */
 static bool
 take_found(struct mqtt_server *h, const struct mqtt_session *s, struct str filter, bool *is_pinned)
 {
@@ -429,7 +442,7 @@ reconcile_subscriptions(struct mqtt_server *h, struct mqtt_session *s,
     }
 }
 
-/* Does the client want the filter again, since it was over? */
+/* Does this line delete a subscription that the client has made again since? */
 static bool
 is_wanted_again(const struct mqtt_server *h, struct str line)
 {
@@ -469,7 +482,8 @@ cancel_stale_deletions(struct mqtt_server *h)
     }
 }
 
-/* The disk was full, or failed: all that was published since the last look may be lost. */
+/* The disk was full or has failed, so anything published since the last tick may be lost.
+ * Schedules all of it again. */
 static void
 republish_lost(struct mqtt_server *h)
 {
@@ -537,7 +551,7 @@ mqtt_records_reconcile(struct mqtt_server *h)
         set_timer(h, 0);
 }
 
-/* ---- life ---- */
+/* ---- setup ---- */
 
 void
 mqtt_records_init(struct mqtt_server *h)

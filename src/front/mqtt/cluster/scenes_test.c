@@ -61,7 +61,8 @@ publish(struct server *s, const char *topic, const char *body)
     lab_turn(s);
 }
 
-/* Bodies of what the client gets, one after another; it acknowledges them. */
+/* Returns the bodies of the messages that the client gets, concatenated; the client acknowledges
+ * them. */
 static void
 gets(struct conn *c, const char *want)
 {
@@ -82,7 +83,7 @@ gets(struct conn *c, const char *want)
 
 /* ---- history ---- */
 
-/* Broken if a client got history behind newer messages, more of it than it asked for, or none. */
+/* Broken if a client got history after newer messages, more history than it asked for, or none. */
 static void
 history_comes_first(void **state)
 {
@@ -106,8 +107,8 @@ history_comes_first(void **state)
     lab_shut();
 }
 
-/* Broken if a client that mistypes the time waited for history that never comes, or if one could
- * not unsubscribe in the same words. */
+/* Broken if a client that mistypes the time waited for history that never comes, or if a client
+ * could not unsubscribe with the text that it subscribed with. */
 static void
 history_has_few_words(void **state)
 {
@@ -164,8 +165,8 @@ struct progress {
     bool is_done[256];
 };
 
-/* The client takes what there is, and acknowledges a part; what is new of a topic comes in order.
- */
+/* The client reads all messages and acknowledges some.  The new messages of a topic must come in
+ * order. */
 static void
 read_some(struct conn *c, struct prng *r, struct progress *seen, uint64_t seed)
 {
@@ -234,8 +235,8 @@ read_history(uint64_t seed)
     lab_shut();
 }
 
-/* Broken if a client that comes and goes while it reads history missed some, or got it in disorder.
- */
+/* Broken if a client that reconnects while it reads history missed some of it, or got it out of
+ * order. */
 static void
 no_history_is_lost(void **state)
 {
@@ -308,8 +309,8 @@ brokers_divide_messages(void **state)
     lab_shut();
 }
 
-/* Broken if messages of a group got lost that no member acknowledged, or that came while all were
- * away, or if others came again. */
+/* Broken if a share lost messages that no member acknowledged, or that were published while all
+ * members were disconnected, or if it delivered other messages again. */
 static void
 a_group_goes_on_elsewhere(void **state)
 {
@@ -400,7 +401,7 @@ others_speak_for_a_dead_broker(void **state)
 
 enum { CLIENTS = 6, MANY = 120, CALM = 60 };
 
-/* The client takes what there is, and acknowledges all but some. */
+/* The client reads all messages and acknowledges most of them. */
 static void
 work(struct conn *c, struct prng *r, uint32_t *done, uint32_t forgets)
 {
@@ -501,7 +502,7 @@ come_and_go(uint64_t seed)
     c[0] = connect(lab.broker[1], "last", true);
     subscribe(c[0], SHARE);
     lab_spread();
-    lab_wait(6); /* it looks for 4 s whether others, who took it for lost, know of its members */
+    lab_wait(6); /* it checks for 4 s whether brokers that took it for lost know of its members */
     work(c[0], &r, done, 0);
     for (int i = 0; i < MANY; i++)
         if (done[i] == 0)
@@ -554,8 +555,8 @@ a_wrong_will_is_kept_from_clients(void **state)
     lab_shut();
 }
 
-/* Broken if nobody heard of it when a device died along with its broker, or if the broker said it
- * once more when it came back. */
+/* Broken if no will was sent when a device died along with its broker, or if the broker sent the
+ * will again when it came back. */
 static void
 the_will_of_a_dead_broker_s_client(void **state)
 {
@@ -610,8 +611,8 @@ the_will_of_an_older_connection_is_corrected(void **state)
     lab_shut();
 }
 
-/* Broken if a will that no client can have left, in a record of another broker, ended each broker
- * that was to send it, one after another. */
+/* Broken if an invalid will in another broker's record crashed each broker that tried to send it,
+ * one after another. */
 static void
 a_senseless_will_is_not_sent(void **state)
 {

@@ -1,9 +1,15 @@
-/* takeover.c - a client connects whose session another broker may have (core/takeover/takeover.h).
+/* takeover.c - turns the answers of the other brokers into a local session.  See takeover.h.
  *
- * CONNECT waits until all others have answered.  Then what they had becomes a session of this
- * broker, and CONNECT goes on as if the client had been here before.  Its filters come from the
- * records of all sessions that the client ever had and that have not ended: both sides of a network
- * cut may have made one. */
+ * adopt_session() chooses among these sources:
+ *
+ *   1. a handover, if there is no local session or the handover is more recent: the session
+ *      itself, or else a lent copy or a QoS 2 replica, which may be out of date;
+ *   2. the local session, unless it was lent to another broker;
+ *   3. the session's records, with the dead broker's checkpoint as the position;
+ *   4. the local copy that was lent.
+ *
+ * A handover contains no subscriptions.  They come from the records of all sessions of this client
+ * that have not ended, because each side of a network partition may have created one. */
 #include "front/mqtt/cluster/takeover.h"
 
 #include "base/blob.h"
@@ -20,18 +26,18 @@
 #include <string.h>
 
 enum {
-    CLIENT_BYTES  = 5 + DIGITS_HEX64 + 1,        /* of a key: "mqtt/CLIENT/" */
-    SESSION_BYTES = CLIENT_BYTES + DIGITS_HEX64, /* ... and "ID" */
-    FILTER_ID_MAX = 268435455,                   /* section 3.8.2.1.2 */
+    CLIENT_BYTES  = 5 + DIGITS_HEX64 + 1,        /* length of the key prefix "mqtt/CLIENT/" */
+    SESSION_BYTES = CLIENT_BYTES + DIGITS_HEX64, /* length of "mqtt/CLIENT/ID" */
+    FILTER_ID_MAX = 268435455, /* largest subscription identifier: section 3.8.2.1.2 */
 };
 
 struct mqtt_takeover {
     bool         is_answered, is_stale, is_owner_checked, is_unpacked;
     bool         replaces; /* another broker had a session of another user, which ends */
-    struct taken taken;    /* with a reference of each */
+    struct taken taken;    /* holds a reference to its session and to its records */
 };
 
-/* ---- asking ---- */
+/* ---- asking the other brokers ---- */
 
 static void
 ask_other_brokers(struct conn *c, struct mqtt_conn *m, struct str client, bool is_clean)
@@ -76,8 +82,9 @@ mqtt_takeover_finish(struct mqtt_conn *m, struct mqtt_session *s)
     if (!a)
         return;
     if (s) {
-        s->stamp            = a->taken.stamp;
-        s->replica.link_ups = 0; /* who was asked keeps nothing of it any more */
+        s->stamp = a->taken.stamp;
+        /* The brokers that were asked have dropped their replicas: send a new one. */
+        s->replica.link_ups = 0;
         mqtt_will_on_connect(s, a->taken.is_alone);
     }
     blob_drop((void *)(uintptr_t)a->taken.session);
@@ -86,7 +93,7 @@ mqtt_takeover_finish(struct mqtt_conn *m, struct mqtt_session *s)
     m->takeover = NULL;
 }
 
-/* ---- filters ---- */
+/* ---- subscriptions and positions in records ---- */
 
 static bool
 is_member_true(const struct json_members *m, struct str name)
@@ -104,7 +111,7 @@ number_of(const struct json_members *m, struct str name)
     return v && json_u64(v, &n) && n <= UINT32_MAX ? (uint32_t)n : 0;
 }
 
-/* Would SUBSCRIBE take it? */
+/* Would SUBSCRIBE accept this filter with these options? */
 static bool
 is_valid_subscription(struct str text, uint32_t qos, uint32_t id, bool *is_shared)
 {
@@ -114,7 +121,9 @@ is_valid_subscription(struct str text, uint32_t qos, uint32_t id, bool *is_share
            id <= FILTER_ID_MAX;
 }
 
-/* As records.c wrote it.  Any broker may have: what makes no sense is left out. */
+/* Adds the subscription in the record `r`, in the format of records.c.  Any broker may have written
+ * the record, so an invalid one is ignored.  `is_own`: the record is under this session's id
+ * already, and need not be written again. */
 static void
 add_subscription(struct conn *c, struct mqtt_session *s, const struct record *r, bool is_own)
 {
@@ -140,7 +149,9 @@ add_subscription(struct conn *c, struct mqtt_session *s, const struct record *r,
         w->retain_as_published = is_member_true(&m, STR("retain_as_published"));
         w->id                  = id;
         w->has_record          = is_own;
-        if (history && !is_shared) { /* all of it once more; what is newer comes anyway */
+        /* The history resumes where the record says, and ends here; newer messages are delivered
+         * normally. */
+        if (history && !is_shared) {
             w->lsn = server_lsn(s->server);
             subscriptions_set_history(all, w, history->raw);
         }
@@ -151,7 +162,7 @@ add_subscription(struct conn *c, struct mqtt_session *s, const struct record *r,
     mem_free(room);
 }
 
-/* Its broker has died, or does not answer: what is known of it is in its records.  0: no hex. */
+/* Returns the session id in a key "mqtt/CLIENT/ID". */
 static uint64_t
 session_id_of(struct str key)
 {
@@ -167,7 +178,9 @@ is_session(const struct record *r)
     return str_starts(r->key, STR(MQTT_RECORDS)) && r->key.n == SESSION_BYTES;
 }
 
-/* Where it goes on.  False: nobody knows. */
+/* Finds the position at which the session with the record `r` resumes: the record's cursor, or else
+ * the checkpoint of the process that wrote it, or else its "since".  `m` is the parsed record.
+ * Returns false if the position is unknown. */
 static bool
 find_position(const struct server *s, const struct record *r, const struct json_members *m,
               struct vector *seen, uint64_t *stamp)
@@ -203,8 +216,8 @@ mqtt_record_has_expired(const struct server *s, const struct record *r)
     return is_session(r) && json_parse(r->body, &m, &why) == ERR_OK && has_expired(s, r, &m);
 }
 
-/* Both sides of a network cut had a session of the client: it goes on where the first of them does.
- */
+/* The client has a second session, from the other side of a network partition.  Moves `s` back so
+ * that it misses nothing that either session has yet to deliver. */
 static void
 rewind_to_other_session(struct mqtt_session *s, const struct record *other)
 {
@@ -221,7 +234,7 @@ rewind_to_other_session(struct mqtt_session *s, const struct record *other)
     vector_fini(&seen);
 }
 
-/* A session that this one does not go on with has ended. */
+/* Adds the subscriptions of all the client's sessions to `s`, and ends the other sessions. */
 static void
 add_subscriptions(struct conn *c, struct mqtt_session *s, const struct record_set *records)
 {
@@ -230,7 +243,7 @@ add_subscriptions(struct conn *c, struct mqtt_session *s, const struct record_se
     for (uint32_t i = 0; records && i < records->rows; i++) {
         const struct record *r = &records->row[i];
         if (!str_starts(r->key, STR(MQTT_RECORDS)))
-            continue; /* a will */
+            continue; /* the record of a will */
         struct str of     = str_cut(r->key, CLIENT_BYTES, SESSION_BYTES);
         bool       is_own = str_eq(of, (struct str){(const uint8_t *)id, DIGITS_HEX64});
         if (r->key.n > SESSION_BYTES)
@@ -240,13 +253,14 @@ add_subscriptions(struct conn *c, struct mqtt_session *s, const struct record_se
         rewind_to_other_session(s, r);
         mqtt_records_delete_session(mqtt_server_of(c), r->key);
     }
-    s->has_record = false; /* the record of the session says who has it */
+    s->has_record = false; /* rewrite the session's record, which names the broker that has it */
     mqtt_records_update(s);
 }
 
 /* ---- the session ---- */
 
-/* What is left of a session may be older than the client's last words: qos2_dedup.h decides. */
+/* Reads the identifiers that wait for PUBREL.  Without `is_sure`, the handover is a copy, and the
+ * client may have reused an identifier since; qos2_dedup.h then compares the messages. */
 static void
 unpack_received(struct mqtt_session *s, struct str *body, bool is_sure)
 {
@@ -259,7 +273,8 @@ unpack_received(struct mqtt_session *s, struct str *body, bool is_sure)
     }
 }
 
-/* A message that is not here will come as a new one, and what lies before `done` is over. */
+/* Reads the messages in flight.  It skips a message that has not reached this broker, which will be
+ * delivered as a new one, and a message within `done`, which the client has acknowledged. */
 static void
 unpack_flights(struct mqtt_session *s, struct str *body, const struct handover *h,
                const struct vector *done)
@@ -290,7 +305,8 @@ unpack_finishing(struct mqtt_session *s, struct str *body)
     }
 }
 
-/* No text: all of them; see handover.c. */
+/* Reads the filters whose retained messages are still to be sent.  An empty filter stands for all
+ * subscriptions; see put_filters() in handover.c. */
 static void
 unpack_wanted_retained(struct mqtt_session *s, struct str *body)
 {
@@ -316,8 +332,9 @@ newest_session(const struct record_set *records)
     return newest;
 }
 
-/* Before this place the client has all, by the last word of who had it.  It may be newer than what
- * is left of the session elsewhere. */
+/* Finds the position before which the client has acknowledged everything, according to the newest
+ * session record.  It may be ahead of a lent copy or a replica.  `done` is empty if it is
+ * unknown. */
 static void
 find_acknowledged(const struct server *s, const struct record_set *records, struct vector *done,
                   uint64_t *stamp)
@@ -329,7 +346,8 @@ find_acknowledged(const struct server *s, const struct record_set *records, stru
         vector_reset(done);
 }
 
-/* What another broker has of the client's session.  Has the session not ended since? */
+/* May the handover be used?  A copy may not if its session had a record and that record is gone,
+ * because the session has then ended. */
 static bool
 is_alive(const struct handover *h, const struct record_set *records)
 {
@@ -346,7 +364,7 @@ is_alive(const struct handover *h, const struct record_set *records)
     return h->kind == HANDOVER_SESSION || !has_record;
 }
 
-/* Skips a list whose entries consist of so many numbers each. */
+/* Skips a list whose entries consist of `per_entry` numbers each. */
 static void
 skip_numbers(struct str *body, uint32_t per_entry)
 {
@@ -362,7 +380,7 @@ skip_texts(struct str *body)
         mqtt_field_get_text(body);
 }
 
-/* The owner comes last, where an older broker does not look. */
+/* The owner is the last field of the body, where an older release does not look. */
 struct str
 mqtt_handover_owner(const struct handover *h)
 {
@@ -373,13 +391,14 @@ mqtt_handover_owner(const struct handover *h)
         mqtt_field_get(&body);
     skip_numbers(&body, 1); /* identifiers that wait for PUBREL */
     skip_numbers(&body, 2); /* messages in flight */
-    skip_texts(&body);      /* filters that these need */
-    skip_texts(&body);      /* filters that want retained messages */
+    skip_texts(&body);      /* filters needed to send those messages again */
+    skip_texts(&body);      /* filters whose retained messages are still to be sent */
     mqtt_field_get(&body);  /* stamp */
     return mqtt_field_get_text(&body);
 }
 
-/* NULL: there are as many as may be, or it is of another client. */
+/* Creates the session from a handover.  Returns NULL if the limit of sessions is reached, or if the
+ * handover has an unknown format or is for another client id with the same hash. */
 static struct mqtt_session *
 unpack_session(struct conn *c, struct str client, const struct taken *taken)
 {
@@ -409,7 +428,7 @@ unpack_session(struct conn *c, struct str client, const struct taken *taken)
     s->resumes_by_vector = true;
     for (uint32_t i = 0; i < h->seen_count; i++)
         if (vector_raise(&s->seen, h->seen[i]) != ERR_OK)
-            break; /* LIMIT: of the other streams it may get messages again */
+            break; /* LIMIT: the client may get messages of the remaining streams again */
     if (vector_merge(&s->seen, &done) != ERR_OK)
         tracef(TRACE_DEBUG, "mqtt: client '%.*s' may get messages again", STR_ARG(client));
     vector_fini(&done);
@@ -423,7 +442,8 @@ unpack_session(struct conn *c, struct str client, const struct taken *taken)
     return s;
 }
 
-/* In the place of `own`, if there is one.  False: its records do not say enough. */
+/* Creates the session from its records alone, replacing `own` if that is not NULL.  Returns false
+ * if there is no session record, or it has expired, or the position is unknown. */
 static bool
 rebuild_from_records(struct conn *c, struct str client, const struct record_set *records,
                      struct mqtt_session *own)
@@ -445,7 +465,7 @@ rebuild_from_records(struct conn *c, struct str client, const struct record_set 
     struct mqtt_session *s = mqtt_session_new(h, client);
     if (!s) {
         vector_fini(&seen);
-        return true; /* CONNECT will be refused */
+        return true; /* too many sessions: CONNECT will be refused */
     }
     s->id                = session_id_of(r->key);
     s->expiry_s          = number_of(&m, STR("expiry"));
@@ -454,7 +474,9 @@ rebuild_from_records(struct conn *c, struct str client, const struct record_set 
     s->resumes_by_vector = true;
     s->lsn               = server_lsn(h->server);
     s->ends_at = s->will_at = MONO_NEVER;
-    s->flights.id_last      = (uint16_t)mqtt_random(h); /* the client may have others in mind */
+    /* The client may still hold identifiers of the dead broker; a random start makes a collision
+     * unlikely. */
+    s->flights.id_last = (uint16_t)mqtt_random(h);
     add_subscriptions(c, s, records);
     mqtt_position_pin(s);
     mqtt_save_now(s);
@@ -468,7 +490,8 @@ is_better(const struct handover *theirs, const struct mqtt_session *own)
                       (own->is_lent && theirs->kind == HANDOVER_SESSION));
 }
 
-/* Sessions whose brokers did not answer are over as well. */
+/* For Clean Start (MQTT-3.1.2-4): ends the records of all the client's sessions except the local
+ * one.  This includes the sessions of brokers that did not answer. */
 static void
 end_other_sessions(struct mqtt_server *h, const struct mqtt_session *own,
                    const struct record_set *records)
@@ -480,7 +503,8 @@ end_other_sessions(struct mqtt_server *h, const struct mqtt_session *own,
     }
 }
 
-/* The session was here all the time, and perhaps another one on the other side of a cut. */
+/* The local session continues.  Merges into it any session that the client got on the other side of
+ * a network partition. */
 static void
 merge_other_sessions(struct conn *c, struct mqtt_session *own, const struct record_set *records)
 {
@@ -502,7 +526,7 @@ adopt_session(struct conn *c, struct str client, const struct taken *taken)
 {
     struct mqtt_server  *h   = mqtt_server_of(c);
     struct mqtt_session *own = mqtt_session_find(h, client);
-    if (own && own->conn) /* it came meanwhile, by another connection here */
+    if (own && own->conn) /* the client has made another connection to this broker meanwhile */
         return;
     if (is_better(taken->session, own) && is_alive(taken->session, taken->records)) {
         if (own)
@@ -514,11 +538,12 @@ adopt_session(struct conn *c, struct str client, const struct taken *taken)
         merge_other_sessions(c, own, taken->records);
     if ((own && !own->is_lent) || rebuild_from_records(c, client, taken->records, own) || !own)
         return;
-    own->is_lent = false; /* who took it is gone, and has said nothing of it */
+    own->is_lent = false; /* the broker that took the session is gone, and left no usable record */
     add_subscriptions(c, own, taken->records);
 }
 
-/* The verdict on the sessions that other brokers have, or had when they went down. */
+/* Checks, once, whether this user may have the sessions that other brokers have, or had when they
+ * went down.  Returns DENIED if not. */
 static enum err
 check_owner_elsewhere(struct conn *c, struct mqtt_takeover *a, struct str client)
 {

@@ -12,16 +12,17 @@
 #include <string.h>
 
 enum {
-    LOST_MS         = 10000, /* a broker that is out of reach for so long has died */
-    AT_ONCE         = 50,    /* wills in a second: thousands of devices may be gone */
-    SCAN_INTERVAL_S = 10,    /* between two looks that find nothing to send */
-    STALL_MS        = 2500,  /* without a tick: the process stood still, */
-    STALLED_MS      = 3000,  /* ... and hears of others by then */
-    VERIFY_S        = 30,    /* after a cut; a look each VERIFY_TICKS */
+    LOST_MS         = 10000, /* a broker that is unreachable for so long counts as dead */
+    AT_ONCE         = 50,    /* most wills sent in a second: thousands of devices may be gone */
+    SCAN_INTERVAL_S = 10,    /* seconds between two scans that find nothing to send */
+    STALL_MS        = 2500,  /* so long without a tick means that this process has stalled */
+    STALLED_MS      = 3000,  /* after a stall, the time to hear from the other brokers */
+    VERIFY_S        = 30,    /* after a partition, check for so long, every VERIFY_TICKS seconds */
     VERIFY_TICKS    = 5,
     BIRTH_BYTES     = 4096,
-    KNOWN_MAX = 1 << 20, /* wills of other brokers' clients; that of a further one is delivered */
-    KNOWN_MS  = 60000,   /* after their ends, for subscribers that are behind */
+    KNOWN_MAX       = 1 << 20, /* most known wills; a false will beyond these is delivered */
+    /* A known will is kept so long after its deletion, for lagging subscribers. */
+    KNOWN_MS = 60000,
 };
 
 /* ---- records ---- */
@@ -43,7 +44,7 @@ write_member(struct buf *out, const char *name, struct str text)
     render_text(out, text);
 }
 
-/* Of the key of a record; *client: its hash. */
+/* Returns the ID in the key of a will's record, and sets *client to the client's hash. */
 static uint64_t
 read_key(struct str key, uint64_t *client)
 {
@@ -57,7 +58,7 @@ read_key(struct str key, uint64_t *client)
     return part[1];
 }
 
-/* The session whose will has this record, if it is one of this broker; or NULL. */
+/* Returns the local session whose current will has the record with this key, or NULL. */
 static struct mqtt_session *
 find_session_of_will(const struct mqtt_server *h, struct str key)
 {
@@ -66,7 +67,7 @@ find_session_of_will(const struct mqtt_server *h, struct str key)
     return s && s->will && s->will_id == id ? s : NULL;
 }
 
-/* False: not now. */
+/* Returns false if the log cannot take the record now. */
 static bool
 publish_will_record(struct mqtt_server *h, struct mqtt_session *s)
 {
@@ -155,7 +156,7 @@ mqtt_wills_earliest_send(struct mqtt_server *h)
     return w->not_before;
 }
 
-/* ---- of clients that never left ---- */
+/* ---- false wills ---- */
 
 void
 mqtt_will_keep_birth(struct mqtt_session *s, struct str headers, struct str body)
@@ -193,7 +194,7 @@ forget_known(struct mqtt_server *h, struct known_will *w)
     mem_free(w);
 }
 
-/* A client came to another broker, with a will. */
+/* Remembers the will of a client that has connected to another broker. */
 static void
 remember_will(struct mqtt_server *h, const struct record *r)
 {
@@ -247,7 +248,8 @@ mqtt_will_is_false(const struct mqtt_server *h, const struct mqtt_meta *meta)
             !server_is_lost(h->server, str_of(mqtt_origin(h, w->origin)), 0));
 }
 
-/* What the client said last on its will's topic.  False: not now. */
+/* Publishes the client's birth message again, if there is one.  Returns false if the log cannot
+ * take it now. */
 static bool
 publish_birth(struct mqtt_server *h, struct mqtt_session *s)
 {
@@ -256,21 +258,26 @@ publish_birth(struct mqtt_server *h, struct mqtt_session *s)
         return true;
     const struct publish_args args = {
         .topic = s->will->topic, .headers = b->headers, .body = b->body, .keep = true};
-    s->birth_stamp = server_stamp(h->server) + 1; /* its client may have left long ago */
+    /* The client may in fact have moved long ago; mqtt_will_is_ahead() must then see this
+     * publish. */
+    s->birth_stamp = server_stamp(h->server) + 1;
     return server_publish_own(h->server, &args) == ERR_OK;
 }
 
+/* Another broker has sent the will of a connected client: restores its birth message and its
+ * record. */
 static void
 undo_false_will(struct mqtt_server *h, struct mqtt_session *s)
 {
     if (publish_birth(h, s))
         mqtt_will_replicate(s);
     else
-        h->wills.verify_s = VERIFY_S; /* at the next look */
+        h->wills.verify_s = VERIFY_S; /* retry at the next scan */
 }
 
-/* A client may go to the other side of a network cut.  Its former broker then sends the will of the
- * old connection, which gets here when the cut has healed, behind what the client said since. */
+/* A client may move to the other side of a network partition.  Its former broker then sends the
+ * will of the old connection, which arrives here when the partition heals, after what the client
+ * has published since. */
 void
 mqtt_will_on_connect(struct mqtt_session *s, bool is_alone)
 {
@@ -278,7 +285,8 @@ mqtt_will_on_connect(struct mqtt_session *s, bool is_alone)
     s->connected_in_partition = is_alone || server_is_lost(s->server, STR(""), 0);
 }
 
-/* It takes seconds until a broker counts as lost. */
+/* It takes seconds to notice that a broker is unreachable, so clients that connected just before
+ * may have connected during the partition too. */
 static void
 mark_recent_connects(struct mqtt_server *h)
 {
@@ -288,8 +296,9 @@ mark_recent_connects(struct mqtt_server *h)
             s->conn && mono_since(server_now(h->server), s->connected_at) < LOST_MS;
 }
 
-/* The will with this record was sent, or mqtt_will_is_ahead(), and it is not that of this
- * connection. */
+/* Another broker has deleted the will with this key as sent, either because it sent the will or
+ * because of mqtt_will_is_ahead().  If the client has a newer connection here, which began during a
+ * partition, publishes its birth message again. */
 static void
 correct_old_will(struct mqtt_server *h, struct str key)
 {
@@ -299,7 +308,7 @@ correct_old_will(struct mqtt_server *h, struct str key)
         return;
     s->owes_birth = !publish_birth(h, s);
     if (s->owes_birth)
-        h->wills.verify_s = VERIFY_S; /* at the next look */
+        h->wills.verify_s = VERIFY_S; /* retry at the next scan */
 }
 
 void
@@ -324,6 +333,8 @@ mqtt_server_on_will_record(struct mqtt_server *h, const struct record *r, struct
         mqtt_session_drop_will(s);
 }
 
+/* Receives all will records.  If that of a connected client is missing, another broker has sent
+ * it. */
 static void
 on_verify_scan(void *ctx, const struct record_set *records)
 {
@@ -344,7 +355,8 @@ on_verify_scan(void *ctx, const struct record_set *records)
     }
 }
 
-/* A broker is back that may have taken this one for dead. */
+/* Called each second.  Returns true if the will records are to be checked now, because a broker has
+ * recently come back that may have taken this broker for dead. */
 static bool
 is_verify_due(struct mqtt_server *h)
 {
@@ -361,9 +373,10 @@ is_verify_due(struct mqtt_server *h)
     return w->verify_s > 0 && w->verify_s % VERIFY_TICKS == 0;
 }
 
-/* ---- of brokers that died ---- */
+/* ---- the wills of dead brokers ---- */
 
-/* Texts of a record, and memory for them. */
+/* The contents of a will's record.  The caller of read_will() frees `room`, which holds the
+ * texts. */
 struct parsed_will {
     struct stored_will will;
     struct str         client;
@@ -381,7 +394,7 @@ take_text(const struct json_members *m, struct str name, uint8_t **room)
     return text;
 }
 
-/* False: it makes no sense. */
+/* Returns false if the record is not a valid will. */
 static bool
 read_will(const struct record *r, struct parsed_will *f)
 {
@@ -404,7 +417,8 @@ read_will(const struct record *r, struct parsed_will *f)
            base64_decode(body->raw, room, &f->will.body) == ERR_OK;
 }
 
-/* The record goes, too.  False: not now. */
+/* Publishes the will, if its user still may, and deletes its record.  Returns false if the log
+ * cannot take the will now. */
 static bool
 send_from_record(struct mqtt_server *h, const struct record *r, const struct parsed_will *f)
 {
@@ -435,7 +449,7 @@ mqtt_wills_resolve_old(struct mqtt_server *h, const struct record_set *records, 
         const struct record *r    = &records->row[i];
         struct parsed_will   f    = {0};
         bool                 done = true;
-        if (!is_will(r) || find_session_of_will(h, r->key)) /* its session here sees to that */
+        if (!is_will(r) || find_session_of_will(h, r->key)) /* a local session handles this will */
             continue;
         if (mqtt_records_is_being_deleted(h, r->key))
             continue;
@@ -445,12 +459,12 @@ mqtt_wills_resolve_old(struct mqtt_server *h, const struct record_set *records, 
             mqtt_records_delete(h, r->key);
         mem_free(f.room);
         if (!done)
-            return ERR_BUSY; /* those that were sent may be sent twice */
+            return ERR_BUSY; /* the retry may send the earlier wills of this loop again */
     }
     return ERR_OK;
 }
 
-/* Is its client connected here, and was before the will could be sent? */
+/* Has the will's client connected to this broker meanwhile? */
 static bool
 is_back(const struct mqtt_server *h, const struct record *r)
 {
@@ -460,13 +474,14 @@ is_back(const struct mqtt_server *h, const struct record *r)
     return s && s->conn;
 }
 
-/* Is the will due?  *delayed: not yet. */
+/* Has the will's broker been unreachable for LOST_MS plus the will's delay? */
 static bool
 is_due(const struct mqtt_server *h, const struct record *r, const struct parsed_will *f)
 {
     return server_is_lost(h->server, r->origin, LOST_MS + f->will.delay_s * UINT64_C(1000));
 }
 
+/* On the coordinator: receives all will records, and sends those of dead brokers that are due. */
 static void
 on_lost_scan(void *ctx, const struct record_set *records)
 {
@@ -488,7 +503,7 @@ on_lost_scan(void *ctx, const struct record_set *records)
     h->wills.scan_wait_s = sent > 0 ? 1 : SCAN_INTERVAL_S;
 }
 
-/* The first other broker came: now there is somebody who could send them. */
+/* The cluster has got a second broker, which could send wills, so all wills need records now. */
 static void
 replicate_all(struct mqtt_server *h)
 {

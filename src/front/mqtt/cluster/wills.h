@@ -1,19 +1,24 @@
-/* wills.h - wills of connected clients as records, in case their broker dies.
+/* wills.h - makes sure that a client's will is published even if its broker dies.
  *
- *     mqtt-will/CLIENT/STAMP
- * {"client":"plant-7","topic":"plant/7","delay":0,"user":"","headers":"retain: 1\n","body":"b2Zm"}
+ * The broker publishes a client's will when the connection is lost (MQTT-3.1.2-8), but a dead
+ * broker cannot.  So in a cluster, each will is also a record that all brokers have:
  *
- * CLIENT is the hash of the client identifier, ID random for each connection.  The client's broker
- * deletes the record when it sends or drops the will.  If that broker cannot be reached for
- * LOST_MS and the delay of the will, the coordinator publishes it; so does the broker to which the
- * client connects next, at once, if it would have sent the will of an earlier connection.
+ *     mqtt-will/CLIENT/ID   {"client":"plant-7","topic":"plant/7","delay":0,"user":"",
+ *                            "headers":"retain: 1\n","body":"b2Zm"}
  *
- * After a network cut, a will may have been sent though its client was connected all the time. It
- * says whose it is (headers.h), so brokers that can reach the client's one neither deliver it nor
- * show it to new subscribers, and that one publishes again what the client said last on that topic.
- * If the client has left since, its will is not sent once more.
+ * CLIENT is the hash of the client id, and ID is random for each connection.  The client's broker
+ * deletes the record when it sends or drops the will.  If that broker is unreachable for 10 s plus
+ * the will's delay, the coordinator publishes the will.  If the client connects to another broker
+ * before that, the new broker sends or drops the will at once, by the rules for a takeover.
  *
- * A cluster of one broker has no such records. */
+ * A network partition looks like a death, so the coordinator may publish a "false will" for a
+ * client that is still connected.  Two things repair this.  First, the message names its client and
+ * its ID (front/mqtt/headers.h), so brokers that can reach the client's broker neither deliver it
+ * nor show it to new subscribers.  Second, the client's broker publishes the "birth message" again:
+ * the last message that the client published on the topic of its will, such as "online".  If the
+ * client has disconnected meanwhile, its will is not sent a second time.
+ *
+ * A cluster of one broker writes no such records. */
 #ifndef FRONT_MQTT_CLUSTER_WILLS_H
 #define FRONT_MQTT_CLUSTER_WILLS_H
 
@@ -26,52 +31,66 @@ struct mqtt_server;
 struct mqtt_session;
 struct mqtt_meta;
 
-/* Of a client that is connected to another broker. */
+/* The will of a client that is connected to another broker; it is needed to recognise a false
+ * will. */
 struct known_will {
-    uint64_t    client, id; /* as in the key */
-    uint64_t    origin;     /* of that broker: mqtt_origin() */
-    struct mono ends;       /* its record was deleted; it is remembered until then */
-    struct list ending;     /* in mqtt_wills.ending */
+    uint64_t    client, id; /* CLIENT and ID of the record's key */
+    uint64_t    origin;     /* the client's broker, as an id for mqtt_origin() */
+    struct mono ends;       /* after the record's deletion: the time at which this entry is freed */
+    struct list ending;     /* link in mqtt_wills.ending */
 };
 
 struct mqtt_wills {
-    uint64_t    start_stamp; /* the highest in the log when this process began */
-    struct map  known;       /* by client */
-    struct list ending;      /* the first to be forgotten first */
-    struct list due;         /* sessions whose wills are to be written */
-    uint32_t    scan_wait_s; /* seconds until the next look for those of lost brokers */
+    uint64_t    start_stamp; /* the highest stamp in the log when this process started */
+    struct map  known;       /* the known wills, by client hash */
+    struct list ending;      /* known wills whose records were deleted, the oldest first */
+    struct list due;         /* sessions whose will records are to be written */
+    uint32_t    scan_wait_s; /* seconds until the next scan for the wills of lost brokers */
     bool        is_scanning;
-    struct mono ticked_at;  /* when this process looked at them last */
-    struct mono not_before; /* no will is sent before: others may know better */
-    uint32_t    verify_s; /* seconds for which wills of connected clients may be found to be sent */
-    bool        had_lost; /* a broker was out of reach */
-    bool        had_unreachable; /* ... perhaps for a moment */
+    struct mono ticked_at;  /* time of the last tick, to detect a stall of this process */
+    struct mono not_before; /* see mqtt_wills_earliest_send() */
+    uint32_t    verify_s;   /* seconds left of checking whether wills of local clients were sent */
+    bool        had_lost;   /* at the last tick, a broker had been unreachable for 10 s */
+    bool        had_unreachable; /* at the last tick, a broker was unreachable, however briefly */
     bool        had_others;
 };
 
 void mqtt_wills_init(struct mqtt_server *h);
 void mqtt_wills_fini(struct mqtt_server *h);
-/* Its client is connected, and has a will. */
+/* Schedules the record of s->will to be written.  Call it when a client connects with a will.  It
+ * does nothing in a cluster of one broker. */
 void mqtt_will_replicate(struct mqtt_session *s);
-/* The will was sent, or is not to be. */
+/* Schedules the deletion of the will's record, if there is one.  `is_sent` tells the other brokers
+ * that the will was published, and not just discarded. */
 void mqtt_will_delete_record(struct mqtt_session *s, bool is_sent);
-/* When a will may be sent at the earliest. */
+/* Returns the earliest time at which this broker may send a will; usually that time has passed.
+ * After a stall of this process, the time is 3 s ahead, so that the broker first learns whether its
+ * clients have connected elsewhere. */
 struct mono mqtt_wills_earliest_send(struct mqtt_server *h);
-/* Its client connected to another broker at this Lamport time, which had not heard of all that the
- * client had said here: that could stand above what it says there. */
+/* The session's client has connected to another broker at the Lamport time `stamp`. Could its birth
+ * message here have a later stamp?  That old message would then outrank what the client publishes
+ * at the new broker. */
 bool mqtt_will_is_ahead(const struct mqtt_session *s, uint64_t stamp);
-/* Its client has connected. */
+/* Records when the client connected, and whether a broker was unreachable then, which may still
+ * send the will of an older connection.  `is_alone` comes from struct taken. */
 void mqtt_will_on_connect(struct mqtt_session *s, bool is_alone);
-/* The client published to the topic of its will. */
+/* Keeps a copy of a message that the client has published on the topic of its will, as its birth
+ * message.  A message of more than 4096 bytes is not kept, and leaves the session without one. */
 void mqtt_will_keep_birth(struct mqtt_session *s, struct str headers, struct str body);
-/* Was this sent for a client that is connected here, or to a broker in reach? */
+/* Is the message with this metadata a false will?  It is if its connection still exists here, or
+ * belongs to a reachable broker. */
 bool mqtt_will_is_false(const struct mqtt_server *h, const struct mqtt_meta *meta);
-/* Those of earlier connections of a client, whose brokers did not answer.  BUSY: try again soon. */
+/* During a takeover, resolves the wills in `records` that the client's earlier brokers have left
+ * behind.  A will is published if it has no delay or if `is_clean` ends the session; otherwise it
+ * is discarded (MQTT-3.1.3-9).  Returns BUSY if the log cannot take a will now; the caller tries
+ * again soon. */
 MUST_USE enum err mqtt_wills_resolve_old(struct mqtt_server *h, const struct record_set *records,
                                          bool is_clean);
-/* Writes what is due.  False: some are left. */
+/* Publishes the will records that are due, and subtracts their number from the budget *left.
+ * Returns false if some are left. */
 bool mqtt_wills_write(struct mqtt_server *h, uint32_t *left);
-/* Each second. */
+/* Call this each second.  On the coordinator it sends the wills of lost brokers, and after a
+ * partition it checks whether the wills of this broker's clients were sent. */
 void mqtt_wills_tick(struct mqtt_server *h);
 
 #endif

@@ -1,19 +1,24 @@
-/* restore.c - what a start finds of sessions: their notes (save.h), and publishes with QoS 2 of
- * which only the log knows.
+/* restore.c - rebuilds the MQTT sessions when the broker starts.
  *
- * All clients are away then.  One that was connected when the process ended gets some seconds to
- * come back before its will is sent or its session ends. */
+ * The server first passes in each row that save.h wrote, in the order of their keys.  Then it
+ * passes in the QoS 2 publishes at the end of the log, whose identifiers may be missing from the
+ * rows.  Finally, mqtt_server_finish_restore() starts the timers of the sessions.
+ *
+ * All clients are disconnected at that point.  A client that was connected when the last process
+ * ended gets RETURN_MS to come back before its will is sent or its session expires. */
 #include "front/mqtt/mqtt.h"
 
 #include "core/types/vector.h"
 
 enum {
-    RETURN_MS      = 10000,   /* for clients that were connected */
-    CLOCK_GRACE_MS = 3600000, /* the clock may be wrong for so long after a start */
+    RETURN_MS = 10000, /* least time to reconnect for a client that was connected */
+    /* The wall clock may be wrong after a start.  So if a session with a longer expiry interval
+     * seems to have expired, it is kept for this time and then checked again. */
+    CLOCK_GRACE_MS = 3600000,
     MS_PER_S       = 1000,
 };
 
-/* ---- notes, by key ---- */
+/* ---- the rows, in the order of their keys ---- */
 
 static struct mqtt_session *
 find_or_make_session(struct mqtt_server *h, struct str client)
@@ -38,7 +43,8 @@ restore_flights(struct mqtt_session *s, struct str *row)
         struct flight *f = flight_put(&s->flights, id, lsn, flags & FLIGHT_WANTS_PUBREC);
         f->has_pubrec    = flags & FLIGHT_RECEIVED;
         f->is_retained   = flags & FLIGHT_RETAINED;
-        f->share = (uint32_t)(flags / FLIGHT_FLAGS); /* its place; see resolve_flight_shares() */
+        /* Still the share's index; see resolve_flight_shares(). */
+        f->share = (uint32_t)(flags / FLIGHT_FLAGS);
     }
 }
 
@@ -67,8 +73,9 @@ restore_session(struct mqtt_session *s, struct str row)
         if (!subscriptions_find(&s->resend_filters, filter))
             subscriptions_add(&s->resend_filters, filter);
     }
-    s->stamp = mqtt_field_get(&row);                     /* what others have of it may be older */
-    s->owner = mqtt_owner_of(mqtt_field_get_text(&row)); /* none in an older file */
+    /* Needed to recognise another broker's copy of the session as older. */
+    s->stamp = mqtt_field_get(&row);
+    s->owner = mqtt_owner_of(mqtt_field_get_text(&row)); /* missing in rows of older releases */
 }
 
 static void
@@ -107,7 +114,7 @@ restore_will(struct mqtt_session *s, struct str row)
     will.topic                 = mqtt_field_get_text(&row);
     will.headers               = mqtt_field_get_text(&row);
     will.body                  = mqtt_field_get_text(&row);
-    will.user                  = mqtt_field_get_text(&row); /* none before there were users */
+    will.user                  = mqtt_field_get_text(&row); /* missing in rows of older releases */
     s->has_saved_will          = true;
     if (mqtt_field_get(&row) != SAVED_WILL_IS_CURRENT &&
         server_mqtt(s->server)->saver.follows_orderly_stop) {
@@ -117,7 +124,7 @@ restore_will(struct mqtt_session *s, struct str row)
         return;
     }
     s->will = mqtt_will_new(&will);
-    if (!s->is_saved) /* of a session that was to end with its connection, only the will is left */
+    if (!s->is_saved) /* a session with expiry 0 has no main row; only its will is left */
         s->owner = mqtt_owner_of(will.user);
 }
 
@@ -166,7 +173,7 @@ mqtt_server_restore_state(void *home, struct str key, struct str body)
         restore_subscription(s, filter, body);
 }
 
-/* ---- the log ---- */
+/* ---- QoS 2 publishes in the log ---- */
 
 uint64_t
 mqtt_server_scan_from(const struct mqtt_server *h, struct str *text)
@@ -186,9 +193,10 @@ mqtt_server_restore_publish(void *home, uint64_t lsn, struct str headers)
         mqtt_set_awaiting_pubrel(s, meta.id, true);
 }
 
-/* ---- all was read ---- */
+/* ---- after everything was read ---- */
 
-/* Of what came by a share, the message has to be found in the log again. */
+/* Turns the share index of each message in flight into the share's number.  Also keeps the share's
+ * filter, which is needed to find the message in the log when it is sent again. */
 static void
 resolve_flight_shares(struct mqtt_session *s)
 {
@@ -203,7 +211,7 @@ resolve_flight_shares(struct mqtt_session *s)
     }
 }
 
-/* So many seconds after its client went away. */
+/* Returns the time `seconds` after the client disconnected, or now if that time has passed. */
 static struct mono
 after_disconnect(const struct mqtt_session *s, uint32_t seconds)
 {
@@ -228,7 +236,7 @@ start_session_timers(struct mqtt_session *s)
     if (was_connected) {
         s->left_at = server_wall(s->server);
         mqtt_position_pin(s);
-    } else { /* its record has a cursor: records.c looks */
+    } else { /* mqtt_records_reconcile() checks that its record has a cursor */
         s->position = (struct mqtt_position){.state = POSITION_PINNED, .lsn = s->lsn};
         list_init(&s->position.in);
     }

@@ -1,3 +1,15 @@
+/* save.c - collects changed sessions into batches of rows, and holds back output until a batch is
+ * on disk.  See save.h.
+ *
+ * A session passes through the lists of struct mqtt_saver:
+ *
+ *     mqtt_save_later()   later -> its row is added to a batch when `later_at` is reached
+ *     mqtt_save_now()     now -> writing -> its output is released when the batch is on disk
+ *
+ * A main row is encoded only when its batch is gathered, so many changes cost one row.  A session
+ * can be in `now` and `writing` at once, if it changes again during a commit.  That commit then
+ * releases only the first m->held_saving_bytes of the held output, and the rest waits for the next
+ * batch. */
 #include "front/mqtt/persist/save.h"
 
 #include "base/blob.h"
@@ -6,12 +18,13 @@
 #include "front/mqtt/mqtt.h"
 
 enum {
-    LATER_MS        = 250,
-    RETRY_MS        = 1000,
-    NOW_MAX         = 512, /* sessions in a list: publishes of all clients wait for its commit */
-    LATER_MAX       = 128, /* ... that only changed a little */
-    NEXT_BYTES_MAX  = 1 << 20, /* then they are written at once */
-    RECEIVED_IDLE_S = 60,      /* without a publish with QoS 2: the log needs no search */
+    LATER_MS = 250,
+    RETRY_MS = 1000,
+    /* Most sessions in a batch, because all clients' publishes wait for its commit. */
+    NOW_MAX         = 512,
+    LATER_MAX       = 128,     /* most sessions from the list `later` in a batch */
+    NEXT_BYTES_MAX  = 1 << 20, /* with more bytes queued, the batch is written at once */
+    RECEIVED_IDLE_S = 60, /* after so long without a QoS 2 publish, the next start skips the scan */
     BITS            = 8,
 };
 
@@ -61,7 +74,7 @@ mqtt_field_get_text(struct str *from)
     return s;
 }
 
-/* ---- when ---- */
+/* ---- scheduling ---- */
 
 static void write_batch(struct mqtt_server *h);
 static void release_all(struct mqtt_saver *n);
@@ -126,9 +139,10 @@ mqtt_save_now(struct mqtt_session *s)
         mqtt_save_await_commit(s);
 }
 
-/* ---- sessions ---- */
+/* ---- the main row of a session ---- */
 
-/* Where the client goes on in the log; as long as `seen` says it, there at the latest. */
+/* Returns the lsn at which the client resumes.  For a session that resumes by its vector, the lsn
+ * is only an upper bound. */
 static uint64_t
 resume_lsn(const struct mqtt_session *s)
 {
@@ -141,7 +155,9 @@ resume_lsn(const struct mqtt_session *s)
     return m && (lsn < m->resend.until || m->resend.rewinds) ? m->resend.until : lsn;
 }
 
-/* Identifiers whose messages are on disk.  The others are not known to be received. */
+/* Writes the identifiers that wait for PUBREL, but only those whose messages are on disk.  If a
+ * crash lost one of the other messages, the client's retry must not count as a duplicate.  The bits
+ * of those are cleared while the list is written, and set again afterwards. */
 static void
 put_received(struct buf *b, struct mqtt_session *s)
 {
@@ -172,8 +188,9 @@ put_received(struct buf *b, struct mqtt_session *s)
     }
 }
 
-/* What a share gives to others if the client does not come back is in the share's note, and what is
- * stored nowhere cannot be sent again. */
+/* Does this message in flight belong in the session's row?  A message that is not stored cannot be
+ * sent again.  A QoS 1 message of a share is in the share's row, because it goes to another member
+ * if the client does not come back. */
 static bool
 is_flight_saved(const struct flight *f)
 {
@@ -201,7 +218,8 @@ put_flights(struct buf *b, const struct mqtt_session *s)
     mem_free(f);
 }
 
-/* Where it goes on if that is still another broker's word; no note means that `lsn` says it. */
+/* Saves the vector of a session that resumes by its vector, and deletes that row once the lsn in
+ * the main row is enough. */
 static void
 save_seen(struct mqtt_server *h, struct mqtt_session *s)
 {
@@ -265,10 +283,11 @@ mqtt_save_drop_session(struct mqtt_session *s)
         add_row(h, LOCAL_STATE_DROP, make_key(&h->saver, SAVED_SEEN, s->client, STR("")), STR(""));
     add_row(h, LOCAL_STATE_DROP_ALL, make_key(&h->saver, SAVED_SESSION, s->client, STR("")),
             STR(""));
-    set_timer(h, server_now(h->server)); /* its client may have ended it, and relies on that */
+    /* At once: the client may have ended the session, and relies on that. */
+    set_timer(h, server_now(h->server));
 }
 
-/* ---- what belongs to them ---- */
+/* ---- the other rows ---- */
 
 void
 mqtt_save_subscription(struct mqtt_session *s, const struct subscription *w)
@@ -348,7 +367,7 @@ mqtt_save_membership(struct mqtt_server *h, struct str share, struct str body)
 {
     add_row(h, body.n > 0 ? LOCAL_STATE_PUT : LOCAL_STATE_DROP,
             make_key(&h->saver, SAVED_MEMBERSHIP, share, STR("")), body);
-    set_timer(h, server_now(h->server)); /* nobody says it again */
+    set_timer(h, server_now(h->server)); /* at once: no broker announces this change again */
 }
 
 void
@@ -376,7 +395,7 @@ save_shares(struct mqtt_server *h)
     }
 }
 
-/* ---- publishes with QoS 2 ---- */
+/* ---- the scan for QoS 2 publishes ---- */
 
 static void
 save_search_lsn(struct mqtt_server *h, uint64_t lsn)
@@ -402,7 +421,8 @@ mqtt_save_on_qos2_publish(struct mqtt_session *s)
     mqtt_save_now(s);
 }
 
-/* All notes are up to date: what they say need not be searched for. */
+/* When all sessions are saved, their rows have the identifiers of all earlier publishes, so the
+ * scan can begin at the end of the log.  After RECEIVED_IDLE_S without QoS 2, no scan is needed. */
 static void
 advance_search_lsn(struct mqtt_server *h)
 {
@@ -412,9 +432,9 @@ advance_search_lsn(struct mqtt_server *h)
         save_search_lsn(h, mono_reached(server_now(h->server), idle) ? 0 : server_lsn(h->server));
 }
 
-/* ---- writing ---- */
+/* ---- writing a batch ---- */
 
-/* All that was written to the client until now may leave once the note is on disk. */
+/* Marks everything written to the client so far as the output that this batch releases. */
 static void
 hold_until_commit(struct mqtt_session *s)
 {
@@ -425,6 +445,7 @@ hold_until_commit(struct mqtt_session *s)
     m->held_saving_bytes = m->held.n;
 }
 
+/* Adds the rows of the urgent sessions to `next`, and those of the others if they are due. */
 static void
 gather_batch(struct mqtt_server *h)
 {
@@ -435,7 +456,7 @@ gather_batch(struct mqtt_server *h)
     {
         struct mqtt_session *s = LIST_OF(at, struct mqtt_session, save_link);
         if (!list_is_empty(
-                &s->commit_link)) /* its note is on disk, but not yet at another broker */
+                &s->commit_link)) /* its last row is on disk, but its replica is not acknowledged */
             continue;
         if (left-- == 0)
             return;
@@ -454,7 +475,7 @@ gather_batch(struct mqtt_server *h)
         if (!is_later)
             break;
         if (left-- == 0)
-            return; /* the rest is due, and follows */
+            return; /* the rest stays due, and goes into the next batch */
         list_remove(at);
         save_session(h, LIST_OF(at, struct mqtt_session, save_link));
     }
@@ -483,7 +504,7 @@ write_batch(struct mqtt_server *h)
     struct mqtt_saver *n = &h->saver;
     if (!n->sent) {
         gather_batch(h);
-        if (n->next.n == 0) { /* it was written before */
+        if (n->next.n == 0) { /* an earlier batch has written everything */
             release_all(n);
             return;
         }
@@ -502,7 +523,7 @@ mqtt_server_save_all(struct mqtt_server *h)
         server_note(h->server, take_batch(&h->saver));
 }
 
-/* ---- what waits for them ---- */
+/* ---- holding back output ---- */
 
 static bool
 is_waiting(const struct mqtt_session *s)
@@ -542,7 +563,8 @@ mqtt_write_large(struct conn *c, struct mqtt_conn *m, const struct large_body *b
         return;
     }
     mqtt_hold(c, m);
-    if (m->held_large.blob) { /* rare: the same message, by two filters */
+    /* A second large body is copied.  That is rare: one message that matches two filters. */
+    if (m->held_large.blob) {
         conn_write(c, body->bytes);
         return;
     }
@@ -592,7 +614,7 @@ release_output(struct mqtt_session *s)
     list_remove(&s->commit_link);
     if (!m || m->resubscribe || conn_is_closing(c))
         return;
-    mqtt_hold(c, m); /* what was written since comes behind it */
+    mqtt_hold(c, m); /* keep the order: newer output goes behind the held bytes */
     size_t sure = s->is_save_urgent ? m->held_saving_bytes : m->held.n;
     write_held(c, m, sure);
     buf_consume(&m->held, sure);
@@ -634,7 +656,7 @@ mqtt_save_on_replica_done(struct mqtt_session *s)
         set_timer(h, server_now(h->server));
 }
 
-/* Without the disk, clients are served as before. */
+/* The disk has failed: releases the waiting clients, whose sessions are saved later. */
 static void
 release_unsaved(struct mqtt_saver *n)
 {
@@ -676,7 +698,7 @@ mqtt_server_on_saved(struct mqtt_server *h, enum err err)
         schedule_later(h);
 }
 
-/* ---- life ---- */
+/* ---- setup ---- */
 
 void
 mqtt_saver_init(struct mqtt_server *h)

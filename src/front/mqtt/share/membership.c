@@ -1,3 +1,12 @@
+/* membership.c - the draw, and the reassignment of messages whose winner has left.  See
+ * membership.h.
+ *
+ * find_deliverer() follows one message through time.  It draws among the members at the message's
+ * stamp.  If the winner has left since, it draws again among the members at the stamp of that
+ * departure, and so on, until it finds a broker that has not left.
+ *
+ * A departing broker's vector `finished` is trusted only if that broker knew all changes up to the
+ * draw that it won.  Otherwise it may have skipped the message as another broker's. */
 #include "front/mqtt/share/membership.h"
 
 #include "base/check.h"
@@ -7,17 +16,18 @@
 
 #include <string.h>
 
-enum { REASSIGNMENTS_MAX = 64 }; /* through which a message may go */
+/* Most draws for one message.  After these, every broker delivers the message. */
+enum { REASSIGNMENTS_MAX = 64 };
 #define STAYS UINT64_MAX
 
-/* ---- what is known ---- */
+/* ---- the known changes ---- */
 
 static void
 copy_vector(struct vector *to, const struct vector *from)
 {
     vector_init(to);
     enum err e = vector_copy(to, from);
-    CHECK(e == ERR_OK); /* no longer than the one that there is */
+    CHECK(e == ERR_OK); /* the copy is no longer than its valid original */
 }
 
 static void
@@ -74,7 +84,8 @@ membership_get_broker(struct membership *t, uint64_t id)
     return &t->at[t->count++];
 }
 
-/* Another broker may have said something of it at the same stamp. */
+/* Orders the changes of one broker.  Stamps can be equal, because the coordinator also writes
+ * changes for a lost broker; the stream of the record then decides. */
 static bool
 is_later(const struct membership_change *a, const struct membership_change *b)
 {
@@ -99,10 +110,11 @@ membership_add_change(struct membership *t, uint64_t id, const struct membership
     return true;
 }
 
-/* ---- who has a message ---- */
+/* ---- the broker that delivers a message ---- */
 
-/* Behind the steps up to this stamp.  Of so long ago that nobody knows any more, `me` has to look
- * after itself. */
+/* Returns the broker's number of members after all its changes up to `stamp`. If those changes are
+ * forgotten, `me` assumes that it had one member and the others none, so that no message is
+ * lost. */
 static uint32_t
 members_at(const struct membership_broker *b, uint64_t me, uint64_t stamp)
 {
@@ -131,9 +143,9 @@ draw_broker(const struct membership *t, uint64_t me, struct mark m, uint64_t sta
     return winner;
 }
 
-/* How a broker left that was there at some stamp. */
+/* The first departure of a broker after some stamp, that is, its first change to 0 members. */
 struct leaving {
-    uint64_t             stamp; /* STAYS: it did not */
+    uint64_t             stamp; /* STAYS: the broker has not left */
     const struct vector *finished;
 };
 
@@ -147,7 +159,7 @@ find_leaving(const struct membership_broker *b, uint64_t stamp)
     return l;
 }
 
-/* When the next one came, of whatever broker. */
+/* Returns the stamp of the first change after `stamp` that gives any broker members, or STAYS. */
 static uint64_t
 next_join_stamp(const struct membership *t, uint64_t stamp)
 {
@@ -162,8 +174,8 @@ next_join_stamp(const struct membership *t, uint64_t stamp)
     return at;
 }
 
-/* Did it know all steps up to this stamp when it left?  Else it may have taken what was its to
- * deliver for that of another one. */
+/* Did the departing broker know all changes up to `stamp`? If not, it may have skipped its own
+ * messages as those of another broker. */
 static bool
 knew_all(const struct membership *t, const struct leaving *l, uint64_t stamp)
 {
@@ -175,7 +187,7 @@ knew_all(const struct membership *t, const struct leaving *l, uint64_t stamp)
     return true;
 }
 
-/* Has somebody made so many steps since that nobody knows any more who was there? */
+/* Has any broker made so many changes since `stamp` that its members at that time are forgotten? */
 static bool
 is_forgotten(const struct membership *t, uint64_t stamp)
 {
@@ -194,7 +206,8 @@ membership_is_empty(const struct membership *t)
     return change_count == 0;
 }
 
-/* 0: nobody.  *is_done: one who left had done it. */
+/* Returns the broker that is responsible for the message now, or 0 if no broker has members.  Sets
+ * *is_done if a broker that has left had finished the message. */
 static uint64_t
 find_deliverer(const struct membership *t, uint64_t me, struct membership_message m, bool *is_done)
 {
@@ -241,10 +254,11 @@ membership_member_count(const struct membership *t, uint64_t id)
     return b ? members_at(b, 0, STAYS) : 0;
 }
 
-/* ---- what was left ---- */
+/* ---- the start of a backlog scan ---- */
 
-/* Do all that were there look after what was left, or did they until they left?  If nobody was,
- * that is for the first that came then. */
+/* Have other brokers taken over the unfinished messages of this departure?  The heirs are the
+ * brokers that had members then, or else the first that got one later.  Each heir must still be
+ * there, or must have known of the departure when it left. */
 static bool
 is_settled(const struct membership *t, const struct leaving *l)
 {
@@ -281,19 +295,21 @@ membership_lower_vector(struct vector *v, const struct vector *to, bool is_first
     }
 }
 
-/* May somebody else have to look after what was left by this step of `t`, since `step` is known? */
+/* Can the new `change` reassign messages that the departure `left` has left unfinished?  It can if
+ * the change precedes the departure, and so alters its heirs; if the change is itself a departure
+ * that did not know of `left`; or if no heir has taken over yet. */
 static bool
 is_affected(const struct membership *t, const struct membership_change *left,
             const struct membership_change *change)
 {
-    return left->stamp >= change->stamp || /* it says who was there then */
-           (change->members == 0 &&
-            !vector_has(&change->finished, left->mark)) || /* unknown to who leaves */
+    return left->stamp >= change->stamp ||
+           (change->members == 0 && !vector_has(&change->finished, left->mark)) ||
            !is_settled(t, &(struct leaving){left->stamp, &left->finished});
 }
 
-/* Who left had taken messages in `had` for those of others, as far as they are behind a step that
- * it did not know. */
+/* Lowers *above to the stamp of the first change that the departing broker did not know.  After
+ * that change, the broker may have skipped its own messages, although they are within
+ * `finished`. */
 static void
 lower_stamp(const struct membership *t, const struct membership_change *left, uint64_t *above)
 {
@@ -327,5 +343,5 @@ membership_find_scan_start(const struct membership *before, const struct members
 {
     *start = (struct scan_start){.above = change->stamp};
     lower_to_leavers(before, change, start);
-    lower_to_leavers(now, change, start); /* with the step itself */
+    lower_to_leavers(now, change, start); /* `now` includes the change itself */
 }

@@ -1,43 +1,60 @@
-/* membership.h - which broker delivers a message of a shared subscription with members at several.
+/* membership.h - decides which broker delivers a message of a shared subscription that has members
+ * at several brokers.
  *
- * Each broker says how many members are connected to it.  A step, such as "3 members", counts for
- * messages with a higher stamp than its record has.  So all brokers agree on who delivers a
- * message, whenever it reaches them and however far behind they are: each member has a ticket, and
- * a draw by the message's number decides (rendezvous hashing).
+ * Every broker has every message, and exactly one broker should deliver it, without asking the
+ * others.  So each broker announces in a record how many members are connected to it.  Such a
+ * "change" applies to all messages with a higher stamp than the record's.  For a message, each
+ * member has one ticket, which is hashed with the message's mark, and the broker with the highest
+ * hash wins this "draw" (rendezvous hashing).  Brokers that know the same changes agree on the
+ * winner, whenever the message reaches them and however far they lag.
  *
- * A broker whose last member leaves says what it has done with all that was its to deliver.  The
- * rest goes to those that are there, by another draw; if nobody is, to the first that comes.  The
- * same holds for a broker that is lost, with the place that it told last.
+ * For example, A announces 2 members at stamp 10, and B announces 1 member at stamp 20.  Then A
+ * delivers all messages with the stamps 11 to 20, and about two thirds of the later ones.
  *
- * What was passed over before a step was known may be ours by it: membership_is_newly_mine() says
- * of older messages which these are.  While steps spread, a message may be delivered twice, but
- * none is lost. */
+ * When a broker's last member leaves, the broker announces 0 members, together with a vector of the
+ * messages that it has finished.  Its unfinished messages go to the remaining brokers by another
+ * draw, or, if there are none, to the first broker that gets a member.  A broker that is lost is
+ * treated in the same way, with the last progress that it published.
+ *
+ * A broker may learn of a change after it has skipped messages that the change assigns to it.  It
+ * must then scan its backlog again: membership_find_scan_start() says from where, and
+ * membership_is_newly_mine() selects the messages.  While a change spreads, a message may be
+ * delivered twice, but none is lost.
+ *
+ * This module only computes.  membership_records.h connects it to records and shares.  A broker's
+ * id, also called `me` for this broker, is the hash of its origin.  A zeroed struct membership is
+ * empty. */
 #ifndef FRONT_MQTT_SHARE_MEMBERSHIP_H
 #define FRONT_MQTT_SHARE_MEMBERSHIP_H
 
 #include "core/types/types.h"
 
 enum {
-    MEMBERSHIP_CHANGES_MAX = 32, /* that are remembered of a broker */
-    MEMBERSHIP_TICKETS_MAX = 15, /* more of a broker get no more tickets */
+    MEMBERSHIP_CHANGES_MAX = 32, /* most changes that are remembered for each broker */
+    MEMBERSHIP_TICKETS_MAX = 15, /* further members at one broker get no tickets */
 };
 
+/* One announcement: from `stamp` on, a broker has this number of connected members. */
 struct membership_change {
-    uint64_t      stamp;
-    uint32_t      members;
-    struct mark   mark;     /* of its record */
-    struct vector finished; /* members 0: what was its to deliver in there is done */
+    uint64_t    stamp;
+    uint32_t    members;
+    struct mark mark; /* the mark of the change's record */
+    /* If `members` is 0: the broker has delivered its part of these messages. */
+    struct vector finished;
 };
 
 struct membership_broker {
     uint64_t                 id;
     uint32_t                 change_count;
     struct membership_change change[MEMBERSHIP_CHANGES_MAX]; /* the newest first */
-    bool                     is_truncated;                   /* there were more */
-    uint32_t                 sessions; /* of the group, with those that are away */
-    struct vector            progress; /* as `had`, while it is there; not in copies */
+    /* The array has been full, so older changes may be missing. */
+    bool     is_truncated;
+    uint32_t sessions; /* the broker's members, including disconnected ones */
+    /* Like `finished`, but published while the broker has members.  membership_copy() omits it. */
+    struct vector progress;
 };
 
+/* Everything that is known of one share's members at all brokers. */
 struct membership {
     struct membership_broker *at;
     uint32_t                  count, cap;
@@ -49,32 +66,40 @@ struct membership_message {
 };
 
 void membership_fini(struct membership *t);
-/* For membership_fini(). */
+/* Initialises `to` as a deep copy of `from`. The caller frees it with membership_fini(). */
 void membership_copy(struct membership *to, const struct membership *from);
-/* Copied, in whatever order they come.  False: it is known, or too old. */
+/* Adds a copy of a change of the broker `id`. Changes may arrive in any order.  Returns false if
+ * the change is known already, or is older than all MEMBERSHIP_CHANGES_MAX remembered ones. */
 bool membership_add_change(struct membership *t, uint64_t id,
                            const struct membership_change *change);
-/* It is added if it is new. */
+/* Returns the entry of the broker `id`, and adds it if it is new.  Adding an entry invalidates the
+ * pointers that were returned earlier. */
 struct membership_broker *membership_get_broker(struct membership *t, uint64_t id);
-/* To the lower mark of each stream; `is_first`: to that of `to`. */
+/* Lowers each stream of `v` to its position in `to`, if that is lower.  With `is_first`, `v`
+ * becomes a copy of `to` instead, which starts a minimum over several vectors. */
 void membership_lower_vector(struct vector *v, const struct vector *to, bool is_first);
-/* Has it never had a member, as far as is known? */
+/* Is no change of any broker known? */
 bool membership_is_empty(const struct membership *t);
-/* Members that it has now. */
+/* Returns the number of members in the newest change of the broker `id`, or 0 if none is known. */
 uint32_t membership_member_count(const struct membership *t, uint64_t id);
 
-/* Has `me` to deliver it? */
+/* Is the broker `me` responsible for the message, by the first draw or because earlier winners have
+ * left? */
 bool membership_is_mine(const struct membership *t, uint64_t me, struct membership_message m);
-/* Has `me` to deliver it now, and had not `before`? */
+/* Must the broker `me` deliver an old message because of the changes between `before` and `now`? It
+ * must if the message falls to it now, did not fall to it before, and was not finished by a broker
+ * that has left. */
 bool membership_is_newly_mine(const struct membership *before, const struct membership *now,
                               uint64_t me, struct membership_message m);
-/* Where to look for what membership_is_newly_mine() may say of, since a step is known: all of it
- * has a higher stamp than `above`, or is not in `behind`. */
+/* The start of a backlog scan.  Each message that the scan must find has a higher stamp than
+ * `above`, or lies outside the vector `behind`. */
 struct scan_start {
     uint64_t      above;
-    struct vector behind;   /* by vector_fini() */
-    bool          is_known; /* else there is only `above` */
+    struct vector behind;   /* the caller frees it with vector_fini() */
+    bool          is_known; /* false: `behind` is unused, and only `above` counts */
 };
+/* Sets *start so that a scan finds all messages for which membership_is_newly_mine() is true.
+ * `now` is `before` with `change` added. */
 void membership_find_scan_start(const struct membership *before, const struct membership *now,
                                 const struct membership_change *change, struct scan_start *start);
 

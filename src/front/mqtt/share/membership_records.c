@@ -12,16 +12,16 @@
 #include <string.h>
 
 enum {
-    LOST_MS      = 5000, /* a broker that is out of reach for so long delivers nothing */
-    AGAIN_TICKS  = 3,    /* until a record that was written is known here */
+    LOST_MS      = 5000, /* a broker that is unreachable for so long loses its members */
+    AGAIN_TICKS  = 3,    /* seconds to wait for our own record before writing it again */
     RENEW_TICKS  = 10,
-    RENEW_MAX    = 8, /* places in a second */
+    RENEW_MAX    = 8, /* most progress records in a second */
     FORGET_TICKS = 60,
 };
 
 #define PROGRESS_SUFFIX "/place"
 
-/* ---- all of them ---- */
+/* ---- the tables of origins and memberships ---- */
 
 static bool
 is_any(const void *value, const void *key)
@@ -93,7 +93,7 @@ own_id(const struct server *s)
     return hash64(server_origin(s));
 }
 
-/* ---- what is done ---- */
+/* ---- this broker's finished messages ---- */
 
 static void
 set_vector(struct vector *to, const struct vector *from)
@@ -102,7 +102,8 @@ set_vector(struct vector *to, const struct vector *from)
         vector_reset(to);
 }
 
-/* What lies before an lsn.  False: it is so far back that only the disk knows. */
+/* Initialises `v` to the vector of the messages before `lsn`. Returns false if that part of the log
+ * is no longer in memory. */
 static bool
 vector_at(struct server *s, uint64_t lsn, struct vector *v)
 {
@@ -111,7 +112,7 @@ vector_at(struct server *s, uint64_t lsn, struct vector *v)
     return server_vector_at(s, lsn, v, &stamp);
 }
 
-/* What this broker is known to have done. */
+/* If t->finished is empty, fills it from this broker's last records. */
 static void
 default_finished(struct mqtt_membership *t, uint64_t me)
 {
@@ -122,7 +123,9 @@ default_finished(struct mqtt_membership *t, uint64_t me)
         set_vector(&t->finished, &b->change[0].finished);
 }
 
-/* The share's place is that of the group from now on.  False: nobody could say where that is. */
+/* The last member has left: sets t->finished, and leaves the rest of the backlog to the other
+ * brokers.  Returns false, and keeps the backlog, if the share's position cannot be expressed as a
+ * vector and no earlier record has one. */
 static bool
 release_backlog(struct mqtt_membership *t, struct mqtt_share *s)
 {
@@ -137,12 +140,12 @@ release_backlog(struct mqtt_membership *t, struct mqtt_share *s)
         return false;
     for (uint32_t i = 0; i < t->scan_count; i++)
         membership_lower_vector(&t->finished, &t->scan[i].from, false);
-    mqtt_share_skip_to_end(s); /* with the subscription of a duty */
+    mqtt_share_skip_to_end(s); /* also closes the reader of a backlog scan */
     free_scans(t);
     return true;
 }
 
-/* A member whose user lost the right to read gets no messages, so none may be set aside for it. */
+/* A member whose user has lost the right to read gets no messages, so it must not get a ticket. */
 static uint32_t
 count_connected(const struct mqtt_share *s)
 {
@@ -160,7 +163,7 @@ write_soon(struct mqtt_server *h, struct mqtt_membership *t)
     mqtt_records_schedule(h);
 }
 
-/* ---- records ---- */
+/* ---- writing records ---- */
 
 static void
 write_key(struct buf *out, const struct mqtt_membership *t, uint64_t broker)
@@ -177,11 +180,12 @@ write_finished(const struct server *s, struct buf *body, const struct vector *fi
     render(body, STR(",\"had\":\""));
     size_t before = body->n;
     if (cursor_encode(body, cursor_cluster_tag(server_facts(s)->cluster), 0, finished) != ERR_OK)
-        body->n = before; /* thousands of streams: nobody knows */
+        body->n = before; /* too many streams: an empty cursor claims no finished messages */
     render(body, STR("\"}"));
 }
 
-/* Key and body of a record of a broker. */
+/* Writes the header line of a record about `broker` to h->text, and the start of its body to
+ * h->payload.  `end` is the suffix of the key. */
 static void
 begin_record(struct mqtt_server *h, const struct mqtt_membership *t, struct str broker,
              const char *end)
@@ -199,7 +203,8 @@ begin_record(struct mqtt_server *h, const struct mqtt_membership *t, struct str 
     render_text(body, broker);
 }
 
-/* Of this broker, or of one that is lost.  False: not now. */
+/* Publishes a change of this broker, or of a lost one.  Returns false if the log cannot take it
+ * now. */
 static bool
 publish_members(struct mqtt_server *h, const struct mqtt_membership *t, struct str broker,
                 uint32_t members, uint32_t sessions, const struct vector *finished)
@@ -213,7 +218,7 @@ publish_members(struct mqtt_server *h, const struct mqtt_membership *t, struct s
     return mqtt_records_publish(h, buf_str(&h->text), buf_str(&h->payload));
 }
 
-/* Where this broker is in the group. */
+/* Publishes how far this broker has finished its part of the messages. */
 static bool
 publish_progress(struct mqtt_server *h, const struct mqtt_membership *t,
                  const struct vector *finished)
@@ -223,10 +228,11 @@ publish_progress(struct mqtt_server *h, const struct mqtt_membership *t,
     return mqtt_records_publish(h, buf_str(&h->text), buf_str(&h->payload));
 }
 
-/* ---- members here ---- */
+/* ---- local members ---- */
 
-/* What this broker did in the group before it started is known by its records alone.  NULL: not
- * now. */
+/* Connects a local share to its membership.  If the records still show members here, they are from
+ * before a restart, so the broker first announces 0 members with its last published progress.
+ * Returns NULL if records cannot be written now. */
 static struct mqtt_membership *
 attach_share(struct mqtt_server *h, struct mqtt_share *s)
 {
@@ -258,9 +264,9 @@ mqtt_membership_update(struct mqtt_share *s)
         return;
     if (members == 0 && t->members > 0 &&
         membership_member_count(&t->membership, own_id(h->server)) == 0)
-        return; /* this broker does not know yet what its first member brought */
+        return; /* wait for the record of the first member, which may bring a backlog */
     if (members == 0 && (t->members > 0 || t->sessions == UINT32_MAX) && !release_backlog(t, s))
-        return; /* its messages wait for members here */
+        return; /* the backlog stays here, and waits for local members */
     t->members  = members;
     t->sessions = s->count;
     write_soon(h, t);
@@ -279,8 +285,8 @@ mqtt_membership_detach(struct mqtt_share *s)
     s->membership            = NULL;
 }
 
-/* Nothing before it is left to do for this broker once it has members: neither what is new nor what
- * others have left. */
+/* Sets t->finished for a broker that gets its first member.  The vector must cover neither new
+ * messages nor those that departed brokers have left unfinished. */
 static void
 init_finished(struct mqtt_server *h, struct mqtt_membership *t)
 {
@@ -320,9 +326,10 @@ mqtt_memberships_write(struct mqtt_server *h)
     return true;
 }
 
-/* ---- steps ---- */
+/* ---- receiving changes ---- */
 
-/* All with a higher stamp lies from there on. */
+/* Returns an lsn before which no message has a higher stamp than `stamp`. If all samples are too
+ * new, returns the lsn of the oldest. */
 static uint64_t
 first_above(const struct mqtt_memberships *all, uint64_t stamp)
 {
@@ -337,6 +344,8 @@ first_above(const struct mqtt_memberships *all, uint64_t stamp)
     return lsn;
 }
 
+/* Queues the backlog scan for a new change, or merges it into the last scan if the queue is
+ * full. */
 static void
 add_scan(struct mqtt_server *h, struct mqtt_membership *t, const struct membership *before,
          const struct membership_change *change)
@@ -348,7 +357,7 @@ add_scan(struct mqtt_server *h, struct mqtt_membership *t, const struct membersh
     struct scan_start start;
     membership_find_scan_start(before, &t->membership, change, &start);
     if (!vector_at(h->server, first_above(&h->memberships, start.above), &from))
-        set_vector(&from, &t->finished); /* it lies further back */
+        set_vector(&from, &t->finished); /* not in memory: start at what this broker has finished */
     if (start.is_known)
         membership_lower_vector(&from, &start.behind, false);
     if (joins) {
@@ -460,7 +469,7 @@ apply_change(struct mqtt_server *h, struct mqtt_membership *t, uint64_t id,
         mqtt_share_resume(t->here);
     }
     if (is_new && t->here && id == own_id(h->server))
-        mqtt_membership_update(t->here); /* they may have left meanwhile */
+        mqtt_membership_update(t->here); /* the members may have left meanwhile */
     membership_fini(&before);
 }
 
@@ -470,7 +479,7 @@ mqtt_server_on_share_record(struct mqtt_server *h, const struct record *r, uint6
     struct json_members m;
     const char         *why;
     struct str          share, broker;
-    if (json_parse(r->body, &m, &why) != ERR_OK) /* or empty: the group is forgotten */
+    if (json_parse(r->body, &m, &why) != ERR_OK) /* this includes the empty body of a deletion */
         return;
     const struct json_value *text = json_member(&m, STR("share")),
                             *of   = json_member(&m, STR("broker"));
@@ -495,7 +504,7 @@ mqtt_server_on_share_record(struct mqtt_server *h, const struct record *r, uint6
     mem_free(room);
 }
 
-/* ---- what a broker has to deliver ---- */
+/* ---- the messages that this broker delivers ---- */
 
 static struct membership_message
 message_of(const struct entry *e)
@@ -538,7 +547,8 @@ mqtt_membership_end_scan(struct mqtt_membership *t)
 
 /* ---- each second ---- */
 
-/* Another one has taken this broker for lost, or its record did not get through. */
+/* Writes this broker's record again if the known count differs from the real one.  The coordinator
+ * may have taken this broker for lost, or the record may not have been stored. */
 static void
 check_own_record(struct mqtt_server *h, struct mqtt_membership *t)
 {
@@ -548,8 +558,8 @@ check_own_record(struct mqtt_server *h, struct mqtt_membership *t)
         write_soon(h, t);
 }
 
-/* The place is behind all that it had to look at again, and behind its last step: what lies before
- * is done. */
+/* Publishes this broker's progress, and returns whether it did.  The share's position counts as
+ * finished only when no backlog scan is left and the share has passed this broker's last change. */
 static bool
 renew_progress(struct mqtt_server *h, struct mqtt_membership *t)
 {
@@ -566,7 +576,7 @@ renew_progress(struct mqtt_server *h, struct mqtt_membership *t)
     return is_published;
 }
 
-/* The coordinator speaks for them. */
+/* On the coordinator: announces 0 members for each broker that is lost. */
 static void
 replace_lost(struct mqtt_server *h, struct mqtt_membership *t)
 {
@@ -583,7 +593,8 @@ replace_lost(struct mqtt_server *h, struct mqtt_membership *t)
     }
 }
 
-/* True: the team is gone. */
+/* Frees a membership that has had no sessions for FORGET_TICKS seconds; the coordinator also
+ * deletes its records.  Returns true if it was freed. */
 static bool
 forget_if_idle(struct mqtt_server *h, struct mqtt_membership *t)
 {
@@ -635,11 +646,11 @@ mqtt_memberships_tick(struct mqtt_server *h)
             replace_lost(h, t);
         if (left > 0 && t->ticks % RENEW_TICKS == 0 && server_has_others(h->server))
             left -= renew_progress(h, t);
-        at -= forget_if_idle(h, t); /* another may lie there now */
+        at -= forget_if_idle(h, t); /* the removal may have moved another entry into this slot */
     }
 }
 
-/* ---- life ---- */
+/* ---- setup ---- */
 
 void
 mqtt_memberships_init(struct mqtt_server *h)

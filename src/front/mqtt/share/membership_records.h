@@ -1,18 +1,26 @@
-/* membership_records.h - how many members a shared subscription has at each broker, as records:
+/* membership_records.h - tells all brokers how many members a shared subscription has at each of
+ * them.
  *
- *     mqtt-share/GROUP/BROKER         {"share":"$share/g/a/#","broker":"lamp:3000","members":2,
- *                                      "sessions":3,"had":"AQ..."}
- *     mqtt-share/GROUP/BROKER/place   without members and sessions, every 10 s, in case it dies
+ * membership.h decides from these numbers which broker delivers a message.  This module publishes
+ * the numbers as records, and applies the records of all brokers:
  *
- * GROUP and BROKER are hashes.  membership.h says what follows from them.  If a broker is lost, the
- * coordinator writes in its place that it has no members.  A group that has no session anywhere is
- * forgotten a minute later.
+ *     mqtt-share/GROUP/BROKER        {"share":"$share/g/a/#","broker":"lamp:3000","members":2,
+ *                                     "sessions":3,"had":"AQ..."}
+ *     mqtt-share/GROUP/BROKER/place  the same without "members" and "sessions"
  *
- * Each broker notes what it was told, since a record of the past is not kept.  One that starts has
- * lost what it had still to look at: it says first that it has no members, and then goes on like
- * any other that comes.
+ * GROUP and BROKER are hashes of the share's text and the broker's origin. "members" counts the
+ * connected members, and "sessions" includes the disconnected ones. "had" is a cursor before which
+ * the broker has finished its part of the messages.  A broker that delivers messages publishes this
+ * progress in the second record every 10 s, in case it dies.
  *
- * A cluster of one broker has no such records.  While a broker of an older release is reachable,
+ * If a broker is unreachable for 5 s, the coordinator announces 0 members on its behalf.  A share
+ * that has no session at any broker is forgotten after a minute.
+ *
+ * The store keeps only the newest record of a key, but the draw needs earlier changes too, so each
+ * broker saves them locally.  Unfinished backlog scans are not saved.  A restarted broker therefore
+ * first announces 0 members, and then joins like any other broker.
+ *
+ * A cluster of one broker writes no such records.  While a broker of an older release is reachable,
  * each broker delivers all messages to its own members. */
 #ifndef FRONT_MQTT_SHARE_MEMBERSHIP_RECORDS_H
 #define FRONT_MQTT_SHARE_MEMBERSHIP_RECORDS_H
@@ -28,74 +36,87 @@ struct mqtt_share;
 
 enum { BACKLOG_SCANS_MAX = 2, STAMP_SAMPLES = 64 };
 
-/* Older messages, of which some may be for this broker since a step is known. */
+/* A second pass over old messages, to find those that a membership change has assigned to this
+ * broker.  `before` and `now` are the memberships around the change, and the scan starts after the
+ * vector `from`. */
 struct backlog_scan {
     struct membership before, now;
     struct vector     from;
-    uint64_t          until; /* an lsn */
-    struct sub       *sub;   /* of the share's carrier; NULL: it is not read now */
-    uint64_t          lsn;   /* where it goes on then; 0: behind `from` */
+    uint64_t          until; /* the lsn at which the scan ends */
+    struct sub       *sub;   /* the reader, owned by the share's owner; NULL: not being read */
+    uint64_t          lsn;   /* where reading resumes without `sub`; 0: after `from` */
 };
 
+/* This broker's view of one share across the cluster.  It exists even without local members. */
 struct mqtt_membership {
-    struct str         share; /* its text, which lies behind it */
+    struct str         share; /* "$share/NAME/FILTER", stored after this struct */
     struct membership  membership;
-    struct mqtt_share *here;              /* NULL: no session of this broker is in it */
-    uint32_t           members, sessions; /* here; UINT32_MAX: no record says it */
-    struct vector      finished;          /* for the next record */
-    struct backlog_scan
-                scan[BACKLOG_SCANS_MAX]; /* the first is read; later ones become the second */
-    uint32_t    scan_count;
-    struct list due;              /* in mqtt_teams.due: a record is to be written */
-    uint64_t    own_change_lsn;   /* of the last one of this broker */
-    uint64_t    first_change_lsn; /* of the first step; before, each broker has all messages */
-    bool        has_announced;    /* others know that this broker is in it */
-    bool        has_moved;        /* its place has, since the others were told */
-    uint32_t    ticks;            /* since this broker wrote one */
-    uint32_t    idle_ticks;       /* since there was a session anywhere */
+    struct mqtt_share *here; /* the local share; NULL: no local session is a member */
+    /* The local counts to announce; `sessions` is UINT32_MAX before the first. */
+    uint32_t      members, sessions;
+    struct vector finished; /* the value of "had" for the next record */
+    /* The first scan is running.  Further scans are merged into the second. */
+    struct backlog_scan scan[BACKLOG_SCANS_MAX];
+    uint32_t            scan_count;
+    struct list         due;            /* link in mqtt_memberships.due */
+    uint64_t            own_change_lsn; /* lsn of the record of this broker's last change */
+    /* lsn of the first change; each broker delivers all earlier messages. */
+    uint64_t first_change_lsn;
+    bool     has_announced; /* this process has published a change */
+    bool     has_moved;     /* a message was sent since the progress was last published */
+    uint32_t ticks;         /* seconds since this broker published its last change */
+    uint32_t idle_ticks;    /* seconds since any broker had a session in the share */
 };
 
-/* What lies before this lsn has no higher stamp. */
+/* No message before `lsn` has a higher stamp than `stamp`. Samples translate the stamp at which a
+ * scan must start into a position. */
 struct stamp_sample {
     uint64_t lsn, stamp;
 };
 
 struct mqtt_memberships {
-    struct map          all;     /* by share */
-    struct map          origins; /* "host:port" of brokers, by hash */
+    struct map          all;     /* each struct mqtt_membership, by the text of its share */
+    struct map          origins; /* "host:port" of brokers, by its hash */
     struct list         due;
-    struct stamp_sample sample[STAMP_SAMPLES]; /* a ring, one each second */
+    struct stamp_sample sample[STAMP_SAMPLES]; /* a ring, with one sample for each second */
     uint32_t            ticks;
 };
 
-/* "host:port" of a broker, by its hash; NULL: nobody told of it. */
+/* Returns the "host:port" of the broker with this id, or NULL if it was never remembered.  The text
+ * is valid until mqtt_memberships_fini(). */
 const char *mqtt_origin(const struct mqtt_server *h, uint64_t id);
-uint64_t    mqtt_remember_origin(struct mqtt_server *h, struct str origin);
+/* Keeps a copy of a broker's "host:port", and returns its id, the hash of that text. */
+uint64_t mqtt_remember_origin(struct mqtt_server *h, struct str origin);
 
 void mqtt_memberships_init(struct mqtt_server *h);
 void mqtt_memberships_fini(struct mqtt_server *h);
-/* At a start, and each second. */
+/* Adds a sample of the end of the log.  The broker does this at its start, and then each second. */
 void mqtt_memberships_sample(struct mqtt_server *h);
 
-/* What a note says of it. */
+/* During the start: restores the changes of `share` from its saved row. */
 void mqtt_membership_restore(struct mqtt_server *h, struct str share, struct str row);
-/* Members of the share came or left.  When the last one leaves, so does the share's place. */
+/* Counts the share's local members, and schedules a record if the counts have changed.  Call it
+ * when members join, leave, connect or disconnect.  When the last connected member has gone, the
+ * share gives up its backlog to the other brokers and moves to the end of the log. */
 void mqtt_membership_update(struct mqtt_share *s);
-/* The share is about to be freed. */
+/* Detaches a share that is about to be freed, and announces that this broker has no members. */
 void mqtt_membership_detach(struct mqtt_share *s);
-/* Is this broker to deliver the message? */
+/* Is this broker to deliver the message `e`? Every broker delivers a message from before the first
+ * change, and every message while a broker of an older release is reachable. */
 bool mqtt_membership_is_mine(const struct server *s, const struct mqtt_membership *t,
                              const struct entry *e);
-/* What is to be looked at again, before all that is new; NULL: nothing. */
+/* Returns the backlog scan that the share must finish before it reads new messages, or NULL. */
 struct backlog_scan *mqtt_membership_scan(struct mqtt_membership *t);
+/* Must this broker deliver the message `e`, which the backlog scan `d` has read? */
 bool mqtt_membership_is_newly_mine(const struct server *s, const struct backlog_scan *d,
                                    const struct entry *e);
-/* All of it was looked at; without a subscription. */
+/* Removes the first backlog scan.  The caller has closed its reader already. */
 void mqtt_membership_end_scan(struct mqtt_membership *t);
 
-/* Writes what is due.  False: some are left. */
+/* Publishes the records that are due.  Returns false if the log did not take all of them. */
 bool mqtt_memberships_write(struct mqtt_server *h);
-/* Each second. */
+/* Call this each second.  It repeats records that got lost, publishes this broker's progress,
+ * forgets idle shares and, on the coordinator, announces lost brokers. */
 void mqtt_memberships_tick(struct mqtt_server *h);
 
 #endif

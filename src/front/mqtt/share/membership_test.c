@@ -1,5 +1,6 @@
-/* Brokers that share the messages of a group, without sockets: each has the messages and steps of
- * all others in an order of its own, as far as they do not depend on each other. */
+/* Brokers that divide the messages of a share, without sockets.  Each broker receives the messages
+ * and membership changes of the others in an order of its own, as far as they do not depend on each
+ * other. */
 #include "front/mqtt/share/membership.h"
 
 #include "base/mem.h"
@@ -9,7 +10,7 @@
 
 enum { BROKERS = 4, ITEMS = 1000, SHIFTS = 2 };
 
-/* A message, or a step. */
+/* A message, or a membership change. */
 struct item {
     uint32_t      source;
     uint64_t      seq, stamp;
@@ -21,10 +22,10 @@ struct item {
     uint32_t      delivered;
 };
 
-/* Older messages to be looked at again. */
+/* A backlog scan. */
 struct shift {
     struct membership before, now;
-    struct vector     from; /* what is in there is passed over */
+    struct vector     from; /* the scan skips the messages in this vector */
     uint32_t          at, until;
 };
 
@@ -38,7 +39,7 @@ struct node {
     struct shift      shift[SHIFTS];
     uint32_t          shifts;
     bool              is_dead;    /* or stands still */
-    struct vector     told;       /* its place, as it told the others */
+    struct vector     told;       /* the progress that it has published */
     uint32_t          told_above; /* ... if it is beyond this one */
 };
 
@@ -149,7 +150,7 @@ publish(struct world *w, struct node *n, struct item item)
     return i;
 }
 
-/* All of its messages in there are done. */
+/* Finds the vector within which the broker has finished all its messages. */
 static void
 find_had(const struct node *n, struct vector *finished)
 {
@@ -158,7 +159,7 @@ find_had(const struct node *n, struct vector *finished)
         membership_lower_vector(finished, &n->shift[k].from, false);
 }
 
-/* How many members there are, if others think something else. */
+/* Announces the number of members, if the others believe another number. */
 static void
 tell_members(struct world *w, struct node *n)
 {
@@ -183,7 +184,7 @@ set_members(struct world *w, struct node *n, uint32_t members)
         drop_shifts(n, n->shifts);
 }
 
-/* What a dead broker had to deliver is for others. */
+/* The unfinished messages of a dead broker go to the others. */
 static void
 tell_death(struct world *w, struct node *n, const struct node *dead)
 {
@@ -305,7 +306,7 @@ run(uint64_t seed, uint32_t *sent, uint32_t *messages)
         tell_death(w, &w->node[1], &w->node[i]);
     settle(w);
     check(w, seed, from, UINT32_MAX, sent, messages);
-    /* Nobody comes or leaves any more: now each message is for one. */
+    /* No member joins or leaves any more, so each message must go to exactly one broker. */
     memcpy(from, w->items, sizeof from);
     for (int i = 0; i < 400; i++)
         act(w, 0);
@@ -321,8 +322,8 @@ run(uint64_t seed, uint32_t *sent, uint32_t *messages)
     mem_free(w);
 }
 
-/* Broken if a message of a group got lost while clients came to brokers and left them, or if two
- * brokers delivered it though nobody did. */
+/* Broken if a message of a share got lost while members joined and left brokers, or if two brokers
+ * delivered a message although no member joined or left. */
 static void
 each_message_is_for_one(void **state)
 {
@@ -330,7 +331,7 @@ each_message_is_for_one(void **state)
     uint32_t sent = 0, messages = 0;
     for (uint64_t seed = 1; seed <= 200; seed++)
         run(seed, &sent, &messages);
-    assert_true(sent < 2 * messages); /* a message in 25 is a step */
+    assert_true(sent < 2 * messages); /* one message in 25 is a change */
 }
 
 int

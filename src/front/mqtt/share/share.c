@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* ---- names ---- */
+/* ---- finding, creating and ending shares ---- */
 
 bool
 mqtt_share_split(struct str text, struct str *name, struct str *filter)
@@ -82,9 +82,10 @@ mqtt_shares_free(struct mqtt_server *h)
     map_fini(&h->shares);
 }
 
-/* ---- the carrier ---- */
+/* ---- the owner ---- */
 
-/* While a duty is read, the carrier has a subscription for that alone. */
+/* Closes the share's ordinary reader, and keeps its position.  During a backlog scan, the owner has
+ * only the reader of that scan. */
 static void
 drop_sub(struct mqtt_share *s)
 {
@@ -116,7 +117,7 @@ drop_owner(struct mqtt_share *s)
     s->owner_conn = NULL;
 }
 
-/* False: it may have no more subscriptions. */
+/* Makes `c` the owner, and opens the reader.  Returns false if `c` may have no further reader. */
 static bool
 set_owner(struct mqtt_share *s, struct conn *c)
 {
@@ -135,8 +136,9 @@ set_owner(struct mqtt_share *s, struct conn *c)
 
 /* ---- messages ---- */
 
-/* The next member that takes one: if none has room, one that will, when what it was sent has left.
- */
+/* Returns the next member in turn that can take a message, or NULL, and sets *next to the index
+ * after it.  A member with room in its output is preferred.  Failing that, a member with a full
+ * output is chosen, which will have room when that output has been sent. */
 static struct mqtt_session *
 choose_member(struct mqtt_share *s, uint32_t *next)
 {
@@ -157,7 +159,8 @@ choose_member(struct mqtt_share *s, uint32_t *next)
     return chosen;
 }
 
-/* Is it new, or was it given back? */
+/* Is this broker to send the entry?  It is if the message is new and falls to this broker, or if it
+ * was returned. */
 static bool
 is_to_send(struct mqtt_share *s, const struct entry *e)
 {
@@ -175,8 +178,9 @@ is_to_send(struct mqtt_share *s, const struct entry *e)
     return s->returned_next < s->returned_count && s->returned[s->returned_next] == e->lsn;
 }
 
-/* The subscription belongs to a conn that takes messages, or nothing would tell when there is room.
- * False: it does not. */
+/* Makes the member `to` the owner, unless the current owner has room.  The owner must be a
+ * connection that takes messages, or no event would tell the share to continue.  Returns false if
+ * the share is left without an owner. */
 static bool
 ensure_owner(struct mqtt_share *s, const struct mqtt_session *to)
 {
@@ -186,7 +190,8 @@ ensure_owner(struct mqtt_share *s, const struct mqtt_session *to)
     return set_owner(s, to->conn);
 }
 
-/* It changes with what this member was sent or acknowledged. */
+/* Schedules the share to be saved after a change that concerns `member`, if that member's session
+ * survives a restart. */
 static void
 schedule_save(struct mqtt_share *s, const struct mqtt_session *member)
 {
@@ -204,8 +209,8 @@ send_to(struct mqtt_share *s, struct mqtt_session *to, uint32_t next, const stru
     mqtt_send_shared(to->conn, e, subscriptions_find(&to->shared, s->name), s->number);
 }
 
-/* The next message that may be for this broker, since others left.  False: there is none now.
- * *is_over: nor will there be. */
+/* Reads the next entry of a backlog scan.  Returns false if there is none now, and sets *is_over if
+ * the scan has reached its end. */
 static bool
 pull_backlog(struct mqtt_share *s, struct backlog_scan *d, struct entry *e, bool *is_over)
 {
@@ -219,14 +224,14 @@ pull_backlog(struct mqtt_share *s, struct backlog_scan *d, struct entry *e, bool
     if (!d->sub &&
         server_subscribe(s->owner_conn, &args, (uint64_t)(uintptr_t)s, &d->sub) != ERR_OK) {
         d->sub = NULL;
-        return false; /* until its carrier may have one more */
+        return false; /* wait until the owner may have another reader */
     }
     bool has = sub_lsn(d->sub) < d->until && server_pull(s->owner_conn, d->sub, e);
     *is_over = has ? e->lsn >= d->until : sub_lsn(d->sub) >= d->until;
     return has && !*is_over;
 }
 
-/* False: some of it is left. */
+/* Runs the share's backlog scans.  Returns false if one is not finished. */
 static bool
 deliver_backlog(struct mqtt_share *s)
 {
@@ -283,7 +288,7 @@ mqtt_shares_deliver(const struct mqtt_session *member)
     const struct subscriptions *w = &member->shared;
     for (uint32_t i = 0; i < w->count; i++) {
         struct mqtt_share *s = find_share(server_mqtt(member->server), w->at[i]->filter);
-        if (s->is_work) /* the others do not wait for what this one did */
+        if (s->is_work) /* only this member has new room, so only it asks for more */
             mqtt_work_request(member, s->name);
         else
             deliver_share(s);
@@ -424,7 +429,7 @@ mqtt_shares_on_disconnect(struct conn *c, struct mqtt_session *member)
         struct mqtt_share *s    = find_share(server_mqtt(member->server), w->at[i]->filter);
         bool               some = false, waits = false;
         if (s->is_work)
-            continue; /* what it had goes to others with its conn */
+            continue; /* the work group takes back the messages of a closed connection */
         for (uint32_t k = 0; k < f->cap; k++) {
             some  = some || is_given_back(s, &f->at[k]);
             waits = waits || (f->at[k].id != 0 && f->at[k].share == s->number);
@@ -458,7 +463,7 @@ mqtt_share_subscription(const struct mqtt_session *member, uint32_t number)
     return NULL;
 }
 
-/* ---- for the other brokers ---- */
+/* ---- for membership_records.c ---- */
 
 uint64_t
 mqtt_share_new_lsn(const struct mqtt_share *s)
@@ -522,7 +527,7 @@ mqtt_share_at_index(const struct mqtt_session *member, uint32_t index, struct st
     return s->number;
 }
 
-/* As if the conns of all members ended now. */
+/* Encodes the state that the share would have if the connections of all members ended now. */
 void
 mqtt_share_encode(const struct mqtt_share *s, struct buf *b)
 {
@@ -566,7 +571,7 @@ mqtt_share_rejoin(struct mqtt_session *member, struct str name)
 {
     struct mqtt_server *h = server_mqtt(member->server);
     struct mqtt_share  *s = find_share(h, name);
-    if (!s) { /* its note was damaged */
+    if (!s) { /* the share's row was damaged */
         s      = make_share(h, name);
         s->lsn = server_lsn(h->server);
     }
@@ -580,6 +585,6 @@ mqtt_shares_drop_empty(struct mqtt_server *h)
     for (struct mqtt_share *s; (s = map_next(&h->shares, &at));)
         if (s->count == 0) {
             end_share(h, s);
-            at--; /* another may lie there now */
+            at--; /* the removal may have moved another share into this slot */
         }
 }

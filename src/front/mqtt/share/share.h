@@ -1,14 +1,21 @@
-/* share.h - $share/NAME/FILTER: the clients that subscribe to the same one divide its messages.
+/* share.h - shared subscriptions: clients that subscribe to the same "$share/NAME/FILTER" divide
+ * its messages among themselves (section 4.8.2).
  *
- * A share has a single place in the log, so nothing is lost while all of its members are away.  Its
- * subscription at the server belongs to the conn of one member, the carrier.  When that conn ends,
- * another member takes over.
+ * Such a subscription is called a share here, and its sessions are its members.  A share has a
+ * single position in the log, so no message is lost while all members are disconnected.  The share
+ * reads the log and gives each message to the next member that has room, round robin.
  *
- * When a member's conn ends, its unacknowledged messages with QoS 0 are over, and those with QoS 2
- * wait for it (section 4.8.2).  Those with QoS 1 go to the next member: the share returns to their
- * place in the log, and skips the others.
+ * The server ties each reader of the log to a connection.  So the share's reader belongs to the
+ * connection of one member, the owner.  When that connection ends or has no room, another member
+ * becomes the owner.
  *
- * In a cluster, each broker delivers a part of the messages: membership_records.h. */
+ * When a member's connection ends, the QoS of each unacknowledged message decides.  A message with
+ * QoS 0 is finished.  One with QoS 2 waits for that member to reconnect (MQTT-4.8.2-4).  One with
+ * QoS 1 is "returned" and goes to another member.  For example, if the share has read up to lsn 20
+ * and the messages 12 and 15 are returned, it goes back to 12, sends only 12 and 15, and then
+ * continues normally at 20.
+ *
+ * In a cluster, each broker delivers a part of the messages: see membership_records.h. */
 #ifndef FRONT_MQTT_SHARE_SHARE_H
 #define FRONT_MQTT_SHARE_SHARE_H
 
@@ -21,73 +28,96 @@ struct mqtt_membership;
 struct subscription;
 
 struct mqtt_share {
-    struct server          *server;
-    struct str              name, filter; /* the whole text, which lies behind it, and its end */
-    uint64_t                hash;
-    uint32_t                number; /* in flights */
-    struct mqtt_session   **member;
-    uint32_t                count, cap, next;
-    struct conn            *owner_conn; /* NULL: nobody is there */
-    struct sub             *sub;
-    uint64_t                lsn;      /* without a carrier: where it goes on; 0: at what is new */
-    uint64_t               *returned; /* given back, sorted; those before `until` that are sent */
-    uint32_t                returned_count, returned_cap, returned_next;
-    uint64_t                until;
-    struct mqtt_membership *membership; /* of all brokers; NULL: there is no other one */
-    struct list             save_link;  /* in mqtt_notes.shares */
+    struct server *server;
+    /* "$share/NAME/FILTER", stored after this struct; its FILTER. */
+    struct str            name, filter;
+    uint64_t              hash;
+    uint32_t              number; /* identifies the share in struct flight */
+    struct mqtt_session **member;
+    uint32_t              count, cap, next;
+    struct conn          *owner_conn; /* the connection that owns `sub`; NULL: none */
+    struct sub           *sub;
+    /* Without `sub`: where reading resumes; 0: at the end of the log. */
+    uint64_t lsn;
+    /* Sorted lsns of the returned messages.  Before the lsn `until`, only these are sent. */
+    uint64_t *returned;
+    uint32_t  returned_count, returned_cap, returned_next;
+    uint64_t  until;
+    /* The members at all brokers; NULL: not tracked, as with one broker. */
+    struct mqtt_membership *membership;
+    struct list             save_link; /* link in mqtt_saver.shares */
     bool                    is_saved;
-    bool                    is_work; /* workers.h: no place in the log, no carrier and no team */
+    /* A work group supplies the messages (workers.h), so the share has no position, owner or
+     * membership. */
+    bool is_work;
 };
 
-/* Parts of "$share/NAME/FILTER"; false: it is something else. */
+/* Splits "$share/NAME/FILTER" into slices of `text`, without validating them.  Returns false if
+ * `text` does not begin with "$share/". */
 bool mqtt_share_split(struct str text, struct str *name, struct str *filter);
+/* Frees all shares when the broker stops.  Their saved rows stay. */
 void mqtt_shares_free(struct mqtt_server *h);
-/* Join before or after the wish is in session.shared; quit when it was taken out.  LIMIT: the
- * session did not become a member. */
+/* Adds the session, whose connection is `c`, to the share with the full text `name`, and creates
+ * the share if necessary.  The subscription may be added to member->shared before or after the
+ * call.  Returns LIMIT, without adding the member, if the share is new and `c` may have no further
+ * reader. */
 MUST_USE enum err mqtt_share_join(struct conn *c, struct mqtt_session *member, struct str name);
-void              mqtt_share_quit(struct mqtt_session *member, struct str name);
-/* Is it that of a work group? */
+/* Removes a member from the share `name`. The share ends with its last member.  If the session
+ * stays connected, remove the subscription from member->shared first. */
+void mqtt_share_quit(struct mqtt_session *member, struct str name);
+/* Does a work group supply the messages of the member's share `name`? */
 bool mqtt_share_is_work(const struct mqtt_session *member, struct str name);
-/* Each second: what belongs to a group that has ended is as any other from now on. */
+/* Call this each second.  A share whose work group has ended becomes an ordinary share, which
+ * begins at the end of the log. */
 void mqtt_shares_tick(struct mqtt_server *h);
-/* The member is connected again. */
+/* Updates the membership of the session's shares after its client has reconnected. */
 void mqtt_shares_on_connect(struct mqtt_session *member);
-/* The conn of a member is over, and member->conn is NULL. */
+/* Returns the member's unacknowledged QoS 1 messages to their shares, which get another owner if
+ * necessary.  `c` is the connection that has ended; member->conn must be NULL already. */
 void mqtt_shares_on_disconnect(struct conn *c, struct mqtt_session *member);
-/* This subscription of a share may have more, or this member takes messages again. */
+/* Delivers the waiting messages of the share whose reader `sub` may have new ones. */
 void mqtt_share_deliver(struct sub *sub);
+/* Delivers the waiting messages of all shares of a member that can take messages again. */
 void mqtt_shares_deliver(const struct mqtt_session *member);
-/* A message of the share with this number (0: of none) is over. */
+/* Schedules the share with this number to be saved, because the member has acknowledged one of its
+ * messages.  Number 0 stands for no share, and is ignored. */
 void mqtt_share_acknowledged(struct mqtt_session *member, uint32_t number);
-/* The filter of a message in flight; NULL: the client dropped it. */
+/* Returns the member's subscription to the share with this number, or NULL if the client has
+ * unsubscribed. */
 const struct subscription *mqtt_share_subscription(const struct mqtt_session *member,
                                                    uint32_t                   number);
 
-/* ---- for membership_records.h ---- */
+/* ---- for membership_records.c ---- */
 
-/* From there on all is new to the members here. */
+/* Returns the first lsn that the share has never read. */
 uint64_t mqtt_share_new_lsn(const struct mqtt_share *s);
-/* Before it, nothing is left to do; nobody acknowledged what lies there. */
+/* Returns the lsn of the first message that is unread, returned, or unacknowledged with QoS 1.
+ * Before that lsn, this broker has nothing left that another broker could deliver. */
 uint64_t mqtt_share_unfinished_lsn(const struct mqtt_share *s);
-/* Others go on in its place. */
+/* Moves the share to the end of the log and forgets its returned messages, because other brokers
+ * take over its backlog. */
 void mqtt_share_skip_to_end(struct mqtt_share *s);
-/* There may be more for its members. */
+/* Delivers the share's waiting messages, for example after a backlog scan was added. */
 void mqtt_share_resume(struct mqtt_share *s);
 
 /* ---- across restarts ---- */
 
-/* The index, from 1 on, of the share with this number among those of a member.  0 for number 0; one
- * above the last if the client dropped it. */
+/* Share numbers are valid only in one process, so a saved session refers to a share by its index in
+ * member->shared, counted from 1.  Returns that index; 0 for number 0; and one more than the last
+ * index if the client has unsubscribed. */
 uint32_t mqtt_share_index(const struct mqtt_session *member, uint32_t number);
-/* The number of the share at such an index, and its filter. */
+/* The inverse of mqtt_share_index(): returns the share's number, and sets *filter to its FILTER.
+ * Returns 0 for index 0, and a number that no share has for an index beyond the last. */
 uint32_t mqtt_share_at_index(const struct mqtt_session *member, uint32_t index, struct str *filter);
-/* Its place in the log, and what its members have not acknowledged; for a note. */
+/* Appends the body of the share's saved row to `b`: its position and the messages to be sent
+ * again. */
 void mqtt_share_encode(const struct mqtt_share *s, struct buf *b);
-/* The opposite: before its members are there again. */
+/* Creates a share without members from its saved row.  The broker does this at its start, before it
+ * restores the sessions. */
 void mqtt_share_restore(struct mqtt_server *h, struct str name, struct str row);
-/* A member that is not connected. */
+/* Adds a restored session, which has no connection, to the share `name`. */
 void mqtt_share_rejoin(struct mqtt_session *member, struct str name);
-/* Those without a member end. */
+/* Ends the restored shares that got no member.  Call it when all sessions are restored. */
 void mqtt_shares_drop_empty(struct mqtt_server *h);
 
 #endif

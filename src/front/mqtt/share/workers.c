@@ -18,7 +18,7 @@ group_of(struct str share)
     return mqtt_share_split(share, &name, &filter) ? hash64(name) : 0;
 }
 
-/* The client's wish for messages of this group; NULL: it has none. */
+/* Returns the session's subscription to this work group, or NULL. */
 static const struct subscription *
 find_subscription(const struct mqtt_session *s, uint64_t group)
 {
@@ -40,7 +40,9 @@ count_flights(const struct flights *f, uint64_t group)
     return count;
 }
 
-/* Nobody knows which of several it works on first, so it gets several only if it says how many. */
+/* Returns how many messages the client may hold at once.  The broker cannot know which of several
+ * messages a client works on first, so a client gets several only if it has set a Receive
+ * Maximum. */
 static uint32_t
 window_of(const struct mqtt_conn *m)
 {
@@ -49,7 +51,7 @@ window_of(const struct mqtt_conn *m)
 
 static bool on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt);
 
-/* A session may be older than what its client may read now. */
+/* Checks the right to read each time, because the user may have lost it since subscribing. */
 static void
 request_more(struct conn *c, const struct mqtt_session *s, struct str share)
 {
@@ -63,7 +65,8 @@ request_more(struct conn *c, const struct mqtt_session *s, struct str share)
         server_group_work(c, name, s->client, window_of(m) - has, on_given);
 }
 
-/* The client may have left meanwhile, or have no more room. */
+/* Receives a message from the group, or NULL when a request has ended.  The client may have left
+ * meanwhile, or have no more room; the message then goes back to the group. */
 static bool
 on_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt)
 {
@@ -101,7 +104,7 @@ mqtt_work_request(const struct mqtt_session *member, struct str share)
 void
 mqtt_work_quit(const struct mqtt_session *member, struct str share)
 {
-    if (member->conn) /* what is on its way goes back when it comes */
+    if (member->conn) /* messages that are on their way are returned when they arrive */
         (void)server_group_leave(member->conn, group_of(share));
 }
 

@@ -1,9 +1,14 @@
-/* workers.h - $share/GROUP/FILTER where a work group has this name and this filter: the clients are
- * its workers (core/groups/groups.h), and the log is not read for them.
+/* workers.h - lets MQTT clients be the workers of a work group (core/groups/groups.h).
  *
- * What a client was sent with QoS 1 is done by PUBACK, and has failed by a PUBACK that says so or
- * when the conn ends: nothing of it waits for the client.  A share that was there before the group
- * stays what it is until it ends. */
+ * If a work group has the name GROUP and the filter FILTER, then the members of
+ * "$share/GROUP/FILTER" get their messages from that group.  The share does not read the log
+ * itself.
+ *
+ * A message that is sent with QoS 0 is done at once.  With QoS 1, PUBACK marks it as done.  It has
+ * failed if the PUBACK has an error code or the connection ends, and the group then decides about a
+ * retry; no message waits for the client to reconnect.
+ *
+ * A share that existed before the group was created stays an ordinary share until it ends. */
 #ifndef FRONT_MQTT_SHARE_WORKERS_H
 #define FRONT_MQTT_SHARE_WORKERS_H
 
@@ -11,12 +16,15 @@
 
 struct flight;
 
-/* Is there a group for this share? */
+/* Is there a work group with the name and the filter of this share? */
 bool mqtt_work_has_group(const struct mqtt_share *s);
-/* For messages, if it has room. */
+/* Asks the group for messages for the member, if the member is connected and has room.  `share` is
+ * the full text, "$share/GROUP/FILTER". */
 void mqtt_work_request(const struct mqtt_session *member, struct str share);
-/* It is not to get any more. */
+/* Tells the group that the member wants no further messages. */
 void mqtt_work_quit(const struct mqtt_session *member, struct str share);
+/* Reports the client's acknowledgement of the message `f` to its group: as done, or as failed if
+ * `reason` is an error code. */
 void mqtt_work_acknowledged(struct conn *c, const struct flight *f, uint8_t reason);
 
 #endif
