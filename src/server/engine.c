@@ -1,4 +1,5 @@
-/* engine.c - the calls of the fronts that go straight to the engine. */
+/* engine.c - selects the engine, and defines the server_*() functions that only forward a front's
+ * call to that engine (engine.def). */
 #include "server/engine.h"
 
 #include "server/jetstream/jetstream.h"

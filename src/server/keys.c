@@ -1,3 +1,12 @@
+/* keys.c - the table of idempotency keys (keys.h).
+ *
+ * The remembered keys are rows in a ring, oldest first, and a map finds a row by the key's name. On
+ * disk, each batch with keys has one entry of local state. Its numbers are big-endian and take 8
+ * bytes each:
+ *
+ *     key     'k' ENTRY_NUMBER
+ *     body    PUBLISHED_MS STREAM, then for each key: NAME (16 bytes) CONTENT SEQ LAMPORT
+ */
 #include "server/keys.h"
 
 #include "base/big_endian.h"
@@ -10,10 +19,10 @@
 
 enum {
     NUMBER_BYTES = 8,
-    HEAD_BYTES   = 2 * NUMBER_BYTES,                          /* of a note: when it came, stream */
+    HEAD_BYTES   = 2 * NUMBER_BYTES,                          /* head of an entry: time, stream */
     ROW_BYTES    = sizeof(struct hash128) + 3 * NUMBER_BYTES, /* name, content, seq, lamport */
     RING_FIRST   = 64,
-    DROPS_MAX    = 64, /* notes that go with a new one */
+    DROPS_MAX    = 64, /* old entries that are deleted along with each new one */
 };
 
 struct key_in_flight {
@@ -21,7 +30,7 @@ struct key_in_flight {
     uint64_t   serial;
 };
 
-/* To find one in a map. */
+/* The argument of matches_known(). */
 struct key_search {
     const struct keys *in;
     const struct key  *key;
@@ -87,7 +96,7 @@ keys_free(struct keys *k)
 struct key
 key_of(struct str user, struct str text, struct str topic, struct str body)
 {
-    const struct str name[] = {user, STR("\0"), text}; /* no user has a NUL */
+    const struct str name[] = {user, STR("\0"), text}; /* no user name contains a NUL */
     return (struct key){hash128(name, 3), hash64(topic) * 31 + hash64(body)};
 }
 
@@ -102,7 +111,7 @@ key_write(struct buf *headers, const struct key *key)
     CHECK(buf_add(headers, (struct str){(const uint8_t *)text, sizeof text}) == ERR_OK);
 }
 
-/* False: the message has none. */
+/* Reads the key from the message's first header. Returns false if the message has no key. */
 static bool
 read_key(const struct msg *m, struct key *key)
 {
@@ -120,7 +129,7 @@ read_key(const struct msg *m, struct key *key)
     return true;
 }
 
-/* ---- those that are remembered ---- */
+/* ---- remembered keys ---- */
 
 static void
 forget_first(struct keys *k)
@@ -151,8 +160,9 @@ find_known(const struct keys *k, const struct key *key)
     return value ? row_at(k, (uint64_t)(uintptr_t)value - 1) : NULL;
 }
 
-/* The first of a key counts.  What came late is old before its turn to go has come: then the next
- * one takes its place, and the note of that place still goes with it. */
+/* The first message with a key counts. A row that arrived late from another broker can expire
+ * before it reaches the front of the ring. A new message with the same key then reuses that row,
+ * which keeps its entry number, so that entries are still deleted in order. */
 static void
 remember_key(struct keys *k, const struct key_row *row, struct wall now)
 {
@@ -215,7 +225,7 @@ keys_fail(struct keys *k, uint64_t serial, uint64_t count)
     mem_free(failed);
 }
 
-/* ---- notes ---- */
+/* ---- entries on disk ---- */
 
 static void
 format_entry_key(uint8_t to[1 + NUMBER_BYTES], uint64_t number)
@@ -235,7 +245,8 @@ add_row(struct buf *body, const struct key *key, uint64_t seq, uint64_t lamport)
     CHECK(buf_add(body, (struct str){row, sizeof row}) == ERR_OK);
 }
 
-/* Some notes whose keys are forgotten.  Where none is remembered, some may be under way. */
+/* Appends deletions for up to DROPS_MAX entries whose keys are all forgotten. If no key is
+ * remembered, nothing is deleted, because entries may still be on their way to the disk. */
 static void
 drop_old_entries(struct keys *k, struct buf *list)
 {
@@ -254,7 +265,8 @@ keys_encode_batch(struct keys *k, const struct batch *b, struct wall now)
     uint8_t    key[1 + NUMBER_BYTES], head[HEAD_BYTES];
     struct buf list, body;
     struct key one;
-    /* It may have come late, and the clock of its broker may be ahead. */
+    /* The batch's own time counts, since the batch may have arrived late. It is capped at `now`,
+     * since the clock of its broker may be ahead. */
     const struct wall published = b->wall.ms < now.ms ? b->wall : now;
     buf_init(&body, 0);
     for (uint32_t i = 0; i < b->count; i++) {

@@ -1,18 +1,19 @@
-/* keys.h - publishes that a client may repeat: what was first published with each key.
+/* keys.h - idempotency keys, which let a client repeat a publish without creating a duplicate.
  *
- * A client that gets no answer publishes again with the same key, and is told of the first message
- * instead of storing another one.
+ * A client that gets no answer cannot know whether its message was stored. If it publishes again
+ * with the same key, the broker answers with the id of the first message and stores nothing. A key
+ * has two states:
  *
- *     publish with a new key     under way, until the disk has answered
- *     its message is on disk     remembered for KEY_MS, as one of the newest KEYS_MAX
+ *     in flight      from keys_begin() until the message is on disk or has failed
+ *     remembered     then for KEY_MS, as long as it is among the newest KEYS_MAX keys
  *
- * The key goes along as the first header of its message, as a hash, so a broker also knows the keys
- * of messages that came from others.  Two brokers that take the same key before either hears of the
- * other one store both messages.
+ * A hash of the key travels as the first header of its message, so a broker also learns the keys of
+ * messages from other brokers. If two brokers accept the same key before either hears from the
+ * other, both messages are stored.
  *
- * On disk there is a note (core/types/types_local_state.h) for each batch that has keys, written in
- * the transaction of that batch.  Notes are numbered, and go when none of their keys is remembered.
- */
+ * To survive a restart, the keys of each batch are saved as one numbered entry of local state
+ * (core/types/types_local_state.h), in the same transaction as the batch. An entry is deleted after
+ * all of its keys have been forgotten. */
 #ifndef SERVER_KEYS_H
 #define SERVER_KEYS_H
 
@@ -23,59 +24,72 @@
 #include "core/types/types_local_state.h"
 
 #define KEY_HEADER "once: "
-#define KEY_STATE_PREFIX 'k' /* keys of notes begin with it, of no others */
+#define KEY_STATE_PREFIX 'k' /* first byte of the keys of this module's entries of local state */
 
 enum {
-    KEYS_MAX       = 500000, /* about 100 bytes of memory each */
+    KEYS_MAX       = 500000, /* each takes about 100 bytes of memory */
     KEY_MS         = 86400000,
-    KEY_LINE_BYTES = sizeof KEY_HEADER + 32, /* with the end of the line */
+    KEY_LINE_BYTES = sizeof KEY_HEADER + 32, /* length of the header line, with its newline */
 };
 
 struct key {
-    struct hash128 name;
-    uint64_t       content; /* a hash of topic and body */
+    struct hash128 name;    /* a hash of the user name and the client's key */
+    uint64_t       content; /* a hash of the message's topic and body */
 };
 
+/* A remembered key, with the id and Lamport time of the first message that used it. */
 struct key_row {
     struct key  key;
     struct mark mark;
     uint64_t    lamport;
-    struct wall published; /* to the first broker */
-    uint64_t    entry;
+    struct wall published; /* when the first broker accepted the message */
+    uint64_t    entry;     /* number of the entry on disk that holds this key */
 };
 
 struct keys {
-    struct key_row *row; /* a ring: the oldest first */
-    uint64_t        first, next;
+    struct key_row *row;         /* a ring of the remembered keys, oldest first */
+    uint64_t        first, next; /* the ring holds the rows with the numbers [first, next) */
     size_t          cap;
-    struct map      known;     /* to the number of a row, plus 1 */
-    struct map      in_flight; /* struct key_underway */
-    uint64_t        entry_first, entry_next;
-    struct buf      headers; /* for the caller */
+    struct map      known;     /* maps a key's name to its row number plus 1 */
+    struct map      in_flight; /* maps a key's name to its struct key_in_flight */
+    /* the entries on disk have the numbers [entry_first, entry_next) */
+    uint64_t   entry_first, entry_next;
+    struct buf headers; /* scratch space in which the caller may build a message's headers */
 };
 
+/* Returns an empty table, which keys_free() frees. */
 struct keys *keys_new(void);
 void         keys_free(struct keys *k);
 
-/* `user`: whose key it is; another one cannot use it up.  Empty: nobody's. */
+/* Returns the key for a publish. `text` is the key as the client sent it. Each `user` has separate
+ * keys, so one user cannot use up another's; `user` is empty if the key belongs to no user. */
 struct key key_of(struct str user, struct str text, struct str topic, struct str body);
-/* Append the header. */
+/* Appends the header line that carries the key. It must be the first header of the message. */
 void key_write(struct buf *headers, const struct key *key);
 
-/* NOTFOUND: it is new.  OK: *row has the first message.  INVALID: the same, and that was another
- * message.  BUSY: the first one is being written. */
+/* Looks a key up before a publish, and returns:
+ *   NOTFOUND   the key is new, so the message should be published
+ *   OK         the message is a repetition; *row describes the first message
+ *   BUSY       the message is a repetition, but the first one is still being written
+ *   INVALID    the key was used for a message with another topic or body
+ */
 MUST_USE enum err keys_find(struct keys *k, const struct key *key, struct wall now,
                             struct key_row *row);
-/* It is published, and gets its answer under this serial. */
+/* Marks a new key as in flight. `serial` is the number under which core will answer the publish. */
 void keys_begin(struct keys *k, const struct key *key, uint64_t serial);
-/* These publishes have failed. */
+/* Forgets the in-flight keys of `count` failed publishes, whose serials begin at `serial`, so that
+ * the clients can try again. */
 void keys_fail(struct keys *k, uint64_t serial, uint64_t count);
 
-/* What is to be written with the batch; a blob, or NULL: none of its messages has a key. */
+/* Returns the changes of local state that must be written together with the batch: an entry with
+ * the batch's keys, and deletions of old entries. The result is a blob that the caller owns, or
+ * NULL if no message of the batch has a key. */
 struct local_state_list *keys_encode_batch(struct keys *k, const struct batch *b, struct wall now);
-/* That is on disk. */
+/* Remembers the keys in `list`, a result of keys_encode_batch(), and ends their in-flight state.
+ * Call it when the list is on disk. */
 void keys_on_stored(struct keys *k, const struct local_state_list *list, struct wall now);
-/* For each note, at a start: in their order. */
+/* Restores the keys of one entry from the disk. Call it at the start for each entry, in the order
+ * of their numbers. */
 void keys_restore(struct keys *k, struct str key, struct str body, struct wall now);
 
 #endif

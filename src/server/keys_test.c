@@ -13,8 +13,7 @@ key(const char *text, const char *body)
     return key_of(STR("u"), str_of(text), STR("t"), str_of(body));
 }
 
-/* A batch of one message that has this key and was published then; what is to be written with it.
- */
+/* Returns the local state for a batch of one message with this key and publish time. */
 static struct local_state_list *
 seal_late(struct keys *k, const struct key *of, const char *body, uint64_t seq, struct wall wall,
           struct wall at)
@@ -53,7 +52,8 @@ store(struct keys *k, const char *text, uint64_t seq, struct wall at)
     blob_drop(notes);
 }
 
-/* Broken if a message that is repeated is stored twice, or another one is taken for it. */
+/* Broken if a repeated message is stored twice, or a different message is mistaken for a
+ * repetition. */
 static void
 the_first_of_a_key_counts(void **state)
 {
@@ -71,7 +71,7 @@ the_first_of_a_key_counts(void **state)
     assert_int_equal(keys_find(k, &one, now, &row), ERR_OK);
     assert_true(row.mark.stream == 7 && row.mark.seq == 9 && row.lamport == 110);
     assert_int_equal(keys_find(k, &other, now, &row), ERR_INVALID);
-    store(k, "a", 12, now); /* of another broker, which did not know it */
+    store(k, "a", 12, now); /* from another broker, which did not know the key */
     assert_int_equal(keys_find(k, &one, now, &row), ERR_OK);
     assert_int_equal(row.mark.seq, 9);
     assert_int_equal(keys_find(k, &one, (struct wall){now.ms + KEY_MS - 1}, &row), ERR_OK);
@@ -80,8 +80,8 @@ the_first_of_a_key_counts(void **state)
     keys_free(k);
 }
 
-/* Broken if a broker that gets old messages took new ones with the same keys for their repetitions,
- * and did not store them. */
+/* Broken if a broker that receives old messages mistakes new ones with the same keys for
+ * repetitions, and does not store them. */
 static void
 what_comes_late_is_known_no_longer(void **state)
 {
@@ -124,7 +124,7 @@ what_failed_may_be_published_again(void **state)
     keys_free(k);
 }
 
-/* Broken if batches without keys cost a write, or a damaged header or note ends the broker. */
+/* Broken if batches without keys cost a write, or a damaged header or entry crashes the broker. */
 static void
 what_is_no_key_is_left_alone(void **state)
 {
@@ -206,7 +206,7 @@ notes_bring_them_back(void **state)
         blob_drop(list[--next]);
 }
 
-/* Broken if keys without end take memory without end. */
+/* Broken if an endless series of keys takes unbounded memory. */
 static void
 the_oldest_make_room(void **state)
 {

@@ -1,14 +1,17 @@
-/* life.h - the life of a server, from its start to its end.
+/* life.h - the states of a server from its start to its exit, and the allowed transitions.
  *
  *     STARTING --> SERVING ------> STOPPING ------------------> CLOSED
  *                     |               ^                            ^
  *                     v               |                            |
  *                  BROKEN ------------+----> FAILING --> CONDEMNED-+
  *
- * BROKEN: broker.db is damaged in its structure; the server goes on with what can be read, since
- * its copy may be the only one.  FAILING: another broker has all that is in the file, so this one
- * ends.  CONDEMNED: the file says that the next start puts it aside.  A server can close at any
- * point. */
+ * The upper row is the normal course. The lower row handles a broker.db whose structure is damaged:
+ *
+ *     BROKEN      The server keeps serving what it can read, since its copy may be the only one.
+ *     FAILING     Another broker has everything that is in the file, so this server stops.
+ *     CONDEMNED   The file is marked, so that the next start moves it aside.
+ *
+ * Every other state can also go directly to CLOSED. */
 #ifndef SERVER_LIFE_H
 #define SERVER_LIFE_H
 
@@ -18,23 +21,26 @@ enum life {
     LIFE_STARTING,
     LIFE_SERVING,
     LIFE_BROKEN,
-    LIFE_STOPPING, /* from here on it takes nobody in */
+    LIFE_STOPPING, /* from this state on, the server accepts no connections */
     LIFE_FAILING,
     LIFE_CONDEMNED,
-    LIFE_CLOSED, /* the threads are gone */
+    LIFE_CLOSED, /* the threads have ended */
 };
 enum { LIFE_COUNT = LIFE_CLOSED + 1 };
 
+/* Returns whether the transition is allowed. */
 bool life_may_enter(enum life from, enum life to);
-/* CHECKs that it may. */
+/* Sets *life to `to`. A transition that is not allowed is a bug, and fails a CHECK. */
 void life_enter(enum life *life, enum life to);
 
+/* Returns whether the server is stopping or has stopped, for any reason. */
 static inline bool
 life_is_ending(enum life life)
 {
     return life >= LIFE_STOPPING;
 }
 
+/* Returns whether the server is stopping because broker.db is damaged. */
 static inline bool
 life_has_failed(enum life life)
 {

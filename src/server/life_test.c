@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-/* Broken if a server that ends can serve again, or one with a broken file forgets it. */
+/* Broken if a stopping server can serve again, or a server forgets that its file is damaged. */
 static void
 only_these_changes_are_allowed(void **state)
 {
@@ -23,7 +23,7 @@ only_these_changes_are_allowed(void **state)
             assert_int_equal(life_may_enter((enum life)i, (enum life)j), to[i][j] == 'x');
 }
 
-/* Broken if clients are still taken in by a server that ends, or the exit code hides a failure. */
+/* Broken if a stopping server still accepts clients, or the exit code hides a failure. */
 static void
 an_ending_server_is_told_from_a_failed_one(void **state)
 {

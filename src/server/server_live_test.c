@@ -1,4 +1,5 @@
-/* A whole broker in this thread, turn by turn: so its clients never keep it waiting. */
+/* Runs a whole broker in the test's thread, turn by turn, so that the broker never waits for its
+ * clients. */
 #include "server/server_private.h"
 
 #include "io/threads.h"
@@ -143,7 +144,8 @@ end(void **state)
     return nftw(lab.folder, take_away, 16, FTW_DEPTH | FTW_PHYS);
 }
 
-/* Whatever there is to do: clients do nothing meanwhile, so nothing is waited for. */
+/* Runs the pending work. The clients do nothing meanwhile, so the broker has nothing to wait
+ * for. */
 static void
 turn(void)
 {
@@ -157,7 +159,7 @@ say(int fd, const char *packet, size_t bytes)
     assert_int_equal(send(fd, packet, bytes, 0), bytes);
 }
 
-/* Turns until so many bytes came. */
+/* Runs turns until the given number of bytes has arrived. */
 static void
 hear(int fd, size_t bytes)
 {
@@ -184,7 +186,7 @@ client(void)
     return fd;
 }
 
-/* All that the socket takes. */
+/* Writes as much as the socket accepts. */
 static void
 publish(int i)
 {
@@ -209,8 +211,8 @@ subscribe(void)
 static void
 publishers_wait_for_deliveries(void **state)
 {
-    /* Broken if those who publish to live topics without a pause take all time of the broker, and
-     * subscribers who read whatever comes lose messages. */
+    /* Broken if clients that publish to live topics without a pause take all of the broker's time,
+     * so that subscribers lose messages although they read promptly. */
     (void)state;
     static char        received[RECEIVED_BYTES];
     struct live_counts n       = {0};
@@ -257,7 +259,8 @@ on_long_turn(void *ctx)
 static void
 long_turns_deliver(void **state)
 {
-    /* Broken if what is published under load leaves later than at the end of the next turn. */
+    /* Broken if, under load, a message is sent later than at the end of the turn after its
+     * publish. */
     (void)state;
     struct long_turns t = {0};
     subscribe();

@@ -1,4 +1,5 @@
-/* server_metrics.c - GET /metrics: the rows of metrics.def. */
+/* server_metrics.c - renders the rows of metrics.def in the text format of Prometheus, for GET
+ * /metrics. */
 #include "server/server_private.h"
 
 #include "base/blob.h"

@@ -3,7 +3,7 @@
 #include "io/notify.h"
 #include "server/server_private.h"
 
-enum { NOTICES_PER_PERIOD = 2 }; /* times in the span after which it would be ended */
+enum { NOTICES_PER_PERIOD = 2 }; /* notices within each watchdog period of systemd */
 
 static void
 notify_alive(void *ctx)

@@ -1,10 +1,16 @@
-/* server_notify.h - what systemd hears of a broker that is its service. */
+/* server_notify.h - reports the broker's state to systemd.
+ *
+ * systemd needs to know when a service is ready, and its watchdog ends a service that stops sending
+ * signs of life. The notices come from a timer of the loop, so they stop if the loop hangs. Without
+ * systemd, nothing is sent. */
 #ifndef SERVER_SERVER_NOTIFY_H
 #define SERVER_SERVER_NOTIFY_H
 
 struct server;
 
-/* It serves: systemd hears so, and from then on that it still does. */
+/* Tells systemd that the broker is ready. If the watchdog is enabled, also starts a timer that
+ * sends a sign of life twice in each watchdog period. Call it once, when the server begins to
+ * serve. */
 void server_notify_ready(struct server *s);
 
 #endif

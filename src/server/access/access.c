@@ -1,6 +1,11 @@
-/* access.c - who each conn is, and what it may do.
+/* access.c - logs connections in, and answers the questions of front/access.h about their rights.
  *
- * Conns of a user that changed end soon, and their clients log in again. */
+ * A connection holds a reference to its user, and that user's topic filters with %u and %c already
+ * replaced. A connection whose `user` is NULL is an anonymous caller of an open broker, and may do
+ * everything.
+ *
+ * A user is immutable, so a change replaces the whole `struct user`. A sweep then finds the
+ * connections that still point to the old one and ends them, and their clients log in again. */
 #include "server/access/access.h"
 
 #include "base/blob.h"
@@ -15,9 +20,9 @@
 #include <stdio.h>
 #include <string.h>
 
-/* ---- what changes ---- */
+/* ---- changes of users ---- */
 
-/* The user of a caller without a login; NULL: it may do everything. */
+/* Returns the user for a caller without a login, or NULL if such a caller may do everything. */
 static struct user *
 find_anonymous(const struct access *a)
 {
@@ -62,7 +67,8 @@ is_outdated(const struct access *a, const struct conn *c)
     return c->user != a->local && users_find(&a->users, str_of(c->user->name)) != c->user;
 }
 
-/* A part of all conns, so that no turn is long; what changes meanwhile is looked at behind it. */
+/* Checks a limited number of connections, so that no turn of the loop takes long. If users change
+ * during a sweep, another sweep follows. */
 static void
 on_sweep(void *ctx)
 {
@@ -73,7 +79,7 @@ on_sweep(void *ctx)
         a->has_changed = false;
     for (uint32_t n = 0; n < USERS_SWEEP_CONNS && (c = pool_next(&s->conns.pool, &a->sweep_index));
          n++)
-        if (c->user == a->undecided) { /* it was served nothing so far, so it may stay */
+        if (c->user == a->undecided) { /* nothing was served yet, so it may stay */
             access_set_anonymous(c);
         } else if (c->front && c->front->ousted && !conn_is_closing(c) && is_outdated(a, c)) {
             struct trace_about before = conn_about(c, 0);
@@ -86,7 +92,7 @@ on_sweep(void *ctx)
         loop_timer_set(s->loop, &a->sweep, mono_after(server_now(s), c ? 1 : USERS_SWEEP_MS));
 }
 
-/* ---- who a conn is ---- */
+/* ---- logins ---- */
 
 static void
 set_user(struct conn *c, struct user *u, struct str client)
@@ -103,7 +109,7 @@ set_user(struct conn *c, struct user *u, struct str client)
     c->user = u;
     for (int i = 0; i < USER_LISTS; i++)
         c->may[i] = may[i];
-    LIST_EACH(at, &c->subs) /* what the user before could read counts no more */
+    LIST_EACH(at, &c->subs) /* the previous user's rights no longer apply */
     {
         LIST_OF(at, struct sub, in_conn)->is_checked = true;
     }
@@ -120,7 +126,8 @@ access_drop_user(struct conn *c)
     }
 }
 
-/* As secret_make() writes them: some devices send theirs as the user name. */
+/* Returns whether the name has the form of a secret from secret_make(). Some devices send their
+ * secret as the user name, and it must not appear in the log. */
 static bool
 is_like_secret(struct str name)
 {
@@ -130,7 +137,7 @@ is_like_secret(struct str name)
     return n == name.n && n == SECRET_TEXT_BYTES - 1;
 }
 
-/* A stranger must not fill a disk with lines. */
+/* Limits the rate of log lines, so that a caller without a login cannot fill the disk. */
 static bool
 may_log_refusal(struct access *a, struct mono now)
 {
@@ -169,8 +176,8 @@ refuse_login(struct conn *c, const struct login *l, uint64_t who)
     return ERR_REFUSED;
 }
 
-/* Nobody guesses a secret that was generated: who has it waits for no mistakes of others, who may
- * have the same address. */
+/* A generated secret cannot be guessed. A client that presents one therefore skips the delay after
+ * failed logins, which other clients at the same address may have caused. */
 static bool
 has_generated_secret(const struct user *u, struct str secret)
 {
@@ -208,7 +215,8 @@ find_by_secret(struct access *a, struct str secret)
                : users_find_hash(&a->users, str_of(hash));
 }
 
-/* Who shows a certificate needs no secret. */
+/* Returns the user that a name in the client's certificate identifies, or NULL. Such a client needs
+ * no secret. If the client has also claimed a user name, only that name counts. */
 static struct user *
 find_by_certificate(const struct conn *c, struct str claimed)
 {
@@ -226,7 +234,8 @@ find_by_certificate(const struct conn *c, struct str claimed)
     return u;
 }
 
-/* Another text of the same hash would be taken for this very user's, and gain nothing. */
+/* A fast hash is enough here. A different text with the same hash would only keep the user that
+ * this connection has already, and so would gain nothing. */
 static uint64_t
 hash_credentials(struct str said)
 {
@@ -240,7 +249,8 @@ conn_has_login_text(const struct conn *c, struct str said)
            !is_outdated(c->server->access, c);
 }
 
-/* While the gate waits, a request is held back at first, and refused later. */
+/* While the gate is waiting, a request is held back at first, and refused once the broker has run
+ * for GATE_HOLD_MS. */
 static enum err
 defer_login(struct conn *c)
 {
@@ -336,7 +346,7 @@ access_set_anonymous(struct conn *c)
     set_user(c, find_anonymous(c->server->access), STR(""));
 }
 
-/* ---- what it may do ---- */
+/* ---- rights ---- */
 
 static bool
 has_all_rights(const struct conn *c)
@@ -350,7 +360,7 @@ conn_has_right(const struct conn *c, enum right right)
     return has_all_rights(c) || (right == RIGHT_MONITOR && c->user->role == ROLE_MONITOR);
 }
 
-/* Who watches the broker may also read what it says of itself. */
+/* A user with the role "monitor" may also read the broker's own topics under $SYS/. */
 static bool
 is_for_monitors(const struct conn *c, struct str topic)
 {
@@ -415,12 +425,12 @@ server_may_publish_as(const struct server *s, const struct login *who, struct st
     return is_allowed;
 }
 
-/* ---- life ---- */
+/* ---- start and stop ---- */
 
 #define LOCAL_FILE "local-admin"
 
-/* Who can read it may do what the operator of this machine can do anyway: change the file of the
- * broker.  It is new at each start. */
+/* Writes the port and a new secret for the local administrator to LOCAL_FILE, at each start. The
+ * secret gives no new power: a person who can read this file can also change broker.db. */
 static void
 write_local_admin_file(struct server *s)
 {

@@ -1,5 +1,9 @@
-/* access_private.h - the users of this broker, and how they log in: for access.c, which knows them,
- * and login.c, which knows their secrets. */
+/* access_private.h - the state that the files of server/access share.
+ *
+ * `struct access` holds the users of the broker and everything that a login needs: the gate
+ * (gate.h), the table of failed logins (failures.h), a thread that checks slow password hashes, and
+ * a cache of that thread's verdicts. The rest of the server uses access.h instead of this header.
+ * All members belong to the loop's thread, unless their comment names another thread. */
 #ifndef SERVER_ACCESS_ACCESS_PRIVATE_H
 #define SERVER_ACCESS_ACCESS_PRIVATE_H
 
@@ -11,68 +15,92 @@
 #include "server/access/users.h"
 
 enum {
-    VERDICTS_SETS = 16384, /* of passwords that were checked already: 5 MB, once used */
+    /* sets in the cache of checked passwords; 5 MB, allocated at first use */
+    VERDICTS_SETS = 16384,
     VERDICTS_WAYS = 4,
-    VERDICT_BYTES = 72,  /* "sha256:HEX" */
-    LOGINS_MAX    = 256, /* ... and that wait to be, with so much work at most: 2 s, since a */
-    LOGINS_ITERATIONS_MAX = 20 * SECRET_ITERATIONS, /* client has 10 s for its login */
-    LOGINS_WAKE_MAX       = 4096,                   /* in a turn */
-    LOGINS_RETRY_MS       = 250,
-    REFUSAL_LOG_MS        = 100, /* a line for each refused login, so often for long, */
-    REFUSAL_LOG_BURST     = 100, /* and so many together */
-    USERS_SWEEP_MS        = 50,
-    USERS_SWEEP_CONNS     = 4096, /* in a turn */
+    VERDICT_BYTES = 72, /* size of a digest as text, "sha256:HEX" */
+    /* Limits of the hashing thread's queue: the number of password checks, and the sum of their
+     * hash iterations. The second limit amounts to about 2 s of work, since a client has 10 s for
+     * its login. */
+    LOGINS_MAX            = 256,
+    LOGINS_ITERATIONS_MAX = 20 * SECRET_ITERATIONS,
+    LOGINS_WAKE_MAX       = 4096, /* waiting logins that are resumed in one turn of the loop */
+    LOGINS_RETRY_MS       = 250,  /* interval at which waiting logins are examined */
+    /* in the long run, one refused login is logged per this interval */
+    REFUSAL_LOG_MS    = 100,
+    REFUSAL_LOG_BURST = 100, /* refused logins that may be logged in one burst */
+    /* delay between a change of users and the check of all connections */
+    USERS_SWEEP_MS    = 50,
+    USERS_SWEEP_CONNS = 4096, /* connections that are checked in one turn of the loop */
 };
 
-/* Whether a password fits a hash, by a digest of both that only this process can make. */
+/* The cached result of checking a password against a hash. The key is a digest of both, salted with
+ * a secret of this process, so the cache holds no password. */
 struct cached_verdict {
     char digest[VERDICT_BYTES];
     bool is_right;
 };
 struct verdict_set {
-    struct cached_verdict at[VERDICTS_WAYS]; /* the newest first */
+    struct cached_verdict at[VERDICTS_WAYS]; /* newest first */
 };
 
 struct access {
-    struct server      *server;
-    struct users        users;
-    struct user        *local;     /* who can read the file local-admin */
-    struct user        *nobody;    /* may do nothing */
-    struct user        *undecided; /* likewise, for conns that came while the gate was waiting */
-    struct gate         gate;
-    bool                is_incomplete; /* not all users could be read at the start */
-    struct user_update *unread; /* users to read again after a failure; the store's thread alone */
+    struct server *server;
+    struct users   users;
+    /* the local administrator, whose secret is in the file local-admin */
+    struct user *local;
+    /* a user without rights, for anonymous callers of a closed broker */
+    struct user *nobody;
+    /* a user without rights, for connections made while the gate waits */
+    struct user *undecided;
+    struct gate  gate;
+    bool         is_incomplete; /* not all users could be read at the start */
+    /* users whose read failed and must be repeated; only the store's thread uses this list */
+    struct user_update *unread;
     struct failures     failures;
-    struct mono refusals_logged_until; /* until then, at the rate at which they may be for long */
-    uint32_t    refusals_unlogged;     /* without a line since the last one */
-    struct worker      *hasher;        /* NULL until a password is slow to check */
-    struct verdict_set *verdicts;      /* likewise */
-    uint64_t            iterations_pending; /* iterations that it has still to do */
-    char                salt[SECRET_TEXT_BYTES];
-    struct list         waits; /* conns whose login has to wait */
-    struct loop_timer   wake, sweep;
-    uint32_t            sweep_index; /* conns up to here */
-    bool                has_changed;
+    /* The rate limit for logging refused logins. Each line moves this time REFUSAL_LOG_MS ahead,
+     * and no line is written while it is a whole burst ahead of the clock. */
+    struct mono    refusals_logged_until;
+    uint32_t       refusals_unlogged; /* refused logins since the last logged one */
+    struct worker *hasher;            /* the hashing thread; NULL until the first slow hash */
+    /* the cache of checked passwords; NULL until the first slow hash */
+    struct verdict_set *verdicts;
+    /* hash iterations that are queued for the hashing thread */
+    uint64_t          iterations_pending;
+    char              salt[SECRET_TEXT_BYTES];
+    struct list       waits; /* connections whose login is waiting */
+    struct loop_timer wake, sweep;
+    uint32_t          sweep_index; /* index of the next connection that the sweep checks */
+    bool              has_changed; /* users have changed since the current sweep began */
 };
 
 /* ---- access.c ---- */
 
-/* Soon ends the connections whose user is not what it was when they logged in. */
+/* Schedules a sweep over all connections. The sweep tells the front to end each connection whose
+ * user has been changed or removed since the login. */
 void access_recheck_conns(struct access *a);
 
 /* ---- user_load.c ---- */
 
-/* Call it after gate_load(), before the store's thread runs. */
+/* Reads all users from the store. Call it after gate_load() and before the store's thread starts.
+ * If the store cannot be read completely, the function logs an error and sets `is_incomplete`. */
 void access_load_users(struct server *s);
+/* Frees a list of updates and drops their references to users. The list may be NULL. */
 void user_updates_free(struct user_update *updates);
 
 /* ---- login.c ---- */
 
-/* Is it the secret of the user?  BUSY: resume() follows, and then ask again. */
+/* Checks `secret` against the hash of the user `u`. Returns OK if the secret is right, and REFUSED
+ * if it is wrong or the user has no secret. BUSY means that a slow hash has to be computed first:
+ * the connection is paused, the server later calls the front's resume(), and the caller then
+ * repeats this call. */
 enum err login_check(struct conn *c, const struct user *u, struct str secret);
-/* resume() follows when it is time. */
+/* Stops reading from the connection, and calls the front's resume() some time after `until`.
+ * Waiting logins are examined every LOGINS_RETRY_MS. */
 void login_wait(struct conn *c, struct mono until);
+/* Prepares the list of waiting logins and the salt of the cache. */
 void logins_init(struct access *a);
+/* Stops the hashing thread and frees the cache. */
 void logins_fini(struct access *a);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-enum { NETWORK_BYTES = 8 }; /* of an IPv6 address */
+enum { NETWORK_BYTES = 8 }; /* the leading bytes of an IPv6 address, which identify its network */
 
 uint64_t
 failures_key(const uint8_t ip[16], bool is_v6, struct str name)
@@ -34,6 +34,7 @@ failures_may_try(const struct failures *f, uint64_t key, struct mono now, struct
     return !at || mono_reached(now, at->until);
 }
 
+/* Returns an empty slot of the key's set, or else reuses the slot with the oldest failure. */
 static struct failure *
 claim_slot(struct failures *f, uint64_t key)
 {

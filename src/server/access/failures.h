@@ -1,7 +1,12 @@
-/* failures.h - logins that failed, by address and user name: each further one waits longer.
+/* failures.h - slows down the guessing of passwords.
  *
- * The first three cost nothing, since people mistype, and a device may have an old password beside
- * one with the new one.  What was not seen for the longest time makes room. */
+ * The table counts failed logins for each pair of client address and user name. The first three
+ * failures cause no delay, since people mistype, and a device with an old password may share its
+ * address with a device that has the new one. After the fourth failure the client must wait 1 s
+ * before its next attempt, then 2 s, 4 s, and from then on 8 s.
+ *
+ * The table has a fixed size. A key belongs to one set of FAILURES_WAYS slots, and when that set is
+ * full, a new key replaces the key whose last failure is the oldest. An all-zero table is empty. */
 #ifndef SERVER_ACCESS_FAILURES_H
 #define SERVER_ACCESS_FAILURES_H
 
@@ -9,30 +14,33 @@
 #include "core/types/types.h"
 
 enum {
-    FAILURES_SETS      = 1024,
-    FAILURES_WAYS      = 4,
-    FAILURES_FREE      = 3,
-    FAILURES_DELAY_MS  = 1000, /* doubled with each further one, */
-    FAILURES_DOUBLINGS = 3,    /* ... so often: it stays below what a client has for its login */
-    FAILURES_FORGET_MS = 600000,
+    FAILURES_SETS     = 1024,
+    FAILURES_WAYS     = 4,
+    FAILURES_FREE     = 3,    /* failures that cause no delay */
+    FAILURES_DELAY_MS = 1000, /* the first delay; each further failure doubles it */
+    /* limits the delay to 8 s, below the 10 s that a client has to log in */
+    FAILURES_DOUBLINGS = 3,
+    FAILURES_FORGET_MS = 600000, /* the count starts again after this time without a failure */
 };
 
 struct failure {
-    uint64_t    key; /* 0: none */
+    uint64_t    key; /* from failures_key(); 0: the slot is empty */
     uint32_t    count;
-    struct mono last, until;
+    struct mono last, until; /* time of the last failure; earliest time of the next attempt */
 };
 struct failures {
     struct failure at[FAILURES_SETS][FAILURES_WAYS];
 };
 
-/* Of an address (that of an IPv6 network for one in it) and a name. */
+/* Returns the key for a client address and a user name, which is never 0. All IPv6 addresses of one
+ * /64 network get the same key. */
 uint64_t failures_key(const uint8_t ip[16], bool is_v6, struct str name);
-/* May it try again?  False: not before *until. */
+/* Returns whether the client may attempt a login now. If not, *until is the earliest time at which
+ * it may. */
 bool failures_may_try(const struct failures *f, uint64_t key, struct mono now, struct mono *until);
-/* How many there were, this one included. */
+/* Records a failed login. Returns the number of consecutive failures, including this one. */
 uint32_t failures_add(struct failures *f, uint64_t key, struct mono now);
-/* It has succeeded. */
+/* Forgets the failures of the key. Call it after a successful login. */
 void failures_clear(struct failures *f, uint64_t key);
 
 #endif

@@ -45,7 +45,8 @@ who_it_is(void **state)
     assert_true(failures_key(a, true, STR("x")) != failures_key(home, false, STR("x")));
 }
 
-/* Broken when a stranger with many names makes the broker forget, or run out of memory. */
+/* Broken if a caller who tries many names can make the broker forget recent failures, or run out of
+ * memory. */
 static void
 the_oldest_makes_room(void **state)
 {

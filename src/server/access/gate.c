@@ -15,7 +15,7 @@
 #define CLOSED_MARKER "closed"
 #define JOINING_MARKER "joining"
 
-/* The first line is the key of the user's record. */
+/* The text of the marker "closed". Its first line is the record key of the user "anonymous". */
 #define CLOSED_TEXT                                                                                \
     "%s\nThis broker has seen the user 'anonymous', and stays closed even if broker.db loses "     \
     "it.\nTo open the broker, run: hearsay user remove anonymous --data FOLDER\n"
@@ -55,7 +55,8 @@ set_marker(struct gate_marker *m, bool is_set)
     m->is_set = is_set;
 }
 
-/* After a failure, the next review tries again. */
+/* Writes or removes the marker file if it is out of date. After a failure, the next review tries
+ * again. */
 static void
 save_marker(const struct server *s, struct gate_marker *m, const char *name, const char *text)
 {
@@ -83,7 +84,7 @@ read_closed_marker(const struct server *s, struct gate *g)
     buf_fini(&text);
 }
 
-/* A member that only the options have named so far has no nonce. */
+/* A member that is known only from the options, and was never met, has no nonce. */
 static bool
 has_met_a_peer(const struct server *s, const struct recovered *recovered)
 {
@@ -139,7 +140,7 @@ review_markers(struct server *s)
     save_marker(s, &g->joining, JOINING_MARKER, JOINING_TEXT);
 }
 
-/* ---- what the operator is told ---- */
+/* ---- messages for the operator ---- */
 
 /* Appends "hearsay user VERB anonymous --data FOLDER", quoted for a shell where that is needed. */
 static void
@@ -160,7 +161,7 @@ listens_beyond_loopback(const struct server *s)
     for (uint32_t i = 0; i < s->conns.listener_count; i++) {
         struct endpoint at;
         listener_at(s->conns.listener[i], &at);
-        if (at.family != 0 && !endpoint_is_loopback(&at)) /* 0: the local socket */
+        if (at.family != 0 && !endpoint_is_loopback(&at)) /* family 0 is the Unix socket */
             return true;
     }
     return false;

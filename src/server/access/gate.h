@@ -45,21 +45,25 @@ struct gate {
     struct gate_marker closed, joining;
     uint64_t           anonymous_id; /* in the marker "closed"; random if that is unreadable */
     bool               is_removed;   /* the record that ends this id was seen */
-    bool               was_reviewed; /* since the start; `announced` is valid */
+    bool               was_reviewed; /* gate_review() has run, so `announced` is valid */
     bool               has_advised;  /* the log has said why the broker waits */
     enum gate_state    announced;    /* the state at the last review */
-    struct buf         open_warning; /* ends with a zero byte; empty: there is none */
+    /* the warning that the broker is open, with a final zero byte; or empty */
+    struct buf open_warning;
 };
 
-/* Reads the markers, before the users are loaded.  Returns whether the broker has to wait for the
- * records of its cluster. */
+/* Reads the marker files, and writes "joining" if the broker starts empty and has a cluster key.
+ * Call it before the users are loaded. Returns whether the broker has to wait for the records of
+ * its cluster. */
 bool gate_load(struct server *s, const struct recovered *recovered);
-/* The store has the record that ends this user. */
+/* Tells the gate that the store has the record that removes the user with this id. */
 void gate_on_user_ended(struct gate *g, uint64_t id);
-/* Brings the markers, the log and the connections in line with the state.  Call it at the start,
- * each second, and after users or options have changed. */
+/* Updates the marker files to match the current state, logs a change of the state, and has the
+ * connections checked again after such a change. Call it at the start, each second, and after users
+ * or options have changed. */
 void gate_review(struct server *s);
 
+/* Returns the current state, computed from the users, the options and the markers. */
 enum gate_state gate_state(const struct server *s);
 
 #endif

@@ -1,5 +1,10 @@
-/* login.c - does a secret fit?  What takes long is found out on a thread of its own, once, and
- * remembered as a digest: devices come back with the same password again and again. */
+/* login.c - checks secrets without blocking the loop, and keeps the list of waiting logins.
+ *
+ * The hash of a password is slow by design, so a separate thread computes it while the connection
+ * waits. Devices reconnect with the same password again and again, so the verdict is cached under a
+ * salted digest of the hash and the password. When the thread is done, the front repeats the login,
+ * which now finds the verdict in the cache. A quick hash, such as that of a generated secret, is
+ * checked at once. */
 #include "server/access/access_private.h"
 
 #include "base/hash.h"
@@ -59,7 +64,7 @@ on_wake(void *ctx)
                        mono_after(now, woken == LOGINS_WAKE_MAX ? 1 : LOGINS_RETRY_MS));
 }
 
-/* ---- what is known ---- */
+/* ---- the cache of verdicts ---- */
 
 static struct verdict_set *
 verdict_set_of(const struct access *a, const char *digest)
@@ -67,7 +72,7 @@ verdict_set_of(const struct access *a, const char *digest)
     return &a->verdicts[hash64(str_of(digest)) % VERDICTS_SETS];
 }
 
-/* NULL: it was not checked lately. */
+/* Returns NULL if the cache has no verdict for this digest. */
 static const struct cached_verdict *
 find_verdict(const struct access *a, const char *digest)
 {
@@ -89,9 +94,10 @@ keep_verdict(const struct access *a, const struct login_job *j)
     set->at[0].is_right = j->is_right;
 }
 
-/* ---- on a thread of its own ---- */
+/* ---- the hashing thread ---- */
 
-/* Hundreds of devices that share a password may come back at once. */
+/* Finds an earlier job with the same hash and password. Hundreds of devices that share a password
+ * may reconnect at once. */
 static const struct login_job *
 find_same_job(void *const *job, uint32_t count, const struct login_job *of)
 {
@@ -129,6 +135,8 @@ on_hash_done(void *ctx, void *job)
         resume_login(c);
 }
 
+/* Queues a copy of the job and pauses the connection. If the queue is full, the login is tried
+ * again later. Always returns BUSY. */
 static enum err
 queue_hash_job(struct conn *c, const struct login_job *of)
 {
@@ -197,7 +205,7 @@ login_check(struct conn *c, const struct user *u, struct str secret)
     return check_slowly(c, u, secret);
 }
 
-/* ---- life ---- */
+/* ---- start and stop ---- */
 
 void
 logins_init(struct access *a)

@@ -1,5 +1,8 @@
-/* user_admin.c - what administrators ask for: the list of users, and changes of them, each of
- * which is a few records. */
+/* user_admin.c - serves the requests of administrators: list, add, change and remove users.
+ *
+ * A change does not touch the users in memory. It publishes one or more records (users.h), and
+ * takes effect when they are on disk, in the same way as a change made at another broker. Each
+ * published record gets its own answer, and `*answers` counts how many the front must expect. */
 #include "server/access/access.h"
 
 #include "base/mem.h"
@@ -71,7 +74,9 @@ server_access_warning(const struct server *s)
 
 /* ---- changes ---- */
 
-/* "record: user/ID/role\n" and {"role":...}; for a new user, all of them in one. */
+/* Publishes the record of one member: for example, the header "record: user/ID/role" with the body
+ * {"role":...}. If `member` is USER_MEMBERS, publishes the first record of a new user, which has
+ * all members. */
 static enum err
 publish_member(struct conn *c, const struct user *u, int member, uint64_t ref)
 {
@@ -132,7 +137,8 @@ is_member_equal(const struct user *a, const struct user *b, enum user_member m)
     return same;
 }
 
-/* Each member that differs has a record of its own.  At least one: the answer waits for it. */
+/* Publishes a record for each member that differs. If none differs, the last member is published
+ * anyway, because the reply to the administrator waits for a record. */
 static enum err
 publish_changes(struct conn *c, const struct user *old, const struct user *new, uint64_t ref,
                 uint32_t *answers)
@@ -149,7 +155,7 @@ publish_changes(struct conn *c, const struct user *old, const struct user *new, 
     return e;
 }
 
-/* All of that name: both sides of a cut may have added one. */
+/* Removes every user with this name. Both sides of a network partition may have added one. */
 static enum err
 remove_users_named(struct conn *c, struct str name, uint64_t ref, uint32_t *answers)
 {
@@ -164,8 +170,9 @@ remove_users_named(struct conn *c, struct str name, uint64_t ref, uint32_t *answ
     return e;
 }
 
-/* Without the user itself, the broker is closed by its marker or by users whose names were lost.
- * The end of the id in the marker also opens the other brokers that have noted this id. */
+/* Opens a broker that is closed although it has no user "anonymous": by its marker, or by users
+ * whose names were lost (gate.h). Removing the id that the marker names also opens the other
+ * brokers whose markers name this id. */
 static enum err
 remove_lost_anonymous(struct conn *c, uint64_t ref, uint32_t *answers)
 {

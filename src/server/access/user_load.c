@@ -16,7 +16,7 @@
 
 struct user_update {
     uint64_t            id;
-    struct user        *user;     /* NULL: there is none any more */
+    struct user        *user;     /* NULL: the user no longer exists */
     bool                is_ended; /* the store has the record that removed it */
     struct user_update *next;
 };
@@ -72,7 +72,7 @@ access_load_users(struct server *s)
 
 /* ---- on the store's thread ---- */
 
-/* The audit may also pass a damaged record of the next user. */
+/* store_promises_audit() may also report a damaged record of the next user, who is ignored here. */
 static void
 on_user_read(void *ctx, struct user *u)
 {
@@ -158,7 +158,8 @@ user_updates_free(struct user_update *updates)
     }
 }
 
-/* A comparison of records also brings users that have not changed.  Their connections must stay. */
+/* A comparison of records with a peer also yields users that have not changed. Their connections
+ * must stay open, so such users are not replaced. */
 void
 access_apply_updates(struct server *s, struct user_update *updates)
 {

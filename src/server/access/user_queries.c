@@ -1,4 +1,4 @@
-/* user_queries.c - the answers to front/users.h. */
+/* user_queries.c - implements front/users.h: the names and the status of users, for the fronts. */
 #include "front/users.h"
 
 #include "server/access/access_private.h"

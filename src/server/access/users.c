@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* ---- one ---- */
+/* ---- one user ---- */
 
 struct user *
 user_new(uint64_t id)
@@ -68,7 +68,7 @@ user_is_same(const struct user *a, const struct user *b)
            have_same_filters(a->may[MAY_SUBSCRIBE], b->may[MAY_SUBSCRIBE]);
 }
 
-/* ---- what is said of it ---- */
+/* ---- conversion from and to JSON ---- */
 
 static const char *const role_name[ROLE_COUNT] = {"", "monitor", "admin"};
 static const char *const member_name[]         = {"name", "hash", "role", "publish", "subscribe"};
@@ -92,7 +92,8 @@ user_name_problem(struct str name)
     return NULL;
 }
 
-/* A text without escapes longer than what `to` takes; false: it is none. */
+/* Copies a JSON string, unescaped, to `to`. Returns false if the value is no string, contains a
+ * zero byte, or is longer than `room` bytes. */
 static bool
 copy_json_text(const struct json_value *v, char *to, size_t room)
 {
@@ -194,7 +195,7 @@ user_render(const struct user *u, enum user_member m, struct buf *out)
         render_filters(u->may[m == USER_SUBSCRIBE], out);
 }
 
-/* ---- what it may do ---- */
+/* ---- filters with %u and %c ---- */
 
 static bool
 has_placeholder(struct str filter)
@@ -211,7 +212,10 @@ is_one_level(struct str name)
     return name.n > 0 && str_index(name, '/') == name.n && filter_is_literal(name);
 }
 
-/* False: it matches nothing.  A name in front must not lead to what begins with '$'. */
+/* Appends the filter to `out`, with the user name for %u and the client id for %c. Returns false if
+ * the filter must match nothing: a name is not exactly one literal level, or the result is no valid
+ * filter. A name at the start must not begin with '$', which would give access to the broker's own
+ * topics. */
 static bool
 expand_placeholders(struct str filter, struct str user, struct str client, struct buf *out)
 {
@@ -257,7 +261,7 @@ user_filters(const struct user *u, enum user_list list, struct str client)
     return found;
 }
 
-/* ---- out of records ---- */
+/* ---- building users from records ---- */
 
 void
 user_key(uint64_t id, char key[USER_KEY_BYTES])
@@ -285,7 +289,8 @@ user_id_of(struct str key, uint64_t *id)
     return true;
 }
 
-/* A name lets the operator list and remove the user. */
+/* Takes the secret and all rights from a damaged user. A user whose name was lost gets a substitute
+ * name, so that the operator can list and remove the user. */
 static void
 disable_damaged(struct user *u)
 {
@@ -328,7 +333,8 @@ user_reader_add(struct user_reader *r, const struct record *record)
         r->user->lamport = record->lamport;
         r->user->mark    = record->mark;
     }
-    /* Of a record that a later release wrote, what is understood counts. */
+    /* If a later release wrote the record, the members that this release understands still
+     * count. */
     (void)user_apply_json(r->user, record->body);
 }
 
@@ -359,7 +365,7 @@ user_reader_add_damaged(struct user_reader *r, struct str key)
     return true;
 }
 
-/* ---- all of them ---- */
+/* ---- the table of all users ---- */
 
 void
 users_init(struct users *all)
@@ -395,7 +401,7 @@ struct name_search {
     struct user *user;
 };
 
-/* By (lamport, stream, seq), as records are. */
+/* Compares by (lamport, stream, seq), which is also the order of records. */
 static bool
 is_newer(const struct user *a, const struct user *b)
 {
@@ -405,7 +411,8 @@ is_newer(const struct user *a, const struct user *b)
                                             : a->mark.seq > b->mark.seq;
 }
 
-/* Never says yes, so that it sees all. */
+/* Keeps the newest user with the wanted name. Always returns false, so that map_find() visits every
+ * candidate. */
 static bool
 visit_namesake(const void *value, const void *key)
 {
@@ -429,7 +436,7 @@ struct hash_search {
     struct str          hash;
 };
 
-/* Of two with one name, the secret of the older one opens nothing. */
+/* If two users have the same name, the secret of the older one is not accepted. */
 static bool
 matches_hash(const void *value, const void *key)
 {
@@ -445,7 +452,8 @@ users_find_hash(const struct users *all, struct str hash)
     return map_find(&all->by_hash, hash64(hash), matches_hash, &of);
 }
 
-/* Thousands may have none: all in one place of the map, each would be slower to add. */
+/* Users without a secret are left out of `by_hash`. There may be thousands of them, and they would
+ * all collide in the map, so that each one would be slower to add. */
 static bool
 has_hash(const struct user *u)
 {

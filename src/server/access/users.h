@@ -1,10 +1,17 @@
-/* users.h - who may use this broker, and for what: the records "user/ID" that all brokers keep.
+/* users.h - the users of a cluster: their names, secrets and rights, and a table to look them up.
  *
- * ID is new each time a user is added.  The record says all of the user at first; what is changed
- * later has records below it, "user/ID/role" and so on, so that changes on both sides of a cut both
- * count.  Where both sides added a user of the same name, the newer one is meant.
+ * A user is stored as records, which all brokers replicate. ID is random, and is new each time a
+ * user is added.
  *
- * Callers without a login are the user "anonymous"; gate.h says what holds if there is none. */
+ *     user/ID          the whole user as it was added, as a JSON object
+ *     user/ID/role     a later change of one member; likewise /hash, /publish and /subscribe
+ *
+ * Each member has its own record so that changes on both sides of a network partition survive: if
+ * one side changes the role and the other side the secret, both changes count. If both sides add a
+ * user with the same name, the newer user counts.
+ *
+ * Callers without a login are the user "anonymous"; gate.h says what applies if there is no such
+ * user. */
 #ifndef SERVER_ACCESS_USERS_H
 #define SERVER_ACCESS_USERS_H
 
@@ -20,84 +27,103 @@ enum {
     USERS_MAX           = 100000,
     USER_NAME_BYTES_MAX = 64,
     USER_HASH_BYTES_MAX = 199,
-    USER_FILTERS_MAX    = 32, /* in each list */
+    USER_FILTERS_MAX    = 32, /* in each of a user's two lists */
 };
 
 enum user_role { ROLE_NONE, ROLE_MONITOR, ROLE_ADMIN, ROLE_COUNT };
 enum user_list { MAY_PUBLISH, MAY_SUBSCRIBE, USER_LISTS };
 
-/* One that others can see is not changed any more. */
+/* A user is reference-counted, and must not be changed once it is in a table or a connection. */
 struct user {
-    uint32_t        refs;
-    uint64_t        id, lamport; /* of its first record, as is the mark */
-    struct mark     mark;
-    enum user_role  role;
-    char            name[USER_NAME_BYTES_MAX + 1], hash[USER_HASH_BYTES_MAX + 1];
-    struct filters *may[USER_LISTS]; /* blobs; NULL: none */
-    bool            is_damaged;  /* a record was unreadable, so it has no secret and no rights */
-    bool            is_nameless; /* that record had its name; it is called "damaged-ID" */
+    uint32_t       refs;
+    uint64_t       id, lamport; /* `lamport` and `mark` are those of the user's first record */
+    struct mark    mark;
+    enum user_role role;
+    char           name[USER_NAME_BYTES_MAX + 1], hash[USER_HASH_BYTES_MAX + 1];
+    /* topic filters, by enum user_list; each is a blob, or NULL for no rights */
+    struct filters *may[USER_LISTS];
+    /* a record was unreadable, so the user has no secret and no rights */
+    bool is_damaged;
+    /* the unreadable record held the name; the user is now "damaged-ID" */
+    bool is_nameless;
 };
 
-/* One reference, the caller's. */
+/* Returns a user without name, secret or rights. The caller owns the only reference. */
 struct user *user_new(uint64_t id);
+/* Returns a copy that may be changed. The caller owns the only reference. */
 struct user *user_copy(const struct user *u);
-void         user_keep(struct user *u);
-void         user_drop(struct user *u); /* NULL is fine */
-/* True if both have the same name, secret and rights, or both are NULL. */
+/* Adds a reference. */
+void user_keep(struct user *u);
+/* Drops a reference, and frees the user with the last one. `u` may be NULL. */
+void user_drop(struct user *u);
+/* Returns whether both users have the same name, secret and rights, or both are NULL. */
 bool user_is_same(const struct user *a, const struct user *b);
 
-/* What members of an object of JSON say of a user; one that is not there changes nothing.  NULL, or
- * what is wrong with it, for people; then some of it may have been taken. */
+/* Sets the members of `u` that the JSON object contains, and leaves the others unchanged. Returns
+ * NULL on success, or else an error message for people. After an error, some members may already
+ * have been set. */
 const char *user_apply_json(struct user *u, struct str object);
-/* NULL: fine. */
+/* Returns NULL if `name` is a valid user name, or else an error message for people. */
 const char *user_name_problem(struct str name);
 
-/* The members that a user has, in records and in the answers to operators. */
+/* The members of a user's JSON object, in records and in replies to administrators. */
 enum user_member { USER_NAME, USER_HASH, USER_ROLE, USER_PUBLISH, USER_SUBSCRIBE, USER_MEMBERS };
+/* Returns the member's name in JSON, such as "role". */
 struct str user_member_name(enum user_member m);
-/* "role":"admin" */
+/* Appends one member as JSON, for example "role":"admin". */
 void user_render(const struct user *u, enum user_member m, struct buf *out);
 
-/* What it may do, as a client that calls itself `client`: with both names in the place of %u and
- * %c.  A name that would reach further than one level has no such right.  A reference; NULL: none.
- */
+/* Returns the filters of one of the user's lists, with %u replaced by the user's name and %c by
+ * `client`, the MQTT client id. A filter is left out if the inserted name is not exactly one
+ * literal topic level: a client with the id "#" gains nothing. The caller owns a reference to the
+ * result, which is NULL if no filter remains. */
 struct filters *user_filters(const struct user *u, enum user_list list, struct str client);
 
-/* ---- out of records ---- */
+/* ---- building users from records ---- */
 
-/* False: the key is no user's. */
+/* Extracts the id from a record key such as "user/ID" or "user/ID/role". Returns false if the key
+ * does not belong to a user. */
 bool user_id_of(struct str key, uint64_t *id);
-enum { USER_KEY_BYTES = 5 + 16 + 1 }; /* "user/ID" */
+enum { USER_KEY_BYTES = 5 + 16 + 1 }; /* "user/ID" and a zero byte */
+/* Writes the key of the user's first record, "user/ID". */
 void user_key(uint64_t id, char key[USER_KEY_BYTES]);
 
-/* Takes records in the order of their keys, and gives users. */
+/* Assembles users from their records. The caller sets `found` and `ctx`, adds the records in the
+ * order of their keys, and then calls user_reader_end(). */
 struct user_reader {
-    struct user *user;                        /* in the making */
-    void (*found)(void *ctx, struct user *u); /* with its reference */
+    struct user *user; /* the user that is being assembled, or NULL */
+    /* receives each complete user, and owns the reference */
+    void (*found)(void *ctx, struct user *u);
     void *ctx;
 };
+/* Adds the next record. Deleted records and records of other kinds are ignored. */
 void user_reader_add(struct user_reader *r, const struct record *record);
-/* Takes the place of a record whose bytes, including `key`, cannot be trusted.  False: the record
- * was not one of a user. */
+/* Adds a record whose bytes, including `key`, cannot be trusted. The user that it belongs to loses
+ * the secret and all rights. Returns false if the key does not resemble that of a user. */
 bool user_reader_add_damaged(struct user_reader *r, struct str key);
+/* Completes the current user and passes it to found(), unless the user has no name. */
 void user_reader_end(struct user_reader *r);
 
-/* ---- all of them ---- */
+/* ---- the table of all users ---- */
 
 struct users {
     struct map by_id, by_name, by_hash;
     bool       has_anonymous;
-    uint32_t   nameless_count;
+    uint32_t   nameless_count; /* users with `is_nameless` */
 };
 
 void users_init(struct users *all);
 void users_fini(struct users *all);
-/* In the place of the one with this id, if there was one.  `u` with its reference; NULL: none. */
+/* Puts `u` into the table, and drops the previous user with this id, if any. The table takes over
+ * the caller's reference. If `u` is NULL, the user is only removed. */
 void users_put(struct users *all, uint64_t id, struct user *u);
-/* Borrowed; NULL: no such user. */
+/* Returns the newest user with this name, or NULL. Like the two functions below, it returns a
+ * borrowed pointer, which is valid until the table changes. */
 struct user *users_find(const struct users *all, struct str name);
+/* Returns the user with this id, or NULL. */
 struct user *users_find_id(const struct users *all, uint64_t id);
-/* By the hash of a secret that needs no name. */
+/* Returns the user whose secret has this hash, or NULL. This serves logins with a generated secret,
+ * which need no user name. */
 struct user *users_find_hash(const struct users *all, struct str hash);
 
 #endif

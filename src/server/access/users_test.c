@@ -82,13 +82,13 @@ nonsense_is_refused(void **state)
     }
 }
 
-/* Broken when a client that calls itself "#" may read what others have. */
+/* Broken if a client with the id "#" may read the topics of other clients. */
 static void
 names_stand_for_one_level(void **state)
 {
     static const struct {
         const char *name, *client;
-        const char *first, *second; /* what it may publish to; NULL: no more */
+        const char *first, *second; /* the topics that it may publish to; NULL ends the list */
     } of[] = {
         {"lamp", "c1", "x/lamp/lampc1", "y"},
         {"lamp", "", "y", NULL},
@@ -163,7 +163,7 @@ records_make_users(void **state)
     struct user *held = users_find(&all, STR("x"));
     user_keep(held);
     users_put(&all, 10, NULL);
-    assert_string_equal(held->name, "x"); /* who uses it may go on with it */
+    assert_string_equal(held->name, "x"); /* a holder of a reference can still use it */
     user_drop(held);
     assert_int_equal(users_find(&all, STR("x"))->id, 1);
     assert_int_equal(users_find_hash(&all, STR("h1"))->id, 1);
@@ -199,7 +199,8 @@ of_two_with_one_name_the_newer_counts(void **state)
     users_fini(&all);
 }
 
-/* Broken when each of 100,000 devices that show certificates makes the next one slower to add. */
+/* Broken if each of 100,000 users without a secret (devices with certificates) makes the next one
+ * slower to add. */
 static void
 who_has_no_secret_is_not_found_by_one(void **state)
 {

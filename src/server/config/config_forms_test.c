@@ -1,4 +1,4 @@
-/* The forms in which people, editors and platforms hand options over. */
+/* Tests the forms in which people, editors and platforms pass options to a broker. */
 #include "server/config/config.h"
 
 #include <stdio.h>
@@ -111,7 +111,8 @@ a_saved_file_is_the_same_file(void **state)
 static void
 what_cannot_be_read_says_why(void **state)
 {
-    /* Broken if half of a file counts, or the message sends its reader to the wrong place. */
+    /* Broken if a file with an error is partly applied, or the error message names the wrong
+     * line. */
     (void)state;
     assert_int_equal(load_file(STR("\xff\xfep\0o\0r\0t\0=\0"
                                    "5\0")),
@@ -130,8 +131,8 @@ what_cannot_be_read_says_why(void **state)
 static void
 values_are_what_people_write(void **state)
 {
-    /* Broken if a size or a time is refused, or taken for another, for a unit as others write it.
-     */
+    /* Broken if a size or a time is refused or misread because its unit is spelled as in other
+     * programs. */
     (void)state;
     assert_int_equal(LOAD("--tail-bytes", "64MB", "--disk-reserve", "1.5 GiB", "--retention",
                           "30 days", "--causal-wait", "1h30m"),
@@ -198,7 +199,7 @@ a_path_begins_at_home(void **state)
 static void
 what_is_overruled_is_not_looked_at(void **state)
 {
-    /* Broken if a value that a flag takes the place of ends the program. */
+    /* Broken if an invalid value ends the program although a flag overrides it. */
     (void)state;
     ENV("HEARSAY_PORT", "many", "HEARSAY_RETENTION", "1 fortnight");
     assert_int_equal(LOAD("--port", "3001", "--retention", "1d"), CONFIG_RUN);

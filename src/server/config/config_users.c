@@ -17,6 +17,7 @@ config_users_is_header(struct str line)
            str_starts(line, STR(HEAD "\"")) || str_starts(line, STR(HEAD "]"));
 }
 
+/* The header may be followed by a comment that begins with ';' or '#'. */
 const char *
 config_users_begin_section(struct config_users *u, struct str line)
 {
@@ -39,7 +40,8 @@ config_users_begin_section(struct config_users *u, struct str line)
     return NULL;
 }
 
-/* As a change over HTTP would say it, so that the same rules hold. */
+/* Sets the member by way of a JSON object, as a change over HTTP does, so that the same checks
+ * apply. A filter is appended to those that the user has already. */
 static const char *
 set_member(struct user *user, enum user_member member, struct str value)
 {

@@ -15,7 +15,7 @@
 
 enum { LIST_BYTES_MAX = 8 << 10 };
 
-/* Milliseconds; nothing needs no unit. */
+/* Parses a time into milliseconds. Only 0 may be written without a unit. */
 static bool
 parse_time(const char *text, uint64_t *ms)
 {
@@ -26,7 +26,7 @@ static bool
 parse_level(struct str text, uint8_t *level)
 {
     static const char *const name[] = {"error", "warn", "info", "debug"};
-    if (str_eq_nocase(text, STR("warning"))) /* as lines of it say */
+    if (str_eq_nocase(text, STR("warning"))) /* the spelling in log lines */
         text = STR("warn");
     for (unsigned i = 0; i < sizeof name / sizeof *name; i++) {
         if (str_eq_nocase(text, str_of(name[i]))) {
@@ -37,7 +37,8 @@ parse_level(struct str text, uint8_t *level)
     return false;
 }
 
-/* "info", or "info,store=debug,http=error": a level for all, or of one part. */
+/* Parses "info" or "info,store=debug,http=error". Each item sets the level of all modules, or of
+ * one. */
 static bool
 parse_levels(const char *text, struct trace_levels *levels)
 {
@@ -72,7 +73,7 @@ parse_format(const char *text, enum trace_format *format)
     return *format == TRACE_JSON || str_eq_nocase(str_of(text), STR("text"));
 }
 
-/* An IPv6 address has more than one colon. */
+/* A text with more than one colon is an IPv6 address, not HOST:PORT. */
 static bool
 has_no_port(const char *text)
 {
@@ -100,7 +101,7 @@ host_text_problem(const char *text)
                  "there; to listen at all addresses, use --bind 0.0.0.0";
 }
 
-/* Of the items of --join or --listen; names are looked up later. */
+/* Checks the form of each item of --join or --listen. Host names are resolved later. */
 static const char *
 addresses_problem(struct str list, bool is_listen, struct config_problem *why)
 {
@@ -169,7 +170,8 @@ config_text_set(char **value, bool append, const char *text)
     return NULL;
 }
 
-/* In the units of its kind; false: not such a value. */
+/* Parses a number in the unit of its kind: bytes for SIZE, milliseconds for TIME. Returns false if
+ * the text is not a value of that kind. */
 static bool
 parse_number(enum config_kind kind, const char *text, uint64_t *n)
 {
@@ -191,7 +193,8 @@ parse_number(enum config_kind kind, const char *text, uint64_t *n)
     return false;
 }
 
-/* NULL, or what is wrong; `why` is room for it. */
+/* Parses a number and checks its bounds. Returns NULL, or an error message that is stored in
+ * `why`. */
 static const char *
 set_number(const struct config_row *r, const char *text, uint64_t *n, struct config_problem *why)
 {
@@ -204,7 +207,7 @@ set_number(const struct config_row *r, const char *text, uint64_t *n, struct con
     uint64_t least, most;
     bool     has_least = parse_number(r->kind, r->least, &least);
     bool     has_most  = parse_number(r->kind, r->most, &most);
-    CHECK(has_least && has_most); /* ours */
+    CHECK(has_least && has_most); /* the bounds come from config.def */
     bool has_auto = strcmp(r->fallback, "auto") == 0;
     if (has_auto && strcmp(text, "auto") == 0) {
         *n = CONFIG_AUTO;

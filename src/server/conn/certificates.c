@@ -9,8 +9,8 @@ enum {
     DAY_S         = 24 * HOUR_S,
     WARN_BEFORE_S = 14 * DAY_S,
     WARN_AGAIN_MS = DAY_S * 1000,
-    /* A sweep spends a few milliseconds in each turn of the loop, counted in connections that it
-     * passes.  To verify a certificate again costs as much as to pass many. */
+    /* A sweep may take a few milliseconds in each turn of the loop. Its work is counted in
+     * connections visited, and verifying a certificate again counts as VERIFY_WORK connections. */
     SWEEP_WORK_MAX = 4096,
     VERIFY_WORK    = 256,
 };
@@ -96,8 +96,8 @@ start_sweep(struct server *s)
 
 /* ---- the files ---- */
 
-/* One that has expired does not replace one that has not.  It may serve at a start: without it,
- * those who do not check could not come. */
+/* On a reload, an expired certificate does not replace a valid one. At the start an expired
+ * certificate is accepted, because clients that do not verify it could otherwise not connect. */
 enum err
 server_load_tls(struct server *s, struct buf *problem)
 {

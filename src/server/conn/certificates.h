@@ -1,9 +1,11 @@
-/* certificates.h - the broker's certificate, and the certificates of its clients.
+/* certificates.h - loads the broker's TLS certificate, and watches the certificates of clients.
  *
- * The files are read at the start and at SIGHUP.  The certificate of a client counts only as long
- * as a new handshake would accept it.  Each login by certificate checks that, and a sweep ends the
- * connections whose certificate no longer counts.  A sweep runs after a reload, and when the first
- * certificate that was used for a login runs out. */
+ * The broker reads the TLS files at the start and at SIGHUP. A connection can outlast the client
+ * certificate that it logged in with: the certificate may expire or be revoked. A client
+ * certificate therefore counts only as long as a new handshake would accept it. Each login by
+ * certificate checks this, and a sweep over all connections ends those whose certificate no longer
+ * counts. A sweep runs after a reload, and when the earliest certificate that was used for a login
+ * expires. */
 #ifndef SERVER_CONN_CERTIFICATES_H
 #define SERVER_CONN_CERTIFICATES_H
 
@@ -14,20 +16,25 @@ struct conn;
 struct server;
 
 struct tls_watch {
-    struct mono       cert_warned_at, crl_warned_at; /* 0: not since the files were read */
-    bool              is_crl_outdated;               /* as the last warning said */
-    struct loop_timer sweep;                         /* set while a sweep is under way */
-    uint32_t          sweep_index;                   /* of the next connection to check */
-    int64_t           sweep_due_s;                   /* seconds since 1970; 0: none is due */
+    /* times of the last warnings; 0: none since the files were read */
+    struct mono cert_warned_at, crl_warned_at;
+    /* the last warning said that a revocation list is outdated */
+    bool              is_crl_outdated;
+    struct loop_timer sweep;       /* set while a sweep is under way */
+    uint32_t          sweep_index; /* index of the next connection to check */
+    /* time of the next sweep, in seconds since 1970; 0: none is planned */
+    int64_t sweep_due_s;
 };
 
-/* Reads the files that the options name.  On failure the old ones stay in use, and `problem` says
- * what is wrong. */
+/* Checks the TLS options, and reads the certificate, keys and revocation lists that they name. On
+ * failure the previous ones stay in use, and a message for the operator is appended to
+ * `problem`. */
 MUST_USE enum err server_load_tls(struct server *s, struct buf *problem);
-/* Each second: warns of a certificate or revocation list that runs out, and starts a due sweep. */
+/* Starts a sweep if one is due, and warns if the broker's certificate or a revocation list is about
+ * to expire or has expired. Call it each second. */
 void server_tick_tls(struct server *s);
-/* Whether the client has shown a certificate that still counts.  If the certificate no longer
- * counts, the connection ends within about a second. */
+/* Returns whether the client has presented a certificate that still counts. If it has presented one
+ * that no longer counts, the connection is ended within about a second. */
 bool server_trusts_client(const struct conn *c);
 
 #endif

@@ -1,8 +1,14 @@
-/* conn_large.c - long bodies on their way to clients.
+/* conn_large.c - sends large message bodies to clients, and limits the memory that they pin.
  *
- * Clients that get the same message share its memory, also when each read it from disk.  What all
- * of them hold is limited: beyond LARGE_BYTES_MAX and the newest messages, the client that has
- * taken nothing for longest is closed.  It may come back, and goes on where it was. */
+ * A large body is not copied into the connection's output. The socket fetches it piece by piece
+ * from the message's blob, which therefore stays in memory until the client has read it all.
+ * Clients that receive the same message share one blob, even if each of them read the message from
+ * disk.
+ *
+ * When all blobs together exceed the cache of newest messages by more than LARGE_BYTES_MAX, the
+ * server closes the client that has gone longest without reading, if that client has read nothing
+ * for STALLED_MS. At twice the excess, it closes that client in any case. The client can reconnect
+ * and continue from its position. */
 #include "server/conn/conn.h"
 
 #include "base/blob.h"
@@ -13,13 +19,13 @@
 #include "server/server_private.h"
 
 enum {
-    LARGE_BYTES_MAX = 256 << 20, /* twice as much before somebody is closed who still takes some */
+    LARGE_BYTES_MAX = 256 << 20,
     STALLED_MS      = 10000,
 };
 
 struct large_source {
     struct sock_source source;
-    struct list        in_server; /* whoever took nothing for longest is first */
+    struct list        in_server; /* in the server's list, ordered by `progress_at`, oldest first */
     struct mono        progress_at;
     struct conn       *conn;
     struct pieces      pieces;
@@ -55,7 +61,8 @@ drop_source(struct sock_source *of)
     mem_free(l);
 }
 
-/* The same message as somebody else has it already. */
+/* Returns `body`, changed to use the memory of another client's copy of the same message if there
+ * is one. */
 static struct large_body
 find_shared_body(const struct server *s, const struct large_body *body)
 {
@@ -88,7 +95,7 @@ close_stalled_reader(struct server *s)
            "the memory that it takes");
     trace_about(before);
     conn_close(l->conn);
-    list_remove(&l->in_server); /* the next one has its turn */
+    list_remove(&l->in_server); /* so that the next call picks another client */
 }
 
 void

@@ -39,6 +39,9 @@ delivery_cached_bytes(const struct delivery *d)
 
 /* ---- one entry ---- */
 
+/* Fetches the subscription's next entry from the engine. Returns false if there is none yet. If the
+ * connection has no room or the turn has no time left, the subscription is marked as stalled, and
+ * is resumed later. */
 static bool
 pull_entry(struct conn *c, struct sub *sub, struct entry *entry)
 {
@@ -50,12 +53,13 @@ pull_entry(struct conn *c, struct sub *sub, struct entry *entry)
         if (sub->stalled.next == &sub->stalled)
             list_push_back(&c->stalled, &sub->stalled);
         s->engine->stall(s, sub->session);
-        /* The coming flush may make room without anything having to wait, of
-         * which no event tells. */
+        /* The next flush may make room without blocking. No event would report that, so the
+         * connection is checked again. */
         conn_recheck(c);
         loop_again(s->loop);
         sub->is_late = is_late;
-        /* Nor may they publish more in each turn than there is room for until its end. */
+        /* Slow the publishers of live messages down, so that they publish no more in a turn than
+         * can be delivered by its end. */
         if ((is_late || !c->is_slow) && s->engine->has_live(s, sub->session))
             s->live_is_late = true;
         c->is_slow = false;
@@ -71,14 +75,16 @@ pull_entry(struct conn *c, struct sub *sub, struct entry *entry)
     return e == ERR_OK;
 }
 
-/* Live messages are never older than a subscription. */
+/* A live message has no lsn. It counts as the newest, since it is never older than the
+ * subscription. */
 static uint64_t
 lsn_or_live(const struct entry *e)
 {
     return e->live != 0 ? UINT64_MAX : e->lsn;
 }
 
-/* History that somebody reads is not late. */
+/* Updates the metrics. Only messages stored after the subscription began count for the delivery
+ * latency, because history is old without being late. */
 static void
 count_delivery(struct server *s, const struct sub *sub, uint64_t lsn, struct wall published,
                uint32_t messages)
@@ -110,7 +116,7 @@ server_pull(struct conn *c, struct sub *sub, struct entry *entry)
     return false;
 }
 
-/* ---- shared memory ---- */
+/* ---- output that shares memory ---- */
 
 void
 conn_write_parcel(struct conn *c, struct parcel *p)
@@ -168,9 +174,11 @@ conn_page_start(struct conn *c, const struct entry *e)
     return d->page.parcel;
 }
 
-/* ---- runs ---- */
+/* ---- the cache of encoded output ---- */
 
-/* What was written to another subscriber.  False: nobody stood there, or there is no room. */
+/* Sends the cached output that begins at the subscription's position, and advances the subscription
+ * to the end of that output. Returns false if the cache has no such output or the connection has no
+ * room. */
 static bool
 deliver_cached(struct conn *c, struct sub *sub, enum output_format face, uint64_t *note)
 {
@@ -180,7 +188,8 @@ deliver_cached(struct conn *c, struct sub *sub, enum output_format face, uint64_
     struct run *run = runs_find(&s->conns.out.runs, server_broker(s), sub->session, face);
     if (!run || run->expires.ms <= s->wall.ms)
         return false;
-    /* A shared run takes no more memory, so it need not fit; a copy does, also one for TLS. */
+    /* Shared output takes no extra memory, so it need not fit into the connection's room. A copy
+     * must fit, and TLS always makes a copy. */
     bool fits = parcel_size(run->output.bytes) <= conn_room(c) || run->messages + run->gaps == 1;
     if (!fits && sock_has_tls(c->sock))
         return false;
@@ -199,15 +208,15 @@ deliver_cached(struct conn *c, struct sub *sub, enum output_format face, uint64_
     return true;
 }
 
-/* Runs end at the same messages wherever they begin, so that subscribers whose sockets were full at
- * different times soon stand in one place again. */
+/* Runs end at the same block boundaries wherever they begin. Subscribers whose sockets were full at
+ * different times thus soon reach the same position, and share output again. */
 static uint64_t
 block_of(const struct entry *e)
 {
     return (e->live != 0 ? e->live : e->lsn) / RUN_BLOCK;
 }
 
-/* True: the run ends with this entry. */
+/* Adds the entry to the totals of the run. Returns true if the run ends with this entry. */
 static bool
 count_entry(struct run *run, const struct entry *e, uint64_t *block)
 {
@@ -228,7 +237,8 @@ is_ordinary(enum output_format face, const struct entry *e)
     return output_format_is_text(face) && e->gap_to == 0 && !entry_is_large(e);
 }
 
-/* Into the draft, or without one to conn_out().  Returns the entry's note, or 0. */
+/* Adds the entry to `draft`, or encodes it into conn_out() if `draft` is NULL. Returns the entry's
+ * value for `run.note`, or 0 if it has none. */
 static uint64_t
 write_ordinary(struct conn *c, struct sub *sub, enum output_format face, const struct entry *e,
                struct parcel *draft)
@@ -236,7 +246,7 @@ write_ordinary(struct conn *c, struct sub *sub, enum output_format face, const s
     struct delivery      *d = &c->server->conns.out;
     struct output_message f = {.format = face, .entry = e, .tag = d->tag};
     if (e->live == 0) {
-        CHECK(server_cursor(c, sub, &d->vector, &f.stamp)); /* it was pulled from there */
+        CHECK(server_cursor(c, sub, &d->vector, &f.stamp)); /* valid after a pull */
         f.vector = d->vector;
     }
     if (draft)
@@ -253,8 +263,9 @@ write_entry(struct conn *c, struct sub *sub, enum output_format face, const stru
     return is_ordinary(face, e) ? write_ordinary(c, sub, face, e, NULL) : render_entry(c, e);
 }
 
-/* The next entries, encoded here.  *bytes: for others, or NULL.  False: there is no more, or no
- * room. */
+/* Pulls the next entries and encodes them on this thread. If `bytes` is not NULL and other
+ * subscribers can use the output, *bytes receives a copy for the cache. Returns false if the
+ * subscription has no more entries or the connection has no room. */
 static bool
 encode_output(struct conn *c, struct sub *sub, struct run *run, entry_renderer *render_entry,
               struct parcel **bytes)
@@ -262,7 +273,7 @@ encode_output(struct conn *c, struct sub *sub, struct run *run, entry_renderer *
     size_t   before = conn_out(c)->n;
     bool     more = true, is_shared = bytes != NULL, is_whole = false;
     uint64_t block                    = 0;
-    uint32_t longs                    = c->longs; /* a long body is not among the bytes */
+    uint32_t longs                    = c->longs; /* a large body is not in conn_out() */
     c->server->conns.out.is_recording = is_shared;
     while (!is_whole && c->longs == longs && (!bytes || conn_out(c)->n - before < RUN_BYTES)) {
         struct entry e;
@@ -281,8 +292,8 @@ encode_output(struct conn *c, struct sub *sub, struct run *run, entry_renderer *
     return more;
 }
 
-/* The same as a draft, which a connection thread encodes.  An entry that cannot be drafted ends the
- * run, and then nobody shares it. */
+/* Works like encode_output(), but collects the entries in a draft, which a connection thread
+ * encodes later. An entry that cannot go into a draft ends the run, and that run is not cached. */
 static bool
 draft_output(struct conn *c, struct sub *sub, struct run *run, entry_renderer *render_entry,
              struct parcel **bytes)
@@ -313,7 +324,8 @@ draft_output(struct conn *c, struct sub *sub, struct run *run, entry_renderer *r
     return more;
 }
 
-/* Runs begin and end at places of core: with another engine each subscriber has its own bytes. */
+/* Cached output is keyed by positions in core, so with another engine each subscriber's output is
+ * encoded separately. */
 uint64_t
 server_deliver(struct conn *c, struct sub *sub, enum output_format face,
                entry_renderer *render_entry)
@@ -336,7 +348,7 @@ server_deliver(struct conn *c, struct sub *sub, enum output_format face,
         more                   = (drafts ? draft_output : encode_output)(c, sub, run, render_entry,
                                                        shared ? &bytes : NULL);
         note                   = run->note != 0 ? run->note : note;
-        if (bytes && s->counters.expired == expired) /* else it went further than its counts say */
+        if (bytes && s->counters.expired == expired) /* skipped messages are not in its counts */
             run_end(&s->conns.out.runs, run, server_broker(s), sub->session, bytes);
         parcel_drop(bytes);
     }

@@ -1,4 +1,8 @@
-/* host_name.c - the name in --host before the broker starts: does it lead to this machine? */
+/* host_name.c - waits at the start until the name in --host resolves to an address.
+ *
+ * A broker may start before its DNS entry exists. It then waits instead of failing, and logs the
+ * reason from time to time. It also warns if the name resolves to a loopback address, which other
+ * machines cannot reach. */
 #include "server/server.h"
 
 #include "base/host.h"
@@ -10,7 +14,8 @@
 
 enum { WARN_EVERY_TRIES = 60 };
 
-/* Nothing is open yet.  As process 1 of a container we would not even get SIGTERM without it. */
+/* Nothing is open yet, so the process can exit at once. The handler is needed because process 1 of
+ * a container does not receive SIGTERM without one. */
 static void
 exit_on_signal(int signum)
 {

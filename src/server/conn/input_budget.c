@@ -1,9 +1,13 @@
-/* input_budget.c - how much memory clients take with requests that are not whole yet, or wait.
+/* input_budget.c - limits the memory taken by requests that are incomplete or waiting.
  *
- * Nobody waits while that is less than INPUT_BYTES_MAX.  Beyond it, whoever has sent more than
- * INPUT_SMALL_BYTES is read no more until it is his turn: one at a time, in the order in which they
- * had to wait.  So all get on, and one that is too slow for its turn is closed.  Others, who send
- * little, notice nothing. */
+ * Many clients that each send half of a large message could exhaust the memory. Pausing all of them
+ * would be a deadlock, because a request frees its memory only when it is complete.
+ *
+ * While the buffered input of all clients is within INPUT_BYTES_MAX, no client is paused. Above
+ * that limit, the connections with more than INPUT_SMALL_BYTES of input take turns: the server
+ * reads from one of them, and the others wait in the order in which they were paused. So every
+ * request is completed eventually. A client that does not finish within INPUT_TURN_MS is closed if
+ * memory is still short. Clients with small requests are never affected. */
 #include "server/server_private.h"
 
 #include "base/trace.h"
@@ -36,7 +40,8 @@ end_turn(struct server *s)
     loop_timer_stop(s->loop, &s->conns.input_end);
 }
 
-/* There is room, or nobody has a turn: the next one is read again. */
+/* Resumes the first waiting connection, if memory is available again or no connection has the
+ * turn. */
 static void
 resume_next_conn(struct server *s)
 {
@@ -55,7 +60,7 @@ on_turn_over(void *ctx)
 {
     struct server *s = ctx;
     struct conn   *c = s->conns.input_turn;
-    if (c->brakes != 0) { /* it waits for us */
+    if (c->brakes != 0) { /* the server has paused it, so the client is not to blame */
         begin_turn(s, c);
         return;
     }

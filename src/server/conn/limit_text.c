@@ -1,4 +1,5 @@
-/* What a client is told when a table or a queue of the server is full. */
+/* limit_text.c - the error texts that a client gets when a table or a queue of the server is
+ * full. */
 #include "server/server_private.h"
 
 #include "base/limits.h"

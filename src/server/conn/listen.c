@@ -1,4 +1,7 @@
-/* listen.c - where the server listens, and what it says when it is full. */
+/* listen.c - opens the listening sockets, and prepares the reply for when the server is full.
+ *
+ * A broker listens at its main port, at the same port of localhost if --host is a name, at each
+ * item of --listen, and at a Unix socket for the local administrator. */
 #include "server/server_private.h"
 
 #include "base/check.h"
@@ -11,9 +14,11 @@
 
 #define LOCAL_SOCKET "local-admin.sock"
 
-enum { LOCAL_CONNS_MAX = 8 }; /* beyond CONNS_MAX */
+enum { LOCAL_CONNS_MAX = 8 }; /* extra connections for the Unix socket, beyond CONNS_MAX */
 
-/* Most clients speak HTTP; others see text that they do not know, and that the connection ends. */
+/* Writes the reply for a client that connects while all connections are taken. The reply is HTTP,
+ * which most clients speak. Other clients see bytes that they do not understand, and then the end
+ * of the connection. */
 static void
 write_refusal(struct buf *out, uint32_t conns_max)
 {
@@ -48,8 +53,9 @@ open_listener(struct server *s, const struct listener_config *l, struct buf *pro
     return e;
 }
 
-/* From within a container, or on the machine itself, people ask for localhost.  A name leads to one
- * address alone; if another program has this port at localhost, we do without. */
+/* Also listens at 127.0.0.1 if --host is a name, because the name resolves to a single address, and
+ * people on the same machine or in the same container connect to localhost. If another program has
+ * the port there, the broker runs without this listener. */
 static void
 open_localhost(struct server *s, const struct listener_config *main)
 {
@@ -72,7 +78,8 @@ open_localhost(struct server *s, const struct listener_config *main)
 
 /* ---- --listen ---- */
 
-/* "1883": where the port of the broker is, which `l` says; "10.0.0.1:1883": there alone. */
+/* Parses one item of --listen into `l`, which starts as a copy of the main listener. "1883" changes
+ * only the port; "10.0.0.1:1883" listens at that address alone. */
 static enum err
 parse_listen_item(struct str item, struct listener_config *l, struct buf *problem)
 {
@@ -97,7 +104,7 @@ parse_listen_item(struct str item, struct listener_config *l, struct buf *proble
     return ERR_INVALID;
 }
 
-/* Without `s` the option is checked, and nothing opened. */
+/* Opens a listener for each item of `option`. If `s` is NULL, only checks the items. */
 static enum err
 open_extra_listeners(struct server *s, const char *option, const struct listener_config *main,
                      struct buf *problem)
@@ -156,8 +163,9 @@ server_listen(struct server *s, uint64_t files, struct buf *problem)
     return e == ERR_OK ? open_extra_listeners(s, c->listen, &l, problem) : e;
 }
 
-/* Only the owner of the data folder can connect, and still needs the secret in `local-admin`.  So
- * the socket also accepts connections when clients have taken all that the ports allow. */
+/* Only the owner of the data folder can connect to this socket, and still needs the secret in
+ * `local-admin`. It is therefore safe to accept connections here even when clients have taken all
+ * that the ports allow. */
 void
 server_listen_local(struct server *s)
 {

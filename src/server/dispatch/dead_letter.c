@@ -1,4 +1,7 @@
-/* Dead letters: what a work group has given up, with the reason, for people. */
+/* dead_letter.c - publishes a message that a work group has given up on.
+ *
+ * The dead letter goes to the topic $dead/GROUP/TOPIC. Its headers tell an operator the original
+ * topic and id, the reason, and the number of attempts. */
 #include "core/topics/filter.h"
 #include "core/types/types_expiry.h"
 #include "core/types/types_retained.h"
@@ -40,7 +43,7 @@ dispatch_publish_dead_letter(struct server *s, const struct group *g, const stru
              STR_ARG(e->topic), id, reason, attempt);
     struct publish_args args = {
         .topic = buf_str(&topic), .headers = buf_str(&headers), .body = e->body, .keep = true};
-    if (headers.n > HEADERS_BYTES_MAX) /* its own have no room */
+    if (headers.n > HEADERS_BYTES_MAX) /* the original headers do not fit as well */
         args.headers = str_cut(args.headers, own, headers.n);
     enum err err = server_publish_own(s, &args);
     buf_fini(&topic);

@@ -1,16 +1,21 @@
-/* delays.c - messages that are published later.
+/* delays.c - keeps delayed messages, and publishes each one when it is due.
  *
- * Until then, each is a record "delay/ID": every broker has it, no client sees it, and retention
- * leaves it alone.  In memory is only when it is due.  The coordinator reads the record then,
- * publishes the message and deletes the record, both in one turn and so in one batch if that has
- * room.
+ * Until it is due, a message is a record "delay/ID". So every broker has it, no client sees it, and
+ * retention leaves it alone. Memory holds only its id, size and due time. When that time comes, the
+ * coordinator reads the record, publishes the message and deletes the record. It does the last two
+ * in one turn, so they go into one batch if the batch has room.
  *
- * A new coordinator begins when it has the newest records of all brokers in reach:
- * groups_is_informed_leader(). Whoever has just published something reports nothing to it until
- * that is on disk.  A process that begins takes itself for the coordinator if it was that before,
- * and waits until it has caught up: by then it has heard of another one.
+ *     WAITING --> DUE --> READING --> PUBLISHED --> DELETING --> freed
  *
- * A message is published only if its sender may publish to the topic when it is due. */
+ * Three rules keep a change of coordinator from publishing a message twice:
+ *  - A new coordinator begins only when it has the newest records of all reachable brokers
+ *    (groups_is_informed_leader()).
+ *  - A broker that has just published a delayed message sends the new coordinator no report until
+ *    that message is on disk.
+ *  - A restarted broker that was the coordinator believes that it still is. It therefore waits
+ *    until it has caught up, and by then it has heard of any successor.
+ *
+ * A message is published only if its sender may still publish to the topic when it is due. */
 #include "server/dispatch/delays.h"
 
 #include "base/check.h"
@@ -36,44 +41,50 @@
 #define USER_LINE "delayed-by: "
 
 enum {
-    READ_MAX          = 100,     /* records at a time, */
-    READ_BYTES        = 1 << 20, /* ... which ends behind the one that reaches so many */
-    STORED_TIMEOUT_MS = 10000,   /* a record that is answered and not told by then is not stored */
-    STALL_MS          = 2000,    /* between two turns: others may have a new coordinator, */
-    STALL_PAUSE_MS    = 2000,    /* ... and this broker hears of it by then */
-    UNDECIDED_MS      = 1000, /* until the next look at a message whose sender may be unreadable */
-    KEY_BYTES         = sizeof DELAY_RECORDS + 16,
-    USER_LINE_BYTES   = sizeof USER_LINE "\n" + DIGITS_U64_MAX,
-    ID_LINE_BYTES     = sizeof "meta-delayed-id: \n" + MARK_TEXT_BYTES,
+    READ_MAX   = 100,     /* records in one read */
+    READ_BYTES = 1 << 20, /* a read ends with the record that reaches this size */
+    /* If a deletion was answered, but delays_on_record() has not seen it this long after it was
+     * sent, the deletion was not stored. */
+    STORED_TIMEOUT_MS = 10000,
+    /* after such a gap between two turns, there may be a new coordinator */
+    STALL_MS = 2000,
+    /* publishing then pauses this long, until the broker has heard of it */
+    STALL_PAUSE_MS = 2000,
+    /* retry interval for a message whose sender may be an unreadable user */
+    UNDECIDED_MS    = 1000,
+    KEY_BYTES       = sizeof DELAY_RECORDS + 16,
+    USER_LINE_BYTES = sizeof USER_LINE "\n" + DIGITS_U64_MAX,
+    ID_LINE_BYTES   = sizeof "meta-delayed-id: \n" + MARK_TEXT_BYTES,
 };
 
-/* AHEAD is in the heap; the others are in the list of those that are due. */
+/* A WAITING delay is in the heap. In all other states, a delay is in the list `due`. */
 enum delay_state { DELAY_WAITING, DELAY_DUE, DELAY_READING, DELAY_PUBLISHED, DELAY_DELETING };
 
 struct delay {
     uint64_t         id;
-    int64_t          due_ms; /* as a wall clock has it */
+    int64_t          due_ms; /* wall-clock time */
     size_t           bytes;
     enum delay_state state;
-    bool             is_gone; /* AHEAD: its record was deleted */
-    struct list      in;
-    struct mono      sent_at; /* ENDS */
-    uint64_t         number;  /* likewise: of our own publishes, the last for it */
+    /* WAITING: the record was deleted; the delay is freed when it leaves the heap */
+    bool        is_gone;
+    struct list in;
+    struct mono sent_at; /* DELETING: when the deletion was published */
+    uint64_t    number;  /* DELETING: number of the deletion among the server's own publishes */
 };
 
 struct delays {
     struct server *server;
     struct map     by_id;
-    struct delay **heap; /* the first is due first */
+    struct delay **heap; /* the WAITING delays; a min-heap by due time */
     size_t         heap_count, cap;
-    uint64_t       bytes; /* of all records */
+    uint64_t       bytes; /* total size of all records */
     struct list    due;
-    uint32_t       publishing_count;
+    uint32_t       publishing_count; /* delays in PUBLISHED or DELETING */
     bool           may_publish, is_reading;
     struct mono    turn_at, paused_until;
 };
 
-/* ---- those that lie ahead ---- */
+/* ---- the heap of waiting delays ---- */
 
 static void
 heap_push(struct delays *all, struct delay *d)
@@ -101,7 +112,7 @@ heap_pop(struct delays *all)
     return first;
 }
 
-/* ---- all ---- */
+/* ---- the table of all delays ---- */
 
 static bool
 has_id(const void *delay, const void *id)
@@ -157,7 +168,8 @@ read_id(struct str key, uint64_t *id)
     return key.n == 16;
 }
 
-/* "DUE TOPIC_BYTES HEADERS_BYTES " and behind that the topic, the headers and the body. */
+/* Parses the body of a record: "DUE TOPIC_BYTES HEADERS_BYTES ", followed by the message's topic,
+ * headers and body. */
 static bool
 read_message(struct str text, int64_t *due_ms, struct publish_args *args)
 {
@@ -194,7 +206,7 @@ delays_on_record(struct server *s, const struct record *r)
         drop_delay(all, d);
     if (d || r->body.n == 0 || !read_message(r->body, &due_ms, &args))
         return;
-    if (all->by_id.count == 0) /* there were no turns */
+    if (all->by_id.count == 0) /* no turns run without delays, so this gap is no stall */
         all->turn_at = server_now(s);
     d         = mem_new(sizeof *d);
     d->id     = id;
@@ -257,7 +269,7 @@ delays_are_publishing(const struct server *s)
     return s->dispatch.delays->publishing_count > 0;
 }
 
-/* ---- a message comes ---- */
+/* ---- accepting a delayed message ---- */
 
 bool
 server_may_delay(const struct server *s)
@@ -272,7 +284,8 @@ format_key(uint64_t id, char key[KEY_BYTES])
     snprintf(key, KEY_BYTES, DELAY_RECORDS "%016llx", (unsigned long long)id);
 }
 
-/* A caller without a login needs the line only if its own headers could be taken for one. */
+/* Writes USER_LINE for the connection's user. A caller without a login needs the line only if the
+ * message's first header could be mistaken for it. */
 static void
 write_sender(const struct conn *c, struct str headers, char line[USER_LINE_BYTES])
 {
@@ -312,9 +325,9 @@ server_publish_later(struct conn *c, const struct publish_args *args, struct wal
     return e;
 }
 
-/* ---- a message is due ---- */
+/* ---- publishing a message that is due ---- */
 
-/* BUSY: in the next turn. */
+/* Publishes the deletion of the delay's record. After BUSY, the next turn tries again. */
 static void
 delete_record(struct delays *all, struct delay *d)
 {
@@ -325,7 +338,8 @@ delete_record(struct delays *all, struct delay *d)
     buf_sayf(&line, RECORD_LINE "%s\n", key);
     const struct publish_args args = {
         .topic = STR(RECORD_TOPIC), .headers = buf_str(&line), .keep = true};
-    if (server_publish_own(all->server, &args) != ERR_BUSY) { /* FULL: all is begun anew */
+    /* after FULL, a timeout starts over */
+    if (server_publish_own(all->server, &args) != ERR_BUSY) {
         enter(all, d, DELAY_DELETING);
         d->sent_at = server_now(all->server);
         d->number  = server_own_publishes(all->server).taken;
@@ -333,7 +347,8 @@ delete_record(struct delays *all, struct delay *d)
     buf_fini(&line);
 }
 
-/* Takes USER_LINE off the headers, and returns its value; empty if there is none. */
+/* Removes USER_LINE from the start of the headers, and returns its value; empty if there is
+ * none. */
 static struct str
 strip_sender(struct str *headers)
 {
@@ -345,8 +360,9 @@ strip_sender(struct str *headers)
     return sender;
 }
 
-/* Why the sender may not publish to the topic now; NULL if it may.  A delayed message has no MQTT
- * client id, so a rule with %c allows it neither when it is sent nor now. */
+/* Returns the reason why the sender may not publish to the topic now, or NULL if the sender may. A
+ * delayed message has no MQTT client id, so a filter with %c never allows it, neither when it is
+ * sent nor now. */
 static const char *
 sender_problem(const struct server *s, struct str sender, struct str topic)
 {
@@ -360,7 +376,8 @@ sender_problem(const struct server *s, struct str sender, struct str topic)
                                                  : "its sender may no longer publish to the topic";
 }
 
-/* Back into the heap, so that it does not hold up the messages that are due behind it. */
+/* Puts the delay back into the heap, so that it does not hold up the messages that are due after
+ * it. */
 static void
 postpone_delay(struct delays *all, struct delay *d)
 {
@@ -370,9 +387,12 @@ postpone_delay(struct delays *all, struct delay *d)
     heap_push(all, d);
 }
 
-/* The id that its publisher was given is its key (server/keys.h): a broker that has the message
- * already, but not that its record was deleted, does not publish it again.  Readers get the id,
- * too, since another broker may.  False: there is no room for it now. */
+/* Publishes the message in the record `r`, and then deletes the record. Returns false if the
+ * message cannot be stored at present, so that an immediate retry would be useless.
+ *
+ * The id that the sender was given serves as idempotency key (server/keys.h). A broker that has the
+ * published message, but not yet the deletion, therefore does not publish it again. Another broker
+ * may still do so, and so subscribers get the id as a header, too. */
 static bool
 publish_delayed(struct delays *all, struct delay *d, const struct record *r)
 {
@@ -408,7 +428,7 @@ publish_delayed(struct delays *all, struct delay *d, const struct record *r)
     enum err e   = server_publish_own(all->server, &args);
     buf_fini(&headers);
     if (e != ERR_OK) {
-        enter(all, d, DELAY_DUE); /* again in the next turn */
+        enter(all, d, DELAY_DUE); /* a later turn tries again */
         return e == ERR_BUSY;
     }
     enter(all, d, DELAY_PUBLISHED);
@@ -427,7 +447,7 @@ on_read(void *ctx, const struct record_set *records)
 {
     struct delays *all = ctx;
     uint64_t       id;
-    bool has_progress = false; /* at once: a disk that fails is tried again at the next tick */
+    bool has_progress = false; /* if false, as on a failing disk, the next try waits for the tick */
     bool leads        = all->may_publish && !has_stalled(all);
     all->is_reading   = false;
     for (uint32_t i = 0; records && leads && i < records->rows; i++) {
@@ -440,7 +460,7 @@ on_read(void *ctx, const struct record_set *records)
         struct delay *d = LIST_OF(at, struct delay, in);
         if (d->state != DELAY_READING)
             continue;
-        if (records && leads) { /* deleted, as another broker knew when both compared */
+        if (records && leads) { /* no record: a comparison with a peer has deleted it */
             drop_delay(all, d);
             has_progress = true;
         } else {
@@ -499,7 +519,8 @@ delays_turn(struct server *s, bool may_publish)
         struct delay *d = LIST_OF(at, struct delay, in);
         if (d->state == DELAY_PUBLISHED)
             delete_record(all, d);
-        /* Who leads no more lets go, however long the disk takes: others wait for its report. */
+        /* The deletion has not appeared in time. A broker that no longer leads gives up even if its
+         * disk is merely slow, because the new coordinator is waiting for its report. */
         if (d->state == DELAY_DELETING &&
             mono_since(server_now(s), d->sent_at) >= STORED_TIMEOUT_MS &&
             (!all->may_publish || server_own_publishes(s).answered >= d->number))

@@ -1,4 +1,10 @@
-/* delays.h - messages that are published later: the server's side of front/delays.h. */
+/* delays.h - delayed messages: a client publishes now, and subscribers get the message later.
+ *
+ * Until it is due, a delayed message is stored as a replicated record with the key "delay/ID".
+ * Every broker tracks the due times of all these records, but only the coordinator publishes the
+ * messages and deletes their records. Fronts submit delayed messages through front/delays.h; this
+ * header is for the rest of the server. delays.c explains what happens when the coordinator
+ * changes. */
 #ifndef SERVER_DISPATCH_DELAYS_H
 #define SERVER_DISPATCH_DELAYS_H
 
@@ -7,15 +13,21 @@
 
 #define DELAY_RECORDS "delay/"
 
-/* Reads which messages wait. */
+/* Creates the table of delays, and fills it from the records in the store. Logs a warning if they
+ * cannot be read. */
 void delays_open(struct server *s);
+/* Frees the table. Does nothing if delays_open() was not called. */
 void delays_close(struct server *s);
-/* A record whose key begins with DELAY_RECORDS is on disk. */
+/* Updates the table for a record whose key begins with DELAY_RECORDS. Call it when the record is on
+ * disk. A record with an empty body is a deletion, and removes its delay. */
 void delays_on_record(struct server *s, const struct record *r);
+/* Returns whether the table has any delayed message, due or not. */
 bool delays_are_pending(const struct server *s);
-/* Are messages on their way to the disk that this broker has published since they were due? */
+/* Returns whether this broker has published a due message whose deletion is not on disk yet. */
 bool delays_are_publishing(const struct server *s);
-/* `may_publish`: this broker is the coordinator, and knows what others have published. */
+/* Finds the messages that have become due, and starts to publish them if `may_publish` is true. The
+ * caller passes true only if this broker is the coordinator and knows which delayed messages the
+ * other brokers have published. dispatch_turn() calls this function. */
 void delays_turn(struct server *s, bool may_publish);
 
 #endif

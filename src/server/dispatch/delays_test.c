@@ -1,4 +1,4 @@
-/* Messages that come later, without a server: the test is the log, the disk and the clock. */
+/* Tests delayed messages without a server: the test plays the log, the disk and the clock. */
 #include "server/server_private.h"
 
 #include "core/types/types_record.h"
@@ -22,8 +22,8 @@ enum { TICK_MS = 200, TEXT_BYTES = 256, ROUNDS = 50 };
 static struct {
     struct server        server;
     struct mono          now;
-    enum err             publishes;                         /* what this broker says to its own */
-    bool                 is_slow;                           /* no commit ends */
+    enum err             publishes; /* the result of the server's own publishes */
+    bool                 is_slow;   /* no commit ends */
     char                 key[TEXT_BYTES], body[TEXT_BYTES]; /* of the record */
     uint32_t             wakes, reads, messages, ends;
     struct own_publishes own;
@@ -35,7 +35,7 @@ static struct {
     const char          *denied;          /* the name of a user who may not publish; or NULL */
 } lab;
 
-/* ---- what the delays ask for ---- */
+/* ---- stubs for the functions that delays.c calls ---- */
 
 struct broker *
 server_broker(UNUSED const struct server *s)
@@ -196,7 +196,7 @@ turn(void)
     }
 }
 
-/* As the server does: further turns at once where that was asked for, else after a while. */
+/* Runs turns as the server does: at once if one was requested, and otherwise after a pause. */
 static void
 run(uint64_t ms)
 {
@@ -230,7 +230,7 @@ end(void **state)
     return 0;
 }
 
-/* Broken if a broker spent all of its time on a message that it has no room for. */
+/* Broken if a broker spends all its time retrying a message that it has no room for. */
 static void
 a_full_disk_is_asked_now_and_then(void **state)
 {
@@ -244,7 +244,7 @@ a_full_disk_is_asked_now_and_then(void **state)
     assert_false(delays_are_pending(&lab.server));
 }
 
-/* Broken if a message was published once more since the disk took long to write it. */
+/* Broken if a message is published twice because the disk was slow to write it. */
 static void
 a_slow_disk_doubles_nothing(void **state)
 {
@@ -257,7 +257,8 @@ a_slow_disk_doubles_nothing(void **state)
     assert_false(delays_are_pending(&lab.server));
 }
 
-/* Broken if whoever may publish could fill the disk for a year, with what nobody can remove. */
+/* Broken if any publisher can fill the disk for a year with delayed messages that nobody can
+ * remove. */
 static void
 all_that_wait_have_a_limit(void **state)
 {
@@ -278,8 +279,8 @@ all_that_wait_have_a_limit(void **state)
     assert_true(server_may_delay(&lab.server));
 }
 
-/* Broken if a coordinator that was paused while it read what is due published that afterwards:
- * another one has done so meanwhile. */
+/* Broken if a coordinator that was paused while reading due messages publishes them afterwards.
+ * Another coordinator has published them meanwhile. */
 static void
 who_stood_still_publishes_nothing(void **state)
 {
@@ -294,7 +295,7 @@ who_stood_still_publishes_nothing(void **state)
     lab.found = NULL;
     assert_int_equal(lab.messages, 0);
     run(1000);
-    assert_int_equal(lab.messages, 0); /* it may hear of the other one first */
+    assert_int_equal(lab.messages, 0); /* it first waits to hear of a successor */
     run(3000);
     assert_int_equal(lab.messages, 1);
 }

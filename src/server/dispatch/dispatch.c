@@ -1,8 +1,10 @@
-/* dispatch.c - work groups: core/groups/groups.h decides, this file reads and writes the log
- * for it.
+/* dispatch.c - runs the work groups: core/groups/groups.h decides, and this file reads the log and
+ * sends frames for it.
  *
- * For each group that this broker hands out, one reader reads the messages that workers can take
- * now, and another counts what lies behind.  pending_takes.c brings messages to the workers. */
+ * For each group whose messages this broker hands out, two readers (dispatch_private.h) follow the
+ * log. The dispatch reader reads only as many messages as workers can take now. The backlog reader
+ * runs ahead to the end of the log, and counts the messages for the group's status. pending_takes.c
+ * delivers the granted messages to the workers. */
 #include "server/dispatch/dispatch.h"
 
 #include "base/check.h"
@@ -28,11 +30,12 @@ enum {
     READERS_MAX      = 4096,
     TICK_MS          = 200,
     ROUNDS_MAX       = 8,
-    PULLS_MAX        = 2000, /* in a turn, of one reader */
+    PULLS_MAX        = 2000, /* messages that a backlog reader counts in one turn */
     GRANT_TIMEOUT_MS = 60000,
     AGAIN_BYTES      = GROUP_NAME_BYTES_MAX + 12,
 };
-#define READER_REF (UINT64_C(1) << 63) /* no handle has this bit */
+/* marks a session's ref as a reader's; no pool handle has this bit */
+#define READER_REF (UINT64_C(1) << 63)
 
 struct worker_queries *
 dispatch_worker_queries(const struct server *s)
@@ -70,7 +73,7 @@ on_tick(void *ctx)
     dispatch_wake(s);
 }
 
-/* ---- at a start ---- */
+/* ---- start ---- */
 
 static bool
 has_mark(const void *ctx, struct mark m)
@@ -149,7 +152,8 @@ dispatch_close(struct server *s)
     s->dispatch.groups = NULL;
 }
 
-/* Where dead letters are published that a group is to have once more. */
+/* Returns the filter for the topics to which dead letters are published when the group is to
+ * process them again. */
 static struct str
 again_topic(const struct group *g, char text[AGAIN_BYTES])
 {
@@ -206,7 +210,7 @@ reader_subscribe(struct server *s, struct reader *r, const struct vector *from, 
         fact.subscribe.since = since;
     }
     if (lsn > 0 &&
-        tail_at(&broker_journal(server_broker(s))->tail, lsn)) { /* it need not be looked for */
+        tail_at(&broker_journal(server_broker(s))->tail, lsn)) { /* no search is needed */
         fact.subscribe.from = FROM_LSN;
         fact.subscribe.lsn  = lsn;
     }
@@ -228,7 +232,7 @@ dispatch_on_session_ready(struct server *s, uint64_t ref)
     s->dispatch.groups->has_work = true;
 }
 
-/* In the next turn. */
+/* Requests another turn of the loop without waiting for an event. */
 static void
 request_turn(struct server *s)
 {
@@ -248,7 +252,7 @@ reader_pull(struct server *s, struct reader *r, struct entry *e)
         request_turn(s);
         return false;
     }
-    list_remove(&r->awake); /* dispatch_on_session_ready() follows */
+    list_remove(&r->awake); /* until dispatch_on_session_ready() */
     r->is_at_end = err == ERR_MORE;
     if (err == ERR_BUSY) {
         s->dirty = true;
@@ -265,11 +269,13 @@ reader_of_group(const struct server *s, struct group *g)
     return pool_find(&s->dispatch.groups->readers, *group_ref(g));
 }
 
-/* Whoever made the group may read what its filter says: no other topic comes as a dead letter. */
+/* Returns whether the entry is a stored message of the group. A message from $again/ must match the
+ * group's filter with its original topic, because the creator of the group is only known to have
+ * the right to read that filter. */
 static bool
 belongs_to_group(const struct group *g, struct entry *e)
 {
-    bool is_plain = e->topic.n > 0 && e->topic.p[0] != '$'; /* the session has matched it */
+    bool is_plain = e->topic.n > 0 && e->topic.p[0] != '$'; /* the session has matched it already */
     reader_restore_topic(g, e);
     return e->gap_to == 0 && e->live == 0 && e->topic.n > 0 &&
            (is_plain || filter_match(group_filter(g), e->topic));
@@ -283,7 +289,8 @@ read_group(struct server *s, struct reader *r, struct group *g)
     if (r->kind == READER_BACKLOG)
         wanted = PULLS_MAX;
     while (wanted > 0 && reader_pull(s, r, &e)) {
-        if (r->kind == READER_BACKLOG && e.live == 0 && e.lost > 0) /* it stands for so many */
+        /* `lost` is a count of messages here */
+        if (r->kind == READER_BACKLOG && e.live == 0 && e.lost > 0)
             group_add_backlog(g, e.lost);
         if (!belongs_to_group(g, &e))
             continue;
@@ -292,11 +299,11 @@ read_group(struct server *s, struct reader *r, struct group *g)
             group_add_backlog(g, 1);
             continue;
         }
-        if (!entry_is_expired(&e, s->wall)) { /* else it counts as removed */
+        if (!entry_is_expired(&e, s->wall)) { /* an expired one counts as removed */
             group_on_message(g, e.mark, e.wall, e.topic, e.lsn);
             recent_add(&r->recent, &e);
         }
-        if (wanted == 0) /* some may have to wait for others */
+        if (wanted == 0) /* some of those read may be blocked by earlier ones */
             wanted = group_wanted_count(g);
     }
     if (wanted == 0 && r->kind == READER_BACKLOG)
@@ -312,7 +319,8 @@ read_group(struct server *s, struct reader *r, struct group *g)
         group_on_read_to_end(g);
 }
 
-/* NULL: there are too many readers, or sessions. */
+/* Opens a reader at the start of the group. Returns NULL if there are too many readers or
+ * sessions. */
 static struct reader *
 open_at_start(struct server *s, const struct group *g, enum reader_kind kind)
 {
@@ -325,7 +333,8 @@ open_at_start(struct server *s, const struct group *g, enum reader_kind kind)
     return NULL;
 }
 
-/* Both begin at one place, so that the difference between them counts. */
+/* Opens the group's dispatch reader and backlog reader. Both begin at the same position, so that
+ * the difference between their counts is the backlog. */
 static void
 open_dispatcher(struct server *s, struct group *g)
 {
@@ -335,10 +344,10 @@ open_dispatcher(struct server *s, struct group *g)
     if (counter)
         r->worker = pool_handle(counter);
     else if (r)
-        reader_end(s, r); /* it is tried again */
+        reader_end(s, r); /* a later turn tries again */
 }
 
-/* ---- what core wants ---- */
+/* ---- actions that core requests ---- */
 
 static void
 send_frame(struct server *s, struct group_action *act)
@@ -349,10 +358,10 @@ send_frame(struct server *s, struct group_action *act)
     if (addr_cmp(&act->to, &s->facts.self) == 0)
         groups_on_frame(server_groups(s), &act->to, buf_str(&act->text), server_now(s));
     else
-        server_step(s, &fact); /* if there is no way, it is said again */
+        server_step(s, &fact); /* without a route the frame is lost, and core repeats it */
 }
 
-/* False: nothing was to be done. */
+/* Carries out all actions that core has queued. Returns false if there were none. */
 static bool
 run_actions(struct server *s)
 {
@@ -399,7 +408,8 @@ run_readers(struct server *s, bool counts)
     }
 }
 
-/* Does it read for the group as that is now? */
+/* Returns whether `r` is the dispatch reader or backlog reader of a group that still exists and
+ * that this broker still leads. */
 static bool
 is_current_reader(const struct server *s, const struct reader *r, struct group *g)
 {
@@ -408,7 +418,8 @@ is_current_reader(const struct server *s, const struct reader *r, struct group *
            (now == r || pool_find(&s->dispatch.groups->readers, now->worker) == r);
 }
 
-/* Offices that are over, and messages that never came. */
+/* Ends the readers of groups that this broker no longer leads, and the readers whose granted
+ * messages have not arrived within GRANT_TIMEOUT_MS. */
 static void
 end_stale_readers(struct server *s)
 {
@@ -432,7 +443,8 @@ dispatch_turn(struct server *s)
     struct addr      members[MEMBERS_MAX];
     if (!h->has_work)
         return;
-    /* What workers have settled goes to the disk first: their next messages are read meanwhile. */
+    /* Yield once, so that the settlements of workers start on their way to the disk first. The
+     * workers' next messages are then read during that write. */
     h->has_yielded = s->dirty && !h->has_yielded;
     if (h->has_yielded)
         return;
@@ -440,7 +452,7 @@ dispatch_turn(struct server *s)
     workers_turn(s);
     bool is_asked = delays_are_pending(s) || groups_is_report_owed(h->groups);
     if (groups_count(h->groups) == 0 && list_is_empty(&h->all) && !is_asked) {
-        run_actions(s); /* who waited for the last one is told */
+        run_actions(s); /* tells the workers that waited for the last group */
         return;
     }
     if (h->tick.slot == 0)
@@ -470,7 +482,7 @@ dispatch_turn(struct server *s)
         for (struct group *g; (g = groups_next(h->groups, &at));)
             dispatch_write_records(s, g);
     }
-    run_readers(s, true); /* workers come first */
+    run_readers(s, true); /* the backlog is counted last: workers come first */
     h->has_work = h->has_work || round == ROUNDS_MAX;
     delays_turn(s, groups_is_informed_leader(h->groups) && broker_has_caught_up(server_broker(s)));
 }

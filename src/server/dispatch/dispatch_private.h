@@ -1,6 +1,16 @@
-/* dispatch_private.h - what dispatch.c and pending_takes.c share.
+/* dispatch_private.h - the state that the files of work groups share, and their readers.
  *
- * A reader reads the log for a work group, with a session that has no conn. */
+ * A reader reads the log for a work group. It uses a session of core, like a subscription, but has
+ * no connection. There are four kinds:
+ *
+ *     DISPATCH      at the coordinator: reads the messages that are to be granted next
+ *     BACKLOG       at the coordinator: runs ahead and counts the group's messages
+ *     GRANT         at a worker's broker: fetches granted messages and delivers them to the worker
+ *     DEAD_LETTER   fetches a message that the group has given up, and publishes the dead letter
+ *
+ * The first two last as long as this broker leads the group. The last two exist because core names
+ * messages only by their marks; they end when they have found their messages. A pending take is one
+ * request of a connection for messages of a group (pending_takes.c). */
 #ifndef SERVER_DISPATCH_DISPATCH_PRIVATE_H
 #define SERVER_DISPATCH_DISPATCH_PRIVATE_H
 
@@ -11,68 +21,83 @@
 
 enum reader_kind { READER_DISPATCH, READER_BACKLOG, READER_GRANT, READER_DEAD_LETTER };
 
+/* A message that a GRANT or DEAD_LETTER reader has to fetch. */
 struct granted_msg {
     struct mark mark;
-    uint64_t    lsn; /* 0: not known */
+    uint64_t    lsn; /* position in this broker's log; 0: unknown */
     uint32_t    attempt;
     bool        is_found;
 };
 
 struct reader {
-    struct list         in, awake; /* all; those that may have something */
-    enum reader_kind    kind;
-    uint64_t            session; /* 0: a run that has not needed one yet */
-    uint64_t            group;
-    uint64_t            worker;      /* RUN; GROUP: who counts */
-    uint64_t            take_serial; /* RUN: its serial */
+    struct list      in, awake; /* nodes in the lists `all` and `awake` of struct dispatch */
+    enum reader_kind kind;
+    uint64_t         session; /* 0: the reader has not needed a session yet */
+    uint64_t         group;
+    /* GRANT: handle of the connection; DISPATCH: handle of the BACKLOG reader */
+    uint64_t            worker;
+    uint64_t            take_serial; /* GRANT: serial of the pending take that it serves */
     bool                is_at_end;
-    const char         *reason; /* DEAD */
-    struct granted_msg *wanted;
-    uint32_t            count, left;
-    uint32_t            next; /* all that are wanted before it were found */
-    struct mono         until;
-    struct recent       recent; /* GROUP */
+    const char         *reason;      /* DEAD_LETTER: why the group gave up */
+    struct granted_msg *wanted;      /* GRANT, DEAD_LETTER: the messages to fetch */
+    uint32_t            count, left; /* length of `wanted`; how many are not found yet */
+    uint32_t            next;   /* all messages before this index of `wanted` have been found */
+    struct mono         until;  /* GRANT, DEAD_LETTER: when the reader gives up */
+    struct recent       recent; /* DISPATCH: the messages that it has just read */
 };
 
 struct dispatch {
     struct groups    *groups;
     struct pool       readers;
-    struct list       all, awake;
+    struct list       all, awake; /* all readers; the readers that may have entries to pull */
     struct loop_timer tick;
     bool              has_work;
-    bool              has_yielded; /* the last turn did nothing, so that a batch was sealed first */
-    uint64_t          take_serial; /* so many there were */
+    /* the last turn did nothing, so that a batch could be sealed first */
+    bool                  has_yielded;
+    uint64_t              take_serial; /* serial of the newest pending take */
     struct worker_queries worker_queries;
     struct leftovers      leftovers;
-    size_t                recent_bytes;
+    size_t                recent_bytes; /* bytes in the `recent` caches of all readers */
 };
 
 /* ---- dispatch.c ---- */
 
-/* It has no session yet.  NULL: there are too many readers. */
+/* Returns a new reader for the group with this id, without a session. Returns NULL if there are too
+ * many readers. */
 struct reader *reader_new(struct server *s, uint64_t group, enum reader_kind kind);
-/* Opens its session at `lsn` if that is in memory, else behind `from`, or at `since` if `from` is
- * empty.  False: there are too many sessions. */
+/* Opens the reader's session. The session starts at `lsn` if that position is still in memory (0:
+ * unknown). Otherwise it starts after the vector `from`. If `from` is empty, it starts at the time
+ * `since`, or at the beginning of the log if `since` is 0. Returns false if there are too many
+ * sessions. */
 bool reader_subscribe(struct server *s, struct reader *r, const struct vector *from,
                       struct wall since, uint64_t lsn);
+/* Closes the reader's session, if any, and frees the reader. */
 void reader_end(struct server *s, struct reader *r);
-/* The reader that hands out the messages of the group; NULL: another broker does. */
+/* Returns the group's DISPATCH reader, or NULL if this broker has none. */
 struct reader *reader_of_group(const struct server *s, struct group *g);
-/* False: nothing now. */
+/* Fetches the reader's next entry into *e. Returns false if there is none at present, or if the
+ * turn has no time left; the reader is then run again when it can continue. */
 bool reader_pull(struct server *s, struct reader *r, struct entry *e);
-/* A dead letter that was sent back gets the topic that it had at first. */
+/* Restores the original topic of a dead letter that was sent back to the group, by removing the
+ * prefix "$again/GROUP/". Leaves other entries unchanged. */
 void reader_restore_topic(const struct group *g, struct entry *e);
 
 /* ---- pending_takes.c ---- */
 
-/* GIVE or BURY joins the run `next`, which is started first if the message does not fit in. */
+/* Adds the message of a GROUP_GIVE or GROUP_DEAD_LETTER action to `next`, a template in which the
+ * caller collects messages for one reader. The template starts zeroed. If the message cannot share
+ * a reader with those collected so far, grant_start() is called for them first. */
 void grant_add(struct server *s, struct reader *next, const struct group_action *act);
-/* `like` is empty afterwards. */
+/* Creates a reader for the collected messages, if there are any, and zeroes `collected`. If there
+ * are too many readers, the messages go back to the group. */
 void grant_start(struct server *s, struct reader *collected);
+/* Runs a GRANT or DEAD_LETTER reader: delivers or dead-letters the messages that are available now.
+ * Frees the reader when no message is left. */
 void grant_read(struct server *s, struct reader *r);
-/* The messages that it has not found go to other workers. */
+/* Returns the messages that the reader has not found yet to the group, for other workers. */
 void grant_give_back(struct server *s, struct reader *r);
-/* OVER: the worker waits no more, but messages that are on their way to it still come. */
+/* Handles a GROUP_ENDED action: the group has ended, so the worker's pending take ends too. If
+ * granted messages are still being fetched for the take, it ends after their delivery. */
 void pending_take_on_group_ended(const struct server *s, const struct group_action *act);
 
 #endif

@@ -1,4 +1,7 @@
-/* What is written of work groups: core/groups/groups.h makes the records. */
+/* group_records.c - publishes the records of work groups, and applies those that reach the disk.
+ *
+ * core/groups/groups.h defines the records and composes their contents: the definition of a group,
+ * its owner, and which messages are finished. */
 #include "base/hash.h"
 #include "core/groups/groups_owner.h"
 #include "core/types/vector.h"
@@ -27,6 +30,9 @@ dispatch_on_record(struct server *s, const struct record *r)
     dispatch_wake(s);
 }
 
+/* Publishes the group's next record. *is_settlement tells whether the record lists newly settled
+ * messages, or is a snapshot of all that is known. A settlement is published in the name of `c`, if
+ * given, so that `c` gets the answer. */
 static enum err
 write_record(struct server *s, struct conn *c, struct group *g, uint64_t ref, bool *is_settlement)
 {
@@ -52,7 +58,8 @@ write_record(struct server *s, struct conn *c, struct group *g, uint64_t ref, bo
     return e;
 }
 
-/* Where the disk fails, or this broker stops, the write says so. */
+/* If the disk fails or the broker is stopping, this returns true, and the write that follows
+ * reports the error. */
 bool
 server_group_has_room(struct conn *c)
 {
@@ -76,7 +83,7 @@ server_group_write(struct conn *c, struct group *g, uint64_t ref)
             return ERR_NOTFOUND;
         e = write_record(s, c, g, ref, &is_settlement);
     }
-    if (e == ERR_BUSY) /* maybe for what is written in nobody's name */
+    if (e == ERR_BUSY) /* the server's own publish does not register `c` */
         server_wait_busy(c);
     return e;
 }
@@ -87,7 +94,7 @@ dispatch_write_records(struct server *s, struct group *g)
     bool is_settlement;
     while (group_is_write_due(g, server_now(s)))
         if (write_record(s, NULL, g, 0, &is_settlement) != ERR_OK)
-            return; /* in the next turn, or when the disk works again */
+            return; /* a later turn tries again */
 }
 
 uint64_t
@@ -130,7 +137,8 @@ write_definition(struct conn *c, const struct group_definition *made, uint64_t r
     return e;
 }
 
-/* The owner is written first, so that no crash leaves a group that counts for nobody. */
+/* The owner is written first, so that a crash cannot leave a group that counts against no user's
+ * limit. */
 enum err
 server_define_group(struct conn *c, const struct group_definition *made, uint64_t ref)
 {
@@ -145,6 +153,6 @@ server_define_group(struct conn *c, const struct group_definition *made, uint64_
     if (e == ERR_OK && is_new)
         groups_reserve(server_groups(s), made->name, user, server_now(s));
     if (e == ERR_OK && made->ends && groups_owner(server_groups(s), made->name) != 0)
-        (void)write_owner(s, made->name, 0); /* if the record stays, it counts for nothing */
+        (void)write_owner(s, made->name, 0); /* if this fails, the stale record is harmless */
     return e;
 }

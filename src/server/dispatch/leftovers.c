@@ -1,9 +1,12 @@
-/* leftovers.c - the records of work groups that were removed.
+/* leftovers.c - deletes the records of work groups that were removed.
  *
- * Each broker deletes those that it wrote.  Only it can be sure that it has not used the same key
- * for a new group of that name.  Some brokers never return, so an hour after the removal any broker
- * deletes the rest; at worst, workers behind a cut then get some messages twice.  The record that
- * ended the group stays: without it, an old record could count for a new group. */
+ * Each broker deletes the records that it wrote itself, because only the writer can be sure that it
+ * has not reused a key for a new group of the same name. Some brokers never return, so one hour
+ * after the removal any broker deletes the remaining records. At worst, workers on the other side
+ * of a network partition then get some messages twice.
+ *
+ * The record that ended the group is never deleted. Without it, an old record could be applied to a
+ * new group of the same name. */
 #include "server/dispatch/leftovers.h"
 
 #include "base/mem.h"
@@ -32,6 +35,7 @@ arm_timer(struct leftovers *all)
         loop_timer_set(all->server->loop, &all->timer, due);
 }
 
+/* Makes sure that the group's records are examined in `ms` milliseconds at the latest. */
 static void
 schedule_cleanup(struct leftovers *all, uint64_t group, uint64_t ms)
 {
@@ -63,7 +67,8 @@ delete_record(struct server *s, struct str key)
     return e;
 }
 
-/* The record that ended the group is the first. */
+/* Deletes the records that this broker may delete. The records come in key order, so the record
+ * that ended the group is the first. */
 static void
 on_read(void *ctx, const struct record_set *records)
 {

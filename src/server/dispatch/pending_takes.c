@@ -1,8 +1,13 @@
-/* pending_takes.c - the messages that a work group gives to the workers of this broker.
+/* pending_takes.c - delivers the messages that a work group grants to the workers of this broker.
  *
- * A shift is one wait of a conn for messages.  A run is a part of what it was granted: messages of
- * one stream that lie close together.  A grant only names them: the coordinator has just read
- * them (recent.h), and any other broker reads them from its log. */
+ * A pending take is one request of a connection for up to `want` messages of a group. Core answers
+ * with grants, which name messages but do not contain them. Granted messages of one stream that lie
+ * close together are fetched by one GRANT reader (dispatch_private.h). On the coordinator, that
+ * reader usually finds them in the cache of recent.h; on any other broker it reads them from the
+ * log.
+ *
+ * A take ends when each of its granted messages has been delivered or given back. The front's
+ * callback is then called with NULL. */
 #include "server/dispatch/dispatch_private.h"
 
 #include "base/check.h"
@@ -13,40 +18,41 @@
 #include "server/core_access.h"
 
 enum {
-    GRANT_MSGS_MAX  = 256,  /* messages of one reader */
-    GRANT_SPAN_MAX  = 1000, /* ... and so far apart at the most */
-    PROBE_WAIT_MS   = 2000, /* a doubted worker may wait at least so long for its probe */
-    RESUMED_WAIT_MS = 200,  /* and so long for messages once it is trusted again */
+    GRANT_MSGS_MAX  = 256,  /* messages that one reader fetches */
+    GRANT_SPAN_MAX  = 1000, /* their sequence numbers differ by less than this */
+    PROBE_WAIT_MS   = 2000, /* a suspended take waits at least this long for its probe */
+    RESUMED_WAIT_MS = 200,  /* a resumed take waits at least this long for messages */
 };
 
-/* A conn that waits for messages of a group. */
+/* A connection's request for messages of one group. */
 struct pending_take {
-    struct pending_take *next; /* of the conn: another group */
+    struct pending_take *next; /* the same connection's take for another group */
     struct conn         *conn;
     uint64_t             group, serial;
     uint32_t             want;
-    uint32_t             left;          /* given, and still to be read */
-    bool                 has_delivered; /* ... of which one came */
-    bool                 is_full;       /* the rest goes to others */
-    bool                 is_buffered;   /* the client sees none before all are there */
-    bool         is_suspended; /* it stands outside of the queue: dispatch_suspend_worker() */
+    uint32_t             left;          /* messages that are granted and not fetched yet */
+    bool                 has_delivered; /* at least one message was passed to the front */
+    bool                 is_full; /* the front accepts no more; the rest goes back to the group */
+    bool                 is_buffered; /* the client sees no message until the take ends */
+    bool         is_suspended; /* removed from the group's queue by dispatch_suspend_worker() */
     struct mono  since;
-    struct mono  stays_until; /* after a doubt, its wait lasts at least until then */
+    struct mono  stays_until; /* after a suspension, the take does not time out before this */
     group_given *given;
 };
 
-/* ---- what workers get ---- */
+/* ---- delivery to workers ---- */
 
 static void
 settle_message(struct server *s, const struct reader *r, struct mark m, enum group_end end)
 {
     const struct group_ending how = {end, 0, NULL};
     struct group             *g   = groups_by_id(server_groups(s), r->group);
-    (void)!group_settle(g, m, &how, server_now(s)); /* its lease may have ended */
+    (void)!group_settle(g, m, &how, server_now(s)); /* fails if the lease has ended */
     s->dispatch.groups->has_work = true;
 }
 
-/* NULL: it does not wait for any of them.  group 0: of the only one for which it does. */
+/* Returns the connection's take for the group, or NULL. If `group` is 0, returns its first take,
+ * for fronts that have only one. `c` may be NULL. */
 static struct pending_take *
 find_take(const struct conn *c, uint64_t group)
 {
@@ -56,7 +62,7 @@ find_take(const struct conn *c, uint64_t group)
     return at;
 }
 
-/* It waits no more, and is the caller's. */
+/* Removes the take from its connection and from the group's queue. The caller must free it. */
 static void
 unlink_take(struct pending_take *take)
 {
@@ -77,7 +83,7 @@ end_take(struct pending_take *take)
     mem_free(take);
 }
 
-/* For whom it reads; NULL: the conn has ended, or waits anew. */
+/* Returns the take that the reader serves, or NULL if that take or its connection has ended. */
 static struct pending_take *
 take_of_reader(const struct server *s, const struct reader *r)
 {
@@ -93,7 +99,7 @@ is_take_full(const struct server *s, const struct reader *r)
     return take && take->is_full;
 }
 
-/* So many fewer are to be read for it. */
+/* Subtracts `count` from the messages to be fetched, and ends the take if none is left. */
 static void
 count_down_take(struct pending_take *take, uint32_t count)
 {
@@ -125,7 +131,7 @@ deliver_message(struct server *s, struct reader *r, struct granted_msg *w, const
     r->left--;
     if (entry_is_gone(e, s->wall)) {
         settle_message(s, r, w->mark, GROUP_GONE);
-        if (take && take->left == 1 && !take->has_delivered) { /* it waits for another one */
+        if (take && take->left == 1 && !take->has_delivered) { /* wait for another message */
             take->left = 0;
             group_wait(groups_by_id(server_groups(s), r->group), r->worker, take->want);
             if (sock_is_hung_up(take->conn->sock))
@@ -142,8 +148,8 @@ deliver_message(struct server *s, struct reader *r, struct granted_msg *w, const
         count_down_take(take, 1);
 }
 
-/* The dead letter, and what says that the message is done, are published in one turn: they go into
- * one batch, or that of the letter is the first. */
+/* The dead letter and the record that marks the message as done are published in the same turn.
+ * They go into one batch, or else the batch with the dead letter comes first. */
 static void
 move_to_dead_letters(struct server *s, const struct reader *r, const struct granted_msg *w,
                      const struct entry *e)
@@ -154,11 +160,11 @@ move_to_dead_letters(struct server *s, const struct reader *r, const struct gran
         return;
     }
     enum err err = dispatch_publish_dead_letter(s, g, e, r->reason, w->attempt);
-    if (err == ERR_OK || err == ERR_FULL) /* brokers with room may bury it */
+    if (err == ERR_OK || err == ERR_FULL) /* FULL: a broker with disk space can do it */
         settle_message(s, r, w->mark, err == ERR_OK ? GROUP_DONE : GROUP_BACK);
 }
 
-/* The first that is not found yet; NULL: all are. */
+/* Returns the first message that has not been found yet, or NULL if all have been found. */
 static struct granted_msg *
 next_wanted(struct reader *r)
 {
@@ -177,7 +183,7 @@ find_wanted(struct reader *r, const struct entry *e)
     return NULL;
 }
 
-/* Gives what the coordinator has just read, up to the first message that is not among it. */
+/* Delivers messages from the coordinator's cache, and stops at the first one that is not cached. */
 static void
 deliver_recent(struct server *s, struct reader *r)
 {
@@ -195,7 +201,8 @@ deliver_recent(struct server *s, struct reader *r)
     }
 }
 
-/* Opens a session right before the first message that is still wanted.  False: there is no room. */
+/* Opens a session right before the first message that is still wanted. Returns false if a limit
+ * prevents that. */
 static bool
 subscribe_to_grant(struct server *s, struct reader *r)
 {
@@ -216,7 +223,7 @@ subscribe_to_grant(struct server *s, struct reader *r)
     return has_begun;
 }
 
-/* What could not be buried is tried again when its lease ends once more. */
+/* If a dead letter cannot be published, it is tried again when the message's lease next expires. */
 void
 grant_read(struct server *s, struct reader *r)
 {
@@ -225,7 +232,7 @@ grant_read(struct server *s, struct reader *r)
     if (r->session == 0)
         deliver_recent(s, r);
     if (r->session == 0 && r->left > 0 && !is_take_full(s, r) && !subscribe_to_grant(s, r))
-        grant_give_back(s, r); /* others may have room for it */
+        grant_give_back(s, r); /* another broker may have a free session */
     while (r->left > 0 && !is_take_full(s, r) && reader_pull(s, r, &e)) {
         reader_restore_topic(groups_by_id(server_groups(s), r->group), &e);
         while ((w = find_wanted(r, &e))) {
@@ -244,7 +251,7 @@ grant_read(struct server *s, struct reader *r)
         reader_end(s, r);
 }
 
-/* ---- what core wants ---- */
+/* ---- actions that core requests ---- */
 
 void
 grant_start(struct server *s, struct reader *collected)
@@ -258,7 +265,7 @@ grant_start(struct server *s, struct reader *collected)
         r->reason      = collected->reason;
         r->wanted      = collected->wanted;
         r->count = r->left = collected->count;
-    } else { /* others may have room for it */
+    } else { /* another broker may have a free reader */
         grant_give_back(s, collected);
         mem_free(collected->wanted);
     }
@@ -307,7 +314,7 @@ pending_take_on_group_ended(const struct server *s, const struct group_action *a
         end_take(take);
 }
 
-/* ---- conns ---- */
+/* ---- connections ---- */
 
 static void
 enqueue_take(const struct pending_take *take)
@@ -343,12 +350,12 @@ dispatch_suspend_worker(struct conn *c)
 {
     for (struct pending_take *take = c->shift; take; take = take->next) {
         struct group *g = groups_by_id(server_groups(c->server), take->group);
-        if (!group_is_waiting(g, pool_handle(c))) /* its messages are on their way */
+        if (!group_is_waiting(g, pool_handle(c))) /* its messages are granted already */
             continue;
         group_cancel_wait(g, pool_handle(c));
         take->is_suspended = true;
         dispatch_wake(c->server);
-        if (!c->front->doubted) /* this front cannot probe, and closes the conn anyway */
+        if (!c->front->doubted) /* this front cannot probe, and closes the connection anyway */
             continue;
         take->stays_until = mono_after(server_now(c->server), PROBE_WAIT_MS);
         sock_probe(c->sock);
@@ -391,7 +398,7 @@ server_group_leave(struct conn *c, uint64_t group)
     return true;
 }
 
-/* Of a worker that is gone. */
+/* Gives back the messages that are still being fetched for a worker whose connection has closed. */
 static void
 give_back_unread(struct server *s, uint64_t worker)
 {
@@ -403,7 +410,7 @@ give_back_unread(struct server *s, uint64_t worker)
     }
 }
 
-/* It has failed at none of the messages that it never saw. */
+/* A message that the client never saw does not count as a failed attempt. */
 void
 dispatch_on_conn_closed(struct conn *c)
 {

@@ -3,7 +3,7 @@
 #include "base/blob.h"
 #include "base/mem.h"
 
-enum { CAP_MIN = 4 }; /* doubled up to RECENT_MAX */
+enum { CAP_MIN = 4 }; /* first capacity of the ring, which doubles up to RECENT_MAX */
 
 static struct entry *
 entry_at(const struct recent *r, uint32_t index)
@@ -11,7 +11,7 @@ entry_at(const struct recent *r, uint32_t index)
     return &r->ring[(r->first + index) & (r->cap - 1)];
 }
 
-/* Neighbours that lie in one blob share one reference. */
+/* Consecutive entries in the same blob share one reference, which the last of them drops. */
 static void
 drop_first(struct recent *r)
 {

@@ -1,33 +1,41 @@
-/* recent.h - messages that the coordinator has just read for a work group, in the order of the log.
+/* recent.h - a cache of the messages that the coordinator has just read for a work group.
  *
- * The coordinator reads a message to hand it out.  If a worker of its own broker gets the message,
- * it is taken from here and not read again.  Any message may be missing: then the caller reads it
- * from the log. */
+ * The coordinator reads a message from the log in order to grant it to a worker. If that worker is
+ * connected to the coordinator's own broker, the message would have to be read a second time for
+ * delivery. This cache saves the second read.
+ *
+ * The cache is a queue in log order: messages are added with rising lsn, and a lookup drops all
+ * earlier messages. Any message may be missing, and the caller then reads it from the log. */
 #ifndef SERVER_DISPATCH_RECENT_H
 #define SERVER_DISPATCH_RECENT_H
 
 #include "core/types/types.h"
 
 enum {
-    RECENT_MAX       = 4096,    /* messages of a group; then the oldest is dropped */
-    RECENT_BYTES_MAX = 8 << 20, /* of the blobs that all groups keep; then nothing is added */
+    RECENT_MAX = 4096, /* messages of one group; beyond this, the oldest is dropped */
+    /* blob bytes of all groups together; beyond this, nothing is added */
+    RECENT_BYTES_MAX = 8 << 20,
 };
 
-/* All zero but for `bytes`: it is empty. */
+/* The cache of one group. To make an empty cache, zero the struct and set `bytes`. */
 struct recent {
     struct entry *ring;
     uint32_t      first, count, cap;
-    size_t       *bytes;   /* of all groups together */
-    bool          is_used; /* since recent_tick() */
+    size_t       *bytes; /* points to the count of blob bytes that the caches of all groups share */
+    bool          is_used; /* a lookup has succeeded since the last recent_tick() */
 };
 
-/* It keeps the blob of `e`, whose lsn is above all before.  The origin is not kept. */
+/* Adds a copy of `e`, and keeps a reference to its blob. The lsn of `e` must be higher than all
+ * lsns added before. The copy has an empty `origin`. Nothing is added if `e` has no blob, or if
+ * RECENT_BYTES_MAX would be exceeded. */
 void recent_add(struct recent *r, const struct entry *e);
-/* The message at this lsn, borrowed until the next call; all before it are dropped.  NULL: it is
- * not here. */
+/* Drops all messages before `lsn`, and returns the message at `lsn`, or NULL if that is not cached.
+ * The result is borrowed until the next call for this cache. */
 const struct entry *recent_find(struct recent *r, uint64_t lsn);
-/* Now and then: drops everything unless a message was found since the last time. */
+/* Empties the cache unless a lookup has succeeded since the previous tick. Call it periodically, so
+ * that a group whose workers are at other brokers pins no memory. */
 void recent_tick(struct recent *r);
+/* Empties the cache and frees its memory. The cache remains usable. */
 void recent_clear(struct recent *r);
 
 #endif

@@ -1,4 +1,4 @@
-/* Messages that the coordinator has just read. */
+/* Tests the cache of messages that the coordinator has just read. */
 #include "server/dispatch/recent.h"
 
 #include "base/blob.h"
@@ -14,7 +14,8 @@ add(struct recent *r, uint64_t first, uint64_t last, size_t bytes)
     blob_drop(e.blob);
 }
 
-/* Broken if a worker got another message than it was granted, or if a blob were kept for good. */
+/* Broken if a worker gets a different message than it was granted, or if a blob is never
+ * released. */
 static void
 messages_are_found_in_order(void **state)
 {
@@ -25,7 +26,7 @@ messages_are_found_in_order(void **state)
     add(&r, 1, 3, 100);
     assert_int_equal(recent_find(&r, 3)->lsn, 3);
     add(&r, 5, 20, 1000);                       /* the ring grows while it wraps around */
-    recent_add(&r, &(struct entry){.lsn = 21}); /* nobody can keep it */
+    recent_add(&r, &(struct entry){.lsn = 21}); /* without a blob it cannot be cached */
     assert_null(recent_find(&r, 2));
     assert_null(recent_find(&r, 4));
     assert_int_equal(bytes, blob_bytes(recent_find(&r, 5)->blob));
@@ -38,7 +39,7 @@ messages_are_found_in_order(void **state)
     assert_null(recent_find(&r, 21));
 }
 
-/* Broken if groups whose workers are elsewhere took memory without bound. */
+/* Broken if groups whose workers are at other brokers take memory without bound. */
 static void
 it_has_limits(void **state)
 {

@@ -1,5 +1,13 @@
-/* A question is "q NUMBER GROUP STREAM SEQ ", with 0 0 for all workers; an answer is
- * "w NUMBER BROKER WORKERS (MESSAGES AGO_MS NAME)...", where texts are "BYTES TEXT ". */
+/* workers.c - lists the workers of a group across the cluster (workers.h), and has the calls of
+ * front/groups.h that act for a single worker.
+ *
+ * Brokers exchange questions and answers as text, in the frames of work groups:
+ *
+ *     q NUMBER GROUP STREAM SEQ                              who holds this message?
+ *     w NUMBER BROKER WORKERS (MESSAGES AGO_MS NAME)...      the answer to question NUMBER
+ *
+ * STREAM and SEQ are both 0 to ask for all workers. Every field ends with a space. BROKER and NAME
+ * are written as "BYTES TEXT ". */
 #include "server/dispatch/workers.h"
 
 #include "base/check.h"
@@ -21,16 +29,16 @@ enum { ASK_MS = 1000 };
 struct question {
     struct list           in;
     uint64_t              number, conn, group;
-    struct mark           of; /* stream 0: all workers */
+    struct mark           of; /* the message whose holder is wanted; stream 0: all workers */
     group_workers_found  *found;
     bool                  is_sent;
     struct mono           until;
-    uint32_t              count; /* brokers that did not answer yet */
+    uint32_t              count; /* brokers in `asked`, which have not answered yet */
     struct addr           asked[MEMBERS_MAX];
     struct group_workers *list;
 };
 
-/* Of another broker: it is answered in the next turn. */
+/* A question from another broker, which the next turn answers. */
 struct reply {
     struct list in;
     struct addr to;
@@ -38,7 +46,7 @@ struct reply {
     struct mark of;
 };
 
-/* ---- text ---- */
+/* ---- the text format ---- */
 
 static void
 write_number(struct buf *b, uint64_t n)
@@ -74,7 +82,7 @@ read_text(struct str *s, char *to, size_t bytes)
     return true;
 }
 
-/* ---- those of this broker ---- */
+/* ---- workers of this broker ---- */
 
 void
 workers_set_name(struct conn *c)
@@ -217,7 +225,7 @@ end_question(struct question *q)
     mem_free(q);
 }
 
-/* "BROKER WORKERS (MESSAGES AGO_MS NAME)... " */
+/* Adds the workers of one answer, "BROKER WORKERS (MESSAGES AGO_MS NAME)... ", to the list. */
 static void
 add_workers(const struct server *s, struct group_workers *list, struct str text)
 {
@@ -321,7 +329,7 @@ workers_close(struct server *s)
     }
 }
 
-/* ---- what others say ---- */
+/* ---- frames from other brokers ---- */
 
 static void
 on_question(struct server *s, const struct addr *from, struct str text)

@@ -1,22 +1,32 @@
-/* workers.h - who works for a group, at all brokers.  Each knows only its own workers, so
- * the others in reach are asked; one that does not answer in time has none. */
+/* workers.h - finds out which workers a work group has in the whole cluster.
+ *
+ * Each broker knows only its own workers. When a front calls server_find_workers()
+ * (front/groups.h), this broker sends a question to every reachable broker and merges the answers
+ * with its own list. A broker that does not answer within one second is treated as having no
+ * workers. */
 #ifndef SERVER_DISPATCH_WORKERS_H
 #define SERVER_DISPATCH_WORKERS_H
 
 #include "server/server_private.h"
 
 struct worker_queries {
+    /* our open questions; questions of other brokers that we must answer */
     struct list       questions, replies;
-    uint64_t          numbers;
-    struct loop_timer timer;
+    uint64_t          numbers; /* number of our newest question */
+    struct loop_timer timer;   /* fires when a question times out */
 };
+/* Returns the server's state of this module, which is part of the dispatch state. */
 struct worker_queries *dispatch_worker_queries(const struct server *s);
 
+/* Initialises the state, without any questions. */
 void workers_open(struct server *s);
-/* What the worker is called: its user, where it has one, and its address. */
+/* Sets the name under which the connection appears in lists of workers: "USER@ADDRESS", or only the
+ * address if the client has not logged in. */
 void workers_set_name(struct conn *c);
-/* Questions leave, and what was found is told. */
+/* Answers the questions of other brokers, and sends our new questions. Passes the result of a
+ * question to its front once all brokers have answered or the time is up. */
 void workers_turn(struct server *s);
+/* Frees all open questions and replies, without calling the fronts. */
 void workers_close(struct server *s);
 
 #endif

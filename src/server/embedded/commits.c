@@ -1,3 +1,7 @@
+/* commits.c - writes commits to the store, many in one transaction.
+ *
+ * A transaction costs an fsync, so the store's thread collects the commits that are queued and
+ * writes them as one group. The loop's thread then reports the result of each commit. */
 #include "server/embedded/store_jobs.h"
 
 #include "core/types/page.h"
@@ -6,7 +10,8 @@
 #include "server/access/access.h"
 #include "server/peers/server_take.h"
 
-enum { RETAINING_MESSAGES = 2048 }; /* in one transaction, while retention has something to take */
+/* a group ends at this many messages while retention has work */
+enum { RETAINING_MESSAGES = 2048 };
 
 /* ---- on the store's thread ---- */
 
@@ -25,7 +30,7 @@ commit_group_add(struct server *s, struct commit_group *g, struct commit_job *j)
         commit_group_flush(s, g);
 }
 
-/* A step of retention that goes with a group needs no sync of its own. */
+/* Commits the group together with a retention step, which then needs no fsync of its own. */
 static void
 commit_retain(struct server *s, const struct commit *commit, uint32_t count,
               struct commit_result *result, struct commit_job *last)
@@ -86,7 +91,8 @@ embedded_note(struct server *s, struct local_state_list *list)
     server_persist(s, &(struct commit){.kind = COMMIT_NOTES, .notes = list});
 }
 
-/* Core knows nothing of notes. */
+/* Reports the result to core. Local state goes to the MQTT server instead, since core does not know
+ * about it. */
 static void
 report_commit(struct server *s, const struct commit_job *j)
 {
@@ -112,7 +118,7 @@ on_commit_done(struct server *s, struct commit_job *j)
     access_apply_updates(s, j->users);
     if (j->commit.kind == COMMIT_BATCH && j->commit.notes && j->result.err == ERR_OK)
         keys_on_stored(s->keys, j->commit.notes, s->wall);
-    if (j->is_first) /* first: core seals the next batch only if the disk has room */
+    if (j->is_first) /* before the report: core seals the next batch only if the disk has room */
         server_looked(s, &j->disk);
     report_commit(s, j);
     if (j->result.err == ERR_OK && s->life != LIFE_CLOSED)

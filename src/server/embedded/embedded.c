@@ -1,4 +1,7 @@
-/* embedded.c - the engine that is part of the broker: core and the store, behind engine.h. */
+/* embedded.c - the default engine: implements engine.h with core and the store.
+ *
+ * This file has the table of calls and the small adapters. The larger calls, named embedded_*(),
+ * are in the files of their subjects. */
 #include "server/embedded/embedded.h"
 
 #include "base/blob.h"
@@ -53,7 +56,7 @@ server_store_reader(const struct server *s)
     return s->embedded->reader;
 }
 
-/* ---- life ---- */
+/* ---- start and stop ---- */
 
 static enum err
 check_options(struct server *s, struct buf *problem)

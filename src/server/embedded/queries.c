@@ -1,3 +1,8 @@
+/* queries.c - reads from the store: the list of topics and the newest message of a topic for
+ * clients, and pages of history for core.
+ *
+ * The first two run on the store's thread, between groups of commits. History is read on the
+ * reader's thread. */
 #include "server/embedded/store_jobs.h"
 
 #include "base/blob.h"
@@ -10,15 +15,16 @@
 #include <string.h>
 
 enum {
-    TOPICS_JOBS_MAX  = 8, /* each holds a part of the list for a moment */
+    TOPICS_JOBS_MAX  = 8, /* each job briefly holds one part of the list in memory */
     LATEST_JOBS_MAX  = 1024,
-    LATEST_GROUP_MAX = 64,       /* between two groups of commits, the rest in the next turn; */
-    LATEST_BYTES_MAX = 16 << 20, /* ... and so much of bodies */
+    LATEST_GROUP_MAX = 64, /* lookups between two groups of commits; the others are queued again */
+    LATEST_BYTES_MAX = 16 << 20, /* bytes of bodies that these lookups may return */
 };
 
 /* ---- the list of topics ---- */
 
-/* Names may still move while topics are listed: lengths now, slices when it is done. */
+/* The buffer of names may be reallocated while it grows, so a row stores only the length of its
+ * name until the list is complete. */
 struct topic_found {
     size_t   name_bytes;
     uint64_t count, newest_lsn;
@@ -84,8 +90,8 @@ server_topics(struct conn *c, uint64_t ref)
 
 /* ---- newest messages ---- */
 
-/* Behind the commits, which they would cut into smaller groups; all that is found is on disk
- * by then. */
+/* The lookups run after the commits that were queued with them, because they would otherwise split
+ * those commits into smaller groups. Every message that they find is on disk by then. */
 void
 run_latest(struct server *s, void *const *job, uint32_t count)
 {
@@ -175,7 +181,7 @@ void
 on_read_done(struct server *s, struct read_job *j)
 {
     struct fact fact = {.kind = FACT_PAGE, .page = {j->reader, j->page}};
-    if (j->err == ERR_CORRUPT) /* whatever failed, the store has said it */
+    if (j->err == ERR_CORRUPT) /* the store has logged the error already */
         server_on_broken_file(s);
     if (s->life == LIFE_CLOSED)
         page_drop(j->page);

@@ -1,7 +1,9 @@
-/* retained_msgs.c - pages of retained messages, as far as their client may read them.
+/* retained_msgs.c - reads pages of retained messages, limited to the topics that the client may
+ * read.
  *
- * The reader's thread skips the topics that the client may not read.  They therefore influence
- * neither the size of a page nor the name at which the next page begins, which HTTP clients see. */
+ * The reader's thread skips the topics that the client may not read. Such topics therefore
+ * influence neither the size of a page nor the name at which the next page begins, both of which
+ * HTTP clients can see. */
 #include "server/embedded/store_jobs.h"
 
 #include "base/blob.h"
@@ -73,10 +75,10 @@ submit_job(struct server *s, const struct retained_msg_job *job)
     CHECK(worker_give(s->read_worker, j) == ERR_OK);
 }
 
-/* The store looks at a limited number of names in one call, and may stop at any of them.  If the
- * client must not learn that name, the next page begins right after the last topic of this one: a
- * blank is the lowest character of a topic.  An empty page has no such topic, so the search goes on
- * instead, behind the reads of other clients. */
+/* The store examines a limited number of topics in one call, and may stop at any of them. If the
+ * client must not learn that topic's name, the next page is set to begin right after the last topic
+ * of this page, by appending a space, the lowest character that a topic can have. An empty page has
+ * no last topic, so the search continues instead, queued behind the reads of other clients. */
 void
 on_retained_msgs_done(struct server *s, struct read_job *j)
 {

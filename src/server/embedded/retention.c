@@ -1,7 +1,8 @@
-/* retention.c - when retention takes a step, and with what.
+/* retention.c - schedules the steps in which retention removes old messages.
  *
- * A step needs a transaction, and so an fsync.  While messages are published, the next group of
- * commits takes it along; else, or when none came within RETAIN_WAIT_MS, it goes alone. */
+ * A step needs a transaction, and so an fsync. While clients publish, the next group of commits
+ * includes the step, which then costs no extra fsync. The step gets a transaction of its own if
+ * nothing is being published, or if no group has included it within RETAIN_WAIT_MS. */
 #include "server/embedded/store_jobs.h"
 
 #include "base/blob.h"
@@ -11,22 +12,23 @@
 #include <string.h>
 
 enum {
-    RETIRE_MS_MIN       = 7 * 86400000, /* a week: younger streams may go on */
+    /* a week; a stream that is idle for less may still continue */
+    RETIRE_MS_MIN       = 7 * 86400000,
     RETAIN_EVERY_MIN_MS = 100,
     RETAIN_EVERY_MAX_MS = 60000,
     RETAIN_BYTES_MS     = 1000,
-    RETAIN_WAIT_MS      = 20, /* for a group to go with */
+    RETAIN_WAIT_MS      = 20, /* longest wait for a group of commits to include a step */
 };
 
-/* ---- topics that keep the newest message alone ---- */
+/* ---- topics that keep only their newest message ---- */
 
-/* The operator's; a blob that other threads share. */
+/* A copy of the operator's rules for topics. It is a blob, so that threads can share it. */
 struct topic_rules {
     uint32_t count;
     struct keep_rule {
         struct str filter;
         bool       keeps_newest;
-    } at[]; /* the filters lie behind them */
+    } at[]; /* the texts of the filters follow the array */
 };
 
 static struct topic_rules *
@@ -78,13 +80,14 @@ run_retain(struct server *s, struct retain_job *j)
     if (!j->alone)
         return;
     enum err failed = store_retain(s->embedded->store, &policy, store_job_now(s), &j->retained);
-    (void)failed; /* told; tried again when its time comes */
+    (void)failed; /* the store logs it, and the next step tries again */
 }
 
 /* ---- on the loop's thread ---- */
 
-/* How often retention looks, in milliseconds: what is to live for a second must not live for
- * a minute, and what is to live for a month need not be looked at each second. */
+/* Returns the time between retention steps, which scales with the retention period. A message that
+ * should last a second must not last a minute, and a period of a month needs no check each
+ * second. */
 static uint64_t
 retention_interval_ms(const struct config *c)
 {
@@ -103,7 +106,8 @@ schedule_retention(struct server *s, uint64_t ms)
         loop_timer_set(s->loop, &s->embedded->retain, mono_after(server_now(s), ms));
 }
 
-/* Core is told.  True: there is more to take. */
+/* Tells core what a step has removed, and drops `retained`, which may be NULL. Returns true if
+ * there is more to remove. */
 static bool
 report_retention(struct server *s, struct retained *retained)
 {
@@ -114,7 +118,7 @@ report_retention(struct server *s, struct retained *retained)
     return more;
 }
 
-/* While there is more, the next groups take a step with them too. */
+/* While there is more to remove, the following groups of commits include a step too. */
 void
 on_retain_carried(struct server *s, struct retained *retained)
 {
@@ -123,7 +127,7 @@ on_retain_carried(struct server *s, struct retained *retained)
         schedule_retention(s, retention_interval_ms(s->config));
 }
 
-/* While there is more to take and nothing is published, step follows step. */
+/* While there is more to remove and nothing is published, one step follows the other at once. */
 void
 on_retain_done(struct server *s, struct retain_job *j)
 {
@@ -136,8 +140,8 @@ on_retain_done(struct server *s, struct retain_job *j)
         schedule_retention(s, retention_interval_ms(s->config));
 }
 
-/* While commits come, steps go with them.  By itself one is made when none came since the
- * last time, or none would take it along: they are refused. */
+/* While commits arrive, they include the steps. A step runs alone if no commit has arrived since
+ * the last call, or if no group has included the step, which happens when commits are refused. */
 void
 server_on_retain(void *ctx)
 {

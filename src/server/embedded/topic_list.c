@@ -1,4 +1,7 @@
-/* topic_list.c - the topics that a front asks for, a part at a time. */
+/* topic_list.c - lists the topics of the store for a front, one part at a time.
+ *
+ * The parameters and the result of each part travel beside the job, as store/topics/store_list.h
+ * describes. queries.c runs the job. */
 #include "server/server_private.h"
 
 #include "server/embedded/embedded.h"

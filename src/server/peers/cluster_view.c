@@ -1,5 +1,5 @@
-/* cluster_view.c - what fronts are told of the cluster (cluster.h), and members by their names.
- */
+/* cluster_view.c - describes the cluster for the fronts (front/cluster.h), and finds members by
+ * their HOST:PORT. */
 #include "server/server_private.h"
 
 #include "core/log/batch.h"
@@ -12,6 +12,8 @@
 
 #include <string.h>
 
+/* Returns the number of messages on this broker's disk that the member in `slot` is not known to
+ * have. */
 static uint64_t
 lag_of(const struct journal *j, uint8_t slot)
 {
@@ -23,7 +25,8 @@ lag_of(const struct journal *j, uint8_t slot)
     return lag;
 }
 
-/* By a link, or in a row that others passed on. */
+/* Returns the time since the member was last heard from, either over a link or through a roster row
+ * that other brokers passed on. Returns CLUSTER_UNKNOWN if it was never heard. */
 static uint64_t
 heard_ms(const struct roster_member *m, struct mono now)
 {
@@ -68,7 +71,8 @@ member_of(const struct server *s, uint8_t slot)
     return it;
 }
 
-/* Slots, as bits of cluster_view.member. */
+/* Converts a bit set of roster slots into a bit set of indexes of cluster_view.member, which omits
+ * the empty slots. */
 static uint32_t
 view_bits_of(const struct roster *r, uint32_t slots)
 {
@@ -165,7 +169,8 @@ is_origin_of(const struct roster_member *m, struct str origin)
            str_to_u64(str_cut(origin, host.n + 1, origin.n), &port) && port == m->addr.port;
 }
 
-/* Who is no member any more, or was never heard, counts from our start on. */
+/* For a broker that is no longer a member, or was never heard from, the silence is counted from
+ * this broker's start. */
 bool
 embedded_is_lost(const struct server *s, struct str origin, uint64_t ms)
 {

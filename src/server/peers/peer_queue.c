@@ -7,9 +7,9 @@
 
 struct item {
     struct list      in_queue;
-    void            *frame; /* a blob, one reference */
-    struct str       body;  /* follows the frame, or is empty; */
-    void            *blob;  /* ... in here: likewise, or NULL */
+    void            *frame; /* the encoded frame: a blob, with one reference */
+    struct str       body;  /* a large body that follows the frame, or empty */
+    void            *blob;  /* the blob that holds `body`, with one reference; or NULL */
     enum send_reason why;
 };
 

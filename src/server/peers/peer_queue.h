@@ -1,39 +1,46 @@
-/* peer_queue.h - data frames that wait for one peer, in their order.
+/* peer_queue.h - the queue of data frames that wait to be sent to one peer.
  *
- * Who knows PART gets long frames in slices, each cut when its turn comes; so what was not sent
- * yet can be withdrawn, in the middle of a frame too.  How much may wait is core's affair
- * (limits.h). */
+ * Bytes that have been written to a socket cannot be taken back. Data frames therefore wait in this
+ * queue, in order, until the link has room, and the sender can withdraw those that the peer no
+ * longer needs.
+ *
+ * If the peer understands the frame PART, a large frame is sent in slices, and each slice is cut
+ * only when it is about to be sent. Such a frame can be withdrawn even after its first slices have
+ * left. The queue has no size limit of its own; core limits how much it queues (base/limits.h). */
 #ifndef SERVER_PEERS_PEER_QUEUE_H
 #define SERVER_PEERS_PEER_QUEUE_H
 
 #include "base/buf.h"
 #include "base/list.h"
 
-/* Why a frame is sent: what may be withdrawn together. */
+/* The reason for sending a frame: new messages are pushed, the peer has pulled messages, or the
+ * messages are live. Frames with the same reason are withdrawn together. */
 enum send_reason { SEND_PUSH, SEND_PULLED, SEND_LIVE };
 
 struct peer_queue {
     struct list items;
-    size_t      bytes;  /* of what is left */
-    size_t      at;     /* of the first one's payload so much went in slices */
-    bool        slices; /* the peer knows PART */
+    size_t      bytes;  /* bytes that remain to be sent */
+    size_t      at;     /* payload bytes of the first frame that have already left in slices */
+    bool        slices; /* the peer understands PART; the owner of the queue sets this */
 };
 
+/* Initialises an empty queue. */
 void peer_queue_init(struct peer_queue *q);
+/* Drops all frames, and leaves the queue as peer_queue_init() does. */
 void peer_queue_fini(struct peer_queue *q);
-/* `frame` is a blob with a whole encoded frame, of which a reference is kept. */
+/* Appends a frame. `frame` is a blob that holds one whole encoded frame. The queue takes its own
+ * reference. */
 void peer_queue_add(struct peer_queue *q, void *frame, enum send_reason why);
-/* The same of one by wire_encode_long() and its body, which `blob` keeps, to a peer that takes
- * slices.
- */
+/* Appends a frame from wire_encode_long(), whose large `body` is separate and lies in `blob`. The
+ * queue takes its own references to `frame` and `blob`. `q->slices` must be true. */
 void peer_queue_add_large(struct peer_queue *q, void *frame, struct str body, void *blob,
                           enum send_reason why);
-/* Appends what is next to `out`: a frame, or a slice of a long one, with so many bytes of it at
- * most.  False: nothing waits. */
+/* Moves the next piece from the queue to the end of `out`: a whole frame, or a slice with at most
+ * `slice_bytes` of a large frame. Returns false if the queue is empty. */
 bool peer_queue_take(struct peer_queue *q, size_t slice_bytes, struct buf *out);
-/* Drops all that waits for this reason.  Of a frame that was begun `out` gets the word that it is
- * given up, which has to go before any other data; a peer that does not know PART has begun none.
- */
+/* Drops all queued frames with the reason `why`. If one of them was partly sent, the function
+ * appends a notice to `out` that tells the peer to discard the slices. The caller must send that
+ * notice before any other data frame. A peer that does not understand PART never needs one. */
 void peer_queue_withdraw(struct peer_queue *q, enum send_reason why, struct buf *out);
 
 #endif

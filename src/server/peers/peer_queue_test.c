@@ -1,4 +1,4 @@
-/* What waits for a peer: whole, in slices, and withdrawn. */
+/* Tests the queue of frames for a peer: sent whole, sent in slices, and withdrawn. */
 #include "server/peers/peer_queue.h"
 
 #include "codec/parts.h"
@@ -6,7 +6,7 @@
 
 static struct wire_scratch scratch;
 
-/* A LATEST, whose body says which one it is. */
+/* Makes a LATEST frame whose body identifies it. */
 static void *
 frame_of(uint64_t number, size_t body_bytes)
 {
@@ -31,8 +31,8 @@ add(struct peer_queue *q, uint64_t number, size_t body_bytes, enum send_reason w
     blob_drop(frame);
 }
 
-/* Takes so many frames or slices and reads them as a peer does; the numbers of those that came
- * whole, as digits. */
+/* Takes frames or slices from the queue and decodes them as a peer does. The result has one digit
+ * for each frame that arrived completely. */
 static uint64_t
 carry(struct peer_queue *q, struct parts *p, struct buf *out, uint32_t count)
 {
@@ -52,7 +52,7 @@ carry(struct peer_queue *q, struct parts *p, struct buf *out, uint32_t count)
     return got;
 }
 
-/* Broken when something of the queue is lost, sent twice or out of order, or counted wrongly. */
+/* Broken if a queued frame is lost, sent twice or out of order, or counted wrongly. */
 static void
 all_leaves_in_its_order(void **state)
 {
@@ -82,8 +82,8 @@ all_leaves_in_its_order(void **state)
     assert_int_equal(blob_bytes_used(), before);
 }
 
-/* Broken when a peer that pulls from another gets what was pushed to it all the same, or what was
- * withdrawn in the middle of a frame spoils what follows. */
+/* Broken if withdrawn pushes still reach a peer that now pulls from another broker, or if
+ * withdrawing a partly sent frame corrupts the frames after it. */
 static void
 what_waits_can_be_withdrawn(void **state)
 {
