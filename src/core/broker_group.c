@@ -1,4 +1,7 @@
-/* broker_group.c - what brokers say to each other of work groups: groups.h. */
+/* broker_group.c - carries the frames of work groups (groups.h) between brokers.
+ *
+ * The broker does not interpret their text.  It routes each frame to its destination, through other
+ * members if necessary, and hands it to the server there as an EFFECT_GROUP. */
 #include "core/broker_part.h"
 
 enum err

@@ -1,4 +1,8 @@
-/* broker_ready.c - what ready.h and report.h have to know, and what follows from it. */
+/* broker_ready.c - connects the broker with three modules that watch the cluster.
+ *
+ * This file gathers the state of links, roster and disk for ready.h (may clients be sent here?),
+ * gossip_lost.h (are missing messages lost for good?) and report.h (which changes are logged for
+ * the operator?), and acts on their answers. */
 #include "core/broker_part.h"
 #include "core/gossip/gossip_lost.h"
 
@@ -54,7 +58,8 @@ readiness_tell(struct broker *b)
     roster_disk(&b->roster, b->ready.is_ready && !b->newcomer.is_waiting && broker_disk_works(b));
 }
 
-/* Another member that takes publishes: clients are better off there. */
+/* Returns true if another reachable member accepts publishes, so that clients are better off
+ * there. */
 static bool
 is_another_able(const struct broker *b, struct mono now)
 {
@@ -68,7 +73,8 @@ find_readiness(const struct broker *b, struct mono now)
 {
     if (b->stopping)
         return (struct readiness){.kind = READINESS_STOPS};
-    /* First of all the disk: without it nothing that is missing comes. */
+    /* Disk problems are reported first, because missing messages cannot be stored without a
+     * disk. */
     uint64_t missing = b->ready.is_ready ? 0 : ready_missing(&b->ready, &b->journal);
     if (!b->disk_works && !b->is_full)
         return (struct readiness){READINESS_DISK, missing, false};
@@ -96,10 +102,10 @@ broker_has_caught_up(const struct broker *b)
     return b->ready.is_ready;
 }
 
-/* ---- what is lost ---- */
+/* ---- lost messages ---- */
 
-/* A link across a cut is up until it was silent for long: who was not heard just now is not there.
- */
+/* A link across a network cut stays up until it has been silent for a long time.  So a member
+ * counts as present only if it was also heard recently. */
 static bool
 are_all_members_linked(const struct broker *b)
 {
@@ -129,9 +135,10 @@ look_for_lost(struct broker *b)
     }
 }
 
-/* ---- for the operator ---- */
+/* ---- the operator's log ---- */
 
-/* Members whose last link was closed since nothing came over it.  Its slot still says when. */
+/* Returns the members whose last link was closed because no data arrived.  The slot of a closed
+ * link still holds the time at which data last arrived. */
 static uint32_t
 find_silent_members(const struct broker *b)
 {
@@ -153,7 +160,7 @@ void
 report_changes(struct broker *b)
 {
     if (b->said_goodbye || !report_is_due(&b->report, b->now))
-        return; /* after a goodbye the others end the links */
+        return; /* after our goodbye the peers close their links, which is not worth logging */
     const struct report_view view = {.roster   = &b->roster,
                                      .silent   = find_silent_members(b),
                                      .accepted = bully_token(&b->bully),

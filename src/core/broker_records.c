@@ -1,4 +1,8 @@
-/* broker_records.c - records between brokers: who knows them, and when they are compared. */
+/* broker_records.c - when the broker compares its records with peers, and what members support.
+ *
+ * The first half passes link, frame and disk events to compare.h.  The second half answers whether
+ * a feature may be used in a cluster that mixes releases, from the capabilities in each member's
+ * HELLO. */
 #include "core/broker_part.h"
 
 #include "core/types/types_record.h"
@@ -47,12 +51,15 @@ records_retained(struct broker *b, const struct retained *r)
         raise_gone_stamp(b, r->floor[i].stamp);
 }
 
-/* May the message that deleted one of these records be gone already?  Then the record is back. */
+/* Returns true if the batch has a record that may have been deleted long ago.  If retention has
+ * already removed the deleting message, the record would come back, so the broker must compare its
+ * records with its peers. */
 static bool
 has_late_record(const struct broker *b, const struct pending *p)
 {
-    const struct batch *it     = p->batch;
-    bool                is_new = p->commit.kind == COMMIT_BATCH; /* not a copy that mends ours */
+    const struct batch *it = p->batch;
+    /* A commit that repairs a stored batch brings no new record. */
+    bool is_new = p->commit.kind == COMMIT_BATCH;
     return it && (p->pulled || (is_new && it->lamport_first <= b->gone_stamp)) && has_record(it);
 }
 
@@ -68,7 +75,8 @@ records_persisted(struct broker *b, const struct pending *p, enum err err)
         compare_schedule_soon(&b->compare, b->now);
 }
 
-/* Who never had a link with us counts as one that can, since its neighbours do not tell. */
+/* Returns true if the member has all the capabilities in `what`.  An instance that never had a link
+ * with this broker is assumed to have them, since other members do not pass capabilities on. */
 static bool
 member_can(const struct broker *b, uint8_t slot, uint32_t what)
 {

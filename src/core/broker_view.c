@@ -1,5 +1,5 @@
-/* broker_view.c - what the caller may ask of a broker between two steps, for display and for
- * receipts. */
+/* broker_view.c - queries that the caller may make between two steps of the broker, for status
+ * output and for the receipts of publishes.  broker.h declares them. */
 #include "core/broker_part.h"
 
 const struct vector *

@@ -1,3 +1,4 @@
+/* newcomer.c - an empty broker waits for the records of its cluster: see newcomer.h. */
 #include "core/newcomer.h"
 
 #include "base/trace.h"
@@ -36,7 +37,7 @@ is_looking(const struct broker *b)
 static bool
 has_records_of_cluster(const struct broker *b)
 {
-    uint32_t settled = 1u << ROSTER_SELF; /* members that have nothing more to tell */
+    uint32_t settled = 1u << ROSTER_SELF; /* members that have no more records to offer */
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         const struct compare_link *peer = &b->compare.at[i];
         if (b->link[i].state != LINK_UP)

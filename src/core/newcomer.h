@@ -38,13 +38,16 @@ struct newcomer {
     struct mono listens_until;     /* MONO_NEVER once that time has passed */
 };
 
-/* `names`: the number of other brokers that the options name. */
+/* Initialises *n.  `is_waiting` says whether the broker is a newcomer, and `names` is the number of
+ * other brokers that its options name. */
 void newcomer_init(struct newcomer *n, bool is_waiting, uint32_t names, struct mono now);
 /* Ends the wait if it can, or schedules more comparisons.  Call it in each turn. */
-void        newcomer_tick(struct broker *b);
+void newcomer_tick(struct broker *b);
+/* Returns the end of NEWCOMER_LISTEN_MS while the newcomer waits for that time, and otherwise
+ * MONO_NEVER. */
 struct mono newcomer_deadline(const struct newcomer *n);
 
-/* True until the wait has ended.  It never begins again while the process runs. */
+/* Returns true until the wait has ended.  The wait never begins again while the process runs. */
 bool broker_is_newcomer(const struct broker *b);
 
 #endif

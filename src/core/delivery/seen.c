@@ -1,3 +1,4 @@
+/* seen.c - a vector with a shared and a private part: see seen.h. */
 #include "core/delivery/seen.h"
 
 #include "base/blob.h"
@@ -8,8 +9,8 @@
 #include <string.h>
 
 enum {
-    COMPARED_MAX = 512, /* streams that are looked up one by one */
-    SHARED_MIN   = 256, /* fewer are copied: a single vector is quicker to go on with */
+    COMPARED_MAX = 512, /* most shared marks that seen_is_same() looks up one by one */
+    SHARED_MIN   = 256, /* shorter lists are copied, since a single vector is faster to use */
 };
 
 void
@@ -60,7 +61,7 @@ seen_share(struct seen_marks *s, struct mark_list *below)
     CHECK(!s->below);
     if (!below)
         return;
-    if (below->count < SHARED_MIN && s->more.count == 0) { /* nearly always */
+    if (below->count < SHARED_MIN && s->more.count == 0) { /* the usual case */
         const struct vector all = {.at = below->at, .count = below->count};
         enum err            e   = vector_copy(&s->more, &all);
         CHECK(e == ERR_OK);
@@ -97,8 +98,8 @@ seen_flatten(struct seen_marks *s)
     if (!s->below)
         return;
     vector_init(&all);
-    /* LIMIT: the client carries more unknown streams than fit beside ours.  Dropping
-     * one of them repeats messages to it; that beats losing any. */
+    /* ERR_LIMIT means that the client's cursor has more unknown streams than fit beside ours.
+     * Dropping one of them repeats messages to the client, which is better than losing any. */
     enum err e = seen_vector(s, &all);
     (void)e;
     seen_fini(s);

@@ -1,3 +1,4 @@
+/* sweep.c - one scan of the log for many sessions that lag: see sweep.h. */
 #include "core/delivery/sweep.h"
 
 #include "base/blob.h"
@@ -12,21 +13,22 @@
 #include <string.h>
 
 enum {
-    SCANNED_AT_ONCE = 1024, /* messages in a turn */
-    GIVEN_AT_ONCE   = 256,  /* pages in a turn */
-    PAGE_BYTES      = 64 << 10,
-    LARGE_BYTES     = 16 << 10, /* a longer message is not copied for each session */
-    FOUND_BYTES     = 8 << 20,  /* of all sessions: then the sweep ends */
+    SCANNED_AT_ONCE = 1024,     /* messages scanned per turn */
+    GIVEN_AT_ONCE   = 256,      /* pages given out per turn */
+    PAGE_BYTES      = 64 << 10, /* a member with more than this gets its page early */
+    LARGE_BYTES     = 16 << 10, /* a larger message is not copied for each session */
+    FOUND_BYTES     = 8 << 20,  /* the sweep ends when all members together have more */
     READ_BYTES      = 256 << 10,
     READ_COUNT      = 4096,
 };
 
-/* Texts of its entries are in `text`: until the page is made, their pointers are places there. */
+/* The strings of the entries are copied into `text`.  That buffer moves as it grows, so until the
+ * page is built, the entries hold offsets into it instead of pointers. */
 struct sweep_member {
     struct list     in;
     struct session *session;
-    uint64_t        lsn;  /* the session's */
-    uint64_t        last; /* of the newest entry */
+    uint64_t        lsn;  /* the session's position when it joined */
+    uint64_t        last; /* lsn of the last entry; two filters may match the same message */
     struct buf      entries, text;
 };
 
@@ -100,7 +102,8 @@ rebase_text(struct str *text, const uint8_t *to)
     text->p = to + (uintptr_t)text->p;
 }
 
-/* All below `next` was scanned for the session. */
+/* Gives the member a page with the messages collected for it, and removes it from the sweep.  All
+ * lsns below `next` have been scanned for the session. */
 static void
 give_page(struct sessions *all, struct sweep_member *c, uint64_t next)
 {
@@ -161,7 +164,8 @@ keep_entry(struct sweep *w, struct sweep_member *c, const struct entry *e)
 
 /* ---- the scan ---- */
 
-/* Who wants it has it in a page, or goes on before it. */
+/* Copies the message for each member that wants it.  If the message is large or the member's page
+ * is full, the member instead gets its page now, and continues alone at this message. */
 static void
 scan_message(struct sessions *all, const struct entry *e)
 {
@@ -180,12 +184,13 @@ scan_message(struct sessions *all, const struct entry *e)
         }
     }
     enum err err = vector_raise(&w->scanned, e->mark);
-    (void)err; /* LIMIT: thousands of streams; the sessions may be told of them again */
+    (void)err; /* ERR_LIMIT takes thousands of streams; sessions may then see some messages again */
     w->stamp = e->lamport > w->stamp ? e->lamport : w->stamp;
     w->lsn   = e->lsn + 1;
 }
 
-/* Up to where enough was found.  False: there is no message, but a gap. */
+/* Scans the batch until *left messages are done or FOUND_BYTES are collected.  Returns false at a
+ * gap or a digest-only message, which ends the sweep. */
 static bool
 scan_batch(struct sessions *all, const struct journal *j, const struct tail_item *t, uint32_t *left)
 {
@@ -212,7 +217,8 @@ scan_batch(struct sessions *all, const struct journal *j, const struct tail_item
     return true;
 }
 
-/* True: the next messages are on disk alone. */
+/* Scans one turn's share of the messages in memory.  Returns true if the next messages have to be
+ * read from disk. */
 static bool
 scan_tail(struct sessions *all, const struct journal *j, struct mono now)
 {
@@ -252,7 +258,7 @@ may_join(const struct session *s)
     return s->lsn > 0 && s->until == 0 && !s->is_alone;
 }
 
-/* Where many want to read from disk, one read does for all. */
+/* When many sessions want to read from disk, one read can serve them all. */
 void
 sweep_gather_readers(struct sessions *all)
 {
@@ -274,7 +280,7 @@ sweep_gather_readers(struct sessions *all)
     }
 }
 
-/* Whoever is near the first that waits. */
+/* Starts a sweep with the first waiting session, and all others within SWEEP_NEAR of it. */
 static void
 begin_sweep(struct sessions *all)
 {

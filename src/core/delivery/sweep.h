@@ -1,22 +1,26 @@
 /* sweep.h - one scan of the log for many sessions that lag.
  *
- * When a network fault ends, thousands of clients return at once.  Each has a few messages in a
- * long log, and would scan all of it.  A sweep scans the log once, finds in the trie of filters who
- * wants each message, and gives each session a page, as if the disk had been read for it alone.
+ * When a network fault ends, thousands of clients return at once.  Each has missed a few messages
+ * in a long log, and each would scan all of that log to find them.  A sweep scans the log once for
+ * all of them.  It looks up each message in the trie of filters, collects the message for every
+ * member (participating session) that wants it, and finally gives each member a page, as if the
+ * disk had been read for that session alone.
  *
- *   IDLE    nobody lags, or everybody is served alone
- *   SCANS   some thousand messages a turn, from memory
- *   READS   a page of the log is on its way from the disk
- *   ENDS    each session gets what was found for it; some hundred a turn
+ *   IDLE      no session lags, or each reads alone
+ *   SCANNING  scans about a thousand messages per turn, from memory
+ *   READING   waits for a page of the log from the disk
+ *   ENDING    gives the members their pages, a few hundred per turn
  *
- * A session joins when it has scanned SWEEP_MISSED messages in vain and has many more ahead, or
- * when SWEEP_READERS want to read from disk.  One whose page is full leaves early.  Sessions that
- * want more than one in SWEEP_SPARSE messages read alone.
+ * A session joins the next sweep when it has scanned SWEEP_MISSED messages without a match and has
+ * at least SWEEP_LEFT more ahead, or when SWEEP_READERS sessions want to read from disk.  A member
+ * whose page is full leaves early.  A session that wants at least one in SWEEP_SPARSE messages
+ * gains nothing from a sweep, and reads alone.
  *
- * While clients keep arriving, one sweep would follow another and take all of the processor.  So
- * after one that reached the end of the log, the next waits for twice as long as that one took.
+ * While clients keep arriving, one sweep would follow another and use all of the processor.  So
+ * after a sweep has reached the end of the log, the next one waits twice as long as that sweep
+ * took, but at most SWEEP_REST_MS_MAX.
  *
- * A sweep ends at whatever is no message, such as a gap: there, each session goes on alone. */
+ * A sweep ends at a gap or a digest-only message.  Each session continues from there alone. */
 #ifndef CORE_DELIVERY_SWEEP_H
 #define CORE_DELIVERY_SWEEP_H
 
@@ -30,47 +34,58 @@ struct sessions;
 
 enum {
     SWEEP_MISSED      = 128,
-    SWEEP_LEFT        = 512,    /* fewer are scanned alone */
-    SWEEP_NEAR        = 100000, /* sessions further apart do not wait for each other */
+    SWEEP_LEFT        = 512,    /* a session with fewer messages ahead scans them alone */
+    SWEEP_NEAR        = 100000, /* most lsns between a member and the first waiting session */
     SWEEP_READERS     = 8,
     SWEEP_SPARSE      = 16,
     SWEEP_REST_MS_MAX = 300,
 };
 
-/* Of its page. */
+/* The reader id with which a sweep requests its pages from the store. */
 #define SWEEP_READER (UINT64_C(1) << 62)
 
 enum sweep_state { SWEEP_IDLE, SWEEP_SCANNING, SWEEP_READING, SWEEP_ENDING };
 
 struct sweep {
     enum sweep_state state;
-    struct list      waiting; /* session.wants_disk: they join the next sweep */
-    struct list      members; /* catches */
-    uint64_t         lsn;     /* next to scan */
-    struct vector    scanned;
-    uint64_t         stamp; /* highest lamport scanned */
-    size_t           bytes; /* of all that was found */
-    struct mono      began, rest_ends;
+    struct list      waiting; /* sessions for the next sweep, linked by session.wants_disk */
+    struct list      members; /* a struct sweep_member for each session in this sweep */
+    uint64_t         lsn;     /* the next lsn to scan */
+    struct vector    scanned; /* covers the messages scanned so far */
+    uint64_t         stamp;   /* highest stamp scanned so far */
+    size_t           bytes;   /* size of the messages collected for all members */
+    struct mono      began, rest_ends; /* start of the last sweep; earliest start of the next */
 };
 
-/* What was found for a session. */
+/* A session in the sweep, with the messages collected for it. */
 struct sweep_member;
 
+/* sweep_init() makes an idle sweep.  sweep_fini() frees it; all members must have left before. */
 void sweep_init(struct sweep *w);
 void sweep_fini(struct sweep *w);
-/* Has the session scanned much in vain, with much ahead?  Then it joins, and waits. */
+/* Queues the session for the next sweep if it has scanned many messages without a match and has
+ * many more ahead.  Returns true in that case; the session then waits for its page and must not
+ * scan on. */
 bool sweep_join(struct sessions *all, struct session *s, const struct journal *j);
-/* The session is closed. */
+/* Removes the session from the running sweep, and frees the messages collected for it.  Call it
+ * when the session closes.  It does nothing if the session is not a member. */
 void sweep_leave(struct sessions *all, struct session *s);
-/* Each turn, before sessions read alone. */
+/* Moves the sessions that want to read from disk into the queue for the next sweep, if there are
+ * SWEEP_READERS of them or a sweep is running.  Call it in each turn, before sessions start their
+ * own reads. */
 void sweep_gather_readers(struct sessions *all);
-/* After this page, does its session rather read alone? */
+/* Returns true if the page holds at least one in SWEEP_SPARSE of the messages that were scanned for
+ * it.  The session of such a page should read alone. */
 bool sweep_is_page_dense(const struct page *p);
-/* Each turn.  True: *read is to be carried out for SWEEP_READER. */
+/* Does one turn's work: starts a sweep, scans, or gives out pages.  Returns true if the sweep needs
+ * the disk.  The caller then carries out *read as SWEEP_READER, and passes the result to
+ * sweep_on_page(). */
 bool sweep_turn(struct sessions *all, const struct journal *j, struct mono now, struct read *read);
-/* Its page came, which is taken over.  NULL: it cannot be used. */
+/* Scans the page that sweep_turn() requested, and takes over the caller's reference.  NULL means
+ * that the read failed, which ends the sweep. */
 void sweep_on_page(struct sessions *all, struct page *page);
-/* When there is work for a turn. */
+/* Returns when sweep_turn() next has work: a time in the past if it has work now, and MONO_NEVER if
+ * no session waits or the sweep waits for the disk. */
 struct mono sweep_deadline(const struct sweep *w);
 
 #endif

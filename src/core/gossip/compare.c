@@ -1,3 +1,4 @@
+/* compare.c - compares this broker's records with those of its peers: see compare.h. */
 #include "core/gossip/compare.h"
 
 #include "base/blob.h"
@@ -45,7 +46,8 @@ compare_on_introduced(struct compare *c, uint32_t link, struct mono now)
     l->due           = now;
 }
 
-/* What is being stored is answered, whoever it came from. */
+/* In STORING the state stays as it is, because the store will report the commit whether or not the
+ * link is still up. */
 void
 compare_link_down(struct compare *c, uint32_t link)
 {
@@ -110,7 +112,8 @@ read_sums(struct compare *c, const struct intake *in)
     c->reader              = read_records(c, in->out, READ_SUMS, &from);
 }
 
-/* It is asked again later, or not: there was no difference. */
+/* Ends the comparison.  With `again`, after a difference or a failure, the same peer is asked again
+ * later, each time after twice the delay. */
 static void
 end_comparison(struct compare *c, struct mono now, bool again)
 {
@@ -194,7 +197,7 @@ compare_persisted(struct compare *c, const struct intake *in, enum err err)
         end_comparison(c, in->now, true);
     } else if (c->after_bytes > 0) {
         read_sums(c, in);
-    } else if (c->first) { /* that was the last answer */
+    } else if (c->first) { /* the last answer is stored; now store the vector */
         struct record_set *last = c->first;
         c->first                = NULL;
         last->ends              = true;
@@ -219,7 +222,7 @@ compare_on_sums(struct compare *c, const struct intake *in, uint32_t link,
     l->answer_flags = l->takes_flags ? c->own_flags : 0;
 }
 
-/* The page is core's until the next step, as what is sent of it. */
+/* The frame points into the page's records, which compare_on_page() keeps until the next step. */
 static void
 send_answer(struct compare *c, const struct intake *in, uint64_t reader, const struct page *page)
 {

@@ -1,34 +1,39 @@
-/* gossip_digest_only.c - messages of which only the digest is here, and not because a newer one
- * replaced them.
+/* gossip_digest_only.c - fetches the content of messages of which only the digest arrived.
  *
- * A broker of an older release gets no long message, but its digest; so does whoever pulls it from
- * there, or has no room for it on its disk.  Once this broker takes long messages it fetches what
- * it lacks, as it mends what is damaged: one after the other (gossip_repair.h).  Those that came
- * are noted at once; those of an earlier process, and those for which there was no room, are looked
- * for in the log.
+ * A broker of an older release gets only the digest of a large message.  So does a broker that
+ * pulls the message from such a broker, or that has no room for it on its disk.  (Messages that
+ * were reduced to digests because a newer one replaced them are not fetched.) Names in gossip.h
+ * call these messages "bare".
  *
- * Until then nobody may count this disk as a copy.  `stream.bare` is how far that reaches, and
- * HEADS tell it as a gap:
+ * Once this broker can take large messages, it fetches the missing content one batch at a time, in
+ * the same way as it repairs damage (gossip_repair.h).  A digest that arrives now is added to the
+ * list of repairs at once.  Digests that an earlier process stored, or that did not fit into that
+ * list, are found by scanning the log.
  *
- *   seq       1     2     3     4        bare = 3, so HEADS say head 4, gap 3
- *   here    text  digest digest text     2 and 3 come: bare = 0, and HEADS say head 4
+ * Until the content is here, no peer may count this disk as a copy of the message.  `stream.bare`
+ * is the highest seq that may be affected, and HEADS announces it as a gap:
  *
- * Invariant: with bares.from = 0 all of them are among the repairs, so that what is not is whole.
- */
+ *   seq    1     2       3       4        bare = 3, so HEADS says head 4, gap 3
+ *   here   full  digest  digest  full     after 2 and 3 arrive, bare = 0 and HEADS says head 4
+ *
+ * Invariant: while bares.from is 0, every digest-only message is in the list of repairs, so every
+ * message that is not in the list is complete. */
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/trace.h"
 #include "core/log/batch.h"
 #include "core/gossip/gossip_part.h"
 
-enum { WHOLE_STEP = 4096 }; /* messages that a start looks through, though nothing was bare */
+/* A broker without digest-only messages saves its scan position after this many lsns.  So at
+ * startup it scans at most about this many in vain. */
+enum { WHOLE_STEP = 4096 };
 
 static void
 schedule_scan(struct gossip *g, uint64_t lsn, struct mono at)
 {
     struct bares *all = &g->bares;
     all->at           = all->from > 0 ? mono_min(all->at, at) : at;
-    if (all->from == 0) /* else it lies above */
+    if (all->from == 0) /* otherwise the pending scan starts earlier, and will reach `lsn` */
         all->from = lsn;
 }
 
@@ -40,11 +45,12 @@ gossip_look_for_bare(struct gossip *g, struct journal *j, uint64_t from)
     if (from == 0)
         return;
     for (uint32_t at = 0; (s = pool_next(&j->streams, &at));)
-        s->bare = s->durable; /* who knows */
+        s->bare = s->durable; /* until the scan is done, any message may be a digest */
     schedule_scan(g, from, (struct mono){0});
 }
 
-/* Who comes may have what nobody had, and says soon what it has. */
+/* A new peer may have content that no other peer had.  The scan starts again after a short wait, in
+ * which the peer announces what it has. */
 void
 bare_link_up(struct gossip *g, struct mono now)
 {
@@ -58,7 +64,7 @@ bare_link_up(struct gossip *g, struct mono now)
     all->at         = mono_after(now, REPAIR_WAIT_MS);
 }
 
-/* ---- what comes so ---- */
+/* ---- digests that arrive ---- */
 
 size_t
 bare_too_large(const struct gossip *g, const struct batch *b)
@@ -66,7 +72,8 @@ bare_too_large(const struct gossip *g, const struct batch *b)
     return batch_is_long(b) && b->msg->body.n >= g->too_large ? b->msg->body.n : 0;
 }
 
-/* The credit that it used up is given back as if all of it had been stored. */
+/* Replaces the arrived batch with its digest-only form.  The peer gets back the credit for the
+ * whole batch, as if all of it had been stored. */
 static struct batch *
 strip_large_body(const struct intake *in, const struct arrival *it)
 {
@@ -110,10 +117,10 @@ void
 gossip_stored(struct gossip *g, const struct batch *b, uint64_t lsn, struct mono now)
 {
     if (!batch_is_whole(b) && !repair_is_noted(&g->repairs, b))
-        schedule_scan(g, lsn, mono_after(now, REPAIR_WAIT_MS)); /* there was no room for it */
+        schedule_scan(g, lsn, mono_after(now, REPAIR_WAIT_MS)); /* the list of repairs was full */
 }
 
-/* ---- what is here so ---- */
+/* ---- digests in the log ---- */
 
 static void
 read_next_page(struct gossip *g, const struct journal *j, struct out *out)
@@ -168,7 +175,8 @@ may_scan(const struct gossip *g)
            repair_has_room(&g->repairs);
 }
 
-/* All are among the repairs: what is not has its text. */
+/* Lowers `bare` of each stream to its highest seq in the list of repairs.  The scan is complete, so
+ * every message that is not in that list has its content. */
 static void
 lower_digest_only_marks(struct gossip *g, struct journal *j, struct mono now)
 {
@@ -186,7 +194,8 @@ lower_digest_only_marks(struct gossip *g, struct journal *j, struct mono now)
     g->repairs.fewer = false;
 }
 
-/* Each now and then, as long as nothing is bare: the next start looks for what came since. */
+/* While no message is digest-only, stores the current lsn from time to time.  After a restart, the
+ * scan can begin there. */
 static void
 store_whole_lsn(const struct intake *in)
 {

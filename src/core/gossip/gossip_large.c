@@ -1,9 +1,11 @@
-/* gossip_large.c - long messages, to peers that take them and to others.
+/* gossip_large.c - decides whether a peer gets a large message in full, or only its digest.
  *
- * A release that takes none gets their digests.  So does, for a while, a peer to which the link
- * broke again and again before one was through: it would be sent for ever, and all behind it would
- * wait.  That peer asks for the text later (gossip_digest_only.c), and gets it when the wait is
- * over.  If the link breaks once more, the next wait is longer. */
+ * A peer of an older release cannot take large messages, and always gets their digests.
+ *
+ * A peer also gets digests for a while if its link broke CUTS_MAX times while a large message was
+ * on its way.  Otherwise the broker would resend that message for ever, and all later messages
+ * would wait behind it.  The peer asks for the content later (gossip_digest_only.c), and gets it
+ * when the pause is over.  If the link breaks again, the next pause is twice as long. */
 #include "core/gossip/gossip.h"
 
 #include "base/check.h"
@@ -28,7 +30,8 @@ has_replaced(const struct batch *b)
     return false;
 }
 
-/* Does it go whole?  Then the link breaks under it, or the peer says that it has it. */
+/* Returns true if the large batch may be sent in full.  The link then remembers the largest such
+ * batch until the peer confirms it or the link breaks. */
 static bool
 try_send_large(const struct cuts *cuts, struct gossip_link *l, const struct batch *b)
 {
@@ -59,7 +62,7 @@ link_fit(const struct gossip *g, struct gossip_link *l, struct out *out, struct 
     return bare;
 }
 
-/* Did the peer say that it has it, and not its digest alone? */
+/* Returns true if the member has announced that it has the message in full, not only its digest. */
 static bool
 peer_has_text(const struct journal *j, uint32_t member, struct mark m)
 {
@@ -78,7 +81,7 @@ long_link_down(struct gossip *g, const struct journal *j, const struct gossip_li
     if (cuts->times == 0)
         *cuts = (struct cuts){.least = SIZE_MAX, .wait_ms = CUT_WAIT_MS};
     cuts->most  = cost > cuts->most ? cost : cuts->most;
-    cuts->least = cost < cuts->least ? cost - cost / 8 : cuts->least; /* all about as large */
+    cuts->least = cost < cuts->least ? cost - cost / 8 : cuts->least; /* include similar sizes */
     if (++cuts->times < CUTS_MAX)
         return;
     if (cuts->times == CUTS_MAX)

@@ -1,36 +1,54 @@
-/* gossip_latest.h - streams of which not all of the newest messages came that a peer keeps.
+/* gossip_latest.h - remembers the streams whose LATEST messages did not all arrive with a gap.
  *
- * gossip_latest.c says when that is, and how they are asked for later. */
+ * When retention removes old messages, a broker can keep the newest message of each topic.  A peer
+ * that offers a gap sends the kept messages within the gap as LATEST frames, and ends them with
+ * COMPLETE.  Normally the receiver stores the gap only after these messages, because no later PULL
+ * asks for anything inside a gap.
+ *
+ * But one message that does not fit on the disk, or that no link lets through, must not block the
+ * rest of its stream.  The broker then stores the gap without that message, and notes the stream
+ * here as "left out".  Later it sends a PULL that claims to have nothing of the stream from that
+ * message on, so that the peer sends the gap and its kept messages again.  The list of streams is
+ * saved on disk, and survives a restart.
+ *
+ * This header has only the data.  The logic is in gossip_latest.c. */
 #ifndef CORE_GOSSIP_GOSSIP_LATEST_H
 #define CORE_GOSSIP_GOSSIP_LATEST_H
 
 #include "core/types/types.h"
 
 enum {
-    LEFT_OUT_MS = 60000, /* then they are asked for, and after CUT_WAIT_MAX_MS again */
+    /* Delay before the broker asks for the missing messages.  If that PULL does not bring them, the
+     * broker asks again after CUT_WAIT_MAX_MS. */
+    LEFT_OUT_MS = 60000,
 };
 
+/* One stream with missing LATEST messages. */
 struct left_out {
-    struct mark from;      /* not all from there on came */
-    size_t      too_large; /* bytes of the largest that the disk had no room for; 0: it had */
-    struct mono at;        /* not before */
-    bool        is_asked;  /* the next COMPLETE over `link` is for it, too */
-    bool        is_here;   /* the answer, but perhaps not on disk */
+    struct mark from;      /* messages from this one on may be missing */
+    size_t      too_large; /* bytes of the largest message that did not fit on the disk; 0: none */
+    struct mono at;        /* earliest time to ask for the messages */
+    bool        is_asked;  /* the open PULL over left_outs.link asks for this stream */
+    bool        is_here;   /* the answer has arrived, but may not be on disk yet */
 };
 
+/* All such streams, and the state of the PULL that asks for them. */
 struct left_outs {
-    struct left_out *at; /* by stream; at most STREAMS_MAX */
+    struct left_out *at; /* sorted by stream; at most STREAMS_MAX */
     uint32_t         count, cap;
-    struct mono      next;     /* the first of them is due; or earlier */
-    bool             is_news;  /* the store has to be told of them */
-    bool             is_noted; /* it may have some */
-    uint32_t         link;     /* that is asked for some of them; LINKS_MAX: none is */
-    struct mono      until;    /* ... and not longer */
-    bool             is_extra; /* ... by a PULL for nothing else: an ordinary one has to end it */
-    uint32_t         over;     /* link that sent them: what follows is here; LINKS_MAX: none */
-    bool             is_next;  /* the next PULL is for them */
-    bool             has_here; /* some may be forgotten */
-    bool lacks_retired; /* perhaps some that peers keep of retired streams: gossip_retired.c */
+    struct mono      next;     /* no entry is due before this time */
+    bool             is_news;  /* the list has changed, and must be saved */
+    bool             is_noted; /* the store may hold a list that is not empty */
+    uint32_t         link;     /* the link with the open PULL; LINKS_MAX: none */
+    struct mono      until;    /* timeout of that PULL */
+    /* That PULL was sent only for these streams.  Since it understates what we have, an ordinary
+     * PULL must replace it after COMPLETE. */
+    bool     is_extra;
+    uint32_t over;     /* the link on which that ordinary PULL is due; LINKS_MAX: none */
+    bool     is_next;  /* the next PULL is sent only for these streams */
+    bool     has_here; /* some entries have `is_here`, and can be removed once stored */
+    /* Kept messages of retired streams may be missing, too: see gossip_retired.c. */
+    bool lacks_retired;
 };
 
 #endif

@@ -1,3 +1,4 @@
+/* gossip_lost.c - replaces lost messages by a gap: see gossip_lost.h. */
 #include "core/gossip/gossip_lost.h"
 
 #include "base/blob.h"
@@ -5,7 +6,8 @@
 #include "core/log/batch.h"
 #include "core/gossip/gossip_part.h"
 
-/* Stamps rise along a stream: this is the least that the last one can have. */
+/* The stamp of the last lost message is unknown.  Stamps rise by at least 1 with each message of a
+ * stream, so the gap gets the lowest stamp that this message can have had. */
 static struct batch *
 make_gap_upto(const struct stream *s, uint64_t seq, struct wall wall)
 {
@@ -16,8 +18,8 @@ make_gap_upto(const struct stream *s, uint64_t seq, struct wall wall)
     return batch_gap(&f, s->held + 1, wall);
 }
 
-/* Has each linked member told that it has what we have of it, and no more?  Then nothing of it is
- * on its way. */
+/* Returns true if no part of the stream can be on its way: every linked member has announced the
+ * same head as ours, and no write or offered gap is pending. */
 static bool
 is_at_rest(const struct gossip *g, const struct stream *s)
 {

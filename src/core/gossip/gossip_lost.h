@@ -1,21 +1,35 @@
-/* gossip_lost.h - what died with every disk that had it.
+/* gossip_lost.h - replaces messages that were lost with their only disks by a gap.
  *
- * What is waived (gossip_wait.c) may still come: whoever has it may be switched off, or behind a
- * cut.  Once every member is linked and has told all that it has, and none shows it, nobody has
- * it.  Then a gap takes its place here: each subscriber is told of it, once, and whoever saw the
- * message elsewhere is covered.  Peers take the gap as they take any other.
+ * A broker waives a missing message when it has waited too long for it (gossip_wait.c).  A waived
+ * message may still arrive, because the broker that has it may be switched off or behind a network
+ * cut.  But once every member is linked and has announced all that it has, and no member has the
+ * message, the message is lost for good.
  *
- * Nobody knows the chain at its end: it is zero, and whatever comes behind it fits, should an old
- * copy of a lost disk come back with more of the stream. */
+ * The broker then stores a gap in its place.  Each subscriber is told of the gap once, and a cursor
+ * from another broker that includes the lost message is now covered here.  Peers accept this gap
+ * like any other.
+ *
+ * Each batch carries a hash that chains it to the previous batch of its stream, but no broker knows
+ * that hash for the end of this gap.  The gap stores zero instead, which any following batch
+ * matches.  So later messages of the stream are still accepted if an old copy of a lost disk
+ * returns. */
 #ifndef CORE_GOSSIP_GOSSIP_LOST_H
 #define CORE_GOSSIP_GOSSIP_LOST_H
 
 #include "core/gossip/gossip.h"
 
-/* A gap takes the place of what is missing of the stream up to `seq`.  False: somebody may have it,
- * or journal.is_whole does not hold. */
+/* Hands the store a gap for the missing messages of `s` up to `seq`, logs a warning, and returns
+ * true.  Returns false and does nothing in these cases:
+ * - The feature is off (journal.names_lost), or no message up to `seq` is missing.
+ * - The messages may still exist: not all members have been linked for long enough
+ *   (journal.is_whole), a peer's head of the stream differs from ours, or part of the stream is on
+ *   its way.
+ * - This process is appending to the stream, or the stream is closed.
+ * - The store's queue is full. */
 bool gossip_declare_lost(const struct intake *in, struct stream *s, uint64_t seq);
-/* The same for all that was waived. */
+/* Calls gossip_declare_lost() for every stream with waived messages that are still missing, and
+ * then stores the batches that were waiting for them.  A later call retries the streams that
+ * failed. */
 void gossip_declare_waived_lost(const struct intake *in);
 
 #endif

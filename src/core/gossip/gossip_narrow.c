@@ -1,18 +1,20 @@
-/* gossip_narrow.c - of core/gossip/gossip.h: one copy over a narrow uplink.
+/* gossip_narrow.c - sends only one copy of each batch when this broker's uplink is too slow.
  *
- * Each own batch goes to every peer, over one uplink.  Where data waits for several of them that
- * is too much for it, and only one peer, the carrier, gets what is published here.  What still
- * waits for the others is withdrawn, and they pull it from the carrier: HEADS tells them all that
- * is here, as always, and up to where they may pull it from here, which is what somebody else
- * shows.  Live messages go to each peer as before, since nobody passes them on.
+ * Normally a broker pushes each of its own batches to every peer, and all copies share one uplink.
+ * If data stays queued for several peers, the uplink is too narrow for that.  The broker then
+ * pushes to one peer only, the carrier.  It withdraws the batches that are queued for the other
+ * peers, and those peers pull them from the carrier.  HEADS still announces all that this broker
+ * has, but also limits each peer to pulling from here what another member already has.  Live
+ * messages still go to every peer, since no broker forwards them.
  *
- *   all are pushed to -> CARRIED    data waits for two of them for NARROW_MS
- *   CARRIED -> another carrier      the carrier did not get on for CARRIER_MS, or takes nothing
- *   CARRIED -> all are pushed to    nothing waited for NARROW_MS within NARROW_REST_MS, and every
- *                                   peer has everything; or nobody can carry
+ *   push to all -> carrier       data has been queued for two peers for NARROW_MS
+ *   carrier -> another carrier   the carrier made no progress for CARRIER_MS, or takes no pushes
+ *   carrier -> push to all       for NARROW_REST_MS no data was queued as long as NARROW_MS, and
+ *                                every peer has everything; or no peer can be the carrier
  *
- * Peers that do not know of it take no part in it: they are pushed to, and may pull everything.
- * Whoever does know may not pull what still waits in its own queue, either: it would come twice. */
+ * Peers of older releases take no part: they get every push, and may pull everything.  Even without
+ * a carrier, a peer that takes part may not pull batches that are still queued for it, because it
+ * would get them twice. */
 #include "core/gossip/gossip_part.h"
 
 #include <string.h>
@@ -47,16 +49,17 @@ narrow_own(struct gossip *g, uint64_t stream)
 {
     if (g->own == stream)
         return;
-    g->own = stream; /* the one before may be pulled by all */
+    g->own = stream; /* every peer may now pull all of the previous stream */
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         struct gossip_link *l = &g->link[i];
         l->own_pushed = l->own_left = l->own_next = l->own_told = 0;
     }
 }
 
-/* A queue that is never empty gets on as well: what waited at one moment has left it when as many
- * bytes have.  Else a push that the peer dropped could not be pulled as long as more is published.
- */
+/* Advances `own_left`, the seq up to which pushes have left the link's queue.  The queue may never
+ * be empty, so the function notes how many bytes are queued at one moment: when that many have been
+ * sent, all pushes of that moment have left.  Without this, a peer that dropped a push could not
+ * pull it for as long as clients keep publishing. */
 void
 narrow_sent(struct gossip *g, struct gossip_link *l, size_t had)
 {
@@ -97,10 +100,11 @@ narrow_is_origin(const struct gossip_link *l, struct str origin)
     for (; n > 0 && origin.p[n - 1] != ':' && weight <= 10000; weight *= 10)
         port += weight * (uint32_t)(origin.p[--n] - '0');
     return n > 0 && port == l->peer.port && l->peer.host.n >= n - 1 &&
-           memcmp(origin.p, l->peer.host.p, n - 1) == 0; /* a long host is cut there */
+           memcmp(origin.p, l->peer.host.p, n - 1) == 0; /* an origin shortens a long host */
 }
 
-/* Which of them gets it?  Whoever has least to wait for; not `but`, if there is another. */
+/* Returns the link with the shortest queue that can be the carrier, other than `except`.  Returns
+ * LINKS_MAX if there is none. */
 static uint32_t
 pick_carrier(const struct gossip *g, uint32_t except)
 {
@@ -116,7 +120,9 @@ pick_carrier(const struct gossip *g, uint32_t except)
     return best;
 }
 
-/* From here on it may pull all that is here, which includes what was not pushed to it. */
+/* Makes a link the carrier, and withdraws the pushes that are queued for the other peers.  From now
+ * on the carrier may pull all that this broker has, including batches that were not pushed to
+ * it. */
 static void
 set_carrier(const struct intake *in, uint32_t carrier)
 {
@@ -143,7 +149,8 @@ clear_carrier(struct gossip *g)
     g->own_news = true;
 }
 
-/* Since when does data wait for each, without a break?  For how many too long? */
+/* Updates for each link the time since which its queue has never been empty.  Returns the number of
+ * links for which that is at least NARROW_MS and own batches are queued. */
 static uint32_t
 count_waiting(struct gossip *g, struct mono now)
 {
@@ -167,7 +174,8 @@ accepts_pushes(const struct gossip_link *l)
     return l->up && !(l->their_flags & (HEADS_CATCHING_UP | HEADS_NO_STORE));
 }
 
-/* As long as somebody lacks some of it, whoever has it passes it on. */
+/* Returns true if every peer has all of our stream.  While a peer lacks part of it, the carrier
+ * stays in use, so that other peers pass that part on. */
 static bool
 is_everywhere(const struct gossip *g, const struct stream *own)
 {
@@ -212,11 +220,12 @@ narrow_turn(const struct intake *in)
         else if (!accepts_pushes(l))
             clear_carrier(g);
         else
-            g->carried = in->now; /* there is nobody else */
+            g->carried = in->now; /* no other peer can be the carrier */
     }
 }
 
-/* What was due at the last turn waits for something else. */
+/* A deadline that had already passed in the last turn waits for some other event, and must not wake
+ * the loop again. */
 static struct mono
 future_or_never(const struct gossip *g, struct mono due)
 {

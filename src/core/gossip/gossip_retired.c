@@ -1,19 +1,23 @@
-/* Of core/gossip/gossip.h: streams that peers retired.
+/* gossip_retired.c - tells peers which streams are retired, and handles their announcements.
  *
- * Who was off for long holds some of them still, or has never met them, and would bring back what
- * is over everywhere else.  So each link begins with them.  They are told to be over where they
- * ended for the sender: when somebody has more, the sender was cut off, and the stream goes on.
+ * A broker that was off for a long time may still hold streams that all other brokers have retired,
+ * or may never have heard of them.  It would bring those streams back into the cluster.  So each
+ * link begins with RETIRED frames, which list the sender's retired streams with the seq at which
+ * each ended for the sender.  If some broker has more of a stream, the sender was merely cut off,
+ * and the stream continues.
  *
- * Peers may keep the newest messages of topics from streams that are retired.  These come with the
- * first PULL of a link alone, and no vector shows who lacks them.  So who joins, or is told of a
- * stream that was not all here, notes that it lacks some, pulls once from everybody, and forgets
- * the note when all members are linked and have sent theirs: one of them may be a joiner, too. */
+ * Peers may keep the newest message of a topic even after its stream has retired.  They send these
+ * messages with the first PULL of a link, and no vector shows which broker lacks them.  So a broker
+ * sets `lacks_retired` when it joins a cluster, or learns of a retired stream that it did not have
+ * in full.  It then pulls once from every peer.  It clears the flag only when all members are
+ * linked and have sent their messages, because any one peer may have just joined as well. */
 #include "core/gossip/gossip.h"
 
 #include "base/blob.h"
 #include "core/gossip/gossip_part.h"
 
-/* After a restart there may be nobody to tell it again.  Of a stream that is all here, nothing can
+/* Adds the stream to the list for the store, because after a restart no peer may be there to
+ * announce it again.  A stream that this broker holds in full is left out, since no part of it can
  * come back. */
 static void
 add_if_incomplete(struct ended_list *news, const struct retired *r, const struct stream *s,
@@ -30,7 +34,8 @@ set_lacks_retired(struct gossip *g)
     g->left_out.lacks_retired = true;
 }
 
-/* Who keeps for longer than the sender goes by its own time. */
+/* If this broker keeps streams longer than the sender does, it ignores the frame and retires them
+ * in its own time. */
 void
 gossip_on_retired(const struct intake *in, const struct frame_retired *retired)
 {
@@ -47,11 +52,14 @@ gossip_on_retired(const struct intake *in, const struct frame_retired *retired)
         if (!s)
             continue;
         gossip_judge_lack(in->g, s, in->now);
-        stream_released(in->g, s); /* what waits for more of it waits in vain */
+        /* Batches that wait for more of the stream need not wait any longer. */
+        stream_released(in->g, s);
     }
     if (news->count > 0)
         set_lacks_retired(in->g);
-    latest_note(in); /* who knows of these streams at the next start is told no news of them */
+    /* Save `lacks_retired` first: after a restart, these streams are no longer news that would set
+     * the flag. */
+    latest_note(in);
     if (news->count > 0 && in->g->disk_works && in->c->count < COMMITS_MAX)
         commits_add(in->c, in->out,
                     &(struct pending){.commit = {.kind = COMMIT_ENDED, .ended = news}});
@@ -70,8 +78,8 @@ send_retired(const struct journal *j, struct out *out, uint32_t link, const stru
                                  .retired = {.quiet_ms = j->retire_ms, .at = at, .count = n}});
 }
 
-/* So many go before one HEADS, the rest before the next ones: a slow link has other things to do.
- */
+/* At most this many RETIRED frames precede one HEADS, so that a slow link has time for other data.
+ * The rest precede the following HEADS. */
 enum { SLICES_MAX = 16 };
 
 void
@@ -103,10 +111,10 @@ retired_tell(struct gossip_link *l, struct journal *j, struct out *out, uint32_t
     l->retired_at   = 0;
 }
 
-/* ---- what peers keep of them ---- */
+/* ---- messages that peers keep of retired streams ---- */
 
-/* Has it nothing yet of what others published?  All that it has comes from one broker at most,
- * which may be itself. */
+/* Returns true if this broker seems to be new in its cluster: all of its messages have the same
+ * origin, which may be this broker itself. */
 static bool
 is_joiner(const struct journal *j)
 {
@@ -133,7 +141,8 @@ retired_pick(struct gossip *g, const struct journal *j, uint32_t *link)
     return false;
 }
 
-/* Older releases do not say when all of them came. */
+/* Older releases do not send COMPLETE after the last kept message, so for them the PULL is
+ * enough. */
 static bool
 has_sent_all(const struct gossip_link *l)
 {

@@ -1,4 +1,8 @@
-/* groups.c - the work groups of a broker: their names, the frames between brokers, and time. */
+/* groups.c - the work groups of a broker: lookup, the queue of actions, reports and the turn.
+ *
+ * Brokers exchange five kinds of text, told apart by their first letter: a full report (r), a
+ * report of changes (n), a grant (g), the status (s), and a request for a report (a).
+ * groups_dispatcher.c describes the formats. */
 #include "core/groups/groups.h"
 
 #include "base/nearest.h"
@@ -72,7 +76,7 @@ groups_resume_writer(struct groups *gs, uint64_t writer)
         gs->writer = writer;
 }
 
-/* ---- names ---- */
+/* ---- lookup ---- */
 
 static bool
 has_id(const void *group, const void *id)
@@ -100,14 +104,16 @@ group_mark_gone(struct group *g)
     list_push_back(&g->all->gone, &g->gone);
 }
 
-/* Records may have come before the group that they are of: then it is kept. */
+/* Progress records may arrive before the definition of their group.  Such a group is not empty, and
+ * has to be kept. */
 static bool
 is_empty(const struct group *g)
 {
     return g->seen.count == 0 && list_is_empty(&g->item);
 }
 
-/* The one that went first, if that was long ago. */
+/* Replaces the group that has been gone longest with a tombstone, if it has been gone for
+ * GROUP_KEPT_MS. */
 static void
 forget_oldest_gone(struct groups *gs)
 {
@@ -138,8 +144,8 @@ restore_tombstone(struct group *g)
     mem_free(p);
 }
 
-/* For each new one two may go, so that those that went are never many more than there were in
- * GROUP_KEPT_MS. */
+/* Each new group may free two old ones.  So the groups in `gone` never greatly outnumber those that
+ * ended within GROUP_KEPT_MS. */
 struct group *
 groups_by_id(struct groups *gs, uint64_t id)
 {
@@ -257,7 +263,7 @@ group_status(const struct group *g)
     return &g->status;
 }
 
-/* ---- what is to be done ---- */
+/* ---- actions ---- */
 
 struct group_action *
 groups_add_action(struct groups *gs, enum group_action_kind kind)
@@ -307,7 +313,7 @@ put_leases(const struct group *g, struct buf *b)
     }
 }
 
-/* Some may have been granted once more since. */
+/* Lists the leases that have ended, except for messages that were leased here again since. */
 static void
 put_ended(const struct group *g, struct buf *b)
 {
@@ -329,8 +335,9 @@ put_ended(const struct group *g, struct buf *b)
     buf_fini(&marks);
 }
 
-/* What the office reads: groups_dispatcher.c.  Thousands of leases are named once a second;
- * between, it is told what has changed. */
+/* Queues a report for the dispatcher; groups_dispatcher.c describes its format.  A broker may have
+ * thousands of leases, so it lists them all only once a second, and in between reports the
+ * changes. */
 static void
 send_report(struct groups *gs)
 {
@@ -381,7 +388,7 @@ on_grant(struct groups *gs, struct str text)
     if (number != gs->received + 1 && (restarts == 0 || number <= gs->received))
         return;
     gs->owes_full_report =
-        gs->owes_full_report || number != gs->received + 1; /* it may know of lost ones */
+        gs->owes_full_report || number != gs->received + 1; /* after lost grants */
     gs->received = number;
     gs->has_news = true;
     leases_on_grant(gs, text);
@@ -414,7 +421,7 @@ groups_on_frame(struct groups *gs, const struct addr *from, struct str text, str
         on_grant(gs, rest);
     else if (str_starts(text, STR("s ")))
         on_status(gs, rest);
-    else if (str_starts(text, STR("a "))) /* who did not know yet that it leads */
+    else if (str_starts(text, STR("a "))) /* a new dispatcher asks for a report */
         gs->has_news = gs->owes_full_report = true;
 }
 
@@ -432,7 +439,8 @@ groups_is_report_owed(const struct groups *gs)
     return gs->owes_full_report;
 }
 
-/* A coordinator of an older release would take what is not reported any more for free. */
+/* Returns true if the report must wait for a snapshot.  A dispatcher of an older release cannot
+ * read runs, so it would take the messages of a run, which the report no longer lists, as free. */
 static bool
 waits_for_snapshot(const struct groups *gs)
 {
@@ -451,7 +459,7 @@ groups_turn(struct groups *gs, const struct groups_view *view)
     gs->now       = view->now;
     gs->is_full   = view->is_full;
     gs->has_older = view->has_older;
-    if (gs->items.used == 0) /* memory goes back after a busy time */
+    if (gs->items.used == 0) /* give the memory back after a busy time */
         pool_fini(&gs->items);
     dispatcher_on_view(gs, view);
     leases_tick(gs);

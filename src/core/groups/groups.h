@@ -1,21 +1,33 @@
-/* groups.h - work groups: each message goes to one of several workers, until one has finished it.
+/* groups.h - work groups: each message goes to one of several workers, until one finishes it.
  *
- * What is finished is known from records (types_record.h), of which each broker writes its own:
+ * Workers connect to any broker of the cluster, and each message that matches the group's filter
+ * should be processed by only one of them, even when workers or brokers fail.  This module decides
+ * which worker gets which message, and keeps track of the messages that are done.  It does no I/O:
+ * the server reads the log for it, publishes its records, and carries out its actions.
  *
- *     group/ID             name, filter, options, and what lay before its start
- *     group/ID/WRITER      what the writer knew: a vector `seen`, and the messages that are open
- *     group/ID/WRITER/N    what it has learned since: runs of messages that are done, and failures
+ * Handing out.  The cluster's coordinator acts as the dispatcher.  Each broker reports to the
+ * dispatcher how many messages its workers want and which messages they hold, and the dispatcher
+ * answers with grants.  The broker leases each granted message to a worker, which then settles the
+ * message as done or failed.  Only that broker knows the lease; leases are never on disk.  When a
+ * broker no longer reports a message that it was granted, the dispatcher may grant the message
+ * again, but only after the records that the report depends on have arrived.  A new dispatcher
+ * grants nothing until it has a report from every reachable broker.
  *
- * A message that `seen` has is done unless it is listed as open.  So a group costs as much as it
- * has open messages, however many are done.  All of it only grows, and readers take the union:
- * what was done on either side of a cut is done.
+ * Recording progress.  The state of a group is kept in records (types_record.h).  Each broker
+ * writes progress under its own writer id, so brokers never overwrite each other's progress:
  *
- * The coordinator hands messages out.  Each broker reports to it how many workers are free and
- * which messages its workers have, and it answers with grants.  A message that a broker was granted
- * and does not report any more is free again, once the coordinator has the records that the report
- * counts on.  A new coordinator grants nothing before it has a report of everybody in reach.
+ *   group/ID           definition: name, filter, options and start position
+ *   group/ID/WRITER    snapshot: a vector `seen`, and a list of the messages that are open
+ *   group/ID/WRITER/N  delta: the messages that were done or have failed since the snapshot
  *
- * Leases are known to the broker of the worker alone, and are never on disk. */
+ * A message that `seen` covers is done unless the snapshot lists it as open.  For example, if
+ * `seen` reaches seq 1000 and the list holds 998, then messages 1 to 1000 are done except for 998.
+ * So the size of the state depends on the number of open messages, however many are done.  Progress
+ * only grows, and a broker takes the union of all writers' records: a message that was done on
+ * either side of a network cut is done everywhere afterwards.
+ *
+ * Not promised: that a message is processed only once.  It is handed out again when its lease
+ * expires, and during a cut each side has a dispatcher of its own. */
 #ifndef CORE_GROUPS_GROUPS_H
 #define CORE_GROUPS_GROUPS_H
 
@@ -25,207 +37,276 @@
 #define GROUP_RECORDS "group/"
 
 enum {
-    GROUP_NAME_BYTES_MAX = 64, /* of letters, digits, '-', '_' and '.' */
+    GROUP_NAME_BYTES_MAX = 64, /* a name consists of letters, digits, '-', '_' and '.' */
     GROUPS_MAX           = 1000,
-    GROUP_OPEN_MAX       = 10000, /* then nothing new is handed out */
+    GROUP_OPEN_MAX       = 10000, /* with this many open messages, a group reads no new ones */
     GROUP_KEY_BYTES      = 80,
-    GROUP_LOST_MS        = 5000,   /* then others get what a broker had that is out of reach */
-    GROUP_KEPT_MS        = 600000, /* after its end: no worker waits for so long */
-    GROUP_LEASES_MAX     = 10000,  /* of the workers of a broker, in all groups */
-    GROUP_WORKER_BYTES   = 80,     /* of its name, with a 0 */
+    GROUP_LOST_MS        = 5000,   /* a broker that is unreachable for this long loses its grants */
+    GROUP_KEPT_MS        = 600000, /* an ended group stays in memory longer than any worker waits */
+    GROUP_LEASES_MAX     = 10000,  /* leases on one broker, over all groups */
+    GROUP_WORKER_BYTES   = 80,     /* size of a worker's name, including the terminating zero */
 };
 
 struct groups;
 struct group;
 
 struct group_options {
-    uint64_t lease_ms;  /* so long a worker has */
-    uint64_t retry_ms;  /* before the second attempt; twice as long before each further one */
-    uint64_t attempts;  /* after so many it is given up */
-    uint64_t in_flight; /* messages that workers have at a time, all together */
-    /* Of messages whose topics share so many first levels, one goes at a time, in order; 0: in any
-     * order.  It is for good. */
+    uint64_t lease_ms;  /* time for a worker to finish a message */
+    uint64_t retry_ms;  /* delay before the second attempt; doubles with each further one */
+    uint64_t attempts;  /* after this many failures, a message becomes a dead letter */
+    uint64_t in_flight; /* most messages that all workers together may hold */
+    /* Messages whose topics agree in this many leading levels are handed out one at a time, in
+     * order.  0 allows any order.  The value cannot be changed after the group is created. */
     uint64_t ordered_by;
-    uint64_t per_worker; /* messages that one worker has at a time; 0: as many as it wants */
+    uint64_t per_worker; /* most messages that one worker may hold; 0: no limit */
 };
 
 /* ---- the groups of a broker ---- */
 
-/* `has`: is this on disk, or retired?  `writer`: names what this broker writes, for good. */
-typedef bool   groups_has(const void *ctx, struct mark m);
+/* A callback that returns true if message `m` is on this broker's disk, or its stream is
+ * retired. */
+typedef bool groups_has(const void *ctx, struct mark m);
+/* Creates the state of all groups on this broker; the caller frees it with groups_free().  `self`
+ * is the broker's address and `nonce` identifies this process.  `writer` is a random id for the
+ * keys of the records that this broker writes.  `ctx` is passed to `has`. */
 struct groups *groups_new(const struct addr *self, uint64_t nonce, uint64_t writer, groups_has *has,
                           const void *ctx);
 void           groups_free(struct groups *gs);
-/* For each record whose key begins with GROUP_RECORDS: when it is on disk, and at a start. */
+/* Applies a record whose key begins with GROUP_RECORDS.  Call it for each stored record at startup,
+ * and then for each new one when it is on disk, including this broker's own.  Malformed records and
+ * those of an earlier group with the same name are ignored. */
 void groups_on_record(struct groups *gs, const struct record *r, struct mono now);
-/* The writer of a record, to go on in its name after a start; 0: it has none. */
+/* Returns the WRITER part of a record's key, or 0 if the key has none. */
 uint64_t groups_writer_of_key(struct str key);
-void     groups_resume_writer(struct groups *gs, uint64_t writer);
-/* The id of a group that has ended, if the record ended it or is left over from it; else 0. */
+/* Replaces the writer id with the one that this broker used before a restart, so that its new
+ * records overwrite its old ones.  Does nothing if `writer` is 0. */
+void groups_resume_writer(struct groups *gs, uint64_t writer);
+/* Returns the id of a group that has ended, if `r` is the record that ended the group or is left
+ * over from it.  Returns 0 otherwise. */
 uint64_t groups_ended_id(struct groups *gs, const struct record *r);
 
-/* NULL: there is none of this name. */
+/* Returns the group with this name, or NULL if none exists. */
 struct group *groups_find(const struct groups *gs, struct str name);
+/* Iterates over the existing groups.  Set *at to 0 before the first call; NULL marks the end. */
 struct group *groups_next(const struct groups *gs, size_t *at);
-uint32_t      groups_count(const struct groups *gs);
-/* The one whose name differs least; NULL: none is similar. */
+/* Returns the number of existing groups. */
+uint32_t groups_count(const struct groups *gs);
+/* Returns the group whose name is closest to `name`, as a hint after a typo, or NULL if no name is
+ * similar. */
 const struct group *groups_find_similar(const struct groups *gs, struct str name);
 
+/* Returns true if `name` consists of 1 to GROUP_NAME_BYTES_MAX allowed characters. */
 bool group_name_is_valid(struct str name);
 
 struct group_definition {
     struct str           name, filter;
     struct group_options options;
-    const struct vector *start; /* what lies in there is not for it; NULL: as before */
-    struct wall          since; /* nor what came before; 0: that does not matter */
-    bool                 ends;
+    const struct vector *start; /* messages that this vector covers are skipped; NULL: unchanged */
+    struct wall          since; /* messages published before this time are skipped; 0: none */
+    bool                 ends;  /* delete the group */
 };
-/* The record that makes, changes or ends a group. */
+/* Appends the headers and the body of the record that creates, changes or deletes a group.  The
+ * caller publishes the record; the change takes effect in groups_on_record(). */
 void groups_define(struct groups *gs, const struct group_definition *definition,
                    struct buf *headers, struct buf *body);
 
+/* These return the parts of a group's definition, borrowed from the group.  The id is the hash of
+ * the name. */
 uint64_t                    group_id(const struct group *g);
 struct str                  group_name(const struct group *g);
 struct str                  group_filter(const struct group *g);
 const struct group_options *group_options_of(const struct group *g);
-/* The caller's own; 0 at first, and once it has other topics or begins anew. */
+/* Returns a pointer to a number that the caller may use freely; the server keeps the handle of the
+ * group's log reader there.  The number starts as 0.  It is reset to 0 when the filter or the
+ * ordering changes and when the group is deleted, because reading must then start again. */
 uint64_t *group_ref(struct group *g);
 
-/* What the coordinator says each second. */
+/* The figures of a group for the whole cluster.  The dispatcher sends them to all reachable brokers
+ * once a second. */
 struct group_status {
-    uint64_t backlog;       /* messages that are not finished */
-    uint64_t leased;        /* to workers */
-    uint64_t waiting;       /* workers want so many more */
-    uint64_t dead, removed; /* since their brokers started */
-    int64_t  oldest_ms;     /* when the oldest of them was published, as a wall clock; 0: none is */
-    uint64_t known;         /* 0: nobody has said anything yet */
+    uint64_t backlog; /* messages that are not done */
+    uint64_t leased;  /* messages that workers hold */
+    uint64_t waiting; /* further messages that workers are asking for */
+    /* Dead letters, and messages lost to retention or expiry; each broker counts from its own
+     * start. */
+    uint64_t dead, removed;
+    int64_t  oldest_ms; /* wall-clock publish time of the oldest open message; 0: none */
+    uint64_t known;     /* 0: no status has arrived yet */
 };
+/* Returns the status that this broker received last, borrowed from the group. */
 const struct group_status *group_status(const struct group *g);
 
-/* ---- time passes ---- */
+/* ---- time and frames ---- */
 
+/* The state of the broker and its cluster, as groups_turn() needs it. */
 struct groups_view {
     struct mono        now;
-    struct token       token; /* the coordinator's; epoch 0: there is none */
+    struct token       token; /* the coordinator's token; epoch 0: there is no coordinator */
     uint32_t           count;
-    const struct addr *at;         /* in reach, this broker among them */
-    bool               is_asked;   /* groups_is_informed_leader() is, without any group */
-    bool               holds_back; /* a record is on its way to the disk that a new coordinator has
-                                    * to know: it gets no report before */
-    bool is_full; /* or the disk fails: what workers finish could not be recorded */
-    /* A broker is in reach that reads only the first message of a run in a record. */
+    const struct addr *at; /* the `count` reachable brokers, including this one */
+    /* Report even if no group exists, because groups_is_informed_leader() is in use. */
+    bool is_asked;
+    /* Send no report yet: a record that a new coordinator must know is still on its way to the
+     * disk. */
+    bool holds_back;
+    /* The disk is full or failing, so this broker asks for no messages: it could not record the
+     * results. */
+    bool is_full;
+    /* A broker of an older release is reachable.  Such a broker reads only the first message of a
+     * run (a range of consecutive messages) in a delta, so no runs may be written. */
     bool has_older;
 };
-/* Once in each turn, and every 200 ms. */
+/* Expires leases and queues this broker's report; on the coordinator it also queues grants and the
+ * status.  Call it in each turn of the loop, and at least every 200 ms.  Afterwards, fetch the
+ * resulting actions with groups_next_action(). */
 void groups_turn(struct groups *gs, const struct groups_view *view);
+/* Handles the text of a GROUP_SEND action of the broker `from`, which may be this broker. */
 void groups_on_frame(struct groups *gs, const struct addr *from, struct str text, struct mono now);
 
-/* Another record that a new coordinator has to know. */
+/* Adds the record with mark `m` to those that this broker's reports depend on.  The coordinator
+ * accepts the reports only when it has that record, too.  Delayed messages use this. */
 void groups_require_record(struct groups *gs, struct mark m);
-/* Has the coordinator asked for a report?  It gets one in a turn with `is_asked`. */
+/* Returns true if the coordinator is waiting for a full report from this broker.  If no group
+ * exists, only a turn with `is_asked` sends the report. */
 bool groups_is_report_owed(const struct groups *gs);
-/* Is this broker the coordinator, and has it what the others have told it of? */
+/* Returns true if this broker is the coordinator, has a report from every reachable broker, and has
+ * all records that those reports depend on.  It may then act for the whole cluster. */
 bool groups_is_informed_leader(const struct groups *gs);
 
-/* ---- what is to be done then ---- */
+/* ---- actions for the caller to carry out ---- */
 
 enum group_action_kind {
-    GROUP_SEND,        /* `text` to a broker, maybe this one: groups_on_frame() */
-    GROUP_GIVE,        /* a message to a worker */
-    GROUP_DEAD_LETTER, /* publish it as a dead letter, then settle it as GROUP_DONE */
-    GROUP_ENDED,       /* a worker waited for messages, and the group has ended */
+    GROUP_SEND,        /* send `text` to groups_on_frame() of the broker `to`, possibly this one */
+    GROUP_GIVE,        /* deliver the message `mark` to `worker` */
+    GROUP_DEAD_LETTER, /* publish `mark` as a dead letter, then settle it as GROUP_DONE */
+    GROUP_ENDED,       /* tell the waiting `worker` that the group has been deleted */
 };
 struct group_action {
     enum group_action_kind kind;
     struct addr            to;
-    struct buf             text; /* SEND: by buf_fini() */
+    struct buf             text; /* GROUP_SEND; the caller frees it with buf_fini() */
     uint64_t               group, worker;
     struct mark            mark;
-    uint64_t               lsn; /* GIVE: as group_on_message() was told; 0: it was not */
-    uint32_t               attempt;
-    const char            *reason; /* BURY */
+    /* GROUP_GIVE: the lsn that group_on_message() was given; 0: unknown. */
+    uint64_t lsn;
+    /* GROUP_GIVE, GROUP_DEAD_LETTER: number of the attempt, from 1. */
+    uint32_t    attempt;
+    const char *reason; /* GROUP_DEAD_LETTER: why the last attempt failed */
 };
-/* False: nothing is left to do. */
+/* Moves the oldest queued action into *act.  Returns false if no action is left. */
 bool groups_next_action(struct groups *gs, struct group_action *act);
-/* Never NULL: one that is unknown, or has ended long ago, is empty. */
+/* Returns the group with this id, and never NULL.  If the id is unknown, or the group ended long
+ * ago, the function creates an empty placeholder, which groups_find() does not return. */
 struct group *groups_by_id(struct groups *gs, uint64_t id);
 
 /* ---- workers of this broker ---- */
 
-/* One that waits for up to `want` messages: GIVE follows for each, all in one turn.  If it has as
- * many as `per_worker` allows, it waits until one of those ends. */
+/* Registers a worker that waits for up to `want` messages.  `worker` is an id that the caller
+ * chooses, not 0.  When a grant arrives, a GROUP_GIVE action follows for each message, all in the
+ * same turn; that ends the wait, even with fewer than `want` messages.  A worker that already holds
+ * `per_worker` messages gets none until one of its leases ends. */
 void group_wait(struct group *g, uint64_t worker, uint32_t want);
-/* It waits no more. */
+/* Ends the worker's wait, if it is waiting.  The worker keeps its leases. */
 void group_cancel_wait(struct group *g, uint64_t worker);
+/* Returns true if the worker is waiting for messages of this group. */
 bool group_is_waiting(const struct group *g, uint64_t worker);
 
+/* The ways in which a lease can end. */
 enum group_end {
     GROUP_DONE,
-    GROUP_FAILED, /* counts as an attempt */
-    GROUP_LATER,  /* does not: the worker cannot do it now */
-    GROUP_BACK,   /* the worker never saw it */
-    GROUP_GONE,   /* retention has removed it */
+    GROUP_FAILED, /* the attempt failed, and counts towards `attempts` */
+    GROUP_LATER,  /* the worker cannot do the work now; does not count as an attempt */
+    GROUP_BACK,   /* the worker never saw the message; it is free again at once */
+    GROUP_GONE,   /* retention has removed the message; it counts as done */
 };
 struct group_ending {
     enum group_end end;
-    uint64_t delay_ms;  /* FAILED, LATER: before the next attempt; UINT64_MAX: as its options say */
-    const char *reason; /* FAILED: a literal */
+    /* GROUP_FAILED, GROUP_LATER: delay before the next attempt; UINT64_MAX: derive it from
+     * `retry_ms`. */
+    uint64_t    delay_ms;
+    const char *reason; /* GROUP_FAILED: a string literal, because the pointer is kept */
 };
-/* OK.  STALE: it is done already.  NOTFOUND: no worker of this broker has it. */
+/* Settles the leased message `m` in the way that `how` describes.  Except with GROUP_BACK, the
+ * lease lasts until the record of the result (see group_write()) is on disk.  If the last allowed
+ * attempt has failed, a GROUP_DEAD_LETTER action follows first.
+ * Returns ERR_OK, ERR_STALE if the message was already done, or ERR_NOTFOUND if no worker of this
+ * broker holds it. */
 MUST_USE enum err group_settle(struct group *g, struct mark m, const struct group_ending *how,
                                struct mono now);
-/* From now on; errors as above.  ms 0: as its options say. */
+/* Makes the lease of `m` expire `ms` after `now`; 0 means the group's `lease_ms`.  Returns ERR_OK,
+ * ERR_STALE if the message is done, or ERR_NOTFOUND if no worker of this broker holds it or its
+ * worker has already settled it. */
 MUST_USE enum err group_extend(struct group *g, struct mark m, uint64_t ms, struct mono now);
-/* Does a worker of this broker have it in another attempt than `attempt`; or, after the first
- * attempt, another worker than `worker`?  0: any. */
+/* Detects a late answer from a worker whose lease has passed to another attempt.  Returns true if
+ * `m` is leased on this broker, is not done, and one of these holds:
+ * - `attempt` is not 0, and the lease belongs to a different attempt;
+ * - `worker` is not 0, and a different worker holds the message in its second or a later
+ *   attempt. */
 bool group_is_taken_over(const struct group *g, struct mark m, uint64_t attempt, uint64_t worker);
-/* It never saw what it got since then. */
+/* Settles as GROUP_BACK every message that was leased to the worker at or after `since`.  Use it
+ * when those messages never reached the worker. */
 void group_take_back(struct group *g, uint64_t worker, struct mono since);
-/* What a worker had has failed, since it is gone. */
+/* Handles a worker that has disconnected: ends its waits in all groups, and counts a failed attempt
+ * for each message that it held and had not settled. */
 void groups_worker_left(struct groups *gs, uint64_t worker, struct mono now);
 
-/* For people; while it waits or has something. */
+/* Sets the name under which the worker is shown, shortened to fit GROUP_WORKER_BYTES.  The name is
+ * kept only while the worker waits or holds a message, so call this after group_wait(). */
 void groups_name_worker(struct groups *gs, uint64_t worker, struct str name);
 
-/* What a worker of this broker has. */
+/* One worker of this broker, as shown to the operator. */
 struct group_worker_load {
-    struct str  name; /* borrowed for the turn */
-    uint32_t    messages;
-    struct mono since; /* it has the oldest of them, or waits */
+    struct str  name;     /* borrowed until the end of the turn */
+    uint32_t    messages; /* number of messages that the worker holds */
+    struct mono since;    /* start of its oldest lease, or of its wait if it holds nothing */
 };
-/* Who has had a message for the longest time is the first.  How many there are; `most` of them are
- * at `at`. */
+/* Lists this broker's workers of the group, and writes at most `most` of them to `at`.  The worker
+ * with the oldest lease comes first.  Returns the number of workers, which may exceed `most`. */
 uint32_t group_list_workers(struct group *g, struct group_worker_load *at, uint32_t most);
-bool     group_is_done(const struct group *g, struct mark m);
-/* False: no worker of this broker has it. */
+/* Returns true if this broker knows that message `m` is done, or lies before the group's start. */
+bool group_is_done(const struct group *g, struct mark m);
+/* Describes in *load the worker that holds `m`, counting only that one lease.  Returns false if no
+ * worker of this broker holds the message. */
 bool group_lease_holder(const struct group *g, struct mark m, struct group_worker_load *load);
 
-/* ---- records to be written ---- */
+/* ---- writing records ---- */
 
-/* Is there something to be written, and is `place` wanted for it? */
+/* Returns true if the group has a record to write: settled messages, or a snapshot that is due. */
 bool group_is_write_due(const struct group *g, struct mono now);
-/* True: what was settled.  Else all that is known, and what was settled comes next.  `seen`: where
- * group_on_message() stands, or NULL.  Once it was published: group_on_written(). */
+/* Appends the headers and the body of the group's next record.  The caller publishes the record and
+ * then calls group_on_written().  On the dispatcher, `seen` covers the messages that were read for
+ * the group so far; other brokers pass NULL.
+ * Returns true if the record is a delta with the settled messages.  Returns false if it is a
+ * snapshot; settled messages then follow in the next record. */
 bool group_write(struct group *g, const struct vector *seen, struct mono now, struct buf *headers,
                  struct buf *body);
+/* Tells the group that the record from group_write() was published.  It need not be on disk yet. */
 void group_on_written(struct group *g, struct mono now);
-/* The disk is full: what was settled goes back, for workers of brokers that can record it. */
+/* Tells the group that the record from group_write() was refused because the disk is full.  The
+ * leases of the settled messages end without a result, so that the dispatcher can hand the messages
+ * to brokers that are able to record one. */
 void group_on_disk_full(struct group *g);
 
-/* ---- the coordinator reads ---- */
+/* ---- reading the log, on the dispatcher ----
+ *
+ * The server runs two readers of the log for each group.  One feeds messages to group_on_message()
+ * as workers need them.  The other runs ahead, and only counts the backlog. */
 
-/* Does this broker hand out the messages?  It begins at `start`, or where that is empty at `since`.
- */
-bool                 group_is_dispatched_here(const struct group *g);
+/* Returns true if this broker is the dispatcher, and so has to read the log for the group. */
+bool group_is_dispatched_here(const struct group *g);
+/* Returns the vector after which both readers start, borrowed from the group.  If the vector is
+ * empty, they start at the time *since, or at the oldest message if that is 0. */
 const struct vector *group_start(const struct group *g, struct wall *since);
-/* So many messages more are wanted now. */
+/* Returns how many more messages the caller should pass to group_on_message() now. */
 uint32_t group_wanted_count(const struct group *g);
-/* `lsn`: here; 0: that does not matter. */
+/* Adds a message from the log to the open messages, unless it is already done.  `lsn` is its
+ * position in this broker's log and comes back in GROUP_GIVE; it may be 0. */
 void group_on_message(struct group *g, struct mark m, struct wall published, struct str topic,
                       uint64_t lsn);
-/* The reader that counts the backlog has found so many more. */
+/* Adds the messages that the counting reader has found to the backlog. */
 void group_add_backlog(struct group *g, uint64_t messages);
-/* Both have come to the end: what was counted and never read was removed by retention. */
+/* Tells the group that both readers have reached the end of the log.  Messages that were counted
+ * but never read must have expired or been removed by retention, and are added to `removed`. */
 void group_on_read_to_end(struct group *g);
 
 #endif

@@ -1,7 +1,16 @@
-/* groups_dispatcher.c - the coordinator: it hands messages to the brokers whose workers are free.
+/* groups_dispatcher.c - the coordinator's part: grants messages to brokers whose workers wait.
  *
- * A seat is a member.  Messages are in one of four lists: ready, waiting for their next attempt,
- * held by a seat, and behind another message that has to be finished first. */
+ * The dispatcher keeps each open message in one of four lists: ready, delayed until its next
+ * attempt, held by a member (a broker), or blocked by another message with the same ordering key.
+ * It grants ready messages to the member that can take the most.
+ *
+ * The dispatcher stores nothing.  A new one rebuilds its state from the records and from the
+ * members' reports, and grants nothing until every reachable member has reported.
+ *
+ * Reports and grants cross on the network, so the grants to each member are numbered, and a report
+ * names the last grant that its sender received.  For example, if a report confirms grant 7 and
+ * does not list a message of grant 8, that message is still on its way and stays held.  If it does
+ * not list a message of grant 7, the member has released that message. */
 #include "core/groups/groups_part.h"
 
 #include "core/log/batch.h"
@@ -46,8 +55,9 @@ dispatcher_update_state(struct group *g, struct group_item *it)
     if (!g->all->leads)
         return;
     update_item_state(g, it);
-    /* It waits for this one, or need not do so any more.  wake_delayed() walks along a list that no
-     * other message may leave meanwhile. */
+    /* The first message of the key may be blocked by this one, or have just been unblocked.  No
+     * other message may change its list here, because wake_delayed() may be walking along that
+     * list. */
     if (first && first != it && g->options.ordered_by > 0)
         update_item_state(g, first);
 }
@@ -66,7 +76,7 @@ remove_holder(struct group *g, struct group_item *it, uint32_t member)
     dispatcher_update_state(g, it);
 }
 
-/* ---- seats ---- */
+/* ---- members ---- */
 
 static void
 free_member(struct groups *gs, uint32_t member)
@@ -83,7 +93,7 @@ free_member(struct groups *gs, uint32_t member)
     gs->member[member] = (struct group_member){0};
 }
 
-/* GROUP_MEMBERS_MAX: there is none. */
+/* Returns the member's index, or GROUP_MEMBERS_MAX if the address is unknown. */
 static uint32_t
 find_member(const struct groups *gs, const struct addr *a)
 {
@@ -94,7 +104,8 @@ find_member(const struct groups *gs, const struct addr *a)
     return i;
 }
 
-/* Who does not know yet that this broker leads, or has no groups, reports nothing by itself. */
+/* A member that has no groups, or does not know yet that this broker is the dispatcher, sends no
+ * report unless it is asked. */
 static void
 request_report(struct groups *gs, struct group_member *s)
 {
@@ -114,7 +125,8 @@ add_member(struct groups *gs, const struct addr *a)
              gs->member[i].lost_at.ms < gs->member[oldest].lost_at.ms))
             oldest = i;
     if (i == GROUP_MEMBERS_MAX)
-        free_member(gs, i = oldest); /* there are fewer members than seats */
+        /* A cluster has fewer brokers than slots, so one is unreachable. */
+        free_member(gs, i = oldest);
     gs->member[i].addr = *a;
     buf_init(&gs->member[i].reports, 0);
     request_report(gs, &gs->member[i]);
@@ -173,7 +185,8 @@ dispatcher_on_view(struct groups *gs, const struct groups_view *view)
     }
 }
 
-/* Has everybody in reach said what its workers have, and is here what that counts on? */
+/* Returns true if every reachable member has reported, and no report is still waiting for
+ * records. */
 static bool
 has_all_reports(const struct groups *gs)
 {
@@ -190,12 +203,20 @@ groups_is_informed_leader(const struct groups *gs)
     return gs->leads && has_all_reports(gs);
 }
 
-/* ---- reports: "r EPOCH NONCE INSTANCE GRANTS HEADS (ID FREE DEAD REMOVED COUNT MARKS)... " ----
+/* ---- reports ----
  *
- * The marks are all that its workers have.  In "n " only groups are listed that have changed, with
- * the messages that its workers have no more: what is new to them the office gave them itself. */
+ *   "r EPOCH NONCE INSTANCE GRANTS HEADS (ID FREE DEAD REMOVED COUNT MARKS)... "
+ *
+ * EPOCH and NONCE are from the dispatcher's token, and INSTANCE is the sender's nonce.  GRANTS is
+ * the number of the last grant that the sender received, and HEADS covers the records that the
+ * report depends on.  For each group, FREE is the number of messages that the sender's workers
+ * want, and MARKS are all messages that they hold.
+ *
+ * A report that begins with "n " lists only the groups that have changed, and its MARKS are the
+ * messages that the workers no longer hold.  It need not list new leases, since the dispatcher
+ * granted those itself. */
 
-/* How many marks follow. */
+/* Parses "FREE DEAD REMOVED COUNT" and returns COUNT, the number of marks that follow. */
 static uint64_t
 parse_counts(struct group_member_counts *counts, struct str *text)
 {
@@ -214,7 +235,8 @@ is_grant_in_flight(const struct groups *gs, const struct group_item *it, uint32_
     return it->member == member && it->serial > gs->member[member].received;
 }
 
-/* The newest grants are the last that are held. */
+/* Applies one group of an "n " report.  Grants that are still on their way reduce the reported
+ * capacity.  They are at the end of the list of held messages, so the search runs backwards. */
 static void
 apply_ended_leases(const struct groups *gs, struct group *g, uint32_t member, struct str *text)
 {
@@ -243,7 +265,7 @@ apply_all_leases(struct groups *gs, struct group *g, uint32_t member, struct str
     struct mark                 m;
     g->round++;
     for (; count > 0 && group_parse_mark(text, &m); count--) {
-        bool has_ended = !g->exists && g->lamport > 0; /* else it is not known yet */
+        bool has_ended = !g->exists && g->lamport > 0; /* 0: its definition has not arrived yet */
         if (has_ended || group_is_done(g, m))
             continue;
         struct group_item *it = group_item_add(g, m);
@@ -271,7 +293,7 @@ has_heads(const struct groups *gs, const struct vector *heads)
     return true;
 }
 
-/* The seat's process began anew: it has nothing of what the one before was given. */
+/* The member has restarted, so no grant to its previous process is still on its way. */
 static void
 forget_grants(struct groups *gs, uint32_t member)
 {
@@ -285,7 +307,8 @@ forget_grants(struct groups *gs, uint32_t member)
         }
 }
 
-/* False: records are not here yet that it counts on. */
+/* Applies a report.  Returns false if it has to wait, because records that it depends on have not
+ * arrived yet. */
 static bool
 read_report(struct groups *gs, uint32_t member, struct str text)
 {
@@ -302,7 +325,7 @@ read_report(struct groups *gs, uint32_t member, struct str text)
     if (waits)
         return false;
     if (!is_whole || (!is_full_report && (!s->has_reported || instance != s->nonce)))
-        return true; /* all follows */
+        return true; /* skip this report; a full one will follow */
     if (instance != s->nonce) {
         forget_grants(gs, member);
         s->nonce = instance;
@@ -344,7 +367,7 @@ dispatcher_on_report(struct groups *gs, const struct addr *from, struct str text
         return;
     if (member == GROUP_MEMBERS_MAX ||
         (!is_full_report && gs->member[member].reports.n > GROUP_UNREAD_BYTES))
-        return; /* not a member yet, or too much waits: it reports again */
+        return; /* the sender is not a member yet, or too many reports wait; it will report again */
     struct buf *all = &gs->member[member].reports;
     if (is_full_report)
         buf_reset(all);
@@ -354,7 +377,12 @@ dispatcher_on_report(struct groups *gs, const struct addr *from, struct str text
     read_reports(gs, member);
 }
 
-/* ---- grants: "EPOCH NONCE NUMBER RESTARTS (ID COUNT (STREAM SEQ ATTEMPTS)...)... " ---- */
+/* ---- grants ----
+ *
+ *   "g EPOCH NONCE NUMBER RESTARTS (ID COUNT (STREAM SEQ ATTEMPTS)...)... "
+ *
+ * A member accepts grants only in the order of their NUMBERs, unless RESTARTS is 1: then it skips
+ * the grants that it has missed. */
 
 static struct buf *
 begin_grant(struct groups *gs, uint32_t member, bool restarts)
@@ -370,14 +398,16 @@ begin_grant(struct groups *gs, uint32_t member, bool restarts)
     return &act->text;
 }
 
-/* Do workers have messages whose topics are not known here?  Others may have to wait for them. */
+/* Returns true if workers hold messages whose ordering keys are not known here.  Any other message
+ * might have to wait for one of them. */
 static bool
 has_held_without_key(const struct group *g)
 {
     return g->options.ordered_by > 0 && g->unknown_key.held > 0;
 }
 
-/* The one that can take most; GROUP_MEMBERS_MAX: none can take any. */
+/* Returns the reachable member that can take the most messages, or GROUP_MEMBERS_MAX if none can
+ * take any. */
 static uint32_t
 pick_member(const struct groups *gs, const struct group *g)
 {
@@ -389,7 +419,8 @@ pick_member(const struct groups *gs, const struct group *g)
     return best;
 }
 
-/* A run of messages for one broker.  False: there is none, or nobody takes any. */
+/* Grants a series of ready messages to one member.  Returns false if no message may be granted, or
+ * no member can take one. */
 static bool
 send_grant(struct groups *gs, struct group *g)
 {
@@ -428,7 +459,8 @@ tick_member(struct groups *gs, uint32_t i)
     if (s->is_reachable && !s->has_reported &&
         mono_since(gs->now, s->sent_at) >= 2 * (uint64_t)GROUP_REPORT_MS)
         request_report(gs, s);
-    /* A grant was lost on its way: with the next one, all before it count no more. */
+    /* A grant that stays unconfirmed for this long was lost.  An empty grant with RESTARTS cancels
+     * all earlier grants that the member has not received. */
     if (s->is_reachable && s->has_reported && s->sent > s->received &&
         mono_since(gs->now, s->sent_at) >= 2 * (uint64_t)GROUP_REPORT_MS)
         begin_grant(gs, i, true);
@@ -456,7 +488,7 @@ oldest_open_ms(const struct group *g)
     return oldest;
 }
 
-/* "s (ID BACKLOG LEASED WAITING DEAD REMOVED OLDEST)... " */
+/* The status has the form "s (ID BACKLOG LEASED WAITING DEAD REMOVED OLDEST)... ". */
 static void
 render_status(struct groups *gs, struct buf *text)
 {
@@ -521,7 +553,7 @@ dispatcher_tick(struct groups *gs)
     }
 }
 
-/* ---- what it reads ---- */
+/* ---- reading the log ---- */
 
 bool
 group_is_dispatched_here(const struct group *g)
@@ -536,9 +568,10 @@ group_start(const struct group *g, struct wall *since)
     return &g->seen;
 }
 
-/* One more than can be taken, so that the oldest is known; and as many as workers have, so that the
- * next ones have come from the disk when they ask.  Those that are behind others do not count, up
- * to GROUP_OPEN_MAX. */
+/* The dispatcher reads one message more than the members can take, so that it knows the age of the
+ * oldest.  It also reads ahead by as many as workers hold, so that their next messages have come
+ * from the disk when they ask.  Blocked messages do not count as ready, so reading goes on past
+ * them, up to GROUP_OPEN_MAX. */
 uint32_t
 group_wanted_count(const struct group *g)
 {
@@ -569,7 +602,7 @@ group_on_message(struct group *g, struct mark m, struct wall published, struct s
     if (g->options.ordered_by > 0 && it->order_key == &g->unknown_key)
         ordering_add(g, it, ordering_key_of_topic(topic, g->options.ordered_by));
     dispatcher_update_state(g, it);
-    g->changes += g->options.ordered_by > 0; /* only then a sum says something of it */
+    g->changes += g->options.ordered_by > 0; /* only ordered snapshots must list it */
 }
 
 void

@@ -1,5 +1,12 @@
-/* groups_lease.c - the workers of this broker: who waits, and who has which message for how long.
- */
+/* groups_lease.c - the workers of this broker: which ones wait, and which messages they hold.
+ *
+ * A waiting worker adds to the number of messages that this broker asks the dispatcher for.  When a
+ * grant arrives, each of its messages is leased to a waiting worker.  The worker settles the
+ * message, or the lease expires and counts as a failed attempt.  The item is then "ending": its
+ * result waits in group.ends for the next delta.
+ *
+ * The lease ends only when that delta is on disk.  Until then, reports still list the message, so
+ * the dispatcher does not hand it out again before it can learn the result. */
 #include "core/groups/groups_part.h"
 
 static bool
@@ -10,7 +17,7 @@ is_leased(const struct group_item *it)
 
 static void requeue_if_at_limit(struct group *g, uint64_t worker);
 
-/* The coordinator hears that nobody here has it. */
+/* Notes for the next report that no worker of this broker holds the message. */
 static void
 queue_ended_report(struct group *g, struct mark m)
 {
@@ -75,7 +82,8 @@ find_waiter(const struct group *g, uint64_t worker)
     return NULL;
 }
 
-/* What a worker has settled does not count, even before that is on disk. */
+/* Queues the waiter for as many messages as `per_worker` allows.  Messages that the worker has
+ * settled do not count towards that limit, even before their results are on disk. */
 static void
 queue_waiter(struct group *g, struct group_waiter *w)
 {
@@ -93,7 +101,7 @@ queue_waiter(struct group *g, struct group_waiter *w)
     g->all->has_news = true;
 }
 
-/* The worker has one message fewer. */
+/* Called when the worker holds one message fewer. */
 static void
 requeue_if_at_limit(struct group *g, uint64_t worker)
 {
@@ -105,7 +113,8 @@ requeue_if_at_limit(struct group *g, uint64_t worker)
 void
 leases_requeue_at_limit(struct group *g)
 {
-    const struct list *last = g->at_limit.prev; /* those that stay at their limit go behind it */
+    /* Waiters that are still at their limit are queued again, behind `last`. */
+    const struct list *last = g->at_limit.prev;
     for (bool is_done = list_is_empty(&g->at_limit); !is_done;) {
         is_done = g->at_limit.next == last;
         queue_waiter(g, LIST_OF(g->at_limit.next, struct group_waiter, in));
@@ -125,7 +134,7 @@ group_wait(struct group *g, uint64_t worker, uint32_t want)
     list_init(&w->in_worker);
     list_push_back(&w->by->waits, &w->in_worker);
     queue_waiter(g, w);
-    if (!g->exists) /* it has ended while what the worker was given last was read */
+    if (!g->exists) /* it ended while the worker's previous messages were being read */
         announce_group_ended(g, worker);
 }
 
@@ -180,12 +189,13 @@ begin_lease(struct group *g, struct group_item *it, struct group_worker *by, uin
     act->attempt             = (uint32_t)it->attempt;
 }
 
-/* To the first worker that waits, and to the next one when that one has enough.  What no worker
- * waits for goes back. */
+/* Leases a granted message to the first waiting worker, or returns it to the dispatcher if no
+ * worker waits.  *given counts the messages for that worker; when the worker has enough, its wait
+ * ends and the next worker is first.  `failed` is the number of failed attempts so far. */
 static void
 lease_to_next_waiter(struct group *g, struct mark m, uint64_t failed, uint32_t *given)
 {
-    if (!g->exists) /* it has ended meanwhile */
+    if (!g->exists) /* the group has ended meanwhile */
         return;
     struct group_item *it      = group_item(g, m);
     bool               is_done = it ? it->done : vector_has(&g->seen, m);
@@ -206,7 +216,7 @@ lease_to_next_waiter(struct group *g, struct mark m, uint64_t failed, uint32_t *
     *given = 0;
 }
 
-/* "(ID COUNT (STREAM SEQ ATTEMPTS)...)... " */
+/* The text has the form "(ID COUNT (STREAM SEQ ATTEMPTS)...)... ". */
 void
 leases_on_grant(struct groups *gs, struct str text)
 {
@@ -218,14 +228,15 @@ leases_on_grant(struct groups *gs, struct str text)
         for (; count > 0 && group_parse_mark(&text, &m) && group_parse_number(&text, &failed);
              count--)
             lease_to_next_waiter(g, m, failed, &given);
-        if (given > 0) /* it got less than it wanted, and goes to work */
+        if (given > 0) /* the worker got fewer messages than it wanted, and starts on those */
             group_cancel_wait(g, LIST_OF(g->waiters.next, struct group_waiter, in)->worker);
     }
 }
 
 /* ---- how leases end ---- */
 
-/* The last attempt has failed: it is published elsewhere before it is done. */
+/* The last attempt has failed.  The message counts as done only after the caller has published it
+ * as a dead letter. */
 static void
 request_dead_letter(struct group *g, const struct group_item *it)
 {
@@ -242,7 +253,8 @@ is_last_attempt(const struct group *g, const struct group_item *it)
     return it->how.end == GROUP_FAILED && it->attempt >= g->options.attempts;
 }
 
-/* Should the disk fail, this happens again. */
+/* Queues the result for the next delta, or requests a dead letter.  If the result is not on disk
+ * after GROUP_STORE_TIMEOUT_MS, leases_tick() calls this function again. */
 static void
 queue_ending(struct group *g, struct group_item *it)
 {
@@ -272,7 +284,7 @@ group_settle(struct group *g, struct mark m, const struct group_ending *how, str
     if (how->end == GROUP_FAILED && it->is_ending)
         return ERR_OK;
     if (how->end == GROUP_GONE && it->is_ending && is_last_attempt(g, it))
-        g->dead--; /* there was nothing to bury */
+        g->dead--; /* the message is gone, so no dead letter was published */
     it->how = *how;
     g->dead += is_last_attempt(g, it);
     g->removed += how->end == GROUP_GONE;
@@ -346,7 +358,8 @@ group_on_disk_full(struct group *g)
     }
 }
 
-/* A turn with news must not look at thousands of leases. */
+/* Turns are frequent and there may be thousands of leases, so the function scans them only when the
+ * earliest one may have expired. */
 void
 leases_tick(struct groups *gs)
 {

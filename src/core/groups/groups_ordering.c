@@ -1,12 +1,15 @@
-/* groups_ordering.c - order: of the messages whose topics share their first levels, one goes at a
- * time.
+/* groups_ordering.c - ordered groups: messages with the same key are handed out one at a time.
  *
- * Such messages are a lane.  The first of them that is open may go, unless another one is with a
- * worker: after a change of the coordinator, or a cut, that need not be the first.
+ * The ordering key of a message is the first `ordered_by` levels of its topic.  With 2 levels,
+ * "order/17/paid" has to wait for "order/17/created", but "order/18/created" does not.
  *
- * The coordinator learns the lane of a message when it reads it, and its successor from the record
- * that sums up (groups_table.c).  A lane has its messages in the order in which they became known
- * so; those of each stream are read in order. */
+ * Only the first open message of a key may be handed out, and only while no worker holds another
+ * message with that key.  Both tests are needed: after a change of coordinator or a network cut, a
+ * worker may hold a message that is not the first.
+ *
+ * The dispatcher learns the key of a message when it reads the message from the log, and its
+ * successor learns the key from the snapshot (groups_table.c).  The messages of a key are listed in
+ * the order in which their keys became known.  The messages of each stream are read in order. */
 #include "core/groups/groups_part.h"
 
 #include "base/hash.h"
@@ -17,7 +20,8 @@ has_id(const void *order_key, const void *id)
     return ((const struct group_order_key *)order_key)->id == *(const uint64_t *)id;
 }
 
-/* Even, since it is the state of an open message in a record, where 1 says "done". */
+/* The id is even and not 0, because a snapshot stores it as the state of an open message, where 0
+ * means "open without a key" and 1 means "done". */
 uint64_t
 ordering_key_of_topic(struct str topic, uint64_t levels)
 {
@@ -71,14 +75,15 @@ ordering_add(struct group *g, struct group_item *it, uint64_t id)
     dispatcher_set_state(g, it, ITEM_NONE);
     it->order_key = order_key;
     list_push_back(&order_key->items, &it->in_order_key);
-    /* A sum has them in this order. */
+    /* A snapshot lists the items in the order of g->item, which must match their order in the
+     * key. */
     list_remove(&it->all);
     list_push_back(&g->item, &it->all);
     dispatcher_update_state(g, it);
 }
 
-/* A record of an older release has no lanes, and two brokers may have made the group at once, each
- * with another order. */
+/* Keys can be missing for two reasons: the snapshots of older releases have none, and two brokers
+ * may have created the group at the same time with different values of `ordered_by`. */
 void
 ordering_assign_missing(struct group *g)
 {

@@ -1,3 +1,4 @@
+/* groups_owner.c - owners and reservations of work groups: see groups_owner.h. */
 #include "core/groups/groups_owner.h"
 
 #include "base/digits.h"

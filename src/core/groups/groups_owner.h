@@ -1,13 +1,15 @@
-/* groups_owner.h - which user made a work group, so that no user can take all GROUPS_MAX of them.
+/* groups_owner.h - which user created a work group, so that no user can take all GROUPS_MAX groups.
  *
- * The owner has a record of its own, "group/ID/owner", with the body "GENERATION OWNER".  Older
- * releases store and replicate it, and otherwise ignore it, since "owner" is not a hex number.  The
+ * The owner is stored in a record of its own, "group/ID/owner", with the body "GENERATION OWNER".
+ * Older releases store and replicate this record and otherwise ignore it, since "owner" is not a
+ * hex number.  The generation of a group name rises each time that the group is deleted.  The
  * record counts only for the generation that it names, so it ends with its group.  A group without
- * one counts for no user.
+ * such a record counts for no user.
  *
- * A group exists only when its record is on disk.  Until then, a reservation counts in its place;
- * otherwise a client could exceed the limits by sending many requests at once.  Other brokers do
- * not see reservations, so each broker of a cluster can admit a user's limit at the same moment. */
+ * A group exists only when its definition is on disk.  Until then, a reservation counts in its
+ * place; otherwise a client could exceed the limits by sending many requests at once.  Other
+ * brokers do not see reservations, so each broker of a cluster can admit a user's limit at the same
+ * moment. */
 #ifndef CORE_GROUPS_GROUPS_OWNER_H
 #define CORE_GROUPS_GROUPS_OWNER_H
 
@@ -15,7 +17,7 @@
 
 enum {
     GROUPS_PER_USER_MAX = 100,
-    GROUP_RESERVED_MS   = 30000, /* a reservation whose record never reached the disk ends */
+    GROUP_RESERVED_MS   = 30000, /* a reservation ends after this time */
 };
 
 struct group_owner {
@@ -27,19 +29,21 @@ struct group_owner {
 struct group_counts {
     uint32_t all, owned;
 };
-/* Counts the groups that exist or are reserved, except for the one called `name`. */
+/* Counts the groups that exist or are reserved, except for the one called `name`.  `all` is their
+ * total, and `owned` the number that belong to `user` (0 if `user` is 0). */
 struct group_counts groups_count_others(const struct groups *gs, struct str name, uint64_t user,
                                         struct mono now);
-/* The record of a new group is on its way to the disk. */
+/* Reserves the name for `user` while the definition of the new group is on its way to the disk. */
 void groups_reserve(struct groups *gs, struct str name, uint64_t user, struct mono now);
-/* The user who made the group; 0: there is no such group, or it has no owner. */
+/* Returns the user who created the group, or 0 if there is no such group or it has no owner. */
 uint64_t groups_owner(const struct groups *gs, struct str name);
 
-/* Appends the record that makes `user` the owner of a new group; with 0, the one that deletes it.
- */
+/* Appends the headers and the body of the record that makes `user` the owner of a new group.  If
+ * `user` is 0, the record deletes the owner record instead.  The caller publishes it. */
 void groups_write_owner(struct groups *gs, struct str name, uint64_t user, struct buf *headers,
                         struct buf *body);
-/* For each record that groups_on_record() gets; it ignores those that name no owner. */
+/* Applies an owner record, and ignores all other records.  Call it for each record that
+ * groups_on_record() gets. */
 void groups_read_owner(struct groups *gs, const struct record *r);
 
 #endif

@@ -1,11 +1,17 @@
-/* groups_part.h - what the files of the work groups share; nobody else includes it, but for tests.
+/* groups_part.h - the data structures of work groups, private to this folder and its tests.
  *
- *   groups.c         names, frames, time
- *   groups_table.c   what is done, and the records that say so
- *   groups_ordering.c    which messages wait for others, to be handed out in order
- *   groups_lease.c   the workers of this broker
- *   groups_dispatcher.c  the coordinator
- *   groups_workers.c the names of workers */
+ * Read groups.h first: it explains leases, reports, grants, snapshots and deltas.  Every broker has
+ * a struct group for each group, with an item for each message that it tracks individually.  Some
+ * fields are used only on the dispatcher, and others only on the broker that leased the message to
+ * one of its workers; the coordinator can have both roles.
+ *
+ *   groups.c             lookup of groups, actions, reports, the turn
+ *   groups_table.c       which messages are done, and the records that say so
+ *   groups_ordering.c    which messages must wait for others in an ordered group
+ *   groups_lease.c       the waits and leases of this broker's workers
+ *   groups_dispatcher.c  the dispatcher, which runs on the coordinator
+ *   groups_workers.c     the table of workers, and their names
+ *   groups_owner.c       the user who created each group */
 #ifndef CORE_GROUPS_GROUPS_PART_H
 #define CORE_GROUPS_GROUPS_PART_H
 
@@ -20,20 +26,32 @@
 #include "core/types/vector.h"
 
 enum {
-    GROUP_MEMBERS_MAX      = 32,  /* members, and some that were there */
-    GROUP_DELTAS_MAX       = 512, /* so many records, and one that sums them up */
-    GROUP_SNAPSHOT_ITEMS   = 1000,
-    GROUP_SNAPSHOT_BYTES   = 256 << 10, /* of records, and twice as many as the last sum has */
-    GROUP_SNAPSHOT_MS      = 10000,
-    GROUP_STORE_TIMEOUT_MS = 10000, /* a record that was not stored by then never will be */
-    GROUP_REPORT_MS        = 1000,
-    GROUP_FEW_LEASES       = 100, /* a report may as well name them all */
-    GROUP_ACTIONS_KEPT     = 512, /* a longer list of acts is freed when it is done */
-    GROUP_UNREAD_BYTES     = 4 << 20,
-    GROUP_RETRY_MS_MAX     = 3600000,
+    GROUP_MEMBERS_MAX = 32, /* current members of the cluster, plus some former ones */
+
+    /* Every broker writes a snapshot after DELTAS_MAX deltas, or when its deltas are larger than
+     * SNAPSHOT_BYTES plus twice its last snapshot.  The dispatcher also writes one after
+     * SNAPSHOT_ITEMS changes plus one for each open message, or when there are changes and its last
+     * snapshot is SNAPSHOT_MS old. */
+    GROUP_DELTAS_MAX     = 512,
+    GROUP_SNAPSHOT_ITEMS = 1000,
+    GROUP_SNAPSHOT_BYTES = 256 << 10,
+    GROUP_SNAPSHOT_MS    = 10000,
+
+    GROUP_STORE_TIMEOUT_MS = 10000, /* a record that is not stored after this time never will be */
+    GROUP_REPORT_MS        = 1000,  /* interval of full reports, and of the status */
+    GROUP_FEW_LEASES       = 100,   /* with no more leases than this, every report is a full one */
+    /* An array with room for more actions is freed when it is empty. */
+    GROUP_ACTIONS_KEPT = 512,
+    GROUP_UNREAD_BYTES = 4 << 20, /* limit of one member's reports that wait for records */
+    GROUP_RETRY_MS_MAX = 3600000, /* limit of the doubling delay between attempts */
 };
 
-/* Where the coordinator has a message.  BEHIND: another one has to be finished first. */
+/* The state of a message on the dispatcher:
+ *   NONE     the message is done, or this broker is not the dispatcher
+ *   READY    it can be granted
+ *   DELAYED  it waits for the time of its next attempt
+ *   HELD     it was granted to a broker
+ *   BLOCKED  another message with the same ordering key must be finished first */
 enum group_item_state {
     ITEM_NONE,
     ITEM_READY,
@@ -43,139 +61,154 @@ enum group_item_state {
     ITEM_STATE_COUNT
 };
 
-/* Open messages whose topics share their first levels: groups_ordering.c. */
+/* The open messages whose topics agree in the first `ordered_by` levels: see groups_ordering.c. */
 struct group_order_key {
     uint64_t    id;
     struct list items;
-    uint64_t    held; /* in ITEM_HELD */
+    uint64_t    held; /* number of its items in ITEM_HELD */
 };
 
-/* A message that is open, or done and not in `seen` yet. */
+/* A message that is open, or that is done but not yet covered by the group's `seen`. */
 struct group_item {
     struct mark mark;
-    struct list all;
+    struct list all; /* in group.item */
     bool        done;
-    uint64_t    attempts; /* that have failed */
-    uint64_t    round;    /* was it in what is being read? */
+    uint64_t    attempts; /* failed attempts so far */
+    /* Equals group.round if the report or snapshot being parsed lists this message. */
+    uint64_t round;
 
-    struct group_order_key *order_key; /* group.unread: none */
+    struct group_order_key *order_key; /* &group.unknown_key if it has no key */
     struct list             in_order_key;
 
-    /* at the coordinator */
+    /* Used on the dispatcher. */
     enum group_item_state state;
-    struct list           in;      /* group.state[place].items */
-    uint32_t              holders; /* seats; several after a cut */
-    uint32_t              member;  /* who got it last, */
-    uint64_t              serial;  /* ... and with which grant */
-    struct mono           not_before;
+    struct list           in;      /* in group.state[state].items */
+    uint32_t              holders; /* bit mask of the members that hold it; several after a cut */
+    uint32_t              member;  /* the member that was granted it last */
+    uint64_t              serial;  /* number of that grant */
+    struct mono           not_before; /* earliest time for the next attempt */
     struct wall           published;
     uint64_t              lsn;
 
-    /* at the broker of its worker */
-    struct list          lease; /* in group.leases; or none */
+    /* Used on the broker whose worker holds the message. */
+    struct list          lease; /* in group.leases while the message is leased */
     uint64_t             worker;
-    struct group_worker *by;      /* NULL: it is not leased */
-    uint64_t             attempt; /* this one, from 1 on */
-    struct mono          since, until;
-    bool                 is_ending; /* to be written, or on its way to the disk */
+    struct group_worker *by;           /* NULL: the message is not leased */
+    uint64_t             attempt;      /* number of the current attempt, from 1 */
+    struct mono          since, until; /* start and expiry of the lease */
+    bool                 is_ending;    /* settled, but the result is not on disk yet */
 
-    struct list         end; /* in group.ends: to be written */
+    struct list         end; /* in group.ends until the result is written */
     struct group_ending how;
 };
 
-/* Of this broker, for as long as it waits or has something. */
+/* A worker of this broker.  The struct exists while the worker waits or holds a message. */
 struct group_worker {
     uint64_t    id;
-    uint32_t    uses;
-    struct list waits; /* group_waiter.in_worker */
+    uint32_t    uses;  /* reference count: one for each wait and each lease */
+    struct list waits; /* its waits, linked by group_waiter.in_worker */
     char        name[GROUP_WORKER_BYTES];
-    uint64_t    round; /* it was listed then, ... */
-    uint32_t    index; /* ... and stands there */
+    uint64_t    round; /* the last call of group_list_workers() that listed it */
+    uint32_t    index; /* its index in that list */
 };
 
+/* The wait of one worker for messages of one group. */
 struct group_waiter {
     struct list          in, in_worker;
     const struct group  *group;
     uint64_t             worker;
     struct group_worker *by;
     struct mono          since;
-    uint32_t             asked, want; /* the latter is what it may have; 0: it is in group.sated */
+    /* `want` is `asked`, limited by `per_worker`; if it is 0, the waiter is in group.at_limit. */
+    uint32_t asked, want;
 };
 
-/* What a broker says of its part in a group. */
+/* The figures for one group that a member has reported to the dispatcher. */
 struct group_member_counts {
-    int64_t  capacity; /* take so many more */
+    int64_t  capacity; /* further messages that the member can take */
     uint64_t dead, removed;
 };
 
 struct group {
-    struct groups       *all;
-    struct list          gone; /* in groups.gone, unless it exists */
-    struct mono          gone_at;
+    struct groups *all;
+    struct list    gone; /* in groups.gone while the group does not exist */
+    struct mono    gone_at;
+    /* `generation` rises each time that the name is deleted. */
     uint64_t             id, generation, ref;
-    bool                 exists; /* else only records of it came, or it has ended */
+    bool                 exists; /* false: its definition has not arrived yet, or it has ended */
     char                 name[GROUP_NAME_BYTES_MAX + 1];
     struct buf           filter;
     struct group_options options;
     struct vector        start;
     struct wall          since;
-    uint64_t             lamport; /* of its definition */
+    uint64_t             lamport; /* stamp of the definition's record, whose mark is `mark` */
     struct mark          mark;
     struct group_owner   owner;
 
-    struct vector seen;
-    struct map    items;
-    struct list   item;
-    uint64_t      open;
+    struct vector seen;  /* messages that it covers are done, unless they have an open item */
+    struct map    items; /* all items, by mark */
+    struct list   item;  /* the same items, in the order in which they became known */
+    uint64_t      open;  /* number of items that are not done */
     uint64_t      round;
 
     struct map order_keys;
-    struct group_order_key
-        unknown_key; /* of messages whose topics are not known: it has no items */
+    /* Stands in as the key of every item without one, for example because the topic of the
+     * message is not known yet.  Its list stays empty; only `held` is used. */
+    struct group_order_key unknown_key;
 
-    /* what this broker writes */
-    struct list ends;
-    uint64_t    written, stored, barrier; /* records of this process; the last sum came before it */
+    /* The records that this broker writes. */
+    struct list ends; /* settled items for the next delta */
+    /* Counts of this process's records: published, stored, and published up to and including the
+     * last snapshot. */
+    uint64_t    written, stored, barrier;
     struct mono written_at, changed_at;
-    uint64_t    changes;                           /* since the last sum */
-    uint64_t bytes, snapshot_bytes, writing_bytes; /* of records since then; of that; of the next */
-    uint32_t slot, region;
-    bool     is_new;            /* nothing was written since the start */
-    bool     is_snapshot;       /* what is being written does */
-    bool     has_runs;          /* records since the last sum named runs of messages, */
-    bool     snapshot_has_runs; /* ... or those before it did */
-    bool     is_doubted;        /* the coordinator offered what `seen` has */
+    uint64_t    changes; /* changes since the last snapshot */
+    /* Sizes of the deltas since the last snapshot, of that snapshot, and of the record being
+     * written. */
+    uint64_t bytes, snapshot_bytes, writing_bytes;
+    uint32_t slot, region;      /* the N in the key of the next delta is region * 65536 + slot */
+    bool     is_new;            /* this process has written no record of the group yet */
+    bool     is_snapshot;       /* the record being written is a snapshot */
+    bool     has_runs;          /* a delta since the last snapshot contained a run */
+    bool     snapshot_has_runs; /* a delta before the last snapshot contained a run */
+    bool     is_doubted; /* the dispatcher granted a message that is done: write a snapshot */
 
+    /* The workers of this broker. */
     struct list leases, waiters, at_limit;
-    struct buf  ended;      /* struct marks that no worker has any more, since the last report */
-    bool        is_changed; /* ... and the coordinator is to know more */
-    uint32_t    free;       /* what the waiters want, together */
+    struct buf  ended;      /* array of struct mark: leases that ended since the last report */
+    bool        is_changed; /* the next report must include this group */
+    uint32_t    free;       /* sum of `want` over all waiters */
 
-    /* at the coordinator */
+    /* Used on the dispatcher. */
     struct {
         struct list items;
         uint64_t    count;
     } state[ITEM_STATE_COUNT];
     struct group_member_counts counts[GROUP_MEMBERS_MAX];
-    int64_t                    unread_backlog; /* counted, and not read yet */
+    int64_t                    unread_backlog; /* messages that were counted but not yet read */
 
     struct group_status status;
-    uint64_t            dead, removed; /* here, since the start */
+    uint64_t            dead, removed; /* counted on this broker since its start */
 };
 
-/* What is kept of a group that has ended: older records of it do not count. */
+/* The remains of a group that ended long ago.  They let the broker ignore records of that group
+ * that arrive late. */
 struct group_tombstone {
     uint64_t    id, generation, lamport;
     struct mark mark;
 };
 
+/* A broker, as the dispatcher knows it. */
 struct group_member {
-    struct addr addr; /* family 0: free */
+    struct addr addr; /* family 0: this slot is free */
     uint64_t    nonce;
     bool        is_reachable, has_reported;
     struct mono lost_at, sent_at;
-    uint64_t    sent, received; /* grants */
-    struct buf  reports; /* "BYTES " and so many; the first counts on records that are not here */
+    /* Numbers of the last grant sent to it, and the last that it confirmed. */
+    uint64_t sent, received;
+    /* Reports that are not applied yet, each preceded by its length as "BYTES ".  The first one
+     * depends on records that have not arrived here. */
+    struct buf reports;
 };
 
 struct groups {
@@ -184,44 +217,45 @@ struct groups {
     groups_has *has;
     const void *ctx;
     struct map  by_id, tombstones;
-    struct list gone; /* the first has been so for the longest time */
+    struct list gone; /* groups that do not exist, the longest gone first */
     uint32_t    count;
 
-    struct pool         items; /* of all groups */
-    struct group_item  *found; /* by group_item(), last; or NULL */
+    struct pool         items; /* the items of all groups */
+    struct group_item  *found; /* cache: the last result of group_item(), or NULL */
     const struct group *found_in;
 
-    struct group_action *actions; /* [action_next, action_count) is still to be done */
+    struct group_action *actions; /* queue; [action_next, action_count) is still to be done */
     size_t               action_next, action_count, action_cap;
 
     struct mono   now;
     struct token  token;
-    struct vector heads; /* records of groups that are here */
+    struct vector heads; /* covers the records that this broker's reports depend on */
 
-    /* of the broker of workers */
-    uint64_t    received; /* grants by this token */
+    /* The workers of this broker. */
+    uint64_t    received; /* number of the last grant received under `token` */
     uint32_t    leased;
-    struct mono lease_ends; /* no lease does before */
+    struct mono lease_ends; /* no lease expires before this time */
     bool        is_full, has_older;
-    bool        has_news;
-    struct mono reported_at; /* all */
+    bool        has_news;    /* a report is due */
+    struct mono reported_at; /* time of the last full report */
     bool        owes_full_report;
-    uint32_t    few_leases; /* GROUP_FEW_LEASES */
+    uint32_t    few_leases; /* GROUP_FEW_LEASES, except in tests */
     struct map  workers;
     uint64_t    listings;
 
-    /* of the coordinator */
+    /* Used on the dispatcher. */
     bool                leads;
     struct group_member member[GROUP_MEMBERS_MAX];
     struct mono         status_at;
 };
 
-/* ---- text: numbers with blanks between them ---- */
+/* ---- the text of records and frames: decimal numbers, each followed by a blank ---- */
 
+/* Appends `n` and a blank. */
 static inline void
 group_put_number(struct buf *b, uint64_t n)
 {
-    uint8_t *to; /* without a format: a report may have ten thousand leases */
+    uint8_t *to; /* avoids printf, since a report may list ten thousand leases */
     CHECK(buf_room(b, DIGITS_U64_MAX + 1, &to) == ERR_OK);
     size_t digits = 1;
     if (n < 10)
@@ -231,77 +265,106 @@ group_put_number(struct buf *b, uint64_t n)
     to[digits] = ' ';
     buf_grew(b, digits + 1);
 }
-/* False, and 0: there is none. */
+/* Parses the number at the front of *s into *n, and advances *s past it and its blank.  If the next
+ * word is not a number, skips the word, sets *n to 0 and returns false. */
 bool group_parse_number(struct str *s, uint64_t *n);
-/* The last stream that was written, as text: most marks in a list have the same.  Begins zeroed. */
+/* The text of the stream id that was written last.  Most marks in a list have the same stream, so
+ * the id is formatted only once.  Initialise the struct with zeros. */
 struct group_stream_cache {
     uint64_t stream;
     size_t   bytes;
     char     text[DIGITS_U64_MAX + 4];
 };
+/* These write and parse a mark as "STREAM SEQ ", and a vector as its count followed by its marks.
+ * The parsers advance *s and return false for invalid text.  group_parse_vector() merges the marks
+ * into *v. */
 void group_put_mark(struct buf *b, struct group_stream_cache *cache, struct mark m);
 bool group_parse_mark(struct str *s, struct mark *m);
 void group_put_vector(struct buf *b, const struct vector *v);
-bool group_parse_vector(struct str *s, struct vector *v); /* merged into it */
+bool group_parse_vector(struct str *s, struct vector *v);
 
 /* ---- groups.c ---- */
 
-/* Borrowed until the next call. */
+/* Queues an action and returns it for the caller to fill in.  The pointer is valid until the next
+ * call. */
 struct group_action *groups_add_action(struct groups *gs, enum group_action_kind kind);
 
-/* It exists no more, or not yet. */
+/* Moves a group that has ended, or has no definition yet, to the end of groups.gone.  Its memory is
+ * kept for at least GROUP_KEPT_MS from now. */
 void group_mark_gone(struct group *g);
 
 /* ---- groups_table.c ---- */
 
+/* Returns the item of message `m`, or NULL if it has none. */
 struct group_item *group_item(const struct group *g, struct mark m);
+/* Returns the item of message `m`, and creates an open one if necessary. */
 struct group_item *group_item_add(struct group *g, struct mark m);
-/* It may be forgotten now. */
+/* Frees the item if it is no longer needed: it is done, covered by `seen`, not leased, and has no
+ * result waiting to be written. */
 void group_item_drop_if_done(struct group *g, struct group_item *it);
+/* Ends all leases of the group, frees its items and empties `seen`. */
 void group_clear(struct group *g);
-/* Is something done that only a run says, and no sum on disk? */
+/* Returns true if some message may be recorded as done only in a run of a delta, and not yet in a
+ * snapshot on disk.  Older releases cannot read runs. */
 bool group_has_unsnapshotted_runs(const struct group *g);
 
 /* ---- groups_ordering.c ---- */
 
-/* Never 0. */
-uint64_t           ordering_key_of_topic(struct str topic, uint64_t levels);
-struct group_item *ordering_first(const struct group_order_key *order_key); /* NULL: it is empty */
-/* Does no other message have to be finished first? */
+/* Returns the id of the ordering key for `topic`: a hash of its first `levels` levels, never 0. */
+uint64_t ordering_key_of_topic(struct str topic, uint64_t levels);
+/* Returns the first open message with this key, or NULL if there is none. */
+struct group_item *ordering_first(const struct group_order_key *order_key);
+/* Returns true if the item may be handed out without waiting for another message. */
 bool ordering_allows(const struct group *g, const struct group_item *it);
-void ordering_add(struct group *g, struct group_item *it, uint64_t id); /* from `unread` */
-void ordering_remove(struct group *g, struct group_item *it);           /* from ITEM_NONE */
-/* After `seen` or the order has changed.  What is in `seen` is not read again: each that has no
- * lane gets one of its own. */
+/* Gives an item that has no key the key `id`, behind the other messages with that key. */
+void ordering_add(struct group *g, struct group_item *it, uint64_t id);
+/* Takes the item's key away, which may unblock the next message.  The item must be in ITEM_NONE. */
+void ordering_remove(struct group *g, struct group_item *it);
+/* Updates the states of all items; call it after `seen` or `ordered_by` has changed.  A message
+ * that `seen` covers is not read again, so its topic stays unknown: if it is open and has no key,
+ * it gets a key of its own. */
 void ordering_assign_missing(struct group *g);
 
 /* ---- groups_lease.c ---- */
 
+/* Ends the item's lease, if it has one, and notes that for the next report. */
 void lease_end(struct group *g, struct group_item *it);
-/* By its broker's record, which is on disk. */
+/* Ends the lease of a settled item, because this broker's record of the result is on disk. */
 void lease_on_recorded(struct group *g, struct group_item *it);
+/* Fails the attempts whose leases have expired, and queues again the results that did not reach the
+ * disk in time. */
 void leases_tick(struct groups *gs);
-/* The group has ended: who waits is told. */
+/* Queues a GROUP_ENDED action for each worker in group.waiters. */
 void leases_on_group_ended(struct group *g);
-/* The options have changed: workers that were at their limit may have room. */
+/* Checks again the workers that were at their `per_worker` limit, after the options have
+ * changed. */
 void leases_requeue_at_limit(struct group *g);
+/* Leases the messages of a grant to waiting workers.  `text` is the grant without its header. */
 void leases_on_grant(struct groups *gs, struct str text);
 
 /* ---- groups_workers.c ---- */
 
+/* Returns the worker with this id, creating it if necessary, and takes a reference. */
 struct group_worker *worker_keep(struct groups *gs, uint64_t id);
-/* NULL: it neither waits nor has a message. */
+/* Returns the worker with this id, or NULL if it neither waits nor holds a message. */
 struct group_worker *worker_find(const struct groups *gs, uint64_t id);
-void                 worker_drop(struct groups *gs, struct group_worker *w);
+/* Drops a reference, and frees the worker with the last one. */
+void worker_drop(struct groups *gs, struct group_worker *w);
 
 /* ---- groups_dispatcher.c ---- */
 
+/* Takes note of the current coordinator and the reachable members.  A new token resets all state of
+ * the dispatcher. */
 void dispatcher_on_view(struct groups *gs, const struct groups_view *view);
-/* With its kind, which is "r " or "n ". */
+/* Handles a report.  `text` still begins with its kind: "r " (full) or "n " (changes only). */
 void dispatcher_on_report(struct groups *gs, const struct addr *from, struct str text);
+/* Applies waiting reports, and queues grants and the status.  Does nothing unless this broker is
+ * the dispatcher. */
 void dispatcher_tick(struct groups *gs);
+/* Moves the item to the end of the list for the state `to`. */
 void dispatcher_set_state(struct group *g, struct group_item *it, enum group_item_state to);
-/* Its item is done, has failed, or is new. */
+/* Works out the state of an item that is new, is done or has failed, and that of the first message
+ * with the same key.  Does nothing unless this broker is the dispatcher. */
 void dispatcher_update_state(struct group *g, struct group_item *it);
 
 #endif

@@ -1,11 +1,22 @@
-/* groups_table.c - which messages of a group are done, and the records that say so. */
+/* groups_table.c - which messages of a group are done, and the records that say so.
+ *
+ * A message is done if its item says so.  A message without an item is done if the group's vector
+ * `seen` covers it.  Only records make a message done, including on the broker that wrote them, so
+ * all brokers reach the same state from the same records in any order.
+ *
+ * The body of every record begins with the group's generation, which rises when the group is
+ * deleted.  Records of an earlier generation are ignored.  groups.h describes the three kinds of
+ * record: definition, snapshot and delta.
+ *
+ * A writer reuses the keys of its deltas, so that the number of its records stays bounded.  It has
+ * two regions of keys, and switches to the other region with each snapshot. */
 #include "core/groups/groups_part.h"
 
 enum { DONE = 1, OPEN = 0 };
 
 /* ---- text ---- */
 
-/* Eight digits at once.  False: they are not all digits. */
+/* Parses eight decimal digits at once.  Returns false if one of the bytes is not a digit. */
 static bool
 parse_eight_digits(const uint8_t *p, uint64_t *n)
 {
@@ -22,7 +33,8 @@ parse_eight_digits(const uint8_t *p, uint64_t *n)
     return true;
 }
 
-/* Any text, also one that is no number or too large a one. */
+/* The slow path of group_parse_number().  It accepts any text, including words that are not numbers
+ * or are too large. */
 static bool
 parse_word(struct str *s, uint64_t *n)
 {
@@ -34,12 +46,12 @@ parse_word(struct str *s, uint64_t *n)
     return is;
 }
 
-/* Each message is named in a grant, a report and a record: with parse_word() alone, a fifth of the
+/* Each message is named in a grant, a report and a record.  With parse_word() alone, a fifth of the
  * instructions of a busy group went into reading those numbers. */
 bool
 group_parse_number(struct str *s, uint64_t *n)
 {
-    size_t   at = 0, most = s->n < DIGITS_U64_MAX ? s->n : DIGITS_U64_MAX; /* with the blank */
+    size_t   at = 0, most = s->n < DIGITS_U64_MAX ? s->n : DIGITS_U64_MAX; /* incl.  blank */
     uint64_t value = 0, eight;
     for (; at + 8 < most && parse_eight_digits(s->p + at, &eight); at += 8)
         value = value * 100000000 + eight;
@@ -98,7 +110,8 @@ group_parse_vector(struct str *s, struct vector *v)
 
 /* ---- items ---- */
 
-/* Streams are random numbers, and the factor spreads the messages of one over the table. */
+/* Stream ids are random numbers, and the factor spreads the messages of one stream over the
+ * table. */
 static uint64_t
 hash_of(struct mark m)
 {
@@ -114,7 +127,8 @@ has_mark(const void *item, const void *mark)
     return it->mark.stream == m->stream && it->mark.seq == m->seq;
 }
 
-/* Lists name messages in the order in which they were read, so most are right behind the last. */
+/* Reports and records list messages in the order in which they were read, so the wanted item
+ * usually follows the one that was found last. */
 struct group_item *
 group_item(const struct group *g, struct mark m)
 {
@@ -135,7 +149,7 @@ group_item_add(struct group *g, struct mark m)
     if (it)
         return it;
     it = pool_take(&g->all->items);
-    CHECK(it); /* memory ends first */
+    CHECK(it); /* memory runs out before the pool does */
     it->mark = m;
     list_init(&it->in);
     list_init(&it->lease);
@@ -206,9 +220,10 @@ finish_item(struct group *g, struct group_item *it)
     ordering_remove(g, it);
 }
 
-/* ---- what records say ---- */
+/* ---- applying snapshots and deltas ---- */
 
-/* "STREAM SEQ STATE ATTEMPTS ".  The state is DONE, OPEN, or the lane of an open message. */
+/* One message in a record: "STREAM SEQ STATE ATTEMPTS ".  STATE is DONE, OPEN, or the ordering key
+ * of an open message. */
 struct item_entry {
     struct mark mark;
     uint64_t    state, attempts;
@@ -230,7 +245,8 @@ put_entry(struct buf *b, struct group_stream_cache *cache, const struct group_it
     group_put_number(b, attempts);
 }
 
-/* NULL: it is done, as was known. */
+/* Returns the entry's item, creating it if necessary, with the higher of the two attempt counts.
+ * Returns NULL if the message has no item because it is already known to be done. */
 static struct group_item *
 merge_entry(struct group *g, const struct item_entry *s)
 {
@@ -246,7 +262,8 @@ merge_entry(struct group *g, const struct item_entry *s)
     return it;
 }
 
-/* What `seen` of the record has and it does not list is done. */
+/* A snapshot is a vector followed by entries.  Every message that the vector covers and that has no
+ * entry is done. */
 static void
 apply_snapshot(struct group *g, struct str body)
 {
@@ -271,7 +288,7 @@ apply_snapshot(struct group *g, struct str body)
             if (it->round != g->round && vector_has(&seen, it->mark))
                 finish_item(g, it);
         }
-        (void)!vector_merge(&g->seen, &seen); /* without a stream, more is known to be open */
+        (void)!vector_merge(&g->seen, &seen); /* a stream that does not fit merely stays open */
         if (g->options.ordered_by > 0)
             ordering_assign_missing(g);
         LIST_EACH(at, &g->item)
@@ -301,13 +318,14 @@ apply_delta_entry(struct group *g, const struct item_entry *s, uint64_t delay, b
     group_item_drop_if_done(g, it);
 }
 
-/* "(STREAM SEQ STATE ATTEMPTS NUMBER)... ".  Of a message that is open, the number is the delay
- * before its next attempt.  Of one that is done, it says how many behind it are done as well. */
+/* A delta has the form "(STREAM SEQ STATE ATTEMPTS NUMBER)... ".  For an open message, NUMBER is
+ * the delay before its next attempt, in ms.  For a message that is done, NUMBER says how many of
+ * the following messages of its stream are done as well; together they are a run. */
 static void
 apply_delta(struct group *g, struct str body, bool is_own)
 {
     struct item_entry s;
-    uint64_t          number, room = 2 * (uint64_t)GROUP_LEASES_MAX; /* no broker has so many */
+    uint64_t          number, room = 2 * (uint64_t)GROUP_LEASES_MAX; /* more than any broker has */
     while (parse_entry(&body, &s) && group_parse_number(&body, &number)) {
         apply_delta_entry(g, &s, number, is_own);
         if (s.state != DONE || number == 0 || number > room)
@@ -320,10 +338,12 @@ apply_delta(struct group *g, struct str body, bool is_own)
     }
 }
 
-/* ---- its definition ---- */
+/* ---- the definition ---- */
 
-/* "GENERATION EXISTS LEASE RETRY ATTEMPTS IN_FLIGHT SINCE START NAME FILTER".  EXISTS is 0, or one
- * more than `ordered_by`.  IN_FLIGHT has `per_worker` in its upper 32 bits. */
+/* A definition has the form
+ *   "GENERATION EXISTS LEASE RETRY ATTEMPTS IN_FLIGHT SINCE START NAME FILTER".
+ * EXISTS is 0 for a deleted group, and otherwise `ordered_by` + 1.  IN_FLIGHT has `per_worker` in
+ * its upper 32 bits.  The caller has already parsed GENERATION. */
 static void
 apply_definition(struct group *g, const struct record *r, struct str body)
 {
@@ -363,7 +383,7 @@ apply_definition(struct group *g, const struct record *r, struct str body)
         (void)!vector_merge(&g->seen, &g->start);
         ordering_assign_missing(g);
         leases_requeue_at_limit(g);
-    } else { /* its namesake may begin earlier */
+    } else { /* a new group of this name may have an earlier start */
         vector_reset(&g->start);
         group_mark_gone(g);
         leases_on_group_ended(g);
@@ -395,7 +415,8 @@ groups_define(struct groups *gs, const struct group_definition *definition, stru
 
 /* ---- records ---- */
 
-/* "group/ID/WRITER/N"; what is missing is 0. */
+/* Parses the hex numbers of "group/ID[/WRITER[/N]]" into `part`, and sets *parts to their count.
+ * Returns false if the key has another form. */
 static bool
 read_key(struct str key, uint64_t part[3], int *parts)
 {
@@ -464,10 +485,11 @@ groups_on_record(struct groups *gs, const struct record *r, struct mono now)
         apply_delta(g, body, is_own);
 }
 
-/* ---- what this broker writes ---- */
+/* ---- writing snapshots and deltas ---- */
 
-/* All that was written before the last sum is in that one's successor, if it is known by then; so
- * the records behind a sum may take the places of those before the last. */
+/* The deltas after a snapshot overwrite those from before the previous snapshot.  That is safe only
+ * if the new snapshot includes what those said, so it has to wait until all records up to the
+ * previous snapshot are stored and applied, or will never be. */
 static bool
 may_write_snapshot(const struct group *g, struct mono now)
 {
@@ -480,7 +502,8 @@ wants_snapshot(const struct group *g, struct mono now)
     bool has_many_changes = group_is_dispatched_here(g) && g->changes > 0 &&
                             (g->changes >= GROUP_SNAPSHOT_ITEMS + g->open ||
                              mono_since(now, g->changed_at) >= GROUP_SNAPSHOT_MS);
-    /* Soon after a busy time, too: the broker may be started with an older release next. */
+    /* The dispatcher also replaces runs with a snapshot soon after a busy time, because the broker
+     * may next be started with an older release, which cannot read runs. */
     bool is_calm = group_is_dispatched_here(g) && mono_since(now, g->written_at) >= GROUP_REPORT_MS;
     if (g->has_runs && (g->all->has_older || is_calm))
         return may_write_snapshot(g, now);
@@ -522,7 +545,8 @@ ends_done(const struct group_item *it)
     return it->how.end == GROUP_DONE || it->how.end == GROUP_GONE;
 }
 
-/* Is the next to be written the next of its stream, and done? */
+/* Returns true if the next item in group.ends continues a run: it is done, and is the next message
+ * of the same stream. */
 static bool
 run_continues(const struct group *g, struct list *at)
 {
@@ -549,15 +573,16 @@ write_delta(const struct group *g, struct buf *body)
     }
 }
 
-/* Nothing has to be said of it, unless `seen` of a sum reaches it. */
+/* A snapshot need not list such an item, unless the snapshot's vector covers it. */
 static bool
 is_untouched(const struct group_item *it)
 {
     return !it->done && it->attempts == 0;
 }
 
-/* Under load, hundreds of messages were read behind the last one that was settled.  The sum ends
- * before them, and so need not list them: the next coordinator reads them again. */
+/* Lowers the snapshot's vector so that it ends before the untouched messages at the end of the
+ * list.  Under load, hundreds of messages have been read after the last one that was settled.  This
+ * way the snapshot need not list them; the next dispatcher reads them again. */
 static void
 end_before_untouched(const struct group *g, struct vector *all)
 {
@@ -575,7 +600,7 @@ write_snapshot(const struct group *g, const struct vector *seen, struct buf *bod
 {
     struct group_stream_cache cache = {0};
     struct vector             all;
-    bool is_ordered = g->options.ordered_by > 0; /* the list keeps the order for a successor */
+    bool is_ordered = g->options.ordered_by > 0; /* the list tells the next dispatcher the order */
     vector_init(&all);
     CHECK(vector_copy(&all, &g->seen) == ERR_OK);
     if (seen)

@@ -1,4 +1,4 @@
-/* groups_workers.c - who the workers of this broker are, and what they have. */
+/* groups_workers.c - the table of this broker's workers, and lists of them for the operator. */
 #include "core/groups/groups_part.h"
 
 static uint64_t
@@ -47,7 +47,7 @@ groups_name_worker(struct groups *gs, uint64_t worker, struct str name)
 {
     struct group_worker *w = worker_keep(gs, worker);
     size_t               n = sizeof w->name - 1;
-    while (n > 0 && n < name.n && (name.p[n] & 0xc0) == 0x80) /* not within a letter */
+    while (n > 0 && n < name.n && (name.p[n] & 0xc0) == 0x80) /* do not cut a UTF-8 character */
         n--;
     name = str_cut(name, 0, n);
     memset(w->name, 0, sizeof w->name);
@@ -55,7 +55,7 @@ groups_name_worker(struct groups *gs, uint64_t worker, struct str name)
     worker_drop(gs, w);
 }
 
-/* ---- what they have ---- */
+/* ---- listing the workers ---- */
 
 struct listing {
     uint64_t                  round;

@@ -1,3 +1,4 @@
+/* ready.c - decides when a broker has caught up with its peers: see ready.h. */
 #include "core/members/ready.h"
 
 #include "base/trace.h"
@@ -29,7 +30,7 @@ ready_accept_empty(struct ready *r, bool accept)
     r->config.accept_empty = accept;
 }
 
-/* ---- what is heard ---- */
+/* ---- events ---- */
 
 void
 ready_on_seed(struct ready *r, bool found)
@@ -54,7 +55,8 @@ ready_stalled(struct ready *r, struct mono now)
     r->gone                            = MONO_NEVER;
 }
 
-/* A stream that is not known here is retired, or there is no room for it: nothing of it comes. */
+/* Returns true if the broker need not wait for the message.  A stream that the journal does not
+ * know is retired or did not fit, so none of its messages will be stored. */
 static bool
 is_here(const struct journal *j, struct mark m)
 {
@@ -62,7 +64,8 @@ is_here(const struct journal *j, struct mark m)
     return !s || s->live || stream_is_closed(s) || s->durable >= m.seq;
 }
 
-/* Does it hold anything that was published elsewhere?  Who does has met the others. */
+/* Returns true if the log has a stream that this process did not create.  For a broker that started
+ * empty, this shows that it has met its peers. */
 static bool
 has_met_others(const struct journal *j)
 {
@@ -106,7 +109,7 @@ ready_on_heads(struct ready *r, const struct journal *j, const struct frame_head
         if (is_here(j, m))
             continue;
         enum err e = vector_raise(&r->missing, m);
-        (void)e; /* LIMIT: there is no room for such a stream here either */
+        (void)e; /* ERR_LIMIT: the journal has no room for this stream either */
     }
     if (r->is_ready && r->missing.count > 0 && !r->config.accept_empty)
         fall_back(r, j, now);
@@ -116,7 +119,7 @@ ready_on_heads(struct ready *r, const struct journal *j, const struct frame_head
 
 /* ---- time ---- */
 
-/* How long nobody must be linked until there is nobody to wait for. */
+/* Returns how long the broker must be without a link before it concludes that it is alone. */
 static uint64_t
 patience_ms(const struct ready *r, const struct ready_view *v)
 {
@@ -126,7 +129,8 @@ patience_ms(const struct ready *r, const struct ready_view *v)
     return is_sure && (v->members & ~r->refused) == 0 ? READY_REFUSED_MS : READY_ALONE_MS;
 }
 
-/* From the end of the list: each mark is looked at again only while it is the last one. */
+/* Removes marks from the end of the list only, so that a turn checks just one mark that is still
+ * missing instead of all of them. */
 static void
 drop_arrived_marks(struct ready *r, const struct journal *j)
 {
@@ -141,8 +145,9 @@ is_alone(const struct ready *r, const struct ready_view *v, struct mono now)
            mono_reached(now, mono_after(r->alone, patience_ms(r, v)));
 }
 
-/* Whatever is missing of what was announced, nobody has it.  What is being stored may be a part of
- * it, but does not begin the wait anew: repairs can go on for minutes. */
+/* Returns true if no member has the announced messages that are still missing.  A write in progress
+ * may include some of them, so it delays the answer.  It does not restart the wait, because repairs
+ * can go on for minutes. */
 static bool
 is_gone(struct ready *r, const struct ready_view *v, struct mono now)
 {

@@ -1,23 +1,27 @@
-/* ready.h - may clients be sent to this broker, and may its peers' disks be replaced?
+/* ready.h - decides when a broker that has just started has caught up with its peers.
  *
- * A process is not ready at first.  It becomes ready when
- *   - each peer that is linked has announced what it has, in the first full HEADS of its link, and
- *     all that was announced so far is on disk here, or a gap in its place.  What is frozen or
- *     retired here, or has no room, does not count.  A member that was not dialled yet is waited
- * for.
- *   - or nobody is there to wait for: at once when it knows of no other member; after
- *     READY_REFUSED_MS when each one that it knows turns its calls down, since no broker runs
- *     there now; else after READY_ALONE_MS without a link.  Only as long as nobody announced
- *     anything that is missing here.
- *   - or, when it started with a log, nothing of what is missing came for READY_STUCK_MS.
- *   - or every member is linked, and none has shown more than is here for READY_GONE_MS: who had
- *     the rest lost it.  Not at once, since it may be on its way to the disk of some of them.
+ * Until then, clients should not be sent to the broker, because they would miss messages.  The
+ * operator should not replace a peer's disk either, because that disk may hold the only copy.
  *
- * Then it stays ready.  There is one exception: a process that started empty, and became ready
- * before any peer had something to show, is not ready again, once, when the first that has shows
- * more.
+ * A process starts as not ready, and becomes ready in the first of these cases:
  *
- * `accept_empty` is the operator's word that nobody has anything: who started empty is ready. */
+ * 1. It has caught up.  Every member was dialled at least once, every linked peer has announced its
+ *    messages in the first full HEADS of its link, and all announced messages are on disk here or
+ *    replaced by a gap.  Streams that are frozen or retired here, or for which the journal has no
+ *    room, do not count.
+ * 2. It is alone, and no announced message is missing.  That holds at once if it knows no other
+ *    member.  It holds after READY_REFUSED_MS without a link if every member refuses connections,
+ *    which shows that no broker is running there.  Otherwise it holds after READY_ALONE_MS without
+ *    a link.
+ * 3. It started with a log, and none of the missing messages has arrived for READY_STUCK_MS.
+ * 4. The missing messages are lost: every member is linked, and for READY_GONE_MS none has
+ *    announced more than this broker has.  The wait allows for messages that are still on their way
+ *    to a peer's disk.
+ * 5. It started empty, and the operator has set `accept_empty` to say that no peer has messages.
+ *
+ * A ready broker stays ready, with one exception.  If it started empty and became ready before any
+ * peer had announced messages, and the first such announcement includes messages that are missing
+ * here, it becomes not ready again.  This happens at most once. */
 #ifndef CORE_MEMBERS_READY_H
 #define CORE_MEMBERS_READY_H
 
@@ -28,59 +32,71 @@ enum {
     READY_REFUSED_MS = 1000,
     READY_ALONE_MS   = 10000,
     READY_STUCK_MS   = 60000,
-    READY_LOOK_MS    = 1000, /* how often what is missing is counted, to see whether more came */
-    READY_GONE_MS    = 6000, /* each member tells all that it has within 5 s */
-    READY_QUICK_MS   = 500,  /* a call that ends so soon was turned down; else it was lost */
+    /* Interval at which missing messages are counted, to detect progress. */
+    READY_LOOK_MS  = 1000,
+    READY_GONE_MS  = 6000, /* every member announces all that it has within 5 s */
+    READY_QUICK_MS = 500,  /* a dial that fails sooner was refused; a slower one got no answer */
 };
 
 struct ready_config {
-    bool     has_log;      /* it started with one */
-    bool     is_refill;    /* its file was lost: never ready alone */
-    bool     accept_empty; /* may change: ready_accept_empty() */
-    uint32_t seeds;        /* so many FACT_SEEDs will name whom to look for */
+    bool     has_log;      /* the broker started with a log */
+    bool     is_refill;    /* the broker's store was lost, so cases 2 and 3 do not apply */
+    bool     accept_empty; /* see case 5; ready_accept_empty() changes it */
+    uint32_t seeds;        /* number of seeds that ready_on_seed() has yet to report */
 };
 
-/* What a turn needs to know from outside; sets are slots of the roster, without our own. */
+/* The state of the broker, as ready_turn() needs it.  `members` and `linked` are bit masks of
+ * roster slots, without this broker's own. */
 struct ready_view {
     const struct journal *journal;
     uint32_t              members, linked;
-    bool                  all_tried;     /* each member was dialled once, or is linked */
-    bool                  all_announced; /* each that is linked has told all that it has */
-    bool                  lacks;         /* one of them has more than we hold */
-    bool                  stores;        /* something of theirs is on its way to our disk */
+    bool                  all_tried;     /* every member was dialled once, or is linked */
+    bool                  all_announced; /* every linked peer has announced all that it has */
+    bool                  lacks;         /* a linked peer has more than this broker holds */
+    bool                  stores;        /* data from peers is on its way to our disk */
 };
 
 struct ready {
     struct ready_config config;
     bool                is_ready;
-    bool                may_fall_back; /* the one exception */
-    bool                is_nameless;   /* some place had no address */
-    uint32_t            refused;       /* slots that turned down our last call */
-    struct vector       missing;       /* announced, and not here when it was looked at last */
-    uint64_t            count;         /* messages of these, then */
-    struct mono         looked, progress;
-    struct mono         start, alone; /* since when no peer is linked */
-    struct mono         gone;         /* since when nobody has more; MONO_NEVER: somebody may */
+    bool                may_fall_back; /* the exception described above can still happen */
+    bool                is_nameless;   /* the name of some seed did not resolve */
+    uint32_t            refused;       /* bit mask of the members that refused our last dial */
+    struct vector       missing;       /* announced heads that were not on disk at the last check */
+    uint64_t            count;         /* number of missing messages at the last count */
+    /* Time of the last count, and of the last that was lower. */
+    struct mono looked, progress;
+    struct mono start, alone; /* `alone`: since when no peer has been linked */
+    struct mono gone;         /* since when no member has had more; MONO_NEVER: one may have more */
 };
 
+/* ready_init() starts in the state "not ready" and copies *config.  ready_fini() frees the
+ * memory. */
 void ready_init(struct ready *r, const struct ready_config *config, struct mono now);
 void ready_fini(struct ready *r);
+/* Changes the option `accept_empty` while the broker runs.  It takes effect in the next turn. */
 void ready_accept_empty(struct ready *r, bool accept);
 
-/* A place to look for a member was resolved, or has no address. */
+/* Reports that the name of one seed was looked up.  `found` is false if it has no address; the
+ * broker then cannot be sure that it knows all members, and waits READY_ALONE_MS in case 2. */
 void ready_on_seed(struct ready *r, bool found);
-/* A call of this member ended so long after it began. */
+/* Reports that a dial to the member in `slot` failed after `took_ms`. */
 void ready_on_dial_failed(struct ready *r, uint32_t slot, uint64_t took_ms);
-/* The first full HEADS of a link, which gossip has seen. */
+/* Adds the messages that a peer announces to those that the broker waits for.  Call it for the
+ * first full HEADS of each link, after gossip has handled the frame.  It may make the broker not
+ * ready again: see the exception above. */
 void ready_on_heads(struct ready *r, const struct journal *j, const struct frame_heads *heads,
                     struct mono now);
-/* This process slept: nobody could link meanwhile. */
+/* Restarts all timeouts.  Call it when the process was suspended, since no peer could link
+ * meanwhile. */
 void ready_stalled(struct ready *r, struct mono now);
 
-/* The turn's end.  True: it changed. */
-bool        ready_turn(struct ready *r, const struct ready_view *view, struct mono now);
+/* Checks the five cases; call it at the end of each turn.  Returns true if the broker became ready
+ * in this call. */
+bool ready_turn(struct ready *r, const struct ready_view *view, struct mono now);
+/* Returns when ready_turn() must next be called, or MONO_NEVER if the broker is ready. */
 struct mono ready_deadline(const struct ready *r);
-/* How many messages that were announced are missing. */
+/* Returns the number of announced messages that are not on disk here yet. */
 uint64_t ready_missing(const struct ready *r, const struct journal *j);
 
 #endif

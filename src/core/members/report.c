@@ -1,3 +1,4 @@
+/* report.c - logs changes in the cluster for the operator: see report.h. */
 #include "core/members/report.h"
 
 #include "base/trace.h"
@@ -19,7 +20,8 @@ report_is_due(const struct report *r, struct mono now)
     return mono_reached(now, r->look);
 }
 
-/* As its operator wrote it, or by number. */
+/* Writes "host:port" with the host name that the member's operator configured, or with the IP
+ * address if no name is known. */
 static void
 format_member_name(const struct roster *r, const struct addr *addr, char name[NAME_BYTES])
 {
@@ -49,7 +51,7 @@ state_of(const struct roster_member *m, bool is_reachable, enum report_state bef
     return before == REPORT_UNMET ? REPORT_UNMET : REPORT_GONE;
 }
 
-/* A row or a frame of it came then. */
+/* Returns when a row or a frame of the member last arrived, or `now` if that is unknown. */
 static struct mono
 heard_last(const struct roster_member *m, struct mono now)
 {
@@ -157,7 +159,7 @@ check_coordinator(struct report *r, const struct report_view *v, struct mono now
         bool is_same = r->logged.epoch > 0 && r->logged.nonce == v->accepted.nonce;
         r->logged    = v->accepted;
         if (is_same)
-            return; /* it claimed anew */
+            return; /* the same coordinator, with a new epoch */
         format_member_name(v->roster, &v->accepted.addr, name);
         tracef(TRACE_INFO, "coordinator is now %s (epoch %llu)", name,
                (unsigned long long)v->accepted.epoch);

@@ -1,14 +1,19 @@
-/* report.h - what changes in the cluster, told to the operator: once, with names.
+/* report.h - logs changes in the cluster for the operator, without flooding the log.
  *
- * Looked at each REPORT_LOOK_MS.  A member is
+ * The operator wants one line, with the broker's name, when a member is lost or returns and when
+ * the coordinator changes.  A line for every lost connection would bury those.  So this module
+ * looks at the roster every REPORT_LOOK_MS, and gives each member one of these states:
  *
- *   UNMET    nothing was heard of it yet       LINKED   there is a link with it
- *   REACHED  other members lead to it          GONE     nothing leads to it
- *   STOPPED  it said goodbye
+ *   UNMET    the member has not been reachable since this broker learned of it
+ *   LINKED   this broker has a link with it
+ *   REACHED  it is reachable only through other members
+ *   GONE     it is not reachable
+ *   STOPPED  it announced that it was shutting down
  *
- * A change is told when it has lasted for a while: REPORT_SETTLE_MS, and twice as long after each
- * one that is told, up to REPORT_SETTLE_MAX_MS, until the member was steady for REPORT_STEADY_MS.
- * So one that comes and goes writes a line a minute, and a moment without a link none. */
+ * A new state is logged only after it has lasted for the member's settle time.  That time starts at
+ * REPORT_SETTLE_MS and doubles with each line, up to REPORT_SETTLE_MAX_MS.  It is reset when the
+ * member has been steady for REPORT_STEADY_MS.  So a member that keeps coming and going causes at
+ * most a line a minute in the long run, and a brief loss of a link causes none. */
 #ifndef CORE_MEMBERS_REPORT_H
 #define CORE_MEMBERS_REPORT_H
 
@@ -16,12 +21,15 @@
 
 enum {
     REPORT_LOOK_MS       = 1000,
-    REPORT_UNMET_MS      = 10000, /* a member that does not appear after the start is told then */
+    REPORT_UNMET_MS      = 10000, /* a member that stays UNMET this long is logged as unreachable */
     REPORT_SETTLE_MS     = 1000,
     REPORT_SETTLE_MAX_MS = 60000,
-    REPORT_ROWS_MS       = ROSTER_HEARD_MS + 2 * ROSTER_ROW_MS, /* others name a dead member */
-    REPORT_STEADY_MS     = 300000,
-    REPORT_LEADERLESS_MS = 15000, /* an election takes some seconds: nobody is told of it */
+    /* Least settle time from LINKED to REACHED.  For this long, the rows of other members may still
+     * name a member that has died. */
+    REPORT_ROWS_MS   = ROSTER_HEARD_MS + 2 * ROSTER_ROW_MS,
+    REPORT_STEADY_MS = 300000,
+    /* A shorter time without a coordinator is a normal election, and is not logged. */
+    REPORT_LEADERLESS_MS = 15000,
 };
 
 enum report_state {
@@ -34,32 +42,38 @@ enum report_state {
 };
 
 struct report_member {
-    struct addr       addr; /* family 0: nobody is in this slot */
-    enum report_state logged, now;
-    struct mono       since; /* ... it is `now`; of GONE: when it was heard last */
-    struct mono       seen;  /* ... it was seen to be */
-    struct mono       gone;  /* told to be GONE, REACHED or STOPPED: since then */
+    struct addr       addr;        /* family 0: this slot has no member */
+    enum report_state logged, now; /* the state that was logged last, and the current one */
+    struct mono       since; /* start of the current state; for GONE, when it was last heard */
+    struct mono       seen;  /* when this module first saw the current state */
+    struct mono       gone;  /* start of the absence (GONE, REACHED or STOPPED) that was logged */
     uint32_t          settle_ms;
-    bool              is_met;    /* it was linked, or reached, once */
-    bool              is_silent; /* why the link went, when it did */
+    bool              is_met;    /* it has been logged as linked or reached before */
+    bool              is_silent; /* its link was lost because no data arrived */
 };
 
 struct report {
     struct report_member member[MEMBERS_MAX];
-    struct mono          start, look;
-    struct token         logged; /* coordinator; epoch 0: none */
-    struct mono          led;    /* when there was one last */
+    struct mono          start, look; /* start of the process; time of the next check */
+    struct token         logged;      /* the coordinator that was logged last; epoch 0: none */
+    struct mono          led;         /* when the cluster last had a coordinator */
 };
 
+/* The state of the cluster, as report_turn() needs it. */
 struct report_view {
     const struct roster *roster;
-    uint32_t             silent; /* slots whose last link was closed since nothing came over it */
-    struct token         accepted;
-    bool                 is_led; /* its holder is reachable */
+    /* Bit mask of the members whose last link was closed because no data arrived. */
+    uint32_t     silent;
+    struct token accepted; /* the coordinator's token */
+    bool         is_led;   /* the holder of that token is reachable */
 };
 
+/* Initialises *r, with the first check due at once.  The struct owns no memory. */
 void report_init(struct report *r, struct mono now);
+/* Returns true if it is time to call report_turn(). */
 bool report_is_due(const struct report *r, struct mono now);
+/* Checks all members and the coordinator, writes a trace line for each change that has settled, and
+ * schedules the next check.  A new coordinator is logged at once. */
 void report_turn(struct report *r, const struct report_view *view, struct mono now);
 
 #endif

@@ -1,15 +1,19 @@
-/* roster_moved.c - a broker that has another address after a restart.
+/* roster_moved.c - removes the old entry of a broker that has a new address after a restart.
  *
- * The address is a member's identity.  A container, a pod or a machine with DHCP gets a new one
- * at each start, and what it had before would stay a member that never answers.  So a broker
- * remembers its last instances, and makes the cluster forget those that it finds there at another
- * address.  For an instance that it does not remember (its disk was lost) the name counts: a
- * member that has our name, and was silent for a minute while we had company, is taken for us.
+ * The address is a member's identity.  A container, a pod or a machine with DHCP may get a new
+ * address at each start, and its old address would remain a member that never answers.  So a broker
+ * stores a history of its last instances (address and nonce).  When it finds one of them in the
+ * roster at another address, it makes the cluster forget that member.
  *
- * Both may be wrong: a data folder was copied, two brokers have one name, or another broker got
- * the address meanwhile.  Therefore the tombstone refuses nobody.  Who is forgotten and runs is a
- * member again by its next HELLO, or when it reads its own tombstone; and who forgot it goes on
- * dialling, so that two sides of a cut that took each other's place meet again. */
+ * A broker whose disk was lost has no history, and goes by its host name instead.  It takes a
+ * member for its former self if that member has the same name and port, and has been silent for a
+ * minute during which this broker had links with other members.
+ *
+ * Both conclusions can be wrong: a data folder was copied, two brokers have the same name, or
+ * another broker has got the old address.  Therefore the tombstone of such a member refuses nobody.
+ * A forgotten broker that is still running becomes a member again with its next HELLO, or when it
+ * reads its own tombstone.  The broker that forgot it keeps dialling its address, so that two
+ * brokers that removed each other during a network cut meet again. */
 #include "core/members/roster_part.h"
 
 #include "core/log/batch.h"
@@ -37,8 +41,9 @@ remove_from_history(struct roster *r, uint32_t at)
     r->dirty = true;
 }
 
-/* Of several instances at one address peers remember the last one that they met: the others go
- * first, so that restarts in one place do not push out the place before. */
+/* Returns the index of the entry to drop from a full history.  Of several instances at one address,
+ * peers remember only the last that they met.  So the older of those go first, and restarts at one
+ * address do not push the previous address out. */
 static uint32_t
 pick_history_victim(const struct roster *r)
 {
@@ -122,13 +127,14 @@ is_loopback(const struct addr *a)
     return a->family == 4 ? a->ip[0] == 127 : memcmp(a->ip, one, sizeof one) == 0;
 }
 
-/* An address as text always means the same. */
+/* An IP address as a host name cannot move to another address, so it says nothing about
+ * identity. */
 static bool
 is_ip_literal(struct str host)
 {
     for (size_t i = 0; i < host.n; i++)
         if ((host.p[i] < '0' || host.p[i] > '9') && host.p[i] != '.')
-            return str_index(host, ':') < host.n; /* no name has one */
+            return str_index(host, ':') < host.n; /* only an IPv6 address has a colon */
     return true;
 }
 
@@ -152,10 +158,11 @@ roster_replace_namesake(struct roster *r, struct mono now, const struct roster_i
     }
 }
 
-/* ---- what is to be forgotten ---- */
+/* ---- members to forget ---- */
 
-/* Does it have our name, and was it silent for so long that it must be what we were?  Only what
- * others can reach counts: every machine has a localhost. */
+/* Returns true if the member has this broker's name, and has been silent for so long that it must
+ * be an earlier instance of this broker.  Loopback addresses do not count, because every machine
+ * has a localhost. */
 static bool
 is_replaced_by_us(const struct roster *r, struct mono now, const struct roster_member *m)
 {
@@ -185,7 +192,7 @@ roster_left_next(struct roster *r, struct mono now, struct member_info *left)
         roster_history_drop(r, &addr, m->nonce);
         uint64_t version = bury_left(r, i);
         enum err e       = call_add(r, now, &addr, roster_host(&r->slot[ROSTER_SELF]), CALL_LEFT);
-        (void)e; /* of that reason the oldest makes room */
+        (void)e; /* cannot fail: for CALL_LEFT, the oldest call makes room */
         *left = (struct member_info){
             .addr = addr, .version = version, .nonce = NONCE_LEFT, .flags = MEMBER_FORGOTTEN};
         return true;

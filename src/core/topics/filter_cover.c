@@ -1,8 +1,9 @@
+/* filter_cover.c - compares two topic filters level by level: see filter_cover.h. */
 #include "core/topics/filter_cover.h"
 
 #include "core/topics/filter.h"
 
-/* A wildcard in front matches no topic that begins with '$'. */
+/* A filter that begins with a wildcard matches no topic that begins with '$' (MQTT-4.7.2-1). */
 static bool
 misses_dollar(struct str filter, struct str other)
 {
@@ -28,7 +29,7 @@ filter_covers(struct str wide, struct str filter)
     return !more;
 }
 
-/* "a/#" matches "a", too. */
+/* A remaining "#" also matches no level at all: "a/#" matches "a". */
 static bool
 ends_or_matches_rest(struct str rest, bool more)
 {

@@ -1,13 +1,20 @@
-/* filter_cover.h - what one filter has to do with another: of the topics that clients may use, does
- * it match all that the other one does, or any of it?  Both valid by filter.h. */
+/* filter_cover.h - compares two topic filters by the topics that they match.
+ *
+ * Access control needs this: a user who may read "site/#" may subscribe to "site/+/temp", because
+ * the first filter covers the second.  "site/+/temp" and "site/7/#" only overlap: both match
+ * "site/7/temp", but neither covers the other.
+ *
+ * All filters must be valid according to filter.h.  Only topics that clients may use are
+ * considered. */
 #ifndef CORE_TOPICS_FILTER_COVER_H
 #define CORE_TOPICS_FILTER_COVER_H
 
 #include "base/str.h"
 
-/* Does `wide` match each topic that `filter` matches? */
+/* Returns true if `wide` matches every topic that `filter` matches.  It compares level by level,
+ * so only "#" covers "#", although "+/#" matches the same topics. */
 bool filter_covers(struct str wide, struct str filter);
-/* Is there a topic that both match? */
+/* Returns true if at least one topic matches both filters. */
 bool filter_overlaps(struct str a, struct str b);
 
 #endif

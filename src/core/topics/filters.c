@@ -1,3 +1,4 @@
+/* filters.c - an immutable set of topic filters: see filters.h. */
 #include "core/topics/filters.h"
 
 #include "base/blob.h"
@@ -24,7 +25,7 @@ hash_of(struct str text)
     return (uint32_t)hash64(text) & ~WILD;
 }
 
-/* Its number; f->count: there is none. */
+/* Returns the index of the filter with this text, or f->count if there is none. */
 static uint32_t
 find_filter(const struct filters *f, struct str text)
 {
@@ -40,7 +41,8 @@ find_filter(const struct filters *f, struct str text)
     return f->count;
 }
 
-/* Room for so many, with so many bytes of text, which begins at *text. */
+/* Allocates an empty set with room for `count` filters and `bytes` of their text.  Sets *text to
+ * the start of the room for the text. */
 static struct filters *
 alloc_filters(uint32_t count, const struct shapes *shapes, size_t bytes, uint8_t **text)
 {
@@ -83,7 +85,7 @@ filters_new(const struct str *filter, uint32_t count)
     return filters_changed(&none, &change);
 }
 
-/* Of the old ones and the new ones; for the caller to free. */
+/* Returns the shapes of the old and the added filters.  The caller frees their array. */
 static struct shapes
 gather_shapes(const struct filters *old, const struct filter_change *change)
 {
@@ -103,12 +105,13 @@ gather_shapes(const struct filters *old, const struct filter_change *change)
     return all;
 }
 
-/* What is known of the old ones is not worked out again: a client may add thousands one by one. */
+/* The hashes and shapes of the old filters are reused, because a client may add thousands of
+ * filters one by one. */
 struct filters *
 filters_changed(const struct filters *old, const struct filter_change *change)
 {
     uint32_t      count   = old->count + change->add_count;
-    bool         *is_gone = mem_new(old->count + 1); /* and one for what is not there */
+    bool         *is_gone = mem_new(old->count + 1); /* the extra element stands for "not found" */
     struct shapes shapes  = {0};
     size_t        bytes   = 0;
     uint8_t      *text;
@@ -153,7 +156,7 @@ filters_have(const struct filters *f, struct str filter)
     return find_filter(f, filter) < f->count;
 }
 
-/* Not inlined: a few filters need no room for a text. */
+/* Not inlined, so that matching a small set does not pay for the buffer on the stack. */
 static __attribute__((noinline)) bool
 match_by_index(const struct filters *f, struct str topic)
 {

@@ -1,7 +1,12 @@
-/* filters.h - the filters of one subscription: an immutable blob (base/blob.h).
+/* filters.h - the set of topic filters of one session, which can hold thousands.
  *
- * The reader's thread holds it too, so a change makes a new one.  Beyond FILTERS_FEW, filters are
- * found by hash, those with wildcards by their shapes. */
+ * The thread that reads the disk uses the set at the same time as the main thread.  So a set is an
+ * immutable, reference-counted blob (base/blob.h), and a change makes a new set.
+ *
+ * Up to FILTERS_FEW filters are matched against a topic one after another.  A larger set has a hash
+ * index of the filters' texts.  It looks up the topic itself, and then for each shape (shape.h) the
+ * one wildcard filter of that shape that could match.  So the cost depends on the number of shapes,
+ * not on the number of filters. */
 #ifndef CORE_TOPICS_FILTERS_H
 #define CORE_TOPICS_FILTERS_H
 
@@ -12,22 +17,26 @@
 enum { FILTERS_FEW = 16 };
 
 struct filters {
-    uint32_t      count, wild_count; /* all; of them those with a wildcard */
-    uint32_t      slots;             /* of the index, a power of two; 0: there is none */
-    uint32_t     *hash;              /* of each; its highest bit says that it has a wildcard */
-    uint32_t     *index;             /* filter + 1, or 0; open addressing */
-    struct shapes shapes;            /* where there is an index: of those with a wildcard */
-    struct str    at[];
+    uint32_t      count, wild_count; /* number of filters, and of those with a wildcard */
+    uint32_t      slots;             /* size of `index`, a power of two; 0: there is no index */
+    uint32_t     *hash;   /* hash of each filter; the highest bit is set if it has a wildcard */
+    uint32_t     *index;  /* hash table with open addressing: 1 + an index into `at`, or 0 */
+    struct shapes shapes; /* shapes of the wildcard filters, if there is an index */
+    struct str    at[];   /* the filters, in the order in which they were added */
 };
 
-/* One reference, the caller's.  All valid by filter.h; copied. */
+/* Returns a new set with copies of `count` filters, which must be valid according to filter.h.  The
+ * caller owns one reference. */
 struct filters *filters_new(const struct str *filter, uint32_t count);
-/* The old ones without `drop` and with those of `add` that were not there.  The old set stays. */
+/* Returns a new set that has the filters of `old` without those in change->drop, followed by those
+ * in change->add that `old` does not have.  The caller owns one reference.  `old` stays as it
+ * is. */
 struct filters *filters_changed(const struct filters *old, const struct filter_change *change);
-bool            filters_are_same(const struct filters *a, const struct filters *b);
-/* Is this very filter one of them? */
+/* Returns true if both sets have the same filters in the same order. */
+bool filters_are_same(const struct filters *a, const struct filters *b);
+/* Returns true if the set contains a filter with exactly this text. */
 bool filters_have(const struct filters *f, struct str filter);
-/* Does one of them match? */
+/* Returns true if at least one filter of the set matches the topic. */
 bool filters_match(const struct filters *f, struct str topic);
 
 #endif

@@ -1,3 +1,4 @@
+/* shape.c - shapes of topic filters: see shape.h. */
 #include "core/topics/shape.h"
 
 #include "base/mem.h"
@@ -28,8 +29,8 @@ struct str
 shape_filter(const struct shape *s, struct str topic, uint8_t text[SHAPED_BYTES_MAX])
 {
     const struct str none = {0};
-    size_t           n = 0, at = 0; /* written; of the topic, where the next level begins */
-    if (topic.n == 0 || topic.n > TOPIC_BYTES_MAX) /* of a damaged file */
+    size_t           n = 0, at = 0; /* bytes written to `text`; offset of the topic's next level */
+    if (topic.n == 0 || topic.n > TOPIC_BYTES_MAX) /* only from a damaged file */
         return none;
     if (topic.p[0] == '$' && (s->levels == 0 || s->plus & 1))
         return none;

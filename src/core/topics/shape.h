@@ -1,9 +1,11 @@
-/* shape.h - which levels of a filter are wildcards.
+/* shape.h - finds the wildcard filters that match a topic by lookup, instead of trying each one.
  *
- * Of all filters of one shape, a single text matches a topic: with `+` in the middle of three
- * levels, only `site/+/temp` matches `site/7/temp`.  So thousands of filters, which have a few
- * shapes, are looked up by their text instead of tried one after another (tuple space search:
- * Srinivasan, Suri and Varghese, SIGCOMM 1999). */
+ * The shape of a filter says how many levels it has and which of them are wildcards.  Among all
+ * filters of one shape, only one text can match a given topic.  For example, of the filters with
+ * three levels and `+` in the middle, only `site/+/temp` matches `site/7/temp`.  Thousands of
+ * filters usually have just a few shapes, so the caller builds that one text for each shape and
+ * looks it up in a hash table.  This is tuple space search (Srinivasan, Suri and Varghese, SIGCOMM
+ * 1999). */
 #ifndef CORE_TOPICS_SHAPE_H
 #define CORE_TOPICS_SHAPE_H
 
@@ -12,11 +14,12 @@
 
 struct shape {
     uint32_t plus;     /* bit i: level i is '+' */
-    uint8_t  levels;   /* without a '#' */
-    bool     has_rest; /* it ends with '#' */
+    uint8_t  levels;   /* number of levels, not counting a final '#' */
+    bool     has_rest; /* the filter ends with '#' */
 };
 
-/* All that filters have, and maybe some that are no longer needed. */
+/* The distinct shapes of a set of filters.  Shapes are never removed, so the list may include some
+ * that no filter has any more.  A zeroed struct is an empty list. */
 struct shapes {
     struct shape *at;
     uint32_t      count, cap;
@@ -24,14 +27,18 @@ struct shapes {
 
 enum { SHAPED_BYTES_MAX = TOPIC_BYTES_MAX + TOPIC_LEVELS_MAX + 2 };
 
-/* That of a valid filter. */
+/* Returns the shape of a valid filter. */
 struct shape shape_of(struct str filter);
-/* The filter of this shape that matches a topic, written to `text`; empty: none can. */
+/* Builds in `text` the only filter of shape `s` that matches the topic, and returns it as a slice
+ * of `text`.  Returns an empty string if no filter of this shape can match: the number of levels
+ * does not fit, or the topic begins with '$' and the shape with a wildcard (MQTT-4.7.2-1). */
 struct str shape_filter(const struct shape *s, struct str topic, uint8_t text[SHAPED_BYTES_MAX]);
 
-/* The caller frees `at` with mem_free(). */
+/* Adds the shape of a valid filter to the list, unless it is already there.  The caller eventually
+ * frees all->at with mem_free(). */
 void shapes_add(struct shapes *all, struct str filter);
-/* Should they be gathered anew for so many filters? */
+/* Returns true if the list has far more shapes than `filters` wildcard filters can have.  The
+ * caller should then rebuild the list from its current filters. */
 bool shapes_are_stale(const struct shapes *all, uint32_t filters);
 
 #endif

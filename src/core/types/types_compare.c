@@ -1,3 +1,4 @@
+/* types_compare.c - questions and answers for comparing records: see types_compare.h. */
 #include "core/types/types_compare.h"
 
 #include "base/blob.h"
@@ -102,7 +103,7 @@ record_set_copy(const struct record_set *s)
     return to;
 }
 
-/* ---- judging ---- */
+/* ---- validation ---- */
 
 static bool
 sums_are_valid(const struct record_set *s)
@@ -172,7 +173,7 @@ record_set_is_valid(const struct record_set *s)
            s->seens <= RECORD_MARKS_MAX;
 }
 
-/* ---- for the stores ---- */
+/* ---- building questions and answers ---- */
 
 struct record_set *
 record_set_ask(struct str after, record_next *next, void *ctx)
@@ -183,7 +184,7 @@ record_set_ask(struct str after, record_next *next, void *ctx)
     struct record     r;
     for (uint32_t n = 0; next(ctx, &r);) {
         if (n == RECORD_SUM_ROWS && s.sums == RECORD_SUMS_MAX)
-            return record_set_copy(&s); /* the next question begins behind this */
+            return record_set_copy(&s); /* the next question continues from here */
         if (n == RECORD_SUM_ROWS) {
             s.sums++;
             n = 0;
@@ -195,7 +196,7 @@ record_set_ask(struct str after, record_next *next, void *ctx)
         sum[at].sum += record_hash(&r);
         n++;
     }
-    sum[s.sums - 1].upto = (struct str){0}; /* there is nothing behind it */
+    sum[s.sums - 1].upto = (struct str){0}; /* the last interval has no upper bound */
     return record_set_copy(&s);
 }
 
@@ -220,7 +221,8 @@ is_full(const struct answer *a)
     return a->set.rows == RECORD_ROWS_MAX || a->bytes >= RECORD_SET_BYTES;
 }
 
-/* The rows from `first` on lie in this span. */
+/* Ends an interval, whose rows begin at index `first`.  If it differs, it becomes a span of the
+ * answer; otherwise its rows are discarded. */
 static void
 end_span(struct answer *a, struct str after, struct str upto, uint32_t first, uint64_t differs)
 {
@@ -249,7 +251,9 @@ record_set_answer(const struct record_set *ask, record_next *next, void *ctx, st
         size_t     bytes = a.bytes;
         uint32_t   first = a.set.rows;
         for (; more && is_up_to(r.key, upto); more = next(ctx, &r)) {
-            if (is_full(&a) && a.set.rows > first) /* whole up to here, whether it differs or not */
+            /* The answer is full in the middle of an interval, so the sums cannot be compared.  The
+             * rows so far are sent as a span, whether they differ or not. */
+            if (is_full(&a) && a.set.rows > first)
                 end_span(&a, after, a.row[a.set.rows - 1].key, first, true);
             if (is_full(&a))
                 return a.set;

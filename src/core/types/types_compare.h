@@ -1,17 +1,21 @@
-/* types_compare.h - how two brokers compare their records (core/gossip/compare.h says when and
- * why).
+/* types_compare.h - the data that two brokers exchange to compare their records, and the rules for
+ * merging them.  core/gossip/compare.h says when and why brokers compare.
  *
- * One broker sends sums over intervals of keys.  The other answers with all of its rows in the
- * intervals that differ, and with a vector: these rows reflect every message up to there.  Rows of
- * deleted keys are neither summed nor sent; rows of keys that ended are, since they stay for good.
+ * A broker's store has one row for each record key.  Sending all rows would be wasteful, since they
+ * rarely differ.  So the asking broker divides its keys into intervals, and sends a checksum (a
+ * "sum") for each.  The peer answers with all of its rows in the intervals whose sums differ (the
+ * "spans"), and with a vector `seen`: its rows reflect every message that this vector covers.  Rows
+ * of deleted keys are neither summed nor sent.  Rows of keys that have ended (types_record.h) are,
+ * since they stay for good.
  *
- * What the receiver does with each interval that differs, in this order:
- *  - It drops a row of its own that is not in the answer though the vector covers its message: the
- *    sender saw that message, and then one that deleted the key.
- *  - It ignores a row of the answer if it has seen the message itself: the key was deleted here.
- *  - Of the remaining rows, the newest of each key counts.
+ * The asking broker applies these rules to each span, in this order:
+ * 1. It drops a row of its own if the answer lacks that row although `seen` covers the row's
+ *    message.  The peer saw that message, and then a later one that deleted or replaced it.
+ * 2. It ignores a row of the answer if it has already seen the row's message.  If that row is not
+ *    here, the key was deleted here.
+ * 3. Of the remaining rows, it keeps the newest for each key.
  *
- * Once each of them has asked the other, both have the same rows. */
+ * Once each broker has asked the other, both have the same rows. */
 #ifndef CORE_TYPES_TYPES_COMPARE_H
 #define CORE_TYPES_TYPES_COMPARE_H
 
@@ -19,64 +23,77 @@
 #include "core/types/types_record.h"
 
 enum {
-    RECORD_SUMS_MAX  = 64,        /* in one question */
-    RECORD_SUM_ROWS  = 64,        /* that a sum is over */
-    RECORD_ROWS_MAX  = 1024,      /* in one answer, */
-    RECORD_SET_BYTES = 256 << 10, /* ... which ends behind the row that reaches so many */
-    RECORD_MARKS_MAX = 32768,     /* of its vector: further streams count as not seen */
-    RECORD_ROW_BYTES = 64,        /* about what a row takes beside its texts */
+    RECORD_SUMS_MAX  = 64,        /* most sums in one question */
+    RECORD_SUM_ROWS  = 64,        /* most rows in one sum */
+    RECORD_ROWS_MAX  = 1024,      /* most rows in one answer */
+    RECORD_SET_BYTES = 256 << 10, /* an answer ends after the row that reaches this size */
+    RECORD_MARKS_MAX = 32768,     /* most marks in `seen`; further streams count as not seen */
+    RECORD_ROW_BYTES = 64,        /* approximate size of a row without its strings */
 };
 
-/* Over the keys behind the interval before, up to `upto`.  In the last one it may be empty: all
- * keys to the end. */
+/* The checksum of the rows whose keys come after the previous interval, up to and including `upto`.
+ * In the last interval, an empty `upto` stands for all remaining keys. */
 struct record_sum {
     struct str upto;
-    uint64_t   sum; /* of the hashes of rows */
+    uint64_t   sum; /* sum of record_hash() over the rows */
 };
+/* The keys after `after`, up to and including `upto`. */
 struct record_span {
-    struct str after, upto; /* likewise */
+    struct str after, upto; /* an empty string means no bound on that side */
 };
 
-/* What an answer says of its sender (core/newcomer.h). */
+/* Flags with which an answer describes its sender (core/newcomer.h). */
 enum {
-    RECORDS_WAITING = 1, /* it started empty, and may still lack records of the cluster */
-    RECORDS_LOOKING = 2, /* it has not yet found all other brokers */
+    RECORDS_WAITING = 1, /* the sender started empty, and may still lack records */
+    RECORDS_LOOKING = 2, /* the sender has not yet found all other brokers */
 };
 
-/* A question has sums; an answer the rest.  Borrowed, or a blob by record_set_copy(). */
+/* A question or an answer.  A question has `after` and sums; an answer has spans, rows and `seen`.
+ * The pointers are borrowed, unless record_set_copy() made the set. */
 struct record_set {
-    struct str                after, upto; /* all that it speaks of: as a span */
+    /* The range of keys that the set deals with, as in a span. */
+    struct str                after, upto;
     const struct record_sum  *sum;
-    const struct record_span *span; /* that differ: all rows in them are here */
-    const struct record      *row;  /* by key */
-    const struct mark        *seen; /* what the rows reflect; none where no span differs */
-    uint32_t                  sums, spans, rows, seens;
-    uint8_t                   flags; /* of an answer: RECORDS_WAITING, RECORDS_LOOKING */
-    bool                      ends;  /* a commit: all was compared, and the rows reflect `seen` */
+    const struct record_span *span; /* the intervals that differ; `row` has all rows in them */
+    const struct record      *row;  /* sorted by key */
+    /* Covers the messages that the rows reflect; empty without spans. */
+    const struct mark *seen;
+    uint32_t           sums, spans, rows, seens; /* lengths of the four arrays */
+    uint8_t            flags; /* in an answer: RECORDS_WAITING, RECORDS_LOOKING */
+    /* Only in a commit: all keys were compared, so our rows now reflect `seen`. */
+    bool ends;
 };
 
-/* One blob, with one reference. */
+/* Returns a deep copy of the set as a single blob (base/blob.h).  The caller owns one reference. */
 struct record_set *record_set_copy(const struct record_set *s);
-/* By the limits above, with keys that rise and rows that lie in the spans. */
+/* Checks a set from a peer.  Returns true if its counts are within the limits above, its keys are
+ * valid and ascending, and every row lies in a span and has a body unless its key has ended. */
 bool record_set_is_valid(const struct record_set *s);
 
+/* Returns true if the key lies in the span. */
 bool record_span_has(const struct record_span *s, struct str key);
-/* Does the vector of the set cover the message? */
+/* Returns true if the set's vector `seen` covers message `m`. */
 bool record_set_has_seen(const struct record_set *s, struct mark m);
-/* NULL: no row of this key. */
+/* Returns the set's row with this key, or NULL if it has none. */
 const struct record *record_set_find(const struct record_set *s, struct str key);
-/* Does the set say that this row was deleted?  It lies in one of the spans. */
+/* Applies rule 1: returns true if the answer `s` shows that our row `own` must be dropped.  The
+ * row's key must lie in one of the answer's spans. */
 bool record_set_deletes(const struct record_set *s, const struct record *own);
 
-/* ---- for the stores ---- */
+/* ---- building questions and answers, for the stores ---- */
 
-/* The next row by key that is not deleted, also if its key ended.  False: there is none.  Borrowed
- * until the next call. */
+/* A callback that sets *r to the store's next row in key order, or returns false at the end.  It
+ * skips deleted keys, but not keys that have ended.  The strings are borrowed until the next
+ * call. */
 typedef bool record_next(void *ctx, struct record *r);
 
-/* The question about what comes behind `after`; a blob. */
+/* Builds the question about the keys after `after`; `next` must begin at the first of them.  If
+ * there are more rows than one question can cover, it covers the first ones.  Returns a blob, of
+ * which the caller owns one reference. */
 struct record_set *record_set_ask(struct str after, record_next *next, void *ctx);
-/* The answer without `seen`, in the arena.  `next` begins behind ask->after. */
+/* Builds the answer to `ask`, except for `seen`, which the caller adds.  `next` must begin at the
+ * first key after ask->after.  If the answer is full, it ends early, and its `upto` says where.
+ * The result points into `arena` and into `ask`. */
 struct record_set record_set_answer(const struct record_set *ask, record_next *next, void *ctx,
                                     struct arena *arena);
 

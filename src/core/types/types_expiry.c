@@ -1,3 +1,4 @@
+/* types_expiry.c - the header line with a message's lifetime: see types_expiry.h. */
 #include "core/types/types_expiry.h"
 
 #include "base/digits.h"
@@ -59,7 +60,7 @@ entry_expires(const struct entry *e)
 {
     uint32_t seconds;
     if (!expiry_find(e->headers, &seconds) ||
-        e->wall.ms > INT64_MAX - seconds * INT64_C(1000)) /* another broker may say anything */
+        e->wall.ms > INT64_MAX - seconds * INT64_C(1000)) /* a peer may send any time */
         return (struct wall){INT64_MAX};
     return (struct wall){e->wall.ms + seconds * INT64_C(1000)};
 }

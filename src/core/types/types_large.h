@@ -1,8 +1,9 @@
-/* types_large.h - from how many bytes on a body has a batch of its own, which takes over its
- * memory.
+/* types_large.h - the size above which a message counts as large.
  *
- * The protocol says BATCH_BODY_BYTES_MAX, and that is what brokers use.  The simulator lowers it,
- * so that short bodies go the way of long ones. */
+ * A large message gets a batch of its own, and that batch takes over the memory of the body instead
+ * of copying it.  The peer protocol sets the threshold to BATCH_BODY_BYTES_MAX, and real brokers
+ * always use that value.  It is a variable so that the simulator and unit tests can lower it, and
+ * exercise the code for large messages with short bodies. */
 #ifndef CORE_TYPES_TYPES_LARGE_H
 #define CORE_TYPES_TYPES_LARGE_H
 
@@ -11,6 +12,7 @@
 
 extern size_t large_above_bytes;
 
+/* Returns true if a message with a body of this size is large. */
 static inline bool
 body_is_large(size_t bytes)
 {

@@ -1,8 +1,11 @@
-/* types_local_state.h - what one broker remembers for itself across restarts, such as the place of
- * an MQTT session in its log.
+/* types_local_state.h - key-value state that one broker keeps for itself across restarts.
  *
- * A note is a key and a body that only its writer understands.  Notes are local: no other broker
- * gets them.  A list is written in one transaction, in its order. */
+ * An example is the position of an MQTT session in this broker's log, which would mean nothing to
+ * another broker.  Unlike records (types_record.h), local state is not replicated.  Each entry has
+ * a key and a body, and only the module that wrote the body understands it.
+ *
+ * A writer collects its changes in a list, and the store applies the list in order, in one
+ * transaction.  This header defines the encoding of that list in memory. */
 #ifndef CORE_TYPES_TYPES_LOCAL_STATE_H
 #define CORE_TYPES_TYPES_LOCAL_STATE_H
 
@@ -10,24 +13,28 @@
 #include "base/varint.h"
 
 enum local_state_kind {
-    LOCAL_STATE_PUT,      /* the body takes the place of an earlier one */
-    LOCAL_STATE_DROP,     /* the note with this key goes */
-    LOCAL_STATE_DROP_ALL, /* all notes whose keys begin like this go; the key ends with a zero byte
-                           */
+    LOCAL_STATE_PUT,  /* store the body under the key, replacing an earlier one */
+    LOCAL_STATE_DROP, /* delete the entry with this key */
+    /* Delete all entries whose keys begin with this key, which must end with a zero byte. */
+    LOCAL_STATE_DROP_ALL,
     LOCAL_STATE_KIND_COUNT
 };
 
+/* One change.  The strings are borrowed. */
 struct local_state {
     enum local_state_kind kind;
     struct str            key, body;
 };
 
-/* A blob. */
+/* An encoded list of changes, as a reference-counted blob (base/blob.h). */
 struct local_state_list {
-    size_t  bytes;
-    uint8_t at[]; /* for each note: kind, bytes of key and body as varints, key, body */
+    size_t bytes;
+    /* For each change: a byte for the kind, the lengths of key and body as varints, the key, the
+     * body. */
+    uint8_t at[];
 };
 
+/* Appends the encoding of the change *n to `list`, which must be able to grow by that much. */
 static inline void
 local_state_add(struct buf *list, const struct local_state *n)
 {
@@ -40,7 +47,9 @@ local_state_add(struct buf *list, const struct local_state *n)
     CHECK(buf_add(list, n->body) == ERR_OK);
 }
 
-/* Take the first note off a list that local_state_add() made; false: none is left. */
+/* Decodes the first change of *list into *n, and advances *list past it.  The strings in *n point
+ * into the list.  Returns false if the list is empty.  The list must come from local_state_add(),
+ * because its encoding is not checked. */
 static inline bool
 local_state_next(struct str *list, struct local_state *n)
 {

@@ -1,3 +1,4 @@
+/* types_missed.c - a sorted array of ranges of messages: see types_missed.h. */
 #include "core/types/types_missed.h"
 
 #include "base/mem.h"
@@ -11,7 +12,7 @@ missed_fini(struct missed_set *s)
     *s = (struct missed_set){0};
 }
 
-/* The first range of the stream that begins there or behind. */
+/* Returns the index of the first range that does not sort before (stream, first). */
 static uint32_t
 lower_bound(const struct missed_set *s, uint64_t stream, uint64_t first)
 {
@@ -39,7 +40,7 @@ is_range_of(const struct missed_set *s, uint32_t i, uint64_t stream)
     return i < s->count && s->at[i].stream == stream;
 }
 
-/* How far a peer's rows represented it. */
+/* Returns the seq up to which rows adopted from peers reflect the stream, or 0. */
 static uint64_t
 peer_upto(const struct missed_set *s, uint64_t stream)
 {
@@ -47,7 +48,7 @@ peer_upto(const struct missed_set *s, uint64_t stream)
     return is_range_of(s, i, stream) && s->at[i].first == 0 ? s->at[i].last : 0;
 }
 
-/* In the place of `count` ranges from i on. */
+/* Replaces the `count` ranges from index `i` on with *m.  With a count of 0, it inserts *m. */
 static void
 replace_ranges(struct missed_set *s, uint32_t i, uint32_t count, const struct missed *m)
 {

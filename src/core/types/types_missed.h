@@ -1,13 +1,19 @@
-/* types_missed.h - which messages the rows of records reflect, where the log does not tell.
+/* types_missed.h - tracks which messages a store's table of records reflects.
  *
- * Usually they reflect the messages that are in the log.  There are two exceptions:
- *  - The log has a gap: the rows do not reflect the messages that lay there, a missed range.  It
- *    ends when the broker takes the rows of a peer that reflect them.
- *  - Rows of a peer may also reflect messages that are not in the log yet.  A range from 0 says how
- *    far; these messages change no row when they arrive.
+ * When brokers compare records (types_compare.h), each must know which messages have been applied
+ * to its rows.  Usually those are exactly the messages in its log.  A missed_set lists the two
+ * kinds of exception, as ranges of seqs:
  *
- * For example, messages 4 to 9 of a stream came as a gap, and its head is 20: {4, 9}.  Then the
- * broker takes the rows of a peer that had seen 25 messages of it: {0, 25}. */
+ * - The log has a gap, so the records within the gap were never applied.  This is a missed range.
+ *   It ends when the broker adopts the rows of a peer that has applied those messages.
+ * - The adopted rows may also reflect messages that are not in this broker's log yet.  A range that
+ *   begins at 0 says how far they reach.  Those messages must not change any row when they arrive.
+ *
+ * For example, a stream has the head 20, and its messages 4 to 9 arrived as a gap: the set holds
+ * {4, 9}.  The broker then adopts the rows of a peer that had seen 25 messages of the stream, and
+ * the set holds {0, 25} instead.
+ *
+ * In the functions below, `head` is the head of the stream in this broker's log. */
 #ifndef CORE_TYPES_TYPES_MISSED_H
 #define CORE_TYPES_TYPES_MISSED_H
 
@@ -16,30 +22,39 @@
 struct missed {
     uint64_t stream, first, last;
 };
-/* By stream and `first`.  Ranges of a stream neither overlap nor touch, but for the one from 0. */
+/* Ranges, sorted by stream and then by `first`.  The ranges of a stream do not overlap, and only
+ * the one from 0 may touch the next.  A zeroed struct is an empty set. */
 struct missed_set {
     struct missed *at;
     uint32_t       count, cap;
 };
 
-enum { MISSED_RANGES_MAX = 1 << 17 }; /* beyond it, ranges of a stream grow together */
+/* When the set has this many ranges, a new range is merged with the previous one of its stream.
+ * The messages between them then count as missed, too. */
+enum { MISSED_RANGES_MAX = 1 << 17 };
 
+/* Frees the ranges and leaves an empty set. */
 void missed_fini(struct missed_set *s);
-/* As it was stored; behind all others. */
+/* Appends a range without any checks, to load a stored set.  It must sort after all others. */
 void missed_append(struct missed_set *s, const struct missed *m);
-/* The index of the first range of the stream, or of the next stream. */
+/* Returns the index of the stream's first range.  If the stream has none, returns the index at
+ * which such a range would be inserted. */
 uint32_t missed_first_index(const struct missed_set *s, uint64_t stream);
 
-/* These messages are in the log as a gap, or without their text.  False: nothing changed. */
+/* Notes that the messages `first` to `last` were not applied, because the log has a gap or only
+ * digests for them.  Messages that a peer's rows already reflect are left out.  Returns true if the
+ * set changed. */
 bool missed_add(struct missed_set *s, uint64_t stream, uint64_t first, uint64_t last);
-/* The broker took rows that reflect the stream up to there.  False: nothing changed. */
+/* Notes that the broker has adopted a peer's rows, which reflect the stream up to upto.seq.  This
+ * ends the missed ranges up to there.  Returns true if the set changed. */
 bool missed_adopt_peer_rows(struct missed_set *s, struct mark upto, uint64_t head);
 
-/* How far the rows reflect the stream without a hole. */
+/* Returns the highest seq up to which the rows reflect every message of the stream. */
 uint64_t missed_upto(const struct missed_set *s, uint64_t stream, uint64_t head);
-/* Do they reflect the message because a peer's rows did? */
+/* Returns true if the rows reflect message `m` because rows adopted from a peer did. */
 bool missed_is_from_peer(const struct missed_set *s, struct mark m);
-/* ... or because it was read here? */
+/* Returns true if the rows reflect message `m`, either through a peer's rows or because this broker
+ * applied the message from its log. */
 bool missed_is_reflected(const struct missed_set *s, struct mark m, uint64_t head);
 
 #endif

@@ -1,17 +1,20 @@
-/* types_options.h - what the operator may change while a broker runs. */
+/* types_options.h - the options of core that the operator may change while a broker runs. */
 #ifndef CORE_TYPES_TYPES_OPTIONS_H
 #define CORE_TYPES_TYPES_OPTIONS_H
 
 #include "core/types/types.h"
 
-/* By FACT_OPTIONS. */
+/* Core gets the first values in struct broker_config, and later ones with FACT_OPTIONS. */
 struct broker_options {
-    size_t   tail_bytes;     /* newest messages kept in memory */
-    uint64_t causal_wait_ms; /* what nobody can supply holds up so long; 0: 10 s */
-    /* Which topics are stored: see rules.h.  TOPIC_RULES_MAX at most, of valid filters; copied. */
+    size_t tail_bytes; /* memory for the newest messages of the log */
+    /* Longest wait for a missing earlier message that no peer has; 0 means 10 s. */
+    uint64_t causal_wait_ms;
+    /* The rules that say which topics are stored (rules.h).  There may be at most TOPIC_RULES_MAX,
+     * and their filters must be valid.  Core copies them. */
     const struct topic_rule *rule;
     uint32_t                 rule_count;
-    bool                     accept_empty; /* see ready.h */
+    /* A broker that started empty does not wait for its peers: see ready.h. */
+    bool accept_empty;
 };
 
 #endif

@@ -1,9 +1,10 @@
+/* types_record.c - keys, header lines and hashes of records: see types_record.h. */
 #include "core/types/types_record.h"
 
 bool
 record_key_is_valid(struct str key)
 {
-    bool was_level = false; /* levels are not empty */
+    bool was_level = false; /* the previous character belongs to a level; no level may be empty */
     for (size_t i = 0; i < key.n; i++) {
         uint8_t c        = key.p[i];
         bool    is_level = ('a' <= c && c <= 'z') || ('0' <= c && c <= '9') || c == '-';

@@ -1,10 +1,17 @@
-/* types_record.h - records: facts that every broker keeps, such as that an MQTT session exists.
+/* types_record.h - records: key-value state that is replicated to every broker.
  *
- * A record is a message on RECORD_TOPIC.  Its first header line, which no client can write, is
- * "record: KEY" or "record-ends: KEY".  The newest record of a key counts, by (lamport, stream,
- * seq), and an empty body deletes the key.  An end removes the key and all keys below "KEY/" for
- * good, even if records of them arrive later, so a key that has ended is never used again.  Clients
- * can neither publish to topics that begin with "$hearsay/" nor read them. */
+ * Some state must be known in the whole cluster, such as the users, or the fact that an MQTT
+ * session exists.  A record is a message on RECORD_TOPIC that sets one key, so it is replicated
+ * like any other message.  Its first header line, which no client can write, names the key:
+ *
+ *   record: KEY        the body is the key's new value; an empty body deletes the key
+ *   record-ends: KEY   ends the key, and all keys that begin with "KEY/"
+ *
+ * Of several records with the same key, the newest counts, in the order of (lamport, stream, seq).
+ * A deleted key can be set again.  A key that has ended stays removed even if records for it arrive
+ * later, so it must never be used again.
+ *
+ * Clients can neither publish to topics that begin with "$hearsay/" nor read them. */
 #ifndef CORE_TYPES_TYPES_RECORD_H
 #define CORE_TYPES_TYPES_RECORD_H
 
@@ -14,30 +21,36 @@
 #define RECORD_LINE "record: "
 #define RECORD_ENDS_LINE "record-ends: "
 
-enum { RECORD_KEY_BYTES_MAX = 200 }; /* of a-z, 0-9, '-' and '/', which parts levels */
+enum { RECORD_KEY_BYTES_MAX = 200 };
 
 enum record_kind { RECORD_NONE, RECORD_PUT, RECORD_ENDS };
 
-/* What a message on RECORD_TOPIC says, by its headers; NONE: it is no record. */
+/* Returns the kind of a message on RECORD_TOPIC, judging by its headers, and sets *key to a slice
+ * of the headers.  Returns RECORD_NONE if the first line is not a record line with a valid key;
+ * *key is then meaningless. */
 enum record_kind record_of(struct str headers, struct str *key);
 
+/* Returns true if the key has at most RECORD_KEY_BYTES_MAX bytes, and consists of levels that are
+ * separated by '/'.  Each level has one or more of the characters a-z, 0-9 and '-'. */
 bool record_key_is_valid(struct str key);
 
-/* What is known of a key. */
+/* The current state of one key, taken from its newest record.  The strings are borrowed. */
 struct record {
     struct str  key;
-    bool        ended; /* it and what is below it count no more; no body */
-    struct mark mark;  /* its message */
+    bool        ended; /* this key and the keys below it have ended; the body is empty */
+    struct mark mark;  /* the message that carried the record */
     uint64_t    lamport;
     struct wall wall;
     struct str  origin;
-    struct str  body; /* empty: it is deleted */
+    struct str  body; /* the value; empty: the key is deleted */
 };
 
-/* The same at every broker: over all but the origin, which not all of them know. */
+/* Returns a hash of the record that is the same on every broker.  It covers all fields except
+ * `origin`, which not every broker knows. */
 uint64_t record_hash(const struct record *r);
 
-/* Is the topic, or the filter, one of the brokers' own? */
+/* Returns true if the topic or filter begins with "$hearsay/", which is reserved for the
+ * brokers. */
 static inline bool
 topic_is_internal(struct str topic)
 {

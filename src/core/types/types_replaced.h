@@ -1,14 +1,22 @@
-/* types_replaced.h - messages that a newer one of their topic has replaced: where the operator
- * wants that, only their digests are kept, and nobody looks for more. */
+/* types_replaced.h - tells apart the two reasons why a broker has only the digest of a message.
+ *
+ * For some topics, the operator wants to keep only the newest message.  The store then reduces each
+ * older message to its digest (hash), which keeps the batch verifiable, and marks it as replaced.
+ * No broker tries to get the content of a replaced message back.
+ *
+ * A digest-only message without that mark has lost its content by accident, for example because it
+ * passed through an older release.  A peer may still have it in full, and the broker asks for
+ * it. */
 #ifndef CORE_TYPES_TYPES_REPLACED_H
 #define CORE_TYPES_TYPES_REPLACED_H
 
 #include "core/types/types.h"
 
-/* A flag of struct msg, beside MSG_DIGEST_ONLY.  Peers with CAN_LONG know it. */
+/* A flag of struct msg that is set together with MSG_DIGEST_ONLY.  Only peers with CAN_LONG
+ * understand it. */
 enum { MSG_REPLACED = 2 };
 
-/* How many of its messages are digests alone. */
+/* Returns the number of digest-only messages in the batch, whether replaced or not. */
 static inline uint32_t
 batch_digest_count(const struct batch *b)
 {
@@ -18,7 +26,8 @@ batch_digest_count(const struct batch *b)
     return n;
 }
 
-/* ... and were not replaced, so that some peer may have them whole. */
+/* Returns the number of digest-only messages that were not replaced, and that a peer may therefore
+ * have in full. */
 static inline uint32_t
 batch_unreplaced_digest_count(const struct batch *b)
 {
@@ -28,7 +37,8 @@ batch_unreplaced_digest_count(const struct batch *b)
     return n;
 }
 
-/* Is it better than `old`, the same batch?  It has more text, or says that nobody has more. */
+/* Returns true if `b` is a better copy than `old` of the same batch.  It is better if it has fewer
+ * digest-only messages, or equally many but more of them marked as replaced. */
 static inline bool
 batch_improves(const struct batch *b, const struct batch *old)
 {

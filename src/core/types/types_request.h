@@ -1,5 +1,5 @@
-/* types_request.h - what clients may ask of a broker, and how it says whether it is ready for them.
- */
+/* types_request.h - plain data for the requests that the server makes of core (broker.h), and for
+ * core's answers: subscribing, waiting for copies, readiness, and counters of live messages. */
 #ifndef CORE_TYPES_TYPES_REQUEST_H
 #define CORE_TYPES_TYPES_REQUEST_H
 
@@ -8,50 +8,61 @@
 
 #include <stdint.h>
 
-/* FROM_LSN: a place in this broker's own log, in this process. */
+/* Where a new session starts to read the log:
+ *   LATEST    at the next new message
+ *   EARLIEST  at the oldest stored message
+ *   CURSOR    after the messages that a vector covers
+ *   SINCE     at a wall-clock time
+ *   LSN       at a position in this broker's own log, obtained from the same process */
 enum subscribe_from { FROM_LATEST, FROM_EARLIEST, FROM_CURSOR, FROM_SINCE, FROM_LSN };
 
-/* Of the filters of a subscription; valid, each once.  One at least is left. */
+/* A change to the filters of a session.  All filters must be valid, none may be listed twice, and
+ * the session must keep at least one. */
 struct filter_change {
     const struct str *add, *drop;
     uint32_t          add_count, drop_count;
 };
 
-/* How many members have a message on disk? */
+/* Asks whether enough members have a message on disk. */
 struct copies_ask {
     struct mark mark;
-    int         wanted;  /* > 0, or COPIES_* */
-    bool        is_long; /* some members may have but its digest */
+    int         wanted;  /* a number above 0, COPIES_MAJORITY or COPIES_ALL */
+    bool        is_long; /* the message is large, so some members may have only its digest */
 };
 
+/* The conditions for which a FACT_AWAIT can wait.  `vector`, `copies` and `mark` are its fields. */
 enum await_kind {
-    AWAIT_COVERED, /* our durable vector covers `vector`, but for what is retired here */
-    AWAIT_AFTER,   /* the same, but what was waited for in vain is not waited for again */
-    AWAIT_COPIES,  /* `copies` members have `mark` on disk, self included */
+    AWAIT_COVERED, /* this broker's disk has all that `vector` covers, except for retired streams */
+    AWAIT_AFTER,   /* the same, but after one timeout nobody waits for the same messages again */
+    AWAIT_COPIES,  /* `copies` members, counting this broker, have `mark` on disk */
 };
 enum { COPIES_MAJORITY = -1, COPIES_ALL = -2 };
 
+/* Whether clients may be sent to this broker, and if not, why.  See ready.h. */
 enum readiness_kind {
     READINESS_READY,
-    READINESS_SEEKS, /* it knows of other members, and none is linked yet */
-    READINESS_FILLS, /* peers have what is missing here, or have not told yet what they have */
-    READINESS_FULL,  /* its disk is; another member takes publishes, or it lacks messages */
-    READINESS_DISK,  /* it fails */
-    READINESS_STOPS,
-    READINESS_ENGINE,   /* the servers that keep its messages cannot be used */
+    READINESS_SEEKS, /* it knows of other members, but has no link with any yet */
+    READINESS_FILLS, /* it lacks messages that peers have, or waits for their HEADS */
+    /* Its disk is full, and either another member accepts publishes or this broker has not caught
+     * up. */
+    READINESS_FULL,
+    READINESS_DISK,     /* its disk is failing */
+    READINESS_STOPS,    /* it is shutting down */
+    READINESS_ENGINE,   /* the external servers that store its messages cannot be used */
     READINESS_NEWCOMER, /* it started empty, and waits for the records of its cluster */
 };
 struct readiness {
     enum readiness_kind kind;
-    uint64_t            missing; /* messages that peers have announced and that are not here */
-    bool                has_caught_up; /* with its peers, since it started */
+    uint64_t            missing; /* messages that peers have announced and that are not here yet */
+    bool                has_caught_up; /* it has caught up with its peers since it started */
 };
 
-struct live_counts { /* of messages that are not stored */
-    uint64_t published, came, delivered;
-    uint64_t lost;   /* for a subscription whose client took nothing for too long */
-    uint64_t missed; /* by a linked peer that takes too little */
-    size_t   waiting_bytes;
+/* Counters of live messages, which are delivered but not stored. */
+struct live_counts {
+    uint64_t published, came, delivered; /* `came`: received from peers */
+    uint64_t lost;          /* dropped for a session whose client read nothing for too long */
+    uint64_t missed;        /* not sent to a linked peer because it was too slow */
+    size_t   waiting_bytes; /* memory of the messages that sessions have yet to take */
 };
 
 #endif

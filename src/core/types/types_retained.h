@@ -1,9 +1,11 @@
-/* types_retained.h - messages that stand for their topic: MQTT calls them retained, which here is
- * said of what retention leaves.
+/* types_retained.h - retained messages in the sense of MQTT.  They are unrelated to `struct
+ * retained`, which describes a step of retention.
  *
- * The newest of a topic, by (lamport, stream, seq), is what a new subscriber may ask for; an empty
- * one says that there is none.  A line among its headers makes it so.  No client can write that
- * line itself, and releases that do not know it pass it on. */
+ * A new subscriber may ask for the retained message of each topic that it subscribes to.  That is
+ * the newest message of the topic with the header line RETAIN_HEADER, in the order of (lamport,
+ * stream, seq) (MQTT-3.3.1-5).  If that message has an empty body, the topic has no retained
+ * message (MQTT-3.3.1-6).  No client can write the header line itself, and releases that do not
+ * know the line pass it on unchanged. */
 #ifndef CORE_TYPES_TYPES_RETAINED_H
 #define CORE_TYPES_TYPES_RETAINED_H
 
@@ -12,6 +14,7 @@
 
 #define RETAIN_HEADER "retain: 1\n"
 
+/* Returns true if one of the lines in `headers` is RETAIN_HEADER. */
 static inline bool
 headers_have_retain(struct str headers)
 {
@@ -24,13 +27,16 @@ headers_have_retain(struct str headers)
     return false;
 }
 
-/* Where to go on in a sorted list of names. */
+/* To find retained messages, the store walks through their topic names in sorted order.  A callback
+ * answers for each name with one of these values, which lets the store skip names that cannot
+ * match. */
 enum names_next {
-    NAMES_WANTED, /* this one is wanted; the next one comes after it */
-    NAMES_FROM,   /* none is wanted below *from */
-    NAMES_END,    /* none further on is */
+    NAMES_WANTED, /* return this name's message, and continue with the next name */
+    NAMES_FROM,   /* skip this name, and continue at the first name that is not below *from */
+    NAMES_END,    /* neither this name nor any later one is wanted */
 };
-/* Asked for each name that is met.  Runs on the reader's thread. */
+/* The callback.  It writes to `from` when it returns NAMES_FROM.  It runs on the store's reader
+ * thread. */
 typedef enum names_next names_want(const void *ctx, struct str name, struct buf *from);
 
 #endif

@@ -1,3 +1,4 @@
+/* types_text.c - formats origins, addresses and marks: see types_text.h. */
 #include "core/types/types_text.h"
 
 #include "base/digits.h"
@@ -19,8 +20,9 @@ mark_text(struct mark m, char text[MARK_TEXT_BYTES])
     return n;
 }
 
-/* RFC 5952: lower case, no leading zeros, the longest run of zero groups (two or
- * more, the first of equals) as "::". */
+/* Writes an IPv6 address as RFC 5952 prescribes: in lower case, without leading zeros, and with
+ * "::" for the longest run of two or more zero groups (the first, if several are equally long).
+ * Returns the end of the text. */
 static char *
 put_ip6(char *at, const uint8_t ip[16])
 {
