@@ -1,4 +1,4 @@
-/* Frames that are still on their way, and parts of them that core is never to see. */
+/* Tests of frames that have arrived only in part, and of PART frames, which core must never see. */
 #include "core/broker_part.h"
 #include "tests/broker_kit.h"
 
@@ -33,7 +33,7 @@ bytes_of_a_long_frame_keep_a_link(void **state)
     close_desk(&d);
 }
 
-/* Broken when a part that was not put together passes for something that we understood. */
+/* Broken when core accepts a PART frame that was not reassembled as if it were a complete frame. */
 static void
 a_part_alone_is_refused(void **state)
 {

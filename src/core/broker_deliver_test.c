@@ -19,7 +19,7 @@ pull(struct desk *d, uint64_t session)
     return broker_pull(d->b, session, &e) == ERR_OK ? e.lsn : 0;
 }
 
-/* Broken if a client that comes back at its place, and then changes its filters there, misses a
+/* Broken if a client that resumes at its position, and then changes its filters there, misses a
  * message or gets one twice. */
 static void
 a_place_and_its_filters(void **state)
@@ -43,7 +43,8 @@ a_place_and_its_filters(void **state)
     close_desk(&d);
 }
 
-/* Broken if a clock that is set within a moment is not seen, and messages have another time. */
+/* Broken if a sudden change of the wall clock goes unnoticed, so that messages get the wrong
+ * time. */
 static void
 a_clock_that_is_set_counts_at_once(void **state)
 {

@@ -1,4 +1,4 @@
-/* What brokers say of work groups finds its way, also past a broker in between. */
+/* Tests that the frames of work groups reach their broker, also through a broker in between. */
 #include "tests/broker_kit.h"
 
 static void
@@ -18,8 +18,8 @@ say(uint16_t to)
                           .group = {.route = {at_port(to), at_port(3002), 1}, .text = STR("a ")}};
 }
 
-/* Broken if work stood still where two brokers have no link with each other, or if a broker of an
- * older release was sent what it does not know. */
+/* Broken if work stops when two brokers have no link with each other, or if a broker of an older
+ * release is sent a frame that it does not know. */
 static void
 it_finds_its_way(void **state)
 {

@@ -1,4 +1,4 @@
-/* Messages that have a batch of their own, and peers that take none. */
+/* Tests of large messages, which have a batch of their own, and of peers that cannot take them. */
 #include "core/log/batch.h"
 #include "core/broker_part.h"
 #include "core/gossip/gossip_part.h"
@@ -55,8 +55,8 @@ publish_long(struct desk *d)
     return bytes;
 }
 
-/* Broken when a long message is copied, keeps an older release from all that follows, or is said to
- * be on a disk that has but its digest. */
+/* Broken when a large message is copied, blocks all later messages for an older release, or counts
+ * as stored on a disk that has only its digest. */
 static void
 who_takes_none_gets_its_digest(void **state)
 {
@@ -116,8 +116,8 @@ what_was_replaced_is_told_to_who_knows_it(void **state)
     blob_drop(b);
 }
 
-/* Broken when an older release ends its link for a long live message, or nobody counts that it
- * missed one. */
+/* Broken when an older release closes its link because of a large live message, or the missed
+ * message is not counted. */
 static void
 long_live_messages_go_to_who_takes_them(void **state)
 {
@@ -139,8 +139,8 @@ long_live_messages_go_to_who_takes_them(void **state)
     blob_drop(b);
 }
 
-/* Broken when everybody waits while a quiet broker gives the memory of long messages back at once,
- * or it does not give it back. */
+/* Broken when an idle broker stalls all clients by freeing the memory of large messages at once, or
+ * never frees it. */
 static void
 memory_is_given_back_in_steps(void **state)
 {
@@ -168,8 +168,8 @@ memory_is_given_back_in_steps(void **state)
     close_desk(&d);
 }
 
-/* Broken when a broker that was upgraded does not look for the long messages of which it has but
- * the digest. */
+/* Broken when an upgraded broker does not look for the large messages of which it has only the
+ * digest. */
 static void
 an_upgraded_broker_looks_for_digests(void **state)
 {

@@ -50,7 +50,7 @@ forgets(const struct desk *d, uint32_t link)
     return NULL;
 }
 
-/* Broken when a broker that moved leaves it to an operator to remove what it was. */
+/* Broken when a broker that moved leaves it to an operator to remove its old address. */
 static void
 all_are_told_to_forget_what_we_were(void **state)
 {
@@ -135,8 +135,8 @@ who_was_forgotten_and_runs_tells_all(void **state)
     close_desk(&d);
 }
 
-/* Broken when a peer whose address was somebody else's before is told that an operator removed it,
- * or that link goes on with the place of nobody. */
+/* Broken when a peer whose address belonged to another broker before is told that an operator
+ * removed it, or its link stays up without a slot in the roster. */
 static void
 a_link_with_a_forgotten_address_begins_anew(void **state)
 {
@@ -160,8 +160,8 @@ a_link_with_a_forgotten_address_begins_anew(void **state)
     close_desk(&d);
 }
 
-/* Broken when what is told of members holds a name of which the memory was used again: the peer
- * takes it for no frame, and ends the link. */
+/* Broken when a MEMBERS frame has a host name whose memory was reused: the peer cannot decode the
+ * frame, and closes the link. */
 static void
 names_outlast_what_happens_in_a_step(void **state)
 {

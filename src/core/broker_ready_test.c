@@ -106,7 +106,7 @@ pull_in_vain(struct desk *d, uint32_t link)
     step(d, &(struct fact){.kind = FACT_PAGE, .page = {.reader = read->a}});
 }
 
-/* Broken when nobody is told what is lost as long as the disk is read for somebody. */
+/* Broken when lost messages are never reported for as long as some reader keeps the disk busy. */
 static void
 what_is_lost_is_known_though_others_read(void **state)
 {
@@ -141,8 +141,9 @@ what_is_lost_is_known_though_others_read(void **state)
     close_desk(&d);
 }
 
-/* Broken when a broker that waits for what its peers lost counts its own notes of what they have as
- * something that may still come: while others publish there is one every few seconds. */
+/* Broken when a broker that waits for messages which its peers lost mistakes its own writes of the
+ * peers' heads for data that is still arriving.  While others publish, there is such a write every
+ * few seconds. */
 static void
 what_is_lost_is_not_waited_for_while_others_publish(void **state)
 {

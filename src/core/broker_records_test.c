@@ -1,4 +1,4 @@
-/* Records between brokers. */
+/* Tests of when brokers write and compare records. */
 #include "core/broker.h"
 #include "core/gossip/compare.h"
 #include "tests/broker_kit.h"
@@ -47,7 +47,7 @@ none_are_written_beside_an_older_release(void **state)
     close_desk(&d);
 }
 
-/* Broken when a peer can make a broker compare what is no record. */
+/* Broken when a peer can make a broker compare data that is not a valid record. */
 static void
 malformed_comparisons_end_the_link(void **state)
 {

@@ -23,8 +23,8 @@ assert_parts(const struct seen_marks *s, uint64_t three, uint64_t seven, uint64_
     vector_fini(&all);
 }
 
-/* Broken when a client is sent what it has, or misses what it lacks, because others share a part of
- * what it has seen. */
+/* Broken when a client gets a message twice or misses one, because it shares part of its vector
+ * with other sessions. */
 static void
 both_parts_make_one_vector(void **state)
 {
@@ -74,7 +74,7 @@ both_parts_make_one_vector(void **state)
     assert_int_equal(blob_bytes_used(), 0);
 }
 
-/* Broken when what is short costs more than a copy of it, or the copy forgets something. */
+/* Broken when a short list is shared instead of copied, or the copy loses a mark. */
 static void
 short_ones_are_copied(void **state)
 {

@@ -10,8 +10,8 @@ change(struct desk *d, struct session *s, struct str add, struct str drop)
     assert_int_equal(session_change_filters(&d->all, s, &c), ERR_OK);
 }
 
-/* Broken if a client that subscribes to more loses its place, or one that unsubscribes goes on to
- * be delivered to. */
+/* Broken if a client that adds a filter loses its position, or one that unsubscribes still gets
+ * messages. */
 static void
 filters_change_in_place(void **state)
 {
@@ -151,7 +151,7 @@ thousands_of_filters_leave_over_several_turns(void **state)
     assert_int_equal(blob_bytes_used(), 0);
 }
 
-/* Broken if a client that reads everything gets what brokers say to each other. */
+/* Broken if a client that subscribes to everything gets the brokers' internal messages. */
 static void
 records_are_for_no_client(void **state)
 {

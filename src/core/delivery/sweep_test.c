@@ -1,4 +1,4 @@
-/* One scan of the log for many sessions, beside what each of them has to get. */
+/* Tests of the sweep: its result is compared with the messages that each session must get. */
 #include "core/delivery/sweep.h"
 
 #include "base/prng.h"
@@ -160,7 +160,7 @@ each_gets_what_it_wants(void **state)
     assert_true(sweeps > 200);
 }
 
-/* Broken when thousands of clients that return each have the disk read for them. */
+/* Broken when thousands of returning clients each cause a disk read of their own. */
 static void
 one_read_does_for_all(void **state)
 {

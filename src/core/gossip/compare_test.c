@@ -1,4 +1,4 @@
-/* Records are compared with a peer: who asks whom, when, and what becomes of the answer. */
+/* Tests of the comparison of records: which peer is asked, when, and what happens to the answer. */
 #include "core/broker.h"
 #include "core/gossip/compare.h"
 #include "core/types/types_record.h"
@@ -124,7 +124,8 @@ who_does_not_answer_holds_up_nobody(void **state)
     close_desk(&d);
 }
 
-/* Broken when a broker answers with what it does not have, or for as long as somebody asks. */
+/* Broken when a broker answers with rows that it does not have, or starts a read for every question
+ * without limit. */
 static void
 a_question_is_answered_once(void **state)
 {
@@ -148,7 +149,8 @@ a_question_is_answered_once(void **state)
     close_desk(&d);
 }
 
-/* Broken when a record that was deleted elsewhere stays here, since only who asks drops its own. */
+/* Broken when a record that was deleted elsewhere stays here, because only the asking broker drops
+ * rows. */
 static void
 who_answers_with_a_difference_asks_in_turn(void **state)
 {
@@ -171,8 +173,8 @@ who_answers_with_a_difference_asks_in_turn(void **state)
     }
 }
 
-/* Broken when a broker that comes back asks a peer that still tells its two links apart and drops
- * the question: for a minute it would ask nobody. */
+/* Broken when a returning broker asks a peer that has not yet chosen between its two links and so
+ * drops the question: the broker would then ask no peer for a minute. */
 static void
 it_asks_after_the_introduction(void **state)
 {

@@ -1,4 +1,4 @@
-/* Who may carry what is published here over a narrow uplink, and who has to wait for whom. */
+/* Tests of which peer may be the carrier over a narrow uplink, and which peers wait for it. */
 #include "core/gossip/gossip_part.h"
 
 #include "core/log/batch.h"
@@ -97,7 +97,7 @@ who_does_not_know_parts_is_pushed_to(void **state)
     close_desk(&d);
 }
 
-/* Broken when a pull that gets on is given up, whatever kind of frame comes. */
+/* Broken when a pull that makes progress is given up, whatever kind of frame arrives. */
 static void
 all_data_of_a_pull_is_progress(void **state)
 {

@@ -1,4 +1,5 @@
-/* A broker that has but the digests of messages fetches them, and is no copy of them until then. */
+/* Tests that a broker with only the digests of messages fetches their content, and does not count
+ * as a copy until then. */
 #include "base/trace.h"
 #include "core/gossip/gossip_part.h"
 #include "core/types/types_large.h"
@@ -121,7 +122,7 @@ pass(struct log *l, uint32_t link, uint64_t ms)
     }
 }
 
-/* The gap that the last HEADS over this link told. */
+/* Returns the gap that the last HEADS over this link announced. */
 static uint64_t
 gap_told(struct log *l, uint32_t link)
 {
@@ -132,8 +133,8 @@ gap_told(struct log *l, uint32_t link)
     return f->heads.head[0].gap;
 }
 
-/* Broken when an upgraded broker waits until somebody reads what it lacks, fetches it all at once,
- * or is a copy of it before it has it. */
+/* Broken when an upgraded broker fetches missing content only when a client reads it, fetches all
+ * of it at once, or counts as a copy before it has the content. */
 static void
 what_an_earlier_process_left_is_fetched(void **state)
 {
@@ -169,8 +170,8 @@ all_come_from(struct log *l, uint32_t link)
     assert_int_equal(gap_told(l, 0), 0);
 }
 
-/* Broken when digests that a peer of an older release sent stay so, where they are more than are
- * noted; or count as messages. */
+/* Broken when digests from a peer of an older release are never completed because the list of
+ * repairs is full, or when they count as messages. */
 static void
 what_comes_as_a_digest_is_fetched(void **state)
 {
@@ -189,8 +190,8 @@ what_comes_as_a_digest_is_fetched(void **state)
     log_close(&l);
 }
 
-/* Broken when a digest for which there was no room is taken for a message, since a later one of its
- * stream found some. */
+/* Broken when a digest that did not fit into the list of repairs counts as a full message, because
+ * a later one of its stream did fit. */
 static void
 one_without_room_is_not_forgotten(void **state)
 {
@@ -219,7 +220,8 @@ one_without_room_is_not_forgotten(void **state)
     log_close(&l);
 }
 
-/* Broken when what gave way is never asked of a peer that came while the log was looked through. */
+/* Broken when a repair that was dropped to make room is never requested from a peer that linked
+ * during the scan of the log. */
 static void
 a_link_comes_up_while_a_page_is_read(void **state)
 {
@@ -246,8 +248,8 @@ a_link_comes_up_while_a_page_is_read(void **state)
     log_close(&l);
 }
 
-/* Broken when messages that nobody has keep others from being fetched, or are not fetched from who
- * comes with them. */
+/* Broken when messages that no peer has keep others from being fetched, or are not fetched from a
+ * new peer that has them. */
 static void
 what_nobody_has_gives_way(void **state)
 {
@@ -366,7 +368,7 @@ what_a_peer_sends_later_is_waited_for(void **state)
     }
 }
 
-/* Broken when digests whose text nobody has keep a damaged disk from being repaired. */
+/* Broken when digests whose content no peer has keep a damaged disk from being repaired. */
 static void
 damage_has_room_beside_what_nobody_has(void **state)
 {
@@ -395,7 +397,7 @@ damage_has_room_beside_what_nobody_has(void **state)
     log_close(&l);
 }
 
-/* Broken when a long message over a slow link is asked for again while it comes. */
+/* Broken when a large message on a slow link is requested again while it is arriving. */
 static void
 a_long_answer_is_waited_for(void **state)
 {
@@ -456,7 +458,7 @@ other_bytes_are_no_answer(void **state)
     log_close(&l);
 }
 
-/* Broken when a broker does nothing but turns while a message that it fetched is written. */
+/* Broken when a broker spins through turns while a message that it fetched is being written. */
 static void
 repairs_sleep_while_one_is_written(void **state)
 {
@@ -479,8 +481,8 @@ repairs_sleep_while_one_is_written(void **state)
     log_close(&l);
 }
 
-/* Broken when a client is promised a copy that is a digest, or none for a message that came since.
- */
+/* Broken when a digest counts as a copy in a client's receipt, or a message whose content has
+ * arrived since does not. */
 static void
 a_peer_that_lacks_the_text_is_no_copy(void **state)
 {
@@ -516,9 +518,9 @@ link_pulled(struct log *l, uint64_t ms)
     return LINKS_MAX;
 }
 
-/* Broken when a broker that was away gets digests from one of an older release, or from one that
- * has only these, though who published the messages has them; or when these are never asked, though
- * all others do not answer. */
+/* Broken when a returning broker pulls digests from an older release, or from a peer that has only
+ * digests, although the origin has the full messages; or when it never asks those peers, although
+ * no other peer answers. */
 static void
 who_has_the_text_is_asked_first(void **state)
 {
@@ -589,7 +591,8 @@ an_upgrade_is_no_damage(void **state)
     log_close(&l);
 }
 
-/* The lsn up to which the store is told that nothing is bare; 0: it is not told now. */
+/* Returns the lsn up to which the store is told that no message is digest-only; 0: it is not told
+ * now. */
 static uint64_t
 whole_told(const struct log *l)
 {
@@ -599,8 +602,8 @@ whole_told(const struct log *l)
     return 0;
 }
 
-/* Broken when each start looks through all of a log that lacks nothing; or none looks for what is
- * missing. */
+/* Broken when every start scans all of a log that lacks nothing, or no start looks for missing
+ * content. */
 static void
 what_is_whole_is_noted(void **state)
 {

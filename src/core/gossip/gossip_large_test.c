@@ -1,4 +1,4 @@
-/* Long messages over links that break before they are through. */
+/* Tests of large messages on links that break before the message has arrived. */
 #include "core/log/batch.h"
 #include "core/gossip/gossip_part.h"
 #include "core/types/types_large.h"

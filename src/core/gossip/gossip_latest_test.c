@@ -1,5 +1,5 @@
-/* Of core/gossip/gossip_latest.c: the newest messages in a gap come before it is taken, or are
- * asked for later. */
+/* Tests of gossip_latest.c: the newest messages in a gap arrive before the gap is stored, or are
+ * requested later. */
 #include "base/trace.h"
 #include "core/gossip/gossip_part.h"
 #include "core/types/types_marks.h"

@@ -1,4 +1,5 @@
-/* One copy over a narrow uplink, and what is on its way. */
+/* Tests that only one copy of each batch crosses a narrow uplink, and of batches that are still
+ * queued. */
 #include "core/gossip/gossip_part.h"
 
 #include "tests/gossip_kit.h"
@@ -144,7 +145,7 @@ another_one_carries_when_the_first_does_not(void **state)
     close_desk(&d);
 }
 
-/* Broken when nobody may pull what nobody carries. */
+/* Broken when peers may not pull a batch although no carrier has it. */
 static void
 all_may_pull_when_nobody_can_carry(void **state)
 {
@@ -221,8 +222,8 @@ a_pull_gets_what_others_have(void **state)
     close_desk(&d);
 }
 
-/* Broken when who waits for the carrier, whose uplink may be narrow too, soon asks the origin; or
- * never does. */
+/* Broken when a peer that waits for the carrier, whose uplink may be narrow too, asks the origin
+ * too soon, or never. */
 static void
 a_narrow_origin_is_asked_last(void **state)
 {
@@ -285,7 +286,8 @@ others_are_asked_soon(void **state)
     close_desk(&d);
 }
 
-/* Broken when who answered a pull, and has got more since, is passed over as if it had not. */
+/* Broken when a peer that answered a pull, and has received more since, is passed over as if it had
+ * not answered. */
 static void
 a_holder_that_got_more_is_asked_again(void **state)
 {
@@ -308,8 +310,8 @@ a_holder_that_got_more_is_asked_again(void **state)
     close_desk(&d);
 }
 
-/* Broken when messages are taken for gone that their origin has, and does not want to be asked for
- * yet; when it is asked all the same, or never. */
+/* Broken when messages count as lost although their origin has them and only limits pulls for now;
+ * or when the origin is asked despite that limit, or never. */
 static void
 what_is_held_off_is_there(void **state)
 {
@@ -337,7 +339,8 @@ what_is_held_off_is_there(void **state)
     close_desk(&d);
 }
 
-/* Broken when who lacks much that comes by itself has it held back, as if it had to catch up. */
+/* Broken when a broker that lacks many messages which are being pushed to it stops those pushes, as
+ * if it had to catch up. */
 static void
 what_comes_by_itself_is_not_caught_up_with(void **state)
 {

@@ -1,8 +1,8 @@
-/* Of core/gossip/gossip.h: how long a broker waits for a peer that offers gaps. */
+/* Tests of how long a broker waits for a peer that offers gaps. */
 #include "tests/gap_kit.h"
 
-/* Broken when a broker gives up who offers gaps that it makes wait itself, and pulls the same
- * from one after the other. */
+/* Broken when a broker gives up on a peer whose offered gaps it is itself delaying, and pulls the
+ * same from one peer after another. */
 static void
 who_offers_is_not_given_up_while_we_wait(void **state)
 {

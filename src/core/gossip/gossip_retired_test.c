@@ -1,4 +1,5 @@
-/* Streams that peers retired: who was off for long brings nothing of them back. */
+/* Tests of streams that peers have retired: a broker that was off for long must not bring them
+ * back. */
 #include "core/broker.h"
 
 #include "core/gossip/gossip.h"
@@ -37,8 +38,8 @@ head_of(const struct desk *d, uint64_t stream)
     return vector_seq(broker_vector(d->b), stream);
 }
 
-/* Broken when a spare broker that was off for long brings old alarms as new ones to who has never
- * met their stream. */
+/* Broken when a standby broker that was off for long delivers old alarms as new ones to brokers
+ * that have never heard of their stream. */
 static void
 who_never_met_it_takes_nothing_of_it(void **state)
 {
@@ -140,15 +141,15 @@ not_all_is_over_that_a_peer_retired(void **state)
     close_desk(&d);
 }
 
-/* The place of the first frame of that kind among all that was sent. */
+/* Returns the index of the first frame of that kind among all that were sent. */
 static uint32_t
 place_of(const struct desk *d, enum frame_kind kind)
 {
     return (uint32_t)(sent(d, 1, kind) - d->seen);
 }
 
-/* Broken when a peer hears of what is over behind the heads that bring it back, not at all, or
- * again and again. */
+/* Broken when a peer learns of retired streams only after the HEADS that would bring them back, or
+ * never, or again and again. */
 static void
 each_link_begins_with_them(void **state)
 {

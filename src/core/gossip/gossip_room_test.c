@@ -1,4 +1,5 @@
-/* Long messages for which the disk has no room: their digests are stored, and the texts later. */
+/* Tests of large messages for which the disk has no room: their digests are stored, and their
+ * content later. */
 #include "core/log/batch.h"
 #include "core/gossip/gossip_part.h"
 #include "core/types/types_large.h"

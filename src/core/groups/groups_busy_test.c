@@ -211,8 +211,8 @@ who_is_late_is_known(void **state)
     office_close(&o);
 }
 
-/* Broken if a run reached over a message that is not done, or into another stream; or if a sum
- * made open again what was done. */
+/* Broken if a run extended over a message that is not done, or into another stream; or if a
+ * snapshot reopened a message that was done. */
 static void
 a_run_ends_where_it_has_to(void **state)
 {
@@ -243,7 +243,8 @@ a_run_ends_where_it_has_to(void **state)
     office_close(&o);
 }
 
-/* Broken if the sum of an ordered group left out a message that was only read, as others do. */
+/* Broken if the snapshot of an ordered group left out a message that was only read, as the
+ * snapshots of other groups do. */
 static void
 an_ordered_sum_has_all(void **state)
 {

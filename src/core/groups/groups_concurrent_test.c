@@ -1,4 +1,5 @@
-/* Two brokers make the same work group at once, each with the place that it has itself. */
+/* Tests of two brokers that create the same work group at once, each with its own start
+ * position. */
 #include "core/groups/groups_part.h"
 
 #include "tests/unit.h"
@@ -96,8 +97,8 @@ turn(int i)
     return write_all(i) || any;
 }
 
-/* Broken if a broker was offered what it knows to be done again and again, as fast as it refuses,
- * or if it wrote that down each time. */
+/* Broken if a broker was granted a message that it knows to be done again and again, as fast as it
+ * refuses, or if it wrote a snapshot each time. */
 static void
 what_only_one_knows_to_be_done_is_told(void **state)
 {

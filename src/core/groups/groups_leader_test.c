@@ -1,4 +1,5 @@
-/* Who may act for the whole cluster: a coordinator that has the records of all others. */
+/* Tests of when a coordinator may act for the whole cluster: only when it has the records of all
+ * other brokers. */
 #include "core/groups/groups.h"
 
 #include "tests/unit.h"

@@ -1,5 +1,5 @@
-/* A work group whose messages are done in order.  One broker hands them out and has the workers;
- * its successor knows what was written down. */
+/* Tests of ordered work groups.  One broker is the dispatcher and has the workers; its successor
+ * knows only the records. */
 #include "core/groups/groups_part.h"
 
 #include "tests/unit.h"
@@ -166,8 +166,8 @@ succeed(void)
 
 /* ---- */
 
-/* Broken if a message was given to a worker before an earlier one of its kind was finished, or if
- * it held up those of other kinds. */
+/* Broken if a message was given to a worker before an earlier one with the same key was finished,
+ * or if it held up messages with other keys. */
 static void
 one_of_each_kind_goes_at_a_time(void **state)
 {
@@ -288,8 +288,8 @@ what_has_no_order_goes_alone(void **state)
     assert_int_equal(next(), 5);
 }
 
-/* Broken if the coordinator lost its way, and memory, among messages that wait for their next
- * attempt in a group whose order was given up. */
+/* Broken if the dispatcher corrupted its lists, or leaked memory, over messages that wait for their
+ * next attempt in a group that is no longer ordered. */
 static void
 without_order_all_come_again(void **state)
 {

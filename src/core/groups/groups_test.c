@@ -185,8 +185,8 @@ static const struct group_ending has_failed = {GROUP_FAILED, UINT64_MAX, "chance
 
 /* ---- */
 
-/* Broken if workers got the same message, or more than they want, or what others do was not seen.
- */
+/* Broken if two workers got the same message, a worker got more than it wants, or a broker did not
+ * learn of the others' progress. */
 static void
 each_worker_gets_what_it_wants(void **state)
 {
@@ -347,7 +347,8 @@ who_comes_late_is_told_so(void **state)
     assert_int_equal(group_status(group(1))->backlog, 0);
 }
 
-/* Broken if a new coordinator handed out what workers have, or waited for who is away. */
+/* Broken if a new coordinator handed out messages that workers hold, or waited for an unreachable
+ * broker. */
 static void
 a_new_coordinator_asks_first(void **state)
 {
@@ -631,8 +632,9 @@ a_group_that_ended_is_forgotten(void **state)
     vector_fini(&start);
 }
 
-/* Broken if what was said of a removed group counted in its namesake: brokers passed its messages
- * round without end, and the office went on reading the topics and the place of the old one. */
+/* Broken if records of a deleted group counted for a new group of the same name: brokers then
+ * passed its messages around without end, and the dispatcher kept reading the old topics from the
+ * old position. */
 static void
 a_namesake_begins_with_nothing(void **state)
 {
@@ -755,7 +757,7 @@ nonsense_is_ignored(void **state)
     groups_free(NULL);
 }
 
-/* Broken if members that come and go used up the places of those that are there. */
+/* Broken if members that come and go used up the slots of those that are present. */
 static void
 many_members_come_and_go(void **state)
 {

@@ -95,7 +95,7 @@ places_are_looked_up_first(void **state)
     close_desk(&d);
 }
 
-/* Broken when a broker behind a cut takes itself for alone at once, or one whose peers are all
+/* Broken when a broker behind a cut concludes at once that it is alone, or one whose peers are all
  * down waits as long as for a cut. */
 static void
 alone_after_a_while(void **state)
@@ -120,7 +120,7 @@ alone_after_a_while(void **state)
     close_desk(&d);
 }
 
-/* Broken when a process that slept takes the time for time without a link. */
+/* Broken when the time for which a process was suspended counts as time without a link. */
 static void
 sleep_does_not_count(void **state)
 {
@@ -135,8 +135,8 @@ sleep_does_not_count(void **state)
     close_desk(&d);
 }
 
-/* Broken when a broker says that it is ready while it lacks what its peers have: who replaces
- * disks one after the other by that word loses it. */
+/* Broken when a broker says that it is ready while it lacks messages that its peers have: an
+ * operator who relies on that to replace one disk after another loses those messages. */
 static void
 all_that_was_announced_comes_first(void **state)
 {
@@ -169,7 +169,7 @@ all_that_was_announced_comes_first(void **state)
     close_desk(&d);
 }
 
-/* Broken when it waits for ever for what will never be here. */
+/* Broken when a broker waits for ever for messages that can never be stored here. */
 static void
 what_cannot_come_does_not_count(void **state)
 {

@@ -102,7 +102,8 @@ assert_said(struct desk *d, const char *lines)
     d->said[0] = '\0';
 }
 
-/* Broken when an operator is not told who is there, who never came, or is told it again. */
+/* Broken when the log does not say which members are linked and which never appeared, or says it
+ * twice. */
 static void
 who_is_there_is_told_once(void **state)
 {
@@ -186,7 +187,7 @@ a_dead_member_is_reached_by_nobody(void **state)
     trace_set_sink(NULL, NULL);
 }
 
-/* Broken when a broker that is stopped on purpose is told as lost. */
+/* Broken when a broker that is stopped on purpose is logged as lost. */
 static void
 a_goodbye_is_no_loss(void **state)
 {
@@ -235,7 +236,8 @@ who_comes_and_goes_is_told_ever_less(void **state)
     trace_set_sink(NULL, NULL);
 }
 
-/* Broken when a new coordinator is told never, or with each of its claims; or an election is. */
+/* Broken when a new coordinator is never logged, or is logged with each of its claims; or when an
+ * election is logged. */
 static void
 a_new_coordinator_is_told(void **state)
 {

@@ -1,4 +1,4 @@
-/* Addresses that are dialled though they are no member's. */
+/* Tests of calls: dials to addresses that belong to no member. */
 #include "core/members/roster.h"
 
 #include "core/log/batch.h"
@@ -29,8 +29,8 @@ is_called(struct roster *r, int last)
     return roster_call_next(r, now, &addr, &host) && addr_cmp(&addr, &want) == 0;
 }
 
-/* Broken when an address that cannot be dialled, or is a member's already, takes a place among
- * those that are. */
+/* Broken when an address that cannot be dialled, or already belongs to a member, takes a slot in
+ * the table of calls. */
 static void
 only_what_may_answer_is_dialled(void **state)
 {

@@ -136,8 +136,9 @@ what_we_were_is_forgotten_once(void **state)
     assert_none_left(&r); /* it came back by itself: it is somebody else, with a copy of our file */
 }
 
-/* Broken when only the last start is known to be ours, so that a peer that was away for several of
- * them brings a dead member back; or when starts in one place push out the place before. */
+/* Broken when a broker recognises only its last instance, so that a peer that missed several
+ * restarts brings a dead member back; or when restarts at one address push the previous address out
+ * of the history. */
 static void
 the_last_sixteen_are_known(void **state)
 {
@@ -212,7 +213,8 @@ who_has_our_name_and_is_silent_is_replaced(void **state)
     assert_none_left(&r);
 }
 
-/* Broken when the result of a dial decides: who cannot be dialled may well be there. */
+/* Broken when a failed dial decides that a member is gone: a member that cannot be dialled may well
+ * be running. */
 static void
 rows_and_links_decide_who_is_silent(void **state)
 {

@@ -1,4 +1,4 @@
-/* Records of two brokers, compared: the question, the answer, and what is no such thing. */
+/* Tests of the comparison of two brokers' records: questions, answers, and invalid sets. */
 #include "core/types/types_compare.h"
 
 #include "base/blob.h"

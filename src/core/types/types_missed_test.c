@@ -1,4 +1,5 @@
-/* What rows of records represent: against a list of all messages. */
+/* Tests of which messages the rows of records reflect, checked against a plain list of all
+ * messages. */
 #include "core/types/types_missed.h"
 
 #include "base/prng.h"

@@ -4,8 +4,7 @@
 
 #include <string.h>
 
-/* Broken when a message of a client counts as a promise of its broker, or a promise is overlooked.
- */
+/* Broken when a client's message counts as a record, or a record is overlooked. */
 static void
 only_the_first_line_makes_a_record(void **state)
 {
