@@ -46,6 +46,10 @@ def test_import_admits_strangers_only_when_asked(broker, tmp_path):
     assert "keep their rights" in works("user", "import", passwords, acls, *admin(broker)).stderr
     assert rights() == granted
 
+    acls.write_text("pattern read news/%c\npattern read homes/%u\n")
+    works("user", "import", passwords, acls, "--allow-anonymous", *admin(broker))
+    assert rights() == [[], ["news/%c"]]
+
 
 def test_a_client_id_rule_is_warned_of(broker, tmp_path):
     # Broken if an operator believes that %c keeps the devices of one user apart.

@@ -263,6 +263,16 @@ apply_patterns(struct mosquitto *m, const struct line *l, const struct mosquitto
         }
 }
 
+static bool
+has_pattern_for_anonymous(const struct mosquitto_user *patterns)
+{
+    for (int list = 0; list < USER_LISTS; list++)
+        for (unsigned i = 0; i < patterns->change.may[list].count; i++)
+            if (!strstr(patterns->change.may[list].at[i], "%u"))
+                return true;
+    return false;
+}
+
 void
 mosquitto_read_acls(struct mosquitto *m, const char *file, struct str text)
 {
@@ -298,6 +308,8 @@ mosquitto_read_acls(struct mosquitto *m, const char *file, struct str text)
         refuse_line(
             m, &(struct line){.file = file},
             "it has no topics, so no user could do anything; leave it out to allow everything");
+    if (has_pattern_for_anonymous(&patterns) && !find_user(m, STR(USER_ANONYMOUS)))
+        (void)add_user(m, STR(USER_ANONYMOUS));
     apply_patterns(m, &l, &patterns);
 }
 
