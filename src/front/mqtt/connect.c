@@ -1,4 +1,12 @@
-/* CONNECT: check it, take the session from another connection, go on with it or begin anew. */
+/* connect.c - handles CONNECT.
+ *
+ * mqtt_connect() checks the packet and the login, fetches the session from another broker if one
+ * has it, and closes an older connection of the same client.  It then resumes the session or
+ * creates a new one, and answers with CONNACK.
+ *
+ * Several of these steps may have to wait, and return BUSY.  The packet then stays in the input,
+ * and mqtt_connect() later runs again from the top.  So every step before the session is attached
+ * must be safe to repeat. */
 #include "front/mqtt/mqtt.h"
 
 #include "base/digits.h"
@@ -9,9 +17,9 @@
 
 enum { CLIENT_ID_BYTES = 8 + DIGITS_HEX64 };
 
-/* ---- the answer ---- */
+/* ---- CONNACK ---- */
 
-/* `why`: for people, where MQTT has no code that says it; or NULL. */
+/* `why` becomes the Reason String, for cases that no reason code explains.  It may be NULL. */
 static void
 refuse_connect(struct conn *c, uint8_t version, uint8_t reason, const char *why)
 {
@@ -36,7 +44,8 @@ mqtt_refuse_connect(struct conn *c, uint8_t version, uint8_t reason)
     refuse_connect(c, version, reason, NULL);
 }
 
-/* False: it is longer than the client takes. */
+/* Writes a successful CONNACK.  Returns false, and writes nothing, if the packet would exceed the
+ * client's Maximum Packet Size (MQTT-3.1.2-24). */
 static bool
 accept_connect(struct conn *c, const struct mqtt_conn *m, bool is_present, bool has_assigned_id)
 {
@@ -61,7 +70,7 @@ accept_connect(struct conn *c, const struct mqtt_conn *m, bool is_present, bool 
     return false;
 }
 
-/* ---- what the client asks for ---- */
+/* ---- checking the packet ---- */
 
 static uint32_t
 property_number(struct str properties, enum mqtt_property_id id, uint32_t otherwise)
@@ -70,11 +79,12 @@ property_number(struct str properties, enum mqtt_property_id id, uint32_t otherw
     return mqtt_property_find(properties, id, &p) ? p.number : otherwise;
 }
 
-/* The text is left out if it would make CONNACK longer than the client takes. */
+/* Refuses the CONNECT.  The text is left out if it would make CONNACK exceed the client's Maximum
+ * Packet Size. */
 static void
 refuse_with_text(struct conn *c, const struct mqtt_connect *k, uint8_t reason, const char *why)
 {
-    enum { CONNACK_BYTES = 16 }; /* beside the text */
+    enum { CONNACK_BYTES = 16 }; /* length without the text */
     bool fits = strlen(why) + CONNACK_BYTES <=
                 property_number(k->properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
     refuse_connect(c, k->version, reason, fits ? why : NULL);
@@ -93,7 +103,8 @@ connect_refusal(const struct conn *c, const struct mqtt_connect *k)
     return 0;
 }
 
-/* 0: it may connect.  BUSY: it has to wait. */
+/* Checks the login and the right to publish the will, unless *reason already holds a refusal.  Sets
+ * *reason if the client is refused.  Returns BUSY if the login has to wait, and otherwise OK. */
 static enum err
 log_in(struct conn *c, const struct mqtt_connect *k, uint8_t *reason)
 {
@@ -110,6 +121,7 @@ log_in(struct conn *c, const struct mqtt_connect *k, uint8_t *reason)
     return e == ERR_BUSY ? e : ERR_OK;
 }
 
+/* Makes up a client id in `room`, for a client that sent an empty one (MQTT-3.1.3-6). */
 static struct str
 make_client_id(struct mqtt_server *mqtt, char room[CLIENT_ID_BYTES])
 {
@@ -127,7 +139,9 @@ session_expiry(const struct conn *c, const struct mqtt_connect *k)
     return k->clean ? 0 : mqtt_limits_of(c)->session_s;
 }
 
-/* True: the engine cannot serve it.  Before 5.0, only the log can say why. */
+/* Refuses the CONNECT and returns true if the storage engine lacks persistent sessions and the
+ * client wants one, or if the engine is unavailable.  Before MQTT 5.0, CONNACK cannot carry the
+ * explanation, so only the log has it. */
 static bool
 refuse_for_engine(struct conn *c, const struct mqtt_connect *k)
 {
@@ -144,7 +158,7 @@ refuse_for_engine(struct conn *c, const struct mqtt_connect *k)
     return true;
 }
 
-/* NULL where it has none, or one that could not be published. */
+/* Returns a copy of the packet's will, or NULL if there is none or it could never be published. */
 static struct stored_will *
 copy_will(struct conn *c, const struct mqtt_connect *k)
 {
@@ -171,8 +185,8 @@ copy_will(struct conn *c, const struct mqtt_connect *k)
 
 /* ---- the session ---- */
 
-/* Another connection of this client ends.  Its will is sent, unless the client goes on with a
- * session whose will had time. */
+/* Closes the client's older connection (MQTT-3.1.4-3).  That connection's will is published, unless
+ * the will has a delay and the client resumes the session (MQTT-3.1.3-9). */
 static void
 close_old_connection(struct mqtt_session *s, bool is_clean)
 {
@@ -185,8 +199,9 @@ close_old_connection(struct mqtt_session *s, bool is_clean)
     conn_finish(old);
 }
 
-/* Its will is due, and has to be published before anything of this conn is.  Who left it may have
- * been another user than this conn's. */
+/* Publishes a will that is due, so that it precedes every publish of the new conn.  The will may
+ * belong to another user than the new conn's; it is then published in that user's name.  Returns
+ * BUSY if the log cannot take the will now. */
 static enum err
 send_will_first(struct conn *c, struct mqtt_conn *m, struct mqtt_session *s)
 {
@@ -211,7 +226,10 @@ send_will_first(struct conn *c, struct mqtt_conn *m, struct mqtt_session *s)
     return ERR_OK;
 }
 
-/* *s is the session to go on with, or NULL.  *has_ended: one is over that a restart would find. */
+/* Closes the client's older connection, publishes the will if it is due, and ends the session if it
+ * has expired or the client asks for Clean Start (MQTT-3.1.2-4).  Sets *s to the session to resume,
+ * or to NULL.  Sets *has_ended if a saved session has ended, which a restart would still find on
+ * disk.  Returns BUSY if the will has to wait. */
 static enum err
 resume_or_end_session(struct conn *c, struct mqtt_conn *m, struct str client, bool is_clean,
                       struct mqtt_session **s, bool *has_ended)
@@ -227,7 +245,8 @@ resume_or_end_session(struct conn *c, struct mqtt_conn *m, struct str client, bo
         return ERR_OK;
     struct mono now   = server_now(mqtt->server);
     (*s)->is_restored = false;
-    if (is_clean || (*s)->expiry_s == 0) /* of the latter, a start found the will alone */
+    /* Without an expiry, the session remains only to hold a will, as after a restart. */
+    if (is_clean || (*s)->expiry_s == 0)
         (*s)->ends_at = now;
     bool is_over = mono_reached(now, (*s)->ends_at);
     if ((*s)->will && (is_over || mono_reached(now, (*s)->will_at)) &&
@@ -241,9 +260,10 @@ resume_or_end_session(struct conn *c, struct mqtt_conn *m, struct str client, bo
     return ERR_OK;
 }
 
-/* Deals with a session of another user at this broker, before other brokers are asked, and again
- * whenever CONNECT goes on: another connection may have made one meanwhile.  OK: there is none any
- * more.  DENIED: it stays.  BUSY: its will has to be published first. */
+/* Deals with a session at this broker that belongs to another user.  This runs before other brokers
+ * are asked, and again each time that CONNECT is retried, because another connection may have
+ * created a session meanwhile.  Returns OK if no such session is left, DENIED if the session stays,
+ * and BUSY if its will has to be published first. */
 static enum err
 check_owner_here(struct conn *c, struct mqtt_conn *m, struct str client)
 {
@@ -260,7 +280,8 @@ check_owner_here(struct conn *c, struct mqtt_conn *m, struct str client)
                                     : ERR_OK;
 }
 
-/* Brings the client's session to this broker, if the caller may have it.  As mqtt_connect(). */
+/* Brings the client's session to this broker, if the caller may have it.  The results are those of
+ * mqtt_connect(). */
 static enum err
 find_session(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, bool *is_clean)
 {
@@ -272,7 +293,7 @@ find_session(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, 
     if (e == ERR_DENIED)
         refuse_with_text(c, k, MQTT_NOT_AUTHORIZED,
                          "this client id belongs to a session of another user; choose another id");
-    else /* it may try again, if it is here after all */
+    else /* the client has connected elsewhere meanwhile; it may retry here */
         mqtt_refuse_connect(c, k->version, MQTT_SERVER_BUSY);
     return ERR_REFUSED;
 }
@@ -286,7 +307,8 @@ apply_connect_options(struct mqtt_conn *m, const struct mqtt_connect *k)
     m->quota_max           = property_number(k->properties, MQTT_RECEIVE_MAXIMUM, UINT16_MAX);
     m->quota               = m->quota_max;
     m->alias_out_max       = (uint16_t)(aliases < MQTT_ALIASES_MAX ? aliases : MQTT_ALIASES_MAX);
-    /* One and a half times, and some clients ping at the last moment. */
+    /* The limit is one and a half times the Keep Alive (MQTT-3.1.2-22), plus a grace period,
+     * because some clients ping at the last moment. */
     m->keep_alive_ms = k->keep_alive_s > 0 ? k->keep_alive_s * ms_per_s * 3 / 2 + grace_ms : 0;
     m->version       = k->version;
     m->is_bridge     = k->is_bridge;
@@ -301,6 +323,7 @@ count_client(struct mqtt_server *mqtt)
         mqtt->sys.traffic.clients_maximum = mqtt->counts.clients;
 }
 
+/* This function is long: it lists the steps of a CONNECT in the order in which they must happen. */
 enum err
 mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 {
@@ -325,7 +348,8 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     bool has_ended;
     if (resume_or_end_session(c, m, client, is_clean, &s, &has_ended) == ERR_BUSY)
         return ERR_BUSY;
-    /* Others, or this broker in a moment, may know it: a new one would miss messages. */
+    /* Until this broker has caught up, the session may exist without its knowledge.  A new session
+     * in its place would miss messages. */
     if (!s && !k->clean && !server_readiness(mqtt->server).has_caught_up) {
         mqtt_refuse_connect(c, k->version, MQTT_SERVER_UNAVAILABLE);
         return ERR_REFUSED;
@@ -344,8 +368,8 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     s->conn     = c;
     m->session  = s;
     mqtt_takeover_finish(m, s);
-    if (!is_present &&
-        !s->connected_in_partition) /* no broker knows of a publish that is not over */
+    /* If all brokers were reachable and none had the session, no earlier publish awaits PUBREL. */
+    if (!is_present && !s->connected_in_partition)
         s->dedup_stamp = s->stamp;
     count_client(mqtt);
     m->incoming_in_flight = s->awaiting_pubrel_count;
@@ -361,7 +385,8 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         mqtt_will_replicate(s);
     }
     mqtt_save_later(s);
-    if (s->expiry_s == 0 && s->is_saved) { /* it ends with this conn, also if the broker does */
+    /* The session now ends with this conn, so a restart must not restore it. */
+    if (s->expiry_s == 0 && s->is_saved) {
         mqtt_save_drop_session(s);
         s->is_saved = false;
         has_ended   = true;

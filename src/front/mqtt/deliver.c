@@ -1,8 +1,17 @@
-/* Messages to clients, and what clients answer.
+/* deliver.c - writes PUBLISH packets to a client, and handles the client's acknowledgements.
  *
- * A client that comes back may have messages that it did not acknowledge.  They are read from the
- * log again, and `again` says which they are, in the order in which they were sent: those that the
- * client acknowledged since are passed over, and a PUBREL that is owed leaves in its turn. */
+ * The difficult part is the resend.  A client that resumes its session must again receive the
+ * messages that it did not acknowledge, with their original packet ids (MQTT-4.4.0-1).  Flights
+ * hold no copies, so the conn subscribes to the log at the oldest flight and reads forward.  struct
+ * resend lists the flights in log order, and resend.until is the position that the client had
+ * reached.
+ *
+ * For example, with flights at the lsns 5 and 8 and until = 10, the broker resends 5, skips 6 and
+ * 7, resends 8, skips 9, and sends everything from 10 on as new.
+ *
+ * A flight that the client acknowledges in the meantime is skipped.  For a flight that has its
+ * PUBREC, the broker sends PUBREL in its turn instead of the message.  A flight whose message is no
+ * longer in the log ends. */
 #include "front/mqtt/deliver.h"
 
 #include "base/check.h"
@@ -18,7 +27,7 @@ enum { MS_PER_S = 1000 };
 
 /* ---- one message ---- */
 
-/* How a message is to leave. */
+/* Everything that is needed to write one PUBLISH packet. */
 struct sending {
     const struct entry      *entry;
     const struct mqtt_meta  *meta;
@@ -30,7 +39,8 @@ struct sending {
     bool                     is_resend, is_retained, is_history;
 };
 
-/* The alias of a topic; 0: it gets none.  *is_new: the client has yet to be told. */
+/* Returns the topic's alias, and assigns one if any is free.  Returns 0 if the topic gets none.
+ * Sets *is_new if the client does not know the alias yet. */
 static uint16_t
 find_alias(struct mqtt_conn *m, struct str topic, bool *is_new)
 {
@@ -55,7 +65,7 @@ forget_last_alias(struct mqtt_conn *m)
     mem_free((void *)(uintptr_t)m->alias_out[--m->alias_out_count].p);
 }
 
-/* Properties of this client's copy alone. */
+/* Encodes, into `to`, the properties that differ from one recipient to the next. */
 static struct str
 write_own_properties(struct buf *to, const struct sending *s, uint16_t alias)
 {
@@ -75,7 +85,8 @@ write_own_properties(struct buf *to, const struct sending *s, uint16_t alias)
     return buf_str(to);
 }
 
-/* False: it is longer than the client takes, and nothing was written. */
+/* Writes the PUBLISH.  Returns false, and writes nothing, if the packet would exceed the client's
+ * Maximum Packet Size (MQTT-3.1.2-24). */
 static bool
 write_publish(struct conn *c, struct mqtt_conn *m, const struct sending *s)
 {
@@ -95,16 +106,19 @@ write_publish(struct conn *c, struct mqtt_conn *m, const struct sending *s)
         sent.properties = s->meta->properties;
         sent.more       = write_own_properties(&mqtt->own_properties, s, alias);
     }
-    /* With QoS 2, the packet is held back until its identifier is on disk. */
+    /* Send the payload from shared memory, except with QoS 2, where the packet is held back until
+     * its packet id is on disk. */
     bool is_shared = !sent.is_large && sent.payload.n >= SHARED_BODY_BYTES && s->qos < 2 &&
                      mqtt_may_send_cached(m) &&
                      conn_may_write_slice(c, sent.payload, s->entry->blob);
     if (mqtt_publish_bytes(m->version, &sent) <= m->bytes_max) {
-        sent.is_large |= is_shared; /* its payload is written by itself */
+        sent.is_large |= is_shared; /* the payload is written separately below */
         if (sent.is_large || s->qos == 2 || !mqtt_draft_publish(c, &sent, s->entry->blob))
             mqtt_put_publish(conn_out(c), m->version, &sent);
+        /* With QoS 2, hold the output from here on, so that a large payload waits for the disk
+         * too. */
         if (sent.is_large && s->qos == 2 && !s->is_resend)
-            mqtt_save_now(m->session); /* it waits for that, as a short one does */
+            mqtt_save_now(m->session);
         if (is_shared)
             conn_write_slice(c, sent.payload, s->entry->blob);
         else if (sent.is_large)
@@ -120,7 +134,8 @@ write_publish(struct conn *c, struct mqtt_conn *m, const struct sending *s)
     return false;
 }
 
-/* Seconds that are left to it; false: its time is over. */
+/* Returns false if the message has expired (MQTT-3.3.2-5).  If it has an expiry, sets *left_s to
+ * the seconds that remain (MQTT-3.3.2-6). */
 static bool
 is_unexpired(const struct server *s, const struct entry *e, const struct mqtt_meta *meta,
              uint32_t *left_s)
@@ -133,16 +148,17 @@ is_unexpired(const struct server *s, const struct entry *e, const struct mqtt_me
     return *left_s > 0;
 }
 
-/* A message has that at which it was published, unless the client wants less. */
+/* A message keeps the QoS of its publish, unless the subscription's QoS is lower (MQTT-3.8.4-8). */
 static uint8_t
 lower_qos(const struct mqtt_meta *meta, uint8_t match)
 {
     return meta->qos < match ? meta->qos : match;
 }
 
-/* ---- again ---- */
+/* ---- the resend ---- */
 
-/* Where a client goes on that came from another broker only its cursor tells: until 0. */
+/* For a session that resumes by vector, `until` is 0, because only its cursor tells its
+ * position. */
 uint64_t
 mqtt_begin_resend(struct mqtt_conn *m)
 {
@@ -163,14 +179,17 @@ mqtt_begin_resend(struct mqtt_conn *m)
         first          = f->lsn < first ? f->lsn : first;
         m->resend.last = f->lsn;
     }
-    /* History lies far back: what comes behind it has to be read for the client only once. */
+    /* Flights of history lie far back in the log.  Rewinding skips the stretch between them and
+     * `until`, which the history reader will read anyway. */
     m->resend.rewinds = m->resend.last > 0 &&
                         (m->resend.last >= m->resend.until || s->subscriptions.history_count > 0);
     bool is_behind = m->resend.last > 0 && (resumes_by_vector || first < resume_lsn);
     return is_behind ? first : m->resend.until;
 }
 
-/* Pass over what stands before this lsn: a PUBREL leaves, and what is gone from the log is over. */
+/* Advances the resend to the first flight whose message is at or after `lsn`.  On the way, it sends
+ * PUBREL for flights that have their PUBREC, and ends flights whose messages are gone from the log.
+ * After the last flight, it frees the list and rewinds if necessary. */
 static void
 advance_resend(struct conn *c, struct mqtt_conn *m, uint64_t lsn)
 {
@@ -194,7 +213,8 @@ advance_resend(struct conn *c, struct mqtt_conn *m, uint64_t lsn)
         mqtt_rewind(c, m, a->until);
 }
 
-/* Or passed over, if the client does not have it. */
+/* Returns true if the entry is not new to the client: it is resent if it is in flight, and skipped
+ * otherwise. */
 static bool
 is_in_resend_range(const struct mqtt_conn *m, const struct entry *e)
 {
@@ -203,7 +223,8 @@ is_in_resend_range(const struct mqtt_conn *m, const struct entry *e)
 
 /* ---- the next message ---- */
 
-/* It may be in flight twice: by a filter of the client, and by one that it shares. */
+/* Resends the entry once for each of its flights.  There can be two: one through an ordinary
+ * subscription, and one through a shared subscription. */
 static void
 resend_message(struct conn *c, struct mqtt_conn *m, struct sending *s, struct mqtt_match *match)
 {
@@ -212,7 +233,7 @@ resend_message(struct conn *c, struct mqtt_conn *m, struct sending *s, struct mq
         advance_resend(c, m, s->entry->lsn);
         if (!m->resend.at || m->resend.at[m->resend.next].lsn != s->entry->lsn)
             return;
-        if (m->quota == 0) { /* the second of them waits */
+        if (m->quota == 0) { /* read the entry again when the window opens */
             mqtt_rewind(c, m, s->entry->lsn);
             return;
         }
@@ -231,7 +252,8 @@ resend_message(struct conn *c, struct mqtt_conn *m, struct sending *s, struct mq
     }
 }
 
-/* False: it is longer than the client takes. */
+/* Sends a message for the first time, and adds a flight if its QoS is above 0.  Returns false if
+ * the message exceeds the client's Maximum Packet Size. */
 static bool
 send_new(struct conn *c, struct mqtt_conn *m, struct sending *s)
 {
@@ -250,7 +272,9 @@ send_new(struct conn *c, struct mqtt_conn *m, struct sending *s)
     }
     bool is_sent = write_publish(c, m, s);
     if (s->qos == 2) {
-        mqtt_save_now(m->session); /* the client tells its messages by their identifiers */
+        /* The client detects duplicates by packet id, so the id must be on disk before the packet
+         * is sent. */
+        mqtt_save_now(m->session);
         mqtt_replica_mark_outdated(m->session);
     } else {
         mqtt_save_later(m->session);
@@ -262,7 +286,8 @@ send_new(struct conn *c, struct mqtt_conn *m, struct sending *s)
     return is_sent;
 }
 
-/* False: others must not get the same bytes. */
+/* Sends, resends or skips an entry that was pulled from the log.  Returns false if the output must
+ * not be cached for other clients. */
 static bool
 send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
 {
@@ -271,7 +296,7 @@ send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
     struct sending      s         = {.entry = e, .meta = &meta, .match = &mqtt->match};
     bool                is_resend = is_in_resend_range(m, e);
     if (e->gap_to != 0)
-        return true; /* MQTT has no word for what is gone */
+        return true; /* MQTT cannot report a gap */
     headers_read(e->headers, &mqtt->text, &meta);
     subscriptions_match(&m->session->subscriptions, e->topic, e->live == 0 ? e->lsn : 0,
                         meta.publisher == m->session->hash, &mqtt->match);
@@ -323,7 +348,7 @@ mqtt_send_work(struct conn *c, const struct entry *e, const struct subscription 
                                 .qos     = subscription->qos > 0,
                                 .group   = group,
                                 .attempt = attempt};
-    once.lsn                 = 0; /* as what is live, it is never sent to this client again */
+    once.lsn                 = 0; /* the flight is not resent after a reconnect */
     headers_read(e->headers, &mqtt->text, &meta);
     subscription_match_one(subscription, &mqtt->match);
     if (mqtt_will_is_false(mqtt, &meta) || !is_unexpired(mqtt->server, e, &meta, &s.expiry_s))
@@ -339,7 +364,11 @@ mqtt_send_sys(struct conn *c, struct str topic, struct str value, bool is_retain
     const struct entry     entry = {.topic = topic, .body = value, .live = 1};
     const struct mqtt_meta meta  = {0};
     struct sending         s     = {
-                    .entry = &entry, .meta = &meta, .match = &mqtt->match, .is_retained = is_retained};
+                    .entry       = &entry,
+                    .meta        = &meta,
+                    .match       = &mqtt->match,
+                    .is_retained = is_retained,
+    };
     subscriptions_match(&m->session->subscriptions, topic, 0, false, &mqtt->match);
     if (mqtt->match.is_matched && conn_may_read(c, topic))
         write_publish(c, m, &s);
@@ -389,7 +418,7 @@ mqtt_is_ready_for_new(const struct conn *c)
     return !conn_is_closing(c) && m->session && !m->resend.at && mqtt_may_send(c, m);
 }
 
-/* ---- the same bytes for many ---- */
+/* ---- the cache of encoded output ---- */
 
 static struct cache_eligibility
 check_cache_eligibility(const struct mqtt_conn *m)
@@ -415,7 +444,8 @@ write_for_cache(struct conn *c, const struct entry *e)
     return send_entry(c, conn_state(c), e) ? 1 : ENCODED_OUTPUT_PRIVATE;
 }
 
-/* All that there is; false: this client needs bytes of its own. */
+/* Delivers all available messages through the cache.  Returns false, and delivers nothing, if this
+ * client needs individual packets. */
 static bool
 deliver_from_cache(struct conn *c, struct mqtt_conn *m)
 {
@@ -428,7 +458,7 @@ deliver_from_cache(struct conn *c, struct mqtt_conn *m)
     return true;
 }
 
-/* ---- all that there is ---- */
+/* ---- the delivery loop ---- */
 
 void
 mqtt_deliver(struct conn *c, struct mqtt_conn *m)
@@ -445,7 +475,9 @@ mqtt_deliver(struct conn *c, struct mqtt_conn *m)
             break;
         else if (mqtt_may_send(c, m) || is_in_resend_range(m, &e))
             send_entry(c, m, &e);
-        else if (e.live == 0) /* a message that the client may have is gone from the log */
+        /* Otherwise the window is closed and the entry is new, because a message to resend was gone
+         * from the log.  Read the entry again later. */
+        else if (e.live == 0)
             mqtt_rewind(c, m, e.lsn);
     }
     if (m->resubscribe)
@@ -470,7 +502,9 @@ mqtt_on_ack(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (p->type == MQTT_PUBREC && p->reason < MQTT_UNSPECIFIED) {
         if (flight && !flight->has_pubrec) {
             flight->has_pubrec = true;
-            mqtt_save_now(m->session); /* after PUBREL, the client would take it for a new one */
+            /* This must be on disk before PUBREL is sent.  After PUBREL, the client would take a
+             * resent message for a new one. */
+            mqtt_save_now(m->session);
             mqtt_replica_mark_outdated(m->session);
         }
         mqtt_put_ack(conn_out(c), m->version, MQTT_PUBREL, p->id, MQTT_SUCCESS);

@@ -3,7 +3,8 @@
 #include "front/mqtt/mqtt.h"
 #include "front/websocket.h"
 
-/* The topic and both kinds of properties follow. */
+/* Describes one PUBLISH in a draft.  The bytes of sent.topic, sent.properties and sent.more follow
+ * the struct. */
 struct draft_entry {
     struct mqtt_outgoing sent;
     uint8_t              version;
@@ -16,6 +17,7 @@ entry_bytes(const struct mqtt_outgoing *s)
     return sizeof(struct draft_entry) + s->topic.n + s->properties.n + s->more.n;
 }
 
+/* The parcel_encoder for these drafts.  It may run on any thread. */
 static void
 encode_publishes(struct str entries, struct buf *out)
 {

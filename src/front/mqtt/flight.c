@@ -13,7 +13,8 @@ slot_of(const struct flights *f, uint16_t id)
     return &f->at[id & (f->cap - 1)];
 }
 
-/* Those whose low bits differ go on to differ when there are more of them. */
+/* Doubles the table.  No flights collide, because ids that differ in their low bits still differ
+ * when one more bit counts. */
 static void
 grow_table(struct flights *f)
 {

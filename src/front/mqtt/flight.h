@@ -1,8 +1,16 @@
-/* flight.h - what was sent to a client with QoS 1 or 2 and is not over.
+/* flight.h - the table of messages that are in flight to one client.
  *
- * A message is a place in the log, not a copy: a client that comes back is sent it again from
- * there. An identifier's place in the table is its low bits, so it is found at once, and a new
- * identifier is the next one whose place is free.  Identifiers rise and begin anew behind 65535. */
+ * A "flight" is a message that the broker sent with QoS 1 or 2 and whose handshake is not complete.
+ * The broker must find the flight when the client acknowledges its packet id, and must send the
+ * message again if the client reconnects (MQTT-4.4.0-1).  A flight holds the message's position in
+ * the log, not a copy.
+ *
+ * The table's size is a power of two, and the low bits of a packet id are its slot, so a lookup
+ * needs no search.  A new flight gets the next id whose slot is free.  For example, with 8 slots
+ * and id 3 still in flight, id 10 is followed by id 12.  After 65535, the ids start again at 1.
+ *
+ * A zeroed struct flights is an empty table.  Adding a flight may move the others, so pointers to
+ * flights are valid only until then. */
 #ifndef FRONT_MQTT_FLIGHT_H
 #define FRONT_MQTT_FLIGHT_H
 
@@ -11,40 +19,51 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { FLIGHTS_MAX = 4096 }; /* of a client: then it is sent no more until it acknowledges some */
+/* A client with this many flights receives no more messages until it acknowledges some. */
+enum { FLIGHTS_MAX = 4096 };
 
 struct flight {
-    uint64_t    lsn;          /* 0: of a message that is not stored */
-    struct mark mark;         /* stream 0: not known since a restart */
-    uint64_t    order;        /* in which they were sent */
-    uint32_t    share;        /* number of the share that it came by; 0: by none */
-    uint32_t    attempt;      /* as its work group counts */
-    uint64_t    group;        /* id of the work group that it is of; 0: of none */
-    uint16_t    id;           /* 0: this place is free */
-    bool        has_pubrec;   /* PUBREC came: PUBREL is owed, and the message over */
-    bool        wants_pubrec; /* it was sent with QoS 2 */
-    bool        is_retained;  /* ... and because of a new subscription */
-    bool        is_history;   /* ... as history, since this process began */
+    uint64_t    lsn;     /* position in the log; 0 if the message cannot be resent */
+    struct mark mark;    /* the message's id in the cluster; stream 0 if unknown after a restart */
+    uint64_t    order;   /* rises in the order of sending */
+    uint32_t    share;   /* number of the share that delivered the message, or 0 */
+    uint32_t    attempt; /* delivery attempt, as the work group counts */
+    uint64_t    group;   /* id of the work group that delivered the message, or 0 */
+    uint16_t    id;      /* packet id; 0 if the slot is free */
+    bool        has_pubrec;   /* PUBREC has arrived, so only PUBREL is resent, not the message */
+    bool        wants_pubrec; /* sent with QoS 2 */
+    bool        is_retained;  /* sent as a retained message for a new subscription */
+    bool        is_history;   /* sent as history; this flag is not saved across a restart */
 };
 
 struct flights {
-    struct flight *at;
-    uint32_t       cap, count;
-    uint32_t       history_count; /* of these, history */
-    uint64_t       sent;
-    uint16_t       id_last;
+    struct flight *at;            /* the slots */
+    uint32_t       cap, count;    /* number of slots, and of flights */
+    uint32_t       history_count; /* flights with is_history */
+    uint64_t       sent;          /* `order` of the newest flight */
+    uint16_t       id_last;       /* the packet id that flight_add() chose last */
 };
 
+/* Removes all flights and frees the slots.  The table stays usable, and its packet ids continue
+ * after id_last. */
 void flights_free(struct flights *f);
-/* There are fewer than FLIGHTS_MAX. */
+
+/* Adds a flight with a new packet id (MQTT-2.2.1-4), and returns it.  The table must hold fewer
+ * than FLIGHTS_MAX flights. */
 struct flight *flight_add(struct flights *f, uint64_t lsn, bool wants_pubrec);
-/* With an identifier that is not in flight. */
+
+/* Like flight_add(), but with a given packet id, as when a session is restored.  The id must not be
+ * 0 or in flight already. */
 struct flight *flight_put(struct flights *f, uint16_t id, uint64_t lsn, bool wants_pubrec);
-/* NULL: no such identifier is in flight. */
+
+/* Returns the flight with this packet id, or NULL. */
 struct flight *flight_find(const struct flights *f, uint16_t id);
-void           flight_end(struct flights *f, struct flight *flight);
-/* All of them in the order in which they lie in the log; for the caller to free.  NULL: there are
- * none. */
+
+/* Removes a flight from the table. */
+void flight_end(struct flights *f, struct flight *flight);
+
+/* Returns an array with copies of all f->count flights, sorted by lsn and then by the order of
+ * sending.  The caller frees it with mem_free().  Returns NULL if the table is empty. */
 struct flight *flights_sorted(const struct flights *f);
 
 #endif

@@ -3,7 +3,8 @@
 #include "base/mem.h"
 #include "tests/unit.h"
 
-/* Broken if two messages to a client have the same identifier, or one that is over is found. */
+/* Broken if two messages to a client have the same packet id, or a flight that has ended is still
+ * found. */
 static void
 identifiers_pass_over_those_in_flight(void **state)
 {
@@ -24,7 +25,7 @@ identifiers_pass_over_those_in_flight(void **state)
     assert_null(flight_find(&f, kept));
 }
 
-/* Broken if a client that comes back gets its messages in another order than before. */
+/* Broken if a client that reconnects receives its messages in a different order than before. */
 static void
 flights_keep_their_order(void **state)
 {

@@ -19,7 +19,7 @@ enum {
     WILL_BYTES     = sizeof HIDDEN ": 1pw\n" + 2 * DIGITS_HEX64,
 };
 
-/* Those of most messages. */
+/* The complete headers of a plain publish with QoS 0.  They are common enough for a fast path. */
 #define ONLY_QOS_0 HIDDEN ": 0\n"
 
 /* Properties that have a header of their own. */
@@ -45,7 +45,7 @@ find_visible(struct str header)
 
 /* ---- writing ---- */
 
-/* Would it come back as it is from a line of headers? */
+/* Returns true if the value would be read back unchanged from a header line. */
 static bool
 is_header_safe(struct str s)
 {
@@ -74,7 +74,8 @@ has_line(struct str headers, struct str wanted)
     return false;
 }
 
-/* The headers that this property has; false: it has to be hidden. */
+/* Writes the property as a header of its own.  Returns false if it has to go into the hidden header
+ * instead. */
 static bool
 write_visible(struct buf *out, const struct mqtt_property *p)
 {
@@ -96,6 +97,8 @@ write_visible(struct buf *out, const struct mqtt_property *p)
     return false;
 }
 
+/* Adds a meta-* header for each user property that can be one, has a name that is not taken, and
+ * still fits.  The message's headers start at offset `begin` of `out`. */
 static void
 write_user_properties(struct buf *out, size_t begin, struct str properties)
 {
@@ -182,7 +185,8 @@ write_flag(struct buf *out, const char *flag, uint64_t value)
     render(out, (struct str){(const uint8_t *)text, sizeof text});
 }
 
-/* Its hidden line, if it has one, says no more than QoS and properties. */
+/* The will's hidden header, if it has one, holds only the QoS and properties, so the new fields go
+ * directly after the QoS digit. */
 void
 headers_write_will(struct buf *out, struct str headers, uint64_t client, uint64_t will)
 {
@@ -215,7 +219,8 @@ read_hex(struct str hex)
     return value;
 }
 
-/* Another program may have stored anything. */
+/* Returns true if the properties are well-formed and may be forwarded in a PUBLISH.  Another
+ * program may have stored anything in the hidden header. */
 static bool
 are_message_properties(struct str properties)
 {
@@ -254,7 +259,7 @@ read_hidden(struct str value, struct buf *room, struct mqtt_meta *meta)
         buf_grew(room, bytes.n);
 }
 
-/* A header that MQTT knows as a property. */
+/* Converts a header to the property `id`, unless its value is invalid for that property. */
 static void
 read_visible(enum mqtt_property_id id, struct str value, struct buf *room, struct mqtt_meta *meta)
 {

@@ -1,15 +1,25 @@
-/* headers.h - what an MQTT message says beside its topic and payload, as headers of a stored one.
+/* headers.h - converts between the QoS, retain flag and properties of an MQTT message and the
+ * headers of a stored message.
  *
- *     content-type: text/plain           for readers of HTTP, JSON and SQL, and from them
- *     meta-response-topic: a/b           likewise; and meta-correlation-data
- *     meta-message-expiry: 60            seconds from the time when it was published
- *     retain: 1                          core/types/types_retained.h
- *     mqtt: 2 JgABYQABYg==               hidden from them: QoS, and properties in base64; also who
- *                                        published it, and of which connection it is the will
- *     meta-a: b                          the first value of each user property
+ * The log stores the messages of all protocols in one form: topic, body, and headers, which are
+ * lines of text.  An MQTT subscriber must get back the properties that the publisher set, and
+ * clients of HTTP, JSON and SQL should see and set those that make sense to them.  The headers are:
  *
- * The hidden line is left out where it would say "1", so most messages have no headers.  Of a
- * message without it, each other meta-* becomes a user property. */
+ *     content-type: text/plain       Content Type
+ *     meta-response-topic: a/b       Response Topic; likewise meta-correlation-data
+ *     meta-message-expiry: 60        Message Expiry Interval, in seconds after the publish
+ *     retain: 1                      the RETAIN flag
+ *     mqtt: 2 JgABYQABYg==           the hidden header, which the other protocols do not show
+ *     meta-a: b                      a copy of the first value of the user property "a"
+ *
+ * The hidden header begins with the QoS.  Up to three fields in hex follow it: "i" with the packet
+ * id, "p" with the publisher, and "w" with the will's id (see struct mqtt_meta).  The rest, after a
+ * blank, is in base64.  It holds the user properties, and the properties that have no header of
+ * their own or are not plain text.
+ *
+ * The hidden header is omitted where it would only say "1", so a plain publish with QoS 1 has no
+ * headers at all.  If a message has no hidden header, as when it came over HTTP, each remaining
+ * meta-* header becomes a user property. */
 #ifndef FRONT_MQTT_HEADERS_H
 #define FRONT_MQTT_HEADERS_H
 
@@ -17,23 +27,43 @@
 #include "base/err.h"
 #include "front/mqtt_server.h"
 
+/* The attributes of an MQTT message besides its topic and payload. */
 struct mqtt_meta {
-    uint8_t    qos;
-    bool       retain;
-    bool       expires;
-    uint32_t   expiry_s;
-    uint64_t   publisher; /* a hash, if somebody needs to recognise the publisher; 0: nobody does */
-    uint64_t   will;      /* of a will that a broker sent for another one: wills.h; or 0 */
-    uint16_t   id;        /* of a publish with QoS 2, if its session outlives the connection */
-    struct str properties; /* as in a packet; read: without the expiry */
+    uint8_t qos;
+    bool    retain;
+
+    /* The message has a Message Expiry Interval of expiry_s.  Only headers_read() uses these two;
+     * headers_write() takes the expiry from `properties`. */
+    bool     expires;
+    uint32_t expiry_s;
+
+    /* Hash of the publisher's client id where No Local, QoS 2 or a will needs it; otherwise 0. */
+    uint64_t publisher;
+
+    /* The will's id, if one broker published this will for a client of another broker
+     * (cluster/wills.h); otherwise 0. */
+    uint64_t will;
+
+    /* Packet id of a QoS 2 publish whose session outlives its connection; otherwise 0. */
+    uint16_t id;
+
+    /* Properties, encoded as in a packet.  headers_read() leaves out the expiry. */
+    struct str properties;
 };
 
-/* Append.  LIMIT: more than HEADERS_BYTES_MAX. */
+/* Appends the headers for `meta` to `out`.  Returns LIMIT, and appends nothing, if they would
+ * exceed HEADERS_BYTES_MAX.  The meta-* copy of a user property is simply left out if it does not
+ * fit. */
 MUST_USE enum err headers_write(struct buf *out, const struct mqtt_meta *meta);
-/* Append those of a will, and whose it is, so that the client's own broker knows it. */
+
+/* Appends the headers of a will to `out`, and adds the hash of the client id and the will's id to
+ * the hidden header.  By these, the client's own broker recognizes the will.  If they might not fit
+ * into HEADERS_BYTES_MAX, the headers are appended unchanged. */
 void headers_write_will(struct buf *out, struct str headers, uint64_t client, uint64_t will);
-/* The properties are put into `room`, which is emptied before.  Headers that make no sense are
- * left out: other programs can store them. */
+
+/* Fills *meta from the headers of a stored message.  meta->properties points into `room`, whose old
+ * contents are overwritten.  Invalid headers are ignored, because other programs can store any
+ * headers. */
 void headers_read(struct str headers, struct buf *room, struct mqtt_meta *meta);
 
 #endif

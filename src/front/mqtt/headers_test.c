@@ -11,7 +11,8 @@ assert_text(struct str got, struct str want)
         fail_msg("'%.*s', not '%.*s'", STR_ARG(got), STR_ARG(want));
 }
 
-/* Broken if an MQTT client gets other properties than the publisher gave, or in another order. */
+/* Broken if an MQTT subscriber receives different properties than the publisher set, or in a
+ * different order. */
 static void
 properties_come_back(void **state)
 {
@@ -66,7 +67,7 @@ properties_come_back(void **state)
     buf_fini(&room);
 }
 
-/* Broken if an MQTT client does not see what an HTTP client said of its message. */
+/* Broken if an MQTT subscriber does not see the headers that an HTTP publisher set. */
 static void
 headers_of_http_become_properties(void **state)
 {
@@ -117,8 +118,8 @@ nonsense_is_left_out(void **state)
     buf_fini(&room);
 }
 
-/* Broken if the broker of a connected client did not know its will again, or if the will that
- * others get said something else than the client did. */
+/* Broken if the broker of a connected client does not recognize that client's will, or if marking
+ * the will changes what subscribers receive. */
 static void
 a_will_says_whose_it_is(void **state)
 {
@@ -158,7 +159,8 @@ a_will_says_whose_it_is(void **state)
     buf_fini(&room);
 }
 
-/* Broken if a will with the longest headers got lost, since its mark makes them longer. */
+/* Broken if a will with the longest possible headers is lost because marking it makes them
+ * longer. */
 static void
 a_will_with_long_headers_has_no_mark(void **state)
 {

@@ -1,4 +1,12 @@
-/* Words of wish.past: "earliest", a cursor, or "@" and milliseconds since 1970. */
+/* history.c - reads history for the subscriptions of a session; see history.h.
+ *
+ * subscription.history holds the start as text: "earliest", a cursor, or "@" and milliseconds since
+ * 1970.  A subscription goes through these states:
+ *
+ *     pending    `history` is set
+ *     reading    is_reading_history: the subscription is part of the current pass over the log
+ *     sent       is_history_sent: the pass has ended, but messages of history are still in flight
+ *     finished   `history` is NULL */
 #include "front/mqtt/history.h"
 
 #include "base/mem.h"
@@ -8,14 +16,17 @@
 #include "front/render.h"
 
 enum {
-    FILTERS_PER_READ =
-        1000, /* filters that are read together: more would take the turn of others */
-    PROGRESS_FILTERS_MAX = 16,  /* ... whose records are written again as the client reads */
-    SINCE_STEP_MS        = 100, /* in these steps, so that filters of one packet ask for the same */
+    /* The most filters in one pass.  More would make other clients wait. */
+    FILTERS_PER_READ = 1000,
+    /* The most filters in a pass whose progress is saved, since each needs its record rewritten. */
+    PROGRESS_FILTERS_MAX = 16,
+    /* Start times are rounded to this step, so that the filters of one packet get the same
+     * start. */
+    SINCE_STEP_MS = 100,
 };
 #define SINCE_MS_MAX (UINT64_C(100000) * 86400000) /* 100000 days, as over HTTP */
 
-/* ---- what a client asks for ---- */
+/* ---- parsing the request ---- */
 
 bool
 mqtt_history_split_filter(struct str *filter, struct str *from)
@@ -84,13 +95,15 @@ mqtt_history_covers(const struct subscription *subscription, const struct entry 
     struct wall since;
     if (!subscription->history || subscription->is_reading_history ||
         subscription->is_history_sent || str_eq(str_of(subscription->history), STR("earliest")))
-        return false; /* retained messages may be older than the log */
+        return false; /* a retained message may be older than the log */
     return !parse_since(str_of(subscription->history), &since) || e->wall.ms >= since.ms;
 }
 
 /* ---- reading ---- */
 
-/* Those that are in the past already, or all that ask for the same as the first one. */
+/* Chooses the subscriptions for a pass: those of the interrupted pass, or else the first pending
+ * subscription and all others with the same start.  Stores their filters in `filter`, and returns
+ * their number. */
 static uint32_t
 choose_filters(struct mqtt_session *s, struct str *filter)
 {
@@ -112,7 +125,8 @@ choose_filters(struct mqtt_session *s, struct str *filter)
     return count;
 }
 
-/* NOTFOUND: it makes no sense; another broker may have said so. */
+/* Opens the reader at the interrupted position, or else at the start in `history`.  Returns
+ * NOTFOUND if that start is invalid, which is possible if it came from another broker. */
 static enum err
 open_reader(struct conn *c, struct mqtt_history *p, struct str history, struct subscribe_args *args)
 {
@@ -135,6 +149,7 @@ open_reader(struct conn *c, struct mqtt_history *p, struct str history, struct s
     return e;
 }
 
+/* Changes the start of a subscription's history, also in the saved session and in the record. */
 static void
 set_history(struct mqtt_session *s, struct subscription *subscription, struct str history)
 {
@@ -144,7 +159,9 @@ set_history(struct mqtt_session *s, struct subscription *subscription, struct st
     mqtt_records_update(s);
 }
 
-/* For other brokers, and after a restart: the history goes on at `seen`. */
+/* Makes `seen` the start of the subscriptions in the current pass, so that another broker, or this
+ * one after a restart, continues there.  The cursor is moved back before any unacknowledged
+ * message. */
 static void
 save_cursor(struct mqtt_session *s, struct vector *seen, uint64_t stamp)
 {
@@ -185,7 +202,8 @@ mqtt_history_finish_if_acked(struct mqtt_session *s)
             set_history(s, table->at[i], STR(""));
 }
 
-/* All was sent.  Behind `until`, the client gets all by the filters' own subscription. */
+/* Moves the subscriptions of a complete pass to the state "sent".  Normal delivery covers the
+ * messages from `until` on. */
 static void
 await_acknowledgements(struct mqtt_session *s)
 {
@@ -209,7 +227,8 @@ forget_flights(struct mqtt_history *p)
     p->count = p->next = 0;
 }
 
-/* What was in the past is there no more. */
+/* Ends the current pass.  Its subscriptions become "sent" if history is still in flight, and
+ * otherwise "finished". */
 static void
 end_read(struct conn *c, struct mqtt_session *s)
 {
@@ -226,14 +245,17 @@ end_read(struct conn *c, struct mqtt_session *s)
         forget_flights(&s->history);
 }
 
-/* Without history if the client may have no more subscriptions, or asked for nonsense. */
+/* Begins or continues a pass.  The chosen subscriptions get no history if the conn has reached its
+ * limit of subscriptions at the server, or if their start is invalid. */
 static void
 begin_read(struct conn *c, struct mqtt_conn *m)
 {
     struct mqtt_session  *s      = m->session;
     struct str           *filter = mem_new(FILTERS_PER_READ * sizeof *filter);
     struct subscribe_args args   = {.filter = filter, .filter_count = choose_filters(s, filter)};
-    enum err              e      = ERR_NOTFOUND; /* it dropped those that it was reading for */
+    /* The default applies if the client has unsubscribed from all filters of the interrupted
+     * pass. */
+    enum err e = ERR_NOTFOUND;
     if (args.filter_count > 0)
         e = open_reader(c, &s->history,
                         str_of(subscriptions_find(&s->subscriptions, filter[0])->history), &args);
@@ -245,7 +267,8 @@ begin_read(struct conn *c, struct mqtt_conn *m)
         end_read(c, s);
 }
 
-/* Did it come before the client did, perhaps from another broker? */
+/* Returns true if the message was already in flight when the client connected, perhaps from another
+ * broker.  The resend covers such a message. */
 static bool
 was_in_flight(struct mqtt_session *s, const struct entry *e)
 {
@@ -255,7 +278,9 @@ was_in_flight(struct mqtt_session *s, const struct entry *e)
         struct flight       *f   = flight_find(&s->flights, had->id);
         if (had->lsn != e->lsn || had->share != 0 || had->is_retained)
             continue;
-        if (f && f->lsn == e->lsn && !f->is_history) { /* it is not over yet, and history */
+        /* Count the open flight as history, so that the history is not finished before its
+         * acknowledgement. */
+        if (f && f->lsn == e->lsn && !f->is_history) {
             f->is_history = true;
             s->flights.history_count++;
         }
@@ -264,13 +289,14 @@ was_in_flight(struct mqtt_session *s, const struct entry *e)
     return false;
 }
 
+/* Sends the messages of the current pass.  Returns true if the pass has reached its end. */
 static bool
 send_until_end(struct conn *c, struct mqtt_conn *m, const struct mqtt_history *p)
 {
     struct entry e;
     while (sub_lsn(p->sub) < p->until) {
         if (!mqtt_may_send(c, m))
-            return false; /* until the client acknowledges some */
+            return false; /* until the client acknowledges a message */
         if (!server_pull(c, p->sub, &e))
             return sub_lsn(p->sub) >= p->until;
         if (e.gap_to == 0 && e.live == 0 && !was_in_flight(m->session, &e))
@@ -283,7 +309,8 @@ bool
 mqtt_history_send(struct conn *c, struct mqtt_conn *m)
 {
     struct mqtt_session *s = m->session;
-    mqtt_history_finish_if_acked(s); /* what was not acknowledged may be gone from the log */
+    /* The resend may have ended flights whose messages are gone from the log. */
+    mqtt_history_finish_if_acked(s);
     while (s->subscriptions.history_count > 0) {
         if (!s->history.sub)
             begin_read(c, m);
@@ -321,6 +348,7 @@ mqtt_history_on_disconnect(struct conn *c, struct mqtt_session *s)
     s->history.lsn = sub_lsn(s->history.sub);
     server_unsubscribe(c, s->history.sub);
     s->history.sub = NULL;
+    /* If the pass has no position yet, the next one may choose other subscriptions. */
     for (uint32_t i = 0; s->history.lsn == 0 && i < s->subscriptions.count; i++)
-        s->subscriptions.at[i]->is_reading_history = false; /* others may come first next time */
+        s->subscriptions.at[i]->is_reading_history = false;
 }

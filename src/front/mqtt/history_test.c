@@ -20,7 +20,7 @@ filters_say_from_when(void **state)
     } row[] = {
         {"$from/10m/sensors/#", "sensors/#", "10m"},
         {"$from/earliest//a", "/a", "earliest"},
-        {"$from/10m", "", "10m"}, /* no filter, which is refused */
+        {"$from/10m", "", "10m"}, /* an empty filter, refused later */
         {"$from//a", "a", ""},
     };
     struct str from, filter = STR("sensors/#");
@@ -34,8 +34,8 @@ filters_say_from_when(void **state)
     }
 }
 
-/* Broken if a new subscriber got a retained message twice, or a state that is older than the
- * history not at all. */
+/* Broken if a new subscriber receives a retained message twice, or misses one that is older than
+ * the history. */
 static void
 history_has_what_is_retained(void **state)
 {

@@ -1,5 +1,9 @@
-/* MQTT on a conn: packets where they lie in the input, one after another.  One that cannot be
- * carried out now stays there, parsing stops, and resume() begins with it again. */
+/* mqtt.c - the callbacks (struct front) of an MQTT conn, and the loop over its incoming packets.
+ *
+ * Packets are parsed where they lie in the input, and are handled one after another.  Bytes are
+ * copied to mqtt_conn.in only if a packet is incomplete or has to wait.  A handler that cannot
+ * finish now returns BUSY.  The packet then stays in the input, the conn stops reading, and
+ * front_resume() later begins with the same packet. */
 #include "front/mqtt/mqtt.h"
 
 #include "base/check.h"
@@ -9,10 +13,14 @@
 #include "front/websocket.h"
 
 enum {
-    KEEP_BYTES           = 64 << 10, /* of input memory, once it is empty */
-    SMALL_BYTES          = 1024,
-    SMALL_PER_CLOCK_READ = 4,       /* publishes that cost no more than to ask for the time */
-    READ_SLACK_BYTES     = 1 << 20, /* of what is read at once, behind a packet that is not whole */
+    /* An empty input buffer is freed if it is larger than this. */
+    KEEP_BYTES  = 64 << 10,
+    SMALL_BYTES = 1024,
+    /* The clock is read only once for this many publishes of up to SMALL_BYTES, because reading it
+     * costs as much as handling them. */
+    SMALL_PER_CLOCK_READ = 4,
+    /* Room in the input buffer for the bytes that one read brings after an incomplete packet. */
+    READ_SLACK_BYTES = 1 << 20,
 };
 
 /* ---- packets ---- */
@@ -46,10 +54,11 @@ handle_disconnect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet 
         m->session->expiry_s = expiry.number;
     }
     mqtt_session_detach(c, m, p->reason != MQTT_SUCCESS);
-    return ERR_REFUSED; /* nothing more is taken */
+    return ERR_REFUSED; /* closes the conn */
 }
 
-/* BUSY: it stays where it is.  Others end the conn. */
+/* Handles one packet.  BUSY means that the packet must stay in the input and be handled again.  Any
+ * other error closes the conn. */
 static enum err
 handle_packet(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 {
@@ -105,8 +114,9 @@ count_received(struct mqtt_traffic *t, const struct mqtt_packet *p, size_t bytes
     t->publish_bytes_received += p->publish.payload.n;
 }
 
-/* A long PUBLISH of the input, which `rest` begins with: its memory goes along with the message, so
- * what follows is copied first.  STALE: it did, and the input begins anew. */
+/* Handles a large PUBLISH that lies in m->in.  The message may take over that buffer's memory, so
+ * the input after the packet, `behind`, is first copied to a new buffer.  Returns STALE if the
+ * memory was taken over: the packet is then handled, and m->in is the new buffer. */
 static enum err
 handle_large_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
                      struct str behind)
@@ -125,8 +135,13 @@ handle_large_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_pack
     return ERR_STALE;
 }
 
-/* Take what can be taken from the front of `in`.  MORE: all that is whole; BUSY; STALE: see above;
- * others end the conn. */
+/* Handles the packets at the start of `in`, and sets *taken to the number of bytes consumed.
+ *
+ *     MORE    all complete packets are handled
+ *     BUSY    the next packet has to wait, or the conn has used up its turn
+ *     STALE   m->in was replaced (see handle_large_publish()); call again with the new buffer
+ *
+ * Any other result closes the conn. */
 static enum err
 handle_packets(struct conn *c, struct mqtt_conn *m, struct str in, size_t *taken)
 {
@@ -168,6 +183,7 @@ handle_packets(struct conn *c, struct mqtt_conn *m, struct str in, size_t *taken
     }
 }
 
+/* Converts a result of handle_packets() to one for the server, and pauses the conn on BUSY. */
 static enum err
 pause_if_busy(struct conn *c, struct mqtt_conn *m, enum err e)
 {
@@ -212,7 +228,7 @@ front_open_web(struct conn *c)
     front_open(c);
     struct mqtt_conn *m = conn_state(c);
     m->web              = websocket_new();
-    m->web_framed       = conn_out(c)->n; /* the answer to the handshake */
+    m->web_framed       = conn_out(c)->n; /* the handshake's response needs no frame */
 }
 
 enum err
@@ -221,7 +237,8 @@ mqtt_receive(struct conn *c, struct str s)
     struct mqtt_conn *m = conn_state(c);
     m->last_input_at    = server_now(conn_server(c));
     size_t missing      = mqtt_missing_bytes(c);
-    if (missing > 0 && missing < s.n) { /* then what follows need not be copied */
+    /* Complete the buffered packet first, so that the bytes after it need not be copied. */
+    if (missing > 0 && missing < s.n) {
         CHECK(buf_add(&m->in, str_cut(s, 0, missing)) == ERR_OK);
         enum err e = handle_buffered(c, m);
         if (e != ERR_OK)
@@ -239,7 +256,7 @@ mqtt_receive(struct conn *c, struct str s)
         return ERR_OK;
     bool is_fresh = m->in.n > 0 && !m->is_paused;
     if (buf_add(&m->in, s) != ERR_OK)
-        return ERR_LIMIT; /* only by reading on while paused */
+        return ERR_LIMIT; /* possible only if input arrives while the conn is paused */
     return is_fresh ? handle_buffered(c, m) : ERR_OK;
 }
 
@@ -270,8 +287,9 @@ front_resume(struct conn *c)
         mqtt_release(m->session);
     }
     if (m->is_paused) {
-        m->is_paused     = false;
-        m->last_input_at = server_now(conn_server(c)); /* what it sent since may wait to be read */
+        m->is_paused = false;
+        /* Restart the keep-alive, because the client's packets may have been waiting unread. */
+        m->last_input_at = server_now(conn_server(c));
         conn_unpause(c);
         enum err e = handle_buffered(c, m);
         if (e != ERR_OK)
@@ -299,22 +317,23 @@ front_deadline(struct conn *c)
 {
     struct mqtt_conn *m   = conn_state(c);
     struct mono       end = mono_after(m->last_input_at, m->keep_alive_ms);
-    if (!m->session && m->is_paused) { /* CONNECT is here, and waits for other brokers */
+    if (!m->session && m->is_paused) { /* CONNECT has arrived, and waits for other brokers */
         conn_deadline(c, mono_after(server_now(conn_server(c)), mqtt_limits_of(c)->connect_ms));
         return;
     }
-    if (conn_waits_for_memory(c) || m->is_paused) /* it is not read: the delay is ours */
+    /* While the broker does not read the conn, the silence is not the client's fault. */
+    if (conn_waits_for_memory(c) || m->is_paused)
         end = mono_after(server_now(conn_server(c)), m->keep_alive_ms);
     if (m->session && !mono_reached(server_now(conn_server(c)), end)) {
         conn_deadline(c, end);
         return;
     }
     enum err e = mqtt_fail(c, m, MQTT_KEEP_ALIVE_TIMEOUT);
-    (void)e; /* it ends in any case */
+    (void)e; /* the conn closes in any case */
     conn_finish(c);
 }
 
-/* A client that still has its session did nothing to end it. */
+/* If the conn still has its session here, it was not the client that ended the connection. */
 void
 mqtt_on_finishing(struct conn *c)
 {
@@ -325,7 +344,8 @@ mqtt_on_finishing(struct conn *c)
     mqtt_session_detach(c, m, true);
 }
 
-/* A client without a session has yet to get its CONNACK, and its login is checked right before. */
+/* Disconnects a client whose user was changed or removed.  A conn without a session can stay,
+ * because its login is checked again just before CONNACK. */
 static void
 front_user_changed(struct conn *c)
 {
@@ -333,11 +353,12 @@ front_user_changed(struct conn *c)
     if (!m->session)
         return;
     enum err e = mqtt_fail(c, m, MQTT_NOT_AUTHORIZED);
-    (void)e; /* it ends in any case */
+    (void)e; /* the conn closes in any case */
     conn_finish(c);
 }
 
-/* Nothing more can be said to the client. */
+/* Records the outcome of a publish for a conn that is closing, and can no longer be sent the
+ * acknowledgement. */
 static void
 front_missed(struct conn *c, uint64_t ref, const struct outcome *o)
 {

@@ -1,13 +1,29 @@
-/* mqtt.h - MQTT on a conn, among the files of this folder: docs/MQTT.md.
+/* mqtt.h - the state of the MQTT server, shared by the files of this folder.  docs/MQTT.md
+ * describes the behaviour that clients see.
  *
- * Three things live for different times:
- *   mqtt_conn      from the first byte of a connection to its end: aliases, acknowledgements due
- *   mqtt_session   of a client identifier, across its connections: filters, what is in flight, and,
- *                  while the client is away, its place in the log; no message is copied for it
- *   timer          of a session without a connection: its will is due, or its end
+ * An MQTT client may disconnect and later continue where it stopped, so the state is divided by how
+ * long it lives:
  *
- * A conn without a session has not connected yet, or is over: it was refused, said DISCONNECT, or
- * another connection took its session. */
+ *     struct mqtt_conn      one connection: buffers, topic aliases, queued acknowledgements
+ *     struct mqtt_session   one client id, across its connections: subscriptions, messages in
+ *                           flight, the will, and the client's position in the log
+ *     struct mqtt_server    the process: all sessions, and scratch memory
+ *
+ * A session has no queue of its own.  All messages are in the broker's log, numbered by their lsn
+ * (log sequence number).  The session of an offline client only remembers an lsn, and delivery
+ * continues from there when the client reconnects.  Meanwhile a timer publishes the will and ends
+ * the session when their delays are over.
+ *
+ * CONNECT attaches a conn to a session, so that each points to the other.  A conn without a session
+ * has either not connected yet, or is closing: the broker refused it, the client sent DISCONNECT,
+ * or another connection took the session.
+ *
+ * A session that outlives its connection is also kept in two other forms.  The "saved session" on
+ * this broker's disk survives a restart (persist/save.h).  Its "records" are replicated to all
+ * brokers, so that another broker can take the session over (cluster/records.h).
+ *
+ * In this folder, `c` is the server's protocol-independent conn, and `m` is its struct mqtt_conn.
+ * A `reason` is a reason code of MQTT 5.0 (enum mqtt_reason). */
 #ifndef FRONT_MQTT_MQTT_H
 #define FRONT_MQTT_MQTT_H
 
@@ -35,146 +51,335 @@
 #include "front/take.h"
 
 enum {
-    MQTT_ALIASES_MAX = 32, /* in each direction: 0x94 */
+    /* Topic aliases in each direction.  A client that uses a higher alias gets reason code 0x94. */
+    MQTT_ALIASES_MAX = 32,
 };
-#define MQTT_NEVER_ENDS UINT32_MAX /* a session's expiry */
+
+/* The Session Expiry Interval of a session that never expires. */
+#define MQTT_NEVER_ENDS UINT32_MAX
 
 /* ---- a session ---- */
 
+/* A will message, ready to be published.  The strings are in the same allocation as the struct. */
 struct stored_will {
-    struct str topic, headers, body, user; /* lie behind it; in whose name it is published */
-    uint32_t   delay_s;
+    /* `user` is the user in whose name the broker publishes the will. */
+    struct str topic, headers, body, user;
+    uint32_t   delay_s; /* Will Delay Interval */
 };
 
 struct mqtt_session {
-    struct server          *server;
-    struct str              client; /* its identifier; lies behind it */
-    uint64_t                hash;
-    uint64_t                id;   /* random: that of another session of the client is another */
-    struct conn            *conn; /* NULL: the client is away */
-    struct subscriptions    subscriptions;
-    struct subscriptions    shared;         /* by the whole text, with $share */
-    struct subscriptions    resend_filters; /* filters that only what is in flight may still need */
-    struct retained_sender *retained;       /* NULL: none are to be sent */
-    struct mqtt_history     history;
-    struct flights          flights;
-    uint8_t      *awaiting_pubrel; /* a bit for each identifier that waits for PUBREL; or NULL */
-    uint32_t      awaiting_pubrel_count;
-    struct list   unanswered; /* publishes of earlier conns without an answer: qos2_dedup.h */
-    uint32_t      expiry_s;
-    bool          has_no_local; /* among its filters, now or before */
-    uint64_t      lsn;          /* while it is away: from there on nothing was sent to it */
-    struct vector seen;         /* while resumes_by_vector: it goes on behind this ... */
-    uint64_t      seen_stamp;   /* ... as behind a cursor */
-    uint64_t      stamp;        /* when its client connected, as Lamport time; 0: not known */
-    struct stored_will  *will, *birth;     /* NULL: none; what its client said last on that topic */
-    struct mono          will_at, ends_at; /* while it is away */
-    struct loop_timer    timer;
-    struct wall          left_at;         /* when it went away; of a session that the disk told */
-    uint64_t             qos0_from_lsn;   /* messages of QoS 0 before it count as sent */
-    uint64_t             pubrel_scan_lsn; /* its note knows of the client's publishes before it */
-    struct list          save_link, commit_link; /* in lists of mqtt_notes */
-    struct list          sys_link;               /* in mqtt_sys.readers */
-    struct list          record_link, will_link; /* in mqtt_promises.due, mqtt_wills.due */
-    struct mqtt_position position;               /* where it goes on if this broker dies */
-    struct mqtt_replica  replica;
-    uint64_t             dedup_stamp; /* publishes of its client at other brokers: qos2_dedup.h */
-    uint64_t             will_id;     /* in the key of its will; 0: it is to have no record */
-    bool                 has_will_record;      /* there is one */
-    bool                 has_record;           /* there is a record of it */
-    uint64_t             record_publish_count; /* own_publishes.taken with its last record */
-    bool                 is_save_urgent;       /* `noting` is in mqtt_notes.now */
-    bool                 is_saving;            /* its note is being written */
-    bool                 is_saved;             /* it has a note */
-    bool                 has_saved_will;
-    bool                 has_saved_seen;
-    bool        resumes_by_vector; /* from another broker, and not yet where `lsn` says it all */
-    bool        is_restored;       /* from a note, and its client did not come back yet */
-    bool        is_lent;           /* another broker has it; this is left in case that dies */
-    bool        resends_retained;
-    bool        connected_in_partition; /* while a broker was out of reach: wills.c */
-    bool        owes_birth;             /* its client's state is to be said once more */
-    uint64_t    birth_stamp;            /* of `birth`, at least; 0: it said none */
+    struct server *server;
+    struct str     client; /* client id; in the same allocation */
+    uint64_t       hash;   /* hash of the client id */
+
+    /* Random id, which tells this session from other sessions with the same client id. */
+    uint64_t     id;
+    struct conn *conn; /* NULL while the client is offline */
+
+    /* The subscriptions that are not shared. */
+    struct subscriptions subscriptions;
+
+    /* The shared subscriptions, keyed by their whole text, "$share/NAME/FILTER". */
+    struct subscriptions shared;
+
+    /* Filters that are needed only to find messages in flight in the log again, such as filters
+     * from which the client has unsubscribed. */
+    struct subscriptions resend_filters;
+
+    /* Sends retained messages for new subscriptions; NULL if none are pending. */
+    struct retained_sender *retained;
+
+    /* Progress in sending history. */
+    struct mqtt_history history;
+
+    /* Messages in flight to the client. */
+    struct flights flights;
+
+    /* A bitmap of the packet ids of the client's QoS 2 publishes that await PUBREL (may be NULL if
+     * there are none), and the number of bits that are set. */
+    uint8_t *awaiting_pubrel;
+    uint32_t awaiting_pubrel_count;
+
+    /* QoS 2 publishes of earlier conns whose outcome is not known yet (cluster/qos2_dedup.h). */
+    struct list unanswered;
+
+    /* Session Expiry Interval; 0 if the session ends with its connection. */
+    uint32_t expiry_s;
+
+    /* A subscription has, or had, the No Local option, so the client's publishes must be marked
+     * with their publisher. */
+    bool has_no_local;
+
+    /* While the client is offline: the first lsn that was not sent to it. */
+    uint64_t lsn;
+
+    /* While resumes_by_vector is set, `seen` and `seen_stamp` replace `lsn`.  Together they form a
+     * cursor, and delivery continues after that cursor. */
+    struct vector seen;
+    uint64_t      seen_stamp;
+
+    /* Lamport time at which the client connected; 0 if unknown. */
+    uint64_t stamp;
+
+    /* The will, and the "birth": the client's last message to the will's topic, such as "online".
+     * The broker publishes the birth again if the will was sent by mistake (cluster/wills.h).
+     * Either may be NULL. */
+    struct stored_will *will, *birth;
+
+    /* While the client is offline: when the will is due and when the session expires, and the timer
+     * for both. */
+    struct mono       will_at, ends_at;
+    struct loop_timer timer;
+
+    /* When the client disconnected.  This is wall-clock time, so it stays valid across a
+     * restart. */
+    struct wall left_at;
+
+    /* QoS 0 messages before this lsn are skipped, because the previous process may have sent
+     * them. */
+    uint64_t qos0_from_lsn;
+
+    /* Used at startup: the saved session accounts for the client's QoS 2 publishes before this
+     * lsn. */
+    uint64_t pubrel_scan_lsn;
+
+    /* Links in the saver's lists (persist/save.h): of changed sessions, and of sessions that wait
+     * for the current commit. */
+    struct list save_link, commit_link;
+
+    /* Link in mqtt_sys.readers. */
+    struct list sys_link;
+
+    /* Links in mqtt_records.due and mqtt_wills.due, while a record has yet to be published. */
+    struct list record_link, will_link;
+
+    /* Where the client continues if this broker dies (cluster/checkpoint.h). */
+    struct mqtt_position position;
+
+    /* State of the copy of the QoS 2 handshakes at another broker (cluster/qos2_replica.h). */
+    struct mqtt_replica replica;
+
+    /* The session accounts for the client's QoS 2 publishes up to this Lamport time.  Later ones,
+     * which another broker stored, may still await PUBREL (cluster/qos2_dedup.h). */
+    uint64_t dedup_stamp;
+
+    /* The id in the key of the will's record; 0 if the will is not to have a record. */
+    uint64_t will_id;
+
+    /* The will's record was published. */
+    bool has_will_record;
+
+    /* The session's record was published. */
+    bool has_record;
+
+    /* The number of the broker's own publishes (own_publishes.taken) just after the session's last
+     * record.  The record's outcome is known once that many publishes are answered. */
+    uint64_t record_publish_count;
+
+    /* save_link is in mqtt_saver.now: output to the client is held until the session is saved. */
+    bool is_save_urgent;
+
+    /* The session is part of the commit that is being written. */
+    bool is_saving;
+
+    /* These three flags say whether the session, its will and `seen` have a row on disk. */
+    bool is_saved;
+    bool has_saved_will;
+    bool has_saved_seen;
+
+    /* The client's position is `seen`, because no lsn of this broker's log can express it yet.
+     * Brokers order their logs differently, so this is the case after a takeover. */
+    bool resumes_by_vector;
+
+    /* The session was restored at startup, and its client has not reconnected since. */
+    bool is_restored;
+
+    /* Another broker has taken the session over.  This copy remains for a while, in case that
+     * broker dies. */
+    bool is_lent;
+
+    /* Used at startup: the saved session had not yet received all of its retained messages. */
+    bool resends_retained;
+
+    /* The client connected while some broker was unreachable (cluster/wills.c). */
+    bool connected_in_partition;
+
+    /* Publishing the birth again has failed, and must be retried. */
+    bool owes_birth;
+
+    /* A lower bound of the birth's Lamport time; 0 if the client has published none. */
+    uint64_t birth_stamp;
+
+    /* When the client last connected. */
     struct mono connected_at;
+
+    /* The user to whom the session belongs. */
     struct mqtt_owner owner;
 };
 
 /* ---- a connection ---- */
 
-/* What is to be said of a publish, in the order in which they came. */
+/* The acknowledgement that the broker owes for one publish.  Acknowledgements are queued, so that
+ * the client receives them in the order of its publishes. */
 struct queued_ack {
-    enum mqtt_type type; /* PUBACK, PUBREC; MQTT_WILL: nothing */
-    uint16_t       id;
+    enum mqtt_type type; /* PUBACK or PUBREC; MQTT_WILL if no packet is to be sent */
+    uint16_t       id;   /* packet id */
     uint8_t        reason;
-    bool           is_known; /* else it waits for the disk */
-    bool           has_failed;
-    bool           is_repeated; /* it waits for a publish of an earlier conn: qos2_dedup.h */
+    bool           is_known;   /* false while the publish waits for the disk */
+    bool           has_failed; /* the broker failed to store the message */
+
+    /* The publish repeats one of an earlier conn, and waits for that outcome
+     * (cluster/qos2_dedup.h). */
+    bool is_repeated;
 };
 
-/* Messages that a client may have, to be sent again to it; see deliver.c. */
+/* Progress in resending the messages that were in flight when the client reconnected; see
+ * deliver.c. */
 struct resend {
-    struct flight *at; /* NULL: all is done */
-    uint32_t       next, count;
-    uint64_t       last;  /* lsn of the last message that is to be sent resend; 0: there is none */
-    uint64_t       until; /* the lsn from which on all is new to the client */
-    bool           rewinds; /* a share had sent some from behind `until`: first come all of these,
-                             * then what is new, from `until` on */
+    struct flight *at;          /* copies of the flights, in log order; NULL when all are resent */
+    uint32_t       next, count; /* index of the next flight in `at`, and length of `at` */
+    uint64_t       last;        /* lsn of the last message to resend; 0 if there is none */
+
+    /* Messages from this lsn on are new to the client.  0 if mqtt_session.seen holds that
+     * position. */
+    uint64_t until;
+
+    /* The broker first resends all flights and then subscribes again at `until`.  This is necessary
+     * if a flight lies at or after `until`, as one of a shared subscription can, or if history is
+     * pending. */
+    bool rewinds;
 };
 
-/* Do all filters ask for QoS 0, and the client for nothing of its own?  Then what one such client
- * is sent is what each other gets that has the same filters; runs.h. */
+/* Says whether a conn can use the cache of encoded output (front/encoded_output.h).  It can if all
+ * subscriptions have QoS 0 and the client needs nothing individual in its packets, such as topic
+ * aliases.  All such clients with the same filters receive the same bytes. */
 struct cache_eligibility {
-    uint64_t           lsn; /* from there on */
+    uint64_t           lsn; /* the cache applies from this lsn on */
     enum output_format format;
-    bool               is_known, is_eligible;
+
+    /* is_known is false if the other members must be computed again. */
+    bool is_known, is_eligible;
 };
 
 struct mqtt_conn {
-    struct mqtt_session  *session;        /* NULL: not connected yet, or over */
-    struct sub           *sub;            /* NULL: the session has no filters */
-    struct buf            in;             /* not taken yet */
-    struct websocket     *web;            /* NULL: none is around it */
-    size_t                web_framed;     /* bytes of conn_out() that are in frames */
-    size_t                released_bytes; /* ... and behind them, that wait for no note */
-    struct buf            held;           /* written, and waits for a note: save.h */
-    struct large_body     held_large;     /* of them the last long one; blob NULL: none */
-    size_t                held_large_at;
-    size_t                held_saving_bytes; /* of these, for the one that is being written */
-    struct buf           *large_in; /* `in`, if a long PUBLISH is carried out from there; or NULL */
-    struct mqtt_takeover *takeover; /* of a CONNECT: takeover.c */
-    struct filter_request
-                       *filter_request; /* a SUBSCRIBE or UNSUBSCRIBE that takes several turns... */
-    size_t              filter_request_bytes; /* ... and is so long */
-    struct resubscribe *resubscribe; /* the session's filters come back; NULL: all are there */
-    struct queued_ack  *acks;        /* a ring; both numbers only rise; index = number % ack_cap */
-    uint64_t            ack_first, ack_next;
-    uint32_t            ack_cap;
-    struct resend       resend;               /* while is_resending */
-    struct str         *alias_in, *alias_out; /* topics of the numbers from 1 on; or NULL */
-    uint16_t            alias_out_count, alias_out_max;
-    struct mono         last_input_at;
-    uint32_t            keep_alive_ms;      /* 0: never */
-    uint32_t            bytes_max;          /* of a packet to the client */
-    uint32_t            quota, quota_max;   /* messages that may be in flight to the client */
-    uint32_t            incoming_in_flight; /* publishes of the client with QoS 1 and 2 */
-    uint8_t             version;
-    uint8_t             fail_reason; /* resume() ends the conn for this reason; 0: it does not */
-    bool                is_bridge, is_paused;
-    bool                has_refused; /* a message of the client; the log tells of the first */
-    bool is_resending; /* ... and `sub` has the filters in session.finishing as well */
+    /* NULL before CONNECT, and while the conn closes. */
+    struct mqtt_session *session;
+
+    /* The one subscription at the server that reads the log for all of the session's filters; NULL
+     * if there are none. */
+    struct sub *sub;
+
+    /* Input that is not handled yet. */
+    struct buf in;
+
+    /* NULL unless the client uses WebSocket. */
+    struct websocket *web;
+
+    /* Bytes at the start of conn_out() that are already in WebSocket frames. */
+    size_t web_framed;
+
+    /* Bytes of conn_out(), after the framed ones, that were held before and may now be sent. */
+    size_t released_bytes;
+
+    /* Encoded packets that must not be sent until the session is saved (persist/save.h). */
+    struct buf held;
+
+    /* A large payload that is held by reference (its blob is NULL if there is none), and the offset
+     * in `held` at which it belongs. */
+    struct large_body held_large;
+    size_t            held_large_at;
+
+    /* Bytes at the start of `held` that the current commit will release. */
+    size_t held_saving_bytes;
+
+    /* Points to `in` while a large PUBLISH is handled from that buffer, so that the message can
+     * take over the memory; otherwise NULL. */
+    struct buf *large_in;
+
+    /* State of a CONNECT that asks other brokers for its session (cluster/takeover.c). */
+    struct mqtt_takeover *takeover;
+
+    /* A SUBSCRIBE or UNSUBSCRIBE that takes several turns of the loop, and the length of its
+     * packet. */
+    struct filter_request *filter_request;
+    size_t                 filter_request_bytes;
+
+    /* Filters of a resumed session that the server does not know yet; NULL once it knows all. */
+    struct resubscribe *resubscribe;
+
+    /* A ring of the acknowledgements numbered from ack_first to ack_next - 1.  Both numbers only
+     * rise, and an acknowledgement is at index number % ack_cap. */
+    struct queued_ack *acks;
+    uint64_t           ack_first, ack_next;
+    uint32_t           ack_cap;
+
+    /* Valid while is_resending is set. */
+    struct resend resend;
+
+    /* The topics of the aliases from and to the client, at index alias - 1.  Each is NULL until its
+     * first use. */
+    struct str *alias_in, *alias_out;
+    uint16_t    alias_out_count, alias_out_max;
+
+    /* When the client last sent bytes. */
+    struct mono last_input_at;
+
+    /* Longest silence of the client before the broker disconnects it; 0 for no limit. */
+    uint32_t keep_alive_ms;
+
+    /* The client's Maximum Packet Size. */
+    uint32_t bytes_max;
+
+    /* How many more messages may be in flight to the client, and its Receive Maximum. */
+    uint32_t quota, quota_max;
+
+    /* The client's publishes with QoS 1 or 2 whose handshakes are not complete. */
+    uint32_t incoming_in_flight;
+
+    /* MQTT_3_1 to MQTT_5; 0 before CONNECT. */
+    uint8_t version;
+
+    /* If not 0, the next resume() closes the conn with this reason code. */
+    uint8_t fail_reason;
+
+    /* is_bridge: the client is a Mosquitto bridge.  is_paused: the conn is not read, because a
+     * packet has to wait. */
+    bool is_bridge, is_paused;
+
+    /* The broker has refused a publish of this conn.  Later refusals are logged only at debug
+     * level. */
+    bool has_refused;
+
+    /* The resend is not complete, and `sub` also has the session's resend_filters. */
+    bool is_resending;
+
+    /* Whether the conn can use the cache of encoded output. */
     struct cache_eligibility cache;
 };
 
-/* What all conns share: memory for one call, and the sessions by client. */
+/* The state that all MQTT conns of the process share. */
 struct mqtt_server {
-    struct server          *server;
-    struct map              sessions, shares;
-    uint32_t                last_share_number;
-    uint64_t                random_count;        /* that were made */
-    uint64_t                retained_read_count; /* for retained messages */
-    struct mqtt_counts      counts;              /* but for `sessions`, which are counted above */
-    struct buf              text, payload, own_properties;
-    struct mqtt_match       match;
+    struct server *server;
+
+    /* Sessions by client id, and shares by their whole text. */
+    struct map sessions, shares;
+    uint32_t   last_share_number;
+
+    /* Calls of mqtt_random() so far. */
+    uint64_t random_count;
+
+    /* Requests for a page of retained messages so far; gives each request its serial. */
+    uint64_t retained_read_count;
+
+    /* Except for counts.sessions, which mqtt_server_counts() takes from the map. */
+    struct mqtt_counts counts;
+
+    /* Three buffers and a match as scratch memory, which any call into this folder may
+     * overwrite. */
+    struct buf        text, payload, own_properties;
+    struct mqtt_match match;
+
+    /* The state of the modules in persist/, cluster/ and share/, and of sys.h and owner.h. */
     struct mqtt_saver       saver;
     struct mqtt_records     records;
     struct mqtt_checkpoint  checkpoint;
@@ -198,7 +403,7 @@ mqtt_limits_of(const struct conn *c)
     return &server_facts(conn_server(c))->mqtt;
 }
 
-/* Messages with QoS 1 or 2 that a client may have unacknowledged. */
+/* Returns the broker's limit on unacknowledged messages with QoS 1 or 2 to one client. */
 static inline uint32_t
 mqtt_flights_max(const struct conn *c)
 {
@@ -208,80 +413,134 @@ mqtt_flights_max(const struct conn *c)
 
 /* ---- mqtt.c ---- */
 
-/* Say why where the version can, and end it; what this returns ends the conn. */
+/* Ends the connection because of an error.  If the conn has a session, this logs the reason, sends
+ * DISCONNECT (MQTT 5.0 only), and detaches the session so that its will is published.  Always
+ * returns PROTO, which the caller passes on to the server to close the conn. */
 MUST_USE enum err mqtt_fail(struct conn *c, struct mqtt_conn *m, uint8_t reason);
-/* The same, and the log says why in these words. */
+
+/* Like mqtt_fail(), but logs `why` instead of the name of the reason code. */
 MUST_USE enum err mqtt_fail_with_text(struct conn *c, struct mqtt_conn *m, uint8_t reason,
                                       const char *why);
 
-/* What both fronts do with a client's bytes, and at the end. */
+/* Handles the next bytes of the client's MQTT stream, and buffers those that cannot be handled yet.
+ * Any result but OK closes the conn. */
 MUST_USE enum err mqtt_receive(struct conn *c, struct str s);
-void              mqtt_on_finishing(struct conn *c);
 
-/* ---- web.c: over WebSocket (section 6) ---- */
+/* Called before the conn closes.  If the broker is shutting down, this sends DISCONNECT and
+ * detaches the session. */
+void mqtt_on_finishing(struct conn *c);
 
+/* ---- web.c: callbacks of struct front for MQTT over WebSocket (MQTT 5.0, section 6) ---- */
+
+/* Unwraps the WebSocket frames in `s`, and passes their payload to mqtt_receive().  Any result but
+ * OK closes the conn. */
 MUST_USE enum err mqtt_web_receive(struct conn *c, struct str s);
-void              mqtt_web_on_flush(struct conn *c, struct buf *out);
-void              mqtt_web_on_finishing(struct conn *c);
+
+/* Wraps each packet of the conn's output in a frame, just before the output is sent. */
+void mqtt_web_on_flush(struct conn *c, struct buf *out);
+
+/* Calls mqtt_on_finishing(), frames the remaining output, and ends the WebSocket. */
+void mqtt_web_on_finishing(struct conn *c);
 
 /* ---- session.c ---- */
 
-/* Another number at each call, at each start and at each broker. */
-uint64_t             mqtt_random(struct mqtt_server *mqtt);
+/* Returns a number that differs between calls, processes and brokers.  It is a hash of a counter,
+ * the time and the port, and is not fit for secrets. */
+uint64_t mqtt_random(struct mqtt_server *mqtt);
+
+/* Returns the session with this client id, or NULL. */
 struct mqtt_session *mqtt_session_find(const struct mqtt_server *mqtt, struct str client);
-/* By the hash of the client identifier. */
+
+/* Returns the session whose client id has this hash, or NULL. */
 struct mqtt_session *mqtt_session_find_by_hash(const struct mqtt_server *mqtt, uint64_t hash);
-/* NULL: there are as many as may be. */
+
+/* Creates an empty session, which the MQTT server owns, for a client id that has none.  Returns
+ * NULL if the limit on sessions is reached. */
 struct mqtt_session *mqtt_session_new(struct mqtt_server *mqtt, struct str client);
-/* The conn leaves its session, which stays for as long as it was to; without a will where none is
- * to be sent.  It may be gone when this returns. */
+
+/* Detaches the conn from its session, if it has one, and starts the timers for the will and for the
+ * session's expiry.  If `sends_will` is false, the will is discarded.  A session with an expiry of
+ * 0 may be freed before this returns. */
 void mqtt_session_detach(struct conn *c, struct mqtt_conn *m, bool sends_will);
-/* Carry out what is due of an absent client's session.  False: it is gone. */
+
+/* For the session of an offline client: publishes the will and ends the session if they are due,
+ * and otherwise sets the timer.  Returns false if the session was freed. */
 bool mqtt_session_run_timers(struct mqtt_session *s);
+
+/* Discards the will and the birth, and deletes the saved will and the will's record. */
 void mqtt_session_drop_will(struct mqtt_session *s);
-/* If its user may still publish there.  False: not now. */
+
+/* Publishes the session's will, provided that its user may still publish to the topic, and then
+ * discards it.  Returns false if the log is busy: the will stays, and the caller must retry. */
 bool mqtt_session_send_will(struct mqtt_session *s);
-/* Of a will, its texts are copied. */
+
+/* Returns a copy of a will and its strings in one allocation, which the caller frees with
+ * mem_free(). */
 struct stored_will *mqtt_will_new(const struct stored_will *of);
 
-/* It ends here alone: its records stay.  It is gone when this returns. */
+/* Frees the session and deletes its saved state, without publishing its will.  The session's
+ * records stay, so it ends at this broker only. */
 void mqtt_session_forget(struct mqtt_session *s);
-/* What it has seen is no more than what lies before its place in this log: that will do. */
+
+/* For a connected session with resumes_by_vector: advances `seen` to the client's current position.
+ * Clears resumes_by_vector once the client has reached the end of the log and the log contains
+ * everything in `seen`, because an lsn then suffices. */
 void mqtt_session_update_seen(struct mqtt_session *s);
 
-/* ---- restore.c ---- */
+/* ---- persist/restore.c ---- */
 
-/* When a session ends whose client was away when the process began, by the wall clock. */
+/* Returns when a session that was restored at startup expires.  The result is computed from the
+ * wall-clock time at which the client disconnected. */
 struct mono mqtt_restored_session_end(const struct mqtt_session *s);
 
-/* ---- takeover.c ---- */
+/* ---- cluster/takeover.c ---- */
 
-/* The owner of a session that another broker has packed; empty if that broker does not say. */
+/* Returns the owner's name from a session that another broker has handed over.  The name is empty
+ * if that broker did not include it. */
 struct str mqtt_handover_owner(const struct handover *h);
-/* Is it the record of a session whose client has been away for longer than its expiry? */
+
+/* Returns true if `r` is the record of a session whose client has been offline for longer than the
+ * session's expiry. */
 bool mqtt_record_has_expired(const struct server *s, const struct record *r);
 
 /* ---- connect.c ---- */
 
-/* BUSY: it stays where it is.  Others end the conn. */
+/* Handles a CONNECT packet.  Returns OK if the client is connected.  BUSY means that the packet has
+ * to wait: the caller leaves it in the input and calls again later.  Any other result closes the
+ * conn. */
 MUST_USE enum err mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p);
-/* Nothing where the version is not known. */
+
+/* Counts a refused CONNECT, and writes a CONNACK with this reason.  Writes nothing if `version` is
+ * 0, which means unknown. */
 void mqtt_refuse_connect(struct conn *c, uint8_t version, uint8_t reason);
 
 /* ---- publish.c ---- */
 
-/* Does this identifier of QoS 2 wait for PUBREL? */
+/* These two functions query and set whether the client's QoS 2 publish with this packet id awaits
+ * its PUBREL. */
 bool mqtt_is_awaiting_pubrel(const struct mqtt_session *s, uint16_t id);
 void mqtt_set_awaiting_pubrel(struct mqtt_session *s, uint16_t id, bool on);
 
-/* Why nobody may publish to it; 0: it is fine. */
+/* Returns the reason code if no client at all may publish to the topic, and otherwise 0.  The
+ * user's rights are not checked. */
 uint8_t mqtt_topic_refusal(struct str topic);
-/* As mqtt_connect(). */
+
+/* Handles a PUBLISH packet: passes the message to the server, and queues its acknowledgement.  The
+ * results are those of mqtt_connect(); a refused message still gives OK. */
 MUST_USE enum err mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p);
-void              mqtt_pubrel(struct conn *c, struct mqtt_conn *m, uint16_t id);
-void              mqtt_on_publish_outcome(struct conn *c, uint64_t ref, const struct outcome *o);
-/* A publish whose answer nobody waits for, such as that of a will. */
+
+/* Handles a PUBREL packet: frees the packet id, and answers with PUBCOMP. */
+void mqtt_pubrel(struct conn *c, struct mqtt_conn *m, uint16_t id);
+
+/* Called by the server with the outcome of a publish; `ref` is the number of its queued
+ * acknowledgement.  Sends all acknowledgements that no longer wait for an earlier one. */
+void mqtt_on_publish_outcome(struct conn *c, uint64_t ref, const struct outcome *o);
+
+/* Appends an acknowledgement to the queue, with the number m->ack_next.  Every publish of the conn
+ * needs one, even a will or a publish with QoS 0, for which no packet is sent. */
 void mqtt_queue_ack(struct mqtt_conn *m, struct queued_ack ack);
+
+/* Returns the number of queued acknowledgements. */
 static inline uint32_t
 mqtt_queued_ack_count(const struct mqtt_conn *m)
 {

@@ -11,9 +11,10 @@
 #include <string.h>
 
 enum {
-    LOG_EVERY_MS     = 1000,
-    LOG_AT_ONCE      = 10,
-    LOG_CLIENT_BYTES = 100, /* of a client id, so that the remedy always fits into the line */
+    LOG_EVERY_MS = 1000,
+    LOG_AT_ONCE  = 10,
+    /* A longer client id is truncated in the log, so that the remedy always fits into the line. */
+    LOG_CLIENT_BYTES = 100,
 };
 
 /* ---- the rule ---- */
@@ -71,9 +72,10 @@ mqtt_owner_claim(struct mqtt_session *s, const struct conn *c)
     mqtt_save_now(s);
 }
 
-/* ---- what other brokers have ---- */
+/* ---- sessions and records from other brokers ---- */
 
-/* The "user" in the record of a session or of a will; not known for any other record. */
+/* Returns the "user" in the record of a session or a will.  For any other record, the owner is
+ * unknown. */
 static struct mqtt_owner
 owner_of_record(const struct record *r)
 {
@@ -88,17 +90,18 @@ owner_of_record(const struct record *r)
     return mqtt_owner_of(name.n > 0 ? name : STR(CALLER_ANONYMOUS));
 }
 
-/* The verdicts on all that is known of one client id. */
+/* The combined verdicts on all sessions and wills of one client id. */
 struct findings {
     const struct server *server;
     struct client_user   caller;
-    bool                 has_own;         /* a session or will of the caller */
-    bool                 has_replaceable; /* of another user */
-    struct mqtt_owner    denied_by;       /* not known: nothing stands against the caller */
+    bool                 has_own;         /* one belongs to the caller */
+    bool                 has_replaceable; /* one of another user may be replaced */
+    struct mqtt_owner    denied_by;       /* empty unless an owner denies the caller */
 };
 
-/* True: it is another user's.  A copy that is left of a session that went on elsewhere does not
- * bind anybody, since that session may have ended. */
+/* Adds the verdict on one owner to the findings, and returns true if the owner is another user.
+ * `is_binding` is false for an expired record, and for a leftover copy of a session that moved to
+ * another broker and may have ended there.  Those do not affect the findings. */
 static bool
 weigh_owner(struct findings *f, const struct mqtt_owner *owner, bool is_binding)
 {
@@ -110,7 +113,7 @@ weigh_owner(struct findings *f, const struct mqtt_owner *owner, bool is_binding)
     return verdict != OWNER_RESUME;
 }
 
-/* True: the caller cannot go on with it. */
+/* Adds a handed-over session to the findings, and returns true if the caller may not resume it. */
 static bool
 weigh_handover(struct findings *f, const struct handover *h)
 {
@@ -122,8 +125,9 @@ weigh_handover(struct findings *f, const struct handover *h)
     return weigh_owner(f, &owner, h->kind == HANDOVER_SESSION);
 }
 
-/* Returns a new set without the rows of other users, and without those that are being deleted.  The
- * records of a session's filters follow that of the session, and their keys begin with its key. */
+/* Adds the records to the findings.  Returns a new set without the records of other users, and
+ * without records that are being deleted.  The records of a session's subscriptions follow the
+ * session's record, and their keys begin with its key. */
 static struct record_set *
 weigh_records(struct findings *f, const struct record_set *all)
 {

@@ -1,20 +1,22 @@
-/* owner.h - an MQTT session belongs to the user who made it.
+/* owner.h - an MQTT session belongs to the user who created it.
  *
  * A client id is no secret.  Without an owner, any user could connect with the id of a device and
- * so end its session, take its waiting messages, or set off its will.  When a CONNECT meets a
- * session, the first row that applies decides:
+ * so end its session, take its waiting messages, or set off its will.  When a CONNECT finds an
+ * existing session, the first row that applies decides.  The "caller" is the user who sends the
+ * CONNECT.
  *
- *     the owner is the caller, or is not known (an older release made the session)   RESUME
+ *     the owner is the caller, or is unknown (an older release created the session)  RESUME
  *     the caller is an administrator                                                 REPLACE
  *     the owner is "anonymous", or was removed                                       REPLACE
  *     the owner is an administrator, and its client is not connected                 REPLACE
- *     otherwise, also while the broker cannot read the owner                         DENY
+ *     otherwise, and also while the broker cannot look up the owner                  DENY
  *
- * The owner is a name, so a user who is removed and added again keeps its sessions.  The name is in
- * the session's note, in its record, and in what goes along to another broker.  The broker that has
- * the session decides (handover.c); if it is down, the caller's broker decides by the records
- * (mqtt_owner_judge_takeover()).  An older broker does not say who its caller is, and gets the
- * session. */
+ * The owner is stored as a name, so a user who is removed and added again keeps its sessions.  The
+ * name is in the saved session, in the session's record, and in a handover to another broker.
+ *
+ * In a cluster, the broker that has the session decides (cluster/handover.c).  If that broker is
+ * down, the caller's broker decides from the records (mqtt_owner_judge_takeover()).  A broker of an
+ * older release does not say who its caller is, and is always given the session. */
 #ifndef FRONT_MQTT_OWNER_H
 #define FRONT_MQTT_OWNER_H
 
@@ -23,21 +25,22 @@
 
 struct mqtt_session;
 
-enum { OWNER_BYTES_MAX = 64 }; /* as of a user's name */
+/* The longest name of a user. */
+enum { OWNER_BYTES_MAX = 64 };
 
 struct mqtt_owner {
-    uint8_t bytes; /* 0: the owner is not known */
+    uint8_t bytes; /* length of the name; 0 if the owner is unknown */
     uint8_t name[OWNER_BYTES_MAX];
 };
 
-/* Limits the log lines about refused clients. */
+/* Limits the rate of log lines about refused clients. */
 struct mqtt_denials {
-    struct mono logged_until; /* when the lines so far would have ended at the steady rate */
-    uint32_t    unlogged;     /* since the last line */
+    struct mono logged_until; /* when the lines so far would have ended at one line a second */
+    uint32_t    unlogged;     /* refusals since the last line */
 };
 
 enum owner_verdict {
-    OWNER_RESUME,  /* CONNECT does what it asks for */
+    OWNER_RESUME,  /* CONNECT proceeds as the client asked */
     OWNER_REPLACE, /* CONNECT ends the session, as with Clean Start */
     OWNER_DENY,    /* CONNECT is refused, and the session stays as it is */
 };
@@ -48,21 +51,33 @@ mqtt_owner_name(const struct mqtt_owner *owner)
     return (struct str){owner->name, owner->bytes};
 }
 
-/* A name that is too long is cut. */
-struct mqtt_owner  mqtt_owner_of(struct str name);
+/* Returns the owner with this name, truncated to OWNER_BYTES_MAX. */
+struct mqtt_owner mqtt_owner_of(struct str name);
+
+/* Returns the conn's user as the rules need it: a hash of the name, and whether the user is an
+ * administrator. */
 struct client_user mqtt_caller_of(const struct conn *c);
+
+/* Applies the table above to a session of this broker. */
 enum owner_verdict mqtt_owner_verdict(const struct mqtt_session *s, struct client_user caller);
-/* The connection's user has made or resumed the session, whose client is not yet attached. */
+
+/* Makes the conn's user the owner of the session that it has just created or resumed.  Call this
+ * before the conn is attached.  If a saved session had no owner, it is saved again and its record
+ * is rewritten. */
 void mqtt_owner_claim(struct mqtt_session *s, const struct conn *c);
 
-/* Judges a CONNECT by all that this broker and the others have of the client; `own` is the session
- * here, or NULL.  DENY sets *owner.  Both sides of a network cut may have made a session, each for
- * another user: then each of these users is admitted, and RESUME takes all that is another user's
- * out of *taken, whose references are the caller's. */
+/* Decides about a CONNECT from everything that the cluster has for the client id.  `own` is this
+ * broker's session, or NULL.  *taken holds the session and the records that the other brokers
+ * supplied.  On DENY, *owner is the user who owns the session.
+ *
+ * During a network partition, each side may have created a session for a different user.  Each of
+ * these users then gets RESUME, and this function removes the other users' session and records from
+ * *taken.  The caller owns the references in *taken, before and after the call. */
 enum owner_verdict mqtt_owner_judge_takeover(const struct conn *c, const struct mqtt_session *own,
                                              struct taken *taken, struct mqtt_owner *owner);
 
-/* Logs a refused CONNECT with the remedy: ten lines at once, then one a second. */
+/* Logs a refused CONNECT together with the remedy.  After a burst of ten lines, it logs at most one
+ * line a second. */
 void mqtt_owner_log_denial(struct conn *c, struct str client, const struct mqtt_owner *owner);
 
 #endif

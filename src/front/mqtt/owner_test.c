@@ -1,10 +1,11 @@
-/* Whose session it is, where real brokers cannot easily be brought: see owner.h. */
+/* Tests the ownership of sessions (owner.h) in situations that are hard to produce with real
+ * brokers. */
 #include "front/mqtt/mqtt.h"
 #include "tests/front_lab.h"
 
 #include "base/hash.h"
 
-/* MQTT 3.1.1, and the session stays. */
+/* A CONNECT of MQTT 3.1.1 for a persistent session. */
 #define CONNECT_ME STR("\x10\x0e\0\4MQTT\4\0\0\0\0\2me")
 #define RESUMED STR("\1\0")
 #define NEW STR("\0\0")
@@ -28,7 +29,7 @@ assert_connack(struct conn *c, struct str expected)
     assert_int_equal(first, 0x20);
 }
 
-/* Broken if a broker that cannot read a user gave that user's sessions to anybody. */
+/* Broken if a broker that cannot look up a user gives that user's sessions to anybody. */
 static void
 an_unreadable_owner_is_not_a_removed_one(void **state)
 {
@@ -42,7 +43,7 @@ an_unreadable_owner_is_not_a_removed_one(void **state)
     lab_shut();
 }
 
-/* The other brokers answer with this. */
+/* Makes the other brokers answer the takeover with this handover. */
 static void
 answer_take(struct conn *c, const struct handover *what)
 {

@@ -3,7 +3,9 @@
 #include "front/mqtt/mqtt.h"
 #include "front/websocket.h"
 
-enum { PACKETS_MAX = 1024 }; /* of one read: a result is far longer than the shortest packet */
+/* The most packets pre-parsed from one read, because a result takes far more memory than the
+ * shortest packet. */
+enum { PACKETS_MAX = 1024 };
 
 static void
 parse_packets(struct str bytes, struct parsed *p)
@@ -18,7 +20,8 @@ parse_packets(struct str bytes, struct parsed *p)
     }
 }
 
-/* The first result is the payload of the frames; the others are the packets in it. */
+/* Pre-parses WebSocket input.  The first result is the payload of the frames, and the following
+ * results are the packets in that payload. */
 static void
 parse_frames(struct str bytes, struct parsed *p)
 {

@@ -1,5 +1,12 @@
-/* What clients publish.  PUBACK and PUBREC leave when the message is on disk, in the order of the
- * publishes: `due` is a ring with an item for each of them, also for those that were refused. */
+/* publish.c - handles PUBLISH and PUBREL from clients.
+ *
+ * The broker sends PUBACK or PUBREC only when the message is on disk, and in the order of the
+ * publishes.  The ring mqtt_conn.acks has an item for every publish, including refused ones and
+ * those with QoS 0.  The item's number is the `ref` with which the server reports the outcome.  An
+ * acknowledgement is sent once its own outcome and all earlier ones are known.
+ *
+ * With QoS 2, the packet id awaits PUBREL from the moment of the PUBLISH.  A second PUBLISH with
+ * that id is acknowledged but not stored (MQTT-4.3.3-10). */
 #include "front/mqtt/mqtt.h"
 
 #include "base/check.h"
@@ -10,7 +17,7 @@
 
 enum { ACKS_FIRST = 8, ACKS_KEPT = 512, ACKS_MAX = 16384, ID_BITMAP_BYTES = (UINT16_MAX + 1) / 8 };
 
-/* ---- identifiers of QoS 2: from PUBLISH to PUBREL ---- */
+/* ---- packet ids of QoS 2, from PUBLISH to PUBREL ---- */
 
 bool
 mqtt_is_awaiting_pubrel(const struct mqtt_session *s, uint16_t id)
@@ -37,7 +44,9 @@ mqtt_pubrel(struct conn *c, struct mqtt_conn *m, uint16_t id)
     mqtt_set_awaiting_pubrel(m->session, id, false);
     m->incoming_in_flight -= is_known && m->incoming_in_flight > 0;
     is_known |= mqtt_dedup_release(m->session, id);
-    if (is_known) { /* the client may use the identifier for another message from now on */
+    /* After PUBCOMP the client may reuse the id (MQTT-4.3.3-12), so its release must be on disk
+     * first. */
+    if (is_known) {
         mqtt_save_now(m->session);
         mqtt_replica_mark_outdated(m->session);
     }
@@ -45,7 +54,7 @@ mqtt_pubrel(struct conn *c, struct mqtt_conn *m, uint16_t id)
                  is_known ? MQTT_SUCCESS : MQTT_PACKET_ID_UNKNOWN);
 }
 
-/* ---- what is due ---- */
+/* ---- the queue of acknowledgements ---- */
 
 void
 mqtt_queue_ack(struct mqtt_conn *m, struct queued_ack ack)
@@ -62,13 +71,15 @@ mqtt_queue_ack(struct mqtt_conn *m, struct queued_ack ack)
     m->acks[m->ack_next++ % m->ack_cap] = ack;
 }
 
-/* Before 5.0 an acknowledgement cannot refuse.  What nobody may publish is acknowledged, or the
- * client would send it for ever; what this broker failed to store is not, and the conn ends. */
+/* Sends one acknowledgement.  Before MQTT 5.0, an acknowledgement cannot report an error.  A
+ * forbidden publish is then acknowledged anyway, because the client would otherwise resend it for
+ * ever.  A publish that the broker failed to store is not acknowledged, and the conn is closed. */
 static void
 write_ack(struct conn *c, struct mqtt_conn *m, const struct queued_ack *a)
 {
+    /* The client will resend the message, which must then count as new. */
     if (a->type == MQTT_PUBREC && a->has_failed && m->session)
-        mqtt_set_awaiting_pubrel(m->session, a->id, false); /* the client sends it again */
+        mqtt_set_awaiting_pubrel(m->session, a->id, false);
     if (a->type == MQTT_WILL || m->fail_reason != 0 || !m->session)
         return;
     if (a->has_failed && m->version < MQTT_5) {
@@ -82,8 +93,9 @@ write_ack(struct conn *c, struct mqtt_conn *m, const struct queued_ack *a)
     if (is_over && a->type == MQTT_PUBREC)
         mqtt_set_awaiting_pubrel(m->session, a->id, false);
     if (a->type == MQTT_PUBREC && server_has_others(conn_server(c))) {
-        mqtt_replica_mark_outdated(
-            m->session); /* after PUBREC, the client does not send it again */
+        /* After PUBREC the client never resends the message, so another broker must know the id
+         * first. */
+        mqtt_replica_mark_outdated(m->session);
         mqtt_save_now(m->session);
     } else if (a->type == MQTT_PUBREC) {
         mqtt_save_later(m->session);
@@ -112,7 +124,8 @@ mqtt_on_publish_outcome(struct conn *c, uint64_t ref, const struct outcome *o)
         mqtt_server_on_late_answer(mqtt_server_of(c), ref, o->err);
     struct queued_ack *a = &m->acks[ref % m->ack_cap];
     a->is_known          = true;
-    if (a->type == MQTT_PUBREC && m->session && o->mark.stream != 0) /* it is stored */
+    /* The QoS 2 replica is only useful to a broker that also has this stored message. */
+    if (a->type == MQTT_PUBREC && m->session && o->mark.stream != 0)
         m->session->replica.after = o->mark;
     if (o->err != ERR_OK) {
         a->has_failed = true;
@@ -154,7 +167,8 @@ mqtt_topic_refusal(struct str topic)
     return 0;
 }
 
-/* The topic of a packet, by its alias where it has none; 0, or why that cannot be told. */
+/* Sets *topic to the packet's topic, resolving or recording its topic alias.  Returns 0, or the
+ * reason code if the alias is out of range (MQTT-3.3.2-8, MQTT-3.3.2-9) or unknown. */
 static uint8_t
 find_topic(struct mqtt_conn *m, const struct mqtt_packet *p, struct str *topic)
 {
@@ -180,7 +194,8 @@ find_topic(struct mqtt_conn *m, const struct mqtt_packet *p, struct str *topic)
     return 0;
 }
 
-/* Some clients do it all day. */
+/* Only a conn's first refusal is logged at the normal level, because some clients repeat a
+ * forbidden publish all day. */
 static void
 log_refusal(struct mqtt_conn *m, struct str topic, uint8_t reason)
 {
@@ -192,7 +207,8 @@ log_refusal(struct mqtt_conn *m, struct str topic, uint8_t reason)
     m->has_refused = true;
 }
 
-/* It may be published again: without its identifier, which the client uses for others since. */
+/* Keeps the message as the session's birth, which the broker may publish again.  The packet id is
+ * removed, because by then the client may have reused it. */
 static void
 keep_birth(struct conn *c, struct mqtt_conn *m, const struct mqtt_meta *meta, struct str body)
 {
@@ -200,12 +216,14 @@ keep_birth(struct conn *c, struct mqtt_conn *m, const struct mqtt_meta *meta, st
     struct mqtt_meta again = *meta;
     again.id               = 0;
     buf_reset(text);
-    if (m->large_in || headers_write(text, &again) != ERR_OK) /* too long to be kept */
+    if (m->large_in || headers_write(text, &again) != ERR_OK) /* too large to keep */
         buf_reset(text);
     mqtt_will_keep_birth(m->session, buf_str(text), body);
 }
 
-/* OK, BUSY, or the reason in *reason and whether it was this broker's fault. */
+/* Checks the message and passes it to the server.  Returns OK, BUSY or an error.  On an error,
+ * *reason is the code for the acknowledgement, and *has_failed says whether the fault is the
+ * broker's. */
 static enum err
 store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic,
               uint8_t *reason, bool *has_failed)
@@ -247,7 +265,8 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
     return e;
 }
 
-/* Is it here, from this client or by another broker? */
+/* Returns true if this QoS 2 publish repeats one that this broker or another has already accepted.
+ * In the second case, the packet id awaits PUBREL here from now on. */
 static bool
 is_duplicate(struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic)
 {
@@ -275,7 +294,8 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (mqtt_queued_ack_count(m) >= ACKS_MAX)
         return ERR_BUSY;
     if (p->publish.qos == 2 && is_duplicate(m, p, topic)) {
-        ack.is_repeated = mqtt_dedup_is_pending(m->session, p->id); /* the same message once more */
+        /* If the original is not on disk yet, the acknowledgement waits for it. */
+        ack.is_repeated = mqtt_dedup_is_pending(m->session, p->id);
         ack.is_known    = !ack.is_repeated;
         mqtt_queue_ack(m, ack);
         flush_acks(c, m);

@@ -7,18 +7,19 @@
 
 enum {
     PAGE_BYTES = 64 << 10,
-    RETRY_MS   = 20, /* when the client does not read, or others come first */
+    /* The wait before a retry, when the socket is full or the server has too many reads pending. */
+    RETRY_MS = 20,
 };
 
-/* Of a session that wants some. */
+/* Progress in sending retained messages.  A session has one only while some are pending. */
 struct retained_sender {
     struct mqtt_session *session;
-    struct buf           filter; /* that is read now; empty: none is */
-    struct buf           from;   /* where its next page begins */
-    struct page         *page;   /* one reference; NULL: it is asked for, or will be */
-    uint32_t             next;   /* of its entries */
+    struct buf           filter; /* the filter being read, or empty */
+    struct buf           from;   /* topic at which the next page begins */
+    struct page         *page;   /* one reference; NULL until the page arrives */
+    uint32_t             next;   /* index of the page's next entry */
     bool                 is_last, is_requested;
-    uint64_t             serial; /* of the question whose answer counts; 0: none does */
+    uint64_t             serial; /* the request whose answer is awaited, or 0 */
     struct loop_timer    timer;
 };
 
@@ -67,8 +68,7 @@ mqtt_retained_request(struct mqtt_session *s, struct subscription *subscription,
         buf_init(&r->from, 0);
         s->retained = r;
     }
-    if (str_eq(buf_str(&s->retained->filter),
-               subscription->filter)) { /* from the beginning again */
+    if (str_eq(buf_str(&s->retained->filter), subscription->filter)) { /* start again */
         drop_page(s->retained);
         buf_reset(&s->retained->filter);
     }
@@ -99,7 +99,8 @@ mqtt_retained_free(struct retained_sender *r)
 
 /* ---- sending ---- */
 
-/* The wish that is read now, or the next one; NULL: none is left. */
+/* Returns the subscription that is being read, or starts on the next one.  Returns NULL if none is
+ * left. */
 static struct subscription *
 next_subscription(struct retained_sender *r)
 {
@@ -109,7 +110,7 @@ next_subscription(struct retained_sender *r)
     if (subscription && subscription->retained_upto > 0)
         return subscription;
     if (r->filter.n > 0)
-        drop_page(r); /* it is not wanted any more */
+        drop_page(r); /* the client has unsubscribed */
     subscription = subscriptions_next_retained(table);
     set_text(&r->filter, subscription ? subscription->filter : STR(""));
     buf_reset(&r->from);
@@ -124,6 +125,7 @@ finish_subscription(struct retained_sender *r, struct subscription *subscription
     buf_reset(&r->filter);
 }
 
+/* Sends the rest of the current page.  Returns false if the client's window closes first. */
 static bool
 send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
           const struct subscription *subscription)
@@ -131,7 +133,7 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
     for (; r->next < r->page->count; r->next++) {
         const struct entry *e = &r->page->entry[r->next];
         if (!mqtt_may_send(c, m))
-            return false; /* until the client acknowledges some */
+            return false; /* until the client acknowledges a message */
         if (e->lsn < subscription->retained_upto && !mqtt_history_covers(subscription, e))
             mqtt_send_retained(c, m, e, subscription);
     }
@@ -141,8 +143,8 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
 static void
 request_page(struct conn *c, struct retained_sender *r)
 {
-    r->serial =
-        ++mqtt_server_of(c)->retained_read_count; /* an answer to an earlier run is none to this */
+    /* The serial is unique in the process, so a late answer to an earlier sender is ignored. */
+    r->serial  = ++mqtt_server_of(c)->retained_read_count;
     enum err e = server_standing(c, buf_str(&r->filter), buf_str(&r->from), PAGE_BYTES, r->serial);
     r->is_requested = e == ERR_OK;
     if (e != ERR_OK)
@@ -190,7 +192,7 @@ mqtt_retained_on_page(struct conn *c, uint64_t ref, enum err err, const struct p
         return;
     r->is_requested = false;
     if (err != ERR_OK) {
-        m->fail_reason = MQTT_UNSPECIFIED; /* it may come back, or try another broker */
+        m->fail_reason = MQTT_UNSPECIFIED; /* the client may reconnect, here or elsewhere */
         conn_again(c);
         return;
     }

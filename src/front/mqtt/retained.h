@@ -1,10 +1,15 @@
-/* retained.h - retained messages for the filters that a client subscribed to.
+/* retained.h - sends the retained messages that match a new subscription.
  *
- * They are read a page at a time, filter by filter and by name, as fast as the client takes them.
- * Until the last one left, nothing new of the log is sent to this client: a topic's state never
- * comes behind a later message.  What the log will bring anyway is left out.
+ * A filter such as "#" can match more retained messages than fit into memory.  The broker therefore
+ * reads them from the store one page at a time, as fast as the client accepts them.  It handles one
+ * subscription after another, each in the order of the topic names.
  *
- * A client that leaves in the middle goes on there when it comes back to its session. */
+ * Until the last retained message is sent, the client receives no new messages from the log.  So a
+ * retained message never arrives after a newer message of its topic.  A retained message is skipped
+ * if normal delivery or history will send it anyway.
+ *
+ * A client that disconnects in the middle continues at the same topic when it resumes its
+ * session. */
 #ifndef FRONT_MQTT_RETAINED_H
 #define FRONT_MQTT_RETAINED_H
 
@@ -15,16 +20,27 @@ struct mqtt_conn;
 struct mqtt_session;
 struct retained_sender;
 
-/* These are wanted for the wish: those that were stored before `upto`. */
+/* Schedules the retained messages for a subscription of the session.  Only messages with an lsn
+ * below `upto` are sent.  If the subscription's retained messages are being sent already, they
+ * start again from the first topic. */
 void mqtt_retained_request(struct mqtt_session *s, struct subscription *subscription,
                            uint64_t upto);
-/* False: some are still to be sent, and mqtt_deliver() will be called when that can go on. */
+
+/* Sends as many pending retained messages as the client can take.  Returns true if none are left.
+ * Otherwise mqtt_deliver() will be called when sending can continue. */
 bool mqtt_retained_send(struct conn *c, struct mqtt_conn *m);
-/* A page came; for the front. */
+
+/* The callback of struct front that receives a requested page.  `next` is the topic at which the
+ * next page begins, or empty after the last page.  A page that is no longer wanted is ignored.  An
+ * error disconnects the client. */
 void mqtt_retained_on_page(struct conn *c, uint64_t ref, enum err err, const struct page *page,
                            struct str next);
-/* The client is gone. */
+
+/* Called when the client disconnects.  Releases the current page, and remembers the topic at which
+ * to continue.  `r` may be NULL. */
 void mqtt_retained_on_disconnect(struct retained_sender *r);
+
+/* Frees the sender.  `r` may be NULL. */
 void mqtt_retained_free(struct retained_sender *r);
 
 #endif

@@ -1,4 +1,9 @@
-/* Sessions, and what is due when their clients are away: the will, and their end. */
+/* session.c - creates, finds and ends MQTT sessions.
+ *
+ * When a client disconnects, mqtt_session_detach() records its position in the log and computes two
+ * deadlines: will_at, when the will is published (MQTT-3.1.2-8), and ends_at, when the session
+ * expires.  One timer serves both.  If the session expires first, the will is published at that
+ * moment. */
 #include "front/mqtt/mqtt.h"
 
 #include "base/check.h"
@@ -12,7 +17,7 @@ enum { RETRY_MS = 20 };
 
 static void on_due(void *ctx);
 
-/* ---- all of them ---- */
+/* ---- the table of sessions ---- */
 
 struct mqtt_server *
 mqtt_server_new(struct server *s)
@@ -143,7 +148,7 @@ mqtt_session_new(struct mqtt_server *mqtt, struct str client)
     return s;
 }
 
-/* ---- absent clients ---- */
+/* ---- offline clients ---- */
 
 struct stored_will *
 mqtt_will_new(const struct stored_will *of)
@@ -176,7 +181,7 @@ mqtt_session_send_will(struct mqtt_session *s)
     struct publish_args args = {
         .topic = s->will->topic, .headers = s->will->headers, .body = s->will->body, .keep = true};
     const struct login who = {.user = s->will->user, .client = s->client};
-    enum err           e   = ERR_DENIED; /* its user was changed since */
+    enum err           e   = ERR_DENIED; /* the user may have lost the right */
     if (server_may_publish_as(s->server, &who, args.topic))
         e = server_publish_own(s->server, &args);
     if (e == ERR_BUSY)
@@ -198,8 +203,9 @@ mqtt_server_stop(struct mqtt_server *mqtt)
     size_t at = 0;
     for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
         if (s->will && !mqtt_session_send_will(s))
-            return;                     /* the log takes no more at once; their loss is told */
-    mqtt_records_flush_deletions(mqtt); /* or another broker would send them again */
+            return; /* the log is busy, so the other wills stay unsent */
+    /* Delete the wills' records now, or another broker would publish the wills again. */
+    mqtt_records_flush_deletions(mqtt);
 }
 
 static void
@@ -235,7 +241,7 @@ mqtt_session_run_timers(struct mqtt_session *s)
         return true;
     }
     if (s->is_restored && mono_reached(now, s->ends_at))
-        s->ends_at = mqtt_restored_session_end(s); /* the clock may have been set since */
+        s->ends_at = mqtt_restored_session_end(s); /* the wall clock may have changed */
     if (mono_reached(now, s->ends_at)) {
         server_mqtt(s->server)->sys.traffic.sessions_expired += s->expiry_s > 0 && !s->is_lent;
         end_session(s);
@@ -251,7 +257,7 @@ on_due(void *ctx)
     mqtt_session_run_timers(ctx);
 }
 
-/* What is stored nowhere cannot be sent again. */
+/* Ends the flights that have no position in the log, because their messages cannot be resent. */
 static void
 drop_live_flights(struct flights *f)
 {

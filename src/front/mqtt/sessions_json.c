@@ -1,12 +1,12 @@
-/* The sessions of this broker as JSON, for GET /sessions. */
+/* sessions_json.c - renders the MQTT sessions of this broker as JSON, for GET /sessions. */
 #include "front/mqtt/mqtt.h"
 
 #include "front/render.h"
 
 enum {
-    SLOTS_MAX     = 1 << 14,   /* looked at for one page: some 0.1 ms */
-    BYTES_MAX     = 256 << 10, /* no further session after this */
-    FILTERS_SHOWN = 10,        /* shown of a session */
+    SLOTS_MAX     = 1 << 14,   /* map slots scanned for one page: about 0.1 ms */
+    BYTES_MAX     = 256 << 10, /* a page ends once it is longer than this */
+    FILTERS_SHOWN = 10,        /* most filters listed for one session */
 };
 
 static void

@@ -1,5 +1,7 @@
-/* SUBSCRIBE and UNSUBSCRIBE.  All filters of a client are one subscription of the server, so a
- * message is delivered once however many of them match. */
+/* subscribe.c - handles SUBSCRIBE and UNSUBSCRIBE; see subscribe.h.
+ *
+ * All filters of a client, except for shared ones, form one subscription at the server.  So the
+ * client receives a message once, however many of its filters match. */
 #include "front/mqtt/subscribe.h"
 
 #include "base/mem.h"
@@ -8,21 +10,22 @@
 #include "front/mqtt/mqtt.h"
 
 enum {
-    FILTERS_PER_TURN     = 250,  /* of one packet; then others come first */
-    RESUBSCRIBE_PER_TURN = 1000, /* of a session that goes on */
+    FILTERS_PER_TURN     = 250,  /* filters of one packet; then other conns get a turn */
+    RESUBSCRIBE_PER_TURN = 1000, /* filters of a resumed session */
 };
 
-/* Filters of one packet, by index, with the code that each is answered with. */
+/* Progress in handling one SUBSCRIBE or UNSUBSCRIBE packet. */
 struct filter_request {
-    struct mqtt_packet packet;  /* as it came: its bytes may have moved since */
-    size_t             taken;   /* bytes of them; the rest is for later turns */
-    struct str        *text;    /* those that are new, or that go */
-    uint32_t          *code_at; /* ... where their codes are */
+    struct mqtt_packet packet;  /* as first parsed; the input may have moved since */
+    size_t             taken;   /* bytes of packet.filters that are handled */
+    struct str        *text;    /* the `count` filters added or removed in this turn */
+    uint32_t          *code_at; /* for each added filter, its index in `code` */
     uint8_t           *code;
     uint32_t           count, code_count;
 };
 
-/* Of the packet that is carried out, until mqtt_filter_request_free(). */
+/* Returns the conn's filter request, and creates it in the packet's first turn.  It lasts until
+ * mqtt_filter_request_free(). */
 static struct filter_request *
 begin_filter_request(struct mqtt_conn *m, const struct mqtt_packet *p)
 {
@@ -36,7 +39,8 @@ begin_filter_request(struct mqtt_conn *m, const struct mqtt_packet *p)
     return m->filter_request;
 }
 
-/* The filters are its end, and stand behind the properties. */
+/* The input may have moved, so the slices are computed anew: the filters are the end of the packet,
+ * and the properties come directly before them. */
 bool
 mqtt_filter_request_get(const struct mqtt_conn *m, struct str in, struct mqtt_packet *p,
                         size_t *used)
@@ -63,7 +67,8 @@ mqtt_filter_request_free(struct mqtt_conn *m)
     m->filter_request = NULL;
 }
 
-/* The next that this turn has time for.  `from`: of the filter, if it has one of its own. */
+/* Reads the packet's next filter into *f.  Returns false at the end of the packet, or when *count
+ * has reached the limit for this turn.  Sets *from only if the filter has a "$from/" prefix. */
 static bool
 next_filter(const struct mqtt_packet *p, struct filter_request *a, uint32_t *count,
             struct mqtt_filter *f, struct str *from)
@@ -77,7 +82,7 @@ next_filter(const struct mqtt_packet *p, struct filter_request *a, uint32_t *cou
     return true;
 }
 
-/* True: resume() goes on with it. */
+/* Returns true, and schedules resume(), if the packet has filters left. */
 static bool
 is_unfinished(struct conn *c, const struct mqtt_packet *p, const struct filter_request *a)
 {
@@ -103,7 +108,8 @@ send_reason_codes(struct conn *c, const struct mqtt_conn *m, enum mqtt_type type
 
 /* ---- SUBSCRIBE ---- */
 
-/* `name` of a share, or empty.  A name has no wildcards (section 4.8.2). */
+/* Returns the reason code if the client may not subscribe to `text`, and otherwise 0.  The name of
+ * a share must not contain wildcards (MQTT-4.8.2-2). */
 static uint8_t
 filter_refusal(const struct conn *c, struct str text, bool *is_shared)
 {
@@ -113,7 +119,8 @@ filter_refusal(const struct conn *c, struct str text, bool *is_shared)
         return MQTT_FILTER_INVALID;
     if (*is_shared && server_facts(conn_server(c))->engine.lacks[FEATURE_SHARES])
         return MQTT_SHARED_NOT_SUPPORTED;
-    /* What one member of a share may not read would be lost for all. */
+    /* A member of a share must be allowed to read everything that matches, because a message that
+     * it may not read would be lost to all members. */
     bool may = *is_shared ? conn_may_read_all(c, filter) : conn_may_subscribe(c, filter);
     return may && !str_starts(filter, STR("$hearsay/")) ? 0 : MQTT_NOT_AUTHORIZED;
 }
@@ -129,7 +136,7 @@ apply_options(struct mqtt_conn *m, struct subscription *subscription, const stru
     m->session->has_no_local |= subscription->no_local;
 }
 
-/* One more filter of the client.  0, or why it is refused. */
+/* Adds a new subscription to the session.  Returns 0, or the reason code for refusing it. */
 static uint8_t
 add_filter(struct conn *c, struct mqtt_conn *m, struct filter_request *a, struct str text,
            bool is_shared)
@@ -149,7 +156,7 @@ add_filter(struct conn *c, struct mqtt_conn *m, struct filter_request *a, struct
     return 0;
 }
 
-/* Of the packet: the user property "from". */
+/* Returns the value of the user property "from", or an empty string. */
 static struct str
 find_from(struct str properties)
 {
@@ -160,8 +167,9 @@ find_from(struct str properties)
     return STR("");
 }
 
-/* History for a filter that may be new; it is put into the home's text.  0, or why it is refused.
- * The clients of a share have their place in common. */
+/* Parses the start of a filter's history into mqtt_server.text.  Returns 0, or the reason code for
+ * refusing the filter.  A shared subscription cannot have history, because its members have one
+ * position in common. */
 static uint8_t
 parse_history(const struct mqtt_session *s, struct str from, bool is_shared)
 {
@@ -179,7 +187,8 @@ parse_history(const struct mqtt_session *s, struct str from, bool is_shared)
     return 0;
 }
 
-/* Where the client goes on; where that is not known yet, it may get messages twice. */
+/* Returns the lsn that the conn reads next.  If that is not known yet, this returns the end of the
+ * log, and the client may receive a retained message twice. */
 static uint64_t
 read_position(const struct mqtt_conn *m)
 {
@@ -187,7 +196,8 @@ read_position(const struct mqtt_conn *m)
     return lsn > 0 ? lsn : server_lsn(m->session->server);
 }
 
-/* The filters that are new, for the server. */
+/* Applies this turn's filters to the session, and records their reason codes.  Collects the new
+ * filters in a->text for add_to_server(). */
 static void
 apply_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
               struct filter_request *a)
@@ -212,7 +222,7 @@ apply_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
             apply_options(m, subscription, &f, id.number);
         if (subscription && is_shared && subscription->qos == 2 &&
             mqtt_share_is_work(m->session, f.text))
-            subscription->qos = 1; /* PUBACK settles its messages */
+            subscription->qos = 1; /* a work group finishes a message on PUBACK */
         if (subscription && is_new && !is_shared)
             subscriptions_set_history(&m->session->subscriptions, subscription,
                                       buf_str(&mqtt_server_of(c)->text));
@@ -237,11 +247,12 @@ add_to_server(struct conn *c, struct mqtt_conn *m, const struct filter_request *
           .filter       = a->text,
           .filter_count = a->count,
           .from         = FROM_LSN,
-          /* not at what peers have announced: retained messages come as they are here */
+          /* Start at the end of the local log, not after the messages that peers have announced,
+           * because the retained messages also come from the local store. */
           .lsn = server_lsn(conn_server(c))};
     if (a->count == 0)
         return ERR_OK;
-    if (!m->sub) { /* it had no filter, and misses nothing */
+    if (!m->sub) { /* without filters so far, the client cannot have missed anything */
         vector_fini(&m->session->seen);
         m->session->resumes_by_vector = false;
     }
@@ -297,7 +308,9 @@ mqtt_subscribe(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 
 /* ---- UNSUBSCRIBE ---- */
 
-/* False: there is no such filter. */
+/* Removes a subscription from the session, and returns false if there is none.  While messages are
+ * in flight, the filter is kept in resend_filters, because their delivery must be completed
+ * (MQTT-3.10.4-3). */
 static bool
 drop_filter(struct mqtt_conn *m, struct str text)
 {
@@ -329,7 +342,7 @@ drop_from_server(struct conn *c, struct mqtt_conn *m, const struct str *text, ui
     }
     const struct filter_change change = {.drop = text, .drop_count = count};
     enum err                   e      = server_change_filters(c, m->sub, &change);
-    CHECK(e == ERR_OK); /* only more of them can be too many */
+    CHECK(e == ERR_OK); /* removing filters cannot exceed a limit */
 }
 
 enum err
@@ -357,9 +370,10 @@ mqtt_unsubscribe(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *
     return ERR_OK;
 }
 
-/* ---- a session goes on ---- */
+/* ---- resuming a session ---- */
 
-/* Those of `w` that are not in `but`, behind the `count` that are in `text`. */
+/* Appends the table's filters to the `count` filters in `text`, leaving out those in `except`,
+ * which may be NULL.  Returns the new count. */
 static uint32_t
 list_filters(const struct subscriptions *table, const struct subscriptions *except,
              struct str *text, uint32_t count)
@@ -379,8 +393,9 @@ mqtt_drop_resend_filters(struct conn *c, struct mqtt_conn *m)
     mem_free(text);
 }
 
-/* Filters that the server has yet to be told.  Until it knows all, nothing is pulled: so each
- * counts from `lsn` on.  Neither does the client hear anything or change its filters. */
+/* The filters that have yet to be registered with the server.  No message is pulled until all are
+ * registered, so each filter applies from `lsn` on.  Until then, output to the client is held and
+ * its packets wait, so the filters cannot change. */
 struct resubscribe {
     uint64_t   lsn;
     uint32_t   next, count;
@@ -414,7 +429,7 @@ mqtt_resubscribe_step(struct conn *c, struct mqtt_conn *m)
     else if (n > 0)
         e = server_subscribe(c, &first, 0, &m->sub);
     j->next += n;
-    if (e != ERR_OK) { /* it keeps its place */
+    if (e != ERR_OK) { /* the session keeps its position */
         tracef(TRACE_WARN, "mqtt: client '%.*s' cannot go on: %s", STR_ARG(s->client),
                server_limit_text(c, LIMIT_SUBSCRIPTIONS));
         m->fail_reason = MQTT_QUOTA_EXCEEDED;

@@ -1,4 +1,14 @@
-/* subscribe.h - SUBSCRIBE and UNSUBSCRIBE, and the filters of a session that is resumed. */
+/* subscribe.h - handles SUBSCRIBE and UNSUBSCRIBE, and registers the filters of a resumed session.
+ *
+ * The session lists the client's MQTT subscriptions (subscriptions.h).  To receive messages, the
+ * conn also registers their filters with the server, all in one struct sub.  The functions here
+ * keep the two in step.
+ *
+ * A client can have thousands of filters, and handling them all at once would stall the other
+ * clients.  Two jobs are therefore spread over several turns of the event loop:
+ *
+ *     filter request   one SUBSCRIBE or UNSUBSCRIBE packet, at 250 filters a turn
+ *     resubscribe      registering all filters of a session, at 1000 filters a turn */
 #ifndef FRONT_MQTT_SUBSCRIBE_H
 #define FRONT_MQTT_SUBSCRIBE_H
 
@@ -7,24 +17,38 @@
 struct conn;
 struct mqtt_conn;
 
-/* As mqtt_connect(). */
+/* These two functions handle a SUBSCRIBE and an UNSUBSCRIBE packet.  OK means that all filters are
+ * handled and the answer is written; it has a reason code for each refused filter.  BUSY means that
+ * filters are left: the caller keeps the packet in the input, and calls again in the next turn. */
 MUST_USE enum err mqtt_subscribe(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p);
 MUST_USE enum err mqtt_unsubscribe(struct conn *c, struct mqtt_conn *m,
                                    const struct mqtt_packet *p);
-/* What mqtt_get() said of it, which is still at the front of `in`; false: there is none. */
+
+/* If a filter request is unfinished, sets *p and *used as mqtt_get() would, without parsing the
+ * packet again, and returns true.  The packet must still be at the start of `in`. */
 bool mqtt_filter_request_get(const struct mqtt_conn *m, struct str in, struct mqtt_packet *p,
                              size_t *used);
+
+/* Frees the conn's filter request, if there is one. */
 void mqtt_filter_request_free(struct mqtt_conn *m);
-/* Those of a session that goes on.  Where there are thousands, this takes several turns. */
+
+/* Called after CONNECT.  Prepares the resend (deliver.h), begins the resubscribe at the client's
+ * position, and starts delivery if the resubscribe finishes at once. */
 void mqtt_resume_subscriptions(struct conn *c, struct mqtt_conn *m);
-/* While m->joining is there: the next of them. */
+
+/* Registers the next filters, and sets m->resubscribe to NULL after the last.  m->resubscribe must
+ * not be NULL.  If the server refuses the filters, the next resume() closes the conn. */
 void mqtt_resubscribe_step(struct conn *c, struct mqtt_conn *m);
-/* ... the lsn from which on they count. */
+
+/* Returns the lsn at which delivery will begin after the current resubscribe. */
 uint64_t mqtt_resubscribe_lsn(const struct mqtt_conn *m);
-/* The message at this lsn was pulled too early: it comes again. */
+
+/* Makes the conn read the log again from `lsn`, by replacing m->sub through a resubscribe.  This
+ * serves, for example, to get back a message that was pulled when the client had no room for it. */
 void mqtt_rewind(struct conn *c, struct mqtt_conn *m, uint64_t lsn);
 
-/* All that was sent again was: the filters that only it needed go. */
+/* Called when the resend is complete.  Removes the filters from m->sub that only the resend
+ * needed. */
 void mqtt_drop_resend_filters(struct conn *c, struct mqtt_conn *m);
 
 #endif

@@ -52,7 +52,7 @@ subscriptions_add(struct subscriptions *table, struct str filter)
     subscription->filter  = (struct str){(const uint8_t *)(subscription + 1), filter.n};
     subscription->is_wild = !filter_is_literal(filter);
     set_slot(table, table->count++, subscription);
-    if (subscription->is_wild) { /* it changes places with the first that has none */
+    if (subscription->is_wild) { /* swap it with the first filter that has no wildcard */
         set_slot(table, subscription->index, table->at[table->wild_count]);
         set_slot(table, table->wild_count++, subscription);
         shapes_add(&table->shapes, subscription->filter);
@@ -109,7 +109,7 @@ subscriptions_next_retained(struct subscriptions *table)
     }
 }
 
-/* With the wish at the end of a part, where there is a hole now. */
+/* Moves the subscription at index `end` into the hole, and returns `end`, which is the new hole. */
 static uint32_t
 fill_hole(struct subscriptions *table, uint32_t hole, uint32_t end)
 {
@@ -181,7 +181,7 @@ subscription_match_one(const struct subscription *subscription, struct mqtt_matc
         add_to_match(subscription, match);
 }
 
-/* A message. */
+/* The facts about a message, besides its topic, that decide whether a subscription accepts it. */
 struct offer {
     uint64_t lsn;
     bool     is_own, is_history;

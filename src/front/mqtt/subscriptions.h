@@ -1,7 +1,16 @@
-/* subscriptions.h - the filters of one client, with what it asked for beside each.
+/* subscriptions.h - a table of one MQTT client's subscriptions, and matching a topic against it.
  *
- * A filter without a wildcard is found by the topic; many with one are found by their shapes, and
- * a few are tried one after another. */
+ * Several subscriptions of a client can match the same message.  The client then receives one copy,
+ * with the highest of their QoS levels (MQTT-3.3.4-2) and all of their Subscription Identifiers
+ * (MQTT-3.3.4-4).  subscriptions_match() computes these for each message, so it must be fast even
+ * for thousands of filters.
+ *
+ * A filter without wildcards is found by looking up the topic in a hash map.  Up to 8 filters with
+ * wildcards are tried one by one.  With more, the table uses their "shapes" (core/topics/shape.h),
+ * which say at which levels the wildcards are.  For example, the shape of "a/+/c" turns the topic
+ * "x/y/z" into the filter "x/+/z", and that filter is looked up in the map.
+ *
+ * A zeroed struct subscriptions is an empty table. */
 #ifndef FRONT_MQTT_SUBSCRIPTIONS_H
 #define FRONT_MQTT_SUBSCRIPTIONS_H
 
@@ -9,61 +18,97 @@
 #include "core/topics/shape.h"
 
 struct subscription {
-    struct str filter;        /* lies behind it */
-    uint64_t   lsn;           /* wanted from this place in the log on */
-    uint64_t   retained_upto; /* retained messages from before there are to be sent; 0: none */
-    char      *history;       /* history from before `lsn` is to be sent: history.h; NULL: none */
-    uint32_t   id;            /* subscription identifier; 0: none */
-    uint32_t   index;         /* in wishes.at */
-    uint8_t    qos;
-    bool       no_local, retain_as_published, is_wild;
-    bool       is_reading_history; /* ... which is being read */
-    bool       is_history_sent;    /* ... and was, but the client did not acknowledge all of it */
-    bool       has_record;         /* there is a record of the filter */
-    bool       is_record_stale;    /* ... but with other options */
+    struct str filter;        /* in the same allocation as the struct */
+    uint64_t   lsn;           /* normal delivery covers the messages from this lsn on */
+    uint64_t   retained_upto; /* retained messages below this lsn are pending; 0 if none are */
+
+    /* Where the history before `lsn` starts: "earliest", a cursor, or "@" and milliseconds since
+     * 1970.  NULL if there is no history to send or to acknowledge (history.h). */
+    char    *history;
+    uint32_t id;    /* Subscription Identifier, or 0 */
+    uint32_t index; /* index in subscriptions.at */
+    uint8_t  qos;
+
+    /* Two subscription options of MQTT 5.0, and whether the filter has a wildcard. */
+    bool no_local, retain_as_published, is_wild;
+    bool is_reading_history; /* the history is being read now */
+    bool is_history_sent;    /* the history is sent, but not all of it is acknowledged */
+    bool has_record;         /* the subscription has a record (cluster/records.h) */
+    bool is_record_stale;    /* the subscription has changed since its record was written */
 };
 
 struct subscriptions {
-    struct subscription **at; /* those with a wildcard, then the others */
+    /* The subscriptions: first the wild_count that have a wildcard, then the others. */
+    struct subscription **at;
     struct map            by_filter;
     uint32_t              count, cap, wild_count;
-    struct shapes         shapes;           /* of those with a wildcard */
-    uint32_t retained_count, retained_next; /* with a retained_upto; where to look for one */
-    uint32_t history_count;                 /* those to which history is to be sent */
-    uint32_t history_sent_count;            /* ... or was, and is not acknowledged */
+
+    /* The shapes of the filters that have a wildcard. */
+    struct shapes shapes;
+
+    /* The number of subscriptions with pending retained messages, and the index at which the search
+     * for the next one begins. */
+    uint32_t retained_count, retained_next;
+
+    /* Subscriptions whose history has yet to be sent. */
+    uint32_t history_count;
+
+    /* Subscriptions with is_history_sent. */
+    uint32_t history_sent_count;
 };
 
+/* Frees all subscriptions, and leaves an empty table. */
 void subscriptions_free(struct subscriptions *table);
-/* NULL: it has no such filter. */
+
+/* Returns the subscription with exactly this filter, or NULL. */
 struct subscription *subscriptions_find(const struct subscriptions *table, struct str filter);
-/* It is not there yet.  The rest of the wish is for the caller to fill. */
+
+/* Adds a subscription with a copy of the filter, which must not be in the table yet.  The caller
+ * sets the options and the lsn.  The result stays valid until the subscription is removed. */
 struct subscription *subscriptions_add(struct subscriptions *table, struct str filter);
-/* False: there was none. */
+
+/* Removes and frees the subscription with this filter.  Returns false if there is none. */
 bool subscriptions_remove(struct subscriptions *table, struct str filter);
 
+/* Sets subscription->retained_upto, and updates the table's count. */
 void subscriptions_set_retained(struct subscriptions *table, struct subscription *subscription,
                                 uint64_t upto);
-/* Copied; empty: none. */
+
+/* Sets subscription->history to a copy of `history`, or to NULL if that is empty.  Clears both
+ * history flags, and updates the table's counts. */
 void subscriptions_set_history(struct subscriptions *table, struct subscription *subscription,
                                struct str history);
-/* Only other brokers still need to know of it. */
+
+/* Marks a subscription's pending history as sent.  Its start is kept, because another broker needs
+ * it if the client moves before it has acknowledged everything. */
 void subscriptions_mark_history_sent(struct subscriptions *table,
                                      struct subscription  *subscription);
-/* One of those that want retained messages; NULL: none does. */
+
+/* Returns a subscription with pending retained messages, or NULL if there is none. */
 struct subscription *subscriptions_next_retained(struct subscriptions *table);
 
-/* What all that match a message say of it together. */
+/* The combined options of all subscriptions that match one message.  Zero the struct before its
+ * first use.  Later matches reuse the array `id`, which the caller finally frees with
+ * mem_free(). */
 struct mqtt_match {
+    /* Whether any subscription matches, and whether any of those has Retain As Published. */
     bool     is_matched, retain_as_published;
-    uint8_t  qos;                   /* the highest */
-    uint32_t id_count, id_cap, *id; /* memory that the caller keeps */
+    uint8_t  qos;                   /* the highest QoS */
+    uint32_t id_count, id_cap, *id; /* the Subscription Identifiers */
 };
-/* What one alone says; NULL: none does. */
+
+/* Sets *match to the options of one subscription, or to "no match" if `subscription` is NULL. */
 void subscription_match_one(const struct subscription *subscription, struct mqtt_match *match);
-/* lsn 0: it is not stored, and wanted by all that match.  `is_own`: this client published it. */
+
+/* Sets *match from the subscriptions that match a message.  A subscription counts only if the
+ * message's `lsn` is at or after its own; pass 0 for a message that is not stored, to skip that
+ * check.  `is_own` says that this client published the message, which excludes subscriptions with
+ * No Local (MQTT-3.8.3-3). */
 void subscriptions_match(const struct subscriptions *table, struct str topic, uint64_t lsn,
                          bool is_own, struct mqtt_match *match);
-/* The same of history: of those that are in the past alone. */
+
+/* Like subscriptions_match(), but for a message of history.  A subscription counts only if its
+ * history is being read and `lsn` is before its own. */
 void subscriptions_match_history(const struct subscriptions *table, struct str topic, uint64_t lsn,
                                  bool is_own, struct mqtt_match *match);
 

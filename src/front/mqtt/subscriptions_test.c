@@ -14,8 +14,8 @@ add(struct subscriptions *w, struct str filter, uint8_t qos, uint32_t id)
     subscription->id                  = id;
 }
 
-/* Broken if overlapping filters give a client less than the best of them, or lose an identifier
- * (MQTT 5.0, 3.3.4). */
+/* Broken if overlapping filters give a client less than their highest QoS (MQTT-3.3.4-2), or lose a
+ * Subscription Identifier (MQTT-3.3.4-4). */
 static void
 all_that_match_count(void **state)
 {
@@ -43,7 +43,7 @@ all_that_match_count(void **state)
     subscriptions_free(&w);
 }
 
-/* Broken if a client gets what it published in spite of No Local, or what was there before it
+/* Broken if a client receives its own messages in spite of No Local, or messages from before it
  * subscribed. */
 static void
 some_matches_do_not_count(void **state)
@@ -59,13 +59,13 @@ some_matches_do_not_count(void **state)
     assert_false(match.is_matched);
     subscriptions_match(&w, STR("a"), 10, false, &match);
     assert_true(match.is_matched);
-    subscriptions_match(&w, STR("a"), 0, false, &match); /* not stored: it comes now */
+    subscriptions_match(&w, STR("a"), 0, false, &match); /* not stored, so always new */
     assert_true(match.is_matched);
     subscriptions_free(&w);
 }
 
-/* Broken if a filter that waits for history gets what another one had asked for, or messages that
- * come once more behind it. */
+/* Broken if a subscription receives the history that another one asked for, or receives as history
+ * a message that normal delivery sends too. */
 static void
 history_is_for_those_that_asked(void **state)
 {
@@ -125,7 +125,7 @@ many_wildcards_match_as_few_do(void **state)
     subscriptions_free(&w);
 }
 
-/* Broken if filters that come and go leave something behind, which ends the broker. */
+/* Broken if adding and removing filters corrupts the table, which would crash the broker. */
 static void
 filters_come_and_go(void **state)
 {

@@ -114,7 +114,8 @@ counter_value(struct mqtt_server *mqtt, enum sys_value v)
     return all[v];
 }
 
-/* Topic i, from 0 on, and what it says now; false: there are no more. */
+/* Writes the name and the current value of the topic with index `i`.  Returns false if `i` is past
+ * the last topic. */
 static bool
 write_topic(struct mqtt_server *mqtt, uint32_t i, char topic[SYS_VALUE_BYTES],
             char value[SYS_VALUE_BYTES])
@@ -194,17 +195,20 @@ send_changes(struct mqtt_server *mqtt)
     }
 }
 
-/* ---- what is counted ---- */
+/* ---- counting ---- */
 
+/* Updates the load averages, which decay exponentially. */
 static void
 update_loads(struct mqtt_server *mqtt)
 {
     struct mqtt_sys           *sys     = &mqtt->sys;
     const struct mqtt_traffic *t       = &sys->traffic;
-    const uint64_t             total[] = {t->messages_received,  t->messages_sent,
-                                          t->publishes_received, t->publishes_sent,
-                                          t->bytes_received,     t->bytes_sent,
-                                          t->connections,        server_totals(mqtt->server).sockets};
+    const uint64_t             total[] = {
+                    t->messages_received,  t->messages_sent,
+                    t->publishes_received, t->publishes_sent,
+                    t->bytes_received,     t->bytes_sent,
+                    t->connections,        server_totals(mqtt->server).sockets,
+    };
     for (int i = 0; i < SYS_LOADS; i++) {
         double per_minute   = (double)(total[i] - sys->last_totals[i]) * TICKS_A_MINUTE;
         sys->last_totals[i] = total[i];
@@ -225,7 +229,8 @@ on_tick(void *ctx)
     server_timer(mqtt->server, &mqtt->sys.timer, mono_after(server_now(mqtt->server), TICK_MS));
 }
 
-/* Of a PUBLISH without its fixed header. */
+/* Returns the length of the payload of a PUBLISH.  `body` is the packet without its fixed header,
+ * and `flags` is the packet's first byte. */
 static size_t
 payload_bytes(struct str body, uint8_t flags, uint8_t version)
 {

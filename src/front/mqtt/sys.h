@@ -1,8 +1,9 @@
-/* sys.h - the topics below $SYS/broker/ that programs know from Mosquitto.
+/* sys.h - statistics in the topics below $SYS/broker/, with the names that Mosquitto uses.
  *
- * Their values are facts of this broker, not of the cluster.  They are never written to the log: a
- * new subscriber gets them as retained messages with QoS 0, and every ten seconds all subscribers
- * get those that changed. */
+ * Monitoring tools for MQTT subscribe to topics such as $SYS/broker/clients/connected.  The values
+ * describe this broker, not the cluster, so they are never written to the log.  A new subscriber
+ * receives the current values as retained messages with QoS 0.  After that, subscribers receive the
+ * changed values every ten seconds; a subscriber whose socket is full misses that round. */
 #ifndef FRONT_MQTT_SYS_H
 #define FRONT_MQTT_SYS_H
 
@@ -14,35 +15,52 @@ struct mqtt_session;
 
 enum { SYS_TOPICS_MAX = 64, SYS_VALUE_BYTES = 64 };
 
-/* What came and went since the start. */
+/* Totals since the process started. */
 struct mqtt_traffic {
-    uint64_t messages_received, messages_sent; /* packets of all kinds */
+    uint64_t messages_received, messages_sent; /* packets of all types */
     uint64_t publishes_received, publishes_sent;
-    uint64_t publish_bytes_received, publish_bytes_sent; /* payloads */
+    uint64_t publish_bytes_received, publish_bytes_sent; /* payloads only */
     uint64_t bytes_received, bytes_sent;
-    uint64_t connections; /* CONNECT that was accepted */
+    uint64_t connections; /* accepted CONNECT packets */
     uint64_t clients_maximum, sessions_expired;
 };
 
+/* The number of totals that have load averages, and the number of averages for each. */
 enum { SYS_LOADS = 8, SYS_SPANS = 3 };
 
 struct mqtt_sys {
-    struct list         readers; /* sessions with such a filter */
+    struct list         readers; /* sessions with a filter that begins with "$SYS/" */
     struct loop_timer   timer;
     struct mqtt_traffic traffic;
-    double              load[SYS_LOADS][SYS_SPANS]; /* a minute, over 1, 5 and 15 minutes */
-    uint64_t            last_totals[SYS_LOADS];     /* the totals of ten seconds ago */
-    char                last_sent[SYS_TOPICS_MAX][SYS_VALUE_BYTES];
+
+    /* Moving averages of the rate per minute, over 1, 5 and 15 minutes. */
+    double load[SYS_LOADS][SYS_SPANS];
+
+    /* The totals at the previous tick, ten seconds ago. */
+    uint64_t last_totals[SYS_LOADS];
+
+    /* Each topic's value in the previous round, to detect changes. */
+    char last_sent[SYS_TOPICS_MAX][SYS_VALUE_BYTES];
 };
 
+/* Starts the timer that ticks every ten seconds. */
 void mqtt_sys_init(struct mqtt_server *mqtt);
-/* The client has this filter, perhaps since now: it gets what there is. */
+
+/* Called for each filter that a session subscribes to or is restored with.  If the filter begins
+ * with "$SYS/", the session becomes a reader.  If `wants_retained` is also set and the client is
+ * connected, it receives the matching values at once. */
 void mqtt_sys_subscribe(struct mqtt_session *s, struct str filter, bool wants_retained);
-/* Packets that are about to leave. */
+
+/* Adds encoded packets that are about to be sent to the totals.  `version` is their protocol
+ * version. */
 void mqtt_sys_count_sent(struct mqtt_server *mqtt, uint8_t version, struct str packets);
-/* The same of one PUBLISH that is not encoded yet. */
+
+/* Adds one PUBLISH that is not encoded yet to the totals: a packet of `bytes`, with a payload of
+ * `body_bytes`. */
 void mqtt_sys_count_publish(struct mqtt_server *mqtt, size_t bytes, size_t body_bytes);
-/* The same of a run, whose packets are counted only for the first client. */
+
+/* Adds a piece of cached output (front/encoded_output.h) to the totals.  The packets are parsed
+ * only for the first client, and their counts are kept in *run for the others. */
 void mqtt_sys_count_cached(struct mqtt_server *mqtt, uint8_t version,
                            struct encoded_output *output);
 

@@ -1,12 +1,18 @@
-/* MQTT over WebSocket.  Frames are opened where bytes come in, and made when those that were
- * written leave: nothing else in this folder knows of them.  Each packet has a frame of
- * its own: Paho for C reads one from a frame, and the next one only when more bytes come. */
+/* web.c - MQTT over WebSocket.
+ *
+ * Incoming frames are unwrapped before the MQTT code sees the bytes.  The MQTT code writes plain
+ * packets to the conn's output, and they are wrapped in frames just before they are sent.  So the
+ * packet handlers need not know about WebSocket.
+ *
+ * Each packet gets a frame of its own, because Paho for C reads one packet from a frame, and reads
+ * the next only when more bytes arrive. */
 #include "front/mqtt/mqtt.h"
 
 #include "base/varint.h"
 #include "front/mqtt/preparse.h"
 #include "front/websocket.h"
 
+/* Wraps the unframed packets in the conn's output, except for those that have to be held back. */
 static void
 frame_output(struct conn *c, struct mqtt_conn *m)
 {
@@ -20,7 +26,7 @@ frame_output(struct conn *c, struct mqtt_conn *m)
         uint64_t length = 0;
         size_t   head   = 1 + varint_get(str_cut(rest, 1, rest.n), &length);
         size_t   end    = head + (size_t)length;
-        size_t   later  = end > rest.n ? end - rest.n : 0; /* a long body */
+        size_t   later  = end > rest.n ? end - rest.n : 0; /* a large payload follows */
         conn_write(c, str_cut(rest, 0, end));
         websocket_frame_before(out, m->web_framed, later);
         m->web_framed = out->n;
@@ -48,7 +54,8 @@ receive_frames(struct conn *c, struct str s)
     return e != ERR_OK ? e : end;
 }
 
-/* The rest of a frame, those that a connection thread has opened, and what follows them. */
+/* The input has up to three parts: the rest of a frame that began earlier, frames that a connection
+ * thread has already unwrapped, and whatever follows those. */
 enum err
 mqtt_web_receive(struct conn *c, struct str s)
 {
