@@ -1,12 +1,13 @@
-/* big_endian.h - numbers of one to eight bytes, the highest byte first: in frames between peers,
- * cursors, hashed texts, MQTT, WebSocket and files of SQLite. */
+/* big_endian.h - reads and writes unsigned numbers of one to eight bytes, most significant byte
+ * first.  Peer frames, cursors, the input of hashes, MQTT, WebSocket and SQLite's files use this
+ * order.  The caller checks that the buffer is long enough. */
 #ifndef BASE_BIG_ENDIAN_H
 #define BASE_BIG_ENDIAN_H
 
 #include <stddef.h>
 #include <stdint.h>
 
-/* Returns what lies behind it. */
+/* Writes the low `bytes` bytes of `value` at `to`, and returns the address after them. */
 static inline uint8_t *
 be_put(uint8_t *to, uint64_t value, size_t bytes)
 {
@@ -15,6 +16,7 @@ be_put(uint8_t *to, uint64_t value, size_t bytes)
     return to + bytes;
 }
 
+/* Returns the number in the `bytes` bytes at `from`. */
 static inline uint64_t
 be_get(const uint8_t *from, size_t bytes)
 {

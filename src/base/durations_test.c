@@ -2,7 +2,8 @@
 
 #include "tests/unit.h"
 
-/* Broken when an alarm about slow publishes looks at others, or at none. */
+/* Broken when a duration is counted in the wrong bucket or in none, which would mislead an alarm
+ * about slow publishes. */
 static void
 each_is_counted_in_the_first_step_that_it_fits(void **state)
 {

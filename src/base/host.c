@@ -2,7 +2,7 @@
 
 enum { PARTS = 4 };
 
-/* As inet_aton() sees it: digits, or 0x and hex digits. */
+/* Returns true if inet_aton() would read `s` as a number: digits, or 0x and hex digits. */
 static bool
 is_number(struct str s)
 {
@@ -22,7 +22,8 @@ is_plain_byte(struct str s)
     return str_to_u64(s, &n) && n <= UINT8_MAX && (s.n == 1 || s.p[0] != '0');
 }
 
-/* Some containers have a number for a name, which is longer than any address. */
+/* Returns true for a number that is too large to be an address.  Some containers have such a host
+ * name. */
 static bool
 is_numeric_name(struct str s)
 {
@@ -35,7 +36,7 @@ host_problem(struct str host)
 {
     if (str_holds(host, STR("://")))
         return "write a broker as host:port, without a scheme such as http://";
-    if (str_eq(host, STR("*"))) /* to the resolver it is this machine */
+    if (str_eq(host, STR("*"))) /* the resolver would take it for this machine */
         return "* is not a host: name one machine; a broker listens at all addresses with --bind "
                "0.0.0.0";
     bool     plain = true, loopback = str_starts(host, STR("127."));

@@ -5,7 +5,7 @@
 static void
 numbers_are_whole_addresses(void **state)
 {
-    /* Broken when a port, or half of an address, is dialled as another one. */
+    /* Broken when a port number or an incomplete address is accepted as a host. */
     (void)state;
     static const char *const bad[]  = {"3001",         "0",         "2130706433",    "0x7f000001",
                                        "017700000001", "10.1",      "10.1.5",        "10.0.0.010",

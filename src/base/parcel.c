@@ -6,22 +6,24 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-enum { COUNTED_STEP_BYTES = 4096 }; /* of a draft that grows */
+/* A growing draft updates bytes_used in steps of this size. */
+enum { COUNTED_STEP_BYTES = 4096 };
 
 struct parcel {
     atomic_size_t   refs;
     atomic_bool     is_encoded;
     struct buf      bytes;
-    pthread_mutex_t lock; /* held while it is encoded */
+    pthread_mutex_t lock; /* held while the draft is encoded */
     parcel_encoder *encode;
-    size_t          estimate, counted; /* counted: in bytes_used */
+    size_t          estimate, counted; /* counted: this parcel's share of bytes_used */
     struct buf      entries, blobs;    /* blobs: a void * for each reference */
     void           *last_blob;
 };
 
 static atomic_size_t bytes_used;
 
-/* A draft counts as what it will become.  By whoever may change the parcel. */
+/* Updates bytes_used.  A draft counts with its estimated size after encoding.  Only the thread that
+ * may change the parcel calls this. */
 static void
 count_memory(struct parcel *p)
 {

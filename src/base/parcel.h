@@ -1,8 +1,13 @@
-/* parcel.h - encoded messages that any number of sockets send from the same memory.
+/* parcel.h - encoded output that any number of sockets can send from the same memory.
  *
- * A parcel is immutable once its maker has handed it on, and any thread may keep, read or drop it.
- * It may begin as a draft: notes that say what to encode.  The first thread that needs the bytes
- * encodes them, for all. */
+ * When a message goes to a thousand subscribers, the broker should not encode or copy it a thousand
+ * times.  A "parcel" is a reference-counted string of bytes that all of their sockets share.  It is
+ * immutable once its creator has passed it on, and from then on any thread may keep, read or drop
+ * it.
+ *
+ * A parcel can also move the work of encoding off the event loop.  It then begins as a "draft": a
+ * list of entries that describe what to encode, and a function that encodes them.  The first thread
+ * that needs the bytes runs the function, and all other threads use the result. */
 #ifndef BASE_PARCEL_H
 #define BASE_PARCEL_H
 
@@ -10,27 +15,41 @@
 
 struct parcel;
 
-/* Appends to `out` what the notes stand for.  Runs on any thread, so it uses nothing else. */
+/* Encodes all entries of a draft, and appends the result to `out`.  The function may run on any
+ * thread, so it must use only its arguments and the blobs that the draft keeps. */
 typedef void parcel_encoder(struct str entries, struct buf *out);
 
-/* Both have one reference.  The first holds a copy of the bytes. */
+/* Returns a new parcel with a copy of `bytes`.  The caller owns its one reference. */
 struct parcel *parcel_of(struct str bytes);
+
+/* Returns a new, empty draft.  The caller owns its one reference. */
 struct parcel *parcel_draft(parcel_encoder *encode);
 
-/* By the maker of a draft: room for `bytes` more of notes, which stand for about `encoded_bytes`.
- * `blob` (base/blob.h), or NULL, is kept until they are encoded. */
+/* Appends an entry of `bytes` bytes to a draft, and returns its memory, which the caller must fill
+ * before the next call.  Only the creator may call this, before it passes the draft on.
+ * `encoded_bytes` estimates the entry's length after encoding.  If the entry points into a blob
+ * (base/blob.h), pass that as `blob`, and the draft keeps a reference until it is encoded;
+ * otherwise pass NULL. */
 uint8_t *parcel_add_entry(struct parcel *p, size_t bytes, size_t encoded_bytes, void *blob);
 
+/* Returns true if the parcel was created as a draft with this encoder. */
 bool parcel_is_draft_of(const struct parcel *p, parcel_encoder *encode);
 
+/* Adds a reference. */
 void parcel_keep(struct parcel *p);
-void parcel_drop(struct parcel *p); /* NULL is fine */
 
-/* Borrowed for as long as the reference lasts. */
+/* Drops a reference, and frees the parcel with the last one.  `p` may be NULL. */
+void parcel_drop(struct parcel *p);
+
+/* Returns the parcel's bytes, which stay valid as long as the caller's reference.  A draft is
+ * encoded first; if another thread is encoding it, the call waits. */
 struct str parcel_bytes(struct parcel *p);
-/* The length of parcel_bytes(), without encoding anything: of a draft, its maker's estimate. */
+
+/* Returns the length of parcel_bytes() without encoding anything.  For a draft that is not encoded
+ * yet, this is the sum of the estimates. */
 size_t parcel_size(const struct parcel *p);
-/* The memory of all parcels of the process, each counted once. */
+
+/* Returns the memory that all parcels of the process use, counting each parcel once. */
 size_t parcel_bytes_used(void);
 
 #endif

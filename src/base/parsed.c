@@ -1,6 +1,6 @@
 #include "base/parsed.h"
 
-/* It stands before each result. */
+/* Precedes each result in parsed.results. */
 struct label {
     struct str request;
     size_t     result_bytes;

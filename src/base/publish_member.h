@@ -1,4 +1,9 @@
-/* publish_member.h - the rows of publish.def, for brokers, libhearsay and the commands.
+/* publish_member.h - the table of publish.def as C data, for the broker, libhearsay and the
+ * commands.
+ *
+ * A "member" is an optional attribute of a publish, such as its content type or delay.  Its name
+ * depends on the "path" by which the publish arrives: the content type is "Content-Type" in HTTP
+ * headers, "type" in a line of POST /topics, and "content_type" on a JSON socket.
  *
  * The table is in the header, so that a lookup with a constant member costs nothing at run time. */
 #ifndef BASE_PUBLISH_MEMBER_H
@@ -13,6 +18,7 @@ enum publish_member {
     PUBLISH_MEMBER_COUNT
 };
 
+/* The type of a member's value; see publish.def. */
 enum publish_kind {
     PUBLISH_KIND_TEXT,
     PUBLISH_KIND_NUMBER,
@@ -26,11 +32,18 @@ enum publish_path { PUBLISH_BY_HTTP, PUBLISH_BY_LINE, PUBLISH_BY_SOCKET, PUBLISH
 
 struct publish_row {
     enum publish_kind kind;
-    bool              is_kept;
-    struct str        name[PUBLISH_PATH_COUNT]; /* also zero-terminated */
-    const char       *option;
+
+    /* Subscribers find the member in the stored message. */
+    bool is_kept;
+
+    /* The name on each path, also zero-terminated. */
+    struct str name[PUBLISH_PATH_COUNT];
+
+    /* The name of the command-line option. */
+    const char *option;
 };
 
+/* Returns the member's row, which is static. */
 static inline const struct publish_row *
 publish_member_row(enum publish_member member)
 {
@@ -51,6 +64,8 @@ publish_member_row(enum publish_member member)
     return &row[member];
 }
 
+/* Returns the member's name on a path.  The HTTP name is empty for a member that HTTP takes from
+ * the query. */
 static inline struct str
 publish_member_name(enum publish_member member, enum publish_path path)
 {

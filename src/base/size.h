@@ -1,23 +1,24 @@
-/* size.h - turns a 64-bit number of bytes into a size_t, which has 32 bits on some machines.
+/* size.h - converts a 64-bit number of bytes to a size_t, which has 32 bits on some machines.
  *
- * Sizes of files and disks, and options, are uint64_t everywhere.  Only sizes of memory are size_t.
- * A plain cast is right where the number was compared with a limit before; elsewhere it would make
- * 0 of 4 GiB. */
+ * Sizes of files and disks, and sizes in options, are uint64_t everywhere.  Only sizes of memory
+ * are size_t.  A plain cast is right if the number has already been checked against a limit.
+ * Otherwise it would turn 4 GiB into 0. */
 #ifndef BASE_SIZE_H
 #define BASE_SIZE_H
 
 #include <stddef.h>
 #include <stdint.h>
 
-/* A number that does not fit becomes SIZE_MAX, which no limit admits and no allocation supplies. */
+/* Returns `bytes`, or SIZE_MAX if the number does not fit.  No limit admits SIZE_MAX, and no
+ * allocation supplies it. */
 static inline size_t
 size_clamp(uint64_t bytes)
 {
     return bytes < SIZE_MAX ? (size_t)bytes : SIZE_MAX;
 }
 
-/* The memory that a cache may use when it is allowed `bytes`: at most a quarter of the address
- * space, which is 1 GiB on a 32-bit machine. */
+/* Returns the memory that a cache may use when it is allowed `bytes`.  The result is at most a
+ * quarter of the address space, which is 1 GiB on a 32-bit machine. */
 static inline size_t
 size_of_cache(uint64_t bytes)
 {

@@ -10,7 +10,7 @@ text_is_wide(struct str s)
     if (str_starts(s, STR("\xff\xfe")) || str_starts(s, STR("\xfe\xff")) ||
         str_starts(s, STR("\0\0\xfe\xff")))
         return true;
-    /* A letter and a zero, or a zero and a letter: no text in UTF-8 begins so. */
+    /* An ASCII character next to a zero byte: no text in UTF-8 begins like that. */
     return s.n >= 2 && (s.p[0] == 0) != (s.p[1] == 0) && (s.p[0] | s.p[1]) < 0x80;
 }
 
@@ -76,7 +76,7 @@ text_clean_value(struct str s)
         struct str open = str_of(quotes[i].open), close = str_of(quotes[i].close);
         struct str inner = str_cut(s, open.n, s.n > close.n ? s.n - close.n : 0);
         if (s.n >= open.n + close.n && str_starts(s, open) && ends_in(s, close) &&
-            !str_holds(inner, open) && !str_holds(inner, close)) /* "a", "b" are two */
+            !str_holds(inner, open) && !str_holds(inner, close)) /* "a", "b" is two values */
             return inner;
     }
     return s;
@@ -91,15 +91,15 @@ text_next_item(struct str *list, struct str *item)
         *item      = text_clean_value(str_cut(*list, 0, end));
         *list      = end < list->n ? str_cut(*list, end + 1, list->n) : (struct str){NULL, 0};
         if (item->n > 0 || end == comma)
-            return true; /* one that is empty is a mistake; a line that is, is none */
+            return true; /* the caller rejects an empty item; empty lines are skipped */
     }
     return false;
 }
 
-/* ---- with units ---- */
+/* ---- values with units ---- */
 
 struct unit {
-    const char *name; /* of several: "sec secs second seconds" */
+    const char *name; /* all spellings: "sec secs second seconds" */
     uint64_t    size;
 };
 
@@ -115,7 +115,8 @@ is_letter(uint8_t b)
     return (b | 0x20) >= 'a' && (b | 0x20) <= 'z';
 }
 
-/* One of the names?  Short ones are as they are written: M may be months. */
+/* Returns true if `name` is one of the blank-separated `names`.  Unless `any_case` is set, names of
+ * one or two letters must match in case, because M could mean months. */
 static bool
 is_named(struct str name, const char *names, bool any_case)
 {
@@ -129,8 +130,9 @@ is_named(struct str name, const char *names, bool any_case)
     return false;
 }
 
-/* A number and its unit at the front of *s: "1.5 hours".  What is no whole number of the smallest
- * unit is refused: nobody wants half of a byte.  *unit is its index. */
+/* Parses a number and its unit, such as "1.5 hours", from the start of *s.  Sets *unit to the
+ * unit's index in `table`, and *value to the quantity in the smallest unit.  Fails if that is not a
+ * whole number, such as half a byte. */
 static bool
 take_quantity(struct str *s, const struct unit *table, unsigned count, bool any_case,
               unsigned *unit, uint64_t *value)
@@ -176,7 +178,7 @@ text_to_ms(struct str s, uint64_t *ms)
     unsigned before = 0, unit;
     uint64_t one, sum = 0;
     do {
-        /* 1h30m, and never 30m1h: that is two times, or a typing error. */
+        /* Units must descend, as in 1h30m.  30m1h is either two durations or a typing error. */
         if (!take_quantity(&s, table, sizeof table / sizeof *table, false, &unit, &one) ||
             unit < before || one > UINT64_MAX - sum)
             return false;

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-/* Broken when a file that Windows or a spreadsheet saved is another one than it looks. */
+/* Broken when a file that Windows or a spreadsheet saved is read differently from how it looks. */
 static void
 a_mark_and_wide_text_are_known(void **state)
 {
@@ -39,7 +39,7 @@ a_mark_and_wide_text_are_known(void **state)
     assert_int_equal(cut.n, 2);
 }
 
-/* Broken when a line is split, joined with the next, or ends in what only ends it. */
+/* Broken when a line is split, is joined with the next, or keeps its line ending. */
 static void
 lines_end_as_they_do_anywhere(void **state)
 {
@@ -55,7 +55,7 @@ lines_end_as_they_do_anywhere(void **state)
     }
 }
 
-/* Broken when quotes become part of a name, or are taken from what needs them. */
+/* Broken when quotes become part of a name, or are removed from a value that needs them. */
 static void
 values_lose_what_is_around_them(void **state)
 {
@@ -85,7 +85,7 @@ values_lose_what_is_around_them(void **state)
             fail_msg("%s", row[i][0]);
 }
 
-/* Broken when a time is taken for another, or one that no 64 bits hold for a short one. */
+/* Broken when a duration is misread, or overflows 64 bits and becomes a short one. */
 static void
 times_have_units(void **state)
 {
@@ -139,7 +139,7 @@ times_have_units(void **state)
             fail_msg("taken: %s", none[i]);
 }
 
-/* Broken when a size is a thousand times another than was meant, or half of a byte. */
+/* Broken when a size is wrong by a factor of a thousand, or half a byte is accepted. */
 static void
 sizes_have_units(void **state)
 {
@@ -168,7 +168,7 @@ sizes_have_units(void **state)
             fail_msg("taken: %s", none[i]);
 }
 
-/* Broken when who forgets the quotes around "30 days" is told of something else. */
+/* Broken when a user who forgets the quotes around "30 days" gets an unrelated error message. */
 static void
 units_may_stand_alone(void **state)
 {
@@ -179,7 +179,7 @@ units_may_stand_alone(void **state)
     assert_false(text_is_unit(STR("30"), STR("ddddddddddddddddddddddddddddddddddddddddddddddd")));
 }
 
-/* Broken when what a YAML file makes of yes is no answer. */
+/* Broken when a spelling of yes or no that YAML files use is refused. */
 static void
 flags_have_words(void **state)
 {

@@ -4,7 +4,7 @@
 
 enum { MS = 1000 };
 
-/* Moves *at behind `word`, if it is there. */
+/* If *at begins with `word`, in upper or lower case, removes the word and returns true. */
 static bool
 take_word(struct str *at, struct str word)
 {
@@ -14,7 +14,7 @@ take_word(struct str *at, struct str word)
     return true;
 }
 
-/* Exactly so many digits, up to `most`. */
+/* Parses a number of exactly `digits` digits that is no larger than `most`. */
 static bool
 take_number(struct str *at, size_t digits, uint64_t most, int *number)
 {
@@ -55,7 +55,8 @@ take_time(struct str *at, struct tm *day, int *ms)
     return !take_word(at, STR(".")) || take_number(at, 3, 999, ms);
 }
 
-/* Z, +01:00; the seconds that it is ahead of UTC. */
+/* Parses Z or an offset such as +01:00.  An offset is stored in *offset_s, as seconds ahead of
+ * UTC. */
 static bool
 take_zone(struct str *at, int *offset_s)
 {

@@ -3,7 +3,8 @@
 #include "base/utf8.h"
 #include "codec/json_plain.h"
 
-/* The take_*() functions return the index behind what they took, or 0 if they decline. */
+/* The take_*() functions return the index after the text that they parsed, or 0 if they decline
+ * it. */
 
 static inline size_t
 skip_blanks(struct str in, size_t at)
@@ -21,7 +22,7 @@ take_sign(struct str in, size_t at, uint8_t sign)
     return at < in.n && in.p[at] == sign ? at + 1 : 0;
 }
 
-/* From behind its opening quote. */
+/* Parses a string.  `begin` is the index after its opening quote. */
 static inline size_t
 take_text(struct str in, size_t begin, struct str *text, bool *escaped)
 {

@@ -1,15 +1,18 @@
-/* json_flat.h - reads the simplest objects in one pass, which is what most publishes are.
+/* json_flat.h - a fast path that parses simple JSON objects in one pass.
  *
- * An object is flat if its values are strings, whole numbers without a sign, true and false.
- * Whatever this reader declines, be it wrong, incomplete or merely not flat, is left to json_find()
- * and json_parse(), which also say what is wrong with it. */
+ * Most publishes in JSON are "flat" objects, such as {"topic":"a","retain":true}.  An object is
+ * flat if all of its values are strings, unsigned integers, true or false.  This parser declines
+ * all other input, whether it is invalid, incomplete or merely not flat.  The caller then uses
+ * json_find() and json_parse(), which also report errors. */
 #ifndef CODEC_JSON_FLAT_H
 #define CODEC_JSON_FLAT_H
 
 #include "codec/json.h"
 
-/* The length of the flat object at the front of `in`, with the blanks before it; 0: there is none.
- * *m is what json_parse() makes of it, except that nobody has looked whether a key comes twice. */
+/* Parses the flat object at the start of `in`, and returns its length including leading whitespace.
+ * *m is then as json_parse() would set it, except that duplicate keys are not detected.  Returns 0,
+ * leaving *m unspecified, if the parser declines the input.  It also declines an empty object, and
+ * one with more than JSON_MEMBERS_MAX members. */
 size_t json_flat(struct str in, struct json_members *m);
 
 #endif

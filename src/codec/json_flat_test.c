@@ -37,7 +37,7 @@ only_a_whole_object_is_taken(void **state)
     assert_same_as_parsed(STR(FLAT), &m);
 }
 
-/* Broken if the quick reader takes what is wrong, or what it does not understand. */
+/* Broken if the fast parser accepts invalid input, or input that it does not understand. */
 static void
 everything_else_is_declined(void **state)
 {
@@ -68,7 +68,7 @@ members_are_limited(void **state)
     buf_fini(&text);
 }
 
-/* Broken if the two readers ever disagree about an object that the quick one takes. */
+/* Broken if the two parsers ever disagree about an object that the fast one accepts. */
 static void
 damaged_objects_mean_what_the_strict_reader_says(void **state)
 {

@@ -1,11 +1,11 @@
-/* mqtt.h - the packets of MQTT 5.0, 3.1.1 and 3.1, as a broker reads and writes them.
+/* mqtt.h - decodes and encodes the packets of MQTT 5.0, 3.1.1 and 3.1, from the broker's side.
  *
- * Pure: bytes to structs and back.  mqtt_get() takes one packet off the front of a stream and
- * checks everything that the packet alone can show: the fixed header, lengths, UTF-8, the
- * properties and where each may be.  What depends on a session or on other packets (a topic alias,
- * a packet identifier in use, a filter that the broker does not allow) is for the caller.
+ * The codec has no state and does no I/O.  mqtt_get() decodes one packet from the start of a
+ * stream, and checks everything that the packet alone can show: the fixed header, lengths, UTF-8,
+ * and which properties the packet may have.  The caller checks whatever depends on a session or on
+ * other packets, such as a topic alias, a packet id in use, or the right to use a filter.
  *
- * Slices point into the input.  Section numbers are those of MQTT 5.0. */
+ * Decoded strings point into the input.  Section numbers refer to MQTT 5.0. */
 #ifndef CODEC_MQTT_H
 #define CODEC_MQTT_H
 
@@ -14,18 +14,20 @@
 #include "base/str.h"
 
 enum mqtt_type {
-    MQTT_WILL, /* no packet: the properties of a will, within CONNECT */
+    MQTT_WILL, /* not a packet type: stands for the will inside CONNECT */
 #define MQTT_PACKET(name, number) MQTT_##name = (number),
 #include "codec/mqtt_packet.def"
 #undef MQTT_PACKET
 };
 
-/* The protocol's level, as in CONNECT. */
+/* The protocol level, as in CONNECT.  Every `version` parameter takes one of these. */
 enum { MQTT_3_1 = 3, MQTT_3_1_1 = 4, MQTT_5 = 5 };
-enum { MQTT_QOS_BITS = 0x06 }; /* of a PUBLISH's first byte */
+
+/* The QoS bits in the first byte of a PUBLISH. */
+enum { MQTT_QOS_BITS = 0x06 };
 enum { MQTT_HEADER_BYTES_MAX = 5, MQTT_PACKET_BYTES_MAX = 268435455 + MQTT_HEADER_BYTES_MAX };
 
-/* Reason codes that a broker gives (section 2.4). */
+/* The reason codes that the broker uses (section 2.4). */
 enum mqtt_reason {
     MQTT_SUCCESS                  = 0x00,
     MQTT_DISCONNECT_WITH_WILL     = 0x04,
@@ -34,7 +36,7 @@ enum mqtt_reason {
     MQTT_UNSPECIFIED              = 0x80,
     MQTT_MALFORMED                = 0x81,
     MQTT_PROTOCOL_ERROR           = 0x82,
-    MQTT_NOT_ACCEPTED             = 0x83, /* valid, but this broker has another idea of it */
+    MQTT_NOT_ACCEPTED             = 0x83, /* "Implementation specific error" */
     MQTT_UNSUPPORTED_VERSION      = 0x84,
     MQTT_CLIENT_ID_INVALID        = 0x85,
     MQTT_BAD_LOGIN                = 0x86,
@@ -66,17 +68,20 @@ enum mqtt_property_id {
 
 struct mqtt_property {
     enum mqtt_property_id id;
-    uint32_t              number; /* of all that are no text */
-    struct str            text;   /* TEXT, BINARY; the value of a user property */
-    struct str            name;   /* of a user property */
+    uint32_t              number; /* value of a numeric property */
+    struct str            text;   /* value of a string, binary or user property */
+    struct str            name;   /* name of a user property */
 };
 
-/* Take the next one off the front of properties that mqtt_get() has checked; false: none left. */
+/* Decodes the first property of *properties into *p, and removes it from *properties.  Returns
+ * false if none is left, or if the property is malformed, which cannot happen after mqtt_get(). */
 bool mqtt_property_next(struct str *properties, struct mqtt_property *p);
-/* The first with this id; false: there is none. */
+
+/* Sets *p to the first property with this id.  Returns false if there is none; *p may then hold
+ * another property. */
 bool mqtt_property_find(struct str properties, enum mqtt_property_id id, struct mqtt_property *p);
 
-/* ---- what clients send ---- */
+/* ---- decoding the packets of clients ---- */
 
 struct mqtt_will {
     struct str topic, payload, properties;
@@ -86,101 +91,137 @@ struct mqtt_will {
 
 struct mqtt_connect {
     uint8_t          version;   /* MQTT_3_1 to MQTT_5 */
-    bool             is_bridge; /* the bit that Mosquitto's bridges add to the version */
+    bool             is_bridge; /* Mosquitto's bridge bit was set in the version */
     bool             clean, has_will, has_user, has_password;
-    uint16_t         keep_alive_s; /* 0: never */
+    uint16_t         keep_alive_s; /* 0 turns the keep-alive off */
     struct str       client, user, password, properties;
     struct mqtt_will will;
 };
 
 struct mqtt_publish {
-    struct str topic, payload; /* the topic is empty where an alias stands for it */
+    struct str topic, payload; /* the topic is empty if an alias replaces it */
     uint8_t    qos;
     bool       dup, retain;
 };
 
-/* In one packet.  A packet with more is refused as a whole, with MQTT_QUOTA_EXCEEDED. */
+/* The most filters in one packet.  A packet with more is refused as a whole, with
+ * MQTT_QUOTA_EXCEEDED. */
 enum { MQTT_FILTERS_MAX = 32768 };
 
 struct mqtt_packet {
     enum mqtt_type type;
-    uint8_t        reason; /* acknowledgements, DISCONNECT, AUTH; of PROTO: why */
-    uint16_t       id;     /* where there is one; else 0 */
-    uint32_t       filter_count;
-    struct str     properties;
+
+    /* The packet's reason code, or the reason for refusing it if mqtt_get() fails. */
+    uint8_t    reason;
+    uint16_t   id; /* packet id, or 0 if the packet has none */
+    uint32_t   filter_count;
+    struct str properties;
     union {
         struct mqtt_connect connect;
         struct mqtt_publish publish;
-        struct str          filters; /* SUBSCRIBE, UNSUBSCRIBE: by mqtt_filter_next() */
+        struct str          filters; /* SUBSCRIBE, UNSUBSCRIBE: see mqtt_filter_next() */
     };
 };
 
-/* Take a packet of a client off the front of `in`.  `version` is that of its CONNECT, 0 before
- * that: then nothing but CONNECT is taken.
- * OK     *p is set, and the packet has *used bytes.
- * MORE   the packet is not complete; *used is its length, or 0 if that is not known yet.
- * LIMIT  its header says that it is longer than `bytes_max`: MQTT_PACKET_TOO_LARGE.
- * PROTO  it is malformed, or not allowed: p->reason says why, and p->type which packet it is.
- *        For a CONNECT, p->connect.version is the version in which to refuse it; 0: close without
- *        an answer. */
+/* Decodes the client's packet at the start of `in`.  `version` is the version of the client's
+ * CONNECT, or 0 before that, when only CONNECT is accepted.
+ *
+ *     OK      *p is set, and *used is the packet's length.
+ *     MORE    The packet is incomplete.  *used is its full length, or 0 if not known yet.
+ *     LIMIT   The packet is longer than `bytes_max`.  p->reason is MQTT_PACKET_TOO_LARGE.
+ *     PROTO   The packet is malformed or not allowed.  p->reason says why, and p->type is set.
+ *
+ * If a CONNECT is refused, p->connect.version is the version in which to answer.  If that is 0, the
+ * broker closes the connection without an answer. */
 MUST_USE enum err mqtt_get(struct str in, uint8_t version, size_t bytes_max, struct mqtt_packet *p,
                            size_t *used);
 
+/* A topic filter, with its subscription options if the packet is a SUBSCRIBE. */
 struct mqtt_filter {
     struct str text;
     uint8_t    qos, retain_handling;
     bool       no_local, retain_as_published;
 };
-/* The next of a SUBSCRIBE's or an UNSUBSCRIBE's; false: none left.  There is at least one. */
+
+/* Iterates over the filters of a decoded SUBSCRIBE or UNSUBSCRIBE, which has at least one.  Start
+ * with *filters = p->filters.  Each call moves one filter to *f, and returns false if none is
+ * left. */
 bool mqtt_filter_next(const struct mqtt_packet *p, struct str *filters, struct mqtt_filter *f);
 
-/* ---- what a broker sends ---- */
+/* ---- encoding the packets of the broker ---- */
 
-/* A packet is written in three steps: begin, its parts, end, which sets its length.  What does not
- * fit the limit of the buffer is a CHECK: the caller has looked for room. */
+/* Appends one packet to a buffer: call mqtt_begin(), then mqtt_put_*() for each field, then
+ * mqtt_end().  The caller must make sure that the packet fits within the buffer's limit; otherwise
+ * a CHECK fails. */
 struct mqtt_writer {
     struct buf *out;
-    size_t      begin;      /* of the packet in `out` */
-    size_t      properties; /* ... and of its properties' length, while they are open; else 0 */
+    size_t      begin;      /* offset of the packet in `out` */
+    size_t      properties; /* offset of the length of unfinished properties, or 0 */
     uint8_t     version;
 };
 
+/* Initializes the writer, and starts a packet.  `flags` are the low four bits of its first byte. */
 void mqtt_begin(struct mqtt_writer *w, struct buf *out, uint8_t version, enum mqtt_type type,
                 uint8_t flags);
+
+/* These four functions append one field.  mqtt_put_text() writes a string of at most 65535 bytes
+ * with its length, and mqtt_put_bytes() writes bytes without a length. */
 void mqtt_put_u8(struct mqtt_writer *w, uint8_t value);
 void mqtt_put_u16(struct mqtt_writer *w, uint16_t value);
-void mqtt_put_text(struct mqtt_writer *w, struct str text); /* 65535 bytes at most */
+void mqtt_put_text(struct mqtt_writer *w, struct str text);
 void mqtt_put_bytes(struct mqtt_writer *w, struct str bytes);
 
-/* Before 5.0 there are no properties, and these write nothing. */
+/* These five functions write the packet's properties, between mqtt_properties_begin() and
+ * mqtt_properties_end().  Before MQTT 5.0 there are no properties, and the functions write
+ * nothing. */
 void mqtt_properties_begin(struct mqtt_writer *w);
 void mqtt_put_number(struct mqtt_writer *w, enum mqtt_property_id id, uint32_t value);
 void mqtt_put_string(struct mqtt_writer *w, enum mqtt_property_id id, struct str text);
 void mqtt_put_user(struct mqtt_writer *w, struct str name, struct str value);
 void mqtt_properties_end(struct mqtt_writer *w);
 
+/* Completes the packet by filling in its length. */
 void mqtt_end(struct mqtt_writer *w);
 
-/* A PUBLISH in one piece, which a broker writes more often than all others. */
+/* A PUBLISH to send.  This is the most frequent packet, so it is encoded in one step, without a
+ * writer. */
 struct mqtt_outgoing {
-    uint8_t    qos;
-    bool       dup, retain;
-    bool       is_large;         /* somebody else writes the payload behind the rest */
-    uint16_t   id;               /* QoS 1 and 2 */
-    struct str topic, payload;   /* the topic has 65535 bytes at most */
-    struct str properties, more; /* as they stand in a packet, one behind the other */
-};
-size_t mqtt_publish_bytes(uint8_t version, const struct mqtt_outgoing *s);
-void   mqtt_put_publish(struct buf *out, uint8_t version, const struct mqtt_outgoing *s);
+    uint8_t qos;
+    bool    dup, retain;
 
-/* PUBACK, PUBREC, PUBREL, PUBCOMP: the short form where there is nothing to say. */
+    /* The payload counts in the packet's length, but the caller sends it separately. */
+    bool is_large;
+
+    /* Packet id, for QoS 1 and 2. */
+    uint16_t id;
+
+    /* The topic has at most 65535 bytes. */
+    struct str topic, payload;
+
+    /* Two lists of encoded properties, which are written one after the other. */
+    struct str properties, more;
+};
+
+/* Returns the length of the whole packet, including the payload. */
+size_t mqtt_publish_bytes(uint8_t version, const struct mqtt_outgoing *s);
+
+/* Appends the PUBLISH to `out`. */
+void mqtt_put_publish(struct buf *out, uint8_t version, const struct mqtt_outgoing *s);
+
+/* Appends a PUBACK, PUBREC, PUBREL or PUBCOMP.  The reason code is omitted on success, and before
+ * MQTT 5.0. */
 void mqtt_put_ack(struct buf *out, uint8_t version, enum mqtt_type type, uint16_t id,
                   uint8_t reason);
-/* Nothing before 5.0, where a broker just closes. */
+
+/* Appends a DISCONNECT.  Writes nothing before MQTT 5.0, where a broker just closes the
+ * connection. */
 void mqtt_put_disconnect(struct buf *out, uint8_t version, uint8_t reason);
-/* The return code of 3.1.1 and 3.1 that comes closest to a reason of CONNACK. */
+
+/* Returns the CONNACK return code of MQTT 3.1.1 and 3.1 that is closest to a reason code. */
 uint8_t mqtt_return_code(uint8_t reason);
-/* Its name, for people. */
+
+/* Returns the name of an error's reason code for the log, or "unspecified error" if the code has
+ * none here. */
 const char *mqtt_reason_text(uint8_t reason);
 
 #endif

@@ -1,5 +1,8 @@
-/* Reading is a cursor over one packet that remembers the first thing that was wrong: whatever is
- * read behind it is empty, so the functions below need no check after each field. */
+/* mqtt_get.c - decodes the packets that MQTT clients send; see mqtt.h.
+ *
+ * A struct reader consumes one packet, and remembers the first error.  After an error, every read
+ * returns an empty string or 0.  So the functions here need no check after each field, and
+ * mqtt_get() checks once at the end. */
 #include "codec/mqtt.h"
 
 #include "base/big_endian.h"
@@ -39,7 +42,7 @@ static const struct property_rule rule[PROPERTY_IDS] = {
 
 struct reader {
     struct str in;
-    uint8_t    error; /* 0, or the reason: the first one stays */
+    uint8_t    error; /* reason code of the first error, or 0 */
 };
 
 static void
@@ -70,7 +73,8 @@ read_number(struct reader *r, size_t bytes)
     return (uint32_t)be_get(s.p, s.n);
 }
 
-/* OK, MORE, or PROTO: longer than four bytes, or than it need be. */
+/* Decodes a Variable Byte Integer.  Returns OK, MORE, or PROTO if the encoding is longer than four
+ * bytes or longer than necessary (MQTT-1.5.5-1). */
 static enum err
 varint_get(struct str s, uint32_t *value, size_t *used)
 {
@@ -106,7 +110,7 @@ read_binary(struct reader *r)
     return read_bytes(r, read_number(r, 2));
 }
 
-/* Section 1.5.4: no U+0000. */
+/* Reads a string, which must be valid UTF-8 (MQTT-1.5.4-1) without U+0000 (MQTT-1.5.4-2). */
 static struct str
 read_text(struct reader *r)
 {
@@ -116,8 +120,8 @@ read_text(struct reader *r)
     return s;
 }
 
-/* Section 1.5.4 allows to refuse other control characters.  No user's name has any, and a terminal
- * would take them for commands. */
+/* Reads a user name, and refuses all control characters, as section 1.5.4 allows.  No user's name
+ * contains any, and a terminal would interpret them as commands. */
 static struct str
 read_name(struct reader *r)
 {
@@ -134,7 +138,7 @@ has_wildcard(struct str s)
     return str_index(s, '+') < s.n || str_index(s, '#') < s.n;
 }
 
-/* Section 4.7.1: names of topics have no wildcards. */
+/* Reads a topic name, which must not contain wildcards (MQTT-3.3.2-2). */
 static struct str
 read_topic(struct reader *r)
 {
@@ -144,7 +148,8 @@ read_topic(struct reader *r)
     return s;
 }
 
-/* ... and in a filter each stands alone in its level, '#' in the last one. */
+/* Reads a topic filter.  A wildcard must fill a whole level, and '#' must be the last level
+ * (MQTT-4.7.1-1, MQTT-4.7.1-2). */
 static struct str
 read_filter_text(struct reader *r)
 {
@@ -210,8 +215,9 @@ read_property(struct reader *r, struct mqtt_property *p)
     return is;
 }
 
-/* What is known and does not belong there is a protocol error, as most brokers have it; but a
- * SUBSCRIBE or UNSUBSCRIBE with it counts as malformed. */
+/* Checks the properties of a packet of type `of`, and returns them without their length.  A known
+ * property in the wrong packet is a protocol error, as in most brokers, except that it makes a
+ * SUBSCRIBE or UNSUBSCRIBE malformed. */
 static struct str
 read_properties(struct reader *r, enum mqtt_type of)
 {
@@ -269,7 +275,7 @@ enum {
     VERSION_BRIDGE   = 0x80,
 };
 
-/* Which protocol it is, or why it is none that is spoken here. */
+/* Reads the protocol name and level, and fails if the broker does not support them. */
 static void
 read_version(struct reader *r, struct mqtt_connect *c)
 {
@@ -284,7 +290,7 @@ read_version(struct reader *r, struct mqtt_connect *c)
     c->version   = level & (uint8_t)~VERSION_BRIDGE;
     if (old ? c->version == MQTT_3_1 : c->version == MQTT_3_1_1 || c->version == MQTT_5)
         return;
-    /* An answer in a version that such a client may know. */
+    /* Refuse in the version that such a client is most likely to understand. */
     c->version = c->version < MQTT_5 ? MQTT_3_1_1 : MQTT_5;
     set_error(r, MQTT_UNSUPPORTED_VERSION);
 }
@@ -305,7 +311,7 @@ read_will(struct reader *r, const struct mqtt_connect *c, uint8_t flags, struct 
         set_error(r, MQTT_MALFORMED);
 }
 
-/* 3.1 has no reserved one. */
+/* Checks the Connect Flags.  MQTT 3.1 does not require the reserved flag to be zero. */
 static bool
 flags_are_allowed(const struct mqtt_connect *c, uint8_t flags)
 {
@@ -324,7 +330,8 @@ read_login(struct reader *r, struct mqtt_connect *c)
         c->password = read_binary(r);
 }
 
-/* The flags of the header mean nothing in 3.1, and must be zero later. */
+/* `header` holds the flags of the fixed header.  MQTT 3.1 ignores them, and later versions require
+ * zero. */
 static void
 read_connect(struct reader *r, struct mqtt_packet *p, uint8_t header)
 {
@@ -353,13 +360,14 @@ read_connect(struct reader *r, struct mqtt_packet *p, uint8_t header)
     read_login(r, c);
     if (r->in.n > 0)
         set_error(r, MQTT_MALFORMED);
-    /* No code of 3.1.1 says "malformed", and who sends half a head may speak anything. */
+    /* Close without an answer in two cases: before MQTT 5.0, no return code means "malformed"; and
+     * a client with a broken header may speak any protocol. */
     bool has_code = c->version == MQTT_5 || r->error == MQTT_UNSUPPORTED_VERSION;
     if (r->error != 0 && (has_bad_header || !has_code))
         c->version = 0;
 }
 
-/* ---- the others ---- */
+/* ---- the other packets ---- */
 
 static void
 read_id(struct reader *r, struct mqtt_packet *p)
@@ -390,7 +398,8 @@ read_publish(struct reader *r, struct mqtt_packet *p, uint8_t flags, uint8_t ver
     m->payload = read_bytes(r, r->in.n);
 }
 
-/* Those that a client may give in an acknowledgement (section 2.4). */
+/* Returns true if a client may send this reason code in an acknowledgement of this type (section
+ * 2.4). */
 static bool
 is_ack_reason(enum mqtt_type type, uint8_t reason)
 {
@@ -454,7 +463,7 @@ read_filters(struct reader *r, struct mqtt_packet *p, uint8_t version)
         read_filter(r, p->type == MQTT_SUBSCRIBE, &f);
         if (version < MQTT_5 && (f.no_local || f.retain_as_published || f.retain_handling > 0))
             set_error(r, MQTT_MALFORMED);
-        if (f.no_local && str_starts(f.text, STR("$share/"))) /* section 3.8.3.1 */
+        if (f.no_local && str_starts(f.text, STR("$share/"))) /* MQTT-3.8.3-4 */
             set_error(r, MQTT_PROTOCOL_ERROR);
         if (++p->filter_count > MQTT_FILTERS_MAX)
             set_error(r, MQTT_QUOTA_EXCEEDED);
@@ -474,7 +483,8 @@ mqtt_filter_next(const struct mqtt_packet *p, struct str *filters, struct mqtt_f
 
 /* ---- a packet ---- */
 
-/* May a client send it, with these flags, at this time? */
+/* Returns 0 if a client may send a packet of this type with these flags now, and otherwise the
+ * reason code.  CONNECT must be the first packet, and must not come again. */
 static uint8_t
 header_problem(enum mqtt_type type, uint8_t flags, uint8_t version)
 {

@@ -1,3 +1,4 @@
+/* mqtt_put.c - encodes the packets that the broker sends to MQTT clients; see mqtt.h. */
 #include "codec/mqtt.h"
 
 #include "base/big_endian.h"
@@ -6,8 +7,8 @@
 
 #include <string.h>
 
-/* A length has one to four bytes, and is known last: room for the longest is kept, and what
- * stands behind it moves up. */
+/* A length takes one to four bytes, and is known only after the data that follows it.  The writer
+ * reserves four bytes, and later moves the data back over the unused ones. */
 enum { LENGTH_BYTES_MAX = 4 };
 
 void
@@ -44,7 +45,8 @@ reserve_length(struct mqtt_writer *w)
     mqtt_put_bytes(w, (struct str){room, sizeof room});
 }
 
-/* Of all that stands behind the room at `at`. */
+/* Fills in the length that was reserved at offset `at`.  It counts all bytes after the
+ * reservation. */
 static void
 set_length(struct mqtt_writer *w, size_t at)
 {
@@ -92,7 +94,7 @@ mqtt_properties_end(struct mqtt_writer *w)
     w->properties = 0;
 }
 
-/* How many bytes a number of this property has; 0: a variable one. */
+/* Returns the width of a numeric property in bytes, or 0 for a Variable Byte Integer. */
 static size_t
 property_bytes(enum mqtt_property_id id)
 {
@@ -147,7 +149,7 @@ mqtt_put_user(struct mqtt_writer *w, struct str name, struct str value)
 /* ---- PUBLISH ---- */
 
 struct publish_sizes {
-    size_t properties, rest; /* the rest: all behind the fixed header */
+    size_t properties, rest; /* rest: everything after the fixed header */
 };
 
 static struct publish_sizes

@@ -1,4 +1,5 @@
-/* Packets of MQTT clients: what is read, and with which reason the rest is refused. */
+/* Tests the MQTT codec: which packets it accepts, and with which reason code it refuses the
+ * others. */
 #include "codec/mqtt.h"
 
 #include <stdlib.h>
@@ -35,7 +36,7 @@ bytes_of(const char *text, uint8_t *room)
     return (struct str){room, n};
 }
 
-/* In memory of its own, so that a read behind the end is seen. */
+/* Decodes from an allocation of the exact size, so that a read past the end is detected. */
 static enum err
 get(const char *text, uint8_t version, struct mqtt_packet *p, uint8_t **kept)
 {
@@ -112,7 +113,7 @@ versions_are_told_apart(void **state)
 static void
 publish_is_read_whole(void **state)
 {
-    /* Broken if a message gets another topic, body, quality or property than it was sent with. */
+    /* Broken if a decoded message has a different topic, payload, QoS or property than was sent. */
     (void)state;
     struct mqtt_packet p;
     uint8_t           *kept;
@@ -164,7 +165,7 @@ filters_are_read_in_order(void **state)
 static void
 too_many_filters_are_refused_at_once(void **state)
 {
-    /* Broken if one packet keeps others waiting for as many filters as fit into it. */
+    /* Broken if one packet with as many filters as fit into it can keep other clients waiting. */
     (void)state;
     enum { BYTES = 4 * (MQTT_FILTERS_MAX + 1), HEADER = 7 };
     static const uint8_t one[4] = {0, 1, 'a', 0};
@@ -452,7 +453,7 @@ random_bytes(struct prng *rng, size_t below)
 static void
 a_publish_in_one_piece_is_the_same(void **state)
 {
-    /* Broken if what most messages are written by differs from what writes other packets. */
+    /* Broken if mqtt_put_publish() and struct mqtt_writer encode the same PUBLISH differently. */
     (void)state;
     struct prng rng = {19};
     for (int i = 0; i < 2000; i++) {

@@ -1,40 +1,52 @@
-/* parts.h - a data frame in slices (PART frames), and put together again.
+/* parts.h - splits a large data frame into PART frames, and reassembles it.
  *
- * Control frames may come between the slices, and no other data frame.  So one frame at most is
- * under way on a link, and takes PARTS_BYTES_MAX at most; its memory grows with what came, not
- * with what was announced.  One that never ends is kept for as long as its link lives. */
+ * A large frame would block a link between two brokers for so long that control frames, such as
+ * pings, arrive too late.  The sender therefore cuts the frame's payload into slices, and sends
+ * each slice as a PART frame.  Control frames may come between the slices, but other data frames
+ * may not.
+ *
+ * So a link has at most one incomplete frame, of at most PARTS_BYTES_MAX.  The receiver's memory
+ * grows with the bytes that have arrived, not with the announced length.  There is no timeout: a
+ * frame that is never completed is kept as long as its link. */
 #ifndef CODEC_PARTS_H
 #define CODEC_PARTS_H
 
 #include "codec/wire.h"
 
+/* The receiver's state for one link. */
 struct parts {
-    struct buf payload; /* what came of it */
-    uint8_t    kind;    /* 0: none is under way */
-    uint64_t   total;
+    struct buf payload; /* the slices received so far */
+    uint8_t    kind;    /* kind of the incomplete frame; 0 if there is none */
+    uint64_t   total;   /* announced length of the payload */
 };
 
 void parts_init(struct parts *p);
 void parts_fini(struct parts *p);
-/* Gives back what the last frame took, unless one is under way. */
+
+/* Frees the memory of the last frame, unless a frame is incomplete. */
 void parts_trim(struct parts *p);
 
-/* A slice came.
+/* Adds a received slice.
  *
- * OK     it was the last one: *whole is the frame, which borrows from `p` until the next call.
- * MORE   it is not whole yet, or was given up.
- * PROTO  no slice that may come now, or a malformed frame; s->problem says what. */
+ *     OK      The frame is complete.  *whole borrows from `p` until the next call.
+ *     MORE    The frame is still incomplete, or the sender has abandoned it.
+ *     PROTO   The slice is out of sequence, or the frame is malformed; see s->problem. */
 MUST_USE enum err parts_add(struct parts *p, const struct frame_part *part, struct wire_scratch *s,
                             struct frame *whole);
 
-/* A frame as wire_encode() wrote it; or wire_encode_long(), and the body. */
+/* A frame to send in slices.  Either `frame` is the output of wire_encode() and `body` is empty, or
+ * `frame` is the output of wire_encode_long() and `body` is the large body that follows it. */
 struct parts_frame {
     struct str frame, body;
 };
-/* Appends the next slice of it to `out`: so many bytes of its payload, SLICE_BYTES_MAX at most. *at
- * is how many went before, and go with this.  True: it was the last one. */
+
+/* Appends the next PART frame to `out`, with up to `bytes_max` bytes of the payload.  `bytes_max`
+ * must not exceed SLICE_BYTES_MAX.  *at counts the payload bytes that are sent: start with 0, and
+ * each call advances it.  Returns true after the last slice. */
 bool parts_cut(struct buf *out, const struct parts_frame *f, size_t bytes_max, size_t *at);
-/* Instead of the slices that are left. */
+
+/* Appends a PART frame that abandons the frame after `at` bytes, instead of the remaining
+ * slices. */
 void parts_give_up(struct buf *out, const struct parts_frame *f, size_t at);
 
 #endif

@@ -1,4 +1,5 @@
-/* Data frames in slices: what no link may do, and what every link has to. */
+/* Tests frames that are sent in slices: the sequences that a receiver must accept, and those that
+ * it must refuse. */
 #include "codec/parts.h"
 
 #include "base/blob.h"
@@ -33,8 +34,7 @@ decode_part(struct str in)
     return f.part;
 }
 
-/* Broken when what is cut up is not the same when it is put together, or a slice is so long that
- * a ping waits for it. */
+/* Broken when a frame differs after reassembly, or a slice is so long that it delays a ping. */
 static void
 slices_make_the_frame_again(void **state)
 {
@@ -68,8 +68,9 @@ slices_make_the_frame_again(void **state)
     buf_fini(&again);
 }
 
-/* Broken when a long body is copied on its way, or a later release's fields behind it end the link:
- * as sent beside its frame, and taken over by the batch. */
+/* Broken when a large body is copied on its way, or when fields that a later release adds after it
+ * end the link.  The body is sent separately from its frame, and the batch takes over its
+ * memory. */
 static void
 a_body_may_lie_beside_the_frame(void **state)
 {
@@ -138,8 +139,8 @@ slices_may_end_anywhere(void **state)
     buf_fini(&whole);
 }
 
-/* Broken when a peer can have us put together what it never sent so: frames that mix, run over
- * their end, or begin in the middle. */
+/* Broken when a peer can make the receiver assemble slices that mix two frames, run past the end,
+ * or begin in the middle. */
 static void
 what_does_not_follow_is_refused(void **state)
 {

@@ -39,7 +39,7 @@ sha1(struct str text, uint8_t digest[SHA1_BYTES])
     uint64_t bits                  = (uint64_t)text.n * 8;
     for (; text.n >= BLOCK_BYTES; text = str_cut(text, BLOCK_BYTES, text.n))
         add_block(h, text.p);
-    /* A bit that is set, zeros, and the length. */
+    /* The padding is one set bit, zeros, and the length in bits. */
     if (text.n > 0)
         memcpy(last, text.p, text.n);
     last[text.n] = 0x80;
