@@ -60,7 +60,8 @@ put_filter_list(struct buf *b, const struct subscriptions *w, bool wants_retaine
 /* Writes two lists of filters: those needed to send the messages in flight again, and those whose
  * retained messages are still to be sent.  If the lists are too long for a GIVE, the first is left
  * empty, which gives up the messages in flight of filters that the client has unsubscribed.  The
- * second is then replaced by one empty filter, which stands for all subscriptions. */
+ * second, unless it is empty, is then replaced by one empty filter, which stands for all
+ * subscriptions. */
 static void
 put_filters(struct buf *b, const struct mqtt_session *s)
 {
@@ -71,8 +72,10 @@ put_filters(struct buf *b, const struct mqtt_session *s)
         return;
     b->n = before;
     mqtt_field_put(b, 0);
-    mqtt_field_put(b, s->subscriptions.retained_count > 0);
-    mqtt_field_put_text(b, STR(""));
+    bool wants_retained = s->subscriptions.retained_count > 0;
+    mqtt_field_put(b, wants_retained ? 1 : 0);
+    if (wants_retained)
+        mqtt_field_put_text(b, STR(""));
 }
 
 void

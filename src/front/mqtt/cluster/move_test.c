@@ -126,6 +126,56 @@ the_longest_session_has_room_for_all(void **state)
     lab_shut();
 }
 
+/* Broken if a session whose filters are too long for a handover, and which has no retained messages
+ * pending, arrived with a garbled owner or without its stamp. */
+static void
+owner_and_stamp_survive_omitted_filters(void **state)
+{
+    static char           filter[4000];
+    struct handover_reply left = {0};
+    (void)state;
+    memset(filter, 'f', sizeof filter);
+    lab_open(2);
+    struct server *a = lab.broker[0], *b = lab.broker[1];
+    a->stamp = UINT64_C(1) << 52;
+    lab_send(lab_dial(a), CONNECT_ME);
+    struct mqtt_session *s = session_at(a);
+    for (unsigned i = 0; i <= HANDOVER_BODY_BYTES_MAX / sizeof filter; i++) {
+        snprintf(filter, 11, "%010u", i);
+        subscriptions_add(&s->resend_filters, (struct str){(const uint8_t *)filter, sizeof filter});
+    }
+    mqtt_session_pack(a->mqtt, s, &left);
+    left.what.kind = HANDOVER_LENT;
+    assert_true(s->owner.bytes > 0);
+    assert_true(str_eq(mqtt_handover_owner(&left.what), mqtt_owner_name(&s->owner)));
+    arrive(b, &left.what, s->id, NULL, 0);
+    assert_int_equal(session_at(b)->dedup_stamp, server_stamp(a));
+    lab_shut();
+}
+
+/* Format, client, id 7, expiry, last packet identifier, flags, and four empty lists. */
+#define BODY_BEFORE_STAMP "\1\2me\7\x64\0\0\0\0\0\0"
+#define LARGE_STAMP "\x85\x80\x80\x80\x80\x80\x80\x08"
+
+/* Broken if the stamp in a handover from a release without owners were read as an owner.  Such a
+ * release may write a stray empty text before the stamp when it omits the filters. */
+static void
+an_older_handover_has_no_owner(void **state)
+{
+    const struct str bodies[] = {STR(BODY_BEFORE_STAMP LARGE_STAMP),
+                                 STR(BODY_BEFORE_STAMP "\0" LARGE_STAMP),
+                                 STR(BODY_BEFORE_STAMP "\0\5")};
+    (void)state;
+    for (size_t i = 0; i < sizeof bodies / sizeof *bodies; i++) {
+        const struct handover what = {.kind = HANDOVER_SESSION, .stamp = 3, .body = bodies[i]};
+        assert_int_equal(mqtt_handover_owner(&what).n, 0);
+        lab_open(2);
+        arrive(lab.broker[1], &what, 7, NULL, 0);
+        assert_int_equal(session_at(lab.broker[1])->id, 7);
+        lab_shut();
+    }
+}
+
 /* Broken if a client lost its session because its broker had just started, and first had to
  * announce that it has no members of a shared subscription. */
 static void
@@ -729,6 +779,8 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_session_is_too_long),
         cmocka_unit_test(the_longest_session_has_room_for_all),
+        cmocka_unit_test(owner_and_stamp_survive_omitted_filters),
+        cmocka_unit_test(an_older_handover_has_no_owner),
         cmocka_unit_test(senseless_filters_are_left_out),
         cmocka_unit_test(a_member_departs_right_after_a_start),
         cmocka_unit_test(lent_sessions_cost_a_start_little),
