@@ -1,5 +1,5 @@
-/* clock_test.c - clocks that are read while the machine stops for a while: this program is asked
- * for them instead of the kernel. */
+/* clock_test.c - reading the clocks while the machine pauses.  The test answers the calls for the
+ * time in place of the kernel. */
 #include "io/clock.h"
 
 #include <setjmp.h>
@@ -37,7 +37,7 @@ wall_before_boot(void)
     return c.wall.ms - (int64_t)c.boot_ms;
 }
 
-/* Broken if a process that is stopped between two looks believes that somebody set the clock. */
+/* Broken if a process that is paused between two readings believes that the clock was set. */
 static void
 a_stop_between_two_looks_is_no_jump(void **state)
 {

@@ -1,3 +1,4 @@
+/* lock_holder.c - reads the kernel's tables of locks and sockets in /proc; see lock_holder.h. */
 #include "io/lock_holder.h"
 
 #include <arpa/inet.h>
@@ -32,7 +33,7 @@ struct wanted_socket {
 
 struct row {
     char        line[LINE_BYTES];
-    const char *column[COLUMNS_READ]; /* empty behind the last one */
+    const char *column[COLUMNS_READ]; /* columns beyond the end of the line are empty */
 };
 
 static bool

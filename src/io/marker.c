@@ -18,7 +18,7 @@ join_path(char path[PATH_MAX], const char *dir, const char *name)
     return bytes >= 0 && bytes < PATH_MAX;
 }
 
-/* Closes `fd` in any case.  Some file systems cannot sync a folder, and say EINVAL. */
+/* Closes `fd` in any case.  Some file systems cannot sync a folder and return EINVAL. */
 static bool
 sync_and_close(int fd)
 {

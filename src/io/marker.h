@@ -9,15 +9,17 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-/* False only if the marker is known to be absent; one that cannot be read counts as present.
- * Appends as much of its text as fits the limit of `text`, unless that is NULL. */
+/* Returns whether the marker `name` exists in the folder `dir`.  The result is false only if the
+ * marker is known to be absent; a marker that cannot be read counts as present.  Unless `text` is
+ * NULL, the function appends the marker's text to it, up to the buffer's limit. */
 bool marker_read(const char *dir, const char *name, struct buf *text);
 
-/* Creates the marker or overwrites its text.  IO: errno says why, and the marker may exist without
- * the text. */
+/* Creates the marker or overwrites its text, and syncs the file and the folder.  Returns IO with
+ * errno set on failure; the marker may then exist without its text. */
 MUST_USE enum err marker_write(const char *dir, const char *name, struct str text);
 
-/* OK also if there was no marker.  IO: errno says why. */
+/* Removes the marker and syncs the folder.  Returns OK, also if there was no marker, or IO with
+ * errno set. */
 MUST_USE enum err marker_remove(const char *dir, const char *name);
 
 #endif

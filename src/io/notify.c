@@ -37,7 +37,7 @@ send_text(const char *path, const char *text)
     return why;
 }
 
-/* systemd tells an old READY from a new one by the time of RELOADING. */
+/* systemd uses the time in RELOADING to tell an old READY from a new one. */
 static void
 write_reloading(char text[TEXT_BYTES])
 {
@@ -73,6 +73,6 @@ notify_watchdog_ms(void)
     const char *pid = getenv("WATCHDOG_PID"), *us = getenv("WATCHDOG_USEC");
     uint64_t    number;
     if (pid && (!str_to_u64(str_of(pid), &number) || number != (uint64_t)getpid()))
-        return 0; /* that of a process that started this one */
+        return 0; /* the watchdog is meant for a parent process */
     return us && str_to_u64(str_of(us), &number) ? number / 1000 : 0;
 }

@@ -14,7 +14,7 @@ struct systemd_fixture {
     char said[100];
 };
 
-/* In the place of systemd, at a name that lasts as long as the socket. */
+/* Listens in place of systemd, at an abstract name that disappears with the socket. */
 static int
 listen_there(void **state)
 {

@@ -9,15 +9,15 @@
 #include <sys/uio.h>
 
 enum {
-    VECTORS_MAX       = 64,        /* of one call, */
-    CALL_BYTES        = 256 << 10, /* ... which gets no further piece behind so many bytes */
-    ENCRYPT_BYTES_MAX = 64 << 10,  /* encrypted at once: that cannot be taken back */
+    VECTORS_MAX       = 64,        /* pieces in one sendmsg() */
+    CALL_BYTES        = 256 << 10, /* a sendmsg() of this size gets no further piece */
+    ENCRYPT_BYTES_MAX = 64 << 10,  /* at once; encryption cannot be undone */
     SLACK_BYTES       = 16 << 10,
 };
 
-/* With neither a parcel nor a blob, it stands for the next bytes.n of `own`. */
+/* A piece with neither a parcel nor a blob represents the next bytes.n bytes of `own`. */
 struct piece {
-    struct str     bytes; /* of a parcel that was not opened yet: only its size */
+    struct str     bytes; /* until a parcel is opened, only the size is set */
     struct parcel *parcel;
     void          *blob;
 };
@@ -132,7 +132,8 @@ open_parcel(struct outbox *o, struct piece *p)
     o->bytes += p->bytes.n;
 }
 
-/* The first pieces, until they have `bytes_max`; returns how many. */
+/* Fills `vector` with the first pieces, until their total reaches `bytes_max`.  Returns the number
+ * of pieces, and their total size in *bytes. */
 static size_t
 list_front(struct outbox *o, struct iovec vector[VECTORS_MAX], size_t bytes_max, size_t *bytes)
 {
@@ -170,7 +171,7 @@ consume_bytes(struct outbox *o, size_t bytes)
     }
 }
 
-/* OK: all of the `bytes`.  MORE: only *taken. */
+/* Returns OK if the socket took all `bytes`, MORE if it took only *taken, or IO. */
 static enum err
 send_vector(int fd, struct iovec *vector, size_t count, size_t bytes, size_t *taken)
 {
@@ -234,7 +235,7 @@ outbox_shrink(struct outbox *o)
         buf_fit(&o->own);
     for (size_t i = 0; i < piece_count(o); i++) {
         struct piece *p = piece_at(o, i);
-        open_parcel(o, p); /* a draft keeps whole batches */
+        open_parcel(o, p); /* an unencoded draft keeps whole batches in memory */
         if (!p->blob || !outbox_slice_is_wasteful(p->bytes, p->blob))
             continue;
         struct parcel *copy = parcel_of(p->bytes);

@@ -1,6 +1,14 @@
-/* outbox.h - what a socket has to send, in order: bytes of its own, and memory that it shares with
- * other sockets.  All of it leaves by one gathering write (sendmsg), so shared bytes are copied
- * only by the kernel, or by TLS.  One thread at a time uses an outbox. */
+/* outbox.h - a socket's queue of output that shares memory with other sockets.
+ *
+ * When one message goes to thousands of subscribers, a copy for each socket costs time and memory.
+ * An outbox is therefore an ordered list of pieces, of three kinds:
+ *
+ *  - own bytes, which belong to this socket alone;
+ *  - parcels (base/parcel.h): encoded messages that many sockets send from the same memory;
+ *  - slices: parts of a reference-counted blob, such as the body of a message.
+ *
+ * One sendmsg() sends many pieces, so only the kernel or TLS copies the shared bytes.  Only one
+ * thread at a time may use an outbox. */
 #ifndef IO_OUTBOX_H
 #define IO_OUTBOX_H
 
@@ -10,37 +18,43 @@
 struct tls;
 
 struct outbox {
-    size_t     bytes;       /* in all; an estimate as far as parcels are still drafts */
-    size_t     slice_bytes; /* of them */
+    size_t     bytes;       /* of all pieces; parcels that are not encoded yet are estimated */
+    size_t     slice_bytes; /* the part of `bytes` that is in slices */
     struct buf own;
-    struct buf pieces; /* private */
+    struct buf pieces; /* private to outbox.c */
 };
 
 struct outbox *outbox_new(void);
-void           outbox_free(struct outbox *o); /* NULL is fine */
+void           outbox_free(struct outbox *o); /* accepts NULL */
 
-/* All but parcels, which are counted once for all who send them. */
+/* Returns the size of the own bytes and the slices, or 0 for NULL.  Parcels are left out because
+ * their memory is counted once for the whole process. */
 static inline size_t
 outbox_unshared_bytes(const struct outbox *o)
 {
     return o ? o->own.n + o->slice_bytes : 0;
 }
 
-/* Takes all that is in `bytes`, perhaps with its memory. */
+/* Appends the content of `bytes` and leaves that buffer empty.  The outbox may take over the
+ * buffer's memory instead of copying. */
 void outbox_add_own(struct outbox *o, struct buf *bytes);
-/* These two take a reference. */
+/* These two append a parcel, or `bytes` that lie inside `blob`, without copying.  The outbox takes
+ * a reference of its own. */
 void outbox_add_parcel(struct outbox *o, struct parcel *p);
 void outbox_add_slice(struct outbox *o, struct str bytes, void *blob);
-/* Moves all of `later` behind what `o` has, and frees `later`. */
+/* Moves all pieces of `later` to the end of `o`, and frees `later`. */
 void outbox_join(struct outbox *o, struct outbox *later);
 
-/* Sends as much as the socket takes.  With `tls`, `sealed` gets what was encrypted and not taken;
- * it has to leave before the next call.
- * OK: all has left.  MORE: the socket is full.  IO, PROTO: the connection is broken. */
+/* Sends as much to `fd` as the socket accepts.  Unless `tls` is NULL, the function encrypts the
+ * bytes first, and leaves in `ciphertext` the encrypted bytes that the socket did not accept; the
+ * caller must send those before the next call.  Returns OK if everything was sent, MORE if the
+ * socket is full, and IO or PROTO (from TLS) if the connection is broken. */
 MUST_USE enum err outbox_send(struct outbox *o, int fd, struct tls *tls, struct buf *ciphertext);
-/* The rest may wait for long, so it is to hold no more memory than it has to. */
+/* Minimises the memory that the outbox holds; call it when the socket is full and the pieces may
+ * wait for long.  It trims the own buffer, encodes draft parcels and copies wasteful slices. */
 void outbox_shrink(struct outbox *o);
-/* Would a slice keep much more memory alive than a copy takes? */
+/* Returns true if a slice would keep much more memory alive, by its reference to `blob`, than a
+ * copy of `bytes` would take. */
 bool outbox_slice_is_wasteful(struct str bytes, const void *blob);
 
 #endif

@@ -5,7 +5,7 @@
 
 #include <unistd.h>
 
-enum { EVENT_US = 5 }; /* roughly, for budget_is_spent() */
+enum { EVENT_US = 5 }; /* estimated cost of one event, for budget_is_spent() */
 
 static bool
 fetch_events(struct poller *p)
@@ -43,7 +43,7 @@ on_ready(uv_poll_t *handle, int status, int events)
     poller_handle_events(p);
     while (!poller_has_more(p) && fetch_events(p)) {
         poller_handle_events(p);
-        if (p->count < POLLED_MAX) /* that was all; whatever came since wakes libuv again */
+        if (p->count < POLLED_MAX) /* no more events; new ones wake libuv again */
             break;
     }
 }
@@ -73,7 +73,8 @@ poller_begin_turn(struct poller *p)
     p->budget = (struct turn_budget){.limit_us = p->budget_us};
 }
 
-/* An end that came with the last bytes is not reported once more, but with them. */
+/* A socket that is only read is edge-triggered.  If the other side's FIN arrives together with the
+ * last bytes, no second event follows, so EPOLLRDHUP has to report it with those bytes. */
 static uint32_t
 epoll_flags(uint32_t events)
 {
@@ -93,7 +94,7 @@ poller_rearm(struct poller *p, int fd, struct sock *s, uint32_t events)
 {
     struct epoll_event e = {.events = epoll_flags(events), .data = {.ptr = s}};
     int                r = epoll_ctl(p->fd, EPOLL_CTL_MOD, fd, &e);
-    CHECK(r == 0); /* it is watched */
+    CHECK(r == 0); /* cannot fail for a watched socket */
 }
 
 void

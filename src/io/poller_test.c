@@ -65,8 +65,8 @@ add_client(uint32_t i)
     sock_set_ctx(lab.sock[i], &events, &lab.number[i]);
 }
 
-/* Broken if a turn lasts until all who have something to say, or have left, were heard, or if one
- * who always has more keeps others from it. */
+/* Broken if a turn lasts until all readable or closed sockets are handled, or if a client that
+ * never stops sending starves the others. */
 static void
 a_crowd_is_heard_over_several_turns(void **state)
 {
@@ -138,8 +138,8 @@ on_late(void *ctx)
     *(bool *)ctx = true;
 }
 
-/* Broken if what did not fit into one read, or an end that came with the last bytes, is left until
- * more comes: none does. */
+/* Broken if bytes that did not fit into one read, or a FIN that came with the last bytes, wait for
+ * another event, which never comes. */
 static void
 read_to_the_end(bool ends_at_once)
 {

@@ -11,24 +11,24 @@
 enum {
     SHA256_BYTES   = 32,
     SHA512_BYTES   = 64,
-    SALT_BYTES     = 12, /* Mosquitto takes no other */
+    SALT_BYTES     = 12, /* Mosquitto accepts no other length */
     SALT_BYTES_MAX = 72,
     BASE64_MAX     = SALT_BYTES_MAX / 3 * 4,
 };
 
 #define QUICK "sha256:"
 
-/* $7$ITERATIONS$SALT$HASH or $6$SALT$HASH. */
+/* A parsed $7$ITERATIONS$SALT$HASH or $6$SALT$HASH. */
 struct salted {
-    uint32_t iterations; /* 0: $6$ */
+    uint32_t iterations; /* 0 for $6$ */
     uint8_t  salt[SALT_BYTES_MAX], hash[SHA512_BYTES];
     size_t   salt_bytes;
 };
 
 /* ---- texts ---- */
 
-/* How many bytes it stands for; 0: none, more than `max`, or a form that an encoder would not
- * choose. */
+/* Returns the number of decoded bytes, or 0 if the text is empty, is not canonical base64, or
+ * decodes to more than `max` bytes. */
 static size_t
 decode_base64(struct str text, uint8_t *to, size_t max)
 {
@@ -44,7 +44,7 @@ decode_base64(struct str text, uint8_t *to, size_t max)
     return n;
 }
 
-/* Up to the next '$', which is taken, too. */
+/* Returns the text before the next '$', and moves *rest past that '$'. */
 static struct str
 next_part(struct str *rest)
 {

@@ -1,17 +1,20 @@
-/* secret.h - what stands in a user's record instead of the secret.  One of three texts:
+/* secret.h - creates and checks the hashes of passwords and of generated secrets.
  *
- *  - "sha256:HEX", of a secret that secret_make() made: its 128 random bits need no salt, and so no
- *    user name to find the record.
- *  - "$7$ITERATIONS$SALT$HASH", of a password that somebody chose: PBKDF2 with HMAC-SHA512 (RFC
- *    8018), in base64, as mosquitto_passwd writes it.
- *  - "$6$SALT$HASH", SHA-512 of password and salt, as mosquitto_passwd once wrote it; only read. */
+ * A user's record holds a hash, never the secret itself.  The hash is a text in one of three forms:
+ *
+ *  - "sha256:HEX" is for a secret from secret_make().  Its 128 random bits need no salt, so the
+ *    broker can find the user by the hash alone, without a user name.
+ *  - "$7$ITERATIONS$SALT$HASH" is for a password that a person chose: PBKDF2 with HMAC-SHA512
+ *    (RFC 8018), in base64, as mosquitto_passwd writes it.
+ *  - "$6$SALT$HASH" is SHA-512 of password and salt, as older versions of mosquitto_passwd wrote
+ *    it.  This module checks such hashes but never creates them. */
 #ifndef IO_SECRET_H
 #define IO_SECRET_H
 
 #include "base/str.h"
 
 enum {
-    SECRET_TEXT_BYTES         = 33, /* with the final NUL, as the next one */
+    SECRET_TEXT_BYTES         = 33, /* this size and the next include the final NUL */
     SECRET_HASH_BYTES         = 200,
     SECRET_PASSWORD_BYTES_MAX = 1024,
     SECRET_ITERATIONS         = 210000, /* about 0.1 s */
@@ -19,24 +22,26 @@ enum {
 };
 
 enum secret_kind {
-    SECRET_NONE,  /* no hash */
+    SECRET_NONE,  /* the text is not a valid hash */
     SECRET_QUICK, /* secret_matches() takes microseconds */
-    SECRET_SLOW,  /* ... or up to seconds: not on the loop thread */
+    SECRET_SLOW,  /* secret_matches() may take seconds: do not call it on the loop's thread */
 };
 
-/* A new one, in 32 hex digits, and its hash. */
+/* Generates a random secret of 32 hex digits, and its "sha256:" hash. */
 void secret_make(char secret[SECRET_TEXT_BYTES], char hash[SECRET_HASH_BYTES]);
-/* Of a password that somebody chose, with a new salt; takes as long as SECRET_SLOW.  False: it is
- * empty, or longer than SECRET_PASSWORD_BYTES_MAX. */
+/* Computes the "$7$" hash of a password with a new random salt, which takes about 0.1 s.  Returns
+ * false if the password is empty or longer than SECRET_PASSWORD_BYTES_MAX. */
 bool secret_hash(struct str password, char hash[SECRET_HASH_BYTES]);
-/* sha256:HEX of it, whoever made it. */
+/* Computes the "sha256:" hash of any text, for example to look up a secret that a client sent. */
 void secret_digest(struct str secret, char hash[SECRET_HASH_BYTES]);
 
+/* Returns whether `hash` is valid, and how expensive it is to check a password against it. */
 enum secret_kind secret_kind_of(struct str hash);
-/* How much work secret_matches() has with it: SECRET_ITERATIONS take about 0.1 s. */
+/* Returns the number of PBKDF2 iterations of a "$7$" hash, and 0 for any other text.  The cost of
+ * secret_matches() is proportional to it. */
 uint32_t secret_iterations(struct str hash);
-/* Is it the hash of this password?  How long that takes depends on neither of their bytes.  No
- * password longer than SECRET_PASSWORD_BYTES_MAX is. */
+/* Returns true if `hash` is the hash of `password`.  The comparison takes constant time.  A
+ * password longer than SECRET_PASSWORD_BYTES_MAX never matches. */
 bool secret_matches(struct str hash, struct str password);
 
 #endif

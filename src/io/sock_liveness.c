@@ -1,10 +1,12 @@
-/* Is the other side still there?
+/* sock_liveness.c - finds out whether the other side of a sock that is not being read still exists.
  *
- * A client that sends no more may still listen, or be gone for good; so may one whose input is not
- * read, since its end stands behind that.  With nothing to read and nothing to write, the poller
- * does not watch the socket, and nothing would tell of a reset or a failed keepalive.  So a timer
- * looks for an error now and then.  The system of a client that has closed answers with a reset
- * only to bytes that it gets, which doubted() may send. */
+ * A client that has closed its sending half may still be listening, or may be gone for good.  The
+ * same holds for the client of a paused sock, because its FIN waits behind the unread input.  With
+ * nothing to read or write, the poller does not watch the socket, so a reset or a failed keepalive
+ * would go unnoticed.  A timer therefore checks the socket for an error once a second.
+ *
+ * The kernel of a client that has closed its socket sends a reset only when it receives bytes.  So
+ * every seventh check calls doubted(), in which the sock's owner may send some. */
 #include "io/sock_private.h"
 
 #include <linux/sockios.h>
@@ -15,8 +17,8 @@
 enum {
     CHECK_MS         = 1000,
     CHECKS_PER_PROBE = 7,
-    CLOCK_SLACK_MS   = 20, /* by which the kernel's clock and the loop's may differ */
-    PROBE_MS_MIN     = 4,  /* until the first look at a probe; it doubles up to CHECK_MS */
+    CLOCK_SLACK_MS   = 20, /* possible difference between the kernel's clock and the loop's */
+    PROBE_MS_MIN     = 4,  /* first wait for a probe's answer; doubles up to CHECK_MS */
 };
 
 static void
@@ -25,7 +27,7 @@ check_after(struct sock *s, uint32_t ms)
     loop_timer_set(s->loop, &s->timer, mono_after(loop_now(s->loop), ms));
 }
 
-/* Whoever is paused often is looked at no more often than others. */
+/* A running timer is left alone, so a sock that is paused often is not checked more often. */
 void
 sock_schedule_liveness_check(struct sock *s)
 {
@@ -49,7 +51,8 @@ sock_probe(struct sock *s)
     check_after(s, 0);
 }
 
-/* Has all been acknowledged, or at least something since the probe?  A busy sock never has all. */
+/* The probe is answered if the other side has acknowledged all bytes, or any bytes since the probe.
+ * The second test is for a busy sock, which always has unacknowledged bytes. */
 static bool
 has_answered(const struct sock *s)
 {
@@ -66,7 +69,7 @@ has_answered(const struct sock *s)
 static void
 continue_probe(struct sock *s)
 {
-    if (s->probe_ms == 0 && s->task) { /* nothing can be sent now */
+    if (s->probe_ms == 0 && s->task) { /* nothing can be sent while a task is in progress */
         check_after(s, 1);
     } else if (s->probe_ms == 0) {
         s->probe_ms  = PROBE_MS_MIN;
@@ -78,7 +81,7 @@ continue_probe(struct sock *s)
         check_after(s, s->probe_ms);
     } else {
         s->is_probed   = false;
-        s->check_count = 1; /* the probe counts as a doubt */
+        s->check_count = 1; /* the probe has just called doubted() */
         sock_schedule_liveness_check(s);
         s->events->present(s->ctx);
     }

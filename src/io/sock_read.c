@@ -1,4 +1,4 @@
-/* What a sock is watched for, and what it reads. */
+/* sock_read.c - decides which events a sock is watched for, and reads its input. */
 #include "io/sock.h"
 
 #include "io/sock_private.h"
@@ -40,7 +40,7 @@ sock_on_end(struct sock *s)
     s->events->ended(s->ctx);
 }
 
-/* False: something may be left. */
+/* Returns false if the read filled the buffer, so that more bytes may be waiting. */
 static bool
 read_some(struct sock *s)
 {
@@ -58,7 +58,8 @@ read_some(struct sock *s)
     return n < READ_BYTES;
 }
 
-/* Most clients that say more than one thing stay. */
+/* Moves a new connection to the main poller at its second read: most clients that send more than
+ * once stay connected. */
 static void
 promote_newcomer(struct sock *s)
 {
@@ -71,7 +72,8 @@ promote_newcomer(struct sock *s)
     s->has_spoken = true;
 }
 
-/* What is wanted no more is found here: a socket that is paused for a moment costs no call. */
+/* Events that are no longer wanted are unwatched only here, so pausing a sock for a moment costs no
+ * system call. */
 void
 sock_after_read(struct sock *s, uint32_t events, bool is_full)
 {

@@ -1,11 +1,13 @@
-/* A sock that sends memory which it shares with other socks, or notes that its connection thread
- * encodes.  What was written before such a piece moves into the outbox with it; what is written
- * later stays in `out` until the outbox is sent. */
+/* sock_shared.c - output that a sock shares with other socks, or that a connection thread encodes.
+ *
+ * Parcels, slices and drafts go into the sock's outbox (outbox.h).  To keep the order, the bytes
+ * that were written before such a piece move into the outbox ahead of it.  Bytes that are written
+ * later stay in `out` until the outbox is sent. */
 #include "io/sock_private.h"
 
 enum {
-    SHARED_BYTES_MIN = 512,      /* less is copied faster than its references are counted */
-    DRAFT_BYTES_MAX  = 64 << 10, /* no further note behind it */
+    SHARED_BYTES_MIN = 512,      /* copying fewer bytes is faster than counting references */
+    DRAFT_BYTES_MAX  = 64 << 10, /* a draft of this size gets no more entries */
 };
 
 struct outbox *
@@ -22,7 +24,8 @@ sock_fill_outbox(struct sock *s)
     return s->outbox;
 }
 
-/* Sources leave behind the outbox, and what was sent ahead is taken off the front of `out`. */
+/* The outbox cannot be used while a source waits, because the piece would overtake the source.  Nor
+ * can it after sock_send_ahead(), whose bytes are removed only from the front of `out`. */
 static bool
 can_share(const struct sock *s, size_t bytes)
 {
@@ -32,7 +35,7 @@ can_share(const struct sock *s, size_t bytes)
 void
 sock_write_parcel(struct sock *s, struct parcel *p)
 {
-    if (s->writing) /* it may wait for long, and a draft keeps whole batches */
+    if (s->writing) /* encode now: a waiting draft would keep whole batches in memory */
         (void)parcel_bytes(p);
     if (!can_share(s, parcel_size(p))) {
         CHECK(buf_add(sock_out(s), parcel_bytes(p)) == ERR_OK);
@@ -42,7 +45,8 @@ sock_write_parcel(struct sock *s, struct parcel *p)
     sock_mark_dirty(s);
 }
 
-/* A draft follows only another one or many bytes, so writers that take turns make few of them. */
+/* A new draft starts only after a large draft or many bytes.  Writers that alternate between
+ * entries and plain bytes therefore create few drafts. */
 struct parcel *
 sock_draft(struct sock *s, parcel_encoder *encode)
 {
@@ -91,7 +95,7 @@ sock_on_outbox_sent(struct sock *s, enum err e)
     struct outbox *o = s->outbox;
     if (e == ERR_MORE) {
         outbox_shrink(o);
-        sock_begin_flight(s); /* perhaps of nothing: it goes on when the socket has room */
+        sock_begin_flight(s); /* waits for room in the socket, even if `flight` is empty */
     } else if (e != ERR_OK) {
         sock_doom(s, e);
     }

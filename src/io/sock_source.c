@@ -1,13 +1,14 @@
-/* What is made only when a sock has room for it.  What was written before lies beside its source;
- * what is written later stays in `out`, and leaves when no source is left. */
+/* sock_source.c - output that is produced only when the socket has room for it (struct
+ * sock_source).
+ *
+ * Each source is queued together with the bytes that were written before it.  Bytes that are
+ * written later stay in `out`, and are sent when no source is left. */
 #include "io/sock_private.h"
 
 #include "base/check.h"
 #include "base/mem.h"
 
-enum {
-    TURN_BYTES = 256 << 10
-}; /* a fast client takes all of it: others have their turn in between */
+enum { TURN_BYTES = 256 << 10 }; /* in one turn, so that a fast client cannot starve others */
 
 /* Bytes, and the source that follows them. */
 struct sourced {
@@ -44,7 +45,7 @@ void
 sock_write_source(struct sock *s, struct sock_source *source)
 {
     struct sourced *it  = mem_new(sizeof *it);
-    struct buf     *out = sock_out(s); /* it leaves at the end of the turn */
+    struct buf     *out = sock_out(s); /* also schedules the send for the end of the turn */
     sock_settle_out(s);
     *it = (struct sourced){.bytes = *out, .source = source};
     buf_init(out, 0);
@@ -70,7 +71,8 @@ sock_sources_left(const struct sock *s)
     return left;
 }
 
-/* The next pieces, until the socket takes no more.  False: it is broken, or the source is over. */
+/* Sends the source's next pieces until the socket is full or TURN_BYTES are sent.  Returns false if
+ * the connection is broken or the source has ended. */
 static bool
 send_pieces(struct sock *s, struct sourced *it)
 {
@@ -102,6 +104,6 @@ sock_send_source(struct sock *s)
         sock_send_buf(s, &it->bytes);
         s->sourced_bytes -= before - it->bytes.n;
     } else if (send_pieces(s, it)) {
-        sock_begin_flight(s); /* perhaps of nothing: it goes on when the socket has room */
+        sock_begin_flight(s); /* waits for room in the socket, even if `flight` is empty */
     }
 }

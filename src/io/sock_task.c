@@ -1,18 +1,19 @@
-/* A sock whose connection thread reads or sends for it (threads.h).
+/* sock_task.c - hands a sock's reads and sends to a connection thread (threads.h).
  *
- * While its task is away, the loop neither reads nor sends, does not touch the TLS state, and does
- * not close the descriptor.  It only notes what the poller reports and what it would have sent, and
- * catches up when the task has returned: after a read it sends first, and after a send it reads
- * first, so that neither direction starves the other. */
+ * While a sock's task is in progress, the loop does not read from the socket, send to it or close
+ * it, and does not touch the TLS state.  The loop only remembers the poller's events and whether it
+ * wanted to send, and catches up when the task has returned.  After a read it sends first, and
+ * after a send it reads first, so that neither direction starves the other. */
 #include "io/sock_private.h"
 
 enum {
-    SMALL_BYTES_MAX = 2048, /* of a read or a send */
-    SMALL_JOBS_MAX  = 4,    /* in one turn, that the loop does itself */
-    RETURN_US       = 5,    /* roughly, for budget_is_spent() */
+    SMALL_BYTES_MAX = 2048, /* largest read or send that counts as small */
+    SMALL_JOBS_MAX  = 4,    /* small jobs that the loop does itself in one turn */
+    RETURN_US       = 5,    /* estimated cost of a returned task, for budget_is_spent() */
 };
 
-/* Links between brokers are few, and their frames overtake each other until the last moment. */
+/* Links between brokers get no tasks: they are few, and an urgent frame must be able to overtake
+ * bulk frames until the last moment. */
 static struct task *
 new_task(struct sock *s)
 {
@@ -21,8 +22,8 @@ new_task(struct sock *s)
     return threads_new_task(s->loop, s->fd);
 }
 
-/* The detour through a thread takes a turn or two, which a few small reads and sends are not
- * worth.  True: the loop does this one itself. */
+/* Returns true if the loop should do the job itself.  The detour through a thread takes a turn or
+ * two, which is not worth it for a few small reads and sends. */
 static bool
 keeps_small_job(struct sock *s, size_t bytes)
 {
@@ -39,7 +40,8 @@ submit_task(struct sock *s, struct task *task)
     task->tls  = s->tls;
     s->task    = task;
     threads_add(s->loop, task);
-    sock_watch(s, s->watched & ~(uint32_t)EPOLLOUT); /* that would be reported without end */
+    /* Level-triggered: it would fire all the time. */
+    sock_watch(s, s->watched & ~(uint32_t)EPOLLOUT);
 }
 
 bool
@@ -98,7 +100,7 @@ sock_parsed(const struct sock *s)
     return s->loop->parsed;
 }
 
-/* ---- when it has returned ---- */
+/* ---- returned tasks ---- */
 
 static void
 finish_send(struct sock *s, struct task *task)
@@ -111,7 +113,8 @@ finish_send(struct sock *s, struct task *task)
     threads_free_task(s->loop, task);
 }
 
-/* What was read before the sock was paused waits, as it would have in the kernel. */
+/* If the sock was paused during the read, the bytes wait in `unread`, as they would have waited in
+ * the kernel. */
 static void
 finish_read(struct sock *s, struct task *task)
 {
@@ -160,7 +163,7 @@ on_return(struct sock *s, struct task *task)
     s->missed       = 0;
     if (missed != 0)
         sock_on_ready(s, missed);
-    if (has_sent || s->tls) /* `drained` may be due, or the handshake is over */
+    if (has_sent || s->tls) /* drained() may be due, or the handshake may have finished */
         sock_mark_dirty(s);
     sock_count(s);
 }

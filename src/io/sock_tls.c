@@ -1,5 +1,7 @@
-/* A sock whose other side speaks TLS.  What is sealed waits in `flight`, since it cannot be taken
- * back, and in pieces: the rest is sealed when the socket has taken them. */
+/* sock_tls.c - connects a sock to its TLS state (tls.h).
+ *
+ * Encrypted bytes cannot be withdrawn or reordered, so they wait in `flight`.  The sock encrypts at
+ * most 64 KiB at a time, and encrypts more only when the socket has accepted those. */
 #include "io/sock_private.h"
 
 #include "base/trace.h"
@@ -18,7 +20,8 @@ sock_send_tls_output(struct sock *s)
         sock_begin_flight(s);
 }
 
-/* At most once in so much time: devices and brokers try again and again. */
+/* Allows one log line every `ms`, because refused devices and brokers keep retrying.  If it returns
+ * true, `from` holds the remote address. */
 static bool
 may_log(const struct sock *s, struct mono *again, uint64_t ms, char from[ENDPOINT_TEXT_BYTES])
 {
@@ -32,7 +35,8 @@ may_log(const struct sock *s, struct mono *again, uint64_t ms, char from[ENDPOIN
     return true;
 }
 
-/* Strangers who look for open ports are not told of each time. */
+/* Port scanners cause many failed handshakes, so those are logged at most once a minute, except at
+ * the debug level. */
 static void
 log_tls_failure(const struct sock *s)
 {
@@ -64,11 +68,11 @@ sock_refuse_tls(struct sock *s)
 {
     sock_wait_for_tls(s);
     log_tls_failure(s);
-    s->tls_ended = true; /* the other side was told why */
+    s->tls_ended = true; /* OpenSSL's alert has told the other side why */
     sock_finish(s, REFUSAL_MS);
 }
 
-/* What it says comes in one piece, as it does without TLS. */
+/* bytes() gets the plaintext of all records in one call, as it would without TLS. */
 void
 sock_receive_tls(struct sock *s, struct str bytes)
 {
@@ -76,7 +80,7 @@ sock_receive_tls(struct sock *s, struct str bytes)
     bool        was_ready = tls_is_ready(s->tls);
     enum err    e         = tls_receive(s->tls, bytes, text, &s->flight);
     if (!was_ready && tls_is_ready(s->tls))
-        sock_mark_dirty(s); /* what waited for this */
+        sock_mark_dirty(s); /* output may have been waiting for the handshake */
     sock_send_tls_output(s);
     if (text->n > 0 && s->state == SOCK_OPEN)
         s->events->bytes(s->ctx, buf_str(text));
@@ -125,7 +129,7 @@ sock_client_is_checked(const struct sock *s, const struct tls_keys *keys)
     return !s->tls || tls_client_is_checked(s->tls, keys);
 }
 
-/* A connection thread never touches the remembered answer, so only a new check waits for it. */
+/* A connection thread never touches the cached result, so only a new check waits for the task. */
 int64_t
 sock_client_until_s(const struct sock *s, const struct tls_keys *keys)
 {

@@ -14,18 +14,19 @@
 
 enum {
     BATCH_TASKS = 16,
-    TASKS_MAX   = 128,  /* of one thread, on their way */
-    ALIVE_MAX   = 1024, /* of all, with those that wait for the loop; each may hold 320 KiB */
+    TASKS_MAX   = 128,  /* tasks in progress on one thread */
+    ALIVE_MAX   = 1024, /* tasks in all, including returned ones; each may hold 320 KiB */
     POOL_MAX    = 32,
     /* The load is the processor time of the loop and the threads together, over a window. */
     WINDOW_MS    = 20,
-    BUSY_PERCENT = 90, /* of one core: from here on the threads help ... */
-    CALM_PERCENT = 75, /* ... until it falls below this */
-    /* Handing work over adds about a quarter to it.  With two cores, which the disk and other
-     * programs use as well, that pays only if the threads really get so much.  If not, they rest.
-     */
+    BUSY_PERCENT = 90, /* of one core: at this load, the loop starts to use the threads */
+    CALM_PERCENT = 75, /* below this load, it stops using them */
+    /* Handing work over makes it about a quarter more expensive.  With two cores, which the disk
+     * and other programs use as well, that pays only if the loop and the threads together really
+     * get this much processor time.  If they do not, the loop backs off and works alone for a
+     * while. */
     PAYING_PERCENT = 135,
-    BURST_PERCENT  = 110, /* the same for sends, which are cheap to hand over */
+    BURST_PERCENT  = 110, /* the same for bursts of sends, which are cheap to hand over */
     BACKOFF_MS_MIN = 200,
     BACKOFF_MS_MAX = 3200,
 };
@@ -38,27 +39,28 @@ struct batch_of_tasks {
 
 struct thread {
     struct threads        *all;
-    struct worker         *worker;     /* NULL: it has not started */
-    struct batch_of_tasks *gathering;  /* NULL: nothing waits for threads_flush() */
-    uint32_t               tasks;      /* given, and not returned */
-    bool                   has_failed; /* to start */
+    struct worker         *worker;     /* NULL until the thread starts */
+    struct batch_of_tasks *gathering;  /* tasks that wait for threads_flush(), or NULL */
+    uint32_t               tasks;      /* added and not yet returned */
+    bool                   has_failed; /* the thread could not be started */
 };
 
 struct backoff {
-    uint32_t    ms; /* the last one */
+    uint32_t    ms; /* length of the last backoff */
     struct mono ends;
 };
 
 struct threads {
     struct loop *loop;
     bool         is_eager, is_busy, has_gathered, has_few_cores, expects_burst;
-    /* Bursts of sends have their own rest: threads may pay off there, and not for other work. */
+    /* Bursts of sends have their own backoff: threads may pay off for them and not for other
+     * work. */
     struct backoff        backoff, burst_backoff, *on_trial;
     struct list           returned, pool;
     uint32_t              alive, pool_count;
     struct threads_counts counts;
     struct mono           window_began;
-    uint64_t              window_busy_us; /* of the loop and the threads, when it began */
+    uint64_t              window_busy_us; /* processor time of loop and threads at window_began */
     pthread_mutex_t       lock;           /* for threads_wait() */
     pthread_cond_t        done;
     uint32_t              count;
@@ -108,7 +110,7 @@ run_task(struct threads *all, struct task *task)
         task->err = outbox_send(task->outbox, task->fd, task->tls, &task->ciphertext);
     else
         run_read(task);
-    if (!task->tls) /* nobody waits for others */
+    if (!task->tls) /* threads_wait() is only used for tasks with TLS */
         return;
     pthread_mutex_lock(&all->lock);
     task->is_done = true;
@@ -148,7 +150,8 @@ on_batch_done(void *ctx, void *job)
     mem_free(b);
 }
 
-/* The loop works on one batch while the thread works on the next. */
+/* Each batch returns as soon as it is done, so the loop handles it while the thread runs the
+ * next. */
 static bool
 returns_alone(const void *job)
 {
@@ -156,7 +159,8 @@ returns_alone(const void *job)
     return true;
 }
 
-/* False: the process may have no more threads, so the loop does this one's work from now on. */
+/* Returns false if the process may not start more threads.  The loop then does this thread's work
+ * for good. */
 static bool
 start_thread(struct thread *t)
 {
@@ -345,9 +349,9 @@ begin_backoff(struct backoff *r, struct mono now)
     r->ends = mono_after(now, r->ms);
 }
 
-/* A loop that shares its core with other programs does not get that much of it, and then one more
- * thread would only be in the way.  But for a burst of sends, the loop tries the threads at once.
- */
+/* A loop that shares its core with other programs never reaches BUSY_PERCENT, which is right:
+ * another thread would only compete with it.  For a burst of sends, the loop tries the threads at
+ * once, without measuring. */
 void
 threads_measure_load(struct loop *l)
 {
@@ -384,10 +388,10 @@ threads_counts(const struct loop *l)
     return l->threads ? l->threads->counts : (struct threads_counts){0};
 }
 
-/* ---- begin and end ---- */
+/* ---- start and stop ---- */
 
-/* A container sees all cores of its host, but may have the time of only a few: "QUOTA PERIOD", or
- * "max PERIOD" (docs.kernel.org/admin-guide/cgroup-v2.html). */
+/* A container sees all cores of its host, but may be limited to the time of a few.  The file holds
+ * "QUOTA PERIOD" or "max PERIOD" (docs.kernel.org/admin-guide/cgroup-v2.html). */
 static uint64_t
 cores_of_quota(void)
 {

@@ -1,13 +1,17 @@
-/* threads.h - connection threads: they read, decrypt, parse, encode, encrypt and write for a loop.
+/* threads.h - connection threads, which read, decrypt, parse, encode, encrypt and send for a loop.
  *
- * The loop still waits for the sockets, and owns their state.  When a socket can be read or has
- * something to send, the loop gives a task to the socket's thread and goes on with other work.
- * The task carries all that the thread touches: the descriptor, the TLS state, and buffers.  A
- * socket has one task at most, so its bytes keep their order.  Tasks go and return in batches.
+ * One core limits how many sockets an event loop can serve, so a busy loop hands that work to other
+ * threads.  The loop still polls the sockets and owns their state.  When a socket is readable or
+ * has output, the loop gives a task, one read or one send, to the socket's thread and goes on with
+ * other work.  The task carries everything that the thread touches: the descriptor, the TLS state
+ * and the buffers.  A socket has at most one task at a time, so its bytes keep their order.  Tasks
+ * are submitted and returned in batches.
  *
- * To wake another thread and be woken by it takes longer than a small read or write.  So the loop
- * does all of that itself until one core is not enough for it, and while a thread has a backlog.
- * A thread starts with its first task. */
+ * Waking another thread, and being woken by it, takes longer than a small read or send.  So the
+ * loop uses the threads only while one core is not enough, and it also does a job itself when the
+ * socket's thread has a backlog.  A thread starts when it gets its first task.
+ *
+ * Call all functions on the loop's thread. */
 #ifndef IO_THREADS_H
 #define IO_THREADS_H
 
@@ -19,61 +23,70 @@
 enum { THREADS_MAX = 64 };
 
 struct task {
-    struct list  in_list; /* private, until it has returned */
-    struct sock *sock;    /* for the loop alone */
+    struct list  in_list; /* private to threads.c until the task has returned */
+    struct sock *sock;    /* only the loop may use this */
     int          fd;
-    struct tls  *tls;        /* NULL: plain */
-    struct buf   ciphertext; /* what TLS has to send, and the socket has not taken */
-    /* Of outbox_send(); or OK, REFUSED (the other side sends no more), IO, PROTO (by TLS). */
+    struct tls  *tls;        /* NULL without TLS */
+    struct buf   ciphertext; /* TLS output that the socket has not accepted */
+    /* For a send, the result of outbox_send().  For a read: OK, REFUSED at the end of the input,
+     * IO, or PROTO if TLS failed. */
     enum err err;
 
-    struct outbox *outbox; /* to be sent; NULL: it reads */
+    struct outbox *outbox; /* the output to send; NULL for a read */
 
-    bool          is_given; /* `text` came with the task, to be decrypted: it reads nothing */
-    bool          is_full;  /* more may be there than one read takes */
+    bool          is_given; /* the task reads nothing, and decrypts the bytes given in `text` */
+    bool          is_full;  /* the read filled its buffer, so more bytes may be waiting */
     struct buf    text;
     struct parsed parsed;
-    uint32_t      events; /* of the poller, which it was made for */
+    uint32_t      events; /* the poller's events that caused the read */
 
-    _Atomic bool is_done; /* private */
+    _Atomic bool is_done; /* private to threads.c */
 };
 
 struct threads_counts {
-    uint64_t reads, sends; /* tasks */
+    uint64_t reads, sends; /* tasks so far */
     uint64_t busy_us;      /* processor time of all threads */
 };
 
-/* One for each core that this process may use beyond the first. */
+/* Returns the number of cores that this process may use, minus one for the loop, and at most
+ * THREADS_MAX. */
 uint32_t threads_default_count(void);
-/* Once, before the loop runs.  `is_eager`: they get tasks even if the loop is not busy. */
+/* Gives the loop `count` threads, which may be 0.  Call it once, before the loop runs.  With
+ * `is_eager`, the threads get tasks even when the loop is not busy. */
 void threads_open(struct loop *l, uint32_t count, bool is_eager);
-/* More sockets have something to send than a turn has time for: the threads need not wait until the
- * load is measured. */
+/* Reports that more sockets have output than one turn can send.  The loop then tries the threads at
+ * once, instead of first measuring its load. */
 void threads_expect_burst(struct loop *l);
-/* Does the loop hand work to them at present? */
+/* Returns true while the loop hands work to the threads. */
 bool                  threads_are_in_use(const struct loop *l);
 struct threads_counts threads_counts(const struct loop *l);
 
-/* ---- for the files of io ---- */
+/* ---- only for src/io ---- */
 
-/* An empty task for this descriptor's thread; NULL: the loop has to do the work itself. */
+/* Returns an empty task for the thread that serves `fd`.  Returns NULL if the loop has to do the
+ * job itself: the threads are not in use, have too many tasks, or cannot start. */
 struct task *threads_new_task(struct loop *l, int fd);
-/* It leaves with the next threads_flush(), at the latest. */
+/* Queues a task.  Its thread gets it when a batch is full, or at the next threads_flush(). */
 void threads_add(struct loop *l, struct task *task);
 void threads_flush(struct loop *l);
-/* Until the thread is done with it.  It returns as all others do. */
+/* Blocks until the thread has run the task, which must be one with TLS.  The task still returns
+ * through threads_next_returned() later. */
 void threads_wait(struct loop *l, const struct task *task);
-/* The next one that has returned; NULL: none has. */
+/* Takes the next finished task off the queue, or returns NULL.  The caller frees the task with
+ * threads_free_task(). */
 struct task *threads_next_returned(struct loop *l);
 bool         threads_have_returned(const struct loop *l);
-/* The loop put it aside, and is ready for it now: it returns once more. */
+/* Puts a finished task back on that queue.  This is for a read that the loop set aside while its
+ * sock was paused. */
 void threads_return_again(struct loop *l, struct task *task);
-void threads_free_task(struct loop *l, struct task *task); /* NULL is fine */
-/* Once in each turn: is the loop busy? */
+void threads_free_task(struct loop *l, struct task *task); /* accepts NULL */
+/* Measures the load, and decides whether to use the threads.  Call it once in each turn. */
 void threads_measure_load(struct loop *l);
 bool threads_are_eager(const struct loop *l);
+/* Frees the unused tasks that are kept for reuse. */
 void threads_trim(struct loop *l);
-/* All tasks return, and there are no new ones. */
+/* Waits until all tasks have run, and stops the threads.  Afterwards threads_new_task() returns
+ * NULL. */
 void threads_stop(struct loop *l);
 void threads_free(struct loop *l);
 

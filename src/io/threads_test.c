@@ -1,4 +1,4 @@
-/* Socks that share memory, and whose reads and sends connection threads do. */
+/* Socks that share memory, and connection threads that read and send for them. */
 #include "io/threads.h"
 
 #include "base/blob.h"
@@ -188,7 +188,8 @@ write_to_all(struct prng *r)
     blob_drop(blob);
 }
 
-/* Broken if own and shared bytes lose their order, when sockets are full or tasks are away. */
+/* Broken if own and shared bytes lose their order while sockets are full or tasks are in
+ * progress. */
 static void
 all_bytes_leave_in_order(void **state)
 {
@@ -263,7 +264,8 @@ set_paused(struct client *c, bool is_paused)
     (is_paused ? sock_pause : sock_resume)(c->sock);
 }
 
-/* Broken if what a thread has read comes while the sock is paused, out of order, or never. */
+/* Broken if bytes that a thread has read are delivered while the sock is paused, out of order, or
+ * never. */
 static void
 reads_keep_their_order_across_pauses(void **state)
 {
@@ -289,7 +291,7 @@ reads_keep_their_order_across_pauses(void **state)
     close_lab();
 }
 
-/* Broken if a sock that is finished while its task is away loses its last bytes. */
+/* Broken if a sock that is finished during a task loses its last bytes. */
 static void
 what_is_away_leaves_before_the_end(void **state)
 {

@@ -15,18 +15,18 @@
 #include <unistd.h>
 
 struct tls_keys {
-    SSL_CTX *ctx, *link; /* link: to dial other brokers; NULL: the cluster has no key */
-    int64_t  expire_s;
-    uint64_t generation; /* counts the loads of this process, from 1 */
+    SSL_CTX              *ctx, *link; /* `link` dials other brokers; NULL without a cluster key */
+    int64_t               expire_s;
+    uint64_t              generation; /* counts the loads of this process, from 1 */
     struct tls_crl_period crl_period;
 };
 
 struct tls {
     SSL        *ssl;
-    struct str  in;  /* while OpenSSL works: what is left of what came, */
-    struct buf *out; /* ... and where the answer goes */
+    struct str  in;  /* during a call to OpenSSL: the unread input */
+    struct buf *out; /* during a call to OpenSSL: the buffer for output */
     const char *problem;
-    /* The last answer of tls_client_until_s(), and the generation of its keys; 0: none. */
+    /* The last result of tls_client_until_s(), and the generation of its keys, or 0. */
     int64_t  client_until_s;
     uint64_t client_generation;
 };
@@ -53,7 +53,7 @@ on_write(BIO *bio, const char *from, int n)
 {
     struct tls *t = BIO_get_data(bio);
     BIO_clear_retry_flags(bio);
-    CHECK(t->out); /* only while one of our callers has given it */
+    CHECK(t->out); /* OpenSSL writes only during calls that provide a buffer */
     return buf_add(t->out, (struct str){(const uint8_t *)from, (size_t)n}) == ERR_OK ? n : -1;
 }
 
@@ -89,11 +89,11 @@ no_passphrase(char *to, int n, int writing, void *ctx)
     (void)n;
     (void)writing;
     (void)ctx;
-    return -1; /* or OpenSSL would ask at the terminal */
+    return -1; /* otherwise OpenSSL would ask at the terminal */
 }
 
-/* The first protocol of ours that the client offers.  One that offers others may still speak one
- * of ours: it gets no answer to the question. */
+/* ALPN: selects the first of our protocols that the client offers.  A client that offers only other
+ * protocols may still speak one of ours, so the handshake continues without a selection. */
 static int
 on_protocols(SSL *ssl, const unsigned char **out, unsigned char *out_n, const unsigned char *in,
              unsigned in_n, void *ctx)
@@ -174,7 +174,8 @@ load_key(SSL_CTX *ctx, const char *cert, const char *key, struct buf *problem)
     if (find_file("tls-key", from, problem) != ERR_OK)
         return ERR_INVALID;
     ERR_clear_error();
-    /* A key of another type than the certificate's is taken, and then has no certificate. */
+    /* OpenSSL accepts a key of another type than the certificate's; only the second call notices
+     * that. */
     if (SSL_CTX_use_PrivateKey_file(ctx, from, SSL_FILETYPE_PEM) == 1 &&
         SSL_CTX_check_private_key(ctx) == 1) {
         warn_if_open(from);
@@ -195,11 +196,12 @@ load_key(SSL_CTX *ctx, const char *cert, const char *key, struct buf *problem)
     return ERR_INVALID;
 }
 
-/* Who shows a certificate of a client has to have one that is signed; others show none. */
+/* Client certificates are optional, but a certificate that a client presents must be valid. */
 static enum err
 load_client_ca(struct tls_keys *k, const struct tls_files *files, struct buf *problem)
 {
-    static const unsigned char all[] = "hearsay"; /* one context: sessions are resumed anywhere */
+    /* A single context, so that every listener can resume a session. */
+    static const unsigned char all[] = "hearsay";
     SSL_CTX                   *ctx   = k->ctx;
     const char                *file  = files->client_ca;
     struct tls_crls           *lists = NULL;
@@ -243,7 +245,7 @@ new_ctx(void)
     SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
     SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
     SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS);
-    SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF); /* tickets hold all of it */
+    SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF); /* tickets hold all session state */
     SSL_CTX_set_num_tickets(ctx, 1);
     SSL_CTX_set_default_passwd_cb(ctx, no_passphrase);
     SSL_CTX_set_alpn_select_cb(ctx, on_protocols, NULL);
@@ -367,7 +369,7 @@ append_common_name(const X509 *cert, struct buf *name)
     int              at      = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
     if (at >= 0)
         (void)append_name(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)), name);
-    return true; /* it may be empty, which is nobody's name */
+    return true; /* a missing common name gives an empty name, which matches no user */
 }
 
 bool
@@ -471,7 +473,7 @@ tls_receive(struct tls *t, struct str bytes, struct buf *text, struct buf *out)
         if (done == 1) {
             buf_grew(text, n);
             if (t->in.n == 0 && !SSL_has_pending(t->ssl))
-                e = ERR_OK; /* as one more call would say */
+                e = ERR_OK; /* saves a call that would only return WANT_READ */
             continue;
         }
         int why = SSL_get_error(t->ssl, done);

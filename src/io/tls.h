@@ -1,76 +1,93 @@
-/* tls.h - TLS of one connection: bytes in, text out, and back (RFC 8446, RFC 5246).
+/* tls.h - the broker's side of TLS 1.2 and 1.3 (RFC 5246, RFC 8446), without any socket I/O.
  *
- * OpenSSL does it.  It reads from a struct str and appends to a struct buf, so a connection at rest
- * holds neither.  Who resumes a session shows a ticket; nothing is kept for it here. */
+ * This module wraps OpenSSL as a filter: the caller passes in the bytes that it received or wants
+ * to send, and gets plaintext or ciphertext appended to its own buffers.  An idle connection
+ * therefore holds no buffers.  Clients resume sessions with tickets, so the broker keeps no session
+ * cache.
+ *
+ * The broker accepts TLS from clients and from other brokers, and dials other brokers with the
+ * cluster's pre-shared key (tls_psk.h).  Client programs use tls_dial.h instead. */
 #ifndef IO_TLS_H
 #define IO_TLS_H
 
 #include "base/buf.h"
 
-enum { TLS_TEXT_BYTES_MAX = 16 << 10 }; /* of one record */
+enum { TLS_TEXT_BYTES_MAX = 16 << 10 }; /* plaintext in one TLS record */
 
-/* What a broker proves itself with: a certificate with its chain and private key, the keys of its
- * cluster, or both.  Connections keep what they began with. */
+/* A broker's credentials: a certificate with its chain and private key, the cluster's keys, or
+ * both.  A connection keeps the credentials that it started with, even after they are freed. */
 struct tls_keys;
 
-/* Files; an empty text where there is none. */
+/* Paths of files.  An empty string means that there is no such file. */
 struct tls_files {
-    const char *cert, *key; /* PEM; where there is no `key`, it is in the same file */
-    const char *cluster;    /* tls_psk.h */
-    const char *client_ca;  /* PEM: who signs certificates of clients */
+    const char *cert, *key; /* PEM; if `key` is empty, the key is in the file `cert` */
+    const char *cluster;    /* the cluster's keys; see tls_psk.h */
+    const char *client_ca;  /* PEM: the authorities that sign client certificates */
     const char *crl;        /* PEM or DER: revocation lists of those authorities */
 };
 
-/* INVALID: `problem` says what to do. */
+/* Loads the files into a new *out.  If a file cannot be used, returns INVALID and appends to
+ * `problem` what the operator should do. */
 MUST_USE enum err tls_keys_load(struct tls_keys **out, const struct tls_files *files,
                                 struct buf *problem);
-void              tls_keys_free(struct tls_keys *k); /* NULL is fine */
-/* The first of the chain to expire, in seconds since 1970; 0: there is no certificate. */
+void              tls_keys_free(struct tls_keys *k); /* accepts NULL */
+/* Returns when the first certificate of the broker's chain expires, in seconds since 1970, or 0 if
+ * the broker has no certificate. */
 int64_t tls_keys_expire_s(const struct tls_keys *k);
 
-/* The time for which a revocation list is valid, in seconds since 1970. */
+/* The period in which a revocation list is valid, in seconds since 1970. */
 struct tls_crl_period {
     int64_t begin_s, end_s;
-    bool    is_in_client_ca; /* else it is in the file `crl` */
+    bool    is_in_client_ca; /* false: the list is in the file `crl` */
 };
-/* Of the list that becomes outdated first; end_s is INT64_MAX if no list ever does. */
+/* Returns the period of the revocation list that becomes outdated first.  end_s is INT64_MAX if no
+ * list ever does. */
 struct tls_crl_period tls_keys_crl_period(const struct tls_keys *k);
 
 struct tls;
 
 bool tls_keys_have_cluster(const struct tls_keys *k);
 
-/* For the side that accepts. */
+/* Creates the TLS state for an accepted connection. */
 struct tls *tls_new(const struct tls_keys *k);
-/* To another broker of the cluster.  It begins with tls_receive() of nothing. */
+/* Creates the TLS state for dialling another broker; `k` must have a cluster key.  To start the
+ * handshake, call tls_receive() with no bytes. */
 struct tls *tls_new_link(const struct tls_keys *k);
-/* The handshake is over, and text can be put. */
+/* Returns true once the handshake is complete, so that tls_encrypt() may be called. */
 bool tls_is_ready(const struct tls *t);
-/* ... and the other side has a key of the cluster. */
+/* Returns true if the handshake is complete and the other side has proved that it has a cluster
+ * key. */
 bool tls_is_of_cluster(const struct tls *t);
-/* The names in the client's certificate, which somebody in client_ca signed: its common name, then
- * its alternative names.  False: there is no number `i`. */
+/* Appends name number `i` of the client's verified certificate to `name`.  Number 0 is the common
+ * name, and the subject alternative names follow; a name may be empty.  Returns false if there is
+ * no verified certificate or no such number. */
 MUST_USE bool tls_client_name(const struct tls *t, uint32_t i, struct buf *name);
-void          tls_free(struct tls *t); /* NULL is fine */
-/* The time, in seconds since 1970, until which `k` accepts the client's certificate; 0 if `k`
- * refuses it or is NULL.  TLS_NO_CERTIFICATE: the client has shown none, or not yet. */
+void          tls_free(struct tls *t); /* accepts NULL */
+/* tls_client_until_s() checks the client's certificate against `k`, which may be newer than the
+ * connection.  It returns the time, in seconds since 1970, until which `k` accepts the certificate;
+ * 0 if `k` refuses it or is NULL; or TLS_NO_CERTIFICATE if the client has not presented one. */
 #define TLS_NO_CERTIFICATE INT64_C(-1)
 int64_t tls_client_until_s(struct tls *t, const struct tls_keys *k);
-/* Whether that call would only repeat its last answer; else it may have to verify signatures. */
+/* Returns true if tls_client_until_s() has a cached result for `k`.  Without one, that function may
+ * have to verify signatures. */
 bool tls_client_is_checked(const struct tls *t, const struct tls_keys *k);
-/* What the other side said is appended to `text`, what has to be answered to `out`.
- * REFUSED  it says no more.
- * PROTO    the connection is of no use any more; tls_problem() says why, and `out` tells it. */
+/* Processes received bytes.  Appends the plaintext to `text`, and appends TLS's own replies, which
+ * the caller must send, to `out`.  Returns OK or:
+ *   REFUSED  the other side has closed its sending half.
+ *   PROTO    TLS has failed: tls_problem() says why, and `out` has the alert for the other side. */
 MUST_USE enum err tls_receive(struct tls *t, struct str bytes, struct buf *text, struct buf *out);
-/* Once it is ready.  PROTO: nothing can be said any more. */
+/* Encrypts `text` and appends the ciphertext to `out`.  The handshake must be complete.  Returns
+ * PROTO if the connection cannot send any more. */
 MUST_USE enum err tls_encrypt(struct tls *t, struct str text, struct buf *out);
-/* Nothing more will be said. */
-void        tls_end(struct tls *t, struct buf *out);
+/* Appends the close_notify alert to `out`, if the handshake is complete. */
+void tls_end(struct tls *t, struct buf *out);
+/* Returns the reason for the last PROTO, as a static string. */
 const char *tls_problem(const struct tls *t);
-/* Is the problem the client's certificate, or a broker's key? */
+/* These two tell whether the failure of an accepted connection was caused by a client's
+ * certificate, or by another broker's cluster key. */
 bool tls_refuses_client(const struct tls *t);
 bool tls_refuses_broker(const struct tls *t);
-/* What the operator can do about a client that is refused. */
+/* Returns advice for the operator about a client whose certificate was refused. */
 const char *tls_client_remedy(const struct tls *t);
 
 #endif

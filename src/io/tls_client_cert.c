@@ -6,12 +6,12 @@
 #include <openssl/err.h>
 #include <string.h>
 
-/* The record in a session is an int64_t, the end of the verdict, followed by intermediate
- * certificates in DER format.  A ticket holds less than 64 KiB, so certificates beyond this size
- * are left out; such a client has to connect again after a reload. */
+/* The data in a session is an int64_t, the time at which the verification expires, followed by the
+ * intermediate certificates in DER format.  A ticket holds less than 64 KiB, so certificates beyond
+ * this size are left out; such a client has to connect again after a reload. */
 enum { RECORD_BYTES_MAX = 16 << 10 };
 
-static int lists_index = -1; /* of the lists among the application data of an SSL_CTX */
+static int lists_index = -1; /* index of the revocation lists in the ex_data of an SSL_CTX */
 
 static int64_t
 wall_now_s(void)
@@ -19,8 +19,9 @@ wall_now_s(void)
     return (int64_t)(wall_now().ms / 1000);
 }
 
-/* Verifies a chain, and returns the time at which a certificate in it expires or one of its lists
- * becomes outdated.  0: it is refused, and `check` has the reason. */
+/* Verifies a chain, and returns the earliest time at which one of its certificates expires or one
+ * of its revocation lists becomes outdated.  Returns 0 if the chain is refused; `check` then has
+ * the reason. */
 static int64_t
 verify_chain(X509_STORE_CTX *check, const struct tls_crls *lists)
 {
@@ -43,7 +44,7 @@ verify_chain(X509_STORE_CTX *check, const struct tls_crls *lists)
     return until_s;
 }
 
-/* ---- the record in a session ---- */
+/* ---- the data in a session ---- */
 
 static bool
 write_record(SSL_SESSION *session, int64_t until_s, const X509_STORE_CTX *check)
@@ -59,8 +60,8 @@ write_record(SSL_SESSION *session, int64_t until_s, const X509_STORE_CTX *check)
     return SSL_SESSION_set1_ticket_appdata(session, record, (size_t)(end - record)) == 1;
 }
 
-/* Returns the end of the verdict, or 0 if there is no record.  Appends the intermediate
- * certificates to `intermediates`, unless that is NULL. */
+/* Returns the time at which the verification expires, or 0 if the session has no data.  Appends the
+ * intermediate certificates to `intermediates`, unless that is NULL. */
 static int64_t
 read_record(SSL_SESSION *session, STACK_OF(X509) * intermediates)
 {

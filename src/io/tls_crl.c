@@ -24,7 +24,7 @@ struct tls_crls {
 struct list_source {
     const char *path;
     bool        is_in_client_ca;
-    const STACK_OF(X509_INFO) * authorities; /* all that is in client_ca */
+    const STACK_OF(X509_INFO) * authorities; /* the content of client_ca */
     struct buf *problem;
 };
 
@@ -37,7 +37,7 @@ tls_time_s(const ASN1_TIME *time)
 
 /* ---- loading ---- */
 
-/* The certificates and lists in a file.  NULL: one of them is damaged. */
+/* Returns the certificates and lists in a PEM file, or NULL if one of them is damaged. */
 static STACK_OF(X509_INFO) * read_pem(const char *path)
 {
     static char no_passphrase[] = ""; /* with NULL, OpenSSL would ask at the terminal */
@@ -48,7 +48,8 @@ static STACK_OF(X509_INFO) * read_pem(const char *path)
     return items;
 }
 
-/* The list in a file that holds exactly one in DER format, as authorities publish them; or NULL. */
+/* Returns the list in a file that holds exactly one list in DER format, as authorities publish
+ * them.  Returns NULL for any other file. */
 static X509_CRL *
 read_der(const char *path)
 {
@@ -206,7 +207,7 @@ tls_crls_check(const struct tls_crls *lists, X509 *cert, const X509 *issuer, int
         const struct list_entry *list = &lists->at[i];
         if (!is_same_authority(list->authority, issuer))
             continue;
-        /* 2 stands for an entry that takes a revocation back. */
+        /* The result 2 would mean an entry that cancels a revocation. */
         if (X509_CRL_get0_by_cert(list->crl, NULL, cert) == 1)
             return X509_V_ERR_CERT_REVOKED;
         if (list->period.end_s <= now_s)

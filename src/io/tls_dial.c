@@ -12,7 +12,7 @@
 
 #define LIBRARY "libssl.so.3"
 
-enum { TEXT_BYTES_MAX = 16 << 10 /* of one record */ };
+enum { TEXT_BYTES_MAX = 16 << 10 /* plaintext in one TLS record */ };
 
 struct openssl {
 #define FUNCTION(name) __typeof__(&(name)) name; /* NOLINT(bugprone-macro-parentheses): a field */
@@ -35,7 +35,7 @@ struct tls_dial {
 
 /* ---- OpenSSL ---- */
 
-/* libssl brings libcrypto along, where the rest is. */
+/* libssl depends on libcrypto, so dlsym() finds the functions of both through one handle. */
 static bool
 load_openssl(struct tls_trust *t)
 {
@@ -125,7 +125,7 @@ tls_dial_new(const struct tls_trust *t, const char *host)
     if (is_address(host)) {
         named = c->X509_VERIFY_PARAM_set1_ip_asc(c->SSL_get0_param(d->ssl), host);
     } else {
-        char name[256]; /* the call takes no const */
+        char name[256]; /* a copy, because SSL_ctrl() takes no const pointer */
         snprintf(name, sizeof name, "%s", host);
         named = c->SSL_set1_host(d->ssl, host);
         c->SSL_ctrl(d->ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, name);

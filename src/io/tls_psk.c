@@ -14,7 +14,7 @@ enum { FILE_BYTES_MAX = 4096 };
 
 /* ---- the file ---- */
 
-/* A name that says nothing of the key. */
+/* Derives the key's public identity, a hash that reveals nothing about the key. */
 static void
 name_secret(struct tls_secret *s)
 {
@@ -44,7 +44,8 @@ read_secret(struct tls_secret *to, struct str line)
     return true;
 }
 
-/* NULL, or what is wrong; with *line, where that is one line. */
+/* Returns NULL, or a description of the problem.  Sets *line_number if the problem is in one
+ * line. */
 static const char *
 read_secrets(struct tls_secrets *s, struct str text, unsigned *line_number)
 {
@@ -153,7 +154,7 @@ session_of(SSL *ssl, const struct tls_secret *secret)
     return NULL;
 }
 
-/* One that is not known may be a ticket: the handshake goes on without a key. */
+/* An unknown identity may be a session ticket, so the handshake continues without a key. */
 static int
 on_find(SSL *ssl, const unsigned char *name, size_t n, SSL_SESSION **session)
 {
@@ -184,7 +185,7 @@ attach_secrets(SSL_CTX *ctx, const struct tls_secrets *s)
 {
     struct tls_secrets *copy = mem_new(sizeof *copy);
     *copy                    = *s;
-    (void)index_of_mark(); /* now: handshakes may run on several threads */
+    (void)index_of_mark(); /* created now, because handshakes may run on several threads */
     CHECK(SSL_CTX_set_ex_data(ctx, index_of_secrets(), copy) == 1);
 }
 

@@ -1,13 +1,19 @@
-/* tls_psk.h - connections that only somebody with the cluster's key can open: TLS 1.3 with an
- * external pre-shared key (RFC 8446, section 2.2; RFC 9257).
+/* tls_psk.h - authenticates the links between brokers with the cluster's key.
  *
- * What OpenSSL 3.0 asks for:
- *  - Who dials offers the one cipher whose hash fits the key, or the key would not be taken.
- *  - It asks for a certificate and trusts nobody's, so a server without the key cannot answer.
- *  - Who accepts marks the session of the key, and looks for the mark at the end: one that is
- *    resumed by a ticket looks the same otherwise.  Such connections get no ticket.
- *  - Who dials offers one key, who accepts knows two: so a key is replaced by adding the new one
- *    behind the old, then in front of it, and then by removing the old one, each at all brokers. */
+ * A link uses TLS 1.3 with an external pre-shared key (RFC 8446, section 2.2; RFC 9257), so brokers
+ * need no certificates to trust each other.  With OpenSSL 3.0, that takes three precautions:
+ *
+ *  - The dialling broker offers only the cipher suite whose hash fits the key.  With another suite,
+ *    the key would be ignored.
+ *  - The dialling broker demands a certificate but trusts no authority, so a server that lacks the
+ *    key cannot complete the handshake.
+ *  - The accepting broker marks the session that it creates from the key, and looks for the mark
+ *    after the handshake, because a session resumed from a ticket otherwise looks the same.  Links
+ *    get no tickets.
+ *
+ * A broker offers only its first key, but accepts two.  So an operator can replace the key in three
+ * steps, each done at all brokers: add the new key after the old one, swap them, remove the old
+ * one. */
 #ifndef IO_TLS_PSK_H
 #define IO_TLS_PSK_H
 
@@ -19,23 +25,24 @@ enum { TLS_SECRETS_MAX = 2, TLS_SECRET_BYTES = 32, TLS_SECRET_DIGITS = 2 * TLS_S
 
 struct tls_secret {
     uint8_t bytes[TLS_SECRET_BYTES];
-    uint8_t name[TLS_SECRET_DIGITS]; /* goes over the line in the clear */
+    uint8_t name[TLS_SECRET_DIGITS]; /* the key's identity, which is sent unencrypted */
 };
 struct tls_secrets {
-    struct tls_secret at[TLS_SECRETS_MAX]; /* the first is offered */
+    struct tls_secret at[TLS_SECRETS_MAX]; /* a dialling broker offers the first */
     uint32_t          count;
 };
 
-/* A file with a key on each line, as `hearsay key` prints it.  INVALID: `problem` says what to do.
- */
+/* Loads a file with one or two keys, one on each line, as `hearsay key` prints them.  If the file
+ * cannot be used, returns INVALID with advice in `problem`. */
 MUST_USE enum err tls_secrets_load(struct tls_secrets *s, const char *file, struct buf *problem);
 
-/* Copied; for all connections that begin with `ctx`. */
+/* These two set up `ctx` to accept links, or to dial them, with the keys.  They copy `s`. */
 void tls_psk_accept(SSL_CTX *ctx, const struct tls_secrets *s);
 void tls_psk_dial(SSL_CTX *ctx, const struct tls_secrets *s);
-/* The handshake is over: did the other side know one of them? */
+/* Returns true if the handshake is complete and the other side has proved that it has one of the
+ * keys. */
 bool tls_psk_is_proven(const SSL *ssl);
-/* Did it name a key that is none of them? */
+/* Returns true if the dialling side offered a cluster key that this broker does not have. */
 bool tls_psk_is_unknown(const SSL *ssl);
 
 #endif

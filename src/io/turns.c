@@ -3,11 +3,13 @@
 #include <time.h>
 
 enum {
-    WALL_READ_US = 5,   /* guessed, between two looks at what passed by the wall: that is cheap */
-    CPU_READ_US  = 150, /* by the wall, between two looks at the processor time */
-    SHORT_US     = 250, /* a turn of less needs none */
-    SHORT_ALL_US = 500, /* nor do such in a row, up to here ... */
-    SHORTS_MAX   = 16,  /* ... and so many: what the system does before each is not theirs */
+    WALL_READ_US = 5,   /* estimated work between two readings of the monotonic clock */
+    CPU_READ_US  = 150, /* real time between two readings of the processor time */
+    SHORT_US     = 250, /* a shorter turn is measured in real time only */
+    SHORT_ALL_US = 500, /* limit of the total time of consecutive short turns */
+    /* Limit of their number, because the kernel's work between turns is charged to the next long
+     * turn. */
+    SHORTS_MAX = 16,
 };
 
 static uint64_t
@@ -40,9 +42,9 @@ turns_wake(struct turn_times *t)
         t->woke_us = read_us(CLOCK_MONOTONIC);
 }
 
-/* Processor time takes a system call to read, which short turns, nearly all, are not worth: what
- * passed by the wall is close enough for them.  A longer one is what was spent since the last
- * reading, without the short ones in between. */
+/* Reading the processor time takes a system call.  Nearly all turns are too short to be worth that,
+ * and real time is close enough for them.  The length of a longer turn is the processor time since
+ * the last reading, minus the short turns in between. */
 static uint64_t
 length_of(struct turn_times *t)
 {
@@ -82,7 +84,7 @@ turns_budget(const struct turn_times *t, uint32_t limit_us)
     return (struct turn_budget){.limit_us = turns_is_long(t) ? 0 : limit_us};
 }
 
-/* What passes before the processor time is read first counts whole. */
+/* Until the processor time is read for the first time, all real time counts as spent. */
 bool
 budget_is_spent(struct turn_budget *s, uint32_t guess_us)
 {

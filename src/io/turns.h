@@ -1,9 +1,16 @@
-/* turns.h - how much processor time each turn of a loop takes, and when one has had its share.
+/* turns.h - measures the turns of an event loop, and limits each kind of work within a turn.
  *
- * Whoever waits, waits for the turn to end.  So work whose amount others choose (how many
- * connections have something to say, or are closed at once) has a share of each turn: when that is
- * over, the rest waits for the next one.  Each kind of work has its own, so none starves another.
- * Time that other programs take does not count. */
+ * A turn is one iteration of the loop.  Every client waits for the current turn to end, so turns
+ * must be short.  But the amount of some work is not ours to choose: thousands of connections may
+ * send data, or close, at once.  Each kind of such work therefore gets a budget in each turn, and
+ * the work that does not fit waits for the next turn:
+ *
+ *     struct turn_budget budget = turns_budget(&loop->turns, 1000);
+ *     while (has_work() && !budget_is_spent(&budget, 5))
+ *         do_one_piece();
+ *
+ * The budgets are separate, so no kind of work starves another.  They count the processor time of
+ * the loop's thread; time that other programs take does not count. */
 #ifndef IO_TURNS_H
 #define IO_TURNS_H
 
@@ -12,44 +19,50 @@
 #include <stdbool.h>
 
 enum {
-    TURN_LIMIT_US = 5000, /* no turn is to take longer */
+    TURN_LIMIT_US = 5000, /* the goal: no turn takes longer */
     TURN_LONG_US  = 2000,
 };
 
 struct turn_times {
     struct durations length;
     uint64_t         longest_us;
-    uint64_t         woke_us; /* by the wall; 0: nothing has happened yet */
+    uint64_t         woke_us; /* monotonic time of the turn's first event; 0: none yet */
     /* private */
-    uint64_t spent_us; /* when the processor time was read last... */
-    uint64_t short_us; /* ... and what the turns since then have taken, */
-    uint32_t shorts;   /* which are so many */
+    uint64_t spent_us; /* the thread's processor time at the last reading */
+    uint64_t short_us; /* total length of the short turns since that reading */
+    uint32_t shorts;   /* number of those turns */
 };
 
-/* The loop's thread begins to run it. */
+/* Starts measuring.  Call it on the loop's thread before the first turn. */
 void turns_begin(struct turn_times *t);
-/* Something happens: the turn does not wait from here on.  Only the first call counts. */
+/* Marks the moment at which the loop stops waiting and starts to work.  Only the first call in a
+ * turn has an effect. */
 void turns_wake(struct turn_times *t);
-/* A turn ends, and the next one begins. */
+/* Ends a turn, adds its length to `length` and `longest_us`, and begins the next turn. */
 void turns_next(struct turn_times *t);
 
-/* Of one kind of work, in one turn.  It begins with the first question. */
+/* The time allowed for one kind of work in one turn.  It starts to run at the first call of
+ * budget_is_spent(). */
 struct turn_budget {
     uint32_t limit_us;
     /* private */
-    uint32_t guessed_us; /* since the last glance at a clock */
-    uint64_t checked_us; /* by the wall, when the processor time was read last, or would have been:
-                          * that takes a system call; 0: it has not begun */
-    uint64_t begun_us;   /* of processor time; 0: it was not read yet */
+    uint32_t guessed_us; /* estimated work since the clock was last read */
+    /* Monotonic time of the last check of the processor time, which takes a system call, or of the
+     * first call; 0: not started. */
+    uint64_t checked_us;
+    uint64_t begun_us; /* processor time at the budget's start; 0: not read yet */
     bool     is_over;
 };
-/* Large pieces of work, such as a message of 16 MiB, take turns of their own: whoever can wait for
- * the next one does. */
+/* Returns true if the current turn has already used more than TURN_LONG_US of processor time, for
+ * example for a message of 16 MiB.  Work that can wait should then wait for the next turn. */
 bool turns_is_long(const struct turn_times *t);
-/* In a turn that has taken long already, each kind of work gets as little as it can. */
+/* Returns a new budget of `limit_us`.  If the turn is already long, the budget is the smallest
+ * possible, which still allows about 150 microseconds of work. */
 struct turn_budget turns_budget(const struct turn_times *t, uint32_t limit_us);
-/* `guess_us`: what was done since the last question, roughly.  Asked before each piece of work, it
- * is over by no more than one piece and WALL_READ_US of small ones. */
+/* Returns true once the budget is used up.  Call it before each piece of work.  `guess_us` is a
+ * rough cost of the work since the last call; it only decides how often the clock is read.  The
+ * processor time is checked every 150 microseconds, so the work may exceed the budget by that much
+ * plus one piece. */
 bool budget_is_spent(struct turn_budget *s, uint32_t guess_us);
 
 #endif

@@ -6,11 +6,12 @@
 #ifndef IO_UNIX_SOCKET_H
 #define IO_UNIX_SOCKET_H
 
-/* Listens at `path`, where only the owner of the process can connect.  It replaces a socket that a
- * killed process left there, so the caller must hold the lock of the folder.  The caller removes
- * the path when it stops listening. */
+/* Listens at `path`, where only the user that owns the process can connect.  The function replaces
+ * a socket that a killed process left there, so the caller must hold the lock of the folder.  The
+ * caller removes the path when it stops listening. */
 int unix_socket_listen(const char *path, int backlog);
-/* The connection is complete on return.  ECONNREFUSED: nobody listens there any more. */
+/* Connects to the socket at `path`; the connection is complete on return.  errno is ECONNREFUSED if
+ * the socket file exists but no process listens there any more. */
 int unix_socket_connect(const char *path);
 
 #endif

@@ -1,11 +1,12 @@
-/* wall_us.h - the wall clock in microseconds, to tell in which order things happened on different
- * brokers where a millisecond is too coarse. */
+/* wall_us.h - the wall clock in microseconds.
+ *
+ * It orders events on different brokers where the milliseconds of `struct wall` are too coarse. */
 #ifndef IO_WALL_US_H
 #define IO_WALL_US_H
 
 #include <stdint.h>
 
-/* Since 1970. */
+/* Returns the microseconds since 1970, or 0 if the clock is set to an earlier time. */
 uint64_t wall_us_now(void);
 
 #endif
