@@ -1,6 +1,6 @@
--- ended.sql - streams that peers retired, and of which this broker has nothing, or not all.  What it
--- retired itself stands in streams.  The table came without a new version: an older release leaves
--- it alone.
+-- ended.sql - streams that peers retired before this broker had all their messages
+-- (retention/store_ended.h).  Streams that this broker retired itself are flagged in `streams`.
+-- The table needs no new schema version: an older release leaves it alone.
 
 CREATE TABLE IF NOT EXISTS ended (
     stream   INTEGER PRIMARY KEY,

@@ -1,5 +1,6 @@
--- notes.sql - what this broker remembers for itself (core/types/types_local_state.h).  It needs no
--- new schema version: an older release leaves the table alone.
+-- notes.sql - local state, which this broker keeps across restarts and does not replicate
+-- (core/types/types_local_state.h).  The table needs no new schema version: an older release
+-- leaves it alone.
 
 CREATE TABLE IF NOT EXISTS notes (
     key  BLOB    PRIMARY KEY,

@@ -1,6 +1,6 @@
--- promises.sql - the records that all brokers keep, by their keys: core/types/types_record.h.  It needs
--- no new schema version: an older release leaves the tables alone, and store_record_table.c catches up
--- with what that release wrote.
+-- promises.sql - the newest record of each key (records/store_record_table.h).  The tables need no
+-- new schema version: an older release leaves them alone, and store_record_table.c later applies
+-- the records that such a release has added to the log.
 
 CREATE TABLE IF NOT EXISTS promises (
     key     TEXT PRIMARY KEY,
@@ -26,7 +26,8 @@ SELECT key                                                            AS key,
        CAST(body AS TEXT)                                             AS body
 FROM promises WHERE length(body) > 0 ORDER BY key;
 
--- The rows reflect what the log holds of each stream, except for these: core/types/types_missed.h.
+-- The table `promises` reflects the messages in the log, except for the ranges in this table
+-- (core/types/types_missed.h).
 CREATE TABLE IF NOT EXISTS promised (
     stream INTEGER NOT NULL,
     first  INTEGER NOT NULL,        -- these messages were not seen; or 0: all up to `last` count as

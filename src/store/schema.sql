@@ -1,5 +1,5 @@
 -- schema.sql - the tables of broker.db, version 3; views.sql has the views.  docs/STORE.md
--- gives an overview.  Older files come here by the steps in store_schema.c.
+-- gives an overview.  store_schema.c upgrades older files to this version.
 --
 -- All 64-bit numbers are SQLite integers.  A stream is below 2^63; a nonce or a version
 -- above that shows as a negative number.  Times are milliseconds since 1970 UTC.
@@ -26,7 +26,7 @@ CREATE TABLE streams (
     flags       INTEGER NOT NULL,   -- 1 frozen, 2 retired
     waived      INTEGER NOT NULL DEFAULT 0  -- up to here it counts as held for others
 );
--- Few are alive, and reads look for those; thousands may be retired.
+-- Reads look only for the few streams that are not retired; thousands may be retired.
 CREATE INDEX streams_live ON streams(stream) WHERE flags & 2 = 0;
 
 -- Some rows may be ahead of meta.topics_lsn and of removals: see store_tally.h.
@@ -74,7 +74,7 @@ CREATE TABLE batches (
     deps          BLOB    NOT NULL, -- marks
     PRIMARY KEY (stream, first)
 ) WITHOUT ROWID;
--- Few are gaps, and a start asks for the highest of each stream.
+-- Few batches are gaps, and a start looks for the highest gap of each stream.
 CREATE INDEX batches_gaps ON batches(stream, last) WHERE flags & 4 <> 0;
 
 CREATE TABLE segments (             -- the index: runs of some thousand lsn

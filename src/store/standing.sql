@@ -1,6 +1,6 @@
--- standing.sql - the message that stands for each topic, which MQTT calls retained.  The table
--- came without a new version: an older release leaves it alone, and store_retained.c catches up
--- with what that wrote.
+-- standing.sql - the retained message of each topic (topics/store_retained.h).  The table needs no
+-- new schema version: an older release leaves it alone, and store_retained.c later scans the
+-- messages that such a release has added to the log.
 
 CREATE TABLE IF NOT EXISTS standing (
     topic   INTEGER PRIMARY KEY,    -- topics.id

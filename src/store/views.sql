@@ -1,5 +1,6 @@
--- views.sql - the views of broker.db, for people.  Made anew whenever a file comes to the
--- newest version, or has other ones.  Records have a view of their own: promises.sql.
+-- views.sql - the views of broker.db, for people who query it.  The broker recreates them when it
+-- upgrades a file, or finds that the file's views differ.  The views `records` and `retained` are
+-- in promises.sql and standing.sql.
 
 DROP VIEW IF EXISTS log;
 CREATE VIEW log AS

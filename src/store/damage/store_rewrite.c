@@ -1,18 +1,20 @@
-/* store_rewrite.c - the WAL that a start finds is written once more before SQLite reads it.
+/* store_rewrite.c - rewrites the WAL at each start, before SQLite reads it.
  *
  * When a sync fails, Linux marks the pages that it could not write as clean.  They stay readable
- * until memory is short, but no later sync writes them.  The broker that met the failure ended;
- * without this the next one would read such pages, append to them, acknowledge what it appended,
- * and lose all of it with the power: the log on the disk ends where the first sync failed.
+ * until memory is short, but no later sync writes them.  The broker exits after such a failure.
+ * Its next start would read those pages, append to the WAL and acknowledge the new messages.  A
+ * power cut would then lose all of them, because the WAL on the disk ends where the first sync
+ * failed.
  *
- * So each byte is written over itself, which makes its page dirty again, and is synced.  Only then
- * does SQLite look at what is whole.  A checkpoint instead would copy from pages that may be gone
- * at any moment.
+ * So the start writes each byte of the WAL over itself, which makes the pages dirty again, and
+ * syncs the file.  Only then does SQLite find out which transactions are complete.  A checkpoint
+ * would not do instead: it would copy from pages that the kernel may drop at any moment.
  *
- * broker.db itself needs no such care: SQLite counts a page as copied out of the WAL only for as
- * long as the WAL's index lives, and a start that makes the index anew copies all of them again.
- * But the index outlives the broker while another program has the file open (a sqlite3 shell, a
- * backup).  So it is declared void here, and SQLite makes it anew beside whoever reads. */
+ * broker.db itself needs no such care.  Only the WAL's index (the -shm file) says which pages were
+ * copied out of the WAL, and after rebuilding the index SQLite copies all of them again.  But the
+ * index outlives the broker while another program, such as a sqlite3 shell or a backup, has the
+ * file open.  So the start also invalidates the index, and SQLite rebuilds it even while others
+ * read. */
 #include "store/store_start.h"
 
 #include "base/mem.h"
@@ -25,13 +27,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* "WAL-mode File Format": the bytes of the index that writers, checkpoints and recovery lock, one
- * behind the other, and its header, which is there twice. */
+/* From SQLite's "WAL-mode File Format": the three consecutive bytes of the index that writers,
+ * checkpoints and recovery lock, and the size of the two copies of the index's header. */
 enum { LOCK_FIRST = 120, LOCK_COUNT = 3, INDEX_HEADS = 2 * 48 };
 enum { PIECE_BYTES = 1 << 20, LONG_BYTES = 128 << 20 };
 
-/* Another program may write to the log at this moment, and what is written over itself has to stay
- * what it is meanwhile.  Most are done at once. */
+/* Keeps other programs from writing to the WAL while it is rewritten, since the rewrite would undo
+ * their changes.  Most writers finish quickly. */
 static enum err
 lock_index(const struct store *s, int fd)
 {
@@ -78,7 +80,8 @@ rewrite_in_place(int fd)
     return n == 0;
 }
 
-/* Whoever reads it next finds it void, waits for the lock and makes it anew. */
+/* Zeroes the index's header.  The next reader finds it invalid, waits for the lock and rebuilds
+ * it. */
 static bool
 invalidate_index(int fd)
 {
@@ -87,7 +90,7 @@ invalidate_index(int fd)
     return fstat(fd, &st) == 0 && (st.st_size < INDEX_HEADS || write_whole(fd, zero, INDEX_HEADS));
 }
 
-/* A WAL that another program's reader made long may take a minute. */
+/* Rewriting may take a minute if another program's read transaction has made the WAL large. */
 static void
 log_large_wal(const struct store *s, int wal)
 {
@@ -115,7 +118,8 @@ rewrite_locked(const struct store *s, int wal, int index, const char **suffix)
     return invalidate_index(index) ? ERR_OK : ERR_IO;
 }
 
-/* No connection of ours is open: to close the index here would drop its locks (fcntl(2)). */
+/* This process must have no connection to the file yet: closing the index here would drop that
+ * connection's locks (fcntl(2)). */
 enum err
 rewrite_wal(const struct store *s, const char **suffix)
 {

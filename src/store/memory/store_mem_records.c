@@ -1,4 +1,7 @@
-/* Of store_mem: records, as store_record_table.c and store_record_coverage.c keep them. */
+/* store_mem_records.c - the records of the simulator's in-memory store.
+ *
+ * The rows are an array sorted by key.  They follow the same rules as the SQLite store's table: see
+ * store/records/store_record_table.h. */
 #include "store/memory/store_mem_part.h"
 
 #include "base/blob.h"
@@ -15,7 +18,7 @@ row_at(const struct store_mem *m, uint32_t i)
     return m->record[i].of->row;
 }
 
-/* Where the key is, or would be. */
+/* Returns the index of the key, or the index at which it would be inserted. */
 static uint32_t
 lower_bound(const struct store_mem *m, struct str key)
 {
@@ -101,7 +104,7 @@ mem_records_retain(struct store_mem *m, uint64_t below)
             drop_row(m, i);
 }
 
-/* ---- what they represent ---- */
+/* ---- which messages the rows reflect ---- */
 
 void
 mem_records_miss(struct store_mem *m, uint64_t stream, uint64_t first, uint64_t last)
@@ -116,7 +119,7 @@ head_of(const struct store_mem *m, uint64_t stream)
     return st ? st->state.head : 0;
 }
 
-/* ---- compared ---- */
+/* ---- comparison with a peer ---- */
 
 void
 mem_records_apply(struct store_mem *m, const struct record_set *set)
@@ -169,7 +172,7 @@ mem_records_read(const struct store_mem *m, const struct read *read)
     const struct missed_set *all = &m->missed;
     struct mark *seen = arena_take(&arena, (m->stream_count + all->count) * sizeof *seen);
     uint32_t     s = 0, p = 0;
-    while (s < m->stream_count || p < all->count) { /* both by stream */
+    while (s < m->stream_count || p < all->count) { /* merges two lists sorted by stream */
         uint64_t one   = s < m->stream_count ? m->stream[s].state.stream : UINT64_MAX;
         uint64_t other = p < all->count ? all->at[p].stream : UINT64_MAX;
         uint64_t next  = one < other ? one : other;
@@ -203,7 +206,7 @@ mem_records_below(const struct store_mem *m, struct str prefixes)
     return out;
 }
 
-/* ---- life ---- */
+/* ---- freeing, copying and inspecting ---- */
 
 void
 mem_records_fini(struct store_mem *m)

@@ -1,4 +1,4 @@
-/* Messages of which only the digest came are found again, at little cost. */
+/* The store finds its digest-only messages, and does so cheaply. */
 #include "core/types/types_replaced.h"
 #include "core/types/types_retained.h"
 #include "store/read/store_reader.h"

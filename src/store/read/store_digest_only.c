@@ -1,13 +1,16 @@
-/* store_digest_only.c - READ_BARE: messages of which only the digest came, and that nothing
- * replaced.
+/* store_digest_only.c - READ_BARE: finds the messages of which this broker received only the
+ * digest.
  *
- * They have no topic, so the index says in which segments there are any, and the flags of a row lie
- * before its body, which is not read. */
+ * The broker looks for them to fetch their text from peers.  Messages whose text was dropped
+ * because a newer one replaced them do not count.  A digest-only message has no topic, and the
+ * index marks the segments that have such rows, so other segments are skipped.  The query reads
+ * only the flags of a row, which SQLite stores before the body. */
 #include "store/read/store_reader.h"
 
 enum { ROWS_AT_ONCE = 4096 };
 
-/* Those in [lsn, last], as far as the page has room; *next: where to go on. */
+/* Adds the digest-only messages from page->lsn_next to `last` until the page is full, and moves
+ * page->lsn_next to where the search continues. */
 static enum err
 add_rows(struct store_reader *r, struct page_maker *page, const struct read *read, uint64_t last)
 {

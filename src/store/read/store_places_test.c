@@ -1,4 +1,4 @@
-/* Where messages lie, for clients that move between brokers. */
+/* Translating between lsns and marks, for clients that move between brokers. */
 #include "store/store.h"
 
 #include "tests/store_kit.h"

@@ -1,7 +1,12 @@
-/* store_positions.c - READ_PLACES: where messages lie, and what lies before a place. */
+/* store_positions.c - READ_PLACES: translates between lsns and marks.
+ *
+ * An lsn is a position in this broker's log only, whereas a mark (stream, seq) names a message at
+ * every broker.  A client that moves to another broker needs its position translated.  The same
+ * read can return the vector of all messages before an lsn, and the records under some key
+ * prefixes. */
 #include "store/read/store_reader.h"
 
-/* A message by its lsn.  One that retention took has none any more. */
+/* Sets m->mark from m->lsn.  The mark is zero if retention has removed the message. */
 static enum err
 find_mark(struct store_reader *r, struct located *m)
 {
@@ -12,7 +17,8 @@ find_mark(struct store_reader *r, struct located *m)
     return e == ERR_NOTFOUND ? ERR_OK : e;
 }
 
-/* The opposite.  What is here as a gap is not here. */
+/* Sets m->lsn from m->mark.  The lsn stays 0 if the log lacks the message or has a gap in its
+ * place. */
 static enum err
 find_lsn(struct store_reader *r, struct located *m)
 {

@@ -1,5 +1,5 @@
-/* store_records_read.c - reading records: for a comparison with a peer
- * (core/types/types_compare.h), or all below a key. */
+/* store_records_read.c - reads records on the reader's thread, either for a comparison with a peer
+ * (core/types/types_compare.h) or by key prefix. */
 #include "store/read/store_reader.h"
 
 #include "base/blob.h"
@@ -12,7 +12,8 @@
 static const char rows[] =
     "SELECT " RECORD_TABLE_COLUMNS
     " FROM promises WHERE key > ?1 AND (length(body) > 0 OR ended) ORDER BY key";
-/* missed_upto() of each stream; those that are alive first. */
+/* Computes missed_upto() for each stream.  The streams in the log come first, so the limit drops
+ * the others. */
 static const char seen[] =
     "SELECT s.stream, ifnull((SELECT min(first) - 1 FROM promised"
     " WHERE stream = s.stream AND first > 0), max(s.head, ifnull((SELECT last FROM promised"
@@ -23,8 +24,9 @@ static const char seen[] =
 struct cursor {
     struct store_reader *r;
     sqlite3_stmt        *q;
-    bool                 is_strict; /* who is told that a row is not there would drop its own */
-    enum err             err;
+    /* Fail on a damaged row: if it were left out, the peer would delete its own copy. */
+    bool     is_strict;
+    enum err err;
 };
 
 static bool
@@ -96,7 +98,7 @@ records_read(struct store_reader *r, const struct read *read, struct record_set 
     return c.err;
 }
 
-/* SQLite keeps the texts of one row at a time. */
+/* Copies a text, because SQLite's own copy is valid only until the next row. */
 static struct str
 keep_text(struct arena *arena, struct str s)
 {

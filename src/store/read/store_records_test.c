@@ -1,4 +1,5 @@
-/* Records of two brokers, compared: one asks, the other answers, and the first one stores that. */
+/* Comparing the records of two brokers: one asks, the other answers, and the first stores the
+ * answer. */
 #include "tests/record_kit.h"
 
 #include "core/types/types_compare.h"

@@ -1,12 +1,15 @@
-/* store_retained_read.c - reading the messages that stand for their topics. */
+/* store_retained_read.c - reads retained messages in the order of their topic names.
+ *
+ * The caller's want() function sees each name, and may tell the scan to jump ahead to a later name.
+ * A narrow filter therefore does not have to look at every topic. */
 #include "store/read/store_reader.h"
 
 #include "base/check.h"
 
-enum { NAMES_MAX = 65536 }; /* looked at in one call, also those that are passed over */
+enum { NAMES_MAX = 65536 }; /* names examined in one call, including unwanted ones */
 
-/* The rows from `from` on; `next` gets where to go on.  *again: at once, since no name between is
- * wanted. */
+/* Adds the wanted rows from the name `from` on, and sets `next` to the name at which to continue.
+ * Sets *again if want() asked for a jump to `next`; the caller then continues at once. */
 static enum err
 read_names(struct store_reader *r, const struct standing_read *read, struct page_maker *page,
            const struct buf *from, struct buf *next, bool *again)
@@ -21,7 +24,8 @@ read_names(struct store_reader *r, const struct standing_read *read, struct page
         bool       must_stop = r->work++ >= NAMES_MAX;
         if (!must_stop)
             then = read->want(read->ctx, name, next);
-        /* A full page ends at a wanted name, so that `next` tells nothing about the others. */
+        /* A full page ends at a wanted name, so that `next` does not reveal the names of other
+         * topics. */
         if (must_stop ||
             (then == NAMES_WANTED && page->count > 0 && page->taken >= read->bytes_max)) {
             e = buf_add(next, name);
@@ -45,7 +49,7 @@ store_standing(struct store_reader *r, const struct standing_read *read, struct 
     page_maker_init(&page);
     buf_init(&from, 0);
     buf_reset(next);
-    CHECK(buf_add(next, read->from) == ERR_OK); /* without a limit */
+    CHECK(buf_add(next, read->from) == ERR_OK); /* the buffer has no limit */
     enum err e = read_begin(r);
     while (e == ERR_OK && again) {
         struct buf done = from;

@@ -1,3 +1,5 @@
+/* store_local_state.c - writes and loads the table `notes` (store_local_state.h).  It also has the
+ * search of the log by headers, which runs at a start, too. */
 #include "store/records/store_local_state.h"
 
 #include "base/trace.h"
@@ -21,7 +23,8 @@ write_entry(struct store *s, sqlite3_stmt *q, const struct local_state *n)
     if (n->kind == LOCAL_STATE_PUT) {
         sql_bind_blob(q, 2, n->body.p, n->body.n);
         sql_bind_u64(q, 3, local_state_hash(n->key, n->body));
-    } else if (n->kind == LOCAL_STATE_DROP_ALL) { /* up to the same key with a one at its end */
+    } else if (n->kind == LOCAL_STATE_DROP_ALL) {
+        /* The range ends at the key with 1 instead of its final 0. */
         buf_reset(&s->scratch);
         CHECK(buf_add(&s->scratch, str_cut(n->key, 0, n->key.n - 1)) == ERR_OK);
         CHECK(buf_add(&s->scratch, STR("\1")) == ERR_OK);

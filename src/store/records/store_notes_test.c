@@ -1,4 +1,4 @@
-/* What a broker remembers for itself: sessions of MQTT are found by it after a restart. */
+/* The broker's local state, from which it restores MQTT sessions after a restart. */
 #include "tests/store_kit.h"
 
 #include "core/types/types_local_state.h"

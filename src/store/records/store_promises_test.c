@@ -1,4 +1,4 @@
-/* Records: what brokers promise each other, by key. */
+/* The table that holds the newest record of each key. */
 #include "store/topics/store_list.h"
 
 #include "tests/record_kit.h"

@@ -1,5 +1,9 @@
-/* store_record_coverage.c - what the rows of promises represent (core/types/types_missed.h), and
- * rows that come from a peer. */
+/* store_record_coverage.c - tracks which messages the record table reflects, and merges rows from
+ * peers.
+ *
+ * The table normally reflects exactly the messages in the log.  The exceptions are a set of ranges
+ * (core/types/types_missed.h), which is kept in memory and in the SQL table `promised`.
+ * core/types/types_compare.h has the rules for merging. */
 #include "store/records/store_record_table.h"
 
 #include "base/check.h"
@@ -91,7 +95,7 @@ record_coverage_write(struct store *s)
         e = write_rows(s, drop, put, p->dirty[i]);
     sqlite3_finalize(drop);
     sqlite3_finalize(put);
-    p->dirty_count = 0; /* a rollback loads all anew */
+    p->dirty_count = 0; /* after a rollback, the store reloads all of this */
     return e;
 }
 
@@ -102,7 +106,8 @@ adopt_coverage(struct store *s, const struct record_set *set)
 {
     for (uint32_t i = 0; i < set->seens; i++) {
         struct mark m = set->seen[i];
-        if (s->promises->missed.count < MISSED_RANGES_MAX && /* further streams count as not seen */
+        /* Beyond it, streams count as not seen. */
+        if (s->promises->missed.count < MISSED_RANGES_MAX &&
             missed_adopt_peer_rows(&s->promises->missed, m, head_of(s, m.stream)))
             mark_stream_dirty(s->promises, m.stream);
     }
@@ -112,8 +117,9 @@ static const char rows_of[] =
     "SELECT " RECORD_TABLE_COLUMNS " FROM promises WHERE key > ?1 AND (?2 = '' OR key <= ?2)"
     " AND length(body) > 0";
 
-/* Into s->scratch: the keys of rows that go, each with its length in front.  *doubt: a row is
- * damaged, and what it was is not known. */
+/* Appends the keys of the rows to delete to s->scratch, each after a length byte.  Damaged rows are
+ * deleted, too, and set *has_damage: their true key is unknown, so the caller has to accept all of
+ * the peer's rows in the span. */
 static enum err
 find_deleted(struct store *s, const struct record_set *set, const struct record_span *span,
              bool *has_damage)

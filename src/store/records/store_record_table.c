@@ -1,8 +1,9 @@
-/* store_record_table.c - the newest record of each key, as commits find out.
+/* store_record_table.c - updates the newest record of each key as messages are committed.
  *
- * What an older release wrote lies above meta.promises_lsn, and is looked at when this one opens
- * the file.  That number is written with each record, since what was looked at once must not be
- * looked at again: the row that said it was deleted may be gone. */
+ * An older release stores record messages in the log without updating the table.  So
+ * meta.promises_lsn says how far the table reflects the log, and opening the file applies the
+ * messages above that lsn.  Every transaction that writes a record also updates the lsn, because a
+ * message must not be applied twice: the tombstone of a later deletion may be gone by then. */
 #include "store/records/store_record_table.h"
 
 #include "base/mem.h"
@@ -11,7 +12,7 @@
 enum record_table_sql { PUT, ENDED, DROP_BELOW, DROP_TOMBSTONES, RECORD_SQL_COUNT };
 
 static const char *const text_of[RECORD_SQL_COUNT] = {
-    /* One that ended stays so; otherwise the newest counts. */
+    /* A key that has ended stays ended; otherwise the newest record wins. */
     [PUT]   = "INSERT INTO promises(key, ended, lsn, stream, seq, lamport, wall_ms, origin, hash,"
               " body) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, coalesce(nullif(?8, ''),"
               " (SELECT origin FROM streams WHERE stream = ?4), ''), ?9, ?10)"
@@ -19,13 +20,14 @@ static const char *const text_of[RECORD_SQL_COUNT] = {
               " lamport = ?6, wall_ms = ?7, origin = excluded.origin, hash = ?9, body = ?10"
               " WHERE (?2, ?6, ?4, ?5) >= (ended, lamport, stream, seq)",
     [ENDED] = "SELECT 1 FROM promises WHERE key = ?1 AND ended",
-    [DROP_BELOW] = "DELETE FROM promises WHERE key > ?1 || '/' AND key < ?1 || '0'", /* '/' + 1 */
+    /* '0' follows '/'. */
+    [DROP_BELOW]      = "DELETE FROM promises WHERE key > ?1 || '/' AND key < ?1 || '0'",
     [DROP_TOMBSTONES] = "DELETE FROM promises WHERE length(body) = 0 AND ended = 0 AND lsn < ?1",
 };
 
 /* ---- rows ---- */
 
-/* Has a level above the key ended? */
+/* Sets *ended if a key above this one, such as "a" or "a/b" for "a/b/c", has ended. */
 static enum err
 has_ended_ancestor(struct store *s, struct str key, bool *ended)
 {
@@ -92,7 +94,7 @@ record_table_drop_tombstones(struct store *s, uint64_t lsn_first)
     return sql_run(s->db, q);
 }
 
-/* ---- asked for ---- */
+/* ---- queries ---- */
 
 bool
 record_table_read_row(sqlite3_stmt *q, struct record *r)
@@ -129,9 +131,10 @@ store_promises_each(struct store *s, struct str prefix, store_record_visitor *vi
 enum err
 store_promises_audit(struct store *s, struct str prefix, store_record_auditor *visit, void *ctx)
 {
+    static const char from_key[] =
+        "SELECT " RECORD_TABLE_COLUMNS " FROM promises WHERE key >= ?1 ORDER BY key";
     sqlite3_stmt *q = NULL;
-    enum err      e = sql_prepare(
-             s->db, "SELECT " RECORD_TABLE_COLUMNS " FROM promises WHERE key >= ?1 ORDER BY key", &q);
+    enum err      e = sql_prepare(s->db, from_key, &q);
     if (e != ERR_OK)
         return e;
     sql_bind_text(q, 1, prefix);
@@ -168,7 +171,7 @@ static const char find[] =
     "SELECT m.lsn, m.stream, m.seq, m.lamport, m.wall_ms, s.origin, m.headers, m.body"
     " FROM messages m JOIN streams s ON s.stream = m.stream WHERE m.lsn > ?1 AND m.topic = ?2";
 
-/* An older release also kept what it took for the newest message of the topic. */
+/* An older release treated the topic of records like any other, and kept its newest message. */
 static const char drop_kept[] = "DELETE FROM kept WHERE topic = ?1";
 
 static enum err
@@ -209,7 +212,8 @@ drop_newest(struct store *s, uint32_t topic)
     return e;
 }
 
-/* An older release noted no gaps, and what retention took may have been some. */
+/* An older release did not track missed ranges.  So its gaps count as missed, and so do the
+ * messages that retention has removed since, which may have included gaps. */
 static const char find_gaps[] = "SELECT stream, first, last FROM batches WHERE flags & 4 <> 0"
                                 " AND lsn > ?1";
 
@@ -251,7 +255,7 @@ catch_up(struct store *s)
         e = record_table_save_if_changed(s);
     e                      = commit_end(s, e);
     s->promises->is_behind = e != ERR_OK;
-    /* No commit of core's failed: unless the disk is out of reach, none will be refused. */
+    /* None of core's commits has failed, so the store need not refuse commits if it can reload. */
     if (e != ERR_OK && load_state(s) == ERR_OK)
         s->is_refusing = false;
     return e;
@@ -276,7 +280,7 @@ record_table_open(struct store *s)
     if (e != ERR_OK || !s->promises->is_behind)
         return e;
     e = catch_up(s);
-    return e == ERR_CORRUPT ? e : ERR_OK; /* else record_table_tick() tries again */
+    return e == ERR_CORRUPT ? e : ERR_OK; /* after other errors, record_table_tick() retries */
 }
 
 void

@@ -15,7 +15,7 @@ end_of(const struct age_spans *s)
     return s->count > 0 ? s->at[s->count - 1].upto : 0;
 }
 
-/* Behind the last one nothing is to be added. */
+/* Returns the correction for the row at `lsn`, which is 0 after the last span. */
 static int64_t
 add_at(const struct age_spans *s, uint64_t lsn)
 {
@@ -30,7 +30,8 @@ add_at(const struct age_spans *s, uint64_t lsn)
     return low < s->count ? s->at[low].add_ms : 0;
 }
 
-/* The two neighbours that differ least become one: as young as the younger. */
+/* Merges the two neighbours that differ least.  The result takes the larger correction, so no row
+ * becomes older. */
 static void
 join_two(struct age_spans *s)
 {
@@ -49,7 +50,7 @@ join_two(struct age_spans *s)
     memmove(&s->at[at], &s->at[at + 1], (s->count - at) * sizeof *s->at);
 }
 
-/* Neighbours that are equal are one, and the last adds something. */
+/* Merges equal neighbours, drops trailing spans that add nothing, and enforces AGE_SPANS_MAX. */
 static void
 normalize_spans(struct age_spans *s)
 {
@@ -102,7 +103,8 @@ settles_ms(const struct ages *a)
     return a->settles_ms > 0 ? (int64_t)a->settles_ms - 1 : AGE_SETTLES_MS;
 }
 
-/* From now on it says so much more, and none of that has passed for what is in the log. */
+/* The clock has moved by `ms` without that time passing.  Adds `ms` to the times of all rows up to
+ * `lsn`, so that their ages stay the same. */
 static void
 add_clock_step(struct ages *a, uint64_t lsn, int64_t ms)
 {
@@ -125,9 +127,12 @@ warn_about_clock(struct wall from, struct wall to, const char *what, const char 
            what, was, instead, is, is);
 }
 
-/* Who wrote what came since `noted`?  An earlier release that ran meanwhile notes nothing, and
- * nobody knows how its clock stood to ours.  When the last row was written, or a later time.
- * `newest` is by the clock of `noted`: a row keeps the time of the clock before it was set. */
+/* Returns the time of the last write before this start, or a later time.  `newest` is the time of
+ * the last row, already corrected to the clock of the checkpoint.
+ *
+ * Rows long after the checkpoint were written by an older release, which writes no checkpoints.
+ * Its clock is unknown, so neither the time between the checkpoint and those rows nor the downtime
+ * counts. */
 static struct wall
 last_write_time(struct ages *a, uint64_t lsn, struct wall newest)
 {
@@ -142,7 +147,8 @@ last_write_time(struct ages *a, uint64_t lsn, struct wall newest)
     return newest;
 }
 
-/* The time that the process was off does not count, or not yet. */
+/* Runs at the first reading of the clock.  The downtime does not count as age for now;
+ * count_downtime() may add it later. */
 static void
 start_clock(struct ages *a, const struct clocks *c, uint64_t lsn, struct wall newest)
 {
@@ -170,7 +176,7 @@ handle_jump(struct ages *a, struct wall from, struct wall to, uint64_t lsn)
     a->ahead_ms += by;
     a->jumped_ms += by;
     add_clock_step(a, lsn, by);
-    a->downtime.add_ms -= llabs(by); /* so much of it may be wrong */
+    a->downtime.add_ms -= llabs(by); /* this much of the downtime may be an error */
     if (llabs(by) < AGE_JUMP_MS)
         return;
     a->downtime.add_ms = 0;
@@ -180,7 +186,7 @@ handle_jump(struct ages *a, struct wall from, struct wall to, uint64_t lsn)
         tracef(TRACE_INFO, "the clock was set back to where it was before");
 }
 
-/* The process runs for an hour: did the time before it pass? */
+/* The process has run for an hour.  If the clock is still synchronised, the downtime now counts. */
 static void
 count_downtime(struct ages *a)
 {
@@ -241,7 +247,8 @@ ages_guess(const struct ages *a, uint64_t lsn, struct wall row)
     return is_known ? ages_adjusted(a, lsn, row) : (struct wall){INT64_MAX / 4};
 }
 
-/* Who pulls gets the log of another broker, so ages fall slowly, and one span serves for many. */
+/* A broker that catches up pulls a peer's log in order, so the ages of the batches fall slowly and
+ * one span can serve many batches. */
 static bool
 fits_the_last(struct ages *a, uint64_t first, int64_t add_ms)
 {
@@ -256,7 +263,7 @@ ages_add_pulled(struct ages *a, uint64_t first, uint64_t last, uint64_t age_ms)
     int64_t           add_ms = age_ms < INT64_MAX / 4 ? -(int64_t)age_ms : -INT64_MAX / 4;
     if (add_ms == 0 || first <= end_of(s))
         return;
-    if (fits_the_last(a, first, add_ms)) { /* written with the next span, or within a minute */
+    if (fits_the_last(a, first, add_ms)) { /* saved with the next span, or within a minute */
         struct age_span *run = &s->at[s->count - 1];
         run->upto            = last;
         run->add_ms          = add_ms > run->add_ms ? add_ms : run->add_ms;
@@ -324,7 +331,7 @@ ages_text(const struct ages *a, char text[AGES_TEXT_BYTES])
     return (size_t)n;
 }
 
-/* NULL: something else stands there. */
+/* Parses one span.  Returns the position after it, or NULL if the text is not a valid span. */
 static const char *
 read_span(struct ages *a, const char *at)
 {

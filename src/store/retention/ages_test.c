@@ -1,4 +1,5 @@
-/* Ages while the wall clock is set, and what is on disk of them: each test runs on both stores. */
+/* The ages of messages while the wall clock is set, and their saved state.  Each test runs on both
+ * stores. */
 #include "store/retention/ages.h"
 
 #include "base/prng.h"

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* A wrong row could end a stream that goes on. */
+/* Rows have a hash because a damaged row could end a stream that is still in use. */
 static uint64_t
 hash_of(const struct ended *e)
 {
@@ -29,7 +29,8 @@ count_rows(struct store *s, uint64_t *count)
     return e;
 }
 
-/* This broker has retired it since, or it went on. */
+/* Deletes the rows of streams that this broker has since retired itself, or now holds up to their
+ * end. */
 static const char drop_old[] =
     "DELETE FROM ended WHERE EXISTS (SELECT 1 FROM streams s WHERE s.stream = ended.stream"
     " AND (s.flags & 2 <> 0 OR s.head >= ended.seq))";

@@ -1,4 +1,4 @@
-/* Streams that peers retired: after a restart there may be nobody to tell it again. */
+/* Streams that peers retired must survive a restart, after which no peer may remember them. */
 #include "tests/store_kit.h"
 
 static void

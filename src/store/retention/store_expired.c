@@ -81,7 +81,8 @@ expired_in_gap(struct str headers)
     return str_to_u64(str_cut(headers, name.n, headers.n - 1), &count) ? count : 0;
 }
 
-/* From the newest message that goes backwards; mostly that one is the end already. */
+/* Walks backwards from the newest message that is being removed.  Usually that message has not
+ * expired, and the walk ends at once. */
 enum err
 expired_count(struct store *s, const struct stream *st, uint64_t lsn_next, struct wall now,
               struct stream_floor *to)
@@ -105,7 +106,7 @@ expired_count(struct store *s, const struct stream *st, uint64_t lsn_next, struc
         to->expired = to->floor - next;
     }
     sqlite3_reset(q);
-    if (next == st->floor && st->floor_expired > 0) /* the run before goes on */
+    if (next == st->floor && st->floor_expired > 0) /* the run continues the previous step's run */
         to->expired = to->floor - next + st->floor_expired;
     return e;
 }

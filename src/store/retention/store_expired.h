@@ -1,26 +1,36 @@
-/* store_expired.h - messages that had expired when retention removed them: no reader misses those.
+/* store_expired.h - counts the messages that had already expired when retention removed them.
  *
- * For each stream, the row "expired STREAM" of meta names the newest run of them, as two varints:
- * the seq before the first, and the last.  It counts only while the last is the stream's floor, so
- * a release that knows nothing of it can do no harm.  Records, which no reader gets, do not end a
- * run.  A gap in the log has the length of such a run at its end in its headers: "expired: 12". */
+ * A reader that falls behind retention is told of a gap.  But the reader would never have received
+ * expired messages, so those should not count as missed.  For each stream, the store therefore
+ * remembers the run of consecutive expired messages that ends at the stream's floor, the highest
+ * seq that retention has removed.  Records do not interrupt a run, since readers never get them.
+ *
+ * The run is stored in the row "expired STREAM" of the table `meta`, as two varints: the seq before
+ * the run, and its last seq.  The row is valid only while that last seq equals the floor, so an
+ * older release that moves the floor without knowing of the row does no harm.
+ *
+ * A gap in the log may end with such a run, too.  Its row then has a header such as "expired:
+ * 12". */
 #ifndef STORE_RETENTION_STORE_EXPIRED_H
 #define STORE_RETENTION_STORE_EXPIRED_H
 
 #include "store/store_private.h"
 
-/* Sets to->expired.  In a step of retention, before the messages below `lsn_next` go and the floor
- * of `st` rises to to->floor. */
+/* Sets to->expired to the length of the run that ends at to->floor.  Retention calls it before it
+ * removes the messages below `lsn_next` and raises the floor of `st` to to->floor. */
 enum err expired_count(struct store *s, const struct stream *st, uint64_t lsn_next, struct wall now,
                        struct stream_floor *to);
-/* f->expired is above 0. */
+/* Stores the run of f->expired messages that ends at f->floor.  f->expired must not be 0. */
 enum err expired_write(struct store *s, const struct stream_floor *f);
-/* How many messages before and at `floor` are known to have expired. */
+/* Sets *count to the length of the stored run that ends exactly at `floor`, or to 0 if there is
+ * none. */
 enum err expired_find(sqlite3 *db, struct mark floor, uint64_t *count);
-/* The headers of a gap's row, and the count that they say. */
-void     expired_bind_gap(sqlite3_stmt *q, int at, uint64_t count);
+/* Binds the headers of a gap's row to parameter `at` of `q`: "expired: COUNT", or NULL if `count`
+ * is 0. */
+void expired_bind_gap(sqlite3_stmt *q, int at, uint64_t count);
+/* Returns the count in such headers, or 0. */
 uint64_t expired_in_gap(struct str headers);
-/* The stream is forgotten. */
+/* Deletes the row of a stream that the store is forgetting. */
 enum err expired_forget(struct store *s, uint64_t stream);
 
 #endif

@@ -1,8 +1,11 @@
+/* store_time.c - connects ages.h to the SQLite store: supplies the time of the last row at a start,
+ * and saves the corrections in the row `ages` of the table `meta`. */
 #include "store/store_private.h"
 
 #include "base/trace.h"
 
-/* The row of what came last says it best; retention may have taken that. */
+/* Returns the arrival time of the last message in the log, or INT64_MIN if retention has removed
+ * it. */
 static struct wall
 newest_row(struct store *s)
 {
@@ -40,12 +43,12 @@ struct wall
 store_time(struct store *s, const struct clocks *c)
 {
     struct ages *a = &s->ages;
-    if (!s->is_loaded) /* nobody knows what is in the log: a jump waits */
+    if (!s->is_loaded) /* the log's end is unknown, so a step of the clock is handled later */
         return a->has_begun ? (struct wall){(int64_t)c->boot_ms + a->ahead_ms} : c->wall;
     struct wall newest = a->has_begun ? (struct wall){0} : newest_of(s);
     struct wall now    = ages_now(a, c, s->lsn, newest);
     if (a->is_dirty)
-        s->streams.due_ms = 0; /* it was reckoned by another clock */
+        s->streams.due_ms = 0; /* the due time was computed before the correction */
     return now;
 }
 

@@ -1,4 +1,4 @@
-/* Topics that disappear: those of answers, whose last message has expired. */
+/* Topics that disappear because their last message has expired, such as those of replies. */
 #include "store/store.h"
 
 #include "tests/store_kit.h"
@@ -51,8 +51,8 @@ latest(struct disk *d, const char *topic)
     return e;
 }
 
-/* Broken if a broker kept each topic that a request ever had for its answer, or if a newest message
- * that has not expired went with the log. */
+/* Broken if a broker keeps every reply topic for ever, or if retention drops a newest message that
+ * has not expired. */
 static void
 a_topic_ends_with_an_expired_message(void **state)
 {
@@ -85,7 +85,7 @@ a_topic_ends_with_an_expired_message(void **state)
     disk_close(&d);
 }
 
-/* Broken if the end of an old message was the end of a topic that has newer ones. */
+/* Broken if the expiry of an old message ends a topic that has newer ones. */
 static void
 a_topic_with_messages_stays(void **state)
 {
@@ -132,8 +132,8 @@ found(struct disk *d, const void *filters, const char *name, uint64_t from, uint
     return n;
 }
 
-/* Broken if a subscriber missed the messages of a topic since it had asked for none of the topic
- * that was in its place before, or if the index led it to those of the other. */
+/* Broken if a subscriber misses a topic's messages because its filter did not match the previous
+ * topic with that id, or if the index leads it to the previous topic's messages. */
 static void
 readers_tell_topics_from_those_before(void **state)
 {
@@ -164,7 +164,7 @@ readers_tell_topics_from_those_before(void **state)
     blob_drop(filters);
 }
 
-/* Broken if a full disk cost a new topic its place, or gave it to two. */
+/* Broken if a full disk loses a free id, or gives one id to two topics. */
 static void
 a_place_survives_a_full_disk(void **state)
 {

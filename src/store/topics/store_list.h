@@ -1,10 +1,16 @@
-/* store_list.h - the topics of a store, a part at a time.  Each has a place for as long as it is
- * there; a new one comes behind all others, or in the place of one that is gone.
+/* store_list.h - lists the topics of a store in small parts.
  *
- * A part is looked at between two groups of commits, so it has to be small.
+ * store_topics() runs on the store's thread, where a long listing would delay commits.  So a caller
+ * asks for one small part at a time.  Each topic has a slot number, which stays the same for as
+ * long as the topic exists; a new topic gets a slot at the end, or the slot of a topic that is
+ * gone.  A part covers a range of slots.  To get one:
  *
- * What is wanted lies on a desk beside the jobs that call store_topics(), in their order: put there
- * before its job is given, and read when that runs, so the jobs' queue keeps the threads apart. */
+ *  1. Call store_queue_part().
+ *  2. Submit a job that calls store_topics(), which then visits only the oldest queued part.
+ *  3. When the job is done, read the results with store_part().
+ *
+ * The process has one queue of parts.  It needs no lock, because a part is queued before its job is
+ * submitted and is read only when that job runs. */
 #ifndef STORE_TOPICS_STORE_LIST_H
 #define STORE_TOPICS_STORE_LIST_H
 
@@ -15,26 +21,29 @@
 #include <stdint.h>
 
 enum {
-    TOPICS_PARTS_MAX  = 16,       /* asked for and not answered; callers keep far below */
-    TOPICS_PART_LOOK  = 4096,     /* topics looked at for a part, whether asked for or not */
-    TOPICS_PART_BYTES = 64 << 10, /* of names, and ... */
-    TOPICS_ROW_BYTES  = 48,       /* ... what is said of each; roughly */
+    TOPICS_PARTS_MAX  = 16,       /* unanswered parts; callers stay far below this */
+    TOPICS_PART_LOOK  = 4096,     /* slots examined for one part, matching or not */
+    TOPICS_PART_BYTES = 64 << 10, /* approximate limit of a part's output */
+    TOPICS_ROW_BYTES  = 48,       /* estimated output for a topic, besides its name */
 };
 
 struct topics_part {
-    char     text[2 * TOPIC_BYTES_MAX]; /* the prefix, then `after` */
-    uint32_t prefix_bytes, after_bytes; /* 0: any; from `at` on */
-    uint32_t at;            /* where it begins; when answered: where the next one does */
-    uint32_t limit;         /* topics at most */
-    uint32_t places, total; /* when answered: `at` of the end; topics, whatever their names */
-    enum err err;           /* when answered.  NOTFOUND: `after` is no topic here */
+    /* Two texts, one after the other: a prefix that the names must have, and the name of the topic
+     * after which the part starts.  If that name is empty, the part starts at the slot `at`. */
+    char     text[2 * TOPIC_BYTES_MAX];
+    uint32_t prefix_bytes, after_bytes;
+    uint32_t at;            /* in: the first slot; out: the first slot of the next part */
+    uint32_t limit;         /* the most topics to visit */
+    uint32_t places, total; /* out: the number of slots, and of topics with any name */
+    enum err err;           /* out: OK, or NOTFOUND if the topic to start after is unknown */
 };
 
-/* The next store_topics() that is not spoken for visits this part alone.  Its number, for
- * store_part(), where the answer is until TOPICS_PARTS_MAX others were put. */
-uint64_t                  store_queue_part(const struct topics_part *part);
+/* Queues a copy of `part`, and returns its number. */
+uint64_t store_queue_part(const struct topics_part *part);
+/* Returns the part with this number.  It stays valid until TOPICS_PARTS_MAX more parts are
+ * queued. */
 const struct topics_part *store_part(uint64_t number);
-/* The job of the last one put was refused, and never given. */
+/* Removes the part that was queued last.  Call it if that part's job could not be submitted. */
 void store_cancel_part(void);
 
 #endif

@@ -1,4 +1,4 @@
-/* The topics, a part at a time. */
+/* Listing the topics in parts. */
 #include "store/topics/store_list.h"
 
 #include "tests/store_kit.h"

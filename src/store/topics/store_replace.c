@@ -1,7 +1,8 @@
-/* store_replace.c - topics of which only the newest message is kept whole.
+/* store_replace.c - topics that keep the text of only their newest message (`keep = 1`).
  *
- * The row of an older one stays, with its digest, so the chain of its stream can still be proved;
- * what its text took is free.  Peers get the digest and know that nobody has to look for more. */
+ * The row of an older message stays with its digest, so the hash chain of its stream can still be
+ * verified, but its headers and body are freed.  Peers receive the digest with a flag that tells
+ * them not to look for the text. */
 #include "store/topics/store_latest.h"
 
 #include "base/blob.h"

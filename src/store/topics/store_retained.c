@@ -1,16 +1,16 @@
-/* store_retained.c - which message stands for each topic, as commits find out.
+/* store_retained.c - updates the retained message of each topic as messages are committed.
  *
- * The row is a copy, so retention need not know of it, and it stays when it is empty: a message
- * that is older than that may still come.  An older release writes messages and no such rows;
- * those from meta.standing_lsn on are looked at when this one opens the file, the newest million
- * at once and the others between commits. */
+ * An older release stores messages without updating the table.  So meta.standing_lsn says how far
+ * the table reflects the log, and the store scans the messages above that lsn: the newest million
+ * when it opens the file, and the others in steps between commits.  The range that remains to be
+ * scanned is (s->standing_from, s->standing_upto]. */
 #include "store/topics/store_retained.h"
 
 #include "base/check.h"
 #include "base/trace.h"
 #include "core/types/types_retained.h"
 
-enum { AT_ONCE = 1000000, AT_A_TIME = 50000 }; /* lsns */
+enum { AT_ONCE = 1000000, AT_A_TIME = 50000 }; /* lsns scanned at the start, and in each step */
 
 #define COLUMNS                                                                                    \
     "INSERT INTO standing(topic, name, lsn, stream, seq, lamport, wall_ms, origin, digest,"        \
@@ -67,7 +67,7 @@ retained_msgs_put(struct store *s, const struct topic *topic, const struct batch
 
 /* ---- what an older release wrote ---- */
 
-/* Within a transaction: the topmost `count` lsns of those that are left. */
+/* Scans the highest `count` lsns of the remaining range.  Call it inside a transaction. */
 static enum err
 scan_log(struct store *s, uint64_t count)
 {
@@ -99,7 +99,7 @@ scan_in_transaction(struct store *s, uint64_t count)
     if (e == ERR_OK)
         e = scan_log(s, count);
     e = commit_end(s, e);
-    /* No commit of core's failed: unless the disk is out of reach, none will be refused. */
+    /* None of core's commits has failed, so the store need not refuse commits if it can reload. */
     if (e != ERR_OK && load_state(s) == ERR_OK)
         s->is_refusing = false;
     return e;
@@ -121,7 +121,7 @@ retained_msgs_open(struct store *s)
         s->standing_from = s->lsn;
     if (e == ERR_OK && s->standing_from < s->lsn)
         e = scan_in_transaction(s, AT_ONCE);
-    return e == ERR_CORRUPT ? e : ERR_OK; /* else retained_msgs_tick() tries again */
+    return e == ERR_CORRUPT ? e : ERR_OK; /* after other errors, retained_msgs_tick() retries */
 }
 
 void

@@ -1,4 +1,4 @@
-/* Messages that stand for their topics, which MQTT calls retained. */
+/* The table that holds the retained message of each topic. */
 #include "core/topics/filter.h"
 #include "core/types/types_retained.h"
 #include "tests/store_kit.h"

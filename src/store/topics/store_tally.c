@@ -11,11 +11,11 @@
 
 enum {
     ROWS_FEW         = 2 * RANGE_TOPICS,
-    TOPICS_FEW       = 16384,        /* with more, even looking at each takes too long */
+    TOPICS_FEW       = 16384,        /* with more topics, even checking each one takes too long */
     STEP_WORK        = RANGE_TOPICS, /* in rows: a quarter of a millisecond */
-    RANGE_WORK       = 16,           /* for the pages and the row of meta of a range that changed */
-    LOOK_WORK        = 2,            /* to find out whether it did */
-    MESSAGES_PER_ROW = 4,            /* a large commit writes more rows */
+    RANGE_WORK       = 16,           /* cost of a changed range's pages and its row in meta */
+    LOOK_WORK        = 2,            /* cost of checking whether a range has changed */
+    MESSAGES_PER_ROW = 4,            /* a large commit writes one more row per this many messages */
     TALLIES_TO_FREE  = 2,
 };
 
@@ -49,7 +49,7 @@ keep_range(struct topics *t, uint32_t number, struct tally_point point)
     w->range[number] = point;
 }
 
-/* A damaged row is left out: wrong counts for some topics are better than no start. */
+/* Skips damaged rows: wrong counts for some topics are better than a broker that cannot start. */
 enum err
 tally_load(struct store *s)
 {
@@ -97,7 +97,7 @@ tally_begin(struct store *s)
     t->tally.next       = 0;
     t->tally.end        = count_ranges(t);
     t->tally.began      = (struct tally_point){s->lsn, s->lsn_first};
-    t->has_ended        = false; /* write_topic() finds them again */
+    t->has_ended        = false; /* write_topic() sets it again for each empty topic */
     return true;
 }
 

@@ -208,8 +208,8 @@ commit_repair(struct lab *l, struct batch *whole)
 static void
 a_message_that_is_fetched_counts_once(void **state)
 {
-    /* Broken if a crash loses the count of a message that came bare before its range was written,
-     * and whole afterwards. */
+    /* Broken if a crash loses the count of a message whose digest arrived before its range was
+     * written, and whose text arrived afterwards. */
     (void)state;
     struct lab    l;
     struct batch *whole = bare_fixture(&l, STR("t/0"));

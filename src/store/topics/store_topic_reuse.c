@@ -1,15 +1,16 @@
-/* store_topic_reuse.c - topics of which nothing is left.
+/* store_topic_reuse.c - frees the ids of topics that have no message left, and reuses them.
  *
- * A request may have a topic of its own for the answer, such as reply/17, which is never used
- * again. Retention keeps the newest message of a topic, unless that has expired.  Then the topic
- * ends with its last message.  Ids of topics have no holes, so the row stays until a new topic gets
- * it:
+ * A request may have a topic of its own for the reply, such as reply/17, which is never used again.
+ * Such topics must not pile up.  Retention normally keeps the newest message of a topic, but if
+ * that message has expired, the topic ends with it.  Topic ids must have no holes, so the row stays
+ * under a placeholder name until a new topic takes the id:
  *
- *     7  reply/17            its newest message has expired, and retention takes the last one
- *     7  $hearsay/gone/7     nothing of it is in memory
- *     7  reply/90210
+ *     7  reply/17            its newest message has expired, and retention removes the last one
+ *     7  $hearsay/gone/7     the id is free, and the topic is no longer in memory
+ *     7  reply/90210         a new topic has taken the id
  *
- * What the index says of an id lies in the log before all messages of its next topic. */
+ * The index may still list the id for the old topic, but only at lsns before all messages of the
+ * new topic. */
 #include "store/store_private.h"
 
 #include "base/hash.h"
@@ -31,7 +32,7 @@ topics_end_if_expired(struct store *s, const struct topic *topic, uint64_t lsn, 
         *ends = expiry_find(sql_bytes(q, 0), &seconds) && seconds <= (uint64_t)age_ms / MS_PER_S;
     if (e != ERR_OK || !*ends)
         return e;
-    q = s->sql[SQL_KEPT_DROP]; /* an older one */
+    q = s->sql[SQL_KEPT_DROP]; /* `kept` may hold an older message */
     sql_bind_u64(q, 1, topic->id);
     e = sql_run(s->db, q);
     return e == ERR_OK ? topics_write_newest(s, &(struct topic){.id = topic->id}) : e;

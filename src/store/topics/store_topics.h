@@ -1,7 +1,13 @@
-/* store_topics.h - the topics of a log, in memory and as rows.
+/* store_topics.h - the store's topics, in memory and in the table `topics`.
  *
- * Each has an id, without holes, which messages and the index use instead of the name.  A topic of
- * which nothing is left gives its id to a new one (store_topic_reuse.c). */
+ * Each topic has a numeric id, which messages and the index use instead of the name.  Ids start at
+ * 1 and have no holes.  A topic that has no message left passes its id on to a new topic
+ * (store_topic_reuse.c).
+ *
+ * Commits update a topic's counts and newest message only in memory.  The rows are written from
+ * time to time, and are up to date until the lsn meta.topics_lsn; a start counts the later messages
+ * again.  After a rollback, the store reloads all topics.  Functions that return an error pass on
+ * SQLite's errors and, except for topics_snapshot(), must be called inside a transaction. */
 #ifndef STORE_TOPICS_STORE_TOPICS_H
 #define STORE_TOPICS_STORE_TOPICS_H
 
@@ -12,84 +18,97 @@
 struct store;
 
 struct topic {
-    uint32_t    id;
-    uint32_t    slot;                  /* in the open segment, if its id stands there */
-    bool        is_dirty, is_internal; /* differs from its row; is that of records */
-    bool        keeps_newest;          /* ... whole: store_replace.c */
-    bool        is_ending; /* by the step of retention in progress: store_topic_reuse.c */
-    uint16_t    name_bytes;
-    uint8_t     empty_tallies; /* tallies that found it empty, and its row up to date */
-    uint32_t    lost;          /* to the step of retention in progress */
-    uint64_t    removed;       /* of its messages, by retention; its row says: */
-    uint64_t    removed_row;
-    uint64_t    count, lsn, lamport; /* messages ever, and of the newest: */
+    uint32_t id;
+    uint32_t slot; /* index in the open segment's topics; valid if that entry has this id */
+    bool     is_dirty, is_internal; /* differs from its row; is RECORD_TOPIC */
+    bool     keeps_newest;          /* older messages are reduced to digests (store_replace.c) */
+    bool     is_ending;             /* the current step of retention ends the topic */
+    uint16_t name_bytes;
+    uint8_t  empty_tallies; /* tallies that found the topic empty and its row up to date */
+    uint32_t lost;          /* messages that the current step of retention removes */
+    /* Messages that retention has removed; removed_row is the value in the row. */
+    uint64_t removed;
+    uint64_t removed_row;
+    /* Messages ever stored; lsn, lamport and mark are the newest message's. */
+    uint64_t    count, lsn, lamport;
     struct mark mark;
     uint8_t     name[];
 };
 
-/* An id without a topic. */
+/* An id that no topic uses. */
 struct topic_free_id {
     uint32_t id, slot; /* as in struct topic */
 };
 
 struct topics {
     struct map            by_name;
-    store_keeps          *keeps; /* NULL: none keeps its newest message alone */
+    store_keeps          *keeps; /* selects topics for keeps_newest; NULL: none */
     const void           *keeps_ctx;
-    struct topic        **at; /* id i lies at i - 1; NULL: it has no topic now */
+    struct topic        **at; /* at[id - 1]; NULL for a free id */
     uint32_t              count, cap;
     struct topic_free_id *free;
     uint32_t              free_count, free_cap;
-    uint64_t              renamed;   /* ids that got another topic, ever */
-    bool                  has_ended; /* some have, since their rows were written */
-    uint64_t              lsn;       /* rows of topics hold all up to here */
-    uint32_t              removals;  /* rows that say what was taken since */
-    struct tally          tally;     /* some rows may be ahead of both */
+    uint64_t              renamed;   /* how often an id has been reused */
+    bool                  has_ended; /* a topic has ended since the rows were written */
+    uint64_t              lsn;       /* meta.topics_lsn */
+    uint32_t              removals;  /* number of rows in the table `removals` */
+    struct tally          tally;     /* some rows may be ahead of `lsn` and the removals */
 };
 
+/* Returns the topic with this name, or NULL. */
 struct topic *topics_find(const struct topics *t, struct str name);
+/* Adds a topic with the next id, in memory only.  `t` owns the result. */
 struct topic *topics_add(struct topics *t, struct str name);
-/* With the id of one that is gone. */
+/* Does the same with a given free id. */
 struct topic *topics_add_at(struct topics *t, struct topic_free_id free_id, struct str name);
 void          topics_fini(struct topics *t);
-/* topics_find() for up to TOPICS_AT_ONCE messages, whose lookups wait for memory together. */
+/* topics_find_many() sets found[i] to the topic of m[i], or to NULL, for up to TOPICS_AT_ONCE
+ * messages.  It prefetches, so that the cache misses of the lookups overlap. */
 enum { TOPICS_AT_ONCE = 64 };
 void topics_find_many(struct topics *t, const struct msg *m, uint32_t count, struct topic **found);
-/* Finds it, or makes it and its row. */
+/* Sets *out to the topic with this name.  Creates the topic and its row if necessary. */
 enum err topics_of(struct store *s, struct str name, struct topic **out);
-/* One more message of it was stored; in the order of lsn. */
+/* Counts a stored message, and makes it the topic's newest if it is newer.  Call it in lsn
+ * order. */
 void topics_count(struct topic *topic, const struct entry *e);
-/* (lamport, stream, seq) is the total order of messages. */
+/* Returns true if `e` is newer than the topic's newest message, by (lamport, stream, seq). */
 bool topics_is_newer(const struct topic *t, const struct entry *e);
+/* Makes `e` the topic's newest message, in memory only. */
 void topics_newest(struct topic *t, const struct entry *e);
-/* Which is its newest, at once. */
+/* Writes only the position of the topic's newest message to its row. */
 enum err topics_write_newest(struct store *s, const struct topic *t);
-/* Its counts and its newest message, as they are in memory. */
+/* Writes the topic's counts and the position of its newest message to its row. */
 enum err topics_write_row(struct store *s, struct topic *t);
-/* Every row is written at least so far: moves topics_lsn there, and deletes earlier removals. */
+/* Moves topics_lsn to upto.lsn, and deletes the rows of `removals` below upto.front.  Every topic's
+ * row must be up to date at least that far.  Also saves the progress of the tables of retained
+ * messages and records. */
 enum err topics_mark_written(struct store *s, struct tally_point upto);
-/* Writes the rows of all that changed; within a transaction.  A rollback loads them anew. */
+/* Writes the rows of all changed topics, frees the ids of empty ones, and ends a running tally. */
 enum err topics_write(struct store *s);
-/* Is it time for that: `least` messages came, or more where there are many topics? */
+/* Returns true if enough messages have arrived since topics_lsn to write the rows: at least
+ * `least`, and more if there are many topics. */
 bool topics_are_due(const struct store *s, uint64_t least);
-/* The same in a transaction of its own. */
+/* Runs topics_write() in a transaction of its own. */
 enum err topics_snapshot(struct store *s);
 
 /* ---- store_topic_reuse.c ---- */
 
-#define TOPIC_GONE "$hearsay/gone/" /* names of rows without a topic begin so; their ids follow */
+#define TOPIC_GONE "$hearsay/gone/" /* followed by the id: the name in the row of a free id */
 
-/* The last message of the topic goes, which is its newest and came so long ago.  *ends: it has
- * expired, and nothing is kept of it. */
+/* Retention calls this when it removes the topic's last message, which is also its newest, lies at
+ * `lsn` and arrived `age_ms` ago.  If that message has expired, the function sets *ends, deletes
+ * the topic's row in `kept`, and clears the newest message in the topic's row. */
 enum err topics_end_if_expired(struct store *s, const struct topic *topic, uint64_t lsn,
                                int64_t age_ms, bool *ends);
-/* Retention took all of its messages, and kept none. */
+/* Returns true if retention has removed all of the topic's messages and kept none. */
 bool topics_is_empty(const struct topic *topic);
-/* Is nothing left of it?  Then its id is free. */
+/* If the topic is empty and has no row in the table of retained messages, frees `topic` and its id,
+ * and sets *is_gone. */
 enum err topics_free_if_empty(struct store *s, struct topic *topic, bool *is_gone);
-/* While topics are loaded: the next id has none. */
+/* Adds the next id as a free one.  Call it while loading, for a row whose name has TOPIC_GONE. */
 void topics_load_free_id(struct topics *t);
-/* A new topic gets a free id; NULL: there is none. */
+/* Creates a topic with a free id, and stores it in *out.  Leaves *out unchanged if no id is
+ * free. */
 enum err topics_reuse_id(struct store *s, struct str name, struct topic **out);
 
 #endif

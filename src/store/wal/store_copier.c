@@ -1,23 +1,24 @@
-/* store_copier.c - copies the WAL into the file on a thread of its own, beside commits.
+/* store_copier.c - a thread that copies the WAL into broker.db while commits go on.
  *
- * To copy some MiB takes tens of milliseconds, mostly until the disk has the file, and no publish
- * should wait for that.  But a WAL begins anew only when all of it was copied, and while commits go
- * on there is always a bit more.  So the thread copies in rounds, each shorter than the one before,
- * and the store's thread copies the rest between two commits: see tend_under_load().
+ * A checkpoint of a few MiB takes tens of milliseconds, mostly for the sync, and no publish should
+ * wait for that.  But SQLite restarts the WAL only when all of it has been copied, and commits keep
+ * adding to it.  So the copier works in rounds, each shorter than the one before, and the store's
+ * thread copies the small rest between two commits: see tend_under_load().
  *
- *     RESTS -> COPIES    the store's thread asks
- *     COPIES -> COPIED   all that was committed before is in the file, or a reader was in the way
- *     COPIED -> COPIES   much was committed meanwhile: another round
- *     COPIED -> RESTS    the store's thread is about to copy the rest
+ *     IDLE -> COPYING     the store's thread asks for a round
+ *     COPYING -> COPIED   all earlier commits are in the file, or a reader was in the way
+ *     COPIED -> COPYING   much was committed during the round, so another one follows
+ *     COPIED -> IDLE      the store's thread is about to copy the rest
  *
- * It writes in pieces, with pauses (store_pace.h).  The more the WAL has grown since the first
- * round began, the larger the pieces: under a heavy load, the thread has to finish before the WAL
- * is full.  While the store's thread waits for it, there are no pauses.
+ * The copier writes in pieces, with pauses (store_pace.h).  The more the WAL has grown since the
+ * first round began, the larger the pieces are, because under a heavy load the copier has to finish
+ * before the WAL is full.  It makes no pauses while the store's thread waits for it.
  *
- * The thread must never begin while all of the WAL is copied already: if a commit begins the WAL
- * anew at that moment, SQLite before 3.51.3 may lose commits (sqlite.org/wal.html#walresetbug).  So
- * it is asked only when much was committed since either thread began to copy last, beyond what that
- * copied, and after a start the store's thread is the first. */
+ * The copier must never start a round while the whole WAL is already copied: if a commit restarts
+ * the WAL at that moment, SQLite before 3.51.3 may lose commits (sqlite.org/wal.html#walresetbug).
+ * So the store's thread asks for a round only when many pages were committed that the last
+ * checkpoint of either thread did not cover.  After a start, the store's thread makes the first
+ * checkpoint. */
 #include "store/wal/store_room.h"
 
 #include "base/check.h"
@@ -29,7 +30,7 @@
 
 enum {
     ROUNDS_MAX      = 4,
-    PAGES_FEW       = 64, /* beside those of one commit: so many take the store's thread no time */
+    PAGES_FEW       = 64, /* the store's thread copies this many, plus one commit, in no time */
     PIECE_BYTES_MIN = 64 << 10,
     PIECE_PARTS     = 8, /* a piece grows by an eighth of the WAL's growth */
 };
@@ -43,9 +44,9 @@ struct copier {
     _Atomic int     state; /* enum copier_state; changed under the lock */
     sqlite3        *db;
     struct pace     pace;
-    uint32_t        rounds; /* since it rested */
-    uint32_t        began;  /* frames that the WAL had then */
-    uint32_t        seen;   /* COPIED: frames that the WAL had in the last round */
+    uint32_t        rounds; /* since the copier was last idle */
+    uint32_t        began;  /* frames in the WAL when the first round began */
+    uint32_t        seen;   /* COPIED: frames in the WAL during the last round */
 };
 
 static void
@@ -73,7 +74,7 @@ wait_for_copy(struct copier *c)
     wait_while(c, COPIER_COPYING);
 }
 
-/* What is asked of the thread: COPIES or ENDS. */
+/* Returns COPIER_COPYING or COPIER_STOPPING. */
 static enum copier_state
 wait_for_request(struct copier *c)
 {
@@ -85,8 +86,9 @@ wait_for_request(struct copier *c)
     return asked;
 }
 
-/* SQLite syncs the file only if nothing was committed meanwhile.  Without this, the store's thread
- * would wait for the disk to take all that was copied here. */
+/* SQLite syncs the file only if nothing was committed during the checkpoint.  Without this sync,
+ * the store's thread would later wait for the disk to write everything that the copier has
+ * copied. */
 static int
 sync_file(sqlite3 *db)
 {
@@ -95,7 +97,7 @@ sync_file(sqlite3 *db)
     return rc == SQLITE_OK ? file->pMethods->xSync(file, SQLITE_SYNC_NORMAL) : rc;
 }
 
-/* A failure costs nothing: the store's thread copies more.  A failed sync ends the process. */
+/* A failed round does no harm: the store's thread copies more.  A failed sync ends the process. */
 static void *
 run_copier(void *arg)
 {
@@ -115,7 +117,7 @@ run_copier(void *arg)
     return NULL;
 }
 
-/* Signals are the loop's alone. */
+/* The new thread blocks all signals, which only the loop's thread handles. */
 static void
 start_thread(struct copier *c)
 {
@@ -135,12 +137,12 @@ store_copy_beside(struct store *s, store_sleep *sleep_us)
     enum err e = rc == SQLITE_OK ? ERR_OK : sql_failed(c->db, rc, "open for copying");
     if (e == ERR_OK) {
         sqlite3_extended_result_codes(c->db, 1);
-        /* A connection that has read nothing takes the file for one without WAL. */
+        /* The last PRAGMA reads the file; until then, the connection does not know of the WAL. */
         e = sql_exec(c->db, "PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;"
                             "PRAGMA mmap_size = 0; PRAGMA cache_size = 0;"
                             "PRAGMA trusted_schema = OFF; PRAGMA schema_version");
     }
-    if (e != ERR_OK) { /* then commits wait for it, as they do without */
+    if (e != ERR_OK) { /* without a copier, the store's thread makes all checkpoints */
         sqlite3_close(c->db);
         mem_free(c);
         return;

@@ -2,7 +2,7 @@
 
 #include <errno.h>
 
-enum { GATHER_BYTES_MAX = 124 << 10 }; /* SQLite's own files take less than 128 KiB at once */
+enum { GATHER_BYTES_MAX = 124 << 10 }; /* SQLite's Unix VFS writes less than 128 KiB in one call */
 
 static struct gather *
 gather_of(const sqlite3_file *wal)
@@ -71,7 +71,8 @@ on_file_size(sqlite3_file *wal, sqlite3_int64 *size)
     return rc == SQLITE_OK ? g->real->xFileSize(wal, size) : rc;
 }
 
-/* On other disks SQLite pads a commit, and writes the last of it after the sync. */
+/* Returns true if the sync is the last operation of a commit.  Without POWERSAFE_OVERWRITE, SQLite
+ * pads the commit and writes the end of the padding after the sync. */
 static bool
 syncs_last(sqlite3 *db)
 {

@@ -1,13 +1,14 @@
-/* store_gather.h - writes the WAL in large pieces.
+/* store_gather.h - combines SQLite's small writes to the WAL into large ones.
  *
  * SQLite writes each page of a transaction with two system calls, one for the frame's header and
- * one for the page.  While a transaction is open, we stand between SQLite and its WAL file, and
- * join writes that follow one another.  What was gathered is written before any other operation on
- * that file, and so before the sync of the COMMIT; other connections see frames only after that
- * sync.
+ * one for the page.  While a transaction is open, this module replaces the I/O methods of the WAL
+ * file, and gathers consecutive writes in a buffer.  It writes the buffer before any other
+ * operation on the file, and thus before the sync of the COMMIT.  Other connections see the frames
+ * only after that sync.
  *
- * A write that fails here is one that SQLite believes done.  So each later operation of the
- * transaction fails as well, and it cannot commit, not even after ROLLBACK TO a savepoint. */
+ * If writing the buffer fails, SQLite already believes that those writes succeeded.  So every later
+ * operation of the transaction fails as well, and the transaction cannot commit, not even after a
+ * ROLLBACK TO a savepoint. */
 #ifndef STORE_WAL_STORE_GATHER_H
 #define STORE_WAL_STORE_GATHER_H
 
@@ -15,22 +16,25 @@
 
 #include <sqlite3.h>
 
-/* All zero: it gathers nothing. */
+/* A zeroed struct is ready for gather_begin(). */
 struct gather {
-    sqlite3_io_methods        methods; /* the file's while it gathers; first, to find the rest */
+    /* The replacement; first, so the methods can find the struct. */
+    sqlite3_io_methods        methods;
     const sqlite3_io_methods *real;
     sqlite3_file             *wal;
     sqlite3_int64             offset; /* of `bytes` in the file */
     struct buf                bytes;
-    int                       failure, reason; /* of a write: SQLite's result, and errno */
+    int                       failure, reason; /* of a failed write: SQLite's result, and errno */
 };
 
-/* Behind BEGIN IMMEDIATE, on a connection with synchronous = FULL. */
+/* Starts gathering.  Call it after BEGIN IMMEDIATE, on a connection with synchronous = FULL.  It
+ * does nothing if the connection has no WAL, or if SQLite would write after the commit's sync. */
 void gather_begin(struct gather *g, sqlite3 *db);
-/* Behind COMMIT, whether or not that worked.  What is left belongs to no committed transaction and
- * is dropped: another program may be writing there by now. */
+/* Stops gathering.  Call it after the COMMIT, whether or not that succeeded.  Bytes that are still
+ * in the buffer belong to no committed transaction and are dropped, because another program may be
+ * writing to that part of the WAL by now. */
 void gather_end(struct gather *g);
-/* Gives its memory back, between transactions. */
+/* Frees the buffer.  Call it only between transactions. */
 void gather_trim(struct gather *g);
 
 #endif

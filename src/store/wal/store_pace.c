@@ -6,10 +6,10 @@
 #include <fcntl.h>
 #include <stdbool.h>
 
-enum { PAUSE_US = 500 }; /* enough for a fast disk to take a small piece and a commit or two */
+enum { PAUSE_US = 500 }; /* enough for a fast disk to write a small piece and a commit or two */
 
-/* Waiting for the piece before this one slows us down to the speed of the disk.  A system that
- * lacks or forbids the call loses only time. */
+/* Waiting for the previous piece slows the checkpoint down to the speed of the disk.  On a system
+ * that lacks or forbids the call, only the pacing is lost. */
 static bool
 start_writing(int fd)
 {

@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 enum { APPLICATION_ID = 0x48727379, SCHEMA_KNOWN = 3, FAULTS_REPORTED_MAX = 100, BUSY_MS = 10000 };
-enum { OPS_BETWEEN = 1000 }; /* of SQLite, until it says how far it is */
+enum { OPS_BETWEEN = 1000 }; /* SQLite's instructions between two reports of progress */
 
 static char *
 copy_text(const char *text)
@@ -70,7 +70,7 @@ whole_query_int(const struct whole *w, const char *sql)
 
 /* ---- opening ---- */
 
-/* As a URI, in which no letter of the path means anything else. */
+/* Opens the file by a URI, with the path escaped so that no character has a special meaning. */
 static int
 open_db(struct whole *w, bool is_immutable)
 {
@@ -97,7 +97,7 @@ open_db(struct whole *w, bool is_immutable)
                         NULL, NULL, NULL);
 }
 
-/* The path of what lies beside it; the caller's. */
+/* Returns `path` followed by `suffix`.  The caller frees the result. */
 static char *
 sibling_path(const char *path, const char *suffix)
 {
@@ -118,8 +118,8 @@ has_wal(const struct whole *w)
     return has;
 }
 
-/* The list of tables is a tree of pages, whose root is page 1.  Returns the first of them that
- * cannot be one; 0: none. */
+/* SQLite's list of tables is a b-tree whose root is page 1.  Returns the number of the first page
+ * of that tree that is malformed, or 0. */
 static uint64_t
 find_damaged_page(FILE *f, uint64_t pages)
 {
@@ -127,7 +127,7 @@ find_damaged_page(FILE *f, uint64_t pages)
     uint64_t tree[TREE_PAGES_MAX] = {1};
     uint8_t  page[STORE_PAGE_BYTES];
     for (size_t i = 0, n = 1; i < n; i++) {
-        size_t at = tree[i] == 1 ? 100 : 0; /* behind the file's own header */
+        size_t at = tree[i] == 1 ? 100 : 0; /* page 1 starts with the file's header */
         if (fseeko(f, (off_t)((tree[i] - 1) * sizeof page), SEEK_SET) != 0 ||
             fread(page, sizeof page, 1, f) != 1 || (page[at] != INNER && page[at] != LEAF))
             return tree[i];
@@ -145,7 +145,7 @@ find_damaged_page(FILE *f, uint64_t pages)
     return 0;
 }
 
-/* Where the list of tables is damaged, SQLite reads nothing, and does not say where. */
+/* If the list of tables is damaged, SQLite reads nothing and does not say where the damage is. */
 static enum err
 fail_open(const struct whole *w, struct buf *problem)
 {
@@ -167,7 +167,8 @@ fail_open(const struct whole *w, struct buf *problem)
     return e;
 }
 
-/* A file with a WAL needs write access to its folder, even to be read. */
+/* Even reading a file in WAL mode needs write access to its folder.  Without that access, a file
+ * that has no WAL is opened as immutable. */
 static enum err
 open_readable(struct whole *w, enum whole_use use, struct buf *problem)
 {
@@ -185,7 +186,8 @@ open_readable(struct whole *w, enum whole_use use, struct buf *problem)
     return open_db(w, true) == SQLITE_OK ? ERR_OK : fail_open(w, problem);
 }
 
-/* SQLite only says that such a file is malformed.  With a WAL, what is missing may be there. */
+/* Detects a truncated file, which SQLite only calls malformed.  The check is skipped if there is a
+ * WAL, which may hold the missing pages. */
 static enum err
 check_length(const struct whole *w, uint64_t bytes, struct buf *problem)
 {
@@ -276,9 +278,9 @@ whole_bytes(const struct whole *w)
     return (w->pages - w->free_pages) * STORE_PAGE_BYTES;
 }
 
-/* ---- making room ---- */
+/* ---- preparing to replace the file ---- */
 
-/* First the file gets what its WAL holds. */
+/* The checkpoint comes first, so that deleting the WAL loses nothing. */
 int
 whole_remove_side_files(const char *path)
 {
@@ -337,7 +339,7 @@ whole_copy(struct whole *w, const char *to, const struct whole_observer *watch, 
 
 /* ---- checking ---- */
 
-/* Names from outside must not move the cursor of a terminal, nor forge a line. */
+/* Replaces control characters: a topic name must not move a terminal's cursor or forge a line. */
 static void
 sanitize_line(char *line)
 {
@@ -369,7 +371,7 @@ struct paging {
     const struct whole          *w;
 };
 
-/* Each page is read about once. */
+/* The check reads each page about once, so the cache misses measure its progress. */
 static int
 on_page(void *ctx)
 {
@@ -381,7 +383,7 @@ on_page(void *ctx)
     return 0;
 }
 
-/* SQLite names pages; what people look for is where in the file they are. */
+/* SQLite names a page, but people need the offset in the file. */
 static void
 report_page_fault(struct check *c, struct str line)
 {
@@ -391,7 +393,7 @@ report_page_fault(struct check *c, struct str line)
     at                      = strcasestr(text, "page ");
     unsigned long long page = at ? strtoull(at + strlen("page "), NULL, 10) : 0;
     if (str_starts(line, STR("***")) || str_eq(line, STR("ok")))
-        return; /* which database; no fault */
+        return; /* a heading with the database's name, or "no faults" */
     if (strcmp(text, sqlite3_errstr(SQLITE_CORRUPT)) == 0)
         check_fault(c, "a page of the file is damaged, so the others could not all be checked");
     else if (page > 0)

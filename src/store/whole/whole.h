@@ -1,7 +1,12 @@
-/* whole.h - a broker.db as a whole, also while its broker runs: copied as it is at one moment, and
- * checked for all that its hashes, numbers and order say of one another.
+/* whole.h - backs up or verifies a whole broker.db, even while its broker runs.
  *
- * Nothing is written to the file.  While it is read, the WAL of a running broker cannot shrink. */
+ * The commands for backup, restore and verification use this module.  It opens the file with a
+ * read-only connection of its own, and copies or checks one consistent snapshot.  Only
+ * whole_remove_side_files() writes to the file.  While a copy or a check is in progress, the WAL of
+ * a running broker cannot shrink, and grows with each commit.
+ *
+ * On failure, the functions append one line to `problem`.  The line says what is wrong and what to
+ * do, but does not name the file. */
 #ifndef STORE_WHOLE_H
 #define STORE_WHOLE_H
 
@@ -12,7 +17,8 @@
 struct whole;
 
 struct whole_observer {
-    /* One line that says what is wrong and where; not all of very many. */
+    /* Gets one line that says what is damaged and where.  Only the first 100 faults are
+     * reported. */
     void (*fault)(void *ctx, const char *line);
     void (*progress)(void *ctx, uint64_t done, uint64_t total);
     void       *ctx;
@@ -20,39 +26,48 @@ struct whole_observer {
 };
 
 struct whole_report {
-    uint64_t    messages; /* without records, gaps, and those of which only the digest is left */
+    uint64_t    messages; /* without records, gaps and digest-only messages */
     uint64_t    removed, gaps, streams, topics;
-    struct wall first, last; /* the clocks of their brokers at the oldest and the newest message */
+    struct wall first, last; /* publishing times of the first and last message in the log */
     uint64_t    faults;
-    /* Only in a file whose broker knew no expiry, where Hearsay-Meta-Message-Expiry was plain meta:
-     * the messages that have this header, and those of them that have expired by `watch->now`. */
+    /* These are set only for a file from a release without expiry, in which
+     * Hearsay-Meta-Message-Expiry was an ordinary header: the number of messages with that header,
+     * and how many of them have expired by `watch->now`. */
     uint64_t expiring, expired;
 };
 
-/* WHOLE_SHARED: a broker may write to it meanwhile, and SQLite may leave an empty WAL beside it. */
+/* With WHOLE_SHARED, a broker may write to the file meanwhile, and SQLite may leave an empty WAL
+ * beside it.  WHOLE_ALONE is for a file that nothing changes, such as a backup; a WAL is then
+ * ignored. */
 enum whole_use { WHOLE_SHARED, WHOLE_ALONE };
 
-/* Opens a file of this schema or an older one.  On failure `problem` gets a line that says what is
- * wrong with it, without its name, and what to do.  STALE: its schema is newer.  INVALID: it is
- * none of ours.  CORRUPT, IO. */
+/* Opens a file with the current schema or an older one.  Returns STALE if the schema is newer,
+ * INVALID if the file is not a broker.db, CORRUPT if it is damaged or truncated, BUSY if another
+ * program has locked it, or IO. */
 MUST_USE enum err whole_open(struct whole **w, const char *path, enum whole_use use,
                              struct buf *problem);
 void              whole_close(struct whole *w);
-/* Of its cluster; borrowed. */
+/* Returns the name of the file's cluster, or "".  The text is valid until whole_close(). */
 const char *whole_cluster(const struct whole *w);
 
-/* Bytes that a copy takes, or a few more. */
+/* Returns the size that a copy will have, or slightly more. */
 uint64_t whole_bytes(const struct whole *w);
-/* Fills the empty file `to`, an absolute path, which it does not sync.  The copy has no WAL.  FULL,
- * CORRUPT and IO as above. */
+/* Writes a copy, which needs no WAL, into the empty file at the absolute path `to`.  The caller has
+ * to sync the copy.  Returns FULL if the disk is full, CORRUPT if the original is damaged, BUSY or
+ * IO. */
 MUST_USE enum err whole_copy(struct whole *w, const char *to, const struct whole_observer *watch,
                              struct buf *problem);
-/* Reads everything twice: the pages, then the log in its order.  OK, whatever it finds. */
+/* Verifies the file in two passes: first SQLite's pages, then the hashes, numbers and order of the
+ * log and the other tables.  Damage is not an error: the function reports it to watch->fault(),
+ * counts it in found->faults and returns OK.  It fails only if the file cannot be read, as with
+ * IO. */
 MUST_USE enum err whole_check(struct whole *w, const struct whole_observer *watch,
                               struct whole_report *found, struct buf *problem);
 
-/* No broker runs: what belongs to the broker.db at `path` goes, so that another one can take its
- * place.  Until it does, that is whole, unless it was damaged.  An errno, or 0. */
+/* Prepares the broker.db at `path` to be replaced by another file; its broker must be stopped.
+ * Copies the WAL into the file, and then deletes the WAL, the other side files of SQLite and the
+ * markers of damage.  The old file stays complete, unless it was damaged before.  Returns 0 or an
+ * errno. */
 MUST_USE int whole_remove_side_files(const char *path);
 
 #endif

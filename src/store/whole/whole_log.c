@@ -1,10 +1,11 @@
-/* whole_log.c - reads the log from front to back, as if each message came now.
+/* whole_log.c - verifies the log by walking it in lsn order, as if each message were arriving now.
  *
- * For each stream the walk knows how far it has come.  A batch has to go on from there, without a
- * hole and on the same chain of hashes; whatever it depends on has to lie before it; and each of
- * its messages has to fit its digest.  At the end each stream is where its own row says.
+ * The walk tracks how far it has come in each stream.  Each batch must continue its stream without
+ * a hole and on the same hash chain, its dependencies must lie before it, and each of its messages
+ * must match its digest.  At the end, each stream must have reached the head that its row names.
  *
- * A batch that is let in counts as right for those behind it, so one fault is told once. */
+ * After reporting a faulty batch, the walk treats it as correct, so that one fault is reported
+ * once. */
 #include "store/whole/whole_private.h"
 
 #include "base/check.h"
@@ -16,21 +17,21 @@
 
 #include <string.h>
 
-/* How far the walk has come in a stream, and what the stream's row says. */
+/* How far the walk has come in a stream, and the head that the stream's row names. */
 struct stream_progress {
     uint64_t       stream, seq, stamp, lsn;
     struct hash128 chain;
-    uint64_t       waived; /* what depends on it up to here is right without it */
+    uint64_t       waived; /* dependencies up to this seq count as met */
     uint64_t       head, head_stamp, head_lsn;
     struct hash128 head_chain;
-    bool           is_retired, is_listed; /* it has a row */
+    bool           is_retired, is_listed; /* is_listed: the stream has a row */
 };
 
-/* The batch that the walk is in. */
+/* The batch that the walk is reading. */
 struct current_batch {
-    struct batch b; /* its messages are digests alone */
+    struct batch b; /* its messages hold only their digests */
     uint64_t     lsn, last;
-    uint32_t     expected, faulty; /* messages; those that do not fit their digest */
+    uint32_t     expected, faulty; /* messages in the batch; those reported as faulty */
     bool         is_gap, is_late;
 };
 
@@ -40,9 +41,9 @@ struct walk {
     sqlite3_stmt        *find_batch, *find_origin;
     struct map           streams;
     struct buf           scratch, origin;
-    uint64_t             lsn_first, lsn;  /* of the log; of the last message */
-    uint64_t             batches;         /* found */
-    struct mark          lost, lost_last; /* messages without a batch; stream 0: none now */
+    uint64_t             lsn_first, lsn;  /* first lsn of the log; lsn of the last row read */
+    uint64_t             batches;         /* number of batches found */
+    struct mark          lost, lost_last; /* a run of messages without a batch; stream 0: none */
     uint64_t             lost_lsn;
     struct msg          *msg;
     struct mark         *deps;
@@ -86,7 +87,7 @@ add_stream(struct walk *k, uint64_t stream)
 
 /* ---- what the file says of streams ---- */
 
-/* Every stream begins where retention has left it. */
+/* Each stream starts at its floor, where retention has left it. */
 static bool
 read_streams(struct walk *k)
 {
@@ -116,7 +117,7 @@ read_streams(struct walk *k)
     return rc == SQLITE_DONE;
 }
 
-/* Peers retired them, so what follows them does not wait. */
+/* Peers have retired these streams, so dependencies on them count as met. */
 static void
 read_ended(struct walk *k)
 {
@@ -143,7 +144,7 @@ report_lost(struct walk *k)
     k->lost.stream = 0;
 }
 
-/* The batch that has this message as its first.  False: none has. */
+/* Starts the batch whose first row is this message.  Returns false if there is no such batch. */
 static bool
 open_batch(struct walk *k, struct mark at, uint64_t lsn)
 {
@@ -187,7 +188,7 @@ check_deps(struct walk *k)
         const struct mark      *dep = &n->b.deps[i];
         struct stream_progress *l   = find_stream(k, dep->stream);
         if (!l || l->is_retired || l->seq >= dep->seq || l->waived >= dep->seq)
-            continue; /* of a stream that nobody knows any more nothing is left to wait for */
+            continue; /* met, or on a stream that is retired or forgotten */
         check_fault(k->c,
                     "message " ID " at lsn %llu lies before message " ID ", on which it depends",
                     ID_ARG(n->b.stream, n->b.first), N(n->lsn), ID_ARG(dep->stream, dep->seq));
@@ -208,7 +209,7 @@ read_origin(struct walk *k)
     k->current.b.origin = str_cut(buf_str(&k->origin), 0, UINT8_MAX);
 }
 
-/* The chain tells whether it is texts or digests that were damaged; both is told by message. */
+/* Checks the batch's hash chain.  If a message was already reported, that explains a mismatch. */
 static void
 check_seal(struct walk *k)
 {
@@ -224,7 +225,7 @@ check_seal(struct walk *k)
                     ID_ARG(b.stream, b.first), N(n->last), N(n->lsn));
 }
 
-/* It goes on where its stream was. */
+/* Checks that the batch continues its stream where the previous batch ended. */
 static void
 check_continuity(struct walk *k)
 {
@@ -234,7 +235,7 @@ check_continuity(struct walk *k)
     if (is_new)
         l = add_stream(k, n->b.stream);
     if (n->is_gap && n->last <= l->seq)
-        return; /* the floor counts it as removed */
+        return; /* the gap is at or below the floor, so it counts as removed */
     if (!is_new && n->b.first != l->seq + 1)
         check_fault(k->c, "stream %016llx: messages %llu to %llu are missing before lsn %llu",
                     N(l->stream), N(l->seq + 1), N(n->b.first - 1), N(n->lsn));
@@ -314,7 +315,7 @@ check_message(struct walk *k, sqlite3_stmt *q, struct mark at, uint64_t lsn)
         n->is_gap != !!(flags & ROW_GAP)) {
         check_fault(k->c, "message " ID " at lsn %llu: its row and that of its batch disagree",
                     ID_ARG(at.stream, at.seq), N(lsn));
-        n->faulty++; /* it is told */
+        n->faulty++; /* so that check_seal() does not report it again */
     } else if (!n->is_gap && !(flags & (ROW_DIGEST_ONLY | ROW_REPLACED)) &&
                !(whole &&
                  hash128_eq(m->digest, marks_digest(sql_bytes(q, TOPIC), sql_bytes(q, HEADERS),
@@ -345,7 +346,7 @@ check_row(struct walk *k, sqlite3_stmt *q)
         return;
     }
     report_lost(k);
-    /* Of a batch some of whose rows are missing the others are where they belong. */
+    /* If some rows of a batch are missing, the remaining rows still have their proper lsns. */
     while (n->lsn + n->b.count < lsn) {
         check_fault(k->c, "message " ID " at lsn %llu is missing",
                     ID_ARG(n->b.stream, n->b.first + n->b.count), N(n->lsn + n->b.count));
@@ -356,7 +357,7 @@ check_row(struct walk *k, sqlite3_stmt *q)
     k->lsn = lsn;
 }
 
-/* ---- all of them ---- */
+/* ---- the whole log ---- */
 
 static void
 check_ends(struct walk *k)
@@ -373,7 +374,7 @@ check_ends(struct walk *k)
     }
 }
 
-/* Batches that the walk did not meet: their messages are missing. */
+/* Reports the batches that the walk did not meet, because their messages are missing. */
 static void
 check_strays(struct walk *k)
 {
@@ -392,7 +393,7 @@ check_strays(struct walk *k)
     sqlite3_finalize(q);
 }
 
-/* From an lsn on.  CORRUPT: up to the first that cannot be read. */
+/* Checks the rows from the lsn `from` on.  Returns CORRUPT at the first row that cannot be read. */
 static enum err
 read_rows(struct walk *k, uint64_t from, uint64_t last, struct buf *problem)
 {
@@ -416,11 +417,11 @@ read_rows(struct walk *k, uint64_t from, uint64_t last, struct buf *problem)
     return e;
 }
 
-/* Behind a damaged page the next one may be whole. */
+/* After a damaged page, the walk searches for the next row that can be read. */
 static enum err
 read_log(struct walk *k, struct buf *problem)
 {
-    enum { STEPS = 1000 }; /* rows of a page, one at a time; then in strides */
+    enum { STEPS = 1000 }; /* lsns tried one by one, enough for a page; then the strides grow */
     uint64_t last = (uint64_t)whole_query_int(k->w, "SELECT max(lsn) FROM messages");
     k->lsn_first  = (uint64_t)whole_query_int(k->w, "SELECT min(lsn) FROM messages");
     k->lsn        = k->lsn_first - 1;
@@ -441,7 +442,7 @@ read_log(struct walk *k, struct buf *problem)
     }
     close_batch(k);
     report_lost(k);
-    if (e == ERR_CORRUPT) { /* it was told */
+    if (e == ERR_CORRUPT) { /* already reported as a fault */
         buf_reset(problem);
         e = ERR_OK;
     }

@@ -1,5 +1,5 @@
-/* whole_tables.c - what broker.db has beside the log: newest and retained messages, records, notes.
- * Older files lack some of the tables. */
+/* whole_tables.c - verifies the tables besides the log: kept and retained messages, records, local
+ * state and topics.  Older files lack some of these tables. */
 #include "store/whole/whole_private.h"
 
 #include "store/store_marks.h"
@@ -7,10 +7,10 @@
 #include "store/store_private.h"
 #include "store/records/store_record_table.h"
 
-/* A row of a query; false: it is damaged. */
+/* Checks the current row of a query, and returns false if the row is damaged. */
 typedef bool is_whole(sqlite3_stmt *q);
 
-/* Topic, headers, body, digest. */
+/* The columns are topic, headers, body and digest. */
 static bool
 is_message(sqlite3_stmt *q)
 {
@@ -32,7 +32,7 @@ is_local_state(sqlite3_stmt *q)
     return local_state_hash(sql_bytes(q, 0), sql_bytes(q, 1)) == sql_u64(q, 2);
 }
 
-/* The first column names the row. */
+/* The first column of each query identifies the row in the report. */
 static const struct {
     const char *what, *sql;
     is_whole   *is_whole;
@@ -58,7 +58,7 @@ check_tables(struct check *c, struct whole *w)
                     check_fault(c, "%s '%.*s' is damaged", part[i].what, STR_ARG(sql_bytes(q, 0)));
         sqlite3_finalize(q);
     }
-    /* The broker counts on it that they have no holes. */
+    /* The broker relies on topic ids having no holes. */
     c->found->topics = (uint64_t)whole_query_int(
         w, "SELECT count(*) FROM topics WHERE name NOT GLOB '$hearsay/*'");
     if (whole_query_int(w, "SELECT count(*) = ifnull(max(id), 0) FROM topics") == 0)

@@ -1,5 +1,5 @@
-/* Without it a backup may hold half of what was acknowledged, or damage that nobody hears of until
- * the day on which it is needed. */
+/* Broken if a backup lacks acknowledged messages, or has damage that stays unnoticed until the
+ * backup is needed. */
 #include "store/whole/whole.h"
 
 #include "store/store_private.h"
