@@ -106,7 +106,7 @@ adopt_coverage(struct store *s, const struct record_set *set)
 {
     for (uint32_t i = 0; i < set->seens; i++) {
         struct mark m = set->seen[i];
-        /* Beyond it, streams count as not seen. */
+        /* Beyond the limit of ranges, further streams count as not seen. */
         if (s->promises->missed.count < MISSED_RANGES_MAX &&
             missed_adopt_peer_rows(&s->promises->missed, m, head_of(s, m.stream)))
             mark_stream_dirty(s->promises, m.stream);
