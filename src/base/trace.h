@@ -66,14 +66,14 @@ static inline enum trace_module
 trace_module_of(const char *file)
 {
 #define STANDS_IN(start) (__builtin_strncmp(file, start, sizeof start - 1) == 0)
-    return STANDS_IN("src/core/")          ? TRACE_OF_CORE
-           : STANDS_IN("src/store/")       ? TRACE_OF_STORE
-           : STANDS_IN("src/io/")          ? TRACE_OF_IO
-           : STANDS_IN("src/front/http/")  ? TRACE_OF_HTTP
-           : STANDS_IN("src/front/json/")  ? TRACE_OF_JSON
-           : STANDS_IN("src/server/links") ? TRACE_OF_PEER
-           : STANDS_IN("src/server/")      ? TRACE_OF_SERVER
-                                           : TRACE_OF_OTHERS;
+    return STANDS_IN("src/core/")                ? TRACE_OF_CORE
+           : STANDS_IN("src/store/")             ? TRACE_OF_STORE
+           : STANDS_IN("src/io/")                ? TRACE_OF_IO
+           : STANDS_IN("src/front/http/")        ? TRACE_OF_HTTP
+           : STANDS_IN("src/front/json/")        ? TRACE_OF_JSON
+           : STANDS_IN("src/server/peers/links") ? TRACE_OF_PEER
+           : STANDS_IN("src/server/")            ? TRACE_OF_SERVER
+                                                 : TRACE_OF_OTHERS;
 #undef STANDS_IN
 }
 
