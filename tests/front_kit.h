@@ -499,7 +499,7 @@ lab_answer_standing(struct conn *c)
 
 /* On disk in the next turn. */
 void
-server_note(struct server *s, struct local_state_list *list)
+server_save_state(struct server *s, struct local_state_list *list)
 {
     assert_true(s->notes < 8);
     s->note[s->notes++] = list;

@@ -49,8 +49,9 @@ read_list(const struct options *o, const char *command, const char *list, struct
     while (text_next_item(&rest, &one)) {
         struct broker_address place;
         char                  source[OPTION_SOURCE_BYTES], text[BROKER_ADDRESS_TEXT_BYTES];
-        const char           *why = one.n > 0 ? broker_address_parse(one, &place)
-                                              : "a broker is missing between two commas, or at an end";
+        const char           *why = "a broker is missing between two commas, or at an end";
+        if (one.n > 0)
+            why = broker_address_parse(one, &place);
         if (why) {
             fprintf(stderr, "hearsay %s: %s '%s': %s\n", command,
                     options_source(o, "broker", source), list, why);

@@ -72,7 +72,7 @@ static struct readiness
 find_readiness(const struct broker *b, struct mono now)
 {
     if (b->stopping)
-        return (struct readiness){.kind = READINESS_STOPS};
+        return (struct readiness){.kind = READINESS_STOPPING};
     /* Disk problems are reported first, because missing messages cannot be stored without a
      * disk. */
     uint64_t missing = b->ready.is_ready ? 0 : ready_missing(&b->ready, &b->journal);
@@ -83,8 +83,8 @@ find_readiness(const struct broker *b, struct mono now)
     if (b->newcomer.is_waiting)
         return (struct readiness){READINESS_NEWCOMER, missing, false};
     if (!b->ready.is_ready)
-        return (struct readiness){roster_linked(&b->roster) ? READINESS_FILLS : READINESS_SEEKS,
-                                  missing, false};
+        return (struct readiness){
+            roster_linked(&b->roster) ? READINESS_CATCHING_UP : READINESS_SEEKING, missing, false};
     return (struct readiness){.kind = READINESS_READY};
 }
 

@@ -45,14 +45,14 @@ it_says_what_is_missing(void **state)
     struct addr a = at_port(A);
     step(&d, &(struct fact){.kind = FACT_SEED, .seed = {.addr = a, .host = STR("localhost")}});
     turn(&d);
-    assert_int_equal(is(&d).kind, READINESS_SEEKS);
+    assert_int_equal(is(&d).kind, READINESS_SEEKING);
     assert_false(broker_has_caught_up(d.b));
     link_up(&d, 0, A, 7);
     turn(&d);
-    assert_int_equal(is(&d).kind, READINESS_FILLS);
+    assert_int_equal(is(&d).kind, READINESS_CATCHING_UP);
     assert_int_equal(is(&d).missing, 0);
     announce(&d, 0, 9, 2);
-    assert_int_equal(is(&d).kind, READINESS_FILLS);
+    assert_int_equal(is(&d).kind, READINESS_CATCHING_UP);
     assert_int_equal(is(&d).missing, 2);
     struct writer w = writer_of(9);
     for (uint64_t left = 2; left > 0; left--) {
@@ -64,7 +64,7 @@ it_says_what_is_missing(void **state)
     assert_int_equal(is(&d).kind, READINESS_READY);
     assert_true(broker_has_caught_up(d.b));
     step(&d, &(struct fact){.kind = FACT_STOP});
-    assert_int_equal(is(&d).kind, READINESS_STOPS);
+    assert_int_equal(is(&d).kind, READINESS_STOPPING);
     close_desk(&d);
 }
 

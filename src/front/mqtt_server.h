@@ -64,7 +64,7 @@ void mqtt_server_free(struct mqtt_server *mqtt);
 
 /* Asks the server to write changes of local state in one commit.  Takes over one reference to
  * `list`.  The server reports the result with mqtt_server_on_saved(). */
-void server_note(struct server *s, struct local_state_list *list);
+void server_save_state(struct server *s, struct local_state_list *list);
 
 /* Reports the result of that commit, and releases the output that waited for it.  After an error,
  * the MQTT server retries the commit later. */

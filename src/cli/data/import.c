@@ -159,7 +159,7 @@ static int
 wait_for_pubacks(struct copy *c, uint64_t most)
 {
     while (c->sent - c->answered > most) {
-        struct mqtt_on_publish_outcome a;
+        struct mqtt_link_packet a;
         if (mqtt_link_next(&c->target, c->ms, &a) != ERR_OK)
             return report_target_error(c);
         if (a.first >> 4 != MQTT_PUBACK)

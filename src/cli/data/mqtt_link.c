@@ -20,7 +20,7 @@ enum {
 /* Finds the first packet in `in`.  Returns false if the packet is incomplete, or if its length is
  * malformed, which also sets *wrong. */
 static bool
-split_packet(struct str in, struct mqtt_on_publish_outcome *a, bool *wrong)
+split_packet(struct str in, struct mqtt_link_packet *a, bool *wrong)
 {
     uint64_t n     = 0;
     size_t   bytes = varint_get(str_cut(in, 1, 1 + LENGTH_BYTES), &n), at = 1 + bytes;
@@ -28,12 +28,12 @@ split_packet(struct str in, struct mqtt_on_publish_outcome *a, bool *wrong)
     if (bytes == 0 || in.n - at < n)
         return false;
     size_t end = at + (size_t)n;
-    *a = (struct mqtt_on_publish_outcome){in.p[0], str_cut(in, at, end), str_cut(in, 0, end)};
+    *a         = (struct mqtt_link_packet){in.p[0], str_cut(in, at, end), str_cut(in, 0, end)};
     return true;
 }
 
 enum err
-mqtt_link_next(struct mqtt_link *l, uint64_t ms, struct mqtt_on_publish_outcome *a)
+mqtt_link_next(struct mqtt_link *l, uint64_t ms, struct mqtt_link_packet *a)
 {
     struct mono deadline = mono_after(mono_now(), ms);
     bool        wrong    = false;
@@ -84,7 +84,7 @@ put_connect(struct mqtt_link *l, const struct credentials *login)
 static enum err
 shake_hands(struct mqtt_link *l, const struct credentials *login, uint64_t ms)
 {
-    struct mqtt_on_publish_outcome a;
+    struct mqtt_link_packet a;
     put_connect(l, login);
     enum err e = mqtt_link_next(l, ms, &a);
     if (e != ERR_OK)
@@ -202,9 +202,9 @@ mqtt_link_read_retained(struct mqtt_link *l, const char *const *filter, unsigned
                         struct buf *packets)
 {
     enum { RETAIN = 1 };
-    struct mqtt_on_publish_outcome a;
-    struct mono                    quiet        = mono_after(mono_now(), ms);
-    bool                           has_pingresp = false;
+    struct mqtt_link_packet a;
+    struct mono             quiet        = mono_after(mono_now(), ms);
+    bool                    has_pingresp = false;
     put_subscribe(l, filter, count);
     /* New messages may keep the connection busy, so only retained messages and the PINGRESP extend
      * the deadline. */

@@ -34,7 +34,7 @@ bool mqtt_link_open(struct mqtt_link *l, const struct broker_address *address,
 void mqtt_link_close(struct mqtt_link *l);
 
 /* A received packet.  The slices are valid until the next call on the link. */
-struct mqtt_on_publish_outcome {
+struct mqtt_link_packet {
     uint8_t    first; /* the first byte: packet type and flags */
     struct str body;  /* the bytes after the fixed header */
     struct str whole;
@@ -42,8 +42,7 @@ struct mqtt_on_publish_outcome {
 /* Sends the packets that the caller has written to l->out, and waits for the next packet from the
  * broker.  Returns ERR_TIMEOUT if none arrives within `ms`.  After any other error, the link is
  * unusable. */
-MUST_USE enum err mqtt_link_next(struct mqtt_link *l, uint64_t ms,
-                                 struct mqtt_on_publish_outcome *a);
+MUST_USE enum err mqtt_link_next(struct mqtt_link *l, uint64_t ms, struct mqtt_link_packet *a);
 
 /* Subscribes to the `count` filters, and appends the raw PUBLISH packet of each matching retained
  * message to `packets`.  All messages are collected before the caller processes any, because a

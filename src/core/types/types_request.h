@@ -41,13 +41,13 @@ enum { COPIES_MAJORITY = -1, COPIES_ALL = -2 };
 /* Whether clients may be sent to this broker, and if not, why.  See ready.h. */
 enum readiness_kind {
     READINESS_READY,
-    READINESS_SEEKS, /* it knows of other members, but has no link with any yet */
-    READINESS_FILLS, /* it lacks messages that peers have, or waits for their HEADS */
+    READINESS_SEEKING,     /* it knows of other members, but has no link with any yet */
+    READINESS_CATCHING_UP, /* it lacks messages that peers have, or waits for their HEADS */
     /* Its disk is full, and either another member accepts publishes or this broker has not caught
      * up. */
     READINESS_FULL,
     READINESS_DISK,     /* its disk is failing */
-    READINESS_STOPS,    /* it is shutting down */
+    READINESS_STOPPING, /* it is shutting down */
     READINESS_ENGINE,   /* the external servers that store its messages cannot be used */
     READINESS_NEWCOMER, /* it started empty, and waits for the records of its cluster */
 };

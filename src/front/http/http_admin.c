@@ -237,7 +237,7 @@ static const char *
 detail_of(const struct server *s, const struct readiness *r, char *text, size_t n)
 {
     switch (r->kind) {
-    case READINESS_SEEKS:
+    case READINESS_SEEKING:
         if (server_is_rebuilding(s))
             return "broker.db was corrupt: this broker waits for another one that has its "
                    "messages; with --accept-empty yes it is ready at once";
@@ -249,7 +249,7 @@ detail_of(const struct server *s, const struct readiness *r, char *text, size_t 
                  "brokers is linked: start one that has them",
                  (unsigned long long)r->missing);
         return text;
-    case READINESS_FILLS:
+    case READINESS_CATCHING_UP:
         if (r->missing == 0)
             return "this broker is linked, and waits to hear what the others have";
         snprintf(text, n,
@@ -264,7 +264,7 @@ detail_of(const struct server *s, const struct readiness *r, char *text, size_t 
     case READINESS_NEWCOMER:
         return ACCESS_NEWCOMER_TEXT;
     case READINESS_READY:
-    case READINESS_STOPS:
+    case READINESS_STOPPING:
         break;
     }
     return "this broker is stopping";

@@ -338,7 +338,7 @@ void
 mqtt_on_finishing(struct conn *c)
 {
     struct mqtt_conn *m = conn_state(c);
-    if (!m->session || server_readiness(conn_server(c)).kind != READINESS_STOPS)
+    if (!m->session || server_readiness(conn_server(c)).kind != READINESS_STOPPING)
         return;
     mqtt_put_disconnect(conn_out(c), m->version, MQTT_SERVER_SHUTTING_DOWN);
     mqtt_session_detach(c, m, true);

@@ -187,7 +187,7 @@ read_header(struct header *h, const struct row *r)
 
 /* Where a cell of the column is empty, some programs write all numbers as 3000.0. */
 static struct str
-whole_query_int(struct str s)
+whole_number(struct str s)
 {
     size_t point = str_index(s, '.');
     return str_eq(str_cut(s, point, s.n), STR(".0")) ? str_cut(s, 0, point) : s;
@@ -201,7 +201,7 @@ row_problem(const struct header *h, const struct row *r, struct peer_place *plac
     unsigned    first = 0;
     const char *why;
     if (h->is_known)
-        return place_problem(cell_at(r, h->host), whole_query_int(cell_at(r, h->port)), place);
+        return place_problem(cell_at(r, h->host), whole_number(cell_at(r, h->port)), place);
     if (r->filled == 1 && str_index(last, ':') < last.n)
         return peer_place_parse(last, place, &why) == ERR_OK ? NULL : why;
     if (!r->is_parted)
@@ -211,7 +211,7 @@ row_problem(const struct header *h, const struct row *r, struct peer_place *plac
                "line";
     while (r->filled == 2 && r->cell[first].n == 0) /* the sheet begins in column B */
         first++;
-    return place_problem(cell_at(r, first), whole_query_int(cell_at(r, first + 1)), place);
+    return place_problem(cell_at(r, first), whole_number(cell_at(r, first + 1)), place);
 }
 
 static const char *

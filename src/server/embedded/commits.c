@@ -86,7 +86,7 @@ server_persist(struct server *s, const struct commit *commit)
 }
 
 void
-embedded_note(struct server *s, struct local_state_list *list)
+embedded_save_state(struct server *s, struct local_state_list *list)
 {
     server_persist(s, &(struct commit){.kind = COMMIT_NOTES, .notes = list});
 }

@@ -296,7 +296,7 @@ compute_readiness(const struct server *s)
     js->was_ready |= js->is_ready;
     if (obstacle)
         js_unavailable(js, obstacle->why);
-    return (struct readiness){.kind          = life_is_ending(s->life) ? READINESS_STOPS
+    return (struct readiness){.kind          = life_is_ending(s->life) ? READINESS_STOPPING
                                                : obstacle              ? READINESS_ENGINE
                                                                        : READINESS_READY,
                               .has_caught_up = js->was_ready};
@@ -708,7 +708,7 @@ const struct engine engine_jetstream = {
     .origin         = get_origin,
     .nonce          = get_nonce,
     .take           = js_announce_takeover,
-    .note           = discard_local_state,
+    .save_state     = discard_local_state,
     .vector_at      = vector_at,
     .may_promise    = answer_false,
     .has_others     = answer_false,

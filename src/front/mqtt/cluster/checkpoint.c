@@ -151,10 +151,10 @@ mqtt_position_since(const struct mqtt_session *s)
 static void
 make_cursor(struct mqtt_session *s)
 {
-    struct mqtt_server *h   = server_mqtt(s->server);
-    struct buf         *out = &h->text;
+    struct mqtt_server *mqtt = server_mqtt(s->server);
+    struct buf         *out  = &mqtt->text;
     write_position(s, s->position.lsn, out);
-    struct str text = out->n > 0 ? buf_str(out) : buf_str(&h->checkpoint.cursor);
+    struct str text = out->n > 0 ? buf_str(out) : buf_str(&mqtt->checkpoint.cursor);
     mem_free(s->position.cursor);
     s->position.cursor = mem_new(text.n + 1);
     if (text.n > 0)
@@ -186,12 +186,12 @@ schedule_record(struct mqtt_session *s)
 static void
 pin_at(struct mqtt_session *s, uint64_t lsn)
 {
-    struct mqtt_server *h = server_mqtt(s->server);
+    struct mqtt_server *mqtt = server_mqtt(s->server);
     enter(s, POSITION_DUE);
     s->position.lsn = lsn;
     make_cursor(s);
     if (list_is_empty(&s->position.in))
-        list_push_back(&h->checkpoint.due, &s->position.in);
+        list_push_back(&mqtt->checkpoint.due, &s->position.in);
     if (server_has_others(s->server))
         schedule_record(s);
 }
@@ -280,17 +280,17 @@ check_connected(struct mqtt_session *s, uint64_t limit)
 /* Advances the sessions in DUE and WRITTEN.  Returns `limit`, lowered to the positions of those
  * that are not PINNED yet. */
 static uint64_t
-check_due(struct mqtt_server *h, uint64_t limit)
+check_due(struct mqtt_server *mqtt, uint64_t limit)
 {
-    uint64_t stored = server_own_publishes(h->server).answered;
-    LIST_EACH(at, &h->checkpoint.due)
+    uint64_t stored = server_own_publishes(mqtt->server).answered;
+    LIST_EACH(at, &mqtt->checkpoint.due)
     {
         struct mqtt_session *s = LIST_OF(at, struct mqtt_session, position.in);
         if (s->position.state == POSITION_DUE && s->has_record)
             schedule_record(s); /* it was pinned while the cluster had no other broker */
         if (s->position.state == POSITION_WRITTEN && s->position.record_end_lsn == 0 &&
             stored >= s->record_publish_count)
-            s->position.record_end_lsn = server_lsn(h->server);
+            s->position.record_end_lsn = server_lsn(mqtt->server);
         if (s->position.state == POSITION_WRITTEN && s->position.record_end_lsn > 0 &&
             limit >= s->position.record_end_lsn) {
             enter(s, POSITION_PINNED);
@@ -298,23 +298,23 @@ check_due(struct mqtt_server *h, uint64_t limit)
         } else if (s->position.lsn > 0) {
             limit = min_u64(limit, s->position.lsn);
         } else {
-            limit = min_u64(limit, h->checkpoint.announced);
+            limit = min_u64(limit, mqtt->checkpoint.announced);
         }
     }
     return limit;
 }
 
 static void
-announce_checkpoint(struct mqtt_server *h, uint64_t lsn)
+announce_checkpoint(struct mqtt_server *mqtt, uint64_t lsn)
 {
-    struct mqtt_checkpoint *p = &h->checkpoint;
+    struct mqtt_checkpoint *p = &mqtt->checkpoint;
     struct vector           v;
     uint64_t                stamp;
     vector_init(&v);
-    if (lsn > p->announced && server_vector_at(h->server, lsn, &v, &stamp) &&
-        server_announce_checkpoint(h->server, lsn)) {
+    if (lsn > p->announced && server_vector_at(mqtt->server, lsn, &v, &stamp) &&
+        server_announce_checkpoint(mqtt->server, lsn)) {
         p->announced = lsn;
-        write_cursor(h->server, &p->cursor, &v, stamp);
+        write_cursor(mqtt->server, &p->cursor, &v, stamp);
     }
     vector_fini(&v);
 }
@@ -322,11 +322,11 @@ announce_checkpoint(struct mqtt_server *h, uint64_t lsn)
 /* After a restart, the records of lagging clients may have no cursor yet.  While sessions are due,
  * no checkpoint is announced here, and that of the previous process stays valid. */
 void
-mqtt_checkpoint_begin(struct mqtt_server *h)
+mqtt_checkpoint_begin(struct mqtt_server *mqtt)
 {
-    if (h->checkpoint.announced == 0 && list_is_empty(&h->checkpoint.due) &&
-        server_has_others(h->server))
-        announce_checkpoint(h, server_lsn(h->server));
+    if (mqtt->checkpoint.announced == 0 && list_is_empty(&mqtt->checkpoint.due) &&
+        server_has_others(mqtt->server))
+        announce_checkpoint(mqtt, server_lsn(mqtt->server));
 }
 
 enum { PREFETCH_COUNT = 32 };
@@ -335,11 +335,12 @@ enum { PREFETCH_COUNT = 32 };
  * in memory, and each points to further structures.  Prefetching a batch of them is faster than
  * waiting for each cache miss in turn. */
 static uint32_t
-prefetch_sessions(const struct mqtt_server *h, size_t *at, struct mqtt_session *s[PREFETCH_COUNT])
+prefetch_sessions(const struct mqtt_server *mqtt, size_t *at,
+                  struct mqtt_session *s[PREFETCH_COUNT])
 {
     const struct mqtt_conn *m[PREFETCH_COUNT];
     uint32_t                count = 0, conns = 0;
-    while (count < PREFETCH_COUNT && (s[count] = map_next(&h->sessions, at))) {
+    while (count < PREFETCH_COUNT && (s[count] = map_next(&mqtt->sessions, at))) {
         __builtin_prefetch(&s[count]->conn);
         __builtin_prefetch(&s[count]->flights);
         __builtin_prefetch(&s[count]->lsn);
@@ -359,19 +360,19 @@ prefetch_sessions(const struct mqtt_server *h, size_t *at, struct mqtt_session *
 }
 
 void
-mqtt_server_tick(struct mqtt_server *h)
+mqtt_server_tick(struct mqtt_server *mqtt)
 {
-    struct mqtt_checkpoint *p    = &h->checkpoint;
-    uint64_t                head = server_lsn(h->server), limit = head;
+    struct mqtt_checkpoint *p    = &mqtt->checkpoint;
+    uint64_t                head = server_lsn(mqtt->server), limit = head;
     size_t                  at        = 0;
     bool                    is_needed = !list_is_empty(&p->due);
-    h->replicas.left                  = REPLICAS_PER_TICK;
-    mqtt_wills_tick(h);
-    mqtt_memberships_tick(h);
-    mqtt_records_tick(h);
-    if (server_has_others(h->server)) {
+    mqtt->replicas.left               = REPLICAS_PER_TICK;
+    mqtt_wills_tick(mqtt);
+    mqtt_memberships_tick(mqtt);
+    mqtt_records_tick(mqtt);
+    if (server_has_others(mqtt->server)) {
         struct mqtt_session *some[PREFETCH_COUNT];
-        for (uint32_t count; (count = prefetch_sessions(h, &at, some)) > 0;) {
+        for (uint32_t count; (count = prefetch_sessions(mqtt, &at, some)) > 0;) {
             for (uint32_t i = 0; i < count; i++) {
                 struct mqtt_session *s = some[i];
                 if (!s->conn || !has_record(s))
@@ -383,24 +384,24 @@ mqtt_server_tick(struct mqtt_server *h)
                 is_needed = true;
             }
         }
-        limit = check_due(h, limit);
+        limit = check_due(mqtt, limit);
         if (is_needed)
-            announce_checkpoint(h, limit);
+            announce_checkpoint(mqtt, limit);
     }
     p->head_ring[p->ticks++ % POSITION_LAG_TICKS] = head;
 }
 
 void
-mqtt_checkpoint_init(struct mqtt_server *h)
+mqtt_checkpoint_init(struct mqtt_server *mqtt)
 {
-    list_init(&h->checkpoint.due);
-    buf_init(&h->checkpoint.cursor, 0);
-    buf_init(&h->checkpoint.since, 0);
+    list_init(&mqtt->checkpoint.due);
+    buf_init(&mqtt->checkpoint.cursor, 0);
+    buf_init(&mqtt->checkpoint.since, 0);
 }
 
 void
-mqtt_checkpoint_fini(struct mqtt_server *h)
+mqtt_checkpoint_fini(struct mqtt_server *mqtt)
 {
-    buf_fini(&h->checkpoint.cursor);
-    buf_fini(&h->checkpoint.since);
+    buf_fini(&mqtt->checkpoint.cursor);
+    buf_fini(&mqtt->checkpoint.since);
 }

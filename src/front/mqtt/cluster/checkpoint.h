@@ -58,12 +58,12 @@ struct mqtt_checkpoint {
     struct buf  since;  /* the result of mqtt_position_since() while there is no checkpoint */
 };
 
-void mqtt_checkpoint_init(struct mqtt_server *h);
-void mqtt_checkpoint_fini(struct mqtt_server *h);
+void mqtt_checkpoint_init(struct mqtt_server *mqtt);
+void mqtt_checkpoint_fini(struct mqtt_server *mqtt);
 
 /* Announces the first checkpoint, if there is none yet and no session is being pinned.  Call it
  * when a session is about to get a record. */
-void mqtt_checkpoint_begin(struct mqtt_server *h);
+void mqtt_checkpoint_begin(struct mqtt_server *mqtt);
 /* Pins the session at its current position, unless it has that cursor already.  Call it when the
  * client disconnects, and for a session that was restored or taken over.  Sessions without a record
  * are ignored. */

@@ -79,10 +79,11 @@ put_filters(struct buf *b, const struct mqtt_session *s)
 }
 
 void
-mqtt_session_pack(struct mqtt_server *h, const struct mqtt_session *s, struct handover_reply *reply)
+mqtt_session_pack(struct mqtt_server *mqtt, const struct mqtt_session *s,
+                  struct handover_reply *reply)
 {
     static struct located sent[FLIGHTS_MAX];
-    struct buf           *b = &h->payload;
+    struct buf           *b = &mqtt->payload;
     buf_reset(b);
     mqtt_field_put(b, HANDOVER_FORMAT);
     mqtt_field_put_text(b, s->client);
@@ -95,17 +96,17 @@ mqtt_session_pack(struct mqtt_server *h, const struct mqtt_session *s, struct ha
     reply->what.sent_count = put_flights(b, s, sent);
     reply->what.sent       = sent;
     put_filters(b, s);
-    mqtt_field_put(b, server_stamp(h->server));
+    mqtt_field_put(b, server_stamp(mqtt->server));
     mqtt_field_put_text(b, mqtt_owner_name(&s->owner));
     reply->what.body = buf_str(b);
 }
 
 static void
-pack_with_position(struct mqtt_server *h, const struct mqtt_session *s,
+pack_with_position(struct mqtt_server *mqtt, const struct mqtt_session *s,
                    struct handover_reply *reply)
 {
-    mqtt_session_pack(h, s, reply);
-    reply->lsn = s->lsn > 0 ? s->lsn : server_lsn(h->server);
+    mqtt_session_pack(mqtt, s, reply);
+    reply->lsn = s->lsn > 0 ? s->lsn : server_lsn(mqtt->server);
     if (!s->resumes_by_vector)
         return;
     reply->lsn             = 0;
@@ -175,11 +176,12 @@ close_old_conn(struct mqtt_session *s, const struct handover_request *d)
  * must have the deletions of its records before it reads them.  Otherwise it would send a will that
  * was sent or discarded already. */
 static enum err
-give_nothing(struct mqtt_server *h, const struct handover_request *d, struct handover_reply *reply)
+give_nothing(struct mqtt_server *mqtt, const struct handover_request *d,
+             struct handover_reply *reply)
 {
-    if (!mqtt_records_has_recent_deletion(h, d->key))
+    if (!mqtt_records_has_recent_deletion(mqtt, d->key))
         return ERR_OK;
-    mqtt_records_flush_deletions(h); /* if the log takes nothing now, the client does not wait */
+    mqtt_records_flush_deletions(mqtt); /* if the log takes nothing now, the client does not wait */
     reply->has_published = true;
     return ERR_OK;
 }
@@ -197,8 +199,8 @@ deny_handover(struct mqtt_session *s, struct handover_reply *reply)
 }
 
 static enum err
-hand_over_session(struct mqtt_server *h, struct mqtt_session *s, const struct handover_request *d,
-                  struct handover_reply *reply)
+hand_over_session(struct mqtt_server *mqtt, struct mqtt_session *s,
+                  const struct handover_request *d, struct handover_reply *reply)
 {
     if (!s->is_lent && !s->is_restored && s->stamp >= d->stamp) {
         reply->what = (struct handover){.kind = HANDOVER_NEWER, .stamp = s->stamp};
@@ -211,20 +213,20 @@ hand_over_session(struct mqtt_server *h, struct mqtt_session *s, const struct ha
         mqtt_will_delete_record(s, true);
     if (s->conn) {
         close_old_conn(s, d);
-        s = mqtt_session_find_by_hash(h, d->key);
+        s = mqtt_session_find_by_hash(mqtt, d->key);
     }
     if (!s)
-        return give_nothing(h, d, reply);
+        return give_nothing(mqtt, d, reply);
     bool is_over = d->is_clean || s->expiry_s == 0;
     if (send_or_drop_will(s, d, is_over) == ERR_BUSY || !mqtt_records_flush_session(s))
         return ERR_BUSY;
     if (is_over) {
-        s->ends_at = server_now(h->server);
+        s->ends_at = server_now(mqtt->server);
         mqtt_session_run_timers(s);
-        return mqtt_records_flush_deletions(h) ? ERR_OK : ERR_BUSY;
+        return mqtt_records_flush_deletions(mqtt) ? ERR_OK : ERR_BUSY;
     }
     quit_shares(s);
-    pack_with_position(h, s, reply);
+    pack_with_position(mqtt, s, reply);
     reply->what.kind  = s->is_lent ? HANDOVER_LENT : HANDOVER_SESSION;
     reply->what.stamp = s->stamp;
     if (!s->is_lent)
@@ -233,13 +235,13 @@ hand_over_session(struct mqtt_server *h, struct mqtt_session *s, const struct ha
 }
 
 enum err
-mqtt_server_hand_over(struct mqtt_server *h, const struct handover_request *d,
+mqtt_server_hand_over(struct mqtt_server *mqtt, const struct handover_request *d,
                       struct handover_reply *reply)
 {
-    struct mqtt_session *s = mqtt_session_find_by_hash(h, d->key);
+    struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, d->key);
     *reply                 = (struct handover_reply){.what = {.kind = HANDOVER_NOTHING}};
     if (!s)
-        return give_nothing(h, d, reply);
+        return give_nothing(mqtt, d, reply);
     enum owner_verdict verdict = mqtt_owner_verdict(s, d->user);
     if (verdict == OWNER_DENY) {
         deny_handover(s, reply);
@@ -247,5 +249,5 @@ mqtt_server_hand_over(struct mqtt_server *h, const struct handover_request *d,
     }
     struct handover_request allowed = *d;
     allowed.is_clean |= verdict == OWNER_REPLACE;
-    return hand_over_session(h, s, &allowed, reply);
+    return hand_over_session(mqtt, s, &allowed, reply);
 }

@@ -19,11 +19,11 @@ struct pending_publish {
 };
 
 uint64_t
-mqtt_dedup_first_ref(struct mqtt_server *h)
+mqtt_dedup_first_ref(struct mqtt_server *mqtt)
 {
     enum { CONNS = 1 << 22, REF_BITS = 40 };
     const uint64_t is_mqtt = UINT64_C(1) << 62; /* no other protocol sets this bit in its refs */
-    return is_mqtt | (++h->dedup.refs % CONNS) << REF_BITS;
+    return is_mqtt | (++mqtt->dedup.refs % CONNS) << REF_BITS;
 }
 
 static bool
@@ -49,7 +49,7 @@ forget_pending(struct pending_publish *l)
 void
 mqtt_dedup_keep_pending(struct mqtt_session *s, const struct mqtt_conn *m)
 {
-    struct mqtt_server *h = server_mqtt(s->server);
+    struct mqtt_server *mqtt = server_mqtt(s->server);
     for (uint64_t i = m->ack_first; i < m->ack_next; i++) {
         const struct queued_ack *a = &m->acks[i % m->ack_cap];
         if (a->type != MQTT_PUBREC || a->is_repeated || !mqtt_is_awaiting_pubrel(s, a->id))
@@ -59,10 +59,10 @@ mqtt_dedup_keep_pending(struct mqtt_session *s, const struct mqtt_conn *m)
             continue;
         }
         struct pending_publish *l = mem_new(sizeof *l);
-        *l = (struct pending_publish){.home = h, .session = s, .ref = i, .id = a->id};
+        *l = (struct pending_publish){.home = mqtt, .session = s, .ref = i, .id = a->id};
         list_init(&l->in);
         list_push_back(&s->unanswered, &l->in);
-        map_add(&h->dedup.pending, hash_ref(i), l);
+        map_add(&mqtt->dedup.pending, hash_ref(i), l);
     }
 }
 
@@ -107,10 +107,10 @@ mqtt_dedup_forget_pending(struct mqtt_session *s)
 }
 
 void
-mqtt_server_on_late_answer(struct mqtt_server *h, uint64_t ref, enum err err)
+mqtt_server_on_late_answer(struct mqtt_server *mqtt, uint64_t ref, enum err err)
 {
-    struct pending_publish *l = h->dedup.pending.count > 0
-                                    ? map_find(&h->dedup.pending, hash_ref(ref), has_ref, &ref)
+    struct pending_publish *l = mqtt->dedup.pending.count > 0
+                                    ? map_find(&mqtt->dedup.pending, hash_ref(ref), has_ref, &ref)
                                     : NULL;
     if (!l)
         return;
@@ -155,47 +155,47 @@ has_client_and_id(const void *published, const void *key)
 }
 
 static struct stored_publish *
-find_stored(const struct mqtt_server *h, uint64_t client, uint16_t id)
+find_stored(const struct mqtt_server *mqtt, uint64_t client, uint16_t id)
 {
     const struct stored_publish key = {.client = client, .id = id};
-    if (h->dedup.by_id.count == 0)
+    if (mqtt->dedup.by_id.count == 0)
         return NULL;
-    return map_find(&h->dedup.by_id, hash_of(client, id), has_client_and_id, &key);
+    return map_find(&mqtt->dedup.by_id, hash_of(client, id), has_client_and_id, &key);
 }
 
 static void
-forget_stored(struct mqtt_server *h, struct stored_publish *p)
+forget_stored(struct mqtt_server *mqtt, struct stored_publish *p)
 {
     list_remove(&p->in);
-    map_remove(&h->dedup.by_id, hash_of(p->client, p->id), p);
-    pool_give(&h->dedup.pool, p);
+    map_remove(&mqtt->dedup.by_id, hash_of(p->client, p->id), p);
+    pool_give(&mqtt->dedup.pool, p);
 }
 
 void
-mqtt_server_on_qos2_stored(struct mqtt_server *h, const struct msg *m, uint64_t lamport)
+mqtt_server_on_qos2_stored(struct mqtt_server *mqtt, const struct msg *m, uint64_t lamport)
 {
     struct mqtt_meta meta;
-    if (!server_has_others(h->server))
+    if (!server_has_others(mqtt->server))
         return;
-    headers_read(m->headers, &h->text, &meta);
+    headers_read(m->headers, &mqtt->text, &meta);
     if (meta.qos != 2 || meta.id == 0)
         return;
-    struct stored_publish *p = find_stored(h, meta.publisher, meta.id);
+    struct stored_publish *p = find_stored(mqtt, meta.publisher, meta.id);
     if (p && p->lamport > lamport)
         return;
     if (p)
-        forget_stored(h, p);
-    if (!(p = pool_take(&h->dedup.pool))) {
-        forget_stored(h, LIST_OF(h->dedup.oldest.next, struct stored_publish, in));
-        p = pool_take(&h->dedup.pool);
+        forget_stored(mqtt, p);
+    if (!(p = pool_take(&mqtt->dedup.pool))) {
+        forget_stored(mqtt, LIST_OF(mqtt->dedup.oldest.next, struct stored_publish, in));
+        p = pool_take(&mqtt->dedup.pool);
     }
     p->client  = meta.publisher;
     p->id      = meta.id;
     p->lamport = lamport;
     p->digest  = digest_of(m->topic, m->body);
     list_init(&p->in);
-    list_push_back(&h->dedup.oldest, &p->in);
-    map_add(&h->dedup.by_id, hash_of(p->client, p->id), p);
+    list_push_back(&mqtt->dedup.oldest, &p->in);
+    map_add(&mqtt->dedup.by_id, hash_of(p->client, p->id), p);
 }
 
 void
@@ -218,28 +218,28 @@ mqtt_dedup_is_duplicate(const struct mqtt_session *s, uint16_t id, struct str to
 bool
 mqtt_dedup_release(const struct mqtt_session *s, uint16_t id)
 {
-    struct mqtt_server    *h             = server_mqtt(s->server);
-    struct stored_publish *p             = find_stored(h, s->hash, id);
+    struct mqtt_server    *mqtt          = server_mqtt(s->server);
+    struct stored_publish *p             = find_stored(mqtt, s->hash, id);
     bool                   is_unreleased = p && (p->is_unreleased || p->lamport > s->dedup_stamp);
     forget_pending_id(s, id);
     if (p)
-        forget_stored(h, p);
+        forget_stored(mqtt, p);
     return is_unreleased;
 }
 
 void
-mqtt_dedup_init(struct mqtt_server *h)
+mqtt_dedup_init(struct mqtt_server *mqtt)
 {
-    map_init(&h->dedup.pending);
-    pool_init(&h->dedup.pool, sizeof(struct stored_publish), DEDUP_PUBLISHES_MAX);
-    map_init(&h->dedup.by_id);
-    list_init(&h->dedup.oldest);
+    map_init(&mqtt->dedup.pending);
+    pool_init(&mqtt->dedup.pool, sizeof(struct stored_publish), DEDUP_PUBLISHES_MAX);
+    map_init(&mqtt->dedup.by_id);
+    list_init(&mqtt->dedup.oldest);
 }
 
 void
-mqtt_dedup_fini(struct mqtt_server *h)
+mqtt_dedup_fini(struct mqtt_server *mqtt)
 {
-    map_fini(&h->dedup.pending);
-    pool_fini(&h->dedup.pool);
-    map_fini(&h->dedup.by_id);
+    map_fini(&mqtt->dedup.pending);
+    pool_fini(&mqtt->dedup.pool);
+    map_fini(&mqtt->dedup.by_id);
 }

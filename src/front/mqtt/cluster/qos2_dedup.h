@@ -39,12 +39,12 @@ struct mqtt_dedup {
     uint64_t    refs;
 };
 
-void mqtt_dedup_init(struct mqtt_server *h);
-void mqtt_dedup_fini(struct mqtt_server *h);
+void mqtt_dedup_init(struct mqtt_server *mqtt);
+void mqtt_dedup_fini(struct mqtt_server *mqtt);
 /* Returns the ref for the first publish of a new connection, which counts up from there.  A ref
  * matches the server's answer to its publish, and these refs are unique across connections, so that
  * an answer can be matched after its connection has ended. */
-uint64_t mqtt_dedup_first_ref(struct mqtt_server *h);
+uint64_t mqtt_dedup_first_ref(struct mqtt_server *mqtt);
 /* Call this when the connection `m` leaves its session.  The session keeps the connection's QoS 2
  * publishes that the disk has not answered yet as pending, and frees the identifiers of failed
  * ones. */

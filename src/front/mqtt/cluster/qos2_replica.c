@@ -39,14 +39,14 @@ has_marks(const struct flights *f)
 static bool
 send_replica(struct mqtt_session *s)
 {
-    struct mqtt_server   *h       = server_mqtt(s->server);
+    struct mqtt_server   *mqtt    = server_mqtt(s->server);
     bool                  is_kept = false;
     struct handover_reply reply   = {0};
     struct vector         seen;
     vector_init(&seen);
     if (has_marks(&s->flights) && find_seen(s, &seen, &reply.what.seen_stamp)) {
-        const struct client_replica spare = {s->hash, ++h->replicas.serial, &reply.what};
-        mqtt_session_pack(h, s, &reply);
+        const struct client_replica spare = {s->hash, ++mqtt->replicas.serial, &reply.what};
+        mqtt_session_pack(mqtt, s, &reply);
         reply.what.kind       = HANDOVER_LENT;
         reply.what.stamp      = s->stamp;
         reply.what.after      = s->replica.after;
@@ -67,27 +67,27 @@ send_replica(struct mqtt_session *s)
 static void
 on_due(void *ctx)
 {
-    struct mqtt_server *h   = ctx;
-    struct mono         now = server_now(h->server);
-    LIST_EACH(at, &h->saver.writing)
+    struct mqtt_server *mqtt = ctx;
+    struct mono         now  = server_now(mqtt->server);
+    LIST_EACH(at, &mqtt->saver.writing)
     {
         struct mqtt_session *s = LIST_OF(at, struct mqtt_session, commit_link);
         if (s->replica.serial == 0)
             continue;
         if (!mono_reached(now, s->replica.until)) {
-            server_timer(h->server, &h->replicas.timer, s->replica.until);
+            server_timer(mqtt->server, &mqtt->replicas.timer, s->replica.until);
             return;
         }
-        h->replicas.is_silent = true;
-        h->replicas.probed_at = now;
+        mqtt->replicas.is_silent = true;
+        mqtt->replicas.probed_at = now;
         mqtt_save_on_replica_done(s);
     }
 }
 
 void
-mqtt_replicas_init(struct mqtt_server *h)
+mqtt_replicas_init(struct mqtt_server *mqtt)
 {
-    h->replicas.timer = (struct loop_timer){.fire = on_due, .ctx = h};
+    mqtt->replicas.timer = (struct loop_timer){.fire = on_due, .ctx = mqtt};
 }
 
 void
@@ -99,10 +99,10 @@ mqtt_replica_mark_outdated(struct mqtt_session *s)
 void
 mqtt_replica_send(struct mqtt_session *s)
 {
-    struct mqtt_server   *h   = server_mqtt(s->server);
-    struct mqtt_replicas *all = &h->replicas;
-    struct mono           now = server_now(h->server);
-    if (!s->replica.is_outdated || !server_has_others(h->server) ||
+    struct mqtt_server   *mqtt = server_mqtt(s->server);
+    struct mqtt_replicas *all  = &mqtt->replicas;
+    struct mono           now  = server_now(mqtt->server);
+    if (!s->replica.is_outdated || !server_has_others(mqtt->server) ||
         (all->is_silent && !mono_reached(now, mono_after(all->probed_at, REPLICA_WAIT_MS))))
         return;
     all->probed_at = now;
@@ -111,7 +111,7 @@ mqtt_replica_send(struct mqtt_session *s)
     s->replica.serial = all->serial;
     s->replica.until  = mono_after(now, REPLICA_WAIT_MS);
     if (all->timer.slot == 0)
-        server_timer(h->server, &all->timer, s->replica.until);
+        server_timer(mqtt->server, &all->timer, s->replica.until);
 }
 
 void
@@ -138,15 +138,15 @@ mqtt_replica_end(struct mqtt_session *s)
 }
 
 void
-mqtt_server_on_replicated(struct mqtt_server *h, uint64_t client, uint64_t serial)
+mqtt_server_on_replicated(struct mqtt_server *mqtt, uint64_t client, uint64_t serial)
 {
-    struct mqtt_session *s = client != 0 ? mqtt_session_find_by_hash(h, client) : NULL;
-    h->replicas.is_silent &= client == 0;
+    struct mqtt_session *s = client != 0 ? mqtt_session_find_by_hash(mqtt, client) : NULL;
+    mqtt->replicas.is_silent &= client == 0;
     if (s && serial != 0 && s->replica.serial == serial)
         mqtt_save_on_replica_done(s);
     if (client != 0)
         return;
-    LIST_EACH(at, &h->saver.writing)
+    LIST_EACH(at, &mqtt->saver.writing)
     {
         mqtt_save_on_replica_done(LIST_OF(at, struct mqtt_session, commit_link));
     }

@@ -48,10 +48,10 @@ struct mqtt_replicas {
 /* Packs the session for a handover or a replica: sets the body of reply->what, and its messages in
  * flight with their lsns and marks.  The caller adds the position in the log.  The result is
  * borrowed until the next use of h->payload.  The function is in handover.c. */
-void mqtt_session_pack(struct mqtt_server *h, const struct mqtt_session *s,
+void mqtt_session_pack(struct mqtt_server *mqtt, const struct mqtt_session *s,
                        struct handover_reply *reply);
 
-void mqtt_replicas_init(struct mqtt_server *h);
+void mqtt_replicas_init(struct mqtt_server *mqtt);
 /* Records that a QoS 2 handshake has advanced, so that the session's next urgent save also sends a
  * replica.  It has no effect on a session that ends with its connection. */
 void mqtt_replica_mark_outdated(struct mqtt_session *s);

@@ -59,11 +59,11 @@ write_line(struct buf *out, struct str name, const struct mqtt_session *s, struc
 /* ---- writing ---- */
 
 static void
-set_timer(struct mqtt_server *h, uint64_t ms)
+set_timer(struct mqtt_server *mqtt, uint64_t ms)
 {
-    struct mono at = mono_after(server_now(h->server), ms);
-    if (h->records.timer.slot == 0 || at.ms < h->records.timer.at.ms)
-        server_timer(h->server, &h->records.timer, at);
+    struct mono at = mono_after(server_now(mqtt->server), ms);
+    if (mqtt->records.timer.slot == 0 || at.ms < mqtt->records.timer.at.ms)
+        server_timer(mqtt->server, &mqtt->records.timer, at);
 }
 
 void
@@ -75,11 +75,11 @@ mqtt_render_id(struct buf *out, uint64_t id)
 }
 
 bool
-mqtt_records_publish(struct mqtt_server *h, struct str headers, struct str body)
+mqtt_records_publish(struct mqtt_server *mqtt, struct str headers, struct str body)
 {
     const struct publish_args args = {
         .topic = STR(RECORD_TOPIC), .headers = headers, .body = body, .keep = true};
-    return server_publish_own(h->server, &args) == ERR_OK;
+    return server_publish_own(mqtt->server, &args) == ERR_OK;
 }
 
 /* Saves the last line of `deletions`, which begins at `from`, as a local row.  The start cannot
@@ -87,48 +87,48 @@ mqtt_records_publish(struct mqtt_server *h, struct str headers, struct str body)
  * may have come back from other brokers, and be all that is left of a session that its client
  * relies on. */
 static void
-save_deletion(struct mqtt_server *h, size_t from)
+save_deletion(struct mqtt_server *mqtt, size_t from)
 {
-    const struct buf *deletions = &h->records.deletions;
-    mqtt_save_deletion(h, str_cut(buf_str(deletions), from, deletions->n - 1), false);
-    set_timer(h, 0);
+    const struct buf *deletions = &mqtt->records.deletions;
+    mqtt_save_deletion(mqtt, str_cut(buf_str(deletions), from, deletions->n - 1), false);
+    set_timer(mqtt, 0);
 }
 
 void
-mqtt_records_restore_deletion(struct mqtt_server *h, struct str line)
+mqtt_records_restore_deletion(struct mqtt_server *mqtt, struct str line)
 {
-    render(&h->records.deletions, line);
-    render(&h->records.deletions, STR("\n"));
+    render(&mqtt->records.deletions, line);
+    render(&mqtt->records.deletions, STR("\n"));
 }
 
 static void
-remember_published(struct mqtt_server *h, struct str line)
+remember_published(struct mqtt_server *mqtt, struct str line)
 {
     if (str_starts(line, STR(RECORD_LINE MQTT_RECORDS)) ||
         str_starts(line, STR(RECORD_ENDS_LINE MQTT_RECORDS)))
-        render(&h->records.published, line);
+        render(&mqtt->records.published, line);
 }
 
 static bool
-publish_deletions(struct mqtt_server *h, uint32_t *budget)
+publish_deletions(struct mqtt_server *mqtt, uint32_t *budget)
 {
-    struct buf *deletions = &h->records.deletions;
+    struct buf *deletions = &mqtt->records.deletions;
     for (; deletions->n > 0 && *budget > 0; (*budget)--) {
         size_t n = str_index(buf_str(deletions), '\n') + 1;
         if (str_starts(str_cut(buf_str(deletions), n, deletions->n), STR(WILL_SENT_LINE)))
             n += STR(WILL_SENT_LINE).n;
-        if (!mqtt_records_publish(h, str_cut(buf_str(deletions), 0, n), STR("")))
+        if (!mqtt_records_publish(mqtt, str_cut(buf_str(deletions), 0, n), STR("")))
             return false;
-        remember_published(h, str_cut(buf_str(deletions), 0, n));
+        remember_published(mqtt, str_cut(buf_str(deletions), 0, n));
         buf_consume(deletions, n);
     }
     return deletions->n == 0;
 }
 
 static bool
-publish_session(struct mqtt_server *h, struct mqtt_session *s)
+publish_session(struct mqtt_server *mqtt, struct mqtt_session *s)
 {
-    struct buf *line = &h->text, *body = &h->payload;
+    struct buf *line = &mqtt->text, *body = &mqtt->payload;
     buf_reset(line);
     buf_reset(body);
     write_line(line, STR(RECORD_LINE), s, STR(""));
@@ -146,23 +146,23 @@ publish_session(struct mqtt_server *h, struct mqtt_session *s)
         render(body, STR("\""));
     } else { /* "since" is for brokers that have no checkpoint of this process */
         render(body, STR(",\"by\":\""));
-        render_u64(body, server_nonce(h->server));
+        render_u64(body, server_nonce(mqtt->server));
         render(body, STR("\",\"since\":\""));
         render(body, mqtt_position_since(s));
         render(body, STR("\""));
     }
     render(body, STR("}"));
-    s->has_record           = mqtt_records_publish(h, buf_str(line), buf_str(body));
-    s->record_publish_count = server_own_publishes(h->server).taken;
+    s->has_record           = mqtt_records_publish(mqtt, buf_str(line), buf_str(body));
+    s->record_publish_count = server_own_publishes(mqtt->server).taken;
     if (s->has_record)
         mqtt_position_on_written(s);
     return s->has_record;
 }
 
 static bool
-publish_subscription(struct mqtt_server *h, struct mqtt_session *s, struct subscription *w)
+publish_subscription(struct mqtt_server *mqtt, struct mqtt_session *s, struct subscription *w)
 {
-    struct buf *line = &h->text, *body = &h->payload;
+    struct buf *line = &mqtt->text, *body = &mqtt->payload;
     buf_reset(line);
     buf_reset(body);
     write_line(line, STR(RECORD_LINE), s, w->filter);
@@ -184,9 +184,9 @@ publish_subscription(struct mqtt_server *h, struct mqtt_session *s, struct subsc
         render(body, STR("\""));
     }
     render(body, STR("}"));
-    if (!mqtt_records_publish(h, buf_str(line), buf_str(body)))
+    if (!mqtt_records_publish(mqtt, buf_str(line), buf_str(body)))
         return false;
-    s->record_publish_count = server_own_publishes(h->server).taken;
+    s->record_publish_count = server_own_publishes(mqtt->server).taken;
     w->has_record           = true;
     w->is_record_stale      = false;
     return true;
@@ -194,11 +194,11 @@ publish_subscription(struct mqtt_server *h, struct mqtt_session *s, struct subsc
 
 /* Publishes the session's missing and changed records.  Returns false if some are left. */
 static bool
-publish_pending(struct mqtt_server *h, struct mqtt_session *s, uint32_t *budget)
+publish_pending(struct mqtt_server *mqtt, struct mqtt_session *s, uint32_t *budget)
 {
     const struct subscriptions *const all[] = {&s->subscriptions, &s->shared};
     if (!s->has_record) {
-        if (*budget == 0 || !publish_session(h, s))
+        if (*budget == 0 || !publish_session(mqtt, s))
             return false;
         (*budget)--;
     }
@@ -206,7 +206,7 @@ publish_pending(struct mqtt_server *h, struct mqtt_session *s, uint32_t *budget)
         for (uint32_t i = 0; i < all[k]->count; i++) {
             if (all[k]->at[i]->has_record && !all[k]->at[i]->is_record_stale)
                 continue;
-            if (*budget == 0 || !publish_subscription(h, s, all[k]->at[i]))
+            if (*budget == 0 || !publish_subscription(mqtt, s, all[k]->at[i]))
                 return false;
             (*budget)--;
         }
@@ -215,11 +215,11 @@ publish_pending(struct mqtt_server *h, struct mqtt_session *s, uint32_t *budget)
 
 /* Refills the budget if that is due and the disk keeps up.  Returns a pointer to the budget. */
 static uint32_t *
-refill_budget(struct mqtt_server *h)
+refill_budget(struct mqtt_server *mqtt)
 {
-    struct mqtt_records *p   = &h->records;
-    struct mono          now = server_now(h->server);
-    struct own_publishes own = server_own_publishes(h->server);
+    struct mqtt_records *p   = &mqtt->records;
+    struct mono          now = server_now(mqtt->server);
+    struct own_publishes own = server_own_publishes(mqtt->server);
     if (mono_reached(now, p->refill_at) && own.taken - own.answered < AT_ONCE) {
         p->budget    = AT_ONCE;
         p->refill_at = mono_after(now, PACE_MS);
@@ -230,18 +230,18 @@ refill_budget(struct mqtt_server *h)
 static void
 on_due(void *ctx)
 {
-    struct mqtt_server *h      = ctx;
-    uint32_t           *budget = refill_budget(h);
-    bool                done   = server_may_promise(h->server) && publish_deletions(h, budget) &&
-                mqtt_wills_write(h, budget) && mqtt_memberships_write(h);
-    while (done && !list_is_empty(&h->records.due)) {
-        struct mqtt_session *s = LIST_OF(h->records.due.next, struct mqtt_session, record_link);
-        done                   = publish_pending(h, s, budget);
+    struct mqtt_server *mqtt   = ctx;
+    uint32_t           *budget = refill_budget(mqtt);
+    bool done = server_may_promise(mqtt->server) && publish_deletions(mqtt, budget) &&
+                mqtt_wills_write(mqtt, budget) && mqtt_memberships_write(mqtt);
+    while (done && !list_is_empty(&mqtt->records.due)) {
+        struct mqtt_session *s = LIST_OF(mqtt->records.due.next, struct mqtt_session, record_link);
+        done                   = publish_pending(mqtt, s, budget);
         if (done)
             list_remove(&s->record_link);
     }
     if (!done)
-        set_timer(h, *budget == 0 ? PACE_MS : RETRY_MS);
+        set_timer(mqtt, *budget == 0 ? PACE_MS : RETRY_MS);
 }
 
 /* ---- changes ---- */
@@ -249,27 +249,27 @@ on_due(void *ctx)
 void
 mqtt_records_update(struct mqtt_session *s)
 {
-    struct mqtt_server *h = server_mqtt(s->server);
+    struct mqtt_server *mqtt = server_mqtt(s->server);
     if (s->expiry_s == 0)
         return;
     if (list_is_empty(&s->record_link))
-        list_push_back(&h->records.due, &s->record_link);
-    set_timer(h, 0);
-    mqtt_checkpoint_begin(h);
+        list_push_back(&mqtt->records.due, &s->record_link);
+    set_timer(mqtt, 0);
+    mqtt_checkpoint_begin(mqtt);
 }
 
 void
 mqtt_records_drop_subscription(struct mqtt_session *s, struct str filter)
 {
-    struct mqtt_server        *h         = server_mqtt(s->server);
+    struct mqtt_server        *mqtt      = server_mqtt(s->server);
     bool                       is_shared = str_starts(filter, STR("$share/"));
     const struct subscription *w =
         subscriptions_find(is_shared ? &s->shared : &s->subscriptions, filter);
     if (!w || !w->has_record)
         return;
-    size_t from = h->records.deletions.n;
-    write_line(&h->records.deletions, STR(RECORD_LINE), s, filter);
-    save_deletion(h, from);
+    size_t from = mqtt->records.deletions.n;
+    write_line(&mqtt->records.deletions, STR(RECORD_LINE), s, filter);
+    save_deletion(mqtt, from);
 }
 
 void
@@ -282,33 +282,33 @@ mqtt_records_remember_deletion(const struct mqtt_session *s, uint64_t id)
 }
 
 bool
-mqtt_records_is_being_deleted(const struct mqtt_server *h, struct str key)
+mqtt_records_is_being_deleted(const struct mqtt_server *mqtt, struct str key)
 {
     size_t   from = str_index(key, '/') + 1 + DIGITS_HEX64 + 1; /* skip "KIND/CLIENT/" */
     uint64_t id   = 0;
     for (size_t i = from; i < from + DIGITS_HEX64 && i < key.n; i++)
         id = id << 4 | (uint64_t)(digits_hex_value(key.p[i]) & 15);
-    return id != 0 && h->records.ended_id[id / 2 % RECENT_ENDS] == id;
+    return id != 0 && mqtt->records.ended_id[id / 2 % RECENT_ENDS] == id;
 }
 
 bool
-mqtt_records_has_recent_deletion(const struct mqtt_server *h, uint64_t client)
+mqtt_records_has_recent_deletion(const struct mqtt_server *mqtt, uint64_t client)
 {
-    return !mono_reached(server_now(h->server),
-                         h->records.end_is_recent_until[client % RECENT_ENDS]);
+    return !mono_reached(server_now(mqtt->server),
+                         mqtt->records.end_is_recent_until[client % RECENT_ENDS]);
 }
 
 void
 mqtt_records_end_session(struct mqtt_session *s)
 {
-    struct mqtt_server *h = server_mqtt(s->server);
+    struct mqtt_server *mqtt = server_mqtt(s->server);
     list_remove(&s->record_link);
     if (!s->has_record)
         return;
-    size_t from = h->records.deletions.n;
-    write_line(&h->records.deletions, STR(RECORD_ENDS_LINE), s, STR(""));
+    size_t from = mqtt->records.deletions.n;
+    write_line(&mqtt->records.deletions, STR(RECORD_ENDS_LINE), s, STR(""));
     mqtt_records_remember_deletion(s, s->id);
-    save_deletion(h, from);
+    save_deletion(mqtt, from);
 }
 
 void
@@ -319,19 +319,19 @@ mqtt_records_disown(struct mqtt_session *s)
 }
 
 bool
-mqtt_records_flush_deletions(struct mqtt_server *h)
+mqtt_records_flush_deletions(struct mqtt_server *mqtt)
 {
     uint32_t budget = UINT32_MAX;
-    return publish_deletions(h, &budget);
+    return publish_deletions(mqtt, &budget);
 }
 
 bool
 mqtt_records_flush_session(struct mqtt_session *s)
 {
-    struct mqtt_server *h      = server_mqtt(s->server);
+    struct mqtt_server *mqtt   = server_mqtt(s->server);
     uint32_t            budget = UINT32_MAX;
-    if (!mqtt_records_flush_deletions(h) ||
-        (!list_is_empty(&s->record_link) && !publish_pending(h, s, &budget)))
+    if (!mqtt_records_flush_deletions(mqtt) ||
+        (!list_is_empty(&s->record_link) && !publish_pending(mqtt, s, &budget)))
         return false;
     list_remove(&s->record_link);
     return true;
@@ -340,36 +340,36 @@ mqtt_records_flush_session(struct mqtt_session *s)
 void
 mqtt_records_expedite(struct mqtt_session *s)
 {
-    struct mqtt_server *h      = server_mqtt(s->server);
+    struct mqtt_server *mqtt   = server_mqtt(s->server);
     uint32_t            budget = AT_ONCE;
     if (!list_is_empty(&s->record_link) && s->subscriptions.count + s->shared.count < AT_ONCE &&
-        server_has_others(h->server) && server_may_promise(h->server) &&
-        publish_deletions(h, &budget) && publish_pending(h, s, &budget))
+        server_has_others(mqtt->server) && server_may_promise(mqtt->server) &&
+        publish_deletions(mqtt, &budget) && publish_pending(mqtt, s, &budget))
         list_remove(&s->record_link);
 }
 
 void
-mqtt_records_schedule(struct mqtt_server *h)
+mqtt_records_schedule(struct mqtt_server *mqtt)
 {
-    set_timer(h, 0);
+    set_timer(mqtt, 0);
 }
 
 void
-mqtt_records_delete(struct mqtt_server *h, struct str key)
+mqtt_records_delete(struct mqtt_server *mqtt, struct str key)
 {
-    render(&h->records.deletions, STR(RECORD_LINE));
-    render(&h->records.deletions, key);
-    render(&h->records.deletions, STR("\n"));
-    set_timer(h, 0);
+    render(&mqtt->records.deletions, STR(RECORD_LINE));
+    render(&mqtt->records.deletions, key);
+    render(&mqtt->records.deletions, STR("\n"));
+    set_timer(mqtt, 0);
 }
 
 void
-mqtt_records_delete_session(struct mqtt_server *h, struct str key)
+mqtt_records_delete_session(struct mqtt_server *mqtt, struct str key)
 {
-    render(&h->records.deletions, STR(RECORD_ENDS_LINE));
-    render(&h->records.deletions, key);
-    render(&h->records.deletions, STR("\n"));
-    set_timer(h, 0);
+    render(&mqtt->records.deletions, STR(RECORD_ENDS_LINE));
+    render(&mqtt->records.deletions, key);
+    render(&mqtt->records.deletions, STR("\n"));
+    set_timer(mqtt, 0);
 }
 
 /* ---- the start, and repairs after a full disk ---- */
@@ -395,48 +395,49 @@ has_cursor(struct str body)
  * its subscriptions, and decides which broker they belong to.  A byte after the key's terminating
  * zero says whether the record has a cursor. */
 void
-mqtt_server_restore_record(struct mqtt_server *h, const struct record *r, bool is_own)
+mqtt_server_restore_record(struct mqtt_server *mqtt, const struct record *r, bool is_own)
 {
     struct str  key         = r->key;
-    struct buf *foreign_key = &h->records.foreign_key;
+    struct buf *foreign_key = &mqtt->records.foreign_key;
     struct str  session     = str_cut(key, 0, SESSION_BYTES);
     if (key.n == session.n) {
         buf_reset(foreign_key);
         CHECK(is_own || buf_add(foreign_key, key) == ERR_OK);
     }
     if (str_eq(buf_str(foreign_key), session) ||
-        (!is_own && !map_find(&h->records.found, hash64(session), is_key, &session)))
+        (!is_own && !map_find(&mqtt->records.found, hash64(session), is_key, &session)))
         return;
     char *copy = mem_new(key.n + 2);
     if (key.n > 0)
         memcpy(copy, key.p, key.n);
     if (key.n == session.n && has_cursor(r->body))
         copy[key.n + 1] = 1;
-    map_add(&h->records.found, hash64(key), copy);
+    map_add(&mqtt->records.found, hash64(key), copy);
 }
 
 /* Removes the record of the session, or of one of its filters, from `found`. Returns whether it was
  * there, and sets *is_pinned if it has a cursor. */
 static bool
-take_found(struct mqtt_server *h, const struct mqtt_session *s, struct str filter, bool *is_pinned)
+take_found(struct mqtt_server *mqtt, const struct mqtt_session *s, struct str filter,
+           bool *is_pinned)
 {
     char       key[KEY_BYTES];
     struct str text = {(const uint8_t *)key, write_key(key, s, filter)};
-    char      *copy = map_find(&h->records.found, hash64(text), is_key, &text);
+    char      *copy = map_find(&mqtt->records.found, hash64(text), is_key, &text);
     if (copy)
-        map_remove(&h->records.found, hash64(text), copy);
+        map_remove(&mqtt->records.found, hash64(text), copy);
     *is_pinned = copy && copy[text.n + 1];
     mem_free(copy);
     return copy;
 }
 
 static void
-reconcile_subscriptions(struct mqtt_server *h, struct mqtt_session *s,
+reconcile_subscriptions(struct mqtt_server *mqtt, struct mqtt_session *s,
                         const struct subscriptions *all)
 {
     bool is_pinned;
     for (uint32_t i = 0; i < all->count; i++) {
-        all->at[i]->has_record = take_found(h, s, all->at[i]->filter, &is_pinned);
+        all->at[i]->has_record = take_found(mqtt, s, all->at[i]->filter, &is_pinned);
         if (!all->at[i]->has_record)
             mqtt_records_update(s);
     }
@@ -444,7 +445,7 @@ reconcile_subscriptions(struct mqtt_server *h, struct mqtt_session *s,
 
 /* Does this line delete a subscription that the client has made again since? */
 static bool
-is_wanted_again(const struct mqtt_server *h, struct str line)
+is_wanted_again(const struct mqtt_server *mqtt, struct str line)
 {
     struct str key    = str_cut(line, STR(RECORD_LINE).n, line.n);
     uint64_t   client = 0;
@@ -453,7 +454,7 @@ is_wanted_again(const struct mqtt_server *h, struct str line)
         return false;
     for (size_t i = STR(MQTT_RECORDS).n; i < key.n && key.p[i] != '/'; i++)
         client = client << 4 | (uint64_t)(digits_hex_value(key.p[i]) & 15);
-    const struct mqtt_session *s = mqtt_session_find_by_hash(h, client);
+    const struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, client);
     for (int k = 0; s && k < 2; k++) {
         const struct subscriptions *all = k == 0 ? &s->subscriptions : &s->shared;
         for (uint32_t i = 0; i < all->count; i++)
@@ -465,18 +466,18 @@ is_wanted_again(const struct mqtt_server *h, struct str line)
 }
 
 static void
-cancel_stale_deletions(struct mqtt_server *h)
+cancel_stale_deletions(struct mqtt_server *mqtt)
 {
-    struct buf *deletions = &h->records.deletions;
+    struct buf *deletions = &mqtt->records.deletions;
     for (size_t n = deletions->n; n > 0;) {
         struct str line = str_cut(buf_str(deletions), 0, str_index(buf_str(deletions), '\n') + 1);
         n -= line.n;
-        buf_reset(&h->text);
-        render(&h->text, line);
+        buf_reset(&mqtt->text);
+        render(&mqtt->text, line);
         buf_consume(deletions, line.n);
-        line = buf_str(&h->text);
-        if (is_wanted_again(h, str_cut(line, 0, line.n - 1)))
-            mqtt_save_deletion(h, str_cut(line, 0, line.n - 1), true);
+        line = buf_str(&mqtt->text);
+        if (is_wanted_again(mqtt, str_cut(line, 0, line.n - 1)))
+            mqtt_save_deletion(mqtt, str_cut(line, 0, line.n - 1), true);
         else
             render(deletions, line);
     }
@@ -485,16 +486,16 @@ cancel_stale_deletions(struct mqtt_server *h)
 /* The disk was full or has failed, so anything published since the last tick may be lost.
  * Schedules all of it again. */
 static void
-republish_lost(struct mqtt_server *h)
+republish_lost(struct mqtt_server *mqtt)
 {
-    struct mqtt_records *p  = &h->records;
+    struct mqtt_records *p  = &mqtt->records;
     size_t               at = 0;
     render(&p->deletions, buf_str(&p->published));
     buf_reset(&p->published);
     p->published_old_bytes = 0;
-    cancel_stale_deletions(h);
-    set_timer(h, 0);
-    for (struct mqtt_session *s; (s = map_next(&h->sessions, &at));) {
+    cancel_stale_deletions(mqtt);
+    set_timer(mqtt, 0);
+    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
         if (s->is_lent || s->record_publish_count <= p->answered_at_tick)
             continue;
         for (uint32_t i = 0; i < s->subscriptions.count; i++)
@@ -508,18 +509,18 @@ republish_lost(struct mqtt_server *h)
 }
 
 void
-mqtt_records_tick(struct mqtt_server *h)
+mqtt_records_tick(struct mqtt_server *mqtt)
 {
-    struct mqtt_records *p   = &h->records;
-    struct own_publishes own = server_own_publishes(h->server);
+    struct mqtt_records *p   = &mqtt->records;
+    struct own_publishes own = server_own_publishes(mqtt->server);
     if (own.lost > p->answered_at_tick)
-        republish_lost(h);
+        republish_lost(mqtt);
     p->answered_at_tick = own.answered;
     if (p->published.n == 0 || ++p->ticks < PUBLISHED_TICKS)
         return;
     for (size_t at = 0; at < p->published_old_bytes;) {
         size_t end = at + str_index(str_cut(buf_str(&p->published), at, p->published.n), '\n');
-        mqtt_save_deletion(h, str_cut(buf_str(&p->published), at, end), true);
+        mqtt_save_deletion(mqtt, str_cut(buf_str(&p->published), at, end), true);
         at = end + 1;
     }
     buf_consume(&p->published, p->published_old_bytes);
@@ -528,47 +529,47 @@ mqtt_records_tick(struct mqtt_server *h)
 }
 
 void
-mqtt_records_reconcile(struct mqtt_server *h)
+mqtt_records_reconcile(struct mqtt_server *mqtt)
 {
     size_t at = 0;
     bool   is_pinned;
-    cancel_stale_deletions(h);
-    for (struct mqtt_session *s; (s = map_next(&h->sessions, &at));) {
+    cancel_stale_deletions(mqtt);
+    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
         if (s->is_lent)
             continue;
-        s->has_record = take_found(h, s, STR(""), &is_pinned);
+        s->has_record = take_found(mqtt, s, STR(""), &is_pinned);
         if (s->position.state == POSITION_PINNED)
             mqtt_position_restore(s, is_pinned);
-        reconcile_subscriptions(h, s, &s->subscriptions);
-        reconcile_subscriptions(h, s, &s->shared);
+        reconcile_subscriptions(mqtt, s, &s->subscriptions);
+        reconcile_subscriptions(mqtt, s, &s->shared);
     }
     at = 0;
-    for (char *key; (key = map_next(&h->records.found, &at));)
+    for (char *key; (key = map_next(&mqtt->records.found, &at));)
         mem_free(key);
-    map_fini(&h->records.found);
-    map_init(&h->records.found);
-    if (h->records.deletions.n > 0)
-        set_timer(h, 0);
+    map_fini(&mqtt->records.found);
+    map_init(&mqtt->records.found);
+    if (mqtt->records.deletions.n > 0)
+        set_timer(mqtt, 0);
 }
 
 /* ---- setup ---- */
 
 void
-mqtt_records_init(struct mqtt_server *h)
+mqtt_records_init(struct mqtt_server *mqtt)
 {
-    list_init(&h->records.due);
-    buf_init(&h->records.deletions, 0);
-    buf_init(&h->records.published, 0);
-    map_init(&h->records.found);
-    buf_init(&h->records.foreign_key, 0);
-    h->records.timer = (struct loop_timer){.fire = on_due, .ctx = h};
+    list_init(&mqtt->records.due);
+    buf_init(&mqtt->records.deletions, 0);
+    buf_init(&mqtt->records.published, 0);
+    map_init(&mqtt->records.found);
+    buf_init(&mqtt->records.foreign_key, 0);
+    mqtt->records.timer = (struct loop_timer){.fire = on_due, .ctx = mqtt};
 }
 
 void
-mqtt_records_fini(struct mqtt_server *h)
+mqtt_records_fini(struct mqtt_server *mqtt)
 {
-    buf_fini(&h->records.deletions);
-    buf_fini(&h->records.published);
-    buf_fini(&h->records.foreign_key);
-    map_fini(&h->records.found);
+    buf_fini(&mqtt->records.deletions);
+    buf_fini(&mqtt->records.published);
+    buf_fini(&mqtt->records.foreign_key);
+    map_fini(&mqtt->records.found);
 }

@@ -53,8 +53,8 @@ struct mqtt_records {
     uint64_t ended_id[RECENT_ENDS];
 };
 
-void mqtt_records_init(struct mqtt_server *h);
-void mqtt_records_fini(struct mqtt_server *h);
+void mqtt_records_init(struct mqtt_server *mqtt);
+void mqtt_records_fini(struct mqtt_server *mqtt);
 
 /* Schedules the session's missing or changed records to be published.  Call it when a subscription
  * is added or changed.  It does nothing for a session that ends with its connection. */
@@ -69,27 +69,27 @@ void mqtt_records_end_session(struct mqtt_session *s);
  * session here, continues them. */
 void mqtt_records_disown(struct mqtt_session *s);
 /* Schedules the pending records to be published in the next turn of the loop. */
-void mqtt_records_schedule(struct mqtt_server *h);
+void mqtt_records_schedule(struct mqtt_server *mqtt);
 /* Appends `id` as 16 hexadecimal digits, the form that it has in keys. */
 void mqtt_render_id(struct buf *out, uint64_t id);
 /* Publishes one record at once; `headers` has its "record: KEY" line.  Returns false if the log
  * cannot take it now. */
-bool mqtt_records_publish(struct mqtt_server *h, struct str headers, struct str body);
+bool mqtt_records_publish(struct mqtt_server *mqtt, struct str headers, struct str body);
 /* Schedules the deletion of the record with this key. */
-void mqtt_records_delete(struct mqtt_server *h, struct str key);
+void mqtt_records_delete(struct mqtt_server *mqtt, struct str key);
 /* Publishes all pending deletions now, ignoring the rate limit.  Returns false if the log did not
  * take all of them; the caller tries again soon. */
-bool mqtt_records_flush_deletions(struct mqtt_server *h);
+bool mqtt_records_flush_deletions(struct mqtt_server *mqtt);
 /* Remembers that the record of this session, or of its will, is being deleted.  `id` is the ID in
  * that record's key.  The next two functions use this. */
 void mqtt_records_remember_deletion(const struct mqtt_session *s, uint64_t id);
 /* Is this the key of a will or session that this broker has recently deleted?  A read may still
  * find the record until the deletion is on disk.  A later deletion can displace the entry, so the
  * answer may be a false no. */
-bool mqtt_records_is_being_deleted(const struct mqtt_server *h, struct str key);
+bool mqtt_records_is_being_deleted(const struct mqtt_server *mqtt, struct str key);
 /* Was a will or session of the client with this hash deleted so recently that other brokers may
  * still have its record?  Clients share table entries, so the answer may be a false yes. */
-bool mqtt_records_has_recent_deletion(const struct mqtt_server *h, uint64_t client);
+bool mqtt_records_has_recent_deletion(const struct mqtt_server *mqtt, uint64_t client);
 /* Publishes all pending deletions and the session's pending records now, before a handover.
  * Returns false if the log did not take all of them; the caller tries again soon. */
 bool mqtt_records_flush_session(struct mqtt_session *s);
@@ -99,16 +99,16 @@ bool mqtt_records_flush_session(struct mqtt_session *s);
 void mqtt_records_expedite(struct mqtt_session *s);
 /* Schedules the end of the session record with this key and of its subscriptions, whichever broker
  * wrote them. */
-void mqtt_records_delete_session(struct mqtt_server *h, struct str key);
+void mqtt_records_delete_session(struct mqtt_server *mqtt, struct str key);
 
 /* During the start: queues a deletion that was saved locally and may not have been published.
  * `line` is its header line, without the newline. */
-void mqtt_records_restore_deletion(struct mqtt_server *h, struct str line);
+void mqtt_records_restore_deletion(struct mqtt_server *mqtt, struct str line);
 /* During the start, when all sessions are restored: compares them with the records that were found,
  * and schedules the missing records. */
-void mqtt_records_reconcile(struct mqtt_server *h);
+void mqtt_records_reconcile(struct mqtt_server *mqtt);
 /* Call this each second.  It publishes records again that a full disk has lost, and drops the saved
  * rows of deletions that are safely in the log. */
-void mqtt_records_tick(struct mqtt_server *h);
+void mqtt_records_tick(struct mqtt_server *mqtt);
 
 #endif

@@ -42,20 +42,20 @@ struct mqtt_takeover {
 static void
 ask_other_brokers(struct conn *c, struct mqtt_conn *m, struct str client, bool is_clean)
 {
-    struct mqtt_server        *h    = mqtt_server_of(c);
-    const struct mqtt_session *own  = mqtt_session_find(h, client);
+    struct mqtt_server        *mqtt = mqtt_server_of(c);
+    const struct mqtt_session *own  = mqtt_session_find(mqtt, client);
     const char *const          of[] = {MQTT_RECORDS, MQTT_WILLS};
     struct take_args           args = {.key      = hash64(client),
                                        .is_clean = is_clean,
                                        .is_here  = own && own->conn,
                                        .user     = mqtt_caller_of(c)};
-    buf_reset(&h->text);
+    buf_reset(&mqtt->text);
     for (int i = 0; i < 2; i++) {
-        render(&h->text, str_of(of[i]));
-        mqtt_render_id(&h->text, args.key);
-        render(&h->text, STR("/\n"));
+        render(&mqtt->text, str_of(of[i]));
+        mqtt_render_id(&mqtt->text, args.key);
+        render(&mqtt->text, STR("/\n"));
     }
-    args.records             = buf_str(&h->text);
+    args.records             = buf_str(&mqtt->text);
     m->takeover              = mem_new(sizeof *m->takeover);
     m->takeover->is_answered = server_take(c, &args, &m->takeover->taken.stamp) != ERR_OK;
 }
@@ -276,21 +276,23 @@ unpack_received(struct mqtt_session *s, struct str *body, bool is_sure)
 /* Reads the messages in flight.  It skips a message that has not reached this broker, which will be
  * delivered as a new one, and a message within `done`, which the client has acknowledged. */
 static void
-unpack_flights(struct mqtt_session *s, struct str *body, const struct handover *h,
+unpack_flights(struct mqtt_session *s, struct str *body, const struct handover *handover,
                const struct vector *done)
 {
     uint64_t count = mqtt_field_get(body);
-    for (uint32_t i = 0; i < count && i < h->sent_count && body->n > 0; i++) {
+    for (uint32_t i = 0; i < count && i < handover->sent_count && body->n > 0; i++) {
         uint16_t id         = (uint16_t)mqtt_field_get(body);
         uint64_t flags      = mqtt_field_get(body);
         bool     has_pubrec = flags & FLIGHT_RECEIVED;
-        bool is_over = !has_pubrec && (h->sent[i].lsn == 0 || vector_has(done, h->sent[i].mark));
+        bool     is_over =
+            !has_pubrec && (handover->sent[i].lsn == 0 || vector_has(done, handover->sent[i].mark));
         if (id == 0 || is_over || s->flights.count >= FLIGHTS_MAX || flight_find(&s->flights, id))
             continue;
-        struct flight *f = flight_put(&s->flights, id, h->sent[i].lsn, flags & FLIGHT_WANTS_PUBREC);
-        f->mark          = h->sent[i].mark;
-        f->has_pubrec    = has_pubrec;
-        f->is_retained   = flags & FLIGHT_RETAINED;
+        struct flight *f =
+            flight_put(&s->flights, id, handover->sent[i].lsn, flags & FLIGHT_WANTS_PUBREC);
+        f->mark        = handover->sent[i].mark;
+        f->has_pubrec  = has_pubrec;
+        f->is_retained = flags & FLIGHT_RETAINED;
         s->replica.is_used |= f->wants_pubrec;
     }
 }
@@ -349,9 +351,9 @@ find_acknowledged(const struct server *s, const struct record_set *records, stru
 /* May the handover be used?  A copy may not if its session had a record and that record is gone,
  * because the session has then ended. */
 static bool
-is_alive(const struct handover *h, const struct record_set *records)
+is_alive(const struct handover *handover, const struct record_set *records)
 {
-    struct str body = h->body;
+    struct str body = handover->body;
     mqtt_field_get(&body);
     mqtt_field_get_text(&body);
     uint64_t id = mqtt_field_get(&body);
@@ -361,7 +363,7 @@ is_alive(const struct handover *h, const struct record_set *records)
     for (uint32_t i = 0; records && i < records->rows; i++)
         if (is_session(&records->row[i]) && session_id_of(records->row[i].key) == id)
             return true;
-    return h->kind == HANDOVER_SESSION || !has_record;
+    return handover->kind == HANDOVER_SESSION || !has_record;
 }
 
 /* Skips a list whose entries consist of `per_entry` numbers each. */
@@ -382,9 +384,9 @@ skip_texts(struct str *body)
 
 /* The owner is the last field of the body, where an older release does not look. */
 struct str
-mqtt_handover_owner(const struct handover *h)
+mqtt_handover_owner(const struct handover *handover)
 {
-    struct str body = h->body;
+    struct str body = handover->body;
     mqtt_field_get(&body);      /* format */
     mqtt_field_get_text(&body); /* client */
     for (int i = 0; i < 4; i++) /* id, expiry, last packet identifier, flags */
@@ -402,9 +404,9 @@ mqtt_handover_owner(const struct handover *h)
 static struct mqtt_session *
 unpack_session(struct conn *c, struct str client, const struct taken *taken)
 {
-    const struct handover *h       = taken->session;
-    bool                   is_sure = h->kind == HANDOVER_SESSION;
-    struct str             body    = h->body;
+    const struct handover *handover = taken->session;
+    bool                   is_sure  = handover->kind == HANDOVER_SESSION;
+    struct str             body     = handover->body;
     struct vector          done;
     uint64_t               done_stamp = 0;
     if (mqtt_field_get(&body) != HANDOVER_FORMAT || !str_eq(mqtt_field_get_text(&body), client))
@@ -420,14 +422,14 @@ unpack_session(struct conn *c, struct str client, const struct taken *taken)
     if (!is_sure)
         find_acknowledged(s->server, taken->records, &done, &done_stamp);
     unpack_received(s, &body, is_sure);
-    unpack_flights(s, &body, h, &done);
+    unpack_flights(s, &body, handover, &done);
     s->flights.id_last = id_last;
     unpack_finishing(s, &body);
     s->lsn               = server_lsn(s->server);
-    s->seen_stamp        = h->seen_stamp > done_stamp ? h->seen_stamp : done_stamp;
+    s->seen_stamp        = handover->seen_stamp > done_stamp ? handover->seen_stamp : done_stamp;
     s->resumes_by_vector = true;
-    for (uint32_t i = 0; i < h->seen_count; i++)
-        if (vector_raise(&s->seen, h->seen[i]) != ERR_OK)
+    for (uint32_t i = 0; i < handover->seen_count; i++)
+        if (vector_raise(&s->seen, handover->seen[i]) != ERR_OK)
             break; /* LIMIT: the client may get messages of the remaining streams again */
     if (vector_merge(&s->seen, &done) != ERR_OK)
         tracef(TRACE_DEBUG, "mqtt: client '%.*s' may get messages again", STR_ARG(client));
@@ -448,21 +450,21 @@ static bool
 rebuild_from_records(struct conn *c, struct str client, const struct record_set *records,
                      struct mqtt_session *own)
 {
-    struct mqtt_server  *h = mqtt_server_of(c);
-    const struct record *r = newest_session(records);
+    struct mqtt_server  *mqtt = mqtt_server_of(c);
+    const struct record *r    = newest_session(records);
     struct json_members  m;
     struct vector        seen;
     uint64_t             stamp;
     const char          *why;
     vector_init(&seen);
-    if (!r || json_parse(r->body, &m, &why) != ERR_OK || has_expired(h->server, r, &m) ||
-        !find_position(h->server, r, &m, &seen, &stamp)) {
+    if (!r || json_parse(r->body, &m, &why) != ERR_OK || has_expired(mqtt->server, r, &m) ||
+        !find_position(mqtt->server, r, &m, &seen, &stamp)) {
         vector_fini(&seen);
         return false;
     }
     if (own)
         mqtt_session_forget(own);
-    struct mqtt_session *s = mqtt_session_new(h, client);
+    struct mqtt_session *s = mqtt_session_new(mqtt, client);
     if (!s) {
         vector_fini(&seen);
         return true; /* too many sessions: CONNECT will be refused */
@@ -472,11 +474,11 @@ rebuild_from_records(struct conn *c, struct str client, const struct record_set 
     s->seen              = seen;
     s->seen_stamp        = stamp;
     s->resumes_by_vector = true;
-    s->lsn               = server_lsn(h->server);
+    s->lsn               = server_lsn(mqtt->server);
     s->ends_at = s->will_at = MONO_NEVER;
     /* The client may still hold identifiers of the dead broker; a random start makes a collision
      * unlikely. */
-    s->flights.id_last = (uint16_t)mqtt_random(h);
+    s->flights.id_last = (uint16_t)mqtt_random(mqtt);
     add_subscriptions(c, s, records);
     mqtt_position_pin(s);
     mqtt_save_now(s);
@@ -493,13 +495,13 @@ is_better(const struct handover *theirs, const struct mqtt_session *own)
 /* For Clean Start (MQTT-3.1.2-4): ends the records of all the client's sessions except the local
  * one.  This includes the sessions of brokers that did not answer. */
 static void
-end_other_sessions(struct mqtt_server *h, const struct mqtt_session *own,
+end_other_sessions(struct mqtt_server *mqtt, const struct mqtt_session *own,
                    const struct record_set *records)
 {
     for (uint32_t i = 0; records && i < records->rows; i++) {
         const struct record *r = &records->row[i];
         if (is_session(r) && (!own || own->id != session_id_of(r->key)))
-            mqtt_records_delete_session(h, r->key);
+            mqtt_records_delete_session(mqtt, r->key);
     }
 }
 
@@ -524,8 +526,8 @@ merge_other_sessions(struct conn *c, struct mqtt_session *own, const struct reco
 static void
 adopt_session(struct conn *c, struct str client, const struct taken *taken)
 {
-    struct mqtt_server  *h   = mqtt_server_of(c);
-    struct mqtt_session *own = mqtt_session_find(h, client);
+    struct mqtt_server  *mqtt = mqtt_server_of(c);
+    struct mqtt_session *own  = mqtt_session_find(mqtt, client);
     if (own && own->conn) /* the client has made another connection to this broker meanwhile */
         return;
     if (is_better(taken->session, own) && is_alive(taken->session, taken->records)) {
@@ -563,7 +565,7 @@ check_owner_elsewhere(struct conn *c, struct mqtt_takeover *a, struct str client
 enum err
 mqtt_takeover_run(struct conn *c, struct mqtt_conn *m, struct str client, bool *is_clean)
 {
-    struct mqtt_server *h = mqtt_server_of(c);
+    struct mqtt_server *mqtt = mqtt_server_of(c);
     if (!m->takeover)
         ask_other_brokers(c, m, client, *is_clean);
     struct mqtt_takeover *a = m->takeover;
@@ -576,15 +578,15 @@ mqtt_takeover_run(struct conn *c, struct mqtt_conn *m, struct str client, bool *
     *is_clean |= a->replaces;
     if (a->is_unpacked)
         return ERR_OK;
-    struct mqtt_session *own = mqtt_session_find(h, client);
+    struct mqtt_session *own = mqtt_session_find(mqtt, client);
     if (own && own->is_lent && mqtt_owner_verdict(own, mqtt_caller_of(c)) != OWNER_RESUME)
         mqtt_session_forget(own);
-    if (mqtt_wills_resolve_old(h, a->taken.records, *is_clean) == ERR_BUSY) {
+    if (mqtt_wills_resolve_old(mqtt, a->taken.records, *is_clean) == ERR_BUSY) {
         conn_again(c);
         return ERR_BUSY;
     }
     if (*is_clean)
-        end_other_sessions(h, mqtt_session_find(h, client), a->taken.records);
+        end_other_sessions(mqtt, mqtt_session_find(mqtt, client), a->taken.records);
     else
         adopt_session(c, client, &a->taken);
     a->is_unpacked = true;

@@ -55,8 +55,8 @@ struct mqtt_wills {
     bool        had_others;
 };
 
-void mqtt_wills_init(struct mqtt_server *h);
-void mqtt_wills_fini(struct mqtt_server *h);
+void mqtt_wills_init(struct mqtt_server *mqtt);
+void mqtt_wills_fini(struct mqtt_server *mqtt);
 /* Schedules the record of s->will to be written.  Call it when a client connects with a will.  It
  * does nothing in a cluster of one broker. */
 void mqtt_will_replicate(struct mqtt_session *s);
@@ -66,7 +66,7 @@ void mqtt_will_delete_record(struct mqtt_session *s, bool is_sent);
 /* Returns the earliest time at which this broker may send a will; usually that time has passed.
  * After a stall of this process, the time is 3 s ahead, so that the broker first learns whether its
  * clients have connected elsewhere. */
-struct mono mqtt_wills_earliest_send(struct mqtt_server *h);
+struct mono mqtt_wills_earliest_send(struct mqtt_server *mqtt);
 /* The session's client has connected to another broker at the Lamport time `stamp`. Could its birth
  * message here have a later stamp?  That old message would then outrank what the client publishes
  * at the new broker. */
@@ -79,18 +79,18 @@ void mqtt_will_on_connect(struct mqtt_session *s, bool is_alone);
 void mqtt_will_keep_birth(struct mqtt_session *s, struct str headers, struct str body);
 /* Is the message with this metadata a false will?  It is if its connection still exists here, or
  * belongs to a reachable broker. */
-bool mqtt_will_is_false(const struct mqtt_server *h, const struct mqtt_meta *meta);
+bool mqtt_will_is_false(const struct mqtt_server *mqtt, const struct mqtt_meta *meta);
 /* During a takeover, resolves the wills in `records` that the client's earlier brokers have left
  * behind.  A will is published if it has no delay or if `is_clean` ends the session; otherwise it
  * is discarded (MQTT-3.1.3-9).  Returns BUSY if the log cannot take a will now; the caller tries
  * again soon. */
-MUST_USE enum err mqtt_wills_resolve_old(struct mqtt_server *h, const struct record_set *records,
+MUST_USE enum err mqtt_wills_resolve_old(struct mqtt_server *mqtt, const struct record_set *records,
                                          bool is_clean);
 /* Publishes the will records that are due, and subtracts their number from the budget *left.
  * Returns false if some are left. */
-bool mqtt_wills_write(struct mqtt_server *h, uint32_t *left);
+bool mqtt_wills_write(struct mqtt_server *mqtt, uint32_t *left);
 /* Call this each second.  On the coordinator it sends the wills of lost brokers, and after a
  * partition it checks whether the wills of this broker's clients were sent. */
-void mqtt_wills_tick(struct mqtt_server *h);
+void mqtt_wills_tick(struct mqtt_server *mqtt);
 
 #endif

@@ -21,13 +21,13 @@ enum {
 /* ---- the rows, in the order of their keys ---- */
 
 static struct mqtt_session *
-find_or_make_session(struct mqtt_server *h, struct str client)
+find_or_make_session(struct mqtt_server *mqtt, struct str client)
 {
-    struct mqtt_session *s = mqtt_session_find(h, client);
-    if (s || !(s = mqtt_session_new(h, client)))
+    struct mqtt_session *s = mqtt_session_find(mqtt, client);
+    if (s || !(s = mqtt_session_new(mqtt, client)))
         return s;
     s->is_restored = true;
-    s->lsn         = server_lsn(h->server);
+    s->lsn         = server_lsn(mqtt->server);
     return s;
 }
 
@@ -101,9 +101,9 @@ restore_subscription(struct mqtt_session *s, struct str filter, struct str row)
 }
 
 void
-mqtt_server_set_orderly_stop(struct mqtt_server *h)
+mqtt_server_set_orderly_stop(struct mqtt_server *mqtt)
 {
-    h->saver.follows_orderly_stop = true;
+    mqtt->saver.follows_orderly_stop = true;
 }
 
 static void
@@ -145,21 +145,21 @@ restore_seen(struct mqtt_session *s, struct str row)
 void
 mqtt_server_restore_state(void *home, struct str key, struct str body)
 {
-    struct mqtt_server *h    = home;
+    struct mqtt_server *mqtt = home;
     uint8_t             kind = key.n > 0 ? key.p[0] : 0;
     struct str          rest = str_cut(key, 1, key.n);
     size_t              end  = str_index(rest, '\0');
     struct str          name = str_cut(rest, 0, end), filter = str_cut(rest, end + 1, rest.n);
     if (kind == SAVED_SHARE)
-        mqtt_share_restore(h, name, body);
+        mqtt_share_restore(mqtt, name, body);
     if (kind == SAVED_MEMBERSHIP)
-        mqtt_membership_restore(h, name, body);
+        mqtt_membership_restore(mqtt, name, body);
     if (kind == SAVED_SEARCH_LSN)
-        h->saver.received_lsn = mqtt_field_get(&body);
+        mqtt->saver.received_lsn = mqtt_field_get(&body);
     if (kind == SAVED_DELETION)
-        mqtt_records_restore_deletion(h, name);
+        mqtt_records_restore_deletion(mqtt, name);
     struct mqtt_session *s = kind == SAVED_SESSION || kind == SAVED_WILL || kind == SAVED_SEEN
-                                 ? find_or_make_session(h, name)
+                                 ? find_or_make_session(mqtt, name)
                                  : NULL;
     if (!s)
         return;
@@ -176,19 +176,19 @@ mqtt_server_restore_state(void *home, struct str key, struct str body)
 /* ---- QoS 2 publishes in the log ---- */
 
 uint64_t
-mqtt_server_scan_from(const struct mqtt_server *h, struct str *text)
+mqtt_server_scan_from(const struct mqtt_server *mqtt, struct str *text)
 {
     *text = STR(MQTT_QOS2_MARKER);
-    return h->saver.received_lsn;
+    return mqtt->saver.received_lsn;
 }
 
 void
 mqtt_server_restore_publish(void *home, uint64_t lsn, struct str headers)
 {
-    struct mqtt_server *h = home;
+    struct mqtt_server *mqtt = home;
     struct mqtt_meta    meta;
-    headers_read(headers, &h->text, &meta);
-    struct mqtt_session *s = mqtt_session_find_by_hash(h, meta.publisher);
+    headers_read(headers, &mqtt->text, &meta);
+    struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, meta.publisher);
     if (s && meta.qos == 2 && meta.id != 0 && lsn >= s->pubrel_scan_lsn)
         mqtt_set_awaiting_pubrel(s, meta.id, true);
 }
@@ -254,15 +254,15 @@ start_session_timers(struct mqtt_session *s)
 }
 
 void
-mqtt_server_finish_restore(struct mqtt_server *h)
+mqtt_server_finish_restore(struct mqtt_server *mqtt)
 {
     size_t at = 0;
-    for (struct mqtt_session *s; (s = map_next(&h->sessions, &at));)
+    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
         start_session_timers(s);
-    mqtt_shares_drop_empty(h);
-    mqtt_memberships_sample(h);
-    mqtt_records_reconcile(h);
-    h->wills.start_stamp = server_stamp(h->server);
-    if (h->sessions.count > 0)
-        tracef(TRACE_INFO, "%zu MQTT sessions continue", h->sessions.count);
+    mqtt_shares_drop_empty(mqtt);
+    mqtt_memberships_sample(mqtt);
+    mqtt_records_reconcile(mqtt);
+    mqtt->wills.start_stamp = server_stamp(mqtt->server);
+    if (mqtt->sessions.count > 0)
+        tracef(TRACE_INFO, "%zu MQTT sessions continue", mqtt->sessions.count);
 }

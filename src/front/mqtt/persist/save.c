@@ -76,7 +76,7 @@ mqtt_field_get_text(struct str *from)
 
 /* ---- scheduling ---- */
 
-static void write_batch(struct mqtt_server *h);
+static void write_batch(struct mqtt_server *mqtt);
 static void release_all(struct mqtt_saver *n);
 
 static void
@@ -86,49 +86,49 @@ on_due(void *ctx)
 }
 
 static void
-set_timer(struct mqtt_server *h, struct mono at)
+set_timer(struct mqtt_server *mqtt, struct mono at)
 {
-    struct mqtt_saver *n = &h->saver;
+    struct mqtt_saver *n = &mqtt->saver;
     if (!n->sent && !n->is_stopping && (n->timer.slot == 0 || at.ms < n->timer.at.ms))
-        server_timer(h->server, &n->timer, at);
+        server_timer(mqtt->server, &n->timer, at);
 }
 
 static void
-schedule_later(struct mqtt_server *h)
+schedule_later(struct mqtt_server *mqtt)
 {
-    struct mono now = server_now(h->server);
-    if (h->saver.later_at.ms == MONO_NEVER.ms)
-        h->saver.later_at = mono_after(now, LATER_MS);
-    set_timer(h, h->saver.next.n > NEXT_BYTES_MAX ? now : h->saver.later_at);
+    struct mono now = server_now(mqtt->server);
+    if (mqtt->saver.later_at.ms == MONO_NEVER.ms)
+        mqtt->saver.later_at = mono_after(now, LATER_MS);
+    set_timer(mqtt, mqtt->saver.next.n > NEXT_BYTES_MAX ? now : mqtt->saver.later_at);
 }
 
 static void
-add_row(struct mqtt_server *h, enum local_state_kind kind, struct str key, struct str body)
+add_row(struct mqtt_server *mqtt, enum local_state_kind kind, struct str key, struct str body)
 {
-    local_state_add(&h->saver.next, &(struct local_state){kind, key, body});
-    schedule_later(h);
+    local_state_add(&mqtt->saver.next, &(struct local_state){kind, key, body});
+    schedule_later(mqtt);
 }
 
 void
 mqtt_save_later(struct mqtt_session *s)
 {
-    struct mqtt_server *h = server_mqtt(s->server);
+    struct mqtt_server *mqtt = server_mqtt(s->server);
     if (s->expiry_s == 0 || !list_is_empty(&s->save_link))
         return;
-    list_push_back(&h->saver.later, &s->save_link);
-    schedule_later(h);
+    list_push_back(&mqtt->saver.later, &s->save_link);
+    schedule_later(mqtt);
 }
 
 void
 mqtt_save_await_commit(struct mqtt_session *s)
 {
-    struct mqtt_server *h = server_mqtt(s->server);
-    if (s->is_save_urgent || h->saver.has_failed)
+    struct mqtt_server *mqtt = server_mqtt(s->server);
+    if (s->is_save_urgent || mqtt->saver.has_failed)
         return;
     s->is_save_urgent = true;
     list_remove(&s->save_link);
-    list_push_back(&h->saver.now, &s->save_link);
-    set_timer(h, server_now(h->server));
+    list_push_back(&mqtt->saver.now, &s->save_link);
+    set_timer(mqtt, server_now(mqtt->server));
 }
 
 void
@@ -221,9 +221,9 @@ put_flights(struct buf *b, const struct mqtt_session *s)
 /* Saves the vector of a session that resumes by its vector, and deletes that row once the lsn in
  * the main row is enough. */
 static void
-save_seen(struct mqtt_server *h, struct mqtt_session *s)
+save_seen(struct mqtt_server *mqtt, struct mqtt_session *s)
 {
-    struct buf *b = &h->saver.body;
+    struct buf *b = &mqtt->saver.body;
     mqtt_session_update_seen(s);
     if (!s->resumes_by_vector && !s->has_saved_seen)
         return;
@@ -234,26 +234,26 @@ save_seen(struct mqtt_server *h, struct mqtt_session *s)
         mqtt_field_put(b, s->seen.at[i].seq);
     }
     s->has_saved_seen = s->resumes_by_vector;
-    local_state_add(&h->saver.next,
+    local_state_add(&mqtt->saver.next,
                     &(struct local_state){s->has_saved_seen ? LOCAL_STATE_PUT : LOCAL_STATE_DROP,
-                                          make_key(&h->saver, SAVED_SEEN, s->client, STR("")),
+                                          make_key(&mqtt->saver, SAVED_SEEN, s->client, STR("")),
                                           s->has_saved_seen ? buf_str(b) : STR("")});
 }
 
 static void
-save_session(struct mqtt_server *h, struct mqtt_session *s)
+save_session(struct mqtt_server *mqtt, struct mqtt_session *s)
 {
-    struct buf *b = &h->saver.body;
+    struct buf *b = &mqtt->saver.body;
     if (s->expiry_s == 0)
         return;
-    save_seen(h, s);
+    save_seen(mqtt, s);
     buf_reset(b);
     mqtt_field_put(b, SAVED_SESSION_FORMAT);
     mqtt_field_put(b, s->id);
     mqtt_field_put(b, s->expiry_s);
     mqtt_field_put(b, s->conn || s->left_at.ms < 0 ? 0 : (uint64_t)s->left_at.ms);
     mqtt_field_put(b, resume_lsn(s));
-    mqtt_field_put(b, server_lsn(h->server));
+    mqtt_field_put(b, server_lsn(mqtt->server));
     mqtt_field_put(b, s->flights.id_last);
     mqtt_field_put(b, (s->has_no_local ? SESSION_NO_LOCAL : 0u) |
                           (s->subscriptions.retained_count > 0 ? SESSION_RESENDS_RETAINED : 0u) |
@@ -265,9 +265,9 @@ save_session(struct mqtt_server *h, struct mqtt_session *s)
         mqtt_field_put_text(b, s->resend_filters.at[i]->filter);
     mqtt_field_put(b, s->stamp);
     mqtt_field_put_text(b, mqtt_owner_name(&s->owner));
-    local_state_add(&h->saver.next,
+    local_state_add(&mqtt->saver.next,
                     &(struct local_state){LOCAL_STATE_PUT,
-                                          make_key(&h->saver, SAVED_SESSION, s->client, STR("")),
+                                          make_key(&mqtt->saver, SAVED_SESSION, s->client, STR("")),
                                           buf_str(b)});
     s->is_saved = true;
 }
@@ -275,16 +275,17 @@ save_session(struct mqtt_server *h, struct mqtt_session *s)
 void
 mqtt_save_drop_session(struct mqtt_session *s)
 {
-    struct mqtt_server *h = server_mqtt(s->server);
+    struct mqtt_server *mqtt = server_mqtt(s->server);
     list_remove(&s->save_link);
     if (!s->is_saved)
         return;
     if (s->has_saved_seen)
-        add_row(h, LOCAL_STATE_DROP, make_key(&h->saver, SAVED_SEEN, s->client, STR("")), STR(""));
-    add_row(h, LOCAL_STATE_DROP_ALL, make_key(&h->saver, SAVED_SESSION, s->client, STR("")),
+        add_row(mqtt, LOCAL_STATE_DROP, make_key(&mqtt->saver, SAVED_SEEN, s->client, STR("")),
+                STR(""));
+    add_row(mqtt, LOCAL_STATE_DROP_ALL, make_key(&mqtt->saver, SAVED_SESSION, s->client, STR("")),
             STR(""));
     /* At once: the client may have ended the session, and relies on that. */
-    set_timer(h, server_now(h->server));
+    set_timer(mqtt, server_now(mqtt->server));
 }
 
 /* ---- the other rows ---- */
@@ -292,8 +293,8 @@ mqtt_save_drop_session(struct mqtt_session *s)
 void
 mqtt_save_subscription(struct mqtt_session *s, const struct subscription *w)
 {
-    struct mqtt_server *h = server_mqtt(s->server);
-    struct buf         *b = &h->saver.body;
+    struct mqtt_server *mqtt = server_mqtt(s->server);
+    struct buf         *b    = &mqtt->saver.body;
     if (s->expiry_s == 0)
         return;
     buf_reset(b);
@@ -303,7 +304,7 @@ mqtt_save_subscription(struct mqtt_session *s, const struct subscription *w)
     mqtt_field_put(b, w->id);
     mqtt_field_put(b, w->lsn);
     mqtt_field_put_text(b, w->history ? str_of(w->history) : STR(""));
-    add_row(h, LOCAL_STATE_PUT, make_key(&h->saver, SAVED_SESSION, s->client, w->filter),
+    add_row(mqtt, LOCAL_STATE_PUT, make_key(&mqtt->saver, SAVED_SESSION, s->client, w->filter),
             buf_str(b));
     mqtt_save_now(s);
 }
@@ -311,19 +312,20 @@ mqtt_save_subscription(struct mqtt_session *s, const struct subscription *w)
 void
 mqtt_save_drop_subscription(struct mqtt_session *s, struct str filter)
 {
-    struct mqtt_server *h = server_mqtt(s->server);
+    struct mqtt_server *mqtt = server_mqtt(s->server);
     if (s->expiry_s == 0)
         return;
-    add_row(h, LOCAL_STATE_DROP, make_key(&h->saver, SAVED_SESSION, s->client, filter), STR(""));
+    add_row(mqtt, LOCAL_STATE_DROP, make_key(&mqtt->saver, SAVED_SESSION, s->client, filter),
+            STR(""));
     mqtt_save_now(s);
 }
 
 void
 mqtt_save_will(struct mqtt_session *s)
 {
-    struct mqtt_server       *h = server_mqtt(s->server);
-    struct buf               *b = &h->saver.body;
-    const struct stored_will *w = s->will;
+    struct mqtt_server       *mqtt = server_mqtt(s->server);
+    struct buf               *b    = &mqtt->saver.body;
+    const struct stored_will *w    = s->will;
     buf_reset(b);
     mqtt_field_put(b, w->delay_s);
     mqtt_field_put_text(b, w->topic);
@@ -331,91 +333,93 @@ mqtt_save_will(struct mqtt_session *s)
     mqtt_field_put_text(b, w->body);
     mqtt_field_put_text(b, w->user);
     mqtt_field_put(b, SAVED_WILL_IS_CURRENT);
-    add_row(h, LOCAL_STATE_PUT, make_key(&h->saver, SAVED_WILL, s->client, STR("")), buf_str(b));
+    add_row(mqtt, LOCAL_STATE_PUT, make_key(&mqtt->saver, SAVED_WILL, s->client, STR("")),
+            buf_str(b));
     s->has_saved_will = true;
 }
 
 void
 mqtt_save_drop_will(struct mqtt_session *s, bool is_sent)
 {
-    struct mqtt_server *h = server_mqtt(s->server);
+    struct mqtt_server *mqtt = server_mqtt(s->server);
     if (!s->has_saved_will)
         return;
     s->has_saved_will = false;
-    add_row(h, LOCAL_STATE_DROP, make_key(&h->saver, SAVED_WILL, s->client, STR("")), STR(""));
+    add_row(mqtt, LOCAL_STATE_DROP, make_key(&mqtt->saver, SAVED_WILL, s->client, STR("")),
+            STR(""));
     if (!is_sent)
-        set_timer(h, server_now(h->server));
+        set_timer(mqtt, server_now(mqtt->server));
 }
 
 void
-mqtt_save_share(struct mqtt_server *h, struct mqtt_share *share)
+mqtt_save_share(struct mqtt_server *mqtt, struct mqtt_share *share)
 {
     if (!list_is_empty(&share->save_link))
         return;
-    list_push_back(&h->saver.shares, &share->save_link);
-    schedule_later(h);
+    list_push_back(&mqtt->saver.shares, &share->save_link);
+    schedule_later(mqtt);
 }
 
 void
-mqtt_save_drop_share(struct mqtt_server *h, struct str name)
+mqtt_save_drop_share(struct mqtt_server *mqtt, struct str name)
 {
-    add_row(h, LOCAL_STATE_DROP, make_key(&h->saver, SAVED_SHARE, name, STR("")), STR(""));
+    add_row(mqtt, LOCAL_STATE_DROP, make_key(&mqtt->saver, SAVED_SHARE, name, STR("")), STR(""));
 }
 
 void
-mqtt_save_membership(struct mqtt_server *h, struct str share, struct str body)
+mqtt_save_membership(struct mqtt_server *mqtt, struct str share, struct str body)
 {
-    add_row(h, body.n > 0 ? LOCAL_STATE_PUT : LOCAL_STATE_DROP,
-            make_key(&h->saver, SAVED_MEMBERSHIP, share, STR("")), body);
-    set_timer(h, server_now(h->server)); /* at once: no broker announces this change again */
+    add_row(mqtt, body.n > 0 ? LOCAL_STATE_PUT : LOCAL_STATE_DROP,
+            make_key(&mqtt->saver, SAVED_MEMBERSHIP, share, STR("")), body);
+    set_timer(mqtt, server_now(mqtt->server)); /* at once: no broker announces this change again */
 }
 
 void
-mqtt_save_deletion(struct mqtt_server *h, struct str line, bool is_published)
+mqtt_save_deletion(struct mqtt_server *mqtt, struct str line, bool is_published)
 {
-    add_row(h, is_published ? LOCAL_STATE_DROP : LOCAL_STATE_PUT,
-            make_key(&h->saver, SAVED_DELETION, line, STR("")), STR(""));
+    add_row(mqtt, is_published ? LOCAL_STATE_DROP : LOCAL_STATE_PUT,
+            make_key(&mqtt->saver, SAVED_DELETION, line, STR("")), STR(""));
 }
 
 static void
-save_shares(struct mqtt_server *h)
+save_shares(struct mqtt_server *mqtt)
 {
-    LIST_EACH(at, &h->saver.shares)
+    LIST_EACH(at, &mqtt->saver.shares)
     {
         struct mqtt_share *share = LIST_OF(at, struct mqtt_share, save_link);
-        struct buf        *b     = &h->saver.body;
+        struct buf        *b     = &mqtt->saver.body;
         list_remove(at);
         buf_reset(b);
         mqtt_share_encode(share, b);
         share->is_saved = true;
-        local_state_add(&h->saver.next,
+        local_state_add(&mqtt->saver.next,
                         &(struct local_state){
-                            LOCAL_STATE_PUT, make_key(&h->saver, SAVED_SHARE, share->name, STR("")),
-                            buf_str(b)});
+                            LOCAL_STATE_PUT,
+                            make_key(&mqtt->saver, SAVED_SHARE, share->name, STR("")), buf_str(b)});
     }
 }
 
 /* ---- the scan for QoS 2 publishes ---- */
 
 static void
-save_search_lsn(struct mqtt_server *h, uint64_t lsn)
+save_search_lsn(struct mqtt_server *mqtt, uint64_t lsn)
 {
-    buf_reset(&h->saver.body);
-    mqtt_field_put(&h->saver.body, lsn);
-    h->saver.received_lsn = lsn;
-    local_state_add(&h->saver.next,
-                    &(struct local_state){LOCAL_STATE_PUT,
-                                          make_key(&h->saver, SAVED_SEARCH_LSN, STR(""), STR("")),
-                                          buf_str(&h->saver.body)});
+    buf_reset(&mqtt->saver.body);
+    mqtt_field_put(&mqtt->saver.body, lsn);
+    mqtt->saver.received_lsn = lsn;
+    local_state_add(&mqtt->saver.next,
+                    &(struct local_state){
+                        LOCAL_STATE_PUT, make_key(&mqtt->saver, SAVED_SEARCH_LSN, STR(""), STR("")),
+                        buf_str(&mqtt->saver.body)});
 }
 
 void
 mqtt_save_on_qos2_publish(struct mqtt_session *s)
 {
-    struct mqtt_server *h = server_mqtt(s->server);
-    h->saver.received_at  = server_now(h->server);
-    if (h->saver.received_lsn == 0)
-        save_search_lsn(h, server_lsn(h->server));
+    struct mqtt_server *mqtt = server_mqtt(s->server);
+    mqtt->saver.received_at  = server_now(mqtt->server);
+    if (mqtt->saver.received_lsn == 0)
+        save_search_lsn(mqtt, server_lsn(mqtt->server));
     else if (s->is_saved)
         return;
     mqtt_save_now(s);
@@ -424,12 +428,13 @@ mqtt_save_on_qos2_publish(struct mqtt_session *s)
 /* When all sessions are saved, their rows have the identifiers of all earlier publishes, so the
  * scan can begin at the end of the log.  After RECEIVED_IDLE_S without QoS 2, no scan is needed. */
 static void
-advance_search_lsn(struct mqtt_server *h)
+advance_search_lsn(struct mqtt_server *mqtt)
 {
-    struct mqtt_saver *n    = &h->saver;
+    struct mqtt_saver *n    = &mqtt->saver;
     struct mono        idle = mono_after(n->received_at, RECEIVED_IDLE_S * UINT64_C(1000));
     if (n->received_lsn > 0 && list_is_empty(&n->later))
-        save_search_lsn(h, mono_reached(server_now(h->server), idle) ? 0 : server_lsn(h->server));
+        save_search_lsn(
+            mqtt, mono_reached(server_now(mqtt->server), idle) ? 0 : server_lsn(mqtt->server));
 }
 
 /* ---- writing a batch ---- */
@@ -447,10 +452,10 @@ hold_until_commit(struct mqtt_session *s)
 
 /* Adds the rows of the urgent sessions to `next`, and those of the others if they are due. */
 static void
-gather_batch(struct mqtt_server *h)
+gather_batch(struct mqtt_server *mqtt)
 {
-    struct mqtt_saver *n = &h->saver;
-    bool     is_later    = n->is_stopping || mono_reached(server_now(h->server), n->later_at);
+    struct mqtt_saver *n = &mqtt->saver;
+    bool     is_later    = n->is_stopping || mono_reached(server_now(mqtt->server), n->later_at);
     uint32_t left        = n->is_stopping ? UINT32_MAX : NOW_MAX;
     LIST_EACH(at, &n->now)
     {
@@ -461,7 +466,7 @@ gather_batch(struct mqtt_server *h)
         if (left-- == 0)
             return;
         hold_until_commit(s);
-        save_session(h, s);
+        save_session(mqtt, s);
         list_remove(at);
         list_push_back(&n->writing, &s->commit_link);
         s->is_save_urgent = false;
@@ -477,12 +482,12 @@ gather_batch(struct mqtt_server *h)
         if (left-- == 0)
             return; /* the rest stays due, and goes into the next batch */
         list_remove(at);
-        save_session(h, LIST_OF(at, struct mqtt_session, save_link));
+        save_session(mqtt, LIST_OF(at, struct mqtt_session, save_link));
     }
-    save_shares(h);
+    save_shares(mqtt);
     if (!is_later)
         return;
-    advance_search_lsn(h);
+    advance_search_lsn(mqtt);
     n->later_at = MONO_NEVER;
 }
 
@@ -499,11 +504,11 @@ take_batch(struct mqtt_saver *n)
 }
 
 static void
-write_batch(struct mqtt_server *h)
+write_batch(struct mqtt_server *mqtt)
 {
-    struct mqtt_saver *n = &h->saver;
+    struct mqtt_saver *n = &mqtt->saver;
     if (!n->sent) {
-        gather_batch(h);
+        gather_batch(mqtt);
         if (n->next.n == 0) { /* an earlier batch has written everything */
             release_all(n);
             return;
@@ -511,16 +516,16 @@ write_batch(struct mqtt_server *h)
         n->sent = take_batch(n);
     }
     blob_keep(n->sent);
-    server_note(h->server, n->sent);
+    server_save_state(mqtt->server, n->sent);
 }
 
 void
-mqtt_server_save_all(struct mqtt_server *h)
+mqtt_server_save_all(struct mqtt_server *mqtt)
 {
-    h->saver.is_stopping = true;
-    gather_batch(h);
-    if (h->saver.next.n > 0)
-        server_note(h->server, take_batch(&h->saver));
+    mqtt->saver.is_stopping = true;
+    gather_batch(mqtt);
+    if (mqtt->saver.next.n > 0)
+        server_save_state(mqtt->server, take_batch(&mqtt->saver));
 }
 
 /* ---- holding back output ---- */
@@ -647,13 +652,13 @@ release_all(struct mqtt_saver *n)
 void
 mqtt_save_on_replica_done(struct mqtt_session *s)
 {
-    struct mqtt_server *h = server_mqtt(s->server);
-    s->replica.serial     = 0;
+    struct mqtt_server *mqtt = server_mqtt(s->server);
+    s->replica.serial        = 0;
     if (s->is_saving || list_is_empty(&s->commit_link))
         return;
     release_output(s);
     if (s->is_save_urgent)
-        set_timer(h, server_now(h->server));
+        set_timer(mqtt, server_now(mqtt->server));
 }
 
 /* The disk has failed: releases the waiting clients, whose sessions are saved later. */
@@ -671,10 +676,10 @@ release_unsaved(struct mqtt_saver *n)
 }
 
 void
-mqtt_server_on_saved(struct mqtt_server *h, enum err err)
+mqtt_server_on_saved(struct mqtt_server *mqtt, enum err err)
 {
-    struct mqtt_saver *n   = &h->saver;
-    struct mono        now = server_now(h->server);
+    struct mqtt_saver *n   = &mqtt->saver;
+    struct mono        now = server_now(mqtt->server);
     if (n->is_stopping)
         return;
     if (err != ERR_OK && !n->has_failed)
@@ -687,23 +692,23 @@ mqtt_server_on_saved(struct mqtt_server *h, enum err err)
     release_all(n);
     if (err != ERR_OK) {
         release_unsaved(n);
-        server_timer(h->server, &n->timer, mono_after(now, RETRY_MS));
+        server_timer(mqtt->server, &n->timer, mono_after(now, RETRY_MS));
         return;
     }
     blob_drop(n->sent);
     n->sent = NULL;
     if (!list_is_empty(&n->now))
-        set_timer(h, now);
+        set_timer(mqtt, now);
     else if (n->next.n > 0 || !list_is_empty(&n->later) || !list_is_empty(&n->shares))
-        schedule_later(h);
+        schedule_later(mqtt);
 }
 
 /* ---- setup ---- */
 
 void
-mqtt_saver_init(struct mqtt_server *h)
+mqtt_saver_init(struct mqtt_server *mqtt)
 {
-    struct mqtt_saver *n = &h->saver;
+    struct mqtt_saver *n = &mqtt->saver;
     list_init(&n->later);
     list_init(&n->now);
     list_init(&n->writing);
@@ -712,13 +717,13 @@ mqtt_saver_init(struct mqtt_server *h)
     buf_init(&n->key, 0);
     buf_init(&n->body, 0);
     n->later_at = MONO_NEVER;
-    n->timer    = (struct loop_timer){.fire = on_due, .ctx = h};
+    n->timer    = (struct loop_timer){.fire = on_due, .ctx = mqtt};
 }
 
 void
-mqtt_saver_fini(struct mqtt_server *h)
+mqtt_saver_fini(struct mqtt_server *mqtt)
 {
-    struct mqtt_saver *n = &h->saver;
+    struct mqtt_saver *n = &mqtt->saver;
     blob_drop(n->sent);
     buf_fini(&n->next);
     buf_fini(&n->key);

@@ -110,8 +110,8 @@ struct mqtt_saver {
     bool follows_orderly_stop;
 };
 
-void mqtt_saver_init(struct mqtt_server *h);
-void mqtt_saver_fini(struct mqtt_server *h);
+void mqtt_saver_init(struct mqtt_server *mqtt);
+void mqtt_saver_fini(struct mqtt_server *mqtt);
 
 /* Schedules the session's main row to be written soon.  The client does not wait.  Like
  * mqtt_save_now(), this does nothing for a session that ends with its connection. */
@@ -123,7 +123,7 @@ void mqtt_save_now(struct mqtt_session *s);
  * the deletion of the client's previous session.  This works for any expiry interval. */
 void mqtt_save_await_commit(struct mqtt_session *s);
 /* Schedules the share's position to be written soon. */
-void mqtt_save_share(struct mqtt_server *h, struct mqtt_share *share);
+void mqtt_save_share(struct mqtt_server *mqtt, struct mqtt_share *share);
 /* Saves a new or changed subscription.  The client waits, as with mqtt_save_now(). */
 void mqtt_save_subscription(struct mqtt_session *s, const struct subscription *w);
 /* Deletes the row of the subscription with this filter.  The client waits, as with
@@ -139,12 +139,12 @@ void mqtt_save_drop_will(struct mqtt_session *s, bool is_sent);
  * freed. */
 void mqtt_save_drop_session(struct mqtt_session *s);
 /* Deletes the row of the share `name`, which has ended. */
-void mqtt_save_drop_share(struct mqtt_server *h, struct str name);
+void mqtt_save_drop_share(struct mqtt_server *mqtt, struct str name);
 /* Saves `body`, the encoded membership of a share, at once.  An empty body deletes the row. */
-void mqtt_save_membership(struct mqtt_server *h, struct str share, struct str body);
+void mqtt_save_membership(struct mqtt_server *mqtt, struct str share, struct str body);
 /* Saves a record deletion that the other brokers have yet to learn of; `line` is its header line.
  * With `is_published`, the deletion is safely in the log, and its row is deleted. */
-void mqtt_save_deletion(struct mqtt_server *h, struct str line, bool is_published);
+void mqtt_save_deletion(struct mqtt_server *mqtt, struct str line, bool is_published);
 /* Call this for each QoS 2 publish of the client.  It makes sure that the next start finds the
  * session and scans the log from before this message.  The client waits only if either is not saved
  * yet. */

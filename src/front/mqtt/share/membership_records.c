@@ -32,21 +32,21 @@ is_any(const void *value, const void *key)
 }
 
 const char *
-mqtt_origin(const struct mqtt_server *h, uint64_t id)
+mqtt_origin(const struct mqtt_server *mqtt, uint64_t id)
 {
-    return map_find(&h->memberships.origins, id, is_any, NULL);
+    return map_find(&mqtt->memberships.origins, id, is_any, NULL);
 }
 
 uint64_t
-mqtt_remember_origin(struct mqtt_server *h, struct str origin)
+mqtt_remember_origin(struct mqtt_server *mqtt, struct str origin)
 {
     uint64_t id = hash64(origin);
-    if (mqtt_origin(h, id))
+    if (mqtt_origin(mqtt, id))
         return id;
     char *copy = mem_new(origin.n + 1);
     if (origin.n > 0)
         memcpy(copy, origin.p, origin.n);
-    map_add(&h->memberships.origins, id, copy);
+    map_add(&mqtt->memberships.origins, id, copy);
     return id;
 }
 
@@ -57,16 +57,16 @@ is_named(const void *membership, const void *share)
 }
 
 static struct mqtt_membership *
-find_or_make(struct mqtt_server *h, struct str share)
+find_or_make(struct mqtt_server *mqtt, struct str share)
 {
-    struct mqtt_membership *t = map_find(&h->memberships.all, hash64(share), is_named, &share);
+    struct mqtt_membership *t = map_find(&mqtt->memberships.all, hash64(share), is_named, &share);
     if (t)
         return t;
     t = mem_new(sizeof *t + share.n);
     memcpy(t + 1, share.p, share.n);
     t->share = (struct str){(const uint8_t *)(t + 1), share.n};
     list_init(&t->due);
-    map_add(&h->memberships.all, hash64(share), t);
+    map_add(&mqtt->memberships.all, hash64(share), t);
     return t;
 }
 
@@ -156,11 +156,11 @@ count_connected(const struct mqtt_share *s)
 }
 
 static void
-write_soon(struct mqtt_server *h, struct mqtt_membership *t)
+write_soon(struct mqtt_server *mqtt, struct mqtt_membership *t)
 {
     if (list_is_empty(&t->due))
-        list_push_back(&h->memberships.due, &t->due);
-    mqtt_records_schedule(h);
+        list_push_back(&mqtt->memberships.due, &t->due);
+    mqtt_records_schedule(mqtt);
 }
 
 /* ---- writing records ---- */
@@ -187,10 +187,10 @@ write_finished(const struct server *s, struct buf *body, const struct vector *fi
 /* Writes the header line of a record about `broker` to h->text, and the start of its body to
  * h->payload.  `end` is the suffix of the key. */
 static void
-begin_record(struct mqtt_server *h, const struct mqtt_membership *t, struct str broker,
+begin_record(struct mqtt_server *mqtt, const struct mqtt_membership *t, struct str broker,
              const char *end)
 {
-    struct buf *line = &h->text, *body = &h->payload;
+    struct buf *line = &mqtt->text, *body = &mqtt->payload;
     buf_reset(line);
     buf_reset(body);
     render(line, STR(RECORD_LINE));
@@ -206,26 +206,26 @@ begin_record(struct mqtt_server *h, const struct mqtt_membership *t, struct str 
 /* Publishes a change of this broker, or of a lost one.  Returns false if the log cannot take it
  * now. */
 static bool
-publish_members(struct mqtt_server *h, const struct mqtt_membership *t, struct str broker,
+publish_members(struct mqtt_server *mqtt, const struct mqtt_membership *t, struct str broker,
                 uint32_t members, uint32_t sessions, const struct vector *finished)
 {
-    begin_record(h, t, broker, "");
-    render(&h->payload, STR(",\"members\":"));
-    render_u64(&h->payload, members);
-    render(&h->payload, STR(",\"sessions\":"));
-    render_u64(&h->payload, sessions);
-    write_finished(h->server, &h->payload, finished);
-    return mqtt_records_publish(h, buf_str(&h->text), buf_str(&h->payload));
+    begin_record(mqtt, t, broker, "");
+    render(&mqtt->payload, STR(",\"members\":"));
+    render_u64(&mqtt->payload, members);
+    render(&mqtt->payload, STR(",\"sessions\":"));
+    render_u64(&mqtt->payload, sessions);
+    write_finished(mqtt->server, &mqtt->payload, finished);
+    return mqtt_records_publish(mqtt, buf_str(&mqtt->text), buf_str(&mqtt->payload));
 }
 
 /* Publishes how far this broker has finished its part of the messages. */
 static bool
-publish_progress(struct mqtt_server *h, const struct mqtt_membership *t,
+publish_progress(struct mqtt_server *mqtt, const struct mqtt_membership *t,
                  const struct vector *finished)
 {
-    begin_record(h, t, server_origin(h->server), PROGRESS_SUFFIX);
-    write_finished(h->server, &h->payload, finished);
-    return mqtt_records_publish(h, buf_str(&h->text), buf_str(&h->payload));
+    begin_record(mqtt, t, server_origin(mqtt->server), PROGRESS_SUFFIX);
+    write_finished(mqtt->server, &mqtt->payload, finished);
+    return mqtt_records_publish(mqtt, buf_str(&mqtt->text), buf_str(&mqtt->payload));
 }
 
 /* ---- local members ---- */
@@ -234,15 +234,15 @@ publish_progress(struct mqtt_server *h, const struct mqtt_membership *t,
  * before a restart, so the broker first announces 0 members with its last published progress.
  * Returns NULL if records cannot be written now. */
 static struct mqtt_membership *
-attach_share(struct mqtt_server *h, struct mqtt_share *s)
+attach_share(struct mqtt_server *mqtt, struct mqtt_share *s)
 {
-    struct mqtt_membership         *t = find_or_make(h, s->name);
-    const struct membership_broker *b = membership_get_broker(&t->membership, own_id(h->server));
-    if (!server_may_promise(h->server))
+    struct mqtt_membership         *t = find_or_make(mqtt, s->name);
+    const struct membership_broker *b = membership_get_broker(&t->membership, own_id(mqtt->server));
+    if (!server_may_promise(mqtt->server))
         return NULL;
     default_finished(t, b->id);
     if (membership_member_count(&t->membership, b->id) > 0 &&
-        !publish_members(h, t, server_origin(h->server), 0, s->count, &t->finished))
+        !publish_members(mqtt, t, server_origin(mqtt->server), 0, s->count, &t->finished))
         return NULL;
     if (b->change_count > 0)
         mqtt_share_skip_to_end(s);
@@ -255,21 +255,21 @@ attach_share(struct mqtt_server *h, struct mqtt_share *s)
 void
 mqtt_membership_update(struct mqtt_share *s)
 {
-    struct mqtt_server *h       = server_mqtt(s->server);
+    struct mqtt_server *mqtt    = server_mqtt(s->server);
     uint32_t            members = count_connected(s);
     if (s->is_work || (!s->membership && !server_has_others(s->server)))
         return;
-    struct mqtt_membership *t = s->membership ? s->membership : attach_share(h, s);
+    struct mqtt_membership *t = s->membership ? s->membership : attach_share(mqtt, s);
     if (!t || (members == t->members && s->count == t->sessions))
         return;
     if (members == 0 && t->members > 0 &&
-        membership_member_count(&t->membership, own_id(h->server)) == 0)
+        membership_member_count(&t->membership, own_id(mqtt->server)) == 0)
         return; /* wait for the record of the first member, which may bring a backlog */
     if (members == 0 && (t->members > 0 || t->sessions == UINT32_MAX) && !release_backlog(t, s))
         return; /* the backlog stays here, and waits for local members */
     t->members  = members;
     t->sessions = s->count;
-    write_soon(h, t);
+    write_soon(mqtt, t);
 }
 
 void
@@ -288,14 +288,14 @@ mqtt_membership_detach(struct mqtt_share *s)
 /* Sets t->finished for a broker that gets its first member.  The vector must cover neither new
  * messages nor those that departed brokers have left unfinished. */
 static void
-init_finished(struct mqtt_server *h, struct mqtt_membership *t)
+init_finished(struct mqtt_server *mqtt, struct mqtt_membership *t)
 {
     struct membership        now;
     struct scan_start        start;
     struct membership_change change = {.stamp = UINT64_MAX - 1, .members = t->members};
     membership_copy(&now, &t->membership);
-    membership_add_change(&now, own_id(h->server), &change);
-    set_vector(&t->finished, server_vector(h->server));
+    membership_add_change(&now, own_id(mqtt->server), &change);
+    set_vector(&t->finished, server_vector(mqtt->server));
     membership_find_scan_start(&t->membership, &now, &change, &start);
     if (start.is_known)
         membership_lower_vector(&t->finished, &start.behind, false);
@@ -304,20 +304,21 @@ init_finished(struct mqtt_server *h, struct mqtt_membership *t)
 }
 
 bool
-mqtt_memberships_write(struct mqtt_server *h)
+mqtt_memberships_write(struct mqtt_server *mqtt)
 {
-    LIST_EACH(at, &h->memberships.due)
+    LIST_EACH(at, &mqtt->memberships.due)
     {
         struct mqtt_membership *t = LIST_OF(at, struct mqtt_membership, due);
-        if (t->members > 0 && membership_member_count(&t->membership, own_id(h->server)) == 0)
-            init_finished(h, t);
-        default_finished(t, own_id(h->server));
+        if (t->members > 0 && membership_member_count(&t->membership, own_id(mqtt->server)) == 0)
+            init_finished(mqtt, t);
+        default_finished(t, own_id(mqtt->server));
         if (t->members == 0 && !t->has_announced &&
-            membership_get_broker(&t->membership, own_id(h->server))->change_count == 0) {
+            membership_get_broker(&t->membership, own_id(mqtt->server))->change_count == 0) {
             list_remove(at);
             continue;
         }
-        if (!publish_members(h, t, server_origin(h->server), t->members, t->sessions, &t->finished))
+        if (!publish_members(mqtt, t, server_origin(mqtt->server), t->members, t->sessions,
+                             &t->finished))
             return false;
         t->has_announced = true;
         t->ticks         = 0;
@@ -347,7 +348,7 @@ first_above(const struct mqtt_memberships *all, uint64_t stamp)
 /* Queues the backlog scan for a new change, or merges it into the last scan if the queue is
  * full. */
 static void
-add_scan(struct mqtt_server *h, struct mqtt_membership *t, const struct membership *before,
+add_scan(struct mqtt_server *mqtt, struct mqtt_membership *t, const struct membership *before,
          const struct membership_change *change)
 {
     struct backlog_scan *d =
@@ -356,7 +357,7 @@ add_scan(struct mqtt_server *h, struct mqtt_membership *t, const struct membersh
     struct vector     from;
     struct scan_start start;
     membership_find_scan_start(before, &t->membership, change, &start);
-    if (!vector_at(h->server, first_above(&h->memberships, start.above), &from))
+    if (!vector_at(mqtt->server, first_above(&mqtt->memberships, start.above), &from))
         set_vector(&from, &t->finished); /* not in memory: start at what this broker has finished */
     if (start.is_known)
         membership_lower_vector(&from, &start.behind, false);
@@ -418,9 +419,9 @@ get_vector(struct str *row, struct vector *v)
 }
 
 static void
-save_membership(struct mqtt_server *h, const struct mqtt_membership *t)
+save_membership(struct mqtt_server *mqtt, const struct mqtt_membership *t)
 {
-    struct buf *b = &h->payload;
+    struct buf *b = &mqtt->payload;
     buf_reset(b);
     for (uint32_t i = 0; i < t->membership.count; i++)
         for (uint32_t k = t->membership.at[i].change_count; k > 0; k--) {
@@ -432,13 +433,13 @@ save_membership(struct mqtt_server *h, const struct mqtt_membership *t)
             mqtt_field_put(b, s->mark.seq);
             put_vector(b, &s->finished);
         }
-    mqtt_save_membership(h, t->share, buf_str(b));
+    mqtt_save_membership(mqtt, t->share, buf_str(b));
 }
 
 void
-mqtt_membership_restore(struct mqtt_server *h, struct str share, struct str row)
+mqtt_membership_restore(struct mqtt_server *mqtt, struct str share, struct str row)
 {
-    struct mqtt_membership *t = find_or_make(h, share);
+    struct mqtt_membership *t = find_or_make(mqtt, share);
     while (row.n > 0) {
         uint64_t                 id     = mqtt_field_get(&row);
         struct membership_change change = {.stamp = mqtt_field_get(&row)};
@@ -452,29 +453,29 @@ mqtt_membership_restore(struct mqtt_server *h, struct str share, struct str row)
 }
 
 static void
-apply_change(struct mqtt_server *h, struct mqtt_membership *t, uint64_t id,
+apply_change(struct mqtt_server *mqtt, struct mqtt_membership *t, uint64_t id,
              const struct membership_change *change, uint64_t lsn)
 {
     struct membership before;
     membership_copy(&before, &t->membership);
     bool is_new = membership_add_change(&t->membership, id, change);
     if (is_new)
-        save_membership(h, t);
-    if (is_new && id == own_id(h->server))
+        save_membership(mqtt, t);
+    if (is_new && id == own_id(mqtt->server))
         t->own_change_lsn = lsn;
     if (membership_is_empty(&before))
         t->first_change_lsn = lsn;
     if (is_new && t->here && t->members > 0 && !membership_is_empty(&before)) {
-        add_scan(h, t, &before, change);
+        add_scan(mqtt, t, &before, change);
         mqtt_share_resume(t->here);
     }
-    if (is_new && t->here && id == own_id(h->server))
+    if (is_new && t->here && id == own_id(mqtt->server))
         mqtt_membership_update(t->here); /* the members may have left meanwhile */
     membership_fini(&before);
 }
 
 void
-mqtt_server_on_share_record(struct mqtt_server *h, const struct record *r, uint64_t lsn)
+mqtt_server_on_share_record(struct mqtt_server *mqtt, const struct record *r, uint64_t lsn)
 {
     struct json_members m;
     const char         *why;
@@ -488,14 +489,14 @@ mqtt_server_on_share_record(struct mqtt_server *h, const struct record *r, uint6
         broker.n > 0) {
         uint64_t                 id     = hash64(broker);
         struct membership_change change = {.stamp = r->lamport, .mark = r->mark};
-        read_finished(h->server, &m, &change.finished);
-        mqtt_remember_origin(h, broker);
-        struct mqtt_membership   *t = find_or_make(h, share);
+        read_finished(mqtt->server, &m, &change.finished);
+        mqtt_remember_origin(mqtt, broker);
+        struct mqtt_membership   *t = find_or_make(mqtt, share);
         struct membership_broker *b = membership_get_broker(&t->membership, id);
         if (json_member(&m, STR("members"))) {
             b->sessions    = (uint32_t)number_of(&m, STR("sessions"));
             change.members = (uint32_t)number_of(&m, STR("members"));
-            apply_change(h, t, id, &change, lsn);
+            apply_change(mqtt, t, id, &change, lsn);
         } else {
             set_vector(&b->progress, &change.finished);
         }
@@ -550,25 +551,25 @@ mqtt_membership_end_scan(struct mqtt_membership *t)
 /* Writes this broker's record again if the known count differs from the real one.  The coordinator
  * may have taken this broker for lost, or the record may not have been stored. */
 static void
-check_own_record(struct mqtt_server *h, struct mqtt_membership *t)
+check_own_record(struct mqtt_server *mqtt, struct mqtt_membership *t)
 {
     t->ticks++;
     if (t->ticks > AGAIN_TICKS &&
-        membership_member_count(&t->membership, own_id(h->server)) != t->members)
-        write_soon(h, t);
+        membership_member_count(&t->membership, own_id(mqtt->server)) != t->members)
+        write_soon(mqtt, t);
 }
 
 /* Publishes this broker's progress, and returns whether it did.  The share's position counts as
  * finished only when no backlog scan is left and the share has passed this broker's last change. */
 static bool
-renew_progress(struct mqtt_server *h, struct mqtt_membership *t)
+renew_progress(struct mqtt_server *mqtt, struct mqtt_membership *t)
 {
     uint64_t lsn =
         t->here && t->members > 0 && t->scan_count == 0 ? mqtt_share_unfinished_lsn(t->here) : 0;
     struct vector v;
     if (lsn <= t->own_change_lsn || !t->has_moved)
         return false;
-    bool is_published = vector_at(h->server, lsn, &v) && publish_progress(h, t, &v);
+    bool is_published = vector_at(mqtt->server, lsn, &v) && publish_progress(mqtt, t, &v);
     if (is_published)
         set_vector(&t->finished, &v);
     t->has_moved = !is_published;
@@ -578,17 +579,17 @@ renew_progress(struct mqtt_server *h, struct mqtt_membership *t)
 
 /* On the coordinator: announces 0 members for each broker that is lost. */
 static void
-replace_lost(struct mqtt_server *h, struct mqtt_membership *t)
+replace_lost(struct mqtt_server *mqtt, struct mqtt_membership *t)
 {
     for (uint32_t i = 0; i < t->membership.count; i++) {
         const struct membership_broker *b      = &t->membership.at[i];
-        const char                     *origin = mqtt_origin(h, b->id);
+        const char                     *origin = mqtt_origin(mqtt, b->id);
         if (!origin || membership_member_count(&t->membership, b->id) == 0 ||
-            b->id == own_id(h->server) || !server_is_lost(h->server, str_of(origin), LOST_MS))
+            b->id == own_id(mqtt->server) || !server_is_lost(mqtt->server, str_of(origin), LOST_MS))
             continue;
         const struct vector *finished =
             b->progress.count > 0 ? &b->progress : &b->change[0].finished;
-        if (!publish_members(h, t, str_of(origin), 0, b->sessions, finished))
+        if (!publish_members(mqtt, t, str_of(origin), 0, b->sessions, finished))
             return;
     }
 }
@@ -596,7 +597,7 @@ replace_lost(struct mqtt_server *h, struct mqtt_membership *t)
 /* Frees a membership that has had no sessions for FORGET_TICKS seconds; the coordinator also
  * deletes its records.  Returns true if it was freed. */
 static bool
-forget_if_idle(struct mqtt_server *h, struct mqtt_membership *t)
+forget_if_idle(struct mqtt_server *mqtt, struct mqtt_membership *t)
 {
     bool is_idle = !t->here && list_is_empty(&t->due);
     for (uint32_t i = 0; i < t->membership.count; i++)
@@ -605,70 +606,70 @@ forget_if_idle(struct mqtt_server *h, struct mqtt_membership *t)
     t->idle_ticks = is_idle ? t->idle_ticks + 1 : 0;
     if (t->idle_ticks < FORGET_TICKS)
         return false;
-    for (uint32_t i = 0; server_leads(h->server) && i < t->membership.count; i++) {
+    for (uint32_t i = 0; server_leads(mqtt->server) && i < t->membership.count; i++) {
         for (int k = 0; k < 2; k++) {
-            buf_reset(&h->text);
-            write_key(&h->text, t, t->membership.at[i].id);
+            buf_reset(&mqtt->text);
+            write_key(&mqtt->text, t, t->membership.at[i].id);
             if (k == 1)
-                render(&h->text, STR(PROGRESS_SUFFIX));
-            mqtt_records_delete(h, buf_str(&h->text));
+                render(&mqtt->text, STR(PROGRESS_SUFFIX));
+            mqtt_records_delete(mqtt, buf_str(&mqtt->text));
         }
     }
-    mqtt_save_membership(h, t->share, STR(""));
-    map_remove(&h->memberships.all, hash64(t->share), t);
+    mqtt_save_membership(mqtt, t->share, STR(""));
+    map_remove(&mqtt->memberships.all, hash64(t->share), t);
     free_membership(t);
     return true;
 }
 
 void
-mqtt_memberships_sample(struct mqtt_server *h)
+mqtt_memberships_sample(struct mqtt_server *mqtt)
 {
-    h->memberships.sample[h->memberships.ticks++ % STAMP_SAMPLES] =
-        (struct stamp_sample){server_lsn(h->server), server_stamp(h->server)};
+    mqtt->memberships.sample[mqtt->memberships.ticks++ % STAMP_SAMPLES] =
+        (struct stamp_sample){server_lsn(mqtt->server), server_stamp(mqtt->server)};
 }
 
 void
-mqtt_memberships_tick(struct mqtt_server *h)
+mqtt_memberships_tick(struct mqtt_server *mqtt)
 {
-    struct mqtt_memberships *all   = &h->memberships;
-    bool                     leads = server_leads(h->server);
+    struct mqtt_memberships *all   = &mqtt->memberships;
+    bool                     leads = server_leads(mqtt->server);
     uint32_t                 left  = RENEW_MAX;
     size_t                   at    = 0;
-    mqtt_memberships_sample(h);
-    mqtt_shares_tick(h);
-    for (struct mqtt_share *s; (s = map_next(&h->shares, &at));)
+    mqtt_memberships_sample(mqtt);
+    mqtt_shares_tick(mqtt);
+    for (struct mqtt_share *s; (s = map_next(&mqtt->shares, &at));)
         if (!s->membership || !s->owner_conn)
             mqtt_membership_update(s);
     at = 0;
     for (struct mqtt_membership *t; (t = map_next(&all->all, &at));) {
-        check_own_record(h, t);
+        check_own_record(mqtt, t);
         if (leads)
-            replace_lost(h, t);
-        if (left > 0 && t->ticks % RENEW_TICKS == 0 && server_has_others(h->server))
-            left -= renew_progress(h, t);
-        at -= forget_if_idle(h, t); /* the removal may have moved another entry into this slot */
+            replace_lost(mqtt, t);
+        if (left > 0 && t->ticks % RENEW_TICKS == 0 && server_has_others(mqtt->server))
+            left -= renew_progress(mqtt, t);
+        at -= forget_if_idle(mqtt, t); /* the removal may have moved another entry into this slot */
     }
 }
 
 /* ---- setup ---- */
 
 void
-mqtt_memberships_init(struct mqtt_server *h)
+mqtt_memberships_init(struct mqtt_server *mqtt)
 {
-    map_init(&h->memberships.all);
-    map_init(&h->memberships.origins);
-    list_init(&h->memberships.due);
+    map_init(&mqtt->memberships.all);
+    map_init(&mqtt->memberships.origins);
+    list_init(&mqtt->memberships.due);
 }
 
 void
-mqtt_memberships_fini(struct mqtt_server *h)
+mqtt_memberships_fini(struct mqtt_server *mqtt)
 {
     size_t at = 0;
-    for (struct mqtt_membership *t; (t = map_next(&h->memberships.all, &at));)
+    for (struct mqtt_membership *t; (t = map_next(&mqtt->memberships.all, &at));)
         free_membership(t);
     at = 0;
-    for (char *origin; (origin = map_next(&h->memberships.origins, &at));)
+    for (char *origin; (origin = map_next(&mqtt->memberships.origins, &at));)
         mem_free(origin);
-    map_fini(&h->memberships.all);
-    map_fini(&h->memberships.origins);
+    map_fini(&mqtt->memberships.all);
+    map_fini(&mqtt->memberships.origins);
 }

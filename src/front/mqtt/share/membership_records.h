@@ -84,17 +84,17 @@ struct mqtt_memberships {
 
 /* Returns the "host:port" of the broker with this id, or NULL if it was never remembered.  The text
  * is valid until mqtt_memberships_fini(). */
-const char *mqtt_origin(const struct mqtt_server *h, uint64_t id);
+const char *mqtt_origin(const struct mqtt_server *mqtt, uint64_t id);
 /* Keeps a copy of a broker's "host:port", and returns its id, the hash of that text. */
-uint64_t mqtt_remember_origin(struct mqtt_server *h, struct str origin);
+uint64_t mqtt_remember_origin(struct mqtt_server *mqtt, struct str origin);
 
-void mqtt_memberships_init(struct mqtt_server *h);
-void mqtt_memberships_fini(struct mqtt_server *h);
+void mqtt_memberships_init(struct mqtt_server *mqtt);
+void mqtt_memberships_fini(struct mqtt_server *mqtt);
 /* Adds a sample of the end of the log.  The broker does this at its start, and then each second. */
-void mqtt_memberships_sample(struct mqtt_server *h);
+void mqtt_memberships_sample(struct mqtt_server *mqtt);
 
 /* During the start: restores the changes of `share` from its saved row. */
-void mqtt_membership_restore(struct mqtt_server *h, struct str share, struct str row);
+void mqtt_membership_restore(struct mqtt_server *mqtt, struct str share, struct str row);
 /* Counts the share's local members, and schedules a record if the counts have changed.  Call it
  * when members join, leave, connect or disconnect.  When the last connected member has gone, the
  * share gives up its backlog to the other brokers and moves to the end of the log. */
@@ -114,9 +114,9 @@ bool mqtt_membership_is_newly_mine(const struct server *s, const struct backlog_
 void mqtt_membership_end_scan(struct mqtt_membership *t);
 
 /* Publishes the records that are due.  Returns false if the log did not take all of them. */
-bool mqtt_memberships_write(struct mqtt_server *h);
+bool mqtt_memberships_write(struct mqtt_server *mqtt);
 /* Call this each second.  It repeats records that got lost, publishes this broker's progress,
  * forgets idle shares and, on the coordinator, announces lost brokers. */
-void mqtt_memberships_tick(struct mqtt_server *h);
+void mqtt_memberships_tick(struct mqtt_server *mqtt);
 
 #endif

@@ -31,25 +31,25 @@ is_named(const void *share, const void *name)
 }
 
 static struct mqtt_share *
-find_share(const struct mqtt_server *h, struct str name)
+find_share(const struct mqtt_server *mqtt, struct str name)
 {
-    return map_find(&h->shares, hash64(name), is_named, &name);
+    return map_find(&mqtt->shares, hash64(name), is_named, &name);
 }
 
 static struct mqtt_share *
-make_share(struct mqtt_server *h, struct str name)
+make_share(struct mqtt_server *mqtt, struct str name)
 {
     struct str         group;
     struct mqtt_share *s = mem_new(sizeof *s + name.n);
     memcpy(s + 1, name.p, name.n);
-    s->server = h->server;
+    s->server = mqtt->server;
     s->name   = (struct str){(const uint8_t *)(s + 1), name.n};
     s->hash   = hash64(name);
-    s->number = ++h->last_share_number;
+    s->number = ++mqtt->last_share_number;
     CHECK(mqtt_share_split(s->name, &group, &s->filter));
     list_init(&s->save_link);
     s->is_work = mqtt_work_has_group(s);
-    map_add(&h->shares, s->hash, s);
+    map_add(&mqtt->shares, s->hash, s);
     return s;
 }
 
@@ -62,24 +62,24 @@ free_share(struct mqtt_share *s)
 }
 
 static void
-end_share(struct mqtt_server *h, struct mqtt_share *s)
+end_share(struct mqtt_server *mqtt, struct mqtt_share *s)
 {
     CHECK(!s->owner_conn && s->count == 0);
     mqtt_membership_detach(s);
     if (s->is_saved)
-        mqtt_save_drop_share(h, s->name);
+        mqtt_save_drop_share(mqtt, s->name);
     list_remove(&s->save_link);
-    map_remove(&h->shares, s->hash, s);
+    map_remove(&mqtt->shares, s->hash, s);
     free_share(s);
 }
 
 void
-mqtt_shares_free(struct mqtt_server *h)
+mqtt_shares_free(struct mqtt_server *mqtt)
 {
     size_t at = 0;
-    for (struct mqtt_share *s; (s = map_next(&h->shares, &at));)
+    for (struct mqtt_share *s; (s = map_next(&mqtt->shares, &at));)
         free_share(s);
-    map_fini(&h->shares);
+    map_fini(&mqtt->shares);
 }
 
 /* ---- the owner ---- */
@@ -311,13 +311,13 @@ add_member(struct mqtt_share *s, struct mqtt_session *member)
 enum err
 mqtt_share_join(struct conn *c, struct mqtt_session *member, struct str name)
 {
-    struct mqtt_server *h = server_mqtt(member->server);
-    struct mqtt_share  *s = find_share(h, name);
+    struct mqtt_server *mqtt = server_mqtt(member->server);
+    struct mqtt_share  *s    = find_share(mqtt, name);
     if (!s) {
-        s      = make_share(h, name);
+        s      = make_share(mqtt, name);
         s->lsn = server_has_others(s->server) ? server_lsn(s->server) : 0;
         if (!s->is_work && !set_owner(s, c)) {
-            end_share(h, s);
+            end_share(mqtt, s);
             return ERR_LIMIT;
         }
     }
@@ -329,9 +329,9 @@ mqtt_share_join(struct conn *c, struct mqtt_session *member, struct str name)
 void
 mqtt_share_quit(struct mqtt_session *member, struct str name)
 {
-    struct mqtt_server *h  = server_mqtt(member->server);
-    struct mqtt_share  *s  = find_share(h, name);
-    uint32_t            at = 0;
+    struct mqtt_server *mqtt = server_mqtt(member->server);
+    struct mqtt_share  *s    = find_share(mqtt, name);
+    uint32_t            at   = 0;
     while (s->member[at] != member)
         at++;
     s->member[at] = s->member[--s->count];
@@ -343,7 +343,7 @@ mqtt_share_quit(struct mqtt_session *member, struct str name)
     if (s->count > 0)
         deliver_share(s);
     else
-        end_share(h, s);
+        end_share(mqtt, s);
 }
 
 bool
@@ -353,10 +353,10 @@ mqtt_share_is_work(const struct mqtt_session *member, struct str name)
 }
 
 void
-mqtt_shares_tick(struct mqtt_server *h)
+mqtt_shares_tick(struct mqtt_server *mqtt)
 {
     size_t at = 0;
-    for (struct mqtt_share *s; (s = map_next(&h->shares, &at));) {
+    for (struct mqtt_share *s; (s = map_next(&mqtt->shares, &at));) {
         if (!s->is_work)
             continue;
         s->is_work = mqtt_work_has_group(s);
@@ -553,12 +553,12 @@ mqtt_share_encode(const struct mqtt_share *s, struct buf *b)
 }
 
 void
-mqtt_share_restore(struct mqtt_server *h, struct str name, struct str row)
+mqtt_share_restore(struct mqtt_server *mqtt, struct str name, struct str row)
 {
     struct str group, filter;
-    if (!mqtt_share_split(name, &group, &filter) || find_share(h, name))
+    if (!mqtt_share_split(name, &group, &filter) || find_share(mqtt, name))
         return;
-    struct mqtt_share *s = make_share(h, name);
+    struct mqtt_share *s = make_share(mqtt, name);
     s->is_saved          = true;
     s->until             = mqtt_field_get(&row);
     for (uint64_t left = mqtt_field_get(&row); left > 0 && row.n > 0; left--)
@@ -569,22 +569,22 @@ mqtt_share_restore(struct mqtt_server *h, struct str name, struct str row)
 void
 mqtt_share_rejoin(struct mqtt_session *member, struct str name)
 {
-    struct mqtt_server *h = server_mqtt(member->server);
-    struct mqtt_share  *s = find_share(h, name);
+    struct mqtt_server *mqtt = server_mqtt(member->server);
+    struct mqtt_share  *s    = find_share(mqtt, name);
     if (!s) { /* the share's row was damaged */
-        s      = make_share(h, name);
-        s->lsn = server_lsn(h->server);
+        s      = make_share(mqtt, name);
+        s->lsn = server_lsn(mqtt->server);
     }
     add_member(s, member);
 }
 
 void
-mqtt_shares_drop_empty(struct mqtt_server *h)
+mqtt_shares_drop_empty(struct mqtt_server *mqtt)
 {
     size_t at = 0;
-    for (struct mqtt_share *s; (s = map_next(&h->shares, &at));)
+    for (struct mqtt_share *s; (s = map_next(&mqtt->shares, &at));)
         if (s->count == 0) {
-            end_share(h, s);
+            end_share(mqtt, s);
             at--; /* the removal may have moved another share into this slot */
         }
 }

@@ -56,7 +56,7 @@ struct mqtt_share {
  * `text` does not begin with "$share/". */
 bool mqtt_share_split(struct str text, struct str *name, struct str *filter);
 /* Frees all shares when the broker stops.  Their saved rows stay. */
-void mqtt_shares_free(struct mqtt_server *h);
+void mqtt_shares_free(struct mqtt_server *mqtt);
 /* Adds the session, whose connection is `c`, to the share with the full text `name`, and creates
  * the share if necessary.  The subscription may be added to member->shared before or after the
  * call.  Returns LIMIT, without adding the member, if the share is new and `c` may have no further
@@ -69,7 +69,7 @@ void mqtt_share_quit(struct mqtt_session *member, struct str name);
 bool mqtt_share_is_work(const struct mqtt_session *member, struct str name);
 /* Call this each second.  A share whose work group has ended becomes an ordinary share, which
  * begins at the end of the log. */
-void mqtt_shares_tick(struct mqtt_server *h);
+void mqtt_shares_tick(struct mqtt_server *mqtt);
 /* Updates the membership of the session's shares after its client has reconnected. */
 void mqtt_shares_on_connect(struct mqtt_session *member);
 /* Returns the member's unacknowledged QoS 1 messages to their shares, which get another owner if
@@ -114,10 +114,10 @@ uint32_t mqtt_share_at_index(const struct mqtt_session *member, uint32_t index, 
 void mqtt_share_encode(const struct mqtt_share *s, struct buf *b);
 /* Creates a share without members from its saved row.  The broker does this at its start, before it
  * restores the sessions. */
-void mqtt_share_restore(struct mqtt_server *h, struct str name, struct str row);
+void mqtt_share_restore(struct mqtt_server *mqtt, struct str name, struct str row);
 /* Adds a restored session, which has no connection, to the share `name`. */
 void mqtt_share_rejoin(struct mqtt_session *member, struct str name);
 /* Ends the restored shares that got no member.  Call it when all sessions are restored. */
-void mqtt_shares_drop_empty(struct mqtt_server *h);
+void mqtt_shares_drop_empty(struct mqtt_server *mqtt);
 
 #endif
