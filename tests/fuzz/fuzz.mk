@@ -14,13 +14,17 @@
 # really runs out of bounds is ASan's to find.
 T            ?= 60
 FUZZ_CC      ?= clang
-FUZZ_FOLDERS ?= base core codec store io server
+# Only the code that the targets link is instrumented, which is a third of the tree.
+FUZZ_FOLDERS ?= base core/types core/topics core/log codec store server/config
+FUZZ_FILES    = $(patsubst %,src/%.c,io/entropy io/file io/resolve io/secret front/websocket front/http/hosts \
+                  front/http/origin server/access/users server/jetstream/message server/jetstream/nats_url \
+                  server/jetstream/subject)
 FUZZ          = $(BUILD)/fuzz
 FUZZ_FLAGS    = $(LANGUAGE) $(INCLUDES) -I/usr/share/include/llhttp -Werror=implicit-function-declaration -O1 -gline-tables-only -MMD -MP \
                 -fno-omit-frame-pointer $(FUZZ_WATCH) -DSTORE_SEGMENT_LSNS=64
 FUZZ_WATCH    = -fno-sanitize-recover=all -fsanitize=address,undefined -fno-sanitize=pointer-overflow
 FUZZ_TARGETS  = $(patsubst tests/fuzz/%.c,%,$(wildcard tests/fuzz/*_fuzz.c))
-FUZZ_OBJECTS  = $(patsubst %.c,$(FUZZ)/%.o,$(foreach f,$(FUZZ_FOLDERS),$(call src_of,$(f)))) \
+FUZZ_OBJECTS  = $(patsubst %.c,$(FUZZ)/%.o,$(foreach f,$(FUZZ_FOLDERS),$(call src_of,$(f))) $(FUZZ_FILES)) \
                 $(FUZZ_LLHTTP)
 # Without its sources llhttp is the system's, and not looked into.
 ifneq ($(wildcard $(LLHTTP)/llhttp.c),)
