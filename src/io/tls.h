@@ -15,7 +15,8 @@
 enum { TLS_TEXT_BYTES_MAX = 16 << 10 }; /* plaintext in one TLS record */
 
 /* A broker's credentials: a certificate with its chain and private key, the cluster's keys, or
- * both.  A connection keeps the credentials that it started with, even after they are freed. */
+ * both.  Each connection holds its own reference to the credentials that it started with, so
+ * tls_keys_free() may be called while such connections are still open. */
 struct tls_keys;
 
 /* Paths of files.  An empty string means that there is no such file. */
@@ -53,14 +54,20 @@ struct tls *tls_new(const struct tls_keys *k);
 /* Creates the TLS state for dialling another broker; `k` must have a cluster key.  To start the
  * handshake, call tls_receive() with no bytes. */
 struct tls *tls_new_link(const struct tls_keys *k);
-/* Returns true once the handshake is complete, so that tls_encrypt() may be called. */
+/* Returns true if the handshake is complete, so that tls_encrypt() may be called.  Do not rely on
+ * it to stay true: it can become false again, for example when TLS fails. */
 bool tls_is_ready(const struct tls *t);
 /* Returns true if the handshake is complete and the other side has proved that it has a cluster
  * key. */
 bool tls_is_of_cluster(const struct tls *t);
 /* Appends name number `i` of the client's verified certificate to `name`.  Number 0 is the common
- * name, and the subject alternative names follow; a name may be empty.  Returns false if there is
- * no verified certificate or no such number. */
+ * name, and the subject alternative names follow.  Returns false, and appends nothing, if there is
+ * no verified certificate or no such number.
+ *
+ * Of the alternative names, only DNS names, e-mail addresses and URIs are supported.  For another
+ * kind, such as an IP address, and for a missing common name, the function appends nothing and
+ * returns true.  A name is UTF-8 without a terminator.  It may contain zero bytes, so do not treat
+ * it as a C string. */
 MUST_USE bool tls_client_name(const struct tls *t, uint32_t i, struct buf *name);
 void          tls_free(struct tls *t); /* accepts NULL */
 /* tls_client_until_s() checks the client's certificate against `k`, which may be newer than the

@@ -4,8 +4,10 @@
  * the first filter covers the second.  "site/+/temp" and "site/7/#" only overlap: both match
  * "site/7/temp", but neither covers the other.
  *
- * All filters must be valid according to filter.h.  Only topics that clients may use are
- * considered. */
+ * All filters must be valid according to filter.h, whose rules of matching apply here too.  "a/#"
+ * matches "a", and so covers it.  A filter that begins with a wildcard matches no topic that begins
+ * with '$', so "#" neither covers nor overlaps "$SYS/#".  Two filters that both begin with '$' are
+ * compared like any others; the functions do not check whether clients may use those topics. */
 #ifndef CORE_TOPICS_FILTER_COVER_H
 #define CORE_TOPICS_FILTER_COVER_H
 

@@ -14,9 +14,10 @@
  * The owner is stored as a name, so a user who is removed and added again keeps its sessions.  The
  * name is in the saved session, in the session's record, and in a handover to another broker.
  *
- * In a cluster, the broker that has the session decides (cluster/handover.c).  If that broker is
- * down, the caller's broker decides from the records (mqtt_owner_judge_takeover()).  A broker of an
- * older release does not say who its caller is, and is always given the session. */
+ * In a cluster, the caller's broker asks the other brokers for the session, and the broker that has
+ * the session decides (cluster/handover.c).  If that broker is down, the caller's broker decides
+ * from the records (mqtt_owner_judge_takeover()).  If the asking broker runs an older release, its
+ * request does not name the caller, and it always gets the session. */
 #ifndef FRONT_MQTT_OWNER_H
 #define FRONT_MQTT_OWNER_H
 
@@ -33,10 +34,12 @@ struct mqtt_owner {
     uint8_t name[OWNER_BYTES_MAX];
 };
 
-/* Limits the rate of log lines about refused clients. */
+/* Limits the rate of log lines about refused clients, as a leaky bucket.  Each line moves
+ * `logged_until` one second further into the future, and no line is written while that time is ten
+ * seconds or more ahead. */
 struct mqtt_denials {
-    struct mono logged_until; /* when the lines so far would have ended at one line a second */
-    uint32_t    unlogged;     /* refusals since the last line */
+    struct mono logged_until;
+    uint32_t    unlogged; /* refusals since the last line */
 };
 
 enum owner_verdict {
@@ -54,25 +57,30 @@ mqtt_owner_name(const struct mqtt_owner *owner)
 /* Returns the owner with this name, truncated to OWNER_BYTES_MAX. */
 struct mqtt_owner mqtt_owner_of(struct str name);
 
-/* Returns the conn's user as the rules need it: a hash of the name, and whether the user is an
- * administrator. */
+/* Returns the conn's user as the table above needs it: a hash of the name, and whether the user is
+ * an administrator.  A conn without a login has the name "anonymous".  On an open broker such a
+ * conn has all rights, and so counts as an administrator. */
 struct client_user mqtt_caller_of(const struct conn *c);
 
 /* Applies the table above to a session of this broker. */
 enum owner_verdict mqtt_owner_verdict(const struct mqtt_session *s, struct client_user caller);
 
-/* Makes the conn's user the owner of the session that it has just created or resumed.  Call this
- * before the conn is attached.  If a saved session had no owner, it is saved again and its record
- * is rewritten. */
+/* Makes the conn's user the owner of the session that the conn has just created or resumed.  It
+ * checks no rights, so get the verdict first.  Call it before s->conn is set to the conn.
+ *
+ * If a saved session had no owner, the function schedules the session to be saved again and its
+ * record to be rewritten.  It does not wait for the disk. */
 void mqtt_owner_claim(struct mqtt_session *s, const struct conn *c);
 
 /* Decides about a CONNECT from everything that the cluster has for the client id.  `own` is this
  * broker's session, or NULL.  *taken holds the session and the records that the other brokers
  * supplied.  On DENY, *owner is the user who owns the session.
  *
- * During a network partition, each side may have created a session for a different user.  Each of
- * these users then gets RESUME, and this function removes the other users' session and records from
- * *taken.  The caller owns the references in *taken, before and after the call. */
+ * During a network partition, each side may have created a session for a different user.  If one of
+ * these sessions belongs to the user who is connecting, the verdict is RESUME, and the function
+ * removes the sessions and records of all other users from *taken.  It releases the references that
+ * it removes or replaces.  The code that calls it still has to release those that *taken holds
+ * afterwards. */
 enum owner_verdict mqtt_owner_judge_takeover(const struct conn *c, const struct mqtt_session *own,
                                              struct taken *taken, struct mqtt_owner *owner);
 

@@ -8,8 +8,9 @@
  * retained message never arrives after a newer message of its topic.  A retained message is skipped
  * if normal delivery or history will send it anyway.
  *
- * A client that disconnects in the middle continues at the same topic when it resumes its
- * session. */
+ * A client that disconnects in the middle continues at the same topic when it resumes its session.
+ * After a restart of the broker, or at another broker, an unfinished subscription starts again from
+ * its first topic. */
 #ifndef FRONT_MQTT_RETAINED_H
 #define FRONT_MQTT_RETAINED_H
 
@@ -18,21 +19,34 @@
 
 struct mqtt_conn;
 struct mqtt_session;
+
+/* A session's progress in sending retained messages, kept in mqtt_session.retained.
+ * mqtt_retained_request() creates it, and mqtt_retained_send() frees it when none are left. */
 struct retained_sender;
 
-/* Schedules the retained messages for a subscription of the session.  Only messages with an lsn
- * below `upto` are sent.  If the subscription's retained messages are being sent already, they
- * start again from the first topic. */
+/* Schedules the retained messages for a subscription of the session.  It sends nothing; the next
+ * call of mqtt_deliver() (deliver.h) begins to send them.  `upto` is the lsn from which normal
+ * delivery covers the subscription, so only messages with a lower lsn are sent.  If the
+ * subscription's retained messages are being sent already, they start again from the first topic.
+ *
+ * The pointer `subscription` is not kept.  The caller may remove the subscription at any time,
+ * which cancels its remaining retained messages. */
 void mqtt_retained_request(struct mqtt_session *s, struct subscription *subscription,
                            uint64_t upto);
 
-/* Sends as many pending retained messages as the client can take.  Returns true if none are left.
- * Otherwise mqtt_deliver() will be called when sending can continue. */
+/* Sends as many pending retained messages as the client can take, and returns true if none are
+ * left.  mqtt_deliver() calls this function, and sends nothing newer while it returns false.  The
+ * caller need not arrange a retry: mqtt_deliver() runs again when a page arrives, when the client
+ * acknowledges a message, or when this module's retry timer fires. */
 bool mqtt_retained_send(struct conn *c, struct mqtt_conn *m);
 
-/* The callback of struct front that receives a requested page.  `next` is the topic at which the
- * next page begins, or empty after the last page.  A page that is no longer wanted is ignored.  An
- * error disconnects the client. */
+/* The callback `standing` of struct front, which receives a page that mqtt_retained_send() has
+ * requested.  `ref` identifies the request; the answer to a request that was cancelled is ignored.
+ * `next` is the topic at which the next page begins, or empty after the last page.  If `err` is not
+ * OK, `page` is NULL, and the client is disconnected.
+ *
+ * `page` and `next` are borrowed: the function takes its own reference to the page, and copies
+ * `next`.  It sends nothing itself, but has the conn resumed later in this turn. */
 void mqtt_retained_on_page(struct conn *c, uint64_t ref, enum err err, const struct page *page,
                            struct str next);
 
@@ -40,7 +54,7 @@ void mqtt_retained_on_page(struct conn *c, uint64_t ref, enum err err, const str
  * to continue.  `r` may be NULL. */
 void mqtt_retained_on_disconnect(struct retained_sender *r);
 
-/* Frees the sender.  `r` may be NULL. */
+/* Frees `r` and releases its current page.  `r` may be NULL. */
 void mqtt_retained_free(struct retained_sender *r);
 
 #endif

@@ -11,8 +11,9 @@
 
 /* Returns the value of the column `hash` for a row. */
 uint64_t local_state_hash(struct str key, struct str body);
-/* Applies the list's writes and deletions in order, and stops at the first SQLite error.  Call it
- * inside a transaction. */
+/* Applies the list's writes and deletions in order.  It stops at the first SQLite error, and
+ * returns that as FULL, CORRUPT, BUSY or IO.  Call it inside a transaction, and roll back after an
+ * error. */
 enum err local_state_write(struct store *s, const struct local_state_list *list);
 
 #endif

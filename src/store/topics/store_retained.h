@@ -5,27 +5,39 @@
  * from the log.  A message with an empty body clears the retained message.  Its row stays as a
  * tombstone, because an older retained message may still arrive from a peer.
  *
- * Only src/store includes this header.  The functions pass on SQLite's errors. */
+ * Older releases add messages to the log without updating the table.  The store therefore saves the
+ * lsn up to which the table is complete.  When it opens the file, it scans the log above that lsn,
+ * and copies the retained messages that it finds into the table.
+ *
+ * Only src/store includes this header.  Unless its comment says otherwise, a function reports an
+ * SQLite error as FULL, CORRUPT, BUSY or IO, and the caller must then roll its transaction back. */
 #ifndef STORE_TOPICS_STORE_RETAINED_H
 #define STORE_TOPICS_STORE_RETAINED_H
 
 #include "store/store_private.h"
 
+/* The statement with which retained_msgs_put() writes a row.  store_sql.c prepares it. */
 extern const char retained_msgs_put_sql[];
+/* Counts the retained messages, leaving out the tombstones. */
 #define RETAINED_MSGS_COUNT_SQL "SELECT count(*) FROM standing WHERE length(body) > 0"
-/* Makes message `i` of the batch the topic's retained message, if it has the header and the topic
- * has no newer one.  `lsn` is the message's position in the log, or 0 if it is not in the log.
- * Call it inside a transaction. */
+/* Makes b->msg[i] the retained message of `topic`, by copying it with its whole body into the
+ * table.  It changes nothing and returns OK if the table has a newer message or tombstone for the
+ * topic, or if the message lacks the header "retain: 1", as a digest-only message does.  `lsn` is
+ * the message's position in the log, or 0 if it is not in the log.  Call it inside a
+ * transaction. */
 enum err retained_msgs_put(struct store *s, const struct topic *topic, const struct batch *b,
                            uint32_t i, uint64_t lsn);
-/* Starts to scan the messages that an older release has stored without updating the table.  Call it
- * after load_state().  It returns OK or CORRUPT; after other failures, retained_msgs_tick()
- * retries. */
+/* Starts the scan described above, and does its first step, which covers the newest million lsns.
+ * Call it after load_state() (store_private.h), outside a transaction.  Returns CORRUPT if damage
+ * to the file keeps it from reading the saved lsn.  In all other cases it returns OK, even if the
+ * step has failed, because retained_msgs_tick() retries. */
 enum err retained_msgs_open(struct store *s);
-/* Continues that scan by one step, if any messages are left.  Call it between transactions. */
+/* Continues the scan by one step, if any messages are left.  Call it between transactions. */
 void retained_msgs_tick(struct store *s);
-/* Stores that the table reflects the log up to its end, unless the scan is unfinished.  Call it
- * inside a transaction. */
+/* Saves the last lsn of the log as the point up to which the table is complete, so that the scan at
+ * the next start can skip everything up to there.  While a scan is unfinished, it writes nothing
+ * and returns OK; a restart then repeats that whole scan.  Call it inside a transaction.  It need
+ * not be called with each commit, since an outdated lsn only makes the next scan longer. */
 enum err retained_msgs_save_progress(struct store *s);
 
 #endif
