@@ -39,11 +39,11 @@ struct publish_row {
     /* The name on each path, also zero-terminated. */
     struct str name[PUBLISH_PATH_COUNT];
 
-    /* The name of the command-line option. */
+    /* The name of the command-line option, without the leading "--".  Every member has one. */
     const char *option;
 };
 
-/* Returns the member's row, which is static. */
+/* Returns the member's row, which is static.  `member` must be below PUBLISH_MEMBER_COUNT. */
 static inline const struct publish_row *
 publish_member_row(enum publish_member member)
 {
@@ -64,8 +64,9 @@ publish_member_row(enum publish_member member)
     return &row[member];
 }
 
-/* Returns the member's name on a path.  The HTTP name is empty for a member that HTTP takes from
- * the query. */
+/* Returns the member's name on a path, as a static string.  Only the HTTP name can be empty.  HTTP
+ * then takes the member from the query, where it has its PUBLISH_BY_LINE name.  For PUBLISH_META,
+ * the HTTP name is the prefix of the headers, "Hearsay-Meta-". */
 static inline struct str
 publish_member_name(enum publish_member member, enum publish_path path)
 {

@@ -12,14 +12,18 @@
  * engine's reason. */
 struct http_problem http_feature_problem(const struct server *s, enum feature f);
 
-/* Does the same for the feature that the request's path needs as a whole, such as work groups for
- * /groups.  It does not check features that only a parameter or a header asks for. */
+/* Works like http_feature_problem(), for the feature that every request to this path needs, such as
+ * work groups for /groups.  It does not check features that only a parameter or a header asks
+ * for. */
 struct http_problem http_call_feature_problem(const struct server *s, const struct http_request *r);
 
-/* Returns the 503 problem for a server call that returned UNAVAILABLE. */
+/* Returns the problem for a server call that has just returned UNAVAILABLE: status 503, the code
+ * "not_ready", and the engine's explanation.  That text belongs to the engine, and the next server
+ * call may overwrite it, so use or copy it at once. */
 struct http_problem http_unavailable(const struct conn *c);
 
-/* Answers the connection's current request with that 503. */
+/* Answers the connection's current request with the problem of http_unavailable(), without a
+ * Retry-After header.  As after any other answer, a keep-alive connection stays open. */
 void http_reply_unavailable(struct conn *c, struct http_conn *h);
 
 #endif

@@ -13,25 +13,33 @@
 #include "base/parcel.h"
 #include "core/types/types.h"
 
-/* All zeros is an empty draft. */
+/* All zeros is an empty draft.  To discard a draft, call parcel_drop() on `entries`. */
 struct page_draft {
     struct parcel *entries;   /* the messages; NULL: none yet */
     size_t         bytes_max; /* their encoded size in the worst case */
 };
 
-/* Adds the message `e`, which will be encoded with a leading comma.  Returns false and adds nothing
- * if the encoded draft could then exceed `room_bytes`, or if the message is large or has no
- * blob. */
+/* Adds the message `e`, which will be encoded with a leading comma.  The draft does not copy the
+ * body, but keeps a reference to e->blob, the memory that holds it.  Returns false and adds nothing
+ * if e->blob is NULL, if `e` is a large message, or if the encoded draft could exceed
+ * `room_bytes`. */
 bool page_draft_add(struct page_draft *d, const struct entry *e, size_t room_bytes);
 
-/* Encodes the draft's messages at once, on the calling thread, and appends them to `out`.  The
- * draft is empty afterwards. */
+/* Encodes the draft's messages at once, on the calling thread, and appends them to `out`, which
+ * must have no size limit.  An empty draft appends nothing.  The draft is empty after the call. */
 void page_draft_encode(struct page_draft *d, struct buf *out);
 
 /* Turns a draft that is not empty into a parcel with the whole HTTP response: `head`, before[0],
- * before[1], the messages, and `after`.  `head` must contain "Content-Length: 0", and the encoder
- * replaces the 0 with the real length.  The strings are copied.  The caller drops the parcel, and
- * the draft is empty afterwards. */
+ * before[1], the messages, and `after`.  The strings are copied, and the draft is empty after the
+ * call.  The result is never NULL; the caller owns its one reference, and releases it with
+ * parcel_drop().
+ *
+ * `head` is the response head, including its final blank line.  It must contain
+ * "Content-Length: 0", and the encoder replaces the 0 with the real length.
+ *
+ * `before` is the start of the body, up to the end of the last message that is already encoded.  It
+ * has two parts only so that the caller need not join them: the result of conn_page_start(), and
+ * the text that the loop has encoded for this connection.  Either part may be empty. */
 struct parcel *page_draft_answer(struct page_draft *d, struct str head, const struct str before[2],
                                  struct str after);
 

@@ -29,7 +29,9 @@ MUST_USE enum err mqtt_unsubscribe(struct conn *c, struct mqtt_conn *m,
 bool mqtt_filter_request_get(const struct mqtt_conn *m, struct str in, struct mqtt_packet *p,
                              size_t *used);
 
-/* Frees the conn's filter request, if there is one. */
+/* Frees the conn's filter request, if there is one.  Call it when the conn closes; mqtt_subscribe()
+ * and mqtt_unsubscribe() call it themselves before they return OK.  The filters that were handled
+ * so far stay in effect, and the packet gets no answer. */
 void mqtt_filter_request_free(struct mqtt_conn *m);
 
 /* Called after CONNECT.  Prepares the resend (deliver.h), begins the resubscribe at the client's
@@ -40,15 +42,20 @@ void mqtt_resume_subscriptions(struct conn *c, struct mqtt_conn *m);
  * not be NULL.  If the server refuses the filters, the next resume() closes the conn. */
 void mqtt_resubscribe_step(struct conn *c, struct mqtt_conn *m);
 
-/* Returns the lsn at which delivery will begin after the current resubscribe. */
+/* Returns the lsn that the conn will read first after the current resubscribe, or 0 if the session
+ * resumes from its cursor instead of an lsn.  m->resubscribe must not be NULL. */
 uint64_t mqtt_resubscribe_lsn(const struct mqtt_conn *m);
 
-/* Makes the conn read the log again from `lsn`, by replacing m->sub through a resubscribe.  This
- * serves, for example, to get back a message that was pulled when the client had no room for it. */
+/* Makes the conn read the log again, beginning with `lsn`, by replacing m->sub through a
+ * resubscribe.  For example, server_pull() may return a message that cannot be sent yet, because
+ * the client has too many unacknowledged messages.  A rewind makes the server return that message
+ * again. */
 void mqtt_rewind(struct conn *c, struct mqtt_conn *m, uint64_t lsn);
 
-/* Called when the resend is complete.  Removes the filters from m->sub that only the resend
- * needed. */
+/* The resend finds unacknowledged messages through m->sub, so m->sub also has the session's
+ * resend_filters, such as those from which the client has unsubscribed since.  Call this when the
+ * resend is complete.  It removes these filters from m->sub, unless the client subscribes to
+ * them. */
 void mqtt_drop_resend_filters(struct conn *c, struct mqtt_conn *m);
 
 #endif

@@ -51,16 +51,20 @@ void mqtt_sys_init(struct mqtt_server *mqtt);
  * connected, it receives the matching values at once. */
 void mqtt_sys_subscribe(struct mqtt_session *s, struct str filter, bool wants_retained);
 
-/* Adds encoded packets that are about to be sent to the totals.  `version` is their protocol
- * version. */
+/* The next three functions count outgoing packets in the `_sent` totals of struct mqtt_traffic.
+ * They send nothing.  Each packet must be counted by only one of them.
+ *
+ * mqtt_sys_count_sent() counts the encoded packets in `packets`.  These must be complete, valid
+ * MQTT packets, without WebSocket frames.  `version` is their protocol version, MQTT_3_1 to
+ * MQTT_5. */
 void mqtt_sys_count_sent(struct mqtt_server *mqtt, uint8_t version, struct str packets);
 
-/* Adds one PUBLISH that is not encoded yet to the totals: a packet of `bytes`, with a payload of
- * `body_bytes`. */
+/* Counts one outgoing PUBLISH that a connection thread will encode later (draft.h).  `bytes` is the
+ * size of the whole packet, and `body_bytes` the size of its payload. */
 void mqtt_sys_count_publish(struct mqtt_server *mqtt, size_t bytes, size_t body_bytes);
 
-/* Adds a piece of cached output (front/encoded_output.h) to the totals.  The packets are parsed
- * only for the first client, and their counts are kept in *run for the others. */
+/* Counts the packets in a piece of cached output (front/encoded_output.h).  They are parsed only
+ * for the first client, and their counts are kept in *output for the other clients. */
 void mqtt_sys_count_cached(struct mqtt_server *mqtt, uint8_t version,
                            struct encoded_output *output);
 

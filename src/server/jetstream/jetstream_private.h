@@ -6,11 +6,16 @@
  *   numbers its messages from 1 (`seq`).  The head of a log is the highest number that this broker
  *   knows of.
  * - The kept stream of a log is a second NATS stream, which holds the last message of each subject
- *   even after retention has removed that message from the log.
+ *   even after retention has removed that message from the log.  A log needs one only if it has a
+ *   limit on age, bytes or messages, or if its first messages have already been removed.
  * - A poll is a request for the settings, leader and head of a log, sent about once a second.
- * - The feed of a log is this broker's NATS subscription to the log's new messages.  The newest of
- *   them stay in memory, in the feed's tail.
+ * - Each log is configured to republish every message that it stores on an ordinary NATS subject.
+ *   The feed of a log is this broker's NATS subscription to these messages.  The newest of them
+ *   stay in memory, in the feed's tail.
  * - A session is the engine's side of one client subscription.  It is not an MQTT session.
+ * - The engine is ready when the broker can serve clients, as /readyz reports.  At the start, all
+ *   logs must be UP.  After that, one working log is enough, as long as no log is UNKNOWN.
+ * - In the comments, a "server" is a NATS server.  `struct server` is this broker.
  *
  * A publish goes to its log (publishing.c), comes back through the feed of every broker that has a
  * matching subscriber (feed.c), and wakes the sessions there (sessions.c).  A session that needs
@@ -101,10 +106,12 @@ struct log {
     /* When the next poll is due, when the last one was sent, when the log last ceased to be UP, and
      * when log_suspect() was last called. */
     struct mono poll_at, polled_at, down_at, suspected_at;
-    /* Since when the servers have reported that the stream does not exist, and that it ends before
-     * `head_at_poll`.  Each is 0 while they do not report that. */
+    /* `missing_since` is the time when the servers began to report that the stream does not exist.
+     * `behind_since` is the time when they began to report a last seq below `head_at_poll`, which
+     * may mean that they have lost messages.  Each is 0 while there is no such report. */
     struct mono missing_since, behind_since;
-    /* A replica failed to answer a direct get, so readers ask the leader until this time. */
+    /* Readers normally use the "direct get" of NATS, a read request that any replica may answer.
+     * After a replica has failed to answer one, they ask the leader until this time. */
     struct mono leader_until;
     struct list requests;    /* the pending polls, for js_drop_requests() */
     struct list unanswered;  /* the publishes without an acknowledgement, oldest first */
@@ -118,8 +125,9 @@ struct jetstream {
     struct nats_link *link;
     struct log       *log;               /* an array of `streams` logs */
     uint32_t          streams, replicas; /* the options streams and nats-replicas */
-    /* `nonce` is a random id of this process.  `clock` is the Lamport clock, which runs `ahead_us`
-     * ahead of the wall clock: see js_next_stamp(). */
+    /* `nonce` is a random id of this process.  `clock` is the Lamport clock, which follows the wall
+     * clock in microseconds.  When the broker sees a stamp that is later than `clock`, it stores
+     * that stamp's lead over the wall clock in `ahead_us`, and its own stamps keep that lead. */
     uint64_t          nonce, clock, ahead_us;
     uint64_t          time_us; /* the wall-clock time that the last publish was given */
     struct vector     heads;   /* the head of each log, by the log's id */
@@ -141,7 +149,9 @@ struct jetstream {
     /* Error texts: the one that fronts show for UNAVAILABLE, the reason why the link is down, and
      * the last operation that the server refused on this connection. */
     char why[JS_WHY_BYTES], link_why[JS_WHY_BYTES], refusal[JS_WHY_BYTES];
-    /* The texts with which fronts refuse too many `acks`, and a message that is too large. */
+    /* Two error texts for clients.  `copies_text` refuses a publish whose `acks` asks for more
+     * copies on disk than a majority of the replicas.  `too_large_text` refuses a message that does
+     * not fit into max_payload. */
     char copies_text[200], too_large_text[200];
     /* `cluster` is the cluster's name as a subject token.  `subject` and `text` are scratch
      * buffers. */
@@ -195,7 +205,7 @@ struct jetstream {
     } counts;
 };
 
-/* Returns the loop's monotonic time. */
+/* Returns the loop's monotonic time, which is refreshed once a turn. */
 static inline struct mono
 js_now(const struct jetstream *js)
 {
@@ -224,8 +234,8 @@ void js_schedule_turn(struct jetstream *js);
 /* Sets the error text that fronts show to clients, and returns UNAVAILABLE.  The text is `why`,
  * unless the link is down or the server has refused an operation: those reasons take precedence. */
 enum err js_unavailable(struct jetstream *js, const char *why);
-/* Advances the Lamport clock and returns its new value.  `now_us` is the wall clock in
- * microseconds. */
+/* Advances the Lamport clock and returns its new value, which is `now_us` plus js->ahead_us, but at
+ * least one more than the previous value.  `now_us` is the wall clock in microseconds. */
 uint64_t js_next_stamp(struct jetstream *js, uint64_t now_us);
 /* Raises the Lamport clock to `stamp`, a time seen in a message, but by no more than
  * STAMP_AHEAD_MAX. */
@@ -322,8 +332,9 @@ bool publishing_has_room(const struct server *s);
 void publishing_on_ack(struct jetstream *js, uint64_t handle, uint8_t attempt,
                        const struct nats_message *ack);
 /* Sends the log's unacknowledged publishes in their order, after the log has become UP.  A publish
- * fails instead if it has timed out, or if it could be stored after a later one of its connection
- * and topic. */
+ * fails with UNAVAILABLE instead if it has timed out.  It also fails if sending it again might
+ * break the order of its topic, because a later publish of the same connection and topic may
+ * already be stored. */
 void publishing_resume(struct log *l);
 /* Suspects a log whose acknowledgements are overdue.  While the log is not UP, fails the publishes
  * that have waited too long. */
@@ -359,7 +370,10 @@ void feed_reset(struct log *l);
 /* Fetches messages that the feed has missed, and stops a feed that no session has needed for 15
  * s. */
 void feed_tick(struct log *l);
-/* Frees the feed's messages and its reader. */
+/* Releases the feed's messages and frees its `hole_reader`.  It does not change the feed's state,
+ * and does not unsubscribe at NATS.  The feed can be started again afterwards, so this serves both
+ * when a feed stops or is reset and when the engine is freed.  A feed needs no init function: all
+ * zeros is a feed that is OFF. */
 void feed_fini(struct log *l);
 
 /* ---- sessions.c ---- */
@@ -378,10 +392,11 @@ void js_sessions_on_jump(struct log *l);
 void js_sessions_rewind(struct log *l, uint64_t seq);
 /* Makes the sessions ready that wait for one of the logs in the bit mask `streams`. */
 void js_sessions_wake(struct jetstream *js, uint64_t streams);
-/* Returns the lsn of the retained message `m` if the connection's MQTT subscription has yet to
- * deliver that message, and otherwise 0.  The MQTT front uses the lsn to skip a retained message
- * that was published after the client subscribed, and so arrives through the subscription
- * anyway. */
+/* A retained message that was published after an MQTT client subscribed arrives through the
+ * subscription anyway, so the MQTT front must not send it a second time.  If the connection's
+ * subscription has yet to deliver the retained message `m`, this returns the lsn that `m` will have
+ * there: the number of the session's last pin before `m` (see sessions.c).  Otherwise it returns
+ * 0. */
 uint64_t js_retained_lsn(const struct conn *c, const struct log *l, const struct message *m);
 
 /* The rest of this section implements the members of struct engine with the same names.  `session`
@@ -409,10 +424,11 @@ enum err js_pull(struct server *s, uint64_t session, struct entry *entry);
 /* Sets *cursor to the session's position in each log, and *stamp to the highest Lamport time that
  * it has seen.  Returns false while the session still searches for its start time. */
 bool js_cursor(struct conn *c, struct sub *sub, struct vector *cursor, uint64_t *stamp);
-/* Checks whether the session has delivered all that its logs held when it first asked, and polls
- * the logs to find out.  Returns OK if so, or MORE if the session will become ready again and the
- * caller should ask then.  Returns UNAVAILABLE if one of its logs refuses clients and no reader is
- * making progress. */
+/* Checks whether the session has caught up with its logs.  The first call that finds the session
+ * with nothing to deliver polls these logs, and the session has caught up once it has reached the
+ * heads that the polls report.  Returns OK if so, or MORE if the session will return to the ready
+ * list and the caller should ask again then.  Returns UNAVAILABLE if one of the logs refuses
+ * clients and no reader is making progress. */
 enum err js_caught_up(struct conn *c, struct sub *sub, struct vector *scratch);
 
 /* ---- queries.c ---- */
