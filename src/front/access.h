@@ -80,6 +80,7 @@ enum { LOGIN_BYTES_MAX = 8 << 10 };
 
 /* ---- rights ---- */
 
+/* RIGHT_MONITOR allows reading /cluster, /sessions, /metrics and the topics under $SYS/. */
 enum right { RIGHT_MONITOR, RIGHT_ADMIN };
 
 /* Returns true if the connection has this right.  An administrator has all rights. */
@@ -108,15 +109,20 @@ void server_list_users(const struct server *s, struct buf *out);
 bool server_is_open(const struct server *s);
 
 /* If the broker is open and listens on more than loopback, returns a warning that says how to close
- * the broker.  Otherwise returns NULL. */
+ * the broker.  Otherwise returns NULL.  Any client may see the warning, since every client of an
+ * open broker has all rights.  The text belongs to the server, and is valid until the broker stops
+ * being open. */
 const char *server_open_warning(const struct server *s);
 
-/* Returns false while a user can be missing without having been removed: the broker is waiting for
- * the users of its cluster, or could not read all of its own. */
+/* Returns true if the broker's list of users is complete, so that a user who is not in it does not
+ * exist.  Returns false while the broker is waiting for the users of its cluster, or if it could
+ * not read all the users that it has stored. */
 bool server_knows_users(const struct server *s);
 
-/* Returns a warning for administrators if the broker has users but no cluster key, so that anybody
- * could pose as a broker.  Otherwise returns NULL. */
+/* Returns a static warning for administrators if the broker has users but no cluster key, the
+ * shared secret with which brokers authenticate each other.  Anybody could then pose as a broker
+ * and read all messages.  Otherwise returns NULL, as it always does with an engine that has no
+ * peers. */
 const char *server_access_warning(const struct server *s);
 
 /* A request to add, change or remove a user.  If neither flag is set, the user is changed. */
@@ -126,15 +132,16 @@ struct user_change {
 };
 
 /* Publishes the records that make up the change.  For each record it increments *answers, and the
- * server later calls the front's answer(ref).  That also holds for records that were published
- * before an error.
+ * server later calls the front's answer(ref).  The call can fail after it has published some of the
+ * records, so the front must expect *answers callbacks even after an error.
  *
  *   OK        All records were published.
  *   BUSY      Try again after resume(), as for server_publish().
  *   INVALID   The name or the object is not valid; *why is the reason.
  *   NOTFOUND  The user to change or remove does not exist.
  *   STALE     The user to add exists already.
- *   REFUSED   A broker of an older release is reachable, which would still serve everybody.
+ *   REFUSED   A reachable broker runs an older release that does not support users.  That broker
+ *             would ignore the change, and go on serving every client without a login.
  *   LIMIT     The cluster has too many users.
  *
  * Other errors are those of server_publish(). */

@@ -14,11 +14,16 @@ struct conn;
 
 /* A body, and the way to encode it. */
 struct large_body {
-    struct str  bytes;
-    void       *blob; /* the reference-counted memory that holds `bytes` (base/blob.h) */
-    const char *name; /* send the body as a JSON member, ,"name":"..."; NULL: send raw bytes */
+    struct str bytes;
+    void      *blob; /* the reference-counted memory that holds `bytes` (base/blob.h) */
+    /* If NULL, the bytes are sent as they are.  Otherwise they are sent as a JSON member with this
+     * name, preceded by a comma.  Valid UTF-8 becomes an escaped string; other bytes become base64,
+     * and "_base64" is appended to the name.  The name is not copied, so use a string literal. */
+    const char *name;
     bool        is_chunked; /* wrap each piece in a chunk of HTTP/1.1 */
-    struct mark mark;       /* the id of the message; stream 0: the message has none */
+    /* The id of the message, or stream 0 if it has none.  Bodies with the same mark must have the
+     * same bytes, because the server keeps only one of them in memory. */
+    struct mark mark;
 };
 
 /* A large body that belongs inside a text, such as the answer to a long poll. */
@@ -35,15 +40,18 @@ entry_is_large(const struct entry *e)
     return e->blob && e->body.n > BATCH_BODY_BYTES_MAX;
 }
 
-/* Queues the body after the output that was written so far, and before all later output.  The
- * server takes its own reference to the blob.  Until the body is sent, conn_has_room() is false.
- * If large bodies take too much memory, the server closes the connection that has read nothing for
- * the longest time. */
+/* Queues the body after the output that was written so far, and before all later output, which may
+ * include further large bodies.  The server copies the struct, and takes its own reference to the
+ * blob.  Until the body is sent, conn_has_room() is false.
+ *
+ * If large bodies take too much memory, this call may close the receiver of a large body that has
+ * read nothing for the longest time.  That may be `c`, which nevertheless stays valid until the end
+ * of the turn. */
 void conn_write_large(struct conn *c, const struct large_body *body);
 
-/* Returns true if a large body is still being sent.  The front then stops handling requests, since
- * each answer could hold another large body in memory.  In that case this call also makes the
- * server call resume() when the body is sent. */
+/* Returns true if a large body is still being sent, and then also arranges for the server to call
+ * resume() once it is sent.  The front should handle no further requests until then, since each
+ * answer could hold another large body in memory. */
 bool conn_is_sending_large(struct conn *c);
 
 /* Returns true if the server has stopped reading from this connection because the incomplete

@@ -2,7 +2,9 @@
  * an MQTT session, or the sender of a delayed message.
  *
  * A user who is missing has not always been removed: the broker may still wait for the users of its
- * cluster, or have failed to read one.  Callers must grant nothing and destroy nothing then. */
+ * cluster, or have failed to read one.  While that is possible, server_knows_users() (access.h)
+ * returns false, and a missing user has the status UNKNOWN.  Code that gets this status must
+ * neither grant the user's rights nor delete anything that belongs to the user. */
 #ifndef FRONT_USERS_H
 #define FRONT_USERS_H
 
@@ -11,12 +13,17 @@
 struct conn;
 struct server;
 
-/* The names of the two callers who need no record.  No user can have a name with a colon. */
+/* The names for a client without a login, and for the local administrator.
+ *
+ * An administrator can add a real user "anonymous", whose rights then apply to all clients without
+ * a login.  The local administrator's name cannot clash with a user's, because user names contain
+ * no colon. */
 #define CALLER_ANONYMOUS "anonymous"
 #define CALLER_LOCAL_ADMIN "local:admin"
 
 /* Returns the name of the connection's user, or one of the two names above.  The name is never
- * empty. */
+ * empty, and is borrowed until the connection logs in again, logs out or closes.  If the user is
+ * removed, the connection keeps the name until then. */
 struct str conn_caller_name(const struct conn *c);
 
 enum user_status {
@@ -26,11 +33,15 @@ enum user_status {
     USER_STATUS_ADMIN,
 };
 
-/* Returns whether a user with this name exists, and whether that user is an administrator. */
+/* Returns whether a user with this name exists, and whether that user is an administrator.
+ * CALLER_LOCAL_ADMIN is always an administrator.  CALLER_ANONYMOUS is looked up like any other
+ * name, so it is missing unless that user has been added. */
 enum user_status server_user_status(const struct server *s, struct str name);
 
-/* Returns the name of the user with this id, or an empty string if the user is missing.  The name
- * is borrowed until the users change. */
+/* Returns the name of the user with this id, which comes from access_user_id()
+ * (server/access/access.h).  The name is borrowed until the users change.  Returns an empty string
+ * if the user is missing, which proves a removal only if server_knows_users() is true.  Clients
+ * without a login and the local administrator have no id to look up. */
 struct str server_user_name(const struct server *s, uint64_t id);
 
 #endif

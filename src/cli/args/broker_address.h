@@ -17,12 +17,17 @@ struct broker_address {
 };
 
 /* Parses `s` into *address.  Returns NULL on success, or else a static text that tells the user
- * what is wrong. */
+ * what is wrong; *address must not be used then.
+ *
+ * The host is required, and the scheme and port are optional.  The schemes are http, https, mqtt,
+ * mqtts, ws and wss.  A URL may end with "/" or "/#...", but must have no other path and no
+ * login. */
 const char *broker_address_parse(struct str s, struct broker_address *address);
 
 enum { BROKER_ADDRESS_TEXT_BYTES = 300 };
-/* Writes the address into `text` in the form that hearsay_open() accepts, and returns `text`.  If
- * both ports are 0, the text has no port, and libhearsay uses 3000. */
+/* Writes the address into `text` in the form that hearsay_open() accepts, and returns `text`.  The
+ * form is host:port, preceded by https:// for TLS.  The port is `port`, or `scheme_port` if `port`
+ * is 0.  If both are 0, the text has no port, and libhearsay uses 3000. */
 const char *broker_address_text(const struct broker_address *address,
                                 char                         text[BROKER_ADDRESS_TEXT_BYTES]);
 

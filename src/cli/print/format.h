@@ -31,7 +31,9 @@
 
 /* Facts that affect the output but are not part of the message. */
 struct format_context {
-    bool plain;    /* the output is a terminal: replace control characters (plain.h) */
+    /* The output is a terminal, so control characters in the message are replaced (plain.h).  Those
+     * that the format itself asks for, such as \e, are kept. */
+    bool plain;
     bool retained; /* the message is a retained one from before the subscription */
 };
 
@@ -39,7 +41,8 @@ struct format_context {
  * Returns NULL if the format is valid. */
 const char *format_find_invalid(const char *format);
 /* Appends the message `m` to `out` according to `format`, which must have passed
- * format_find_invalid().  It adds no newline of its own. */
+ * format_find_invalid().  It adds no newline of its own.  `out` should have no limit, because the
+ * program aborts if the text does not fit. */
 void format_add(struct buf *out, const char *format, const struct hearsay_message *m,
                 struct format_context context);
 /* Returns true if the valid format ends with a newline or any backslash sequence, such as \n or \0.

@@ -26,15 +26,17 @@ struct tls_watch {
     int64_t sweep_due_s;
 };
 
-/* Checks the TLS options, and reads the certificate, keys and revocation lists that they name. On
- * failure the previous ones stay in use, and a message for the operator is appended to
- * `problem`. */
+/* Checks the TLS options, and reads the certificates, keys and revocation lists that they name,
+ * including the cluster key. On failure the previous ones stay in use, and a message for the
+ * operator is appended to `problem`. */
 MUST_USE enum err server_load_tls(struct server *s, struct buf *problem);
-/* Starts a sweep if one is due, and warns if the broker's certificate or a revocation list is about
- * to expire or has expired. Call it each second. */
+/* Starts a sweep if one is due. If the broker has a certificate, it also logs a daily warning when
+ * that certificate or a revocation list has expired or will expire within 14 days; for a
+ * short-lived list, it waits for the last quarter of the list's lifetime. Call it each second. */
 void server_tick_tls(struct server *s);
-/* Returns whether the client has presented a certificate that still counts. If it has presented one
- * that no longer counts, the connection is ended within about a second. */
+/* Returns whether the client has presented a certificate that still counts. The call also schedules
+ * a sweep for the time at which the certificate stops counting. If that time has passed, the sweep
+ * ends the connection within about a second. The verification is cached until the next reload. */
 bool server_trusts_client(const struct conn *c);
 
 #endif

@@ -14,12 +14,14 @@
  * replies.
  *
  * A replica may lag.  Any message that it finds is still the right one, because a replica holds a
- * prefix of the stream.  But only the leader can confirm that no further message matches.  While
- * the stream has no leader, the reader drops the pattern and fetches every message, so that the
- * sequence numbers show whether any is missing.
+ * prefix of the stream.  But if it finds no match, it may merely lack the message, so only the
+ * leader can confirm that no further message matches.  While the stream has no leader, the reader
+ * fetches every message, without the pattern.  That needs no confirmation: once the reader has
+ * received each sequence number up to `target`, it cannot have missed a match.
  *
  * Guarantee: every matching message of the range enters the queue in order, or a gap that covers it
- * does.  The queue may also receive messages that do not match, so the owner must filter them.
+ * does.  A gap is a struct message whose `gap_to` is not 0 (message.h).  The queue may also receive
+ * messages that do not match, which the owner must filter out, and a message beyond `target`.
  *
  * The owner calls js_reader_read(), waits for the callback, empties the queue with js_reader_pop(),
  * and repeats this from the reader's `next` until that has passed `target`. */
@@ -29,8 +31,8 @@
 #include "server/jetstream/jetstream_private.h"
 
 /* The limit on the bytes in the queues of all readers together.  Above it, the queues that were
- * least recently used are emptied, and their readers' `next` moves back so that the messages are
- * read again. */
+ * least recently used are emptied, and their readers' `next` moves back to the first message that
+ * was discarded.  The owner is not told; it finds the queue empty, and reads from `next` again. */
 enum { READ_BYTES_MAX = 64 << 20 };
 
 enum reader_state {
@@ -47,7 +49,8 @@ struct reader {
      * not match.  `target` is the last sequence number to read. */
     uint64_t            next, target;
     struct message_ring queue;
-    /* Called when the reader has become IDLE or BACKING_OFF.  The callback may free the reader. */
+    /* Called when the reader has become IDLE or BACKING_OFF, but never from within js_reader_read()
+     * or js_reader_search().  The callback may free the reader. */
     void (*changed)(void *ctx);
     void *ctx;
 
@@ -64,26 +67,29 @@ struct reader {
 
 /* Initialises the state that all readers of the engine share. */
 void readers_init(struct jetstream *js);
-/* Retries the readers that are backing off, and starts waiting rounds.  Called on every tick. */
+/* Retries the readers that are backing off, and starts waiting rounds.  The engine calls it on each
+ * tick of its timer, every JS_TICK_MS. */
 void readers_tick(struct jetstream *js);
 
 /* Returns a new, idle reader for the log `l`.  `pattern` selects the topics, in the form that
  * subject_put_common() writes; ">" selects all.  The pattern is copied. */
 struct reader *js_reader_new(struct log *l, struct str pattern, void (*changed)(void *ctx),
                              void *ctx);
-/* Frees the reader with its queue, and cancels its requests.  `r` may be NULL. */
+/* Frees the reader with its queue, and cancels its requests, so that no callback follows.  The
+ * reader may be in any state, and `r` may be NULL. */
 void js_reader_free(struct reader *r);
 /* Starts to read at the sequence number `next`, towards `target`.  The reader must be IDLE with an
- * empty queue, and `next` must not exceed `target`.  The reader retries until one round has made
- * progress, and then becomes IDLE again, usually before it has reached `target`. */
+ * empty queue, and `next` must not exceed `target`.  The reader retries until one round has
+ * advanced r->next, and then becomes IDLE again, usually before it has reached `target`.  The queue
+ * may be empty then, if no message in the rest of the range matches. */
 void js_reader_read(struct reader *r, uint64_t next, uint64_t target);
 /* Starts a binary search for the first message that the servers stored at or after `since_us`
  * (microseconds since 1970).  The reader must be IDLE.  When it is IDLE again, `next` is the
  * sequence number of that message, or lies after the end of the log if there is none.  Nothing is
  * queued. */
 void js_reader_search(struct reader *r, uint64_t since_us);
-/* Removes the first message from the queue, which must not be empty.  The caller releases the
- * message with blob_drop(). */
+/* Removes the first message or gap from the queue, which must not be empty.  The caller releases it
+ * with blob_drop(). */
 struct message *js_reader_pop(struct reader *r);
 
 #endif

@@ -7,11 +7,13 @@
  *
  * The client gets the next packet only when one peer has acknowledged the replica.  To achieve
  * this, the caller calls both mqtt_save_now(), which holds back the output until the session is on
- * the local disk, and mqtt_replica_mark_outdated(), which extends that wait to the replica.
+ * the local disk, and mqtt_replica_mark_outdated(), which extends that wait to the replica.  Both
+ * only schedule the work, so their order does not matter.
  *
- * If no peer answers within REPLICA_WAIT_MS, the waiting clients are released.  Then no client
- * waits until a peer answers again, so a peer that hangs causes only one delay.  During that time,
- * and while no peer is linked, the handshakes exist only at this broker. */
+ * If no peer answers within REPLICA_WAIT_MS, the broker releases the waiting clients and regards
+ * the peers as silent.  While they are silent, clients do not wait for replicas, so a peer that
+ * hangs causes only one delay.  The next acknowledgement from a peer ends the silence.  While the
+ * peers are silent or none is linked, the handshakes may exist only at this broker. */
 #ifndef FRONT_MQTT_CLUSTER_QOS2_REPLICA_H
 #define FRONT_MQTT_CLUSTER_QOS2_REPLICA_H
 
@@ -27,33 +29,42 @@ enum { REPLICA_WAIT_MS = 1000, REPLICAS_PER_TICK = 1000 };
 /* The state of one session's replica. */
 struct mqtt_replica {
     uint64_t    serial; /* serial of the replica that the client waits for; 0: none */
-    struct mono until;
-    struct mark after; /* the client's last QoS 2 publish, which the peer must also have stored */
-    uint64_t    link_ups;    /* server_link_ups() when the last replica was sent */
-    bool        is_used;     /* the client uses QoS 2 */
-    bool        is_outdated; /* a handshake has advanced since the last replica */
-    bool        is_sent;     /* peers may have a replica */
+    struct mono until;  /* when that wait times out */
+    /* The client's last QoS 2 publish.  A peer acknowledges the replica only when it has this
+     * message on disk. */
+    struct mark after;
+    /* The number of links that had opened when the last replica was sent (server_link_ups()).  If
+     * the number has risen since, a peer may lack the replica. */
+    uint64_t link_ups;
+    bool     is_used;     /* the client uses QoS 2 */
+    bool     is_outdated; /* a handshake has advanced since the last replica */
+    bool     is_sent;     /* peers may have a replica */
 };
+/* The state that the replicas of all sessions share. */
 struct mqtt_replicas {
-    uint64_t serial;
+    uint64_t serial; /* numbers the replicas; a peer's acknowledgement repeats the number */
     /* Number of replicas that mqtt_replica_tick() may still send in this second. */
     uint32_t left;
     /* While is_silent: when the last replica was sent to probe the peers. */
     struct mono probed_at;
-    /* No peer answered in time, and clients do not wait until one does. */
+    /* The peers are silent: none answered in time, so waiting for replicas is switched off. */
     bool              is_silent;
     struct loop_timer timer;
 };
 
-/* Packs the session for a handover or a replica: sets the body of reply->what, and its messages in
- * flight with their lsns and marks.  The caller adds the position in the log.  The result is
- * borrowed until the next use of h->payload.  The function is in handover.c. */
+/* Encodes the session for a handover or a replica.  It sets reply->what.body, and lists the lsns
+ * and marks of the session's messages in flight in reply->what.sent and sent_count.  The caller
+ * sets all other fields, including the client's position in the log: either reply->lsn or
+ * reply->what.seen.
+ *
+ * The body and the list are in scratch memory that any other call into the MQTT front may
+ * overwrite, so send or copy them at once.  The function is in handover.c. */
 void mqtt_session_pack(struct mqtt_server *mqtt, const struct mqtt_session *s,
                        struct handover_reply *reply);
 
 void mqtt_replicas_init(struct mqtt_server *mqtt);
-/* Records that a QoS 2 handshake has advanced, so that the session's next urgent save also sends a
- * replica.  It has no effect on a session that ends with its connection. */
+/* Records that a QoS 2 handshake has advanced, so that the save that mqtt_save_now() schedules also
+ * sends a replica.  It has no effect on a session that ends with its connection. */
 void mqtt_replica_mark_outdated(struct mqtt_session *s);
 /* Sends a replica if the last one is outdated.  If s->replica.serial is not 0 afterwards, the
  * client must wait until mqtt_save_on_replica_done() is called.  While the peers are silent, the
@@ -63,8 +74,9 @@ void mqtt_replica_send(struct mqtt_session *s);
  * is outdated or a new peer has linked, the function sends a replica for which the client does not
  * wait. */
 void mqtt_replica_tick(struct mqtt_session *s);
-/* Tells the peers to delete the replica of a session that ends.  It does nothing for a lent
- * session, whose replica is now the business of its new broker. */
+/* Tells the peers to delete the replica of a session that ends.  It does nothing for the lent copy
+ * of a session that another broker has taken over, because that broker now maintains the
+ * replica. */
 void mqtt_replica_end(struct mqtt_session *s);
 
 #endif
