@@ -4,9 +4,12 @@
  * immutable, reference-counted blob (base/blob.h), and a change makes a new set.
  *
  * Up to FILTERS_FEW filters are matched against a topic one after another.  A larger set has a hash
- * index of the filters' texts.  It looks up the topic itself, and then for each shape (shape.h) the
- * one wildcard filter of that shape that could match.  So the cost depends on the number of shapes,
- * not on the number of filters. */
+ * index of the filters' texts.  filters_match() first looks for a filter that equals the topic.
+ * Then, for each shape (shape.h) in the set, it builds the only wildcard filter of that shape that
+ * could match the topic, and looks for that filter.  So the cost depends on the number of shapes,
+ * not on the number of filters.
+ *
+ * No function here can fail, and none accepts NULL for a set. */
 #ifndef CORE_TOPICS_FILTERS_H
 #define CORE_TOPICS_FILTERS_H
 
@@ -28,9 +31,13 @@ struct filters {
 /* Returns a new set with copies of `count` filters, which must be valid according to filter.h.  The
  * caller owns one reference. */
 struct filters *filters_new(const struct str *filter, uint32_t count);
-/* Returns a new set that has the filters of `old` without those in change->drop, followed by those
- * in change->add that `old` does not have.  The caller owns one reference.  `old` stays as it
- * is. */
+/* Returns a new set that has the filters of `old` without those in change->drop, followed by copies
+ * of those in change->add that `old` does not have.  The caller owns one reference.  `old` stays as
+ * it is.
+ *
+ * The added filters must be valid.  Do not list a filter twice, whether in one list or in both: the
+ * function does not merge duplicates.  A filter in change->drop that `old` does not have is
+ * ignored. */
 struct filters *filters_changed(const struct filters *old, const struct filter_change *change);
 /* Returns true if both sets have the same filters in the same order. */
 bool filters_are_same(const struct filters *a, const struct filters *b);

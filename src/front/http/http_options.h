@@ -16,16 +16,24 @@
 struct http_problem http_options_read(const struct http_request *r, struct publish_options *o);
 
 /* Appends the Hearsay-Meta-* headers to `out` in their stored form.  If `is_message` is set, the
- * request's body is the message itself, and Content-Type and Content-Encoding are stored too.
+ * request's body is the message itself, and Content-Type and Content-Encoding are stored too.  `o`
+ * is the result of http_options_read().  Pass an empty `out` without a limit: any lines that it
+ * already holds count as headers of this message.
  *
- * Returns a problem with status 0 on success.  Returns a 400 if a header is repeated, conflicts
- * with the expiry in *o, or if the headers are too long.  The length includes the lines that the
- * caller will append with publish_options_write(). */
+ * Returns a problem with status 0 on success.  Returns a 400, and may leave part of the headers in
+ * `out`, in these cases:
+ *
+ *     - One of these headers is repeated, even with the same value.
+ *     - The request has both Hearsay-Expire and Hearsay-Meta-Message-Expiry, which would be
+ *       stored under the same name.
+ *     - The stored lines are longer than HEADERS_BYTES_MAX (16 KiB) together.  This includes the
+ *       lines that the caller will append with publish_options_write(). */
 struct http_problem http_options_add_headers(const struct http_headers *headers, bool is_message,
                                              const struct publish_options *o, struct buf *out);
 
 /* Appends the name of each header in base/publish.def, followed by ", ", for the answer to a CORS
- * preflight.  The prefix Hearsay-Meta- is left out. */
+ * preflight.  The Hearsay-Meta-* headers are not listed at all, because clients choose their
+ * names. */
 void http_options_list_headers(struct buf *out);
 
 #endif

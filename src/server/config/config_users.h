@@ -8,14 +8,20 @@
  *     publish = lamps/#          one line for each filter
  *
  * A section without lines defines a user without rights; an empty [user "anonymous"] is the way to
- * shut out callers without a login. The INI library, inih, does not report empty sections, so this
- * module parses the section headers itself. */
+ * shut out callers without a login. The INI library, inih, does not report empty sections. So
+ * config.c tests each line with config_users_is_header() before inih reads it. It passes a user's
+ * header to config_users_begin_section(), and gives inih a header with the name CONFIG_USER_SECTION
+ * instead. The settings that inih reports for that section go to config_users_add_line().
+ *
+ * The functions copy the texts that they keep. The error messages that they return are static
+ * strings. */
 #ifndef SERVER_CONFIG_CONFIG_USERS_H
 #define SERVER_CONFIG_CONFIG_USERS_H
 
 #include "base/str.h"
 
-#define CONFIG_USER_SECTION "\1u" /* the section name that inih sees instead of [user "NAME"] */
+/* The section name that config.c gives to inih in place of every [user "NAME"]. */
+#define CONFIG_USER_SECTION "\1u"
 
 struct user;
 
@@ -24,18 +30,28 @@ struct config_users {
     uint32_t      count;
 };
 
-/* Returns whether the line begins like the header of a user section, even a malformed one. */
+/* Returns whether the line begins with "[user", in lower case, followed by a space, a tab, a double
+ * quote or ']'. The rest may be malformed; config_users_begin_section() reports that. Pass the line
+ * without its leading blanks and its newline. */
 bool config_users_is_header(struct str line);
 /* Parses a section header and adds its user, without a secret or rights. Returns NULL on success,
  * or else an error message for people. */
 const char *config_users_begin_section(struct config_users *u, struct str line);
-/* Applies the line `name = value` to the user of the last header. Returns NULL on success, or else
- * an error message for people. */
+/* Applies the line `name = value` to the user that was added last. `name` is one of these, in upper
+ * or lower case:
+ *
+ *     hash                 the hash of the user's secret; replaces an earlier one
+ *     role                 "admin", "monitor", or empty for none; replaces an earlier one
+ *     publish, subscribe   adds one filter to that list, which holds up to USER_FILTERS_MAX
+ *
+ * Returns NULL on success. Returns an error message for people if the name is unknown, the value is
+ * invalid, or `u` has no user yet. A header that was refused adds no user, so its lines go to the
+ * previous user; the caller must reject the whole file after any error. */
 const char *config_users_add_line(struct config_users *u, struct str name, struct str value);
 /* Drops all users and leaves `u` empty. */
 void config_users_free(struct config_users *u);
-/* Logs a warning if a filter contains %c. Clients choose their own ids, so %c does not keep them
- * apart. */
+/* Logs one warning if any user has a filter with %c, the placeholder for the MQTT client id. A
+ * client chooses its own id, so such a filter does not keep one client out of another's topics. */
 void config_users_warn(const struct config_users *u);
 
 #endif

@@ -1,4 +1,4 @@
-/* dispatch_private.h - the state that the files of work groups share, and their readers.
+/* dispatch_private.h - the server's state for work groups, including their readers of the log.
  *
  * A reader reads the log for a work group. It uses a session of core, like a subscription, but has
  * no connection. There are four kinds:
@@ -8,9 +8,9 @@
  *     GRANT         at a worker's broker: fetches granted messages and delivers them to the worker
  *     DEAD_LETTER   fetches a message that the group has given up, and publishes the dead letter
  *
- * The first two last as long as this broker leads the group. The last two exist because core names
- * messages only by their marks; they end when they have found their messages. A pending take is one
- * request of a connection for messages of a group (pending_takes.c). */
+ * The first two last as long as this broker is the group's dispatcher. The last two exist because
+ * core names messages only by their marks; they end when they have found their messages. A pending
+ * take is one request of a connection for messages of a group (pending_takes.c). */
 #ifndef SERVER_DISPATCH_DISPATCH_PRIVATE_H
 #define SERVER_DISPATCH_DISPATCH_PRIVATE_H
 
@@ -34,7 +34,8 @@ struct reader {
     enum reader_kind kind;
     uint64_t         session; /* 0: the reader has not needed a session yet */
     uint64_t         group;
-    /* GRANT: handle of the connection; DISPATCH: handle of the BACKLOG reader */
+    /* A handle for pool_find() (base/pool.h). In a GRANT reader it names the worker's connection,
+     * and in a DISPATCH reader it names the group's BACKLOG reader. */
     uint64_t            worker;
     uint64_t            take_serial; /* GRANT: serial of the pending take that it serves */
     bool                is_at_end;
@@ -52,7 +53,8 @@ struct dispatch {
     struct list       all, awake; /* all readers; the readers that may have entries to pull */
     struct loop_timer tick;
     bool              has_work;
-    /* the last turn did nothing, so that a batch could be sealed first */
+    /* dispatch_turn() skipped its last turn, so that core could first seal the workers' settlements
+     * and start to write them to disk. It never skips two turns in a row. */
     bool                  has_yielded;
     uint64_t              take_serial; /* serial of the newest pending take */
     struct worker_queries worker_queries;
@@ -65,10 +67,14 @@ struct dispatch {
 /* Returns a new reader for the group with this id, without a session. Returns NULL if there are too
  * many readers. */
 struct reader *reader_new(struct server *s, uint64_t group, enum reader_kind kind);
-/* Opens the reader's session. The session starts at `lsn` if that position is still in memory (0:
- * unknown). Otherwise it starts after the vector `from`. If `from` is empty, it starts at the time
- * `since`, or at the beginning of the log if `since` is 0. Returns false if there are too many
- * sessions. */
+/* Opens the session of a reader that has none yet. The session receives the messages that match the
+ * group's filter, and those under "$again/GROUP/" (see reader_restore_topic()).
+ *
+ * The session starts at `lsn` if that position is still in memory (0: unknown). Otherwise it starts
+ * after the vector `from`, which is borrowed and must not be NULL. If `from` is empty, the session
+ * starts at the time `since`, or at the beginning of the log if `since` is 0.
+ *
+ * Returns false if there are too many sessions. The reader then still exists, without a session. */
 bool reader_subscribe(struct server *s, struct reader *r, const struct vector *from,
                       struct wall since, uint64_t lsn);
 /* Closes the reader's session, if any, and frees the reader. */
@@ -78,23 +84,33 @@ struct reader *reader_of_group(const struct server *s, struct group *g);
 /* Fetches the reader's next entry into *e. Returns false if there is none at present, or if the
  * turn has no time left; the reader is then run again when it can continue. */
 bool reader_pull(struct server *s, struct reader *r, struct entry *e);
-/* Restores the original topic of a dead letter that was sent back to the group, by removing the
- * prefix "$again/GROUP/". Leaves other entries unchanged. */
+/* A client retries a dead letter by publishing it to "$again/GROUP/TOPIC", where TOPIC is the
+ * message's original topic. If `e` is such a message for the group `g`, this function shortens
+ * e->topic to TOPIC. It leaves other entries unchanged. */
 void reader_restore_topic(const struct group *g, struct entry *e);
 
 /* ---- pending_takes.c ---- */
 
-/* Adds the message of a GROUP_GIVE or GROUP_DEAD_LETTER action to `next`, a template in which the
- * caller collects messages for one reader. The template starts zeroed. If the message cannot share
- * a reader with those collected so far, grant_start() is called for them first. */
+/* Adds the message of a GROUP_GIVE or GROUP_DEAD_LETTER action to `next`. `next` is not a running
+ * reader, but the caller's own struct, zeroed at first, in which the messages for one reader are
+ * collected. After the last action, the caller must pass it to grant_start().
+ *
+ * Up to 256 GROUP_GIVE messages share a reader if they have the same group, worker and stream, and
+ * their seqs are close together. Each dead letter gets a reader of its own. If the message cannot
+ * join those collected so far, this function first calls grant_start() for them.
+ *
+ * The worker's connection may have closed already; the reader then gives the messages back to the
+ * group. */
 void grant_add(struct server *s, struct reader *next, const struct group_action *act);
-/* Creates a reader for the collected messages, if there are any, and zeroes `collected`. If there
- * are too many readers, the messages go back to the group. */
+/* Creates a reader for the collected messages, if there are any, and zeroes `collected`. The new
+ * reader takes over the array `wanted`. If there are too many readers, the array is freed and the
+ * messages go back to the group. */
 void grant_start(struct server *s, struct reader *collected);
 /* Runs a GRANT or DEAD_LETTER reader: delivers or dead-letters the messages that are available now.
  * Frees the reader when no message is left. */
 void grant_read(struct server *s, struct reader *r);
-/* Returns the messages that the reader has not found yet to the group, for other workers. */
+/* Gives back to the group all messages that the reader has not found yet, so that other workers can
+ * get them. It does not end the reader. */
 void grant_give_back(struct server *s, struct reader *r);
 /* Handles a GROUP_ENDED action: the group has ended, so the worker's pending take ends too. If
  * granted messages are still being fetched for the take, it ends after their delivery. */

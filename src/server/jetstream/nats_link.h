@@ -44,9 +44,10 @@ struct nats_message {
     struct str header[NATS_HEADER_COUNT];
 };
 
+/* No string or callback may be NULL, and all strings must outlive the link. */
 struct nats_link_config {
-    /* The options nats, nats-user and so on.  The strings must outlive the link; an empty string
-     * means that the option is not given.  `servers` is a comma-separated list of URLs. */
+    /* The values of the broker's settings `nats`, `nats-user`, `nats-password` and so on.  An empty
+     * string means that the setting is not given.  `servers` is a comma-separated list of URLs. */
     const char *servers, *user, *password, *credentials, *ca, *cert, *key;
     const char *name; /* the name of this client, as the servers show it to operators */
     /* A subject without subscribers.  The link sends a request to it to make libnats flush its
@@ -72,14 +73,19 @@ struct nats_link;
 /* Loads libnats.  Returns INVALID if the library is missing or the program was built without it;
  * `problem` then names the package to install. */
 MUST_USE enum err nats_link_check(struct buf *problem);
-/* Creates a link and starts to connect in the background.  nats_link_check() must have succeeded.
- * A process may have only one link, because libnats has process-wide threads. */
+/* Creates a link, with a copy of *config, and starts to connect in the background; up() or down()
+ * reports the outcome.  Never returns NULL.  nats_link_check() must have succeeded.  A process may
+ * have only one link, because libnats has process-wide threads.
+ *
+ * The function does not validate `servers`, so check each URL with nats_url_problem() first.  URLs
+ * after the first NATS_SERVERS_MAX are ignored. */
 struct nats_link *nats_link_new(struct loop *loop, const struct nats_link_config *config);
-/* Sends the messages that are still queued, closes the connection and frees the link.  This call
- * blocks, but for a few seconds at most. */
+/* Sends the messages that are still queued if the link is up, closes the connection and frees the
+ * link.  This call blocks, but for a few seconds at most.  No callback runs during the call or
+ * after it.  Do not call it from a callback of the link, or with NULL. */
 void nats_link_free(struct nats_link *l);
 
-/* Queues a copy of the message, which is sent after the next nats_link_flush().  Messages and
+/* Queues a copy of the message; nats_link_flush() says when it is sent.  Messages and
  * nats_link_listen() calls take effect in the order in which they were queued; while the link is
  * down, both are dropped.  The queue has no limit, so callers must limit how much they send without
  * a reply. */
@@ -88,9 +94,10 @@ void nats_link_send(struct nats_link *l, const struct nats_message *m);
  * subject only unsubscribes.  Incoming messages are dropped while 64 MiB of them wait for the
  * loop. */
 void nats_link_listen(struct nats_link *l, uint32_t slot, struct str subject);
-/* Hands the queue to the link's thread, at once if `batch_ms` is 0.  With a larger value, the link
- * sends and delivers messages in batches at that interval, which saves most thread wake-ups.  The
- * interval stays in force until the next call. */
+/* If `batch_ms` is 0, hands the queue to the link's thread at once; messages that are queued later
+ * wait for the next call.  With a larger value, a timer hands over the queue and delivers incoming
+ * messages at that interval, which saves most thread wake-ups.  The timer needs no further calls,
+ * and runs until a call with 0 stops it. */
 void nats_link_flush(struct nats_link *l, uint32_t batch_ms);
 
 /* Checks one URL of `servers`.  Returns NULL if the URL is valid, or else a text that says what is

@@ -12,7 +12,9 @@
  * MQTT's '#' also matches the parent level.  The extra token lets "home.>" match the topic "home",
  * as the filter "home/#" does.
  *
- * The streams store these encodings, so they must never change. */
+ * The streams store these encodings, so they must never change.
+ *
+ * The functions that append cannot report an error, so `to` must be a buffer without a limit. */
 #ifndef SERVER_JETSTREAM_SUBJECT_H
 #define SERVER_JETSTREAM_SUBJECT_H
 
@@ -21,8 +23,10 @@
 
 /* Appends any text to `to` as one escaped token. */
 void subject_put_token(struct buf *to, struct str text);
-/* Appends the tokens of a valid topic or filter to `to`.  In a filter, '+' becomes '*' and '#'
- * becomes '>'. */
+/* Appends the tokens of a valid topic or filter to `to`, separated by dots and followed by the
+ * final token '_'.  In a filter, '+' becomes '*', and '#' becomes '>' with no '_' after it: "a/+"
+ * gives "a.*._", and "a/#" gives "a.>".  No dot is written before the first token, so a prefix in
+ * `to` must end with its own dot. */
 void subject_put(struct buf *to, struct str topic);
 /* Appends one subject pattern that matches every topic that any of the `count` valid filters
  * matches, and possibly more.  For several filters, the pattern is their common leading levels and
@@ -39,8 +43,9 @@ uint32_t subject_stream(struct str topic, uint32_t streams);
  * bytes and '=' are escaped as "=XX".  The 'N' of "Nats" is escaped too, because the servers search
  * the whole header block for names such as "Nats-Rollup", and would find them inside a value. */
 void header_put_value(struct buf *to, struct str text);
-/* Decodes the output of header_put_value() into *text, which points into `room`.  `room` must have
- * space for value.n bytes.  Returns false if an escape is malformed. */
+/* Decodes the output of header_put_value() into *text, which points into `room` and is not
+ * terminated by a zero byte.  `room` must have space for value.n bytes.  Returns false, and leaves
+ * *text unchanged, if an '=' is not followed by two upper-case hex digits. */
 MUST_USE bool header_get_value(struct str value, uint8_t *room, struct str *text);
 
 #endif

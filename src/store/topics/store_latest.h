@@ -4,6 +4,9 @@
  * log.  When retention removes it from there, the store copies it to the table `kept`.  A broker
  * that joins later receives such messages from a peer, and puts them into `kept` directly.
  *
+ * "Newer" always refers to the order of topics_is_newer(): by stamp, then stream, then seq.  So a
+ * message that arrives later may be the older one.
+ *
  * Call the functions that take a store inside a transaction; they pass on SQLite's errors. */
 #ifndef STORE_TOPICS_STORE_LATEST_H
 #define STORE_TOPICS_STORE_LATEST_H
@@ -13,19 +16,31 @@
 /* Copies the message at `lsn` to `kept`.  Retention calls it before removing a topic's newest
  * message. */
 enum err latest_keep(struct store *s, uint64_t lsn);
-/* For a topic that keeps only its newest message (`keep = 1`), reduces the older of two messages to
- * its digest.  One is the message just stored at `lsn`, which `topic` already counts; the other is
- * the previous newest, at `newest_before`, or 0 if that is not in the log.  Does nothing for other
- * topics. */
+/* For a topic that keeps only its newest message (`keep = 1`), makes a superseded message in the
+ * log digest-only.  Does nothing for other topics.
+ *
+ * Call it after storing a message at `lsn` and calling topics_count() for it.  `newest_before` is
+ * the value that topic->lsn had before that call.  If the new message has become the topic's
+ * newest, the message at `newest_before` becomes digest-only; nothing happens if `newest_before` is
+ * 0 or no longer in the log.  Otherwise the new message itself becomes digest-only.  The table
+ * `kept` is never changed. */
 enum err replace_older(struct store *s, const struct topic *topic, uint64_t newest_before,
                        uint64_t lsn);
-/* Handles a batch with one message that a peer sent outside the log.  Stores the message in `kept`
- * if it is its topic's newest, and also as the topic's retained message if it qualifies. */
+/* Stores a message that a peer sent in a LATEST frame, without adding it to the log.  `b` must hold
+ * exactly that one message, which core has validated.  The topic is created if necessary.
+ *
+ * The message goes into `kept` and becomes the topic's newest if it is newer than the present one,
+ * or if it is the same message and this broker's copy is lost or damaged.  Independently of that,
+ * it becomes the topic's retained message if it has the header "retain: 1" and there is no newer
+ * retained message.  Returns OK even if the message is not used. */
 enum err latest_take(struct store *s, const struct batch *b);
 
-/* Saves the list of a COMMIT_LEFT_OUT: the streams for which this broker has not received all such
- * messages.  The row `left_out` of `meta` holds a hash and the marks; an empty list deletes the
- * row. */
+/* Saves the list of the streams whose LATEST messages have not all arrived, so that core can ask
+ * for them again after a restart (gossip_latest.h).  Core sends the whole list in a commit of the
+ * kind COMMIT_LEFT_OUT.  Each mark names a stream, and the seq from which messages may be missing.
+ *
+ * The row `left_out` of `meta` holds a checksum of the encoded marks, followed by the marks.  An
+ * empty list deletes the row. */
 enum err latest_write_left_out(struct store *s, const struct mark_list *list);
 /* Decodes that row into a list, of which the caller gets one reference.  If the row is damaged,
  * logs a warning and returns NULL. */
