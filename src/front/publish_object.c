@@ -112,8 +112,11 @@ read_text(enum publish_member member, const struct json_value *v, uint8_t **room
         *text = v->kind == JSON_KIND_TRUE ? STR("1") : STR("0");
         return v->kind == JSON_KIND_TRUE || v->kind == JSON_KIND_FALSE;
     }
-    if (v->kind == JSON_KIND_NUMBER)
-        return kind == PUBLISH_KIND_NUMBER || member == PUBLISH_ACKS;
+    if (v->kind == JSON_KIND_NUMBER) {
+        uint64_t number;
+        *text = str_cut(v->raw, 0, str_index(v->raw, '.')); /* 7.0 is 7 */
+        return (kind == PUBLISH_KIND_NUMBER || member == PUBLISH_ACKS) && json_u64(v, &number);
+    }
     if (kind == PUBLISH_KIND_NUMBER || !json_text(v, *room, text))
         return false;
     if (v->escaped)
