@@ -25,7 +25,7 @@ def pytest_collection_modifyitems(config, items):
         return
     with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "long.txt")) as f:
         long = {line.strip() for line in f if line.strip() and not line.startswith("#")}
-    left = [i for i in items if (i.nodeid.split("/")[-1].split("[")[0] in long) == (short == "1")]
+    left = [i for i in items if (i.nodeid.split("[")[0].split("/")[-1] in long) == (short == "1")]
     config.hook.pytest_deselected(items=left)
     items[:] = [i for i in items if i not in set(left)]
 

@@ -40,7 +40,7 @@ HEARD = ("stocks", "stocks/nyse", "news/today")
 CLEAR = (
     "a revocation list in ... outdated", "... removes the user 'anonymous'", "the file '...' in ... cannot be",
     "the user 'anonymous' is missing or damaged", "...; 'hearsay user --data' has to use",
-    "the record ... of a user is damaged", "accept-empty is set",
+    "the record ... of a user is damaged", "accept-empty is set", "refused MQTT client",
     "the work groups could not be read from the disk: ...",
     "messages that are to be published later could not be read from the disk: ...",
     "store: ... has become read-only", "store: ... was removed or replaced",
