@@ -9,15 +9,19 @@
 
 #include <stdbool.h>
 
-/* The name that such a handle sends in the Host header, and that hearsay_broker() returns for it.
- * Every broker accepts this name, whatever its option allowed-hosts says. */
+/* The name that a handle from local_open() sends in the Host header, and that hearsay_broker()
+ * returns for that handle.  Every broker accepts this name, whatever its option allowed-hosts
+ * says. */
 #define LOCAL_HOST "localhost"
 
 /* Returns a new handle for the broker that listens at `socket_path`; never NULL.  The path is
- * copied.  As with hearsay_open(), the handle connects only at its first request, and
- * hearsay_close() frees it. */
+ * copied, and is not checked: as with hearsay_open(), the handle connects only at its first
+ * request.  If no broker listens there, that request fails.  The handle uses the Unix socket both
+ * to publish and to subscribe, without TLS.  The caller frees the handle with hearsay_close(). */
 struct hearsay *local_open(const char *socket_path);
-/* Returns whether a process accepts connections at `socket_path`.  It connects once to find out. */
+/* Returns whether a process accepts connections at `socket_path`.  The function connects once,
+ * without blocking, and closes the connection without sending anything.  It returns false whenever
+ * that attempt fails, so also if this process lacks the permission to use the socket. */
 bool local_is_listening(const char *socket_path);
 
 #endif

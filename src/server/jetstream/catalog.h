@@ -2,12 +2,15 @@
  *
  * GET /topics needs to know which topics exist, and so does a request for the retained messages of
  * a wildcard filter.  With the JetStream engine, the broker keeps no such list.  For each new
- * listing it asks every stream for its subjects that match a filter, converts them to topics, and
- * sorts them.  The result is a catalog.
+ * listing it asks every NATS stream for its subjects that match a filter, converts them to topics,
+ * and sorts them.  The result is a catalog.
  *
- * A client reads a long listing in pages.  The broker therefore caches each catalog for 10 seconds
- * after its last use, and serves the later pages from the cache.  A catalog is a snapshot: it does
- * not show topics that were first used after it was built. */
+ * A client reads a long listing in pages.  The broker therefore caches each catalog for up to 10
+ * seconds after its last use, and serves the later pages from the cache.  A catalog is a snapshot:
+ * it does not show topics that were first used after it was built.  If a catalog has left the
+ * cache, a new one is built for the next page, and its rows may have other indexes.
+ *
+ * All functions and callbacks here run on the loop's thread. */
 #ifndef SERVER_JETSTREAM_CATALOG_H
 #define SERVER_JETSTREAM_CATALOG_H
 
@@ -19,49 +22,78 @@
 enum { CATALOG_ROWS_MAX = 250000 };
 
 struct catalog {
-    enum err          err; /* OK, or UNAVAILABLE with the reason in `why` */
-    char              why[JS_WHY_BYTES];
-    struct topic_row *row; /* `count` topics, sorted by name */
+    /* OK, or UNAVAILABLE with the reason in `why` and no rows.  A catalog fails if it exceeds the
+     * limit that CATALOG_ROWS_MAX sets, or if the names in all catalogs with a pending callback
+     * exceed 128 MiB.  It also
+     * fails if a request to NATS fails while the engine is not ready, or 10 seconds or more after
+     * catalog_get(); other failed requests are retried. */
+    enum err err;
+    char     why[JS_WHY_BYTES];
+    /* `count` topics, each listed once, sorted by the bytes of their names.  A row's own `count` is
+     * the number of the topic's messages in its log (with `is_retained`, only the retained ones),
+     * but at least 1.  NATS reports no position for a subject, so `newest_lsn` repeats that
+     * number. */
+    struct topic_row *row;
     uint32_t          count;
 };
 
 struct catalog_request {
-    /* a valid topic filter; unlike in MQTT, a leading '#' also matches topics that begin with
-     * '$' */
+    /* A valid topic filter.  Unlike in MQTT, a leading wildcard also matches topics that begin with
+     * '$'. */
     struct str filter;
     bool       is_retained; /* list only topics that have, or once had, a retained message */
-    /* This request is for a later page, so a cached catalog may answer it, provided that the
-     * catalog has the same `filter`, `is_retained` and `owner`. */
+    /* Set this for a later page, which a cached catalog with the same `filter`, `is_retained` and
+     * `owner` may answer.  If it is false, a new catalog is always built. */
     bool     is_continued;
     uint64_t owner; /* identifies the client: the pool handle of its connection */
-    /* Receives the catalog, which is valid only during the call.  Check the catalog's `err`
-     * first. */
+    /* Receives `ctx` and the catalog.  The catalog, including its names, is valid only during the
+     * call.  Check the catalog's `err` first.  The callback may call catalog_get(). */
     void (*found)(void *ctx, const struct catalog *c);
     void *ctx;
 };
-/* Starts to build the catalog that `ask` describes, or finds it in the cache.  The filter is
- * copied.  Returns OK if ask->found() will be called: exactly once, and never before this function
- * has returned.  Returns BUSY, without a call, if 32 catalogs are being built already. */
+/* Starts to build the catalog that `ask` describes, or finds it in the cache.  *ask and its filter
+ * are copied.  The catalog is not restricted to the topics that the client may read.
+ *
+ * After OK, ask->found() is called exactly once, and never before this function has returned.  The
+ * request cannot be cancelled, so ask->ctx must stay valid even if the client's connection closes.
+ * The callback is omitted only if the engine is stopped first.
+ *
+ * The cache holds 32 catalogs, and drops the least recently used one to make room.  Returns BUSY,
+ * and never calls ask->found(), if all 32 have a callback that is pending or running. */
 MUST_USE enum err catalog_get(struct jetstream *js, const struct catalog_request *ask);
 /* Returns the index of the first row whose name is equal to `name` or sorts after it, or c->count
- * if there is no such row. */
+ * if there is no such row.  An empty `name` gives 0, and so does a catalog that has failed. */
 uint32_t catalog_find(const struct catalog *c, struct str name);
 
-/* Frees the cached catalogs that have not been used for 10 seconds, and others if all catalogs
- * together use too much memory.  The engine calls this on every tick. */
+/* Frees the cached catalogs that have not been used for 10 seconds.  If the names in all catalogs
+ * together exceed 128 MiB, it also frees the newest catalogs beyond that limit.  It never frees a
+ * catalog whose callback is pending.  The engine calls this on every tick (JS_TICK_MS). */
 void catalogs_tick(struct jetstream *js);
-/* Frees all catalogs, without calling the callbacks that still wait.  Call this only after the
- * thread for background work has ended, because that thread sorts large catalogs. */
+/* Frees all catalogs and cancels their requests to NATS, without calling the pending callbacks.  A
+ * caller of catalog_get() has to free its own `ctx`.  The engine calls this when it is freed.  The
+ * thread for background work must have ended by then, because that thread sorts large catalogs. */
 void catalogs_fini(struct jetstream *js);
 
-/* Implements server_topics_part() of front/front.h: arranges that the front's topics() callback
- * receives one page of up to 1000 topics.  Sets *number to 0, since this engine does not use it.
- * Instead of OK, returns INVALID if the prefix or `after` is longer than a topic can be, or BUSY as
- * catalog_get() does.  For a first page, also returns LIMIT if clients have too much unread output,
- * or UNAVAILABLE if the engine has never been ready. */
+/* Implements server_topics_part() of front/front.h: starts to look up one page of the topics that
+ * begin with ask->prefix, sorted by name.  The page has at most ask->limit topics, and never more
+ * than 1000.  *ask and its texts are copied.  Always sets *number to 0, since this engine does not
+ * use it.  Returns:
+ *
+ *   OK           the front's topics() callback receives the page after this function has returned,
+ *                unless the connection is closing or closed by then
+ *   INVALID      ask->prefix or ask->after is longer than TOPIC_BYTES_MAX
+ *   BUSY         as for catalog_get(); try again later
+ *   LIMIT        ask->at is 0, and all clients together have more than UNSENT_BYTES_MAX (128 MiB)
+ *                of unread output
+ *   UNAVAILABLE  ask->at is 0, and the engine has never been ready
+ *
+ * The page has an `err` of its own: OK, UNAVAILABLE if the catalog has failed, or NOTFOUND if
+ * ask->after is given but is not in the catalog.  The catalog covers the whole levels of the prefix
+ * ("home/#" for "home/li"), and the page's `total` counts all topics of that catalog. */
 enum err js_topics_part(struct conn *c, const struct topics_ask *ask, uint64_t *number);
-/* Implements server_topics_found(): copies the description of the page to *list.  The page is valid
- * only during the front's topics() callback. */
+/* Implements server_topics_found(): overwrites *list with the page that js_topics_part() has found.
+ * Call it only from the front's topics() callback.  The rows are not copied, and are valid only
+ * until that callback returns.  `number` is ignored. */
 void js_topics_found(struct conn *c, uint64_t number, struct topic_list *list);
 
 #endif

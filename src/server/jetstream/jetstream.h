@@ -3,15 +3,18 @@
  * The embedded engine keeps all messages at every broker, so one disk limits the whole cluster.
  * With this engine a broker stores nothing.  It divides the topics among several NATS streams,
  * forwards each publish to the stream of its topic, and reads the streams for its subscribers.  In
- * this folder, a "server" in prose is a NATS server, while `struct server` is the broker.
+ * this folder, a "server" in prose is a NATS server, while `struct server` is the broker.  A
+ * "stream" is a NATS stream, a replicated log on those servers, and not a stream of core.
  *
- * The broker creates no JetStream consumers.  Each stream republishes new messages on an ordinary
- * subject, and the broker reads history by sequence number from any replica.  So the servers keep
- * no state for a broker, ten thousand clients that reconnect put no load on JetStream's meta group,
- * and reading needs no majority.
+ * The broker creates no JetStream consumers, which are read positions that the servers store.  Each
+ * stream republishes new messages on an ordinary subject, and the broker reads older messages by
+ * sequence number from any replica.  So the servers keep no state for a broker, and reading needs
+ * no majority.  Ten thousand clients that reconnect put no load on JetStream's meta group, the Raft
+ * group that has to agree on each new stream or consumer.
  *
  *   jetstream.c    checks the options, starts and stops the engine, and fills in struct engine
  *   nats_link.c    keeps the connection to NATS, on a thread of its own
+ *   nats_url.c     checks the URLs of the option nats
  *   requests.c     sends requests to the JetStream API, and matches the replies
  *   streams.c      creates and checks the streams, and polls their state each second
  *   publishing.c   sends publishes to the streams, and retries them
@@ -32,7 +35,15 @@
 
 #include "server/engine.h"
 
-/* The implementation of server/engine.h for the option `engine = jetstream`. */
+/* The implementation of server/engine.h for the option `engine = jetstream`.  engine_of() selects
+ * it, and the server calls its members on the loop's thread.
+ *
+ * Its open() never fails, and does not wait for NATS: the engine connects in the background, and
+ * the broker reports that it is not ready until all streams work.
+ *
+ * The engine lacks some features, among them work groups, delayed messages, persistent MQTT
+ * sessions and shared subscriptions.  open() lists them all in server.facts.engine, so that the
+ * fronts refuse requests for them. */
 extern const struct engine engine_jetstream;
 
 #endif
