@@ -24,9 +24,8 @@ enum { CATALOG_ROWS_MAX = 250000 };
 struct catalog {
     /* OK, or UNAVAILABLE with the reason in `why` and no rows.  A catalog fails if it exceeds the
      * limit that CATALOG_ROWS_MAX sets, or if the names in all catalogs with a pending callback
-     * exceed 128 MiB.  It also
-     * fails if a request to NATS fails while the engine is not ready, or 10 seconds or more after
-     * catalog_get(); other failed requests are retried. */
+     * exceed 128 MiB.  A failed request to NATS is retried, but fails the catalog if the engine is
+     * not ready or if 10 seconds have passed since catalog_get(). */
     enum err err;
     char     why[JS_WHY_BYTES];
     /* `count` topics, each listed once, sorted by the bytes of their names.  A row's own `count` is
