@@ -9,8 +9,8 @@
  *  1. The newcomer has compared all records (compare.h) with a peer that is not waiting itself.
  *  2. The whole cluster is new.  The newcomer has compared all records with every member, and
  *     neither it nor any of them is still looking for another broker.  A newcomer is looking while
- *     a name in its options has no address, while a member is out of reach, and during its first
- *     NEWCOMER_LISTEN_MS, in which brokers that its options do not name get their chance to call.
+ *     a name in its options has no address, while a member is unreachable, and during its first
+ *     NEWCOMER_LISTEN_MS, in which brokers that its options do not name have time to dial it.
  *  3. The operator sets `accept_empty`.
  *
  * Each RECORDS frame says whether its sender is waiting and looking, and a newcomer repeats its
@@ -18,8 +18,9 @@
  * names C, which is down.  B has compared with all that it names, but A is still looking, so both
  * wait for C.
  *
- * A peer without CAN_NEWCOMER never says that it waits.  A peer that keeps no records at all has no
- * users either, and counts as compared for the second way only. */
+ * A peer of an older release, without the capability CAN_NEWCOMER, never says that it waits.  A
+ * peer that keeps no records at all has no users either, and counts as compared for the second way
+ * only. */
 #ifndef CORE_NEWCOMER_H
 #define CORE_NEWCOMER_H
 
@@ -33,21 +34,27 @@ enum {
 struct broker;
 
 struct newcomer {
-    bool        is_waiting;
-    bool        has_all_addresses; /* each broker that the options name has an address */
-    struct mono listens_until;     /* MONO_NEVER once that time has passed */
+    bool is_waiting;
+    bool has_all_addresses; /* each broker that the options name has an address */
+    /* The end of the first NEWCOMER_LISTEN_MS; MONO_NEVER once that time has passed. */
+    struct mono listens_until;
 };
 
-/* Initialises *n.  `is_waiting` says whether the broker is a newcomer, and `names` is the number of
- * other brokers that its options name. */
+/* Initialises *n, which owns no memory.  `is_waiting` says whether the broker is a newcomer, and
+ * `names` is the number of other brokers that its options name.  Unless `names` is 0, the caller
+ * must set n->has_all_addresses once every name has resolved. */
 void newcomer_init(struct newcomer *n, bool is_waiting, uint32_t names, struct mono now);
-/* Ends the wait if it can, or schedules more comparisons.  Call it in each turn. */
+/* Ends the wait of b->newcomer if one of the three ways applies; the third also logs a warning.
+ * Otherwise it updates the flags that RECORDS frames carry, and schedules more comparisons.  Call
+ * it in each turn.  It does nothing if the broker is not waiting. */
 void newcomer_tick(struct broker *b);
-/* Returns the end of NEWCOMER_LISTEN_MS while the newcomer waits for that time, and otherwise
- * MONO_NEVER. */
+/* Returns when newcomer_tick() must run even without input: at the end of the first
+ * NEWCOMER_LISTEN_MS.  Returns MONO_NEVER if a tick has already seen that time pass, or if the
+ * broker is not waiting. */
 struct mono newcomer_deadline(const struct newcomer *n);
 
-/* Returns true until the wait has ended.  The wait never begins again while the process runs. */
+/* Returns true if the broker started as a newcomer and is still waiting.  Once the wait has ended,
+ * it never begins again while the process runs. */
 bool broker_is_newcomer(const struct broker *b);
 
 #endif

@@ -18,31 +18,38 @@ struct seen_marks {
     struct vector     more;
 };
 
-/* seen_init() makes an empty vector, and seen_fini() releases both parts. */
+/* Makes *s an empty vector. */
 void seen_init(struct seen_marks *s);
+/* Frees `more` and drops the shared part.  *s is then empty, and may be used again. */
 void seen_fini(struct seen_marks *s);
 /* Returns the highest seq of the stream that was seen, or 0 if none was. */
 uint64_t seen_seq(const struct seen_marks *s, uint64_t stream);
-/* Marks the stream of `m` as seen up to m.seq.  Returns ERR_LIMIT if `more` has no room for another
- * stream. */
+/* Marks the stream of `m` as seen up to m.seq; a seq that is already covered changes nothing.
+ * Returns OK, or LIMIT without a change if the stream is new to `more`, and `more` already has
+ * STREAMS_MAX streams. */
 MUST_USE enum err seen_raise(struct seen_marks *s, struct mark m);
-/* Marks all messages that `below` covers as seen; `s` must not have a shared part yet.  The
- * function takes a reference of its own, or copies the list if it is short.  If `below` is NULL, it
- * does nothing. */
+/* Marks all messages that `below` covers as seen, in addition to those in `more`.  `s` must not
+ * have a shared part yet.  The caller keeps its reference to `below`.  A list of 256 marks or more
+ * becomes the shared part, with a reference of its own; a shorter one is merged into `more`, as by
+ * seen_flatten().  If `below` is NULL, the function does nothing. */
 void seen_share(struct seen_marks *s, struct mark_list *below);
-/* Drops the shared part, so that only the marks in `more` count as seen. */
+/* Drops the shared part, if there is one, so that only the marks in `more` count as seen.  These
+ * include the marks of a short list that seen_share() has merged. */
 void seen_unshare(struct seen_marks *s);
-/* Replaces the contents of the initialised vector *v with the union of both parts.  Returns
- * ERR_LIMIT if the union has too many streams for one vector. */
+/* Replaces the contents of the initialised vector *v with a copy of the union of both parts.
+ * Returns OK, or LIMIT if the union has more than STREAMS_MAX streams; *v then has the shared part
+ * and only some of `more`. */
 MUST_USE enum err seen_vector(const struct seen_marks *s, struct vector *v);
-/* Merges the shared part into `more` and drops the reference.  Streams that do not fit are
- * forgotten, so their messages may be delivered again. */
+/* Merges the shared part, if there is one, into `more` and drops the reference.  If the union has
+ * more than STREAMS_MAX streams, some marks of `more` are forgotten, so their messages may be
+ * delivered again. */
 void seen_flatten(struct seen_marks *s);
-/* Makes the initialised `s` a copy of `from`.  Both then use the same shared part. */
+/* Replaces the contents of the initialised `s` with those of `from`, which must be a different
+ * struct.  `more` is copied, and `s` keeps a reference of its own to the shared part. */
 void seen_copy(struct seen_marks *s, const struct seen_marks *from);
 /* Returns true if both cover the same messages.  To stay fast, it may return false for equal
- * vectors, for example for long ones with different shared parts.  It never returns true for
- * unequal ones. */
+ * vectors, for example if their shared parts are different lists with more than 512 marks together.
+ * It never returns true for unequal ones. */
 bool seen_is_same(const struct seen_marks *a, const struct seen_marks *b);
 
 #endif

@@ -13,14 +13,18 @@
  *
  * A session joins the next sweep when it has scanned SWEEP_MISSED messages without a match and has
  * at least SWEEP_LEFT more ahead, or when SWEEP_READERS sessions want to read from disk.  A member
- * whose page is full leaves early.  A session that wants at least one in SWEEP_SPARSE messages
- * gains nothing from a sweep, and reads alone.
+ * gets its page and leaves early if its next message is above 16 KiB, or if it has more than 64 KiB
+ * collected already.  A session that wants at least one in SWEEP_SPARSE messages gains nothing from
+ * a sweep, and reads alone.
  *
  * While clients keep arriving, one sweep would follow another and use all of the processor.  So
  * after a sweep has reached the end of the log, the next one waits twice as long as that sweep
  * took, but at most SWEEP_REST_MS_MAX.
  *
- * A sweep ends at a gap or a digest-only message.  Each session continues from there alone. */
+ * A sweep ends early at a gap or a digest-only message, or when it has collected more than 8 MiB.
+ * Each session continues from there alone.
+ *
+ * The parameter `all` is the broker's table of sessions (session.h), which contains the sweep. */
 #ifndef CORE_DELIVERY_SWEEP_H
 #define CORE_DELIVERY_SWEEP_H
 
@@ -60,32 +64,39 @@ struct sweep {
 /* A session in the sweep, with the messages collected for it. */
 struct sweep_member;
 
-/* sweep_init() makes an idle sweep.  sweep_fini() frees it; all members must have left before. */
+/* Makes *w an idle sweep without members. */
 void sweep_init(struct sweep *w);
+/* Frees the memory that *w owns.  All members must have left before: see sweep_leave(). */
 void sweep_fini(struct sweep *w);
-/* Queues the session for the next sweep if it has scanned many messages without a match and has
- * many more ahead.  Returns true in that case; the session then waits for its page and must not
- * scan on. */
+/* Queues the session for the next sweep and returns true, if the session has scanned SWEEP_MISSED
+ * messages without a match, has at least SWEEP_LEFT more ahead, and reads without an end position
+ * (session.until is 0).  The session must then stop scanning until a later sweep_turn() or
+ * sweep_on_page() gives it a page.  Otherwise the function returns false and changes nothing. */
 bool sweep_join(struct sessions *all, struct session *s, const struct journal *j);
 /* Removes the session from the running sweep, and frees the messages collected for it.  Call it
- * when the session closes.  It does nothing if the session is not a member. */
+ * when the session closes.  It does nothing if the session is not a member.  In particular, a
+ * session that only waits for the next sweep stays queued, and the caller must unlink its
+ * `wants_disk`. */
 void sweep_leave(struct sessions *all, struct session *s);
-/* Moves the sessions that want to read from disk into the queue for the next sweep, if there are
- * SWEEP_READERS of them or a sweep is running.  Call it in each turn, before sessions start their
- * own reads. */
+/* Moves the sessions that want to read from disk into the queue for the next sweep, if there are at
+ * least SWEEP_READERS of them or a sweep is running.  Sessions that read alone (session.is_alone),
+ * have an end position, or have no lsn yet are neither counted nor moved.  Call it in each turn,
+ * before sessions start their own reads. */
 void sweep_gather_readers(struct sessions *all);
 /* Returns true if the page holds at least one in SWEEP_SPARSE of the messages that were scanned for
  * it.  The session of such a page should read alone. */
 bool sweep_is_page_dense(const struct page *p);
-/* Does one turn's work: starts a sweep, scans, or gives out pages.  Returns true if the sweep needs
- * the disk.  The caller then carries out *read as SWEEP_READER, and passes the result to
- * sweep_on_page(). */
+/* Does one turn's work: starts a sweep, scans, or gives pages to members with session_take_page().
+ * Returns true and overwrites *read if the sweep needs the disk.  The caller then carries out *read
+ * as SWEEP_READER, and passes the result to sweep_on_page(); the sweep pauses until then.  After
+ * false, *read is unchanged. */
 bool sweep_turn(struct sessions *all, const struct journal *j, struct mono now, struct read *read);
-/* Scans the page that sweep_turn() requested, and takes over the caller's reference.  NULL means
- * that the read failed, which ends the sweep. */
+/* Scans the page that sweep_turn() requested, and takes over the caller's reference.  Call it
+ * exactly once for each request.  NULL means that the read failed, which ends the sweep; the
+ * members still get the messages collected so far. */
 void sweep_on_page(struct sessions *all, struct page *page);
-/* Returns when sweep_turn() next has work: a time in the past if it has work now, and MONO_NEVER if
- * no session waits or the sweep waits for the disk. */
+/* Returns when sweep_turn() next has work, which is a time in the past if it has work now.  Returns
+ * MONO_NEVER while the sweep waits for the disk, or is idle with no session queued. */
 struct mono sweep_deadline(const struct sweep *w);
 
 #endif

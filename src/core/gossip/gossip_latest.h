@@ -11,6 +11,9 @@
  * message on, so that the peer sends the gap and its kept messages again.  The list of streams is
  * saved on disk, and survives a restart.
  *
+ * A PULL is the frame with which a broker asks a peer for the messages that it lacks.  It is "open"
+ * from when it is sent until its COMPLETE arrives.  A link is given by its index in gossip.link.
+ *
  * This header has only the data.  The logic is in gossip_latest.c. */
 #ifndef CORE_GOSSIP_GOSSIP_LATEST_H
 #define CORE_GOSSIP_GOSSIP_LATEST_H
@@ -18,8 +21,9 @@
 #include "core/types/types.h"
 
 enum {
-    /* Delay before the broker asks for the missing messages.  If that PULL does not bring them, the
-     * broker asks again after CUT_WAIT_MAX_MS. */
+    /* Delay before the broker asks again for messages that it dropped because its disk or its queue
+     * of commits could not take them.  If that PULL does not bring them, the broker asks again
+     * after CUT_WAIT_MAX_MS (10 minutes). */
     LEFT_OUT_MS = 60000,
 };
 
@@ -32,7 +36,7 @@ struct left_out {
     bool        is_here;   /* the answer has arrived, but may not be on disk yet */
 };
 
-/* All such streams, and the state of the PULL that asks for them. */
+/* All streams with missing LATEST messages, and the state of the PULL that asks for them. */
 struct left_outs {
     struct left_out *at; /* sorted by stream; at most STREAMS_MAX */
     uint32_t         count, cap;
@@ -40,12 +44,12 @@ struct left_outs {
     bool             is_news;  /* the list has changed, and must be saved */
     bool             is_noted; /* the store may hold a list that is not empty */
     uint32_t         link;     /* the link with the open PULL; LINKS_MAX: none */
-    struct mono      until;    /* timeout of that PULL */
-    /* That PULL was sent only for these streams.  Since it understates what we have, an ordinary
-     * PULL must replace it after COMPLETE. */
+    struct mono      until;    /* when the open PULL times out */
+    /* The open PULL was sent only for the streams in `at`.  Since it understates what we have, an
+     * ordinary PULL must replace it after COMPLETE. */
     bool     is_extra;
     uint32_t over;     /* the link on which that ordinary PULL is due; LINKS_MAX: none */
-    bool     is_next;  /* the next PULL is sent only for these streams */
+    bool     is_next;  /* the next PULL is sent only for the streams in `at` */
     bool     has_here; /* some entries have `is_here`, and can be removed once stored */
     /* Kept messages of retired streams may be missing, too: see gossip_retired.c. */
     bool lacks_retired;

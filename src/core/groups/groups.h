@@ -26,6 +26,12 @@
  * only grows, and a broker takes the union of all writers' records: a message that was done on
  * either side of a network cut is done everywhere afterwards.
  *
+ * Use.  All calls must come from one thread.  No function sends or delivers anything itself: it
+ * queues actions, which the caller fetches with groups_next_action().  Buffers to which a function
+ * appends must be initialised and have no limit.  A pointer to a group stays valid while the group
+ * exists, and for at least GROUP_KEPT_MS after it was deleted; to refer to a group for longer, keep
+ * its id.  In this header, a group has "ended" when it was deleted.
+ *
  * Not promised: that a message is processed only once.  It is handed out again when its lease
  * expires, and during a cut each side has a dispatcher of its own. */
 #ifndef CORE_GROUPS_GROUPS_H
@@ -39,8 +45,8 @@
 enum {
     GROUP_NAME_BYTES_MAX = 64, /* a name consists of letters, digits, '-', '_' and '.' */
     GROUPS_MAX           = 1000,
-    GROUP_OPEN_MAX       = 10000, /* with this many open messages, a group reads no new ones */
-    GROUP_KEY_BYTES      = 80,
+    GROUP_OPEN_MAX       = 10000,  /* with this many open messages, a group reads no new ones */
+    GROUP_KEY_BYTES      = 80,     /* enough room for the key of any of a group's records */
     GROUP_LOST_MS        = 5000,   /* a broker that is unreachable for this long loses its grants */
     GROUP_KEPT_MS        = 600000, /* an ended group stays in memory longer than any worker waits */
     GROUP_LEASES_MAX     = 10000,  /* leases on one broker, over all groups */
@@ -67,27 +73,36 @@ struct group_options {
  * retired. */
 typedef bool groups_has(const void *ctx, struct mark m);
 /* Creates the state of all groups on this broker; the caller frees it with groups_free().  `self`
- * is the broker's address and `nonce` identifies this process.  `writer` is a random id for the
- * keys of the records that this broker writes.  `ctx` is passed to `has`. */
+ * is the broker's address, which is copied, and `nonce` identifies this process.  `writer` is a
+ * random id, not 0, for the keys of the records that this broker writes.  `ctx` is passed to `has`,
+ * and must stay valid until groups_free().  `has` runs inside groups_turn() and
+ * groups_on_frame(). */
 struct groups *groups_new(const struct addr *self, uint64_t nonce, uint64_t writer, groups_has *has,
                           const void *ctx);
-void           groups_free(struct groups *gs);
+/* Frees all groups, leases and waits, and discards the queued actions.  It writes no record, so
+ * results that are not written yet are lost.  `gs` may be NULL. */
+void groups_free(struct groups *gs);
 /* Applies a record whose key begins with GROUP_RECORDS.  Call it for each stored record at startup,
  * and then for each new one when it is on disk, including this broker's own.  Malformed records and
  * those of an earlier group with the same name are ignored. */
 void groups_on_record(struct groups *gs, const struct record *r, struct mono now);
-/* Returns the WRITER part of a record's key, or 0 if the key has none. */
+/* Returns the WRITER part of a key that begins with GROUP_RECORDS, or 0 if the key is not that of a
+ * snapshot or delta. */
 uint64_t groups_writer_of_key(struct str key);
 /* Replaces the writer id with the one that this broker used before a restart, so that its new
- * records overwrite its old ones.  Does nothing if `writer` is 0. */
+ * records overwrite its old ones.  Does nothing if `writer` is 0.  Call it at startup, after the
+ * stored records are applied and before the first group_write(). */
 void groups_resume_writer(struct groups *gs, uint64_t writer);
 /* Returns the id of a group that has ended, if `r` is the record that ended the group or is left
- * over from it.  Returns 0 otherwise. */
+ * over from it.  Returns 0 otherwise, including when a new group has the same name.  The record's
+ * key must begin with GROUP_RECORDS. */
 uint64_t groups_ended_id(struct groups *gs, const struct record *r);
 
 /* Returns the group with this name, or NULL if none exists. */
 struct group *groups_find(const struct groups *gs, struct str name);
-/* Iterates over the existing groups.  Set *at to 0 before the first call; NULL marks the end. */
+/* Iterates over the existing groups, in no particular order.  Set *at to 0 before the first call;
+ * NULL marks the end.  During the iteration, do not apply records or frames, or pass an unknown id
+ * or name to a function that may create a placeholder (see groups_by_id()). */
 struct group *groups_next(const struct groups *gs, size_t *at);
 /* Returns the number of existing groups. */
 uint32_t groups_count(const struct groups *gs);
@@ -95,26 +110,37 @@ uint32_t groups_count(const struct groups *gs);
  * similar. */
 const struct group *groups_find_similar(const struct groups *gs, struct str name);
 
-/* Returns true if `name` consists of 1 to GROUP_NAME_BYTES_MAX allowed characters. */
+/* Returns true if `name` consists of 1 to GROUP_NAME_BYTES_MAX ASCII letters, digits, '-', '_' and
+ * '.'. */
 bool group_name_is_valid(struct str name);
 
 struct group_definition {
     struct str           name, filter;
     struct group_options options;
-    const struct vector *start; /* messages that this vector covers are skipped; NULL: unchanged */
-    struct wall          since; /* messages published before this time are skipped; 0: none */
-    bool                 ends;  /* delete the group */
+    /* Messages that this vector covers are skipped, in addition to those that are skipped already.
+     * NULL leaves the group's start unchanged. */
+    const struct vector *start;
+    /* Messages published before this time are skipped; 0: none are.  For an existing group, the
+     * field is ignored if `start` is NULL. */
+    struct wall since;
+    bool        ends; /* delete the group */
 };
 /* Appends the headers and the body of the record that creates, changes or deletes a group.  The
- * caller publishes the record; the change takes effect in groups_on_record(). */
+ * caller publishes the record on RECORD_TOPIC; the change takes effect in groups_on_record().
+ *
+ * The function checks nothing, not even GROUPS_MAX.  The name must be valid and the filter not
+ * empty, even to delete a group, or else brokers ignore the definition.  All options are replaced,
+ * and `in_flight` and `per_worker` must fit in 32 bits. */
 void groups_define(struct groups *gs, const struct group_definition *definition,
                    struct buf *headers, struct buf *body);
 
-/* These return the parts of a group's definition, borrowed from the group.  The id is the hash of
- * the name. */
-uint64_t                    group_id(const struct group *g);
-struct str                  group_name(const struct group *g);
-struct str                  group_filter(const struct group *g);
+/* Returns the group's id, which is the hash of its name. */
+uint64_t group_id(const struct group *g);
+/* Returns the group's name, borrowed until the next groups_on_record(). */
+struct str group_name(const struct group *g);
+/* Returns the group's topic filter, borrowed until the next groups_on_record(). */
+struct str group_filter(const struct group *g);
+/* Returns the group's options, borrowed from the group.  A new definition changes them in place. */
 const struct group_options *group_options_of(const struct group *g);
 /* Returns a pointer to a number that the caller may use freely; the server keeps the handle of the
  * group's log reader there.  The number starts as 0.  It is reset to 0 when the filter or the
@@ -133,7 +159,8 @@ struct group_status {
     int64_t  oldest_ms; /* wall-clock publish time of the oldest open message; 0: none */
     uint64_t known;     /* 0: no status has arrived yet */
 };
-/* Returns the status that this broker received last, borrowed from the group. */
+/* Returns the status that this broker received last, borrowed from the group.  All fields are 0
+ * until the first status arrives. */
 const struct group_status *group_status(const struct group *g);
 
 /* ---- time and frames ---- */
@@ -160,11 +187,14 @@ struct groups_view {
  * status.  Call it in each turn of the loop, and at least every 200 ms.  Afterwards, fetch the
  * resulting actions with groups_next_action(). */
 void groups_turn(struct groups *gs, const struct groups_view *view);
-/* Handles the text of a GROUP_SEND action of the broker `from`, which may be this broker. */
+/* Handles the text of a GROUP_SEND action of the broker `from`, which may be this broker.  Text of
+ * an unknown kind is ignored, and so are reports and grants from the term of another coordinator.
+ * A grant queues GROUP_GIVE actions. */
 void groups_on_frame(struct groups *gs, const struct addr *from, struct str text, struct mono now);
 
 /* Adds the record with mark `m` to those that this broker's reports depend on.  The coordinator
- * accepts the reports only when it has that record, too.  Delayed messages use this. */
+ * accepts the reports only when it has that record, too.  groups_on_record() does this for the
+ * records of groups; the server calls it for the records of delayed messages. */
 void groups_require_record(struct groups *gs, struct mark m);
 /* Returns true if the coordinator is waiting for a full report from this broker.  If no group
  * exists, only a turn with `is_asked` sends the report. */
@@ -184,8 +214,8 @@ enum group_action_kind {
 struct group_action {
     enum group_action_kind kind;
     struct addr            to;
-    struct buf             text; /* GROUP_SEND; the caller frees it with buf_fini() */
-    uint64_t               group, worker;
+    struct buf             text;          /* GROUP_SEND; the caller frees it with buf_fini() */
+    uint64_t               group, worker; /* ids: see groups_by_id() and group_wait() */
     struct mark            mark;
     /* GROUP_GIVE: the lsn that group_on_message() was given; 0: unknown. */
     uint64_t lsn;
@@ -193,18 +223,25 @@ struct group_action {
     uint32_t    attempt;
     const char *reason; /* GROUP_DEAD_LETTER: why the last attempt failed */
 };
-/* Moves the oldest queued action into *act.  Returns false if no action is left. */
+/* Removes the oldest queued action, and overwrites *act with it.  The caller then owns act->text,
+ * and may call buf_fini() on it for any kind of action.  Returns false, and leaves *act unchanged,
+ * if no action is left. */
 bool groups_next_action(struct groups *gs, struct group_action *act);
 /* Returns the group with this id, and never NULL.  If the id is unknown, or the group ended long
- * ago, the function creates an empty placeholder, which groups_find() does not return. */
+ * ago, the function creates an empty placeholder, which groups_find() does not return.  Doing so
+ * may free groups that ended at least GROUP_KEPT_MS ago. */
 struct group *groups_by_id(struct groups *gs, uint64_t id);
 
 /* ---- workers of this broker ---- */
 
-/* Registers a worker that waits for up to `want` messages.  `worker` is an id that the caller
- * chooses, not 0.  When a grant arrives, a GROUP_GIVE action follows for each message, all in the
- * same turn; that ends the wait, even with fewer than `want` messages.  A worker that already holds
- * `per_worker` messages gets none until one of its leases ends. */
+/* Registers a worker that waits for up to `want` messages, at least 1.  `worker` is an id that the
+ * caller chooses, not 0; it must not be waiting in this group already.  The next report asks the
+ * dispatcher for the messages.  When a grant arrives, groups_on_frame() queues a GROUP_GIVE action
+ * for each message; that ends the wait, even with fewer than `want` messages.  A worker that holds
+ * `per_worker` unsettled messages gets none until one of them is settled.
+ *
+ * The wait has no timeout.  If the group has ended, or ends later, a GROUP_ENDED action is queued,
+ * and the caller must end the wait with group_cancel_wait(). */
 void group_wait(struct group *g, uint64_t worker, uint32_t want);
 /* Ends the worker's wait, if it is waiting.  The worker keeps its leases. */
 void group_cancel_wait(struct group *g, uint64_t worker);
@@ -213,7 +250,7 @@ bool group_is_waiting(const struct group *g, uint64_t worker);
 
 /* The ways in which a lease can end. */
 enum group_end {
-    GROUP_DONE,
+    GROUP_DONE,   /* the work succeeded, or the dead letter was published */
     GROUP_FAILED, /* the attempt failed, and counts towards `attempts` */
     GROUP_LATER,  /* the worker cannot do the work now; does not count as an attempt */
     GROUP_BACK,   /* the worker never saw the message; it is free again at once */
@@ -226,16 +263,19 @@ struct group_ending {
     uint64_t    delay_ms;
     const char *reason; /* GROUP_FAILED: a string literal, because the pointer is kept */
 };
-/* Settles the leased message `m` in the way that `how` describes.  Except with GROUP_BACK, the
- * lease lasts until the record of the result (see group_write()) is on disk.  If the last allowed
- * attempt has failed, a GROUP_DEAD_LETTER action follows first.
- * Returns ERR_OK, ERR_STALE if the message was already done, or ERR_NOTFOUND if no worker of this
- * broker holds it. */
+/* Settles the leased message `m` in the way that `how` describes; *how is copied.  Except with
+ * GROUP_BACK, the result is only queued for group_write(), and the lease lasts until that record is
+ * on disk.  Until then, a second call replaces the result, unless it says GROUP_FAILED, which is
+ * ignored.  If the last allowed attempt has failed, a GROUP_DEAD_LETTER action is queued instead of
+ * the result.
+ *
+ * Returns OK, STALE if the message was already done, or NOTFOUND if no worker of this broker holds
+ * it.  The function does not check which worker is answering: see group_is_taken_over(). */
 MUST_USE enum err group_settle(struct group *g, struct mark m, const struct group_ending *how,
                                struct mono now);
-/* Makes the lease of `m` expire `ms` after `now`; 0 means the group's `lease_ms`.  Returns ERR_OK,
- * ERR_STALE if the message is done, or ERR_NOTFOUND if no worker of this broker holds it or its
- * worker has already settled it. */
+/* Makes the lease of `m` expire `ms` after `now`, even if that is sooner than before; 0 means the
+ * group's `lease_ms`.  Returns OK if a worker of this broker holds the message and has not settled
+ * it.  Otherwise it returns STALE if the message is done, and NOTFOUND if it is not. */
 MUST_USE enum err group_extend(struct group *g, struct mark m, uint64_t ms, struct mono now);
 /* Detects a late answer from a worker whose lease has passed to another attempt.  Returns true if
  * `m` is leased on this broker, is not done, and one of these holds:
@@ -246,17 +286,19 @@ bool group_is_taken_over(const struct group *g, struct mark m, uint64_t attempt,
 /* Settles as GROUP_BACK every message that was leased to the worker at or after `since`.  Use it
  * when those messages never reached the worker. */
 void group_take_back(struct group *g, uint64_t worker, struct mono since);
-/* Handles a worker that has disconnected: ends its waits in all groups, and counts a failed attempt
- * for each message that it held and had not settled. */
+/* Handles a worker that has disconnected: ends its waits in all existing groups, and counts a
+ * failed attempt for each message that it held and had not settled.  A wait in a group that has
+ * ended needs group_cancel_wait(). */
 void groups_worker_left(struct groups *gs, uint64_t worker, struct mono now);
 
-/* Sets the name under which the worker is shown, shortened to fit GROUP_WORKER_BYTES.  The name is
- * kept only while the worker waits or holds a message, so call this after group_wait(). */
+/* Sets the name under which the worker is shown to a copy of `name`, shortened to fit
+ * GROUP_WORKER_BYTES.  The name is kept only while the worker waits or holds a message, so call
+ * this after group_wait(). */
 void groups_name_worker(struct groups *gs, uint64_t worker, struct str name);
 
 /* One worker of this broker, as shown to the operator. */
 struct group_worker_load {
-    struct str  name;     /* borrowed until the end of the turn */
+    struct str  name;     /* borrowed until the worker has no wait or lease left */
     uint32_t    messages; /* number of messages that the worker holds */
     struct mono since;    /* start of its oldest lease, or of its wait if it holds nothing */
 };
@@ -265,19 +307,24 @@ struct group_worker_load {
 uint32_t group_list_workers(struct group *g, struct group_worker_load *at, uint32_t most);
 /* Returns true if this broker knows that message `m` is done, or lies before the group's start. */
 bool group_is_done(const struct group *g, struct mark m);
-/* Describes in *load the worker that holds `m`, counting only that one lease.  Returns false if no
- * worker of this broker holds the message. */
+/* Overwrites *load with the worker that holds `m`, counting only that one lease.  Returns false,
+ * and leaves *load unchanged, if no worker of this broker holds the message. */
 bool group_lease_holder(const struct group *g, struct mark m, struct group_worker_load *load);
 
 /* ---- writing records ---- */
 
-/* Returns true if the group has a record to write: settled messages, or a snapshot that is due. */
+/* Returns true if the group exists and has a record to write: settled messages, or a snapshot that
+ * is due. */
 bool group_is_write_due(const struct group *g, struct mono now);
-/* Appends the headers and the body of the group's next record.  The caller publishes the record and
- * then calls group_on_written().  On the dispatcher, `seen` covers the messages that were read for
- * the group so far; other brokers pass NULL.
- * Returns true if the record is a delta with the settled messages.  Returns false if it is a
- * snapshot; settled messages then follow in the next record. */
+/* Appends the headers and the body of the group's next record; `body` must be empty.  Call it when
+ * group_is_write_due() is true.  On the dispatcher, `seen` covers the messages that were read for
+ * the group so far; other brokers pass NULL.  Returns true if the record is a delta with the
+ * settled messages.  Returns false if it is a snapshot; settled messages then follow in the next
+ * record.
+ *
+ * The caller publishes the record on RECORD_TOPIC, and calls group_on_written() or
+ * group_on_disk_full() before it settles another message.  If the publish fails for another reason,
+ * the caller calls neither, and the record stays due. */
 bool group_write(struct group *g, const struct vector *seen, struct mono now, struct buf *headers,
                  struct buf *body);
 /* Tells the group that the record from group_write() was published.  It need not be on disk yet. */
@@ -294,16 +341,22 @@ void group_on_disk_full(struct group *g);
 
 /* Returns true if this broker is the dispatcher, and so has to read the log for the group. */
 bool group_is_dispatched_here(const struct group *g);
-/* Returns the vector after which both readers start, borrowed from the group.  If the vector is
- * empty, they start at the time *since, or at the oldest message if that is 0. */
+/* Returns the vector after which both readers start, and sets *since.  If the vector is empty, they
+ * start at the time *since, or at the oldest message if that is 0.  The vector is borrowed until
+ * the next groups_on_record(). */
 const struct vector *group_start(const struct group *g, struct wall *since);
-/* Returns how many more messages the caller should pass to group_on_message() now. */
+/* Returns how many more messages the caller should pass to group_on_message() now.  Returns 0 if
+ * this broker is not the dispatcher, the group does not exist, or GROUP_OPEN_MAX messages are
+ * open. */
 uint32_t group_wanted_count(const struct group *g);
 /* Adds a message from the log to the open messages, unless it is already done.  `lsn` is its
- * position in this broker's log and comes back in GROUP_GIVE; it may be 0. */
+ * position in this broker's log and comes back in GROUP_GIVE; it may be 0.  `published` is the
+ * wall-clock time of the message.  Pass the messages of each stream in order; a later groups_turn()
+ * grants them. */
 void group_on_message(struct group *g, struct mark m, struct wall published, struct str topic,
                       uint64_t lsn);
-/* Adds the messages that the counting reader has found to the backlog. */
+/* Adds `messages` to the backlog.  It is the number of messages that the counting reader has found
+ * since the last call. */
 void group_add_backlog(struct group *g, uint64_t messages);
 /* Tells the group that both readers have reached the end of the log.  Messages that were counted
  * but never read must have expired or been removed by retention, and are added to `removed`. */

@@ -16,33 +16,41 @@
 #include "core/groups/groups.h"
 
 enum {
-    GROUPS_PER_USER_MAX = 100,
+    GROUPS_PER_USER_MAX = 100,   /* the caller enforces it, with groups_count_others() */
     GROUP_RESERVED_MS   = 30000, /* a reservation ends after this time */
 };
 
 struct group_owner {
-    uint64_t    user; /* a hash of the user's name; 0: none */
-    uint64_t    generation;
+    uint64_t    user;       /* a hash of the user's name; 0: none */
+    uint64_t    generation; /* `user` counts only if the group has this generation */
     struct mono reserved_until;
 };
 
+/* The result of groups_count_others(). */
 struct group_counts {
     uint32_t all, owned;
 };
 /* Counts the groups that exist or are reserved, except for the one called `name`.  `all` is their
- * total, and `owned` the number that belong to `user` (0 if `user` is 0). */
+ * total, and `owned` the number that belong to `user` (0 if `user` is 0).  Here and below, `user`
+ * is the hash of a user's name. */
 struct group_counts groups_count_others(const struct groups *gs, struct str name, uint64_t user,
                                         struct mono now);
-/* Reserves the name for `user` while the definition of the new group is on its way to the disk. */
+/* Makes the new group `name` count as a group of `user`, or of no user if that is 0, for
+ * GROUP_RESERVED_MS.  Call it after publishing the definition, which is then on its way to the
+ * disk.  The function checks no limit, and replaces the owner that this broker knows for the
+ * name. */
 void groups_reserve(struct groups *gs, struct str name, uint64_t user, struct mono now);
 /* Returns the user who created the group, or 0 if there is no such group or it has no owner. */
 uint64_t groups_owner(const struct groups *gs, struct str name);
 
 /* Appends the headers and the body of the record that makes `user` the owner of a new group.  If
- * `user` is 0, the record deletes the owner record instead.  The caller publishes it. */
+ * `user` is 0, the record deletes the owner record instead.  Both buffers must be initialised and
+ * have no limit.  The caller publishes the record on RECORD_TOPIC before the definition, so that a
+ * crash cannot leave a group without its owner. */
 void groups_write_owner(struct groups *gs, struct str name, uint64_t user, struct buf *headers,
                         struct buf *body);
-/* Applies an owner record, and ignores all other records.  Call it for each record that
+/* Applies an owner record, unless the owner of a later generation is known.  It ignores all other
+ * records, including the deletion of an owner record.  Call it for each record that
  * groups_on_record() gets. */
 void groups_read_owner(struct groups *gs, const struct record *r);
 

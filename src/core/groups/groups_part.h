@@ -3,7 +3,8 @@
  * Read groups.h first: it explains leases, reports, grants, snapshots and deltas.  Every broker has
  * a struct group for each group, with an item for each message that it tracks individually.  Some
  * fields are used only on the dispatcher, and others only on the broker that leased the message to
- * one of its workers; the coordinator can have both roles.
+ * one of its workers; the coordinator can have both roles.  Functions without a parameter `now` use
+ * groups.now.
  *
  *   groups.c             lookup of groups, actions, reports, the turn
  *   groups_table.c       which messages are done, and the records that say so
@@ -133,7 +134,7 @@ struct group {
     struct groups *all;
     struct list    gone; /* in groups.gone while the group does not exist */
     struct mono    gone_at;
-    /* `generation` rises each time that the name is deleted. */
+    /* `generation` rises each time that the name is deleted.  For `ref`, see group_ref(). */
     uint64_t             id, generation, ref;
     bool                 exists; /* false: its definition has not arrived yet, or it has ended */
     char                 name[GROUP_NAME_BYTES_MAX + 1];
@@ -251,7 +252,7 @@ struct groups {
 
 /* ---- the text of records and frames: decimal numbers, each followed by a blank ---- */
 
-/* Appends `n` and a blank. */
+/* Appends `n` and a blank.  Here and below, the buffer must have no limit. */
 static inline void
 group_put_number(struct buf *b, uint64_t n)
 {
@@ -275,18 +276,23 @@ struct group_stream_cache {
     size_t   bytes;
     char     text[DIGITS_U64_MAX + 4];
 };
-/* These write and parse a mark as "STREAM SEQ ", and a vector as its count followed by its marks.
- * The parsers advance *s and return false for invalid text.  group_parse_vector() merges the marks
- * into *v. */
+/* Appends the mark as "STREAM SEQ ", and updates *cache. */
 void group_put_mark(struct buf *b, struct group_stream_cache *cache, struct mark m);
+/* Parses "STREAM SEQ " into *m, and advances *s past it.  Returns false if a number is missing or
+ * 0, or the stream is above INT64_MAX; *s and *m may then have changed. */
 bool group_parse_mark(struct str *s, struct mark *m);
+/* Appends the number of marks in the vector, followed by the marks. */
 void group_put_vector(struct buf *b, const struct vector *v);
+/* Parses the text of group_put_vector(), merges its marks into the initialised *v, and advances *s.
+ * Returns false if the text is invalid or *v would exceed STREAMS_MAX streams; the marks before the
+ * error stay merged. */
 bool group_parse_vector(struct str *s, struct vector *v);
 
 /* ---- groups.c ---- */
 
-/* Queues an action and returns it for the caller to fill in.  The pointer is valid until the next
- * call. */
+/* Queues an action and returns it for the caller to fill in.  Its `text` is an empty buffer, and
+ * its other fields except `kind` are 0.  The pointer is valid until the next groups_add_action() or
+ * groups_next_action(). */
 struct group_action *groups_add_action(struct groups *gs, enum group_action_kind kind);
 
 /* Moves a group that has ended, or has no definition yet, to the end of groups.gone.  Its memory is
@@ -295,14 +301,18 @@ void group_mark_gone(struct group *g);
 
 /* ---- groups_table.c ---- */
 
-/* Returns the item of message `m`, or NULL if it has none. */
+/* Returns the item of message `m`, or NULL if it has none.  The group owns its items;
+ * group_item_drop_if_done() and group_clear() free them. */
 struct group_item *group_item(const struct group *g, struct mark m);
-/* Returns the item of message `m`, and creates an open one if necessary. */
+/* Returns the item of message `m`, and creates an open one in ITEM_NONE if necessary; never NULL.
+ * It does not look at `seen`, so test group_is_done() first, or a finished message becomes open
+ * again. */
 struct group_item *group_item_add(struct group *g, struct mark m);
 /* Frees the item if it is no longer needed: it is done, covered by `seen`, not leased, and has no
  * result waiting to be written. */
 void group_item_drop_if_done(struct group *g, struct group_item *it);
-/* Ends all leases of the group, frees its items and empties `seen`. */
+/* Ends all leases of the group, frees its items with their unwritten results, empties `seen`, and
+ * sets `ref` and `unread_backlog` to 0.  The definition and the waits stay. */
 void group_clear(struct group *g);
 /* Returns true if some message may be recorded as done only in a run of a delta, and not yet in a
  * snapshot on disk.  Older releases cannot read runs. */
@@ -310,15 +320,20 @@ bool group_has_unsnapshotted_runs(const struct group *g);
 
 /* ---- groups_ordering.c ---- */
 
-/* Returns the id of the ordering key for `topic`: a hash of its first `levels` levels, never 0. */
+/* Returns the id of the ordering key for `topic`: a hash of its first `levels` levels, never 0.
+ * `levels` must be at least 1.  A topic with fewer levels is hashed as a whole. */
 uint64_t ordering_key_of_topic(struct str topic, uint64_t levels);
 /* Returns the first open message with this key, or NULL if there is none. */
 struct group_item *ordering_first(const struct group_order_key *order_key);
-/* Returns true if the item may be handed out without waiting for another message. */
+/* Returns true if the item may be handed out without waiting for another message: the group is not
+ * ordered, or the item is the first of its key and no other item of that key is held.  In an
+ * ordered group, it returns false for an item without a key. */
 bool ordering_allows(const struct group *g, const struct group_item *it);
-/* Gives an item that has no key the key `id`, behind the other messages with that key. */
+/* Gives an item that has no key the key `id`, behind the other messages with that key.  It also
+ * moves the item to the end of group.item, and updates the item's state. */
 void ordering_add(struct group *g, struct group_item *it, uint64_t id);
-/* Takes the item's key away, which may unblock the next message.  The item must be in ITEM_NONE. */
+/* Takes the item's key away, if it has one, which may unblock the next message.  The key is freed
+ * with its last item.  The item must be in ITEM_NONE. */
 void ordering_remove(struct group *g, struct group_item *it);
 /* Updates the states of all items; call it after `seen` or `ordered_by` has changed.  A message
  * that `seen` covers is not read again, so its topic stays unknown: if it is open and has no key,
@@ -327,41 +342,56 @@ void ordering_assign_missing(struct group *g);
 
 /* ---- groups_lease.c ---- */
 
-/* Ends the item's lease, if it has one, and notes that for the next report. */
+/* Ends the item's lease, if it has one, and notes that for the next report.  It records no result
+ * and does not free the item, but may free the worker. */
 void lease_end(struct group *g, struct group_item *it);
-/* Ends the lease of a settled item, because this broker's record of the result is on disk. */
+/* Ends the lease of a settled item, because this broker's record of the result is on disk.  Does
+ * nothing if the item is not settled, or a newer result of it waits in group.ends. */
 void lease_on_recorded(struct group *g, struct group_item *it);
-/* Fails the attempts whose leases have expired, and queues again the results that did not reach the
- * disk in time. */
+/* Fails the attempts whose leases have expired, and queues again the results and dead letters that
+ * did not reach the disk within GROUP_STORE_TIMEOUT_MS.  groups_turn() calls it. */
 void leases_tick(struct groups *gs);
-/* Queues a GROUP_ENDED action for each worker in group.waiters. */
+/* Queues a GROUP_ENDED action for each worker in group.waiters.  The waits stay until the server
+ * cancels them. */
 void leases_on_group_ended(struct group *g);
 /* Checks again the workers that were at their `per_worker` limit, after the options have
  * changed. */
 void leases_requeue_at_limit(struct group *g);
-/* Leases the messages of a grant to waiting workers.  `text` is the grant without its header. */
+/* Leases the messages of a grant to waiting workers, queues a GROUP_GIVE action for each, and ends
+ * the waits of those workers.  If a message is done or no worker waits, the next report returns the
+ * message to the dispatcher.  `text` is the grant without its header: "(ID COUNT (STREAM SEQ
+ * ATTEMPTS)...)... ". */
 void leases_on_grant(struct groups *gs, struct str text);
 
 /* ---- groups_workers.c ---- */
 
-/* Returns the worker with this id, creating it if necessary, and takes a reference. */
+/* Returns the worker with this id, creating it if necessary, with a new reference.  The caller
+ * releases that reference with worker_drop(). */
 struct group_worker *worker_keep(struct groups *gs, uint64_t id);
-/* Returns the worker with this id, or NULL if it neither waits nor holds a message. */
+/* Returns the worker with this id, or NULL if it neither waits nor holds a message.  It adds no
+ * reference. */
 struct group_worker *worker_find(const struct groups *gs, uint64_t id);
 /* Drops a reference, and frees the worker with the last one. */
 void worker_drop(struct groups *gs, struct group_worker *w);
 
 /* ---- groups_dispatcher.c ---- */
 
-/* Takes note of the current coordinator and the reachable members.  A new token resets all state of
- * the dispatcher. */
+/* Takes note of the current coordinator and, on the dispatcher, of the reachable members; it asks
+ * each new member for a report.  Every broker calls it in each turn.  A new token resets all state
+ * of the dispatcher, and makes a full report of this broker due. */
 void dispatcher_on_view(struct groups *gs, const struct groups_view *view);
-/* Handles a report.  `text` still begins with its kind: "r " (full) or "n " (changes only). */
+/* Applies a report, or keeps a copy until the records that it depends on have arrived.  `text`
+ * still begins with its kind: "r " (full) or "n " (changes only).  The report is ignored if this
+ * broker is not the dispatcher, the report names another token, or `from` is not a known member.
+ * An "n " report is also ignored if more than GROUP_UNREAD_BYTES of that member's reports are
+ * waiting. */
 void dispatcher_on_report(struct groups *gs, const struct addr *from, struct str text);
 /* Applies waiting reports, and queues grants and the status.  Does nothing unless this broker is
- * the dispatcher. */
+ * the dispatcher.  It queues neither grants nor the status until groups_is_informed_leader() is
+ * true. */
 void dispatcher_tick(struct groups *gs);
-/* Moves the item to the end of the list for the state `to`. */
+/* Moves the item to the end of the list for the state `to`, and updates the counts.  It does not
+ * check that the state is right for the item; dispatcher_update_state() works that out. */
 void dispatcher_set_state(struct group *g, struct group_item *it, enum group_item_state to);
 /* Works out the state of an item that is new, is done or has failed, and that of the first message
  * with the same key.  Does nothing unless this broker is the dispatcher. */

@@ -17,11 +17,13 @@
  * 4. The missing messages are lost: every member is linked, and for READY_GONE_MS none has
  *    announced more than this broker has.  The wait allows for messages that are still on their way
  *    to a peer's disk.
- * 5. It started empty, and the operator has set `accept_empty` to say that no peer has messages.
+ * 5. It started empty or with `is_refill`, and the operator has set `accept_empty` to say that no
+ *    peer has messages.
  *
  * A ready broker stays ready, with one exception.  If it started empty and became ready before any
  * peer had announced messages, and the first such announcement includes messages that are missing
- * here, it becomes not ready again.  This happens at most once. */
+ * here, it becomes not ready again.  This happens at most once, and not while `accept_empty` is
+ * set. */
 #ifndef CORE_MEMBERS_READY_H
 #define CORE_MEMBERS_READY_H
 
@@ -70,33 +72,41 @@ struct ready {
     struct mono gone;         /* since when no member has had more; MONO_NEVER: one may have more */
 };
 
-/* ready_init() starts in the state "not ready" and copies *config.  ready_fini() frees the
- * memory. */
+/* Initialises *r in the state "not ready", and copies *config. */
 void ready_init(struct ready *r, const struct ready_config *config, struct mono now);
+/* Frees the memory that *r owns, but not *r itself. */
 void ready_fini(struct ready *r);
-/* Changes the option `accept_empty` while the broker runs.  It takes effect in the next turn. */
+/* Changes the option `accept_empty` while the broker runs.  It takes effect in the next turn.
+ * Clearing the option does not make a ready broker not ready. */
 void ready_accept_empty(struct ready *r, bool accept);
 
-/* Reports that the name of one seed was looked up.  `found` is false if it has no address; the
- * broker then cannot be sure that it knows all members, and waits READY_ALONE_MS in case 2. */
+/* Reports that the name of one seed was looked up; `found` is false if it has no address.  Until
+ * all config.seeds are reported, and for good after one was not found, the broker cannot be sure
+ * that it knows all members, and waits READY_ALONE_MS in case 2. */
 void ready_on_seed(struct ready *r, bool found);
-/* Reports that a dial to the member in `slot` failed after `took_ms`. */
+/* Reports that a dial to the member in the roster slot `slot` failed after `took_ms`.  For case 2,
+ * the member counts as refusing connections if its last failed dial took less than
+ * READY_QUICK_MS. */
 void ready_on_dial_failed(struct ready *r, uint32_t slot, uint64_t took_ms);
 /* Adds the messages that a peer announces to those that the broker waits for.  Call it for the
  * first full HEADS of each link, after gossip has handled the frame.  It may make the broker not
- * ready again: see the exception above. */
+ * ready again: see the exception above.  Apart from that exception, a ready broker waits for no
+ * messages. */
 void ready_on_heads(struct ready *r, const struct journal *j, const struct frame_heads *heads,
                     struct mono now);
-/* Restarts all timeouts.  Call it when the process was suspended, since no peer could link
- * meanwhile. */
+/* Restarts the timeouts of cases 2, 3 and 4.  Call it when the process resumes after it was
+ * suspended, since no peer could link meanwhile. */
 void ready_stalled(struct ready *r, struct mono now);
 
-/* Checks the five cases; call it at the end of each turn.  Returns true if the broker became ready
- * in this call. */
+/* Checks the five cases; call it at the end of each turn.  Returns true only if the broker became
+ * ready in this call, and so false if it was ready before; r->is_ready has the state.  Case 3 logs
+ * a warning. */
 bool ready_turn(struct ready *r, const struct ready_view *view, struct mono now);
 /* Returns when ready_turn() must next be called, or MONO_NEVER if the broker is ready. */
 struct mono ready_deadline(const struct ready *r);
-/* Returns the number of announced messages that are not on disk here yet. */
+/* Returns the number of messages that ready_on_heads() has collected and that are not on disk here
+ * yet, without the streams that case 1 leaves out.  The collection is emptied when the broker
+ * becomes ready, so the result is no measure of the lag of a ready broker. */
 uint64_t ready_missing(const struct ready *r, const struct journal *j);
 
 #endif

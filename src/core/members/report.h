@@ -54,9 +54,10 @@ struct report_member {
 
 struct report {
     struct report_member member[MEMBERS_MAX];
-    struct mono          start, look; /* start of the process; time of the next check */
-    struct token         logged;      /* the coordinator that was logged last; epoch 0: none */
-    struct mono          led;         /* when the cluster last had a coordinator */
+    /* `start` is when the process started, and `look` is when the next check is due. */
+    struct mono  start, look;
+    struct token logged; /* the coordinator that was logged last; epoch 0: none */
+    struct mono  led;    /* when the cluster last had a coordinator */
 };
 
 /* The state of the cluster, as report_turn() needs it. */
@@ -64,16 +65,18 @@ struct report_view {
     const struct roster *roster;
     /* Bit mask of the members whose last link was closed because no data arrived. */
     uint32_t     silent;
-    struct token accepted; /* the coordinator's token */
+    struct token accepted; /* the token of the coordinator that this broker accepts */
     bool         is_led;   /* the holder of that token is reachable */
 };
 
 /* Initialises *r, with the first check due at once.  The struct owns no memory. */
 void report_init(struct report *r, struct mono now);
-/* Returns true if it is time to call report_turn(). */
+/* Returns true if report_turn() has never run, or last ran at least REPORT_LOOK_MS ago. */
 bool report_is_due(const struct report *r, struct mono now);
 /* Checks all members and the coordinator, writes a trace line for each change that has settled, and
- * schedules the next check.  A new coordinator is logged at once. */
+ * schedules the next check.  A new coordinator is logged at once.  The lack of one is logged after
+ * REPORT_LEADERLESS_MS, if a coordinator was logged before.  The lines have the level TRACE_INFO.
+ * The function does not test report_is_due(); the caller does. */
 void report_turn(struct report *r, const struct report_view *view, struct mono now);
 
 #endif

@@ -15,35 +15,48 @@
 
 /* ---- roster.c ---- */
 
-/* Returns the index of the address's tombstone, or -1 if it has none. */
+/* Returns the index of the address's tombstone in r->tombstone, or -1 if it has none.  The index is
+ * valid until a tombstone is added or removed. */
 int find_tombstone(const struct roster *r, const struct addr *addr);
-/* Removes the member in `slot`, and gives its address a tombstone with this version and nonce. */
+/* Removes the member in `slot`, which must be in use and not ROSTER_SELF, and marks the roster as
+ * needing to be saved.  The member's address gets a tombstone with `version`, and with the `nonce`
+ * of the instance to refuse.  If the table of tombstones is full, an old one is dropped; a
+ * tombstone from bury_left() may instead not be stored. */
 void bury(struct roster *r, uint32_t slot, uint64_t version, uint64_t nonce);
-/* Removes a member that seems to have moved to another address.  Its tombstone refuses nobody, in
- * case that is wrong.  Returns the tombstone's version.  That version is higher than those of all
- * other tombstones of this kind, so that all brokers agree on which ones are the oldest. */
+/* Calls bury() for a member that seems to have moved to another address.  Its tombstone has the
+ * nonce NONCE_LEFT and refuses nobody, in case the member has not moved.  Returns the tombstone's
+ * version.  That version is higher than the member's, and than those of the other NONCE_LEFT
+ * tombstones (except absurd ones, from VERSION_MAX / 2), so that all brokers agree on which ones
+ * are the oldest. */
 uint64_t bury_left(struct roster *r, uint32_t slot);
 
 /* ---- roster_call.c ---- */
 
 /* The reason for a call, which is a repeated dial to an address that belongs to no member. */
 enum call_reason {
-    CALL_NAME, /* the name of a wanted broker resolves to it; expires unless renewed */
+    CALL_NAME, /* the name of a wanted broker resolves to it; lasts ROSTER_NAME_MS */
     CALL_LEFT, /* we removed its member as moved, and may have been wrong */
     CALL_JOIN, /* an operator wants it back, even the instance that was removed */
 };
-/* Adds a call to `addr`, or renews the existing one and keeps the higher of the two reasons.
- * `host` is copied.  If the table is full, the call that was renewed longest ago makes room, but
- * never a CALL_JOIN.  Returns ERR_LIMIT only for a CALL_JOIN, if ROSTER_CALLS of those exist
- * already. */
+/* Adds a call to `addr`, which is due at once; roster_call_next() hands it out for dialling.
+ * `host` is the host name, may be empty, and is copied up to HOST_BYTES_MAX.  If the table is full,
+ * the call that was renewed longest ago makes room, but never a CALL_JOIN.
+ *
+ * If the address has a call already, the function renews that call, which keeps its host name and
+ * gets the higher of the two reasons.
+ *
+ * Returns OK, or LIMIT without a change if this would be one more than ROSTER_CALLS calls with the
+ * reason CALL_JOIN. */
 enum err call_add(struct roster *r, struct mono now, const struct addr *addr, struct str host,
                   enum call_reason reason);
-/* Notes that the broker at `dialled` announces another address.  The call pauses for as long as the
- * member at `announced` is linked. */
+/* Notes that the dial to `dialled` reached a broker that announces another address.  The call
+ * pauses for as long as the member at `announced` is linked, or is this broker.  A CALL_JOIN
+ * becomes a CALL_NAME, and so can expire.  Does nothing if `dialled` has no call. */
 void call_found(struct roster *r, const struct addr *dialled, const struct addr *announced);
 /* Returns true if the address has a call with the reason CALL_JOIN. */
 bool call_is_join(const struct roster *r, const struct addr *addr);
-/* Notes that a dial to `addr` failed.  If it was a call, it is repeated after ROSTER_CALL_MS. */
+/* Notes that a dial to `addr` failed, so that its call is due again after ROSTER_CALL_MS.  Does
+ * nothing if the address has no call. */
 void call_failed(struct roster *r, struct mono now, const struct addr *addr);
 
 /* ---- roster_moved.c ---- */
@@ -51,19 +64,24 @@ void call_failed(struct roster *r, struct mono now, const struct addr *addr);
 /* Returns true if the address and nonce are those of an earlier instance of this broker, and the
  * address differs from the current one. */
 bool roster_is_own_instance(const struct roster *r, const struct addr *addr, uint64_t nonce);
-/* Loads the history of this broker's instances from `was`, which may be NULL, and appends the
- * current process. */
+/* Loads the history, which lists this broker's last INSTANCES_MAX instances, from the state `was`
+ * that the store recovered, and appends the current process.  `was` may be NULL.  Call it once,
+ * after the slot ROSTER_SELF has its address and nonce. */
 void roster_history_init(struct roster *r, const struct recovered *was);
-/* Removes an instance from the history, if it is there.  This is needed when another broker turns
- * out to be running with that address and nonce, because this broker's data folder is a copy of its
- * own. */
+/* Removes an instance from the history, if it is there, and then marks the roster as needing to be
+ * saved.  This is needed when the member of that instance has been removed.  It is also needed when
+ * another broker turns out to be running with that address and nonce, because this broker's data
+ * folder is a copy of the other's. */
 void roster_history_drop(struct roster *r, const struct addr *addr, uint64_t nonce);
-/* Returns the slot of a member that has this host name and the port of `but`, at an address other
- * than `but`.  Returns -1 if there is none. */
+/* Returns the slot of a member that has the host name `host`, in upper or lower case, and the port
+ * of `but`, at an address other than `but`.  The result may be ROSTER_SELF.  Returns -1 if there is
+ * no such member, or `host` is empty. */
 int roster_find_name(const struct roster *r, struct str host, const struct addr *but);
-/* Makes way for `who`, a new member that has sent HELLO, by removing silent members with the same
- * name and port at other addresses.  It removes those that no broker has ever met.  If the roster
- * is full, it also removes one that was met. */
+/* Makes way for `who`, a new member that has sent HELLO, but does not add it.  The candidates for
+ * removal have the same host name and port at another address, are not linked, and have no
+ * unexpired row.  The function calls bury_left() for each candidate that no broker has ever met
+ * (its nonce is 0).  If the roster is full, it removes the first candidate even if that one was
+ * met. */
 void roster_replace_namesake(struct roster *r, struct mono now, const struct roster_instance *who);
 
 #endif

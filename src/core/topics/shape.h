@@ -25,20 +25,26 @@ struct shapes {
     uint32_t      count, cap;
 };
 
+/* Size of the buffer for shape_filter(), which is enough for any topic and shape. */
 enum { SHAPED_BYTES_MAX = TOPIC_BYTES_MAX + TOPIC_LEVELS_MAX + 2 };
 
-/* Returns the shape of a valid filter. */
+/* Returns the shape of a filter, which must be valid according to filter.h.  For example, `a/+/#`
+ * has 2 levels, `plus` 2, and `has_rest`. */
 struct shape shape_of(struct str filter);
 /* Builds in `text` the only filter of shape `s` that matches the topic, and returns it as a slice
- * of `text`.  Returns an empty string if no filter of this shape can match: the number of levels
- * does not fit, or the topic begins with '$' and the shape with a wildcard (MQTT-4.7.2-1). */
+ * of `text`, without a terminating zero.  Returns an empty string if no filter of this shape can
+ * match:
+ * - The topic has fewer than s->levels levels, or has more although the shape has no '#'.
+ * - The topic begins with '$' and the shape with a wildcard (MQTT-4.7.2-1).
+ * - The topic is empty, or longer than TOPIC_BYTES_MAX. */
 struct str shape_filter(const struct shape *s, struct str topic, uint8_t text[SHAPED_BYTES_MAX]);
 
 /* Adds the shape of a valid filter to the list, unless it is already there.  The caller eventually
  * frees all->at with mem_free(). */
 void shapes_add(struct shapes *all, struct str filter);
-/* Returns true if the list has far more shapes than `filters` wildcard filters can have.  The
- * caller should then rebuild the list from its current filters. */
+/* Returns true if the list has more than 2 * `filters` + 16 shapes, where `filters` is the number
+ * of wildcard filters that the caller has now.  Most shapes are then unused, so the caller should
+ * set all->count to 0 and add its current filters again. */
 bool shapes_are_stale(const struct shapes *all, uint32_t filters);
 
 #endif

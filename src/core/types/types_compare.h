@@ -5,8 +5,8 @@
  * rarely differ.  So the asking broker divides its keys into intervals, and sends a checksum (a
  * "sum") for each.  The peer answers with all of its rows in the intervals whose sums differ (the
  * "spans"), and with a vector `seen`: its rows reflect every message that this vector covers.  Rows
- * of deleted keys are neither summed nor sent.  Rows of keys that have ended (types_record.h) are,
- * since they stay for good.
+ * of deleted keys are neither summed nor sent.  Rows of keys that have ended (types_record.h) are
+ * summed and sent, since they stay for good.
  *
  * The asking broker applies these rules to each span, in this order:
  * 1. It drops a row of its own if the answer lacks that row although `seen` covers the row's
@@ -56,7 +56,7 @@ struct record_set {
     const struct record_sum  *sum;
     const struct record_span *span; /* the intervals that differ; `row` has all rows in them */
     const struct record      *row;  /* sorted by key */
-    /* Covers the messages that the rows reflect; empty without spans. */
+    /* Covers the messages that the rows reflect; sorted by stream, and empty without spans. */
     const struct mark *seen;
     uint32_t           sums, spans, rows, seens; /* lengths of the four arrays */
     uint8_t            flags; /* in an answer: RECORDS_WAITING, RECORDS_LOOKING */
@@ -67,14 +67,15 @@ struct record_set {
 /* Returns a deep copy of the set as a single blob (base/blob.h).  The caller owns one reference. */
 struct record_set *record_set_copy(const struct record_set *s);
 /* Checks a set from a peer.  Returns true if its counts are within the limits above, its keys are
- * valid and ascending, and every row lies in a span and has a body unless its key has ended. */
+ * valid and ascending, and every row lies in a span and has a body unless its key has ended.  It
+ * does not check the marks in `seen`. */
 bool record_set_is_valid(const struct record_set *s);
 
 /* Returns true if the key lies in the span. */
 bool record_span_has(const struct record_span *s, struct str key);
 /* Returns true if the set's vector `seen` covers message `m`. */
 bool record_set_has_seen(const struct record_set *s, struct mark m);
-/* Returns the set's row with this key, or NULL if it has none. */
+/* Returns the set's row with this key, borrowed from the set, or NULL if it has none. */
 const struct record *record_set_find(const struct record_set *s, struct str key);
 /* Applies rule 1: returns true if the answer `s` shows that our row `own` must be dropped.  The
  * row's key must lie in one of the answer's spans. */
@@ -87,13 +88,17 @@ bool record_set_deletes(const struct record_set *s, const struct record *own);
  * call. */
 typedef bool record_next(void *ctx, struct record *r);
 
-/* Builds the question about the keys after `after`; `next` must begin at the first of them.  If
- * there are more rows than one question can cover, it covers the first ones.  Returns a blob, of
- * which the caller owns one reference. */
+/* Builds the question about the keys after `after`, or about all keys if `after` is empty.  `next`
+ * is called with `ctx`, inside this call only, and must begin at the first of those keys.  A
+ * question covers at most RECORD_SUMS_MAX * RECORD_SUM_ROWS rows; if rows remain, the `upto` of its
+ * last sum is not empty.  Returns a blob, never NULL, of which the caller owns one reference. */
 struct record_set *record_set_ask(struct str after, record_next *next, void *ctx);
-/* Builds the answer to `ask`, except for `seen`, which the caller adds.  `next` must begin at the
- * first key after ask->after.  If the answer is full, it ends early, and its `upto` says where.
- * The result points into `arena` and into `ask`. */
+/* Builds the answer to the valid question `ask`, except for `seen` and `flags`, which the caller
+ * adds.  `next` is called with `ctx`, inside this call only, and must begin at the first key after
+ * ask->after.  The answer ends early at RECORD_ROWS_MAX rows or RECORD_SET_BYTES.  Its `upto` is
+ * the last key that it covers, after which the next question begins; it is empty if no keys remain.
+ * The result points into `arena` and into `ask`, so use record_set_copy() to keep it longer than
+ * those. */
 struct record_set record_set_answer(const struct record_set *ask, record_next *next, void *ctx,
                                     struct arena *arena);
 

@@ -12,24 +12,29 @@
 #include "core/types/types.h"
 
 #define EXPIRY_HEADER "meta-message-expiry: "
+/* The rule for a lifetime, as the end of an error message. */
 #define EXPIRY_TIMES "must be a time from 1s to 36500d, in whole seconds, such as 10m"
 
 enum { EXPIRY_LINE_BYTES = 40 }; /* enough room for the header line */
 
-/* Parses a lifetime as users write it, such as "10m", into *seconds.  Returns false if the text
- * breaks the rule in EXPIRY_TIMES. */
+/* Parses a lifetime as users write it, such as "10m", into *seconds.  Returns false, and leaves
+ * *seconds unchanged, if the text breaks the rule in EXPIRY_TIMES. */
 bool expiry_read(struct str text, uint32_t *seconds);
-/* Appends the expiry line to `headers`, which must be able to grow by EXPIRY_LINE_BYTES. */
+/* Appends the expiry line to `headers`, which must be able to grow by EXPIRY_LINE_BYTES.  It does
+ * not replace an existing expiry line; expiry_drop() removes that. */
 void expiry_write(struct buf *headers, uint32_t seconds);
-/* Sets *seconds to the lifetime in the message's headers.  Returns false if they have no valid
- * expiry line, which means that the message never expires. */
+/* Sets *seconds to the lifetime in the first valid expiry line of a message's headers.  Any decimal
+ * number from 0 to UINT32_MAX is valid there.  Returns false, and leaves *seconds unchanged, if
+ * there is no such line, which means that the message never expires. */
 bool expiry_find(struct str headers, uint32_t *seconds);
-/* Appends all lines of `headers` except the expiry line to `to`. */
+/* Appends all lines of `headers` except expiry lines to `to`, which must be able to grow by
+ * headers.n bytes.  `headers` must not point into `to`. */
 void expiry_drop(struct buf *to, struct str headers);
 /* Returns the wall-clock time at which the message expires, or INT64_MAX if it never does. */
 struct wall entry_expires(const struct entry *e);
 
-/* Returns true if the message has expired at the time `now`. */
+/* Returns true if entry_expires() is at or before `now`.  It is false for a gap, which has no
+ * headers. */
 static inline bool
 entry_is_expired(const struct entry *e, struct wall now)
 {
@@ -43,9 +48,11 @@ entry_is_gone(const struct entry *e, struct wall now)
     return e->gap_to != 0 || entry_is_expired(e, now);
 }
 
-/* Shortens a gap before a client is told of it, by removing the expired messages at its end: the
- * client would not have received those anyway.  Returns false, and leaves the entry unchanged, if
- * all messages of the gap had expired; the client is then told nothing. */
+/* Shortens a gap before a client is told of it, by removing the `gap_expired` messages at its end:
+ * the client would not have received those anyway.  Returns true if part of the gap remains.
+ * Returns false, and leaves the entry unchanged, if all messages of the gap had expired; the client
+ * is then told nothing.  The entry must be a gap.  Call the function only once for it, since
+ * `gap_expired` is not reset. */
 static inline bool
 entry_trim_gap(struct entry *gap)
 {
@@ -55,9 +62,11 @@ entry_trim_gap(struct entry *gap)
     return true;
 }
 
-/* Returns how many consecutive messages up to a stream's floor had expired, after the floor has
- * risen to the end of `gap`.  `below` is that number for the old floor.  It is added only if every
- * message of the gap had expired, since otherwise the series is broken. */
+/* Returns how many consecutive messages at and just below a stream's floor had expired, after the
+ * floor has risen to the end of `gap`.  `below` is that number for the old floor, which lies just
+ * before the gap.  The result is gap->gap_expired, plus `below` if every message of the gap had
+ * expired.  For example, with `below` = 3, a gap of 10 messages gives 13 if all had expired, and 4
+ * if only its last 4 had. */
 static inline uint64_t
 batch_expired_at_floor(const struct batch *gap, uint64_t below)
 {

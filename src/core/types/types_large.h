@@ -10,9 +10,11 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+/* The largest body that is not large: BATCH_BODY_BYTES_MAX (1 MiB), except in tests. */
 extern size_t large_above_bytes;
 
-/* Returns true if a message with a body of this size is large. */
+/* Returns true if a message with a body of `bytes` bytes is large.  Its topic and headers do not
+ * count. */
 static inline bool
 body_is_large(size_t bytes)
 {

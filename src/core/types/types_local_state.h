@@ -20,7 +20,8 @@ enum local_state_kind {
     LOCAL_STATE_KIND_COUNT
 };
 
-/* One change.  The strings are borrowed. */
+/* One change.  The strings are borrowed, and may contain any bytes.  Only LOCAL_STATE_PUT uses
+ * `body`. */
 struct local_state {
     enum local_state_kind kind;
     struct str            key, body;
@@ -28,13 +29,14 @@ struct local_state {
 
 /* An encoded list of changes, as a reference-counted blob (base/blob.h). */
 struct local_state_list {
-    size_t bytes;
+    size_t bytes; /* length of `at` */
     /* For each change: a byte for the kind, the lengths of key and body as varints, the key, the
      * body. */
     uint8_t at[];
 };
 
-/* Appends the encoding of the change *n to `list`, which must be able to grow by that much. */
+/* Appends the encoding of the change *n, with copies of its key and body, to `list`.  The buffer
+ * must be initialised and have no limit.  Nothing is stored until the caller commits the list. */
 static inline void
 local_state_add(struct buf *list, const struct local_state *n)
 {
@@ -47,9 +49,9 @@ local_state_add(struct buf *list, const struct local_state *n)
     CHECK(buf_add(list, n->body) == ERR_OK);
 }
 
-/* Decodes the first change of *list into *n, and advances *list past it.  The strings in *n point
- * into the list.  Returns false if the list is empty.  The list must come from local_state_add(),
- * because its encoding is not checked. */
+/* Decodes the first change of *list into *n, advances *list past it, and returns true.  The strings
+ * in *n point into the bytes of the list.  Returns false, and leaves *n unchanged, if the list is
+ * empty.  The list must come from local_state_add(), because its encoding is not checked. */
 static inline bool
 local_state_next(struct str *list, struct local_state *n)
 {

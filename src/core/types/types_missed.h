@@ -19,6 +19,8 @@
 
 #include "core/types/types.h"
 
+/* The messages of `stream` from seq `first` up to and including `last`.  If `first` is 0, the range
+ * is reflected by rows adopted from a peer; otherwise it is missed. */
 struct missed {
     uint64_t stream, first, last;
 };
@@ -35,21 +37,25 @@ enum { MISSED_RANGES_MAX = 1 << 17 };
 
 /* Frees the ranges and leaves an empty set. */
 void missed_fini(struct missed_set *s);
-/* Appends a range without any checks, to load a stored set.  It must sort after all others. */
+/* Appends a copy of *m without any checks, to load a stored set.  The range must sort after all
+ * others. */
 void missed_append(struct missed_set *s, const struct missed *m);
-/* Returns the index of the stream's first range.  If the stream has none, returns the index at
- * which such a range would be inserted. */
+/* Returns the index in s->at of the stream's first range.  If the stream has none, returns the
+ * index at which such a range would be inserted, which may be s->count. */
 uint32_t missed_first_index(const struct missed_set *s, uint64_t stream);
 
-/* Notes that the messages `first` to `last` were not applied, because the log has a gap or only
- * digests for them.  Messages that a peer's rows already reflect are left out.  Returns true if the
- * set changed. */
+/* Notes that the messages from `first` up to and including `last` were not applied, because the log
+ * has a gap or only digests for them.  It requires 1 <= first <= last.  Messages that a peer's rows
+ * already reflect are left out, and missed ranges that overlap or touch are merged.  Returns true
+ * if the set changed. */
 bool missed_add(struct missed_set *s, uint64_t stream, uint64_t first, uint64_t last);
-/* Notes that the broker has adopted a peer's rows, which reflect the stream up to upto.seq.  This
- * ends the missed ranges up to there.  Returns true if the set changed. */
+/* Notes that the broker has adopted a peer's rows, which reflect the stream upto.stream up to
+ * upto.seq.  This ends the missed ranges up to there, and returns true.  Returns false and changes
+ * nothing if upto.seq is not above missed_upto(). */
 bool missed_adopt_peer_rows(struct missed_set *s, struct mark upto, uint64_t head);
 
-/* Returns the highest seq up to which the rows reflect every message of the stream. */
+/* Returns the highest seq up to which the rows reflect every message of the stream.  The result may
+ * be above `head`, and is 0 if the first message is not reflected. */
 uint64_t missed_upto(const struct missed_set *s, uint64_t stream, uint64_t head);
 /* Returns true if the rows reflect message `m` because rows adopted from a peer did. */
 bool missed_is_from_peer(const struct missed_set *s, struct mark m);

@@ -6,14 +6,17 @@
 
 /* Core gets the first values in struct broker_config, and later ones with FACT_OPTIONS. */
 struct broker_options {
-    size_t tail_bytes; /* memory for the newest messages of the log */
+    /* Limit of the memory for the journal's tail, which holds the newest batches of the log. */
+    size_t tail_bytes;
     /* Longest wait for a missing earlier message that no peer has; 0 means 10 s. */
     uint64_t causal_wait_ms;
-    /* The rules that say which topics are stored (rules.h).  There may be at most TOPIC_RULES_MAX,
-     * and their filters must be valid.  Core copies them. */
+    /* An array of `rule_count` rules that say which topics are stored and when their messages
+     * expire (rules.h).  There may be at most TOPIC_RULES_MAX, and their filters must be valid.
+     * Core copies them. */
     const struct topic_rule *rule;
     uint32_t                 rule_count;
-    /* A broker that started empty does not wait for its peers: see ready.h. */
+    /* If set, a broker that started empty does not wait for the messages and records of its peers:
+     * see ready.h and newcomer.h. */
     bool accept_empty;
 };
 

@@ -12,8 +12,8 @@
 
 #include "core/types/types.h"
 
-/* A flag of struct msg that is set together with MSG_DIGEST_ONLY.  Only peers with CAN_LONG
- * understand it. */
+/* A bit of msg.flags that marks a message as replaced.  It is set only together with
+ * MSG_DIGEST_ONLY.  Only peers that announce the capability CAN_LONG understand it. */
 enum { MSG_REPLACED = 2 };
 
 /* Returns the number of digest-only messages in the batch, whether replaced or not. */
@@ -38,7 +38,8 @@ batch_unreplaced_digest_count(const struct batch *b)
 }
 
 /* Returns true if `b` is a better copy than `old` of the same batch.  It is better if it has fewer
- * digest-only messages, or equally many but more of them marked as replaced. */
+ * digest-only messages, or equally many but more of them marked as replaced.  The function compares
+ * only these counts; the caller must make sure that both are copies of one batch. */
 static inline bool
 batch_improves(const struct batch *b, const struct batch *old)
 {

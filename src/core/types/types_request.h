@@ -16,8 +16,9 @@
  *   LSN       at a position in this broker's own log, obtained from the same process */
 enum subscribe_from { FROM_LATEST, FROM_EARLIEST, FROM_CURSOR, FROM_SINCE, FROM_LSN };
 
-/* A change to the filters of a session.  All filters must be valid, none may be listed twice, and
- * the session must keep at least one. */
+/* A change to the filters of a session: `add` and `drop` are borrowed arrays of `add_count` and
+ * `drop_count` filters.  All filters must be valid, none may be listed twice, and the session must
+ * keep at least one. */
 struct filter_change {
     const struct str *add, *drop;
     uint32_t          add_count, drop_count;
@@ -30,12 +31,15 @@ struct copies_ask {
     bool        is_long; /* the message is large, so some members may have only its digest */
 };
 
-/* The conditions for which a FACT_AWAIT can wait.  `vector`, `copies` and `mark` are its fields. */
+/* The conditions for which the server can wait with the fact FACT_AWAIT (broker.h).  `vector`,
+ * `copies` and `mark` are fields of that fact. */
 enum await_kind {
     AWAIT_COVERED, /* this broker's disk has all that `vector` covers, except for retired streams */
     AWAIT_AFTER,   /* the same, but after one timeout nobody waits for the same messages again */
     AWAIT_COPIES,  /* `copies` members, counting this broker, have `mark` on disk */
 };
+/* Numbers of copies that depend on the roster: a majority of its members, or all of them, whether
+ * reachable or not. */
 enum { COPIES_MAJORITY = -1, COPIES_ALL = -2 };
 
 /* Whether clients may be sent to this broker, and if not, why.  See ready.h. */
@@ -59,7 +63,8 @@ struct readiness {
 
 /* Counters of live messages, which are delivered but not stored. */
 struct live_counts {
-    uint64_t published, came, delivered; /* `came`: received from peers */
+    /* Messages published at this broker, received from peers, and delivered to sessions. */
+    uint64_t published, came, delivered;
     uint64_t lost;          /* dropped for a session whose client read nothing for too long */
     uint64_t missed;        /* not sent to a linked peer because it was too slow */
     size_t   waiting_bytes; /* memory of the messages that sessions have yet to take */

@@ -14,7 +14,8 @@
 
 #define RETAIN_HEADER "retain: 1\n"
 
-/* Returns true if one of the lines in `headers` is RETAIN_HEADER. */
+/* Returns true if one of the lines in `headers` is RETAIN_HEADER.  `headers` are the stored lines
+ * of a message, each of which ends with a newline, and may be empty. */
 static inline bool
 headers_have_retain(struct str headers)
 {
@@ -32,11 +33,14 @@ headers_have_retain(struct str headers)
  * match. */
 enum names_next {
     NAMES_WANTED, /* return this name's message, and continue with the next name */
-    NAMES_FROM,   /* skip this name, and continue at the first name that is not below *from */
+    NAMES_FROM,   /* skip this name, and continue at the first name at or after *from */
     NAMES_END,    /* neither this name nor any later one is wanted */
 };
-/* The callback.  It writes to `from` when it returns NAMES_FROM.  It runs on the store's reader
- * thread. */
+/* The callback.  `ctx` is the pointer that was passed with it, and `name` is a topic, borrowed for
+ * the call.  Names are sorted by their bytes.  `from` is an empty buffer without a limit.  To
+ * return NAMES_FROM, the callback appends a text that sorts after `name`; otherwise it leaves the
+ * buffer empty.  It runs on the store's reader thread, so it must not use data that the event loop
+ * changes. */
 typedef enum names_next names_want(const void *ctx, struct str name, struct buf *from);
 
 #endif

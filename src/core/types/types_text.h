@@ -4,13 +4,17 @@
 
 #include "core/types/types.h"
 
-/* Returns the origin as clients see it: unchanged, or an empty string for ORIGIN_UNKNOWN. */
+/* Returns the origin as clients see it: `origin` itself, without a copy, or an empty string if it
+ * is ORIGIN_UNKNOWN, the placeholder for a stream whose origin no broker knows. */
 struct str origin_shown(struct str origin);
 
+/* Enough room for any address, including the terminating zero. */
 enum { ADDR_TEXT_BYTES = 56 };
-/* Writes the address as a zero-terminated string, such as "127.0.0.1:3000" or "[::1]:3000". */
+/* Writes the address as a zero-terminated string, such as "127.0.0.1:3000" or "[::1]:3000".  IPv6
+ * addresses have the short form of RFC 5952.  A zeroed struct gives "0.0.0.0:0". */
 void addr_text(const struct addr *a, char text[ADDR_TEXT_BYTES]);
 
+/* Enough room for any mark, including the terminating zero. */
 enum { MARK_TEXT_BYTES = 38 };
 /* Writes the id of a message as a zero-terminated string: the stream as 16 hex digits, a '-', and
  * the seq in decimal, as in "00c0ffee00c0ffee-42".  Returns the length without the zero. */
