@@ -8,9 +8,14 @@
 
 #include <stdbool.h>
 
-/* If argv[1] is --help=man, --help=conf or --complete, this prints the requested page or candidates
- * and returns true; the caller should then exit instead of starting a broker.  Otherwise it prints
- * nothing and returns false. */
+/* Handles the arguments that ask for a page or for completion. argv[0] is the command's name,
+ * and argv[1] selects the output: --help=man prints hearsay-broker(1), --help=conf prints
+ * hearsay.conf(5), and --complete prints the candidates for the words that follow
+ * (args/complete.h).
+ *
+ * Returns true after printing one of these to standard output.  The caller must then exit with
+ * the result of cli_finish(), instead of starting a broker.  For any other argv[1], or none, it
+ * prints nothing and returns false. */
 bool broker_manual_print(int argc, char **argv);
 
 #endif

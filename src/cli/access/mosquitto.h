@@ -7,9 +7,9 @@
  *   topic write lamps/hall
  *   pattern read inbox/%u
  *
- * lets "lamp" publish to lamps/hall, and lets every user subscribe to inbox/%u.  `topic` lines
- * before the first `user` line go to the user "anonymous", which stands for clients without a
- * login.
+ * lets "lamp" publish to lamps/hall, and lets every named user subscribe to inbox/%u.  `topic`
+ * lines before the first `user` line go to the user "anonymous", which stands for clients without a
+ * login.  "anonymous" also gets the `pattern` lines that do not contain %u.
  *
  * Hearsay cannot express every rule of Mosquitto; it has no `deny`, for example.  The parser prints
  * such a line's number and the reason to standard error, counts the line in `problems`, and
@@ -27,20 +27,27 @@ struct mosquitto_user {
 };
 
 struct mosquitto {
-    struct arena           arena; /* owns the users and their strings */
-    struct map             by_name;
+    struct arena arena; /* owns the users and their strings */
+    struct map   by_name;
+    /* The list of users, and the link at which the next user will be appended. */
     struct mosquitto_user *first, **end;
-    size_t                 count;
+    size_t                 count;    /* number of users */
     unsigned               problems; /* number of refused lines; the first 20 are printed */
 };
 
+/* Prepares an empty list.  `m` points into itself, so do not copy or move it afterwards. */
 void mosquitto_init(struct mosquitto *m);
+/* Frees all users and their strings. */
 void mosquitto_fini(struct mosquitto *m);
 /* Adds the users of a password_file to `m`.  `text` is the content of the file, and may be freed
- * after the call.  `file` is the name to show in error messages. */
+ * after the call.  `file` is the name to show in error messages.  A line is refused if its
+ * password is not hashed, if the kind of hash is unknown, or if its name is repeated, empty,
+ * "anonymous" or longer than USER_NAME_BYTES_MAX.  A file that is not UTF-8 text counts as one
+ * problem, and adds nothing. */
 void mosquitto_read_passwords(struct mosquitto *m, const char *file, struct str text);
 /* Adds the rights from an acl_file, and any users that appear only there.  Call it at most once,
- * after mosquitto_read_passwords(), whose parameters it shares.  Afterwards, both filter lists of
+ * after mosquitto_read_passwords(); `file` and `text` have the same meaning as there.  A file
+ * without any topic counts as a problem.  If `problems` is 0 afterwards, both filter lists of
  * every user are marked `is_given`, even if they are empty. */
 void mosquitto_read_acls(struct mosquitto *m, const char *file, struct str text);
 

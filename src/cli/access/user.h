@@ -28,32 +28,43 @@ struct user_filters {
 };
 /* A new user, or the changes to an existing one.  All strings are borrowed. */
 struct user_change {
-    const char         *name, *hash, *role; /* a NULL hash or role keeps the current value */
-    struct user_filters may[USER_LISTS];
+    /* `hash` is the hash of the password or secret (io/secret.h).  `role` is "admin", "monitor",
+     * or "" for none.  A NULL hash or role keeps the current value. */
+    const char         *name, *hash, *role;
+    struct user_filters may[USER_LISTS]; /* indexed by enum user_list */
 };
 
-/* Returns a handle for the broker that the options name; the caller closes it with hearsay_close().
+/* Returns a handle for the broker that the options name; the caller closes it with
+ * hearsay_close().  It may prompt for a password.  On failure, it prints the reason and returns
+ * NULL; the command should then exit with EXIT_USAGE.  If the broker is down, this call still
+ * succeeds, and the first request fails.
+ *
  * With --data, the handle leads to the broker that runs in that folder, and logs in with the
- * administrator's secret from the file local-admin there.  On failure, it prints the reason and
- * returns NULL. */
+ * administrator's secret from the file local-admin there.  HEARSAY_DATA does the same, but only
+ * if that file is readable and no flag names a broker or a login. */
 struct hearsay *user_open(const struct options *o);
-/* Sends `change`, whose strings must be valid UTF-8, to the broker.  If `add` is true, the broker
- * creates the user, and otherwise it changes an existing one.  The result is HEARSAY_REFUSED, with
- * hearsay_http_status() 409, if a user to add already exists, and with 404 if a user to change does
- * not. */
+/* Sends `change` to the broker, and waits for the answer.  Its strings must be valid UTF-8.  If
+ * `add` is true, the broker creates the user, and otherwise it changes an existing one.
+ *
+ * Returns HEARSAY_OK on success.  The result is HEARSAY_REFUSED, with hearsay_http_status() 409,
+ * if a user to add already exists, and with 404 if a user to change does not.  The function
+ * prints nothing; user_fail() reports any failure. */
 enum hearsay_status user_send(struct hearsay *h, const struct user_change *change, bool add);
 /* Prints why the last request on `h` failed with `status`, and what to do about it.  Returns the
  * command's exit code. */
 int user_fail(const struct hearsay *h, enum hearsay_status status);
-/* Prints the warnings in `all`, which is the broker's answer to GET /users.  It adds a warning if
- * clients without a login may still do everything. */
+/* Prints the warnings in `all`, which is the broker's answer to GET /users, to standard error.
+ * If clients without a login may still do everything, it adds a warning with the command that
+ * ends this; `o` supplies that command's connection options. */
 void user_print_warnings(const struct options *o, const struct view *all);
-/* Requests GET /users and prints its warnings.  If the broker now demands a login, as it may after
- * a change of "anonymous", this prints how to log in instead. */
+/* Requests GET /users and prints its warnings.  If the broker now demands a login, as it may
+ * after a change of "anonymous", this prints how to log in instead.  Any other failure of the
+ * request is ignored. */
 void user_fetch_warnings(const struct options *o, struct hearsay *h);
-/* Prints a command for the user to paste, and a newline, to standard error.  The command consists
- * of "hearsay user WHAT NAME", the connection and login options of the current command line, and
- * the text `rest`. */
+/* Prints a command that a person can paste into a shell, and a newline, to standard error.  The
+ * command consists of "hearsay user", the subcommand `what`, the user's `name`, the connection
+ * and login flags of the current command line, and `rest`.  `name` and the values of the flags
+ * are quoted for the shell.  `rest` is printed as it is, so it must be "" or begin with a space. */
 void user_suggest_command(const struct options *o, const char *what, const char *name,
                           const char *rest);
 
@@ -62,9 +73,15 @@ void user_suggest_command(const struct options *o, const char *what, const char 
  * has warned. */
 bool user_warn_of_client_ids(const struct user_change *change);
 
-/* Runs `hearsay user import`, and returns the exit code.  `passwords` and `acls` are the paths of
- * Mosquitto's password_file and acl_file; `acls` may be NULL.  `allows_anonymous` corresponds to
- * Mosquitto's option allow_anonymous. */
+/* Runs `hearsay user import`, and returns the exit code.  `passwords` and `acls` are the paths
+ * of Mosquitto's password_file and acl_file; `acls` may be NULL.  `allows_anonymous` corresponds
+ * to Mosquitto's option allow_anonymous.
+ *
+ * If a file is unreadable or has a refused line, or if there are no users, nothing is sent and
+ * the result is EXIT_USAGE.  Users that already exist are updated.  A failed request ends the
+ * import and leaves the earlier users in place, so the command can be run again.  Without
+ * `acls`, new users may publish and subscribe to "#".  Without `allows_anonymous`, the user
+ * "anonymous" is added without rights, unless it exists. */
 int user_import(const struct options *o, const char *passwords, const char *acls,
                 bool allows_anonymous);
 

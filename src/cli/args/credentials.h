@@ -10,7 +10,7 @@
  *
  * Both options can also be given as environment variables, and flags take precedence.  Container
  * images and service files often set HEARSAY_USER to the Unix account that runs the program.  That
- * variable is therefore ignored unless a password is set or typed as well. */
+ * variable is therefore ignored unless there is also a password or a credentials file. */
 #ifndef CLI_ARGS_CREDENTIALS_H
 #define CLI_ARGS_CREDENTIALS_H
 
@@ -28,6 +28,8 @@
 
 enum { CREDENTIALS_BYTES = 4096 };
 
+/* A login.  Its strings point into the struct itself, so do not copy it.  There is nothing to
+ * free. */
 struct credentials {
     const char *user;     /* NULL if the login is a secret without a name, or absent */
     const char *password; /* the password or secret; NULL if there is no login */
@@ -35,22 +37,31 @@ struct credentials {
     char room[CREDENTIALS_BYTES];
 };
 
-/* Asks at the terminal for the password of `user`, without echo.  The result is valid until the
- * next call.  Returns NULL if there is no terminal, or if the input is empty or does not fit into
- * CREDENTIALS_BYTES. */
+/* Asks at the terminal for the password of `user`, without echo.  The result is in a static
+ * buffer, and is valid until the next prompt, including one by credentials_read().  Returns NULL
+ * if standard input or standard error is not a terminal, or if the input is empty or has
+ * CREDENTIALS_BYTES bytes or more. */
 const char *credentials_prompt(const char *user);
-/* Reads a login from the file at `path`, without regard to any option or variable.  If the file is
- * unreadable or malformed, or its mode gives access to other users, this prints an error and
- * returns false.  `option` and `command` are the names to show in that error. */
+/* Overwrites `c` with the login in the file at `path`, without regard to any option or variable.
+ * Prints an error and returns false if the file is unreadable, does not have exactly one
+ * non-empty line, or has CREDENTIALS_BYTES bytes or more.  It also does so if the file's mode
+ * gives any access to "others"; access for the group is allowed.  `option` and `command` are the
+ * names to show in the error, such as "--from-credentials" and "import". */
 bool credentials_read_file(struct credentials *c, const char *path, const char *option,
                            const char *command);
-/* Fills `c` from the options and the environment, and prompts for a password if a user name lacks
- * one.  Having no login at all is a success.  On an error, it prints the reason and returns false;
- * the command should then exit with EXIT_USAGE. */
+/* Overwrites `c` with the login from the options and the environment, and prompts for a password
+ * if a user name lacks one.  `o` must have the options of CREDENTIALS_ROWS, and must outlive
+ * `c`.  `command` is the name to show in errors.  Having no login at all is a success.
+ *
+ * Prints the reason and returns false if the credentials file is unusable or belongs to another
+ * user than the one named, if the user name contains a colon, or if the flag --user gets no
+ * password.  The command should then exit with EXIT_USAGE. */
 bool credentials_read(struct credentials *c, const struct options *o, const char *command);
 /* Works like credentials_read(), but avoids a needless prompt.  If the only hint of a login is a
- * name in HEARSAY_USER, it first sends a request to `broker`, and prompts only if the broker
- * restricts clients without a login. */
+ * name in HEARSAY_USER and there is a terminal, it first sends GET /users to `broker`, a handle
+ * without a login.  It prompts only if the broker refuses that request with a status other than
+ * 404.  It does not set the login on `broker`.  With a NULL `broker`, it is the same as
+ * credentials_read(). */
 bool credentials_read_for(struct credentials *c, const struct options *o, const char *command,
                           struct hearsay *broker);
 

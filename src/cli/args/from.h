@@ -15,8 +15,13 @@
     "earliest, latest, a cursor, a time ago such as 10m, or a past moment such as yesterday or "   \
     "\"2026-01-31 14:30\""
 
-/* Translates `given`, and replaces the content of `from` with the zero-terminated result.  Returns
- * false if `given` has none of the forms above, or is a time in the future. */
+/* Translates `given`, and replaces the content of `from` with the result.  `from` must be
+ * initialised and have no limit.  The result is zero-terminated, and from->n includes the
+ * terminator.
+ *
+ * Returns false, and leaves `from` empty, if `given` has none of the forms above or is a time in
+ * the future.  It prints nothing.  A cursor is recognised only by its appearance, so the broker
+ * may still refuse it. */
 bool from_parse(struct buf *from, const char *given);
 
 #endif

@@ -28,6 +28,7 @@
         "-L", "url"                                                                                \
     }
 
+/* Hints that several entries of MOSQUITTO_FOREIGN share. */
 #define MOSQUITTO_NO_WILL "this command has no will; give one to a client that stays connected"
 #define MOSQUITTO_NO_CERTIFICATE "log in with -u and -P; over MQTT, certificates are a login, too"
 #define MOSQUITTO_NO_CIPHERS "the best that both sides know is used"
@@ -58,10 +59,16 @@
         "--will-retain", false, MOSQUITTO_NO_WILL                                                  \
     }
 
-/* Splits --url into the options host, user and topic, and moves a password from --url or --password
- * to the variable HEARSAY_PASSWORD.  It then erases both arguments from the process's command line,
- * which other users can read.  Call it after options_parse().  If the URL is malformed, it prints
- * an error and returns false; the command should then exit with EXIT_USAGE. */
+/* Applies --url and --password.  Call it once, after options_parse() and before connecting, on
+ * options that include MOSQUITTO_ROWS, CLI_BROKER_ROWS and "topic".
+ *
+ * The URL replaces the option host, and also user and topic if it contains them, even if they
+ * were given as flags.  A password from the URL or from the flag --password goes to the variable
+ * HEARSAY_PASSWORD; the flag wins.  The function then erases the values of both flags from the
+ * process's command line, which other users can read, so both options read as "" afterwards.
+ *
+ * If the URL lacks "://" or has 2048 bytes or more, it prints an error with the name `command`
+ * and returns false; the command should then exit with EXIT_USAGE. */
 bool mosquitto_apply_login(struct options *o, const char *command);
 
 #endif

@@ -10,13 +10,14 @@
 
 #include <stdbool.h>
 
-/* Returns true if the variable of `option` is one of the basic variables.  `option` is the name
- * without the leading dashes, such as "cursor-file". */
+/* Returns true if the variable of `option` is one of the basic variables, which are a fixed list
+ * in variables.c.  `option` is the name without the leading dashes, such as "cursor-file". */
 bool variable_is_basic(const char *option);
-/* Checks the value `text` of a variable whose option accepts any text as far as options.h is
- * concerned, such as --delay of `publish`.  Returns NULL if the value is plausible, or if the
- * option has no such check.  Otherwise it returns what the option expects, as in "a time such as
- * 10m". */
+/* Checks `text`, the value of the variable for `option` of `command`, such as "delay" of
+ * "publish".  This covers options for which options.h lets a wrong value through, mostly because
+ * their kind is OPTION_TEXT.  Returns NULL if the value is plausible, or if the option has no
+ * check here.  Otherwise it returns a static text that says what the option expects, for example
+ * "a time such as 10m".  It prints nothing; the caller warns and ignores the variable. */
 const char *variable_check(const char *command, const char *option, const char *text);
 
 #endif

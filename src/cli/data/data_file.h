@@ -17,8 +17,8 @@
 struct data_file {
     /* The name of the command, for error messages. */
     const char   *command;
-    char          path[PATH_MAX];
-    struct whole *whole; /* the open database, or NULL */
+    char          path[PATH_MAX]; /* the name that errors show */
+    struct whole *whole;          /* the open database, or NULL */
     /* The result of the last check: counts of messages, topics and faults. */
     struct whole_report found;
     const char         *activity; /* label of the progress line, such as "checking" */
@@ -26,22 +26,31 @@ struct data_file {
     bool                is_quiet; /* suppresses the progress line */
 };
 
-/* Opens a database for reading; its broker may be running.  `given` is the path of the file, or of
- * a folder that contains a broker.db.  After success, call data_file_close(). */
+/* Initialises `d`, and opens a database for reading; its broker may be running.  `given` is the
+ * path of the file, or of a folder that contains a broker.db.  `command` is borrowed for as long
+ * as `d` is used.  `is_quiet` suppresses the progress line, but not errors.  After success, call
+ * data_file_close(); after a failure, there is nothing to close. */
 bool data_file_open(struct data_file *d, const char *command, const char *given, bool is_quiet);
+/* Closes the database, if it is open. d->found stays valid. */
 void data_file_close(struct data_file *d);
-/* Checks the whole database, prints the faults that it finds, and fills d->found.  It returns true
- * even if there are faults, so look at d->found.faults.  False means that the file could not be
- * read. */
+/* Checks the whole database, which must be open, prints the faults that it finds to standard
+ * error, and fills d->found.  It returns true even if there are faults, so look at
+ * d->found.faults.  False means that the file could not be read. */
 bool data_file_check(struct data_file *d);
-/* Copies the open database `from`, or standard input if `from` is NULL, into the temporary file of
- * `to`, and checks the copy.  `d` receives the result of that check, and need not be closed.
- * Returns false if copying fails, or if the copy has faults and `accept_damage` is false.  After
- * success, the caller gives the copy its final name with new_file_finish(). */
+/* Copies the open database `from`, or standard input if `from` is NULL, into the temporary file
+ * of `to`, and checks the copy.  `to` comes from new_file_open(), and must still be empty.  `d`
+ * must be another struct than `from`.  It need not be initialised or closed; after success,
+ * d->found holds the result of the check.
+ *
+ * Returns false if the disk has too little free space, if copying fails, if the copy cannot be
+ * opened or read, or if it has faults and `accept_damage` is false.  After success, the caller
+ * gives the copy its final name with new_file_finish().  In either case, the caller still has to
+ * close `from` and `to`. */
 bool data_file_copy(struct data_file *d, struct data_file *from, struct new_file *to,
                     bool accept_damage);
-/* Writes a summary of d->found into `text`, and returns `text`.  For example: "1234 messages in 5
- * topics, from 2026-01-02 03:04:05 to 2026-01-03 04:05:06 UTC". */
+/* Writes a summary of d->found into `text`, and returns `text`.  For example: "1234 messages in
+ * 5 topics, from 2026-01-02 03:04:05 to 2026-01-03 04:05:06 UTC".  The times are left out if
+ * there are no messages.  Call it after a successful data_file_check() or data_file_copy(). */
 const char *data_file_describe(const struct data_file *d, char text[200]);
 
 #endif

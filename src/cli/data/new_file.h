@@ -18,20 +18,32 @@ struct new_file {
     /* The name of the command, for error messages. */
     const char *command;
     char        path[PATH_MAX]; /* the final path: absolute, with symbolic links resolved */
-    char        temp[PATH_MAX];
-    int         fd;              /* the temporary file: initially empty, locked with flock() */
-    bool        force, is_quiet; /* may replace a file; show no progress while writing */
+    char        temp[PATH_MAX]; /* the path of the temporary file; "" after the rename */
+    int         fd;             /* the temporary file: initially empty, locked with flock() */
+    /* `force` allows replacing an existing file.  `is_quiet` tells data_file_copy() to show no
+     * progress; it is false unless the caller sets it after new_file_open(). */
+    bool force, is_quiet;
 };
 
-/* Creates the temporary file for `path`, with mode 0600.  It fails if `path` exists and `force` is
- * false, if `path` is not a regular file, or if another command is writing the same file.  On
- * failure, it prints the reason and returns false.  After success, call new_file_close(). */
+/* Initialises `f`, and creates the temporary file for `path`, with mode 0600.  It fails if the
+ * folder is missing or not writable, if `path` exists and `force` is false, if `path` exists and
+ * is not a regular file, or if another command is writing the same file.  It then prints the
+ * reason and returns false, and there is nothing to close.
+ *
+ * After success, call new_file_close().  Until then, `f` must not move, and `command` is
+ * borrowed.  The function replaces the handlers of SIGINT, SIGTERM, SIGHUP and SIGPIPE, except
+ * for a signal that is ignored.  The rename and new_file_close() restore the default actions,
+ * not the earlier handlers. */
 bool new_file_open(struct new_file *f, const char *command, const char *path, bool force);
-/* Syncs the file, renames it to its final path, and syncs the folder.  On failure, it prints the
- * reason and returns false.  A previous file at that path is then untouched, unless only the sync
- * of the folder failed. */
+/* Syncs the file, renames it to its final path, and syncs the folder.  Write any buffered output
+ * to `fd` first.  Without `force`, it fails if a file has appeared at the final path meanwhile,
+ * provided that the file system supports RENAME_NOREPLACE.
+ *
+ * On failure, it prints the reason and returns false.  A previous file at the final path is then
+ * untouched, unless only the sync of the folder failed.  Call new_file_close() in either case. */
 bool new_file_finish(struct new_file *f);
-/* Closes the file, and removes it unless new_file_finish() has renamed it. */
+/* Closes `fd`, and removes the temporary file unless new_file_finish() has renamed it.  A second
+ * call is harmless. */
 void new_file_close(struct new_file *f);
 
 #endif

@@ -12,7 +12,7 @@
 #include "base/buf.h"
 #include "hearsay.h"
 
-#define TARGET_COPY_OF "copy-of" /* the meta entry with the id of a copy's original */
+#define TARGET_COPY_OF "copy-of" /* key in a copied message's "meta": the original's id */
 
 struct target {
     const char     *command;
@@ -27,19 +27,29 @@ struct target {
     uint64_t published, failed;
 };
 
-/* Prepares an empty target.  The handle and both strings are borrowed. */
+/* Prepares an empty target that publishes to the broker `h`.  `command` and `noun` appear in
+ * errors, as in "hearsay import: line 7 was not stored".  The handle and both strings are
+ * borrowed until target_fini(). */
 void target_init(struct target *t, const char *command, struct hearsay *h, const char *noun);
-/* Frees the target without sending its batch. */
+/* Frees the batch without sending it, so call target_flush() first.  The handle stays open. */
 void target_fini(struct target *t);
-/* Copies the message `object` into the batch; numbers start at 1.  If the batch is full, or
- * `number` does not directly follow the previous one, it first calls target_flush().  If that
- * fails, it returns that exit code without adding the message, and otherwise EXIT_OK. */
+/* Copies `object`, one message as a JSON object without any newline, into the batch.  `number`
+ * is the caller's number for the message, from 1.  Returns EXIT_OK, which does not mean that the
+ * message has been sent.
+ *
+ * If the batch is full, or `number` does not directly follow the previous one, the function
+ * first calls target_flush().  If the flush fails, it returns the exit code of the flush and
+ * does not add the message. */
 int target_put(struct target *t, uint64_t number, struct str object);
-/* Sends the batch and waits for the answer.  A message that the broker refuses permanently, such as
- * one with a bad topic, is reported and counted in `failed`, and the result is still EXIT_OK.  Any
- * other exit code means that the caller should stop, for example because the disk is full or the
- * connection failed.  The reason has then been printed, along with the numbers of any messages
- * whose outcome is unknown. */
+/* Sends the batch, waits for the answer, and returns an exit code (cli.h).  The batch is empty
+ * afterwards, even after a failure.  An empty batch gives EXIT_OK without a request.
+ *
+ * A message that the broker refuses permanently, such as one with a bad topic, is reported on
+ * standard error and counted in `failed`, and the result is still EXIT_OK.  Any other exit code
+ * means that the caller should stop, for example because the broker is stopping or its disk is
+ * full (EXIT_REFUSED), or because the connection failed.  The reason has then been printed,
+ * along with the numbers of any messages whose outcome is unknown.  Continuing from `first` may
+ * publish those messages twice. */
 int target_flush(struct target *t);
 
 #endif

@@ -8,8 +8,9 @@
 /* Bold for headings, bold red for problems, and the return to normal text. */
 enum colour { COLOUR_HEADING, COLOUR_BAD, COLOUR_RESET };
 
-/* Returns the static escape sequence that switches to the colour `s`.  It also returns "" if
- * NO_COLOR is set and not empty (no-color.org). */
+/* Returns the static escape sequence that switches to the colour `s`, which lasts until the
+ * caller prints the sequence for COLOUR_RESET.  It also returns "" if NO_COLOR is set and not
+ * empty (no-color.org). */
 const char *colour_escape(enum colour s);
 /* Returns the static escape sequence that clears the screen and moves the cursor to the top.
  * NO_COLOR does not affect it. */

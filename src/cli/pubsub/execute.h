@@ -3,7 +3,8 @@
  * Anybody may have published the message, so no part of it is ever put into the command's text,
  * where a shell could execute it.  The program gets the body as its standard input, and the rest in
  * the environment variables MESSAGE_TOPIC, MESSAGE_ID, MESSAGE_TIME, MESSAGE_ORIGIN and
- * MESSAGE_TYPE.  It inherits standard output and standard error. */
+ * MESSAGE_TYPE.  It inherits the rest of the environment, standard output and standard error, and
+ * starts with no signal blocked.  MESSAGE_TYPE is empty if the message has no content type. */
 #ifndef CLI_PUBSUB_EXECUTE_H
 #define CLI_PUBSUB_EXECUTE_H
 
@@ -15,18 +16,22 @@
 
 enum { EXECUTE_WHY_BYTES = 200 };
 
-/* Runs `command` with /bin/sh for the message `m`, and waits until it ends.  Returns true if it
- * exits with 0.  Otherwise `why` receives a text such as "exit code 3" or "signal 9 (Killed)", or
- * the reason why the command could not be started. */
+/* Runs `command` with /bin/sh for the message `m`, and waits until it ends, without a timeout.
+ * Returns true if it exits with 0.  Otherwise `why` receives a text such as "exit code 3" or
+ * "signal 9 (Killed)", or the reason why the command could not be started.  The function prints
+ * nothing itself. */
 bool execute_shell(const char *command, const struct hearsay_message *m,
                    char why[EXECUTE_WHY_BYTES]);
 
 /* Starts a program for the message `m`, without a shell and without waiting.  `words` is its
- * argument list, ending with NULL; words[0] is looked up in PATH.  Returns the process id, which
- * the caller must pass to waitpid().  On failure, it returns 0 and writes the reason to `why`. */
+ * argument list, ending with NULL; words[0] is looked up in PATH unless it contains a slash.
+ * The program gets a copy of the message, so `m` may be freed after the call.  Returns the
+ * process id, which the caller must pass to waitpid().  On failure, it returns 0, not -1, and
+ * writes the reason to `why`. */
 pid_t execute_start(char *const words[], const struct hearsay_message *m,
                     char why[EXECUTE_WHY_BYTES]);
-/* Writes a text such as "exit code 3" to `why`, for a `status` from waitpid(). */
+/* Writes a text such as "exit code 3" or "signal 9 (Killed)" to `why`.  `status` is the result
+ * from waitpid() for a process that has ended. */
 void execute_describe_status(int status, char why[EXECUTE_WHY_BYTES]);
 
 #endif

@@ -8,15 +8,21 @@
 #include "cli/cli.h"
 
 /* The longest line that a terminal delivers, including the newline.  The terminal silently drops
- * the rest of a longer line, so a line of this length is refused with TERMINAL_CUT. */
+ * the rest of a longer line, so a line of this length is refused with the error
+ * message TERMINAL_CUT. */
 enum { TERMINAL_LINE_BYTES = 4096 };
 #define TERMINAL_CUT "the terminal cut the line at 4095 bytes; publish it from a file with < FILE"
 
 /* Returns true if standard input and standard error are both terminals. */
 bool publish_can_prompt(void);
-/* Runs the prompt loop.  The caller fills in all of *p except the topic and the body, which this
- * function sets for each message.  A failed publish does not end the loop.  Returns the exit code
- * of the last failed publish, or EXIT_OK if none failed. */
+/* Prompts for messages and publishes each to `h`, until Ctrl-D or a read error.  Call it only if
+ * publish_can_prompt() is true.  `o` holds the options of `hearsay publish`.  An empty answer
+ * selects the example that the prompt shows, such as the topic "stocks".
+ *
+ * The caller fills in all of *p except `topic`, `body` and `body_bytes`.  The function
+ * overwrites these for each message, and they are invalid after it returns.  A failed publish is
+ * reported on standard error, and does not end the loop.  Returns the exit code of the last
+ * failed publish, or EXIT_OK if none failed. */
 int publish_prompt(struct hearsay *h, const struct options *o, struct hearsay_publish *p);
 
 #endif

@@ -11,17 +11,23 @@
 
 #include <stdbool.h>
 
-/* Receives each retained message, and returns false to stop reading.  `m` is valid only during the
- * call.  The function must not use the handle, which owns the page that is being read. */
+/* Receives each retained message, and returns false to stop reading.  `m` is valid only during
+ * the call.  The handler must not use the handle `h` of retained_read(), which owns the page
+ * that is being read. */
 typedef bool retained_handler(void *data, const struct hearsay_message *m);
 
-/* Fetches the retained messages page by page, and calls `handler` with `data` for each.  On
- * HEARSAY_OK, `cursor` holds the zero-terminated cursor from which to read the messages that were
- * published since the first page.  An older broker without retained messages gives HEARSAY_OK and
- * the cursor "".
+/* Fetches the retained messages page by page, and calls `handler` with `data` for each before it
+ * returns.  `data` may be NULL.  `cursor` must be initialised and have no limit; its content is
+ * replaced.
  *
- * Returns HEARSAY_INVALID if the filter is too long.  For any other status, hearsay_text() has the
- * reason. */
+ * On HEARSAY_OK, `cursor` holds the zero-terminated cursor from which to read the messages that
+ * were published since the first page.  The result is also HEARSAY_OK if the handler stops the
+ * reading, or if a malformed page cuts it short.  An older broker that lacks the route gives
+ * HEARSAY_OK and the cursor "".
+ *
+ * Returns HEARSAY_INVALID, without a request, if the filter has more than 521 bytes.  Any other
+ * failure is the status of hearsay_get(), and hearsay_text() has the reason.  The handler may
+ * have received some messages by then. */
 enum hearsay_status retained_read(struct hearsay *h, const char *filter, retained_handler *handler,
                                   void *data, struct buf *cursor);
 

@@ -35,16 +35,24 @@
     "COMMAND gets the body as its input, and the variables MESSAGE_TOPIC, MESSAGE_ID,\n"           \
     "MESSAGE_TIME, MESSAGE_ORIGIN and MESSAGE_TYPE."
 
+/* The behaviour in which the two commands differ. */
 struct subscribe_how {
-    bool with_topic;    /* print the topic before the body */
+    bool with_topic;    /* print the topic before the body, unless --json or --format is given */
     bool no_newline;    /* do not add a newline to output that lacks one */
     bool is_total;      /* --timeout limits the whole run, not each wait for a message */
     bool retained;      /* print retained messages first, if reading starts at "latest" */
     bool only_retained; /* print the retained messages and exit */
 };
 
-/* Connects to the broker that the options name, and handles messages until --count, --timeout or an
- * error ends the run.  Returns the exit code. */
+/* Connects to the broker that the options name, and handles messages until --count, --timeout or
+ * an error ends the run.  With `only_retained`, it ends after the retained messages.  While the
+ * broker is unreachable, it keeps retrying.  `o` must have been parsed with the options that are
+ * listed at SUBSCRIBE_ROWS.
+ *
+ * Returns the exit code, and has printed the reason for any failure.  When --timeout expires,
+ * the code is EXIT_TIMEOUT, or EXIT_UNREACHABLE if the broker was unreachable then.  A failed
+ * --exec command does not end the run, but turns a result of EXIT_OK into EXIT_ERROR.  If
+ * standard output is a pipe whose reader has gone, SIGPIPE ends the process. */
 int subscribe_run(const struct options *o, const struct subscribe_how *how);
 
 #endif
