@@ -3,7 +3,9 @@
  * All clients wait while the event loop works, so a job such as parsing a JSON message of 16 MiB
  * must run elsewhere.  The caller embeds a struct background_work in its own struct, next to the
  * job's input and output.  There are no locks: nothing else may touch that data until done() is
- * called. */
+ * called.
+ *
+ * Call the functions below only on the loop's thread. */
 #ifndef FRONT_BACKGROUND_WORK_H
 #define FRONT_BACKGROUND_WORK_H
 
@@ -17,16 +19,18 @@ struct background_work {
     /* Does the job, on another thread. */
     void (*run)(struct background_work *w);
     /* Runs afterwards on the loop's thread.  It is always called, even if the connection that asked
-     * for the job has closed. */
+     * for the job has closed, and it may free *w. */
     void (*done)(struct background_work *w);
 };
 
-/* Queues the job; *w must stay valid until done() is called.  If the queue is full, run() and
- * done() are both called before this function returns. */
+/* Queues the job, whose `run` and `done` must be set; *w must stay valid until done() is called.  A
+ * job cannot be cancelled.  If the queue is full, run() and done() are both called on the loop's
+ * thread, before this function returns. */
 void server_start_background_work(struct server *s, struct background_work *w);
 
-/* Empties the buffer and frees its memory; the buffer can be used again at once.  A large
- * allocation is freed on another thread, because the system takes milliseconds to unmap it. */
+/* Empties the buffer and frees its memory; the buffer keeps its limit and can be used again at
+ * once.  An allocation above BACKGROUND_WORK_BYTES is freed on another thread, because the system
+ * takes milliseconds to unmap it. */
 void server_free_buf(struct server *s, struct buf *b);
 
 #endif

@@ -40,7 +40,8 @@ struct cluster_member {
 struct cluster_view {
     struct readiness ready;
     bool             disk_works;
-    /* The Lamport clock; the highest Lamport time on disk. */
+    /* `lamport` is this broker's Lamport clock, and `stamp` the highest Lamport time on its disk.
+     */
     uint64_t lamport, stamp;
     /* Number of messages that peers have announced and this broker lacks. */
     uint64_t                     lack;
@@ -57,7 +58,9 @@ struct cluster_view {
 
 struct server;
 
-/* Returns true if `text`, of the form "host:port", names a member of the cluster. */
+/* Returns true if `text`, of the form "host:port", names a member of the cluster, which may be this
+ * broker.  The host is the member's name or its IP address; no DNS lookup is made.  Returns false
+ * for a malformed text. */
 bool server_is_member(const struct server *s, struct str text);
 
 #endif

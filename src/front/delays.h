@@ -4,7 +4,9 @@
  * and the loss of this broker until then.  The server therefore stores the message at once as a
  * replicated record, and the coordinator publishes it to its topic when it is due.  Nobody can
  * cancel a delayed message, and retention does not remove it, so the cluster limits how many may
- * wait. */
+ * wait.
+ *
+ * Call the functions below only if the engine has FEATURE_DELAYS (feature.h). */
 #ifndef FRONT_DELAYS_H
 #define FRONT_DELAYS_H
 
@@ -17,12 +19,17 @@ enum {
 };
 #define DELAY_MS_MAX (UINT64_C(365) * 86400000) /* the longest delay: 365 days */
 
-/* Returns true if DELAYS_MAX and DELAYS_BYTES_MAX leave room for one more delayed message. */
+/* Returns true if fewer than DELAYS_MAX messages and fewer than DELAYS_BYTES_MAX bytes are waiting.
+ * It counts the records that this broker has stored, and reserves nothing, so publishes in progress
+ * can exceed the limits. */
 bool server_may_delay(const struct server *s);
 
-/* Stores the message now, for subscribers to receive at the time `due`.  The result and the
- * callback answer(ref) are those of server_publish(); the callback comes when the record is stored,
- * not at `due`.  The caller checks the limits above first, with publish_options_problem(). */
+/* Stores the message now, for subscribers to receive at the time `due`.  The function copies the
+ * topic, headers and body, and ignores args->key, args->keep and args->memory.  It does not check
+ * the limits above: call publish_options_problem() first.
+ *
+ * The results and the callback answer(ref) are those of server_publish().  The callback comes when
+ * the record is stored, not at `due`, and its outcome has the id of the record. */
 MUST_USE enum err server_publish_later(struct conn *c, const struct publish_args *args,
                                        struct wall due, uint64_t ref);
 

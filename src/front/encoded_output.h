@@ -12,9 +12,12 @@
  * for this subscriber only.  The server then does not cache them. */
 #define ENCODED_OUTPUT_PRIVATE UINT64_MAX
 
+/* A cache entry, as the server lends it to a front's may_share() callback (front.h).  The cache
+ * owns the reference to `bytes`. */
 struct encoded_output {
     struct parcel *bytes; /* NULL: the entry is empty */
-    /* The MQTT front counts the packets in `bytes` once, for $SYS.  0: it has not done so yet. */
+    /* The number of MQTT packets in `bytes`, and the size of their payloads, for $SYS.  The MQTT
+     * front counts them once and keeps the result here; `packets` is 0 until then. */
     uint64_t packets, payload_bytes;
 };
 

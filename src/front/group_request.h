@@ -7,7 +7,11 @@
  * A front copies the group's name and the parameters, still as text, into a struct group_request.
  * For "POST /groups/jobs/take?limit=10", `name` is "jobs" and given[GROUP_LIMIT] is "10".  The
  * functions here validate the text and act on it.  When they refuse a request, they fill a struct
- * group_refusal, which the front sends in the syntax of its protocol. */
+ * group_refusal, which the front sends in the syntax of its protocol.
+ *
+ * The functions run on the loop's thread, and need an engine with FEATURE_GROUPS (feature.h).  They
+ * overwrite *refusal when they refuse a request, and otherwise leave it alone.  Each `out` must be
+ * a buffer without a limit. */
 #ifndef FRONT_GROUP_REQUEST_H
 #define FRONT_GROUP_REQUEST_H
 
@@ -35,6 +39,7 @@ enum group_parameter {
 /* The name under which clients send each parameter. */
 extern const char *const group_parameter_name[GROUP_PARAMETERS];
 
+/* A client's request.  Start with all zeros; the strings are borrowed from the front. */
 struct group_request {
     struct str name;                    /* the name of the group */
     struct str given[GROUP_PARAMETERS]; /* `p` is NULL if the parameter was not given */
@@ -49,27 +54,31 @@ struct group_refusal {
     char        why[512]; /* a sentence for users */
 };
 
-/* Returns the group with this name.  Returns NULL and fills *refusal if there is no such group, or
- * if the client may not read all of its topics. */
+/* Returns the group with this name.  Use the pointer only in the current turn of the loop; keep its
+ * group_id() for later.  Returns NULL and fills *refusal if there is no such group (status 404), or
+ * if the client may not read all of its topics (403). */
 struct group *group_request_find(const struct conn *c, struct str name,
                                  struct group_refusal *refusal);
 
-/* Appends the group's name, its options and, if they are known, its counters to `out`, as members
- * of a JSON object.  The caller writes the braces. */
+/* Appends the group's name, its options and, if the dispatcher has reported them, its counters to
+ * `out`, as members of a JSON object.  There is no comma at either end, and the caller writes the
+ * braces. */
 void group_request_render_group(const struct group *g, struct buf *out);
 
-/* Appends the result of server_find_workers() as further members of that object, beginning with a
- * comma. */
+/* Appends the result of server_find_workers() to `out` as JSON members, beginning with a comma, so
+ * that they can follow the output of group_request_render_group(). */
 void group_request_render_workers(const struct group_workers *workers, struct buf *out);
 
-/* Creates the group, or changes the options that the request gives.  *is_new is set if the group
- * did not exist.
+/* Creates the group, or changes the options that the request gives.  A new group needs "topic".  An
+ * existing group ignores "start", and refuses a different "topic" or "ordered_by".  Whatever the
+ * result, *is_new tells whether the group was missing before the call.
  *
  *   OK        The definition was published, and the server will call the front's answer(ref).
+ *             The change takes effect only when the definition is stored.
  *   NOTFOUND  The group already has these options.  This is a success, but no callback follows.
  *   INVALID   The request is refused with *refusal.
  *
- * Other errors are those of server_publish(). */
+ * Other errors, including BUSY, are those of server_publish(), and do not fill *refusal. */
 MUST_USE enum err group_request_define(struct conn *c, const struct group_request *request,
                                        bool *is_new, struct group_refusal *refusal, uint64_t ref);
 
@@ -79,37 +88,45 @@ struct group_take {
     uint64_t wait_ms; /* how long to wait for the first message */
 };
 
-/* Reads the parameters "limit" (default 1) and "wait" (default 30 s) into *take.  Returns false and
- * fills *refusal if one of them is not valid. */
+/* Reads the parameters "limit" (1 to 1000, default 1) and "wait" (0 to 60 seconds, default 30) into
+ * *take.  A wait of 0 becomes 200 ms, because asking the coordinator takes time.  If a parameter is
+ * not valid, returns false, fills *refusal and leaves *take unchanged. */
 bool group_request_read_take(const struct group_request *request, struct group_take *take,
                              struct group_refusal *refusal);
 
 /* The result of group_request_settle(). */
 struct group_settled {
-    /* Numbers of messages that were settled now, and that were done before. */
+    /* `done` counts the messages to which the verb was applied, whichever verb it was.  `already`
+     * counts those that were done before the request. */
     uint64_t done, already;
-    /* Set if the client has no lease on some messages; else status 0. */
+    /* Has status 409 if the client has no lease on some of the messages, and otherwise 0. */
     struct group_refusal not_leased;
     struct mark          first; /* the first message without a lease */
 };
 
-/* Applies `verb`, which is "done", "fail", "later" or "extend", to each message in request->ids,
- * and counts the results in *s.  Returns false and fills *refusal if a parameter is not valid;
- * nothing has changed then.
+/* Applies `verb` to each message in request->ids, and overwrites *s with the results.  The caller
+ * must have checked `verb` with group_request_is_settle_verb(), and server_group_has_room().
+ * Returns false and fills *refusal if a parameter or an id is not valid, or if there is no id; no
+ * message has changed then.
  *
- * The changes are made in memory.  If s->done > 0, the front calls server_group_write() to learn
- * when they are on disk.  If s->not_leased is set, the other messages are settled all the same.
- * The front then passes s->first to server_find_workers(), and completes the refusal with
- * group_request_name_holder(). */
+ * After true, the changes are only in memory, and the front continues in one of these ways:
+ *
+ *   - s->not_leased.status is not 0: the other messages are settled all the same, and the server
+ *     stores their results by itself.  Pass &s->first to server_find_workers(), and complete the
+ *     refusal with group_request_name_holder().
+ *   - Otherwise, if s->done > 0, call server_group_write() to learn when the results are on disk.
+ *   - Otherwise there is nothing to store, and the front answers at once. */
 bool group_request_settle(const struct conn *c, struct group *g, struct str verb,
                           const struct group_request *request, struct group_settled *s,
                           struct group_refusal *refusal);
 
-/* Returns true if `verb` is one of the four that group_request_settle() accepts. */
+/* Returns true if `verb` is "done", "fail", "later" or "extend". */
 bool group_request_is_settle_verb(struct str verb);
 
 /* Returns true if one of request->ids is neither leased to a worker of this broker nor done, so
- * that group_request_settle() would set `not_leased`.  Changes nothing. */
+ * that group_request_settle() would set `not_leased`.  False is no guarantee, because the lease may
+ * belong to another worker or attempt.  Also returns false if an id is not valid.  Changes
+ * nothing. */
 bool group_request_has_unleased(const struct group *g, const struct group_request *request);
 
 /* Appends to the sentence in *not_leased which worker holds the message, or that no reachable

@@ -10,7 +10,10 @@
  *   3. server_group_write() stores the results, and the front's answer() acknowledges them.
  *
  * A message that is not settled before its lease ends is handed out again.  A `uint64_t group`
- * below is the id of a group, as group_id() returns it. */
+ * below is the id of a group, as group_id() returns it.
+ *
+ * The functions need an engine with FEATURE_GROUPS (feature.h).  They do not check whether the
+ * client may read the group's topics; group_request_find() does that. */
 #ifndef FRONT_GROUPS_H
 #define FRONT_GROUPS_H
 
@@ -19,7 +22,7 @@
 struct conn;
 struct server;
 
-/* Returns the table of all work groups. */
+/* Returns the table of all work groups, which the server owns for as long as it runs. */
 struct groups *server_groups(const struct server *s);
 
 /* Returns true if work groups can be used.  Returns false while a broker of an older release
@@ -29,6 +32,8 @@ bool server_may_group(const struct server *s);
 /* Returns true if the option `per_worker` can be used.  Returns false while a broker of an older
  * release is reachable, because that broker would misread the option. */
 bool server_may_limit_workers(const struct server *s);
+
+/* The error message for a request that fails server_may_group(). */
 #define GROUP_OLDER_BROKER                                                                         \
     "a broker of an older release is reachable, which knows no work groups: 'hearsay status' "     \
     "names it; upgrade it first"
@@ -38,36 +43,47 @@ bool server_may_limit_workers(const struct server *s);
  * broker; only GROUPS_MAX applies then. */
 uint64_t server_group_owner(const struct conn *c);
 
-/* Publishes the record that creates, changes or removes a group.  The result and the callback
- * answer(ref) are those of server_publish(). */
+/* Publishes the record that creates, changes or removes a group.  The caller has validated *made
+ * and checked the limits on the number of groups, as group_request_define() does.  The results and
+ * the callback answer(ref) are those of server_publish().  The change takes effect only when the
+ * record is stored. */
 MUST_USE enum err server_define_group(struct conn *c, const struct group_definition *made,
                                       uint64_t ref);
 
 /* ---- taking messages ---- */
 
 /* Receives one leased message of the group with the id `group`.  `e` is borrowed for the call, and
- * `attempt` counts from 1.  The callback returns false if it has no room for more messages; the
- * rest then go back to the group.  A last call with `e` NULL ends the wait. */
+ * `attempt` counts from 1.  The callback always accepts `e`.  It returns false if it has no room
+ * for further messages, which then go back to the group.
+ *
+ * A last call with `e` NULL, whose result is ignored, says that the wait has ended: the messages
+ * have been delivered, or the group was removed.  The wait can end with fewer messages than the
+ * connection wanted, or with none. */
 typedef bool group_given(struct conn *c, uint64_t group, const struct entry *e, uint32_t attempt);
 
-/* Queues the connection for up to `want` messages of the group, which the server passes to given().
- * The wait has no timeout of its own; see server_group_leave().  If `is_bound` is set, the
- * connection's leases end as soon as the connection does, so that other workers need not wait for
- * them to expire.  The connection must not be waiting for this group already. */
+/* Queues the connection for up to `want` messages of the group.  The server passes them to given()
+ * later, never inside this call.  The wait has no timeout of its own; see server_group_leave().
+ * The connection must not be waiting for this group already.
+ *
+ * If the connection closes during the wait, given() gets no last call, and the messages of this
+ * wait go back to the group without counting an attempt.  Once a connection has waited with
+ * `is_bound`, all its leases end as soon as it closes, so that other workers need not wait for them
+ * to expire. */
 void server_group_wait(struct conn *c, struct group *g, uint32_t want, bool is_bound,
                        group_given *given);
 
 /* Cancels the connection's wait for the group with this id, or its only wait if `group` is 0.
- * Returns true if the connection waits no longer; given() is then not called again.  Returns false
- * if messages are or may be on their way.  The wait then continues, and the front should try again
- * soon. */
+ * Returns true if the wait is cancelled or there was none; given() is then not called again, not
+ * even with NULL.  Returns false if messages are or may be on their way.  The wait then continues,
+ * and the front should try again after a short time, such as 200 ms. */
 bool server_group_leave(struct conn *c, uint64_t group);
 
 /* Returns true if the connection is waiting for messages of this group. */
 bool server_group_awaits(const struct conn *c, const struct group *g);
 
-/* Gives back the messages that the connection has leased since the time `since`, without counting
- * an attempt.  A front calls this when its client is gone and never received them. */
+/* Gives back the messages of the group that were leased to the connection at or after the time
+ * `since`, without counting an attempt.  A front calls this when its client is gone after a wait
+ * has ended, but before the front could send the messages. */
 void server_group_return_unseen(struct conn *c, uint64_t group, struct mono since);
 
 /* ---- listing workers ---- */
@@ -75,7 +91,7 @@ void server_group_return_unseen(struct conn *c, uint64_t group, struct mono sinc
 enum { GROUP_WORKERS_SHOWN_MAX = 100, GROUP_BROKER_BYTES = HOST_BYTES_MAX + 8 };
 
 struct group_worker_info {
-    /* The worker and its broker. */
+    /* The names of the worker and of its broker, each terminated by NUL. */
     char        name[GROUP_WORKER_BYTES], broker[GROUP_BROKER_BYTES];
     uint64_t    messages; /* number of messages that the worker holds */
     struct wall since;    /* when the worker got the oldest of them, or began to wait */
@@ -107,12 +123,13 @@ uint64_t server_group_worker(const struct conn *c);
 
 /* Returns true if the server can accept a write now.  A front asks before it settles messages,
  * because settling cannot be undone.  False has the meaning of BUSY (front.h): the front keeps the
- * request, and tries again after resume(). */
+ * request, and tries again after resume().  It also returns true if the disk has failed or the
+ * broker is stopping, because waiting would not help; the write then reports the error. */
 bool server_group_has_room(struct conn *c);
 
 /* Publishes the results that were settled in this group.  After OK, the server calls the front's
  * answer(ref) when they are stored.  NOTFOUND means that there was nothing to store, and no
- * callback follows.  Other errors are those of server_publish(). */
+ * callback follows.  Other errors are those of server_publish(); they do not undo the settling. */
 MUST_USE enum err server_group_write(struct conn *c, struct group *g, uint64_t ref);
 
 /* ---- for MQTT, whose workers get no answer when they settle a message ---- */
@@ -120,15 +137,19 @@ MUST_USE enum err server_group_write(struct conn *c, struct group *g, uint64_t r
 /* Returns true if a group with this name and exactly this topic filter exists. */
 bool server_has_group(const struct server *s, struct str name, struct str filter);
 
-/* Calls server_group_wait() with `is_bound` for the group of this name.  Does nothing if there is
- * no such group, or if the connection is waiting for it already.  `worker` is the name under which
- * lists show the connection. */
+/* Calls server_group_wait() with `is_bound` for the group whose name is `group`.  Does nothing if
+ * there is no such group, or if the connection is waiting for it already.  `worker` is copied, and
+ * is the name under which lists show the connection.
+ *
+ * The front is expected to send each message as soon as given() receives it.  So if the connection
+ * closes, these messages are not given back as unseen. */
 void server_group_work(struct conn *c, struct str group, struct str worker, uint32_t want,
                        group_given *given);
 
-/* Settles the message `m` as `how` says, if the message is still leased; the server stores the
- * result by itself.  GROUP_DONE counts even if it comes late.  Any other result is ignored if the
- * message has since been leased again, in a later attempt than `attempt` or to another worker. */
+/* Settles the message `m` as `how` says; the server stores the result by itself, and no callback
+ * follows.  `attempt` is the number that given() received with the message.  Does nothing if no
+ * worker of this broker holds the message.  If the message has since been leased again, in another
+ * attempt or to another worker, only GROUP_DONE counts. */
 void server_group_settle(struct conn *c, uint64_t group, struct mark m, uint32_t attempt,
                          const struct group_ending *how);
 

@@ -41,8 +41,8 @@ output_format_is_text(enum output_format format)
     return format < OUTPUT_MQTT_3;
 }
 
-/* The input of the encoder: a message and its cursor.  A live message, which is not stored, has no
- * cursor. */
+/* The input of the encoder: a message and its cursor.  The cursor is ignored with OUTPUT_PAGE, and
+ * for a live message, which is not stored. */
 struct output_message {
     enum output_format  format; /* must be a text format */
     const struct entry *entry;
@@ -51,17 +51,18 @@ struct output_message {
     struct vector       vector;
 };
 
-/* Appends the encoded message to `out`.  `scratch` is two initialised buffers without a size limit,
- * which the function overwrites. */
+/* Appends the encoded message to `out`.  `scratch` is two initialised buffers, which the function
+ * overwrites.  None of the three buffers may have a size limit.  Any thread may call this. */
 void output_format_encode(struct buf *out, const struct output_message *f, struct buf scratch[2]);
 
-/* Adds the message to `draft`, to be encoded later by output_format_encode_draft().  The entry must
- * have a blob.  The draft keeps a reference to that blob and copies everything else, so *f need not
- * outlive the call. */
+/* Adds the message to `draft`, which must have been created with the encoder
+ * output_format_encode_draft().  The entry must have a blob that holds its topic, headers and body.
+ * The draft keeps a reference to that blob and copies everything else, so *f need not outlive the
+ * call. */
 void output_format_add_to_draft(struct parcel *draft, const struct output_message *f);
 
-/* The encoder for such a draft.  It appends, for each message, the bytes that
- * output_format_encode() would have written, and may run on any thread. */
+/* The encoder for a draft that output_format_add_to_draft() fills.  It appends, for each message,
+ * the bytes that output_format_encode() would have written, and may run on any thread. */
 parcel_encoder output_format_encode_draft;
 
 #endif

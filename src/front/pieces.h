@@ -31,21 +31,24 @@ struct pieces {
     struct buf text, chunk; /* the current piece, without and with its HTTP chunk framing */
 };
 
-/* Starts the iterator at the beginning of the body, and takes a reference to the body's blob. */
+/* Starts the iterator at the beginning of the body.  It copies *body and takes a reference to the
+ * body's blob.  Call pieces_fini() afterwards. */
 void pieces_init(struct pieces *p, const struct large_body *body);
 
-/* Frees the iterator's buffers and drops the reference. */
+/* Frees the iterator's buffers and drops the reference to the blob, but does not free *p.  It may
+ * be called in any state. */
 void pieces_fini(struct pieces *p);
 
-/* Produces the next piece of output.
+/* Produces the next piece of output, as a chunk of HTTP/1.1 if body.is_chunked is set.  The pieces
+ * include the member's comma, name and quotes, but not the last, empty chunk of a response.
  *
- *   OK     *piece is set, and is valid until the next call.
+ *   OK     *piece is set, and is valid until the next call or pieces_fini().
  *   MORE   The call has scanned a part of the body and has no output yet.  Call again in a
  *          later turn of the loop.
- *   STALE  The whole body has been produced. */
+ *   STALE  The whole body was produced by earlier calls.  This is the normal end. */
 MUST_USE enum err pieces_next(struct pieces *p, struct str *piece);
 
-/* Returns the number of body bytes that have not been encoded yet. */
+/* Returns the number of body bytes that have not been encoded yet.  Scanning does not reduce it. */
 size_t pieces_left(const struct pieces *p);
 
 #endif

@@ -20,7 +20,7 @@ struct server;
 
 /* The result of an accepted publish. */
 struct outcome {
-    /* OK, or the failure; UNKNOWN: the message may or may not be stored (HTTP 503). */
+    /* OK, or the failure.  After UNKNOWN, the message may or may not be stored (HTTP 503). */
     enum err    err;
     struct mark mark;    /* the id of the message */
     uint64_t    lamport; /* the Lamport time of the message */
@@ -35,7 +35,7 @@ struct publish_args {
     struct str topic, headers, body;
     uint64_t   stamp; /* the message gets a Lamport time later than this; 0: no such demand */
     /* NULL, or the buffer that holds `body`.  If the body is large, the server may take over the
-     * buffer's memory instead of copying the body. */
+     * buffer's memory instead of copying the body, so do not read the buffer after OK. */
     struct buf *memory;
     /* Store the message even if its topic is not stored.  A retained message is stored in any
      * case. */
@@ -43,32 +43,38 @@ struct publish_args {
     /* An idempotency key of at most PUBLISH_KEY_BYTES_MAX bytes, or empty.  The server stores a
      * message only once if a client sends it again with the same key. */
     struct str key;
-    /* Required with a key: receives the earlier outcome on STALE or INVALID. */
+    /* Receives the outcome of the earlier publish after STALE.  May be NULL if there is no key. */
     struct outcome *first;
 };
 enum { PUBLISH_KEY_BYTES_MAX = 255 };
 
 /* Publishes a message in the name of the connection's user.  `ref` is any number by which the front
- * recognises the answer.  The callback follows only after OK.
+ * recognises the answer.  The callback follows only after OK, and never inside this call.  If the
+ * connection closes first, the publish goes on, but answer() is not called.
  *
  *   OK           The server will call the front's answer(ref).
  *   BUSY         Keep the request, stop parsing, and try again after resume() (front.h).
- *   DENIED       The user may not publish to this topic.
+ *   DENIED       The user may not publish to this topic.  Internal topics are not checked.
  *   FULL         The disk is full (HTTP 507).
  *   REFUSED      The broker is shutting down.
  *   LIMIT        The message would not fit into a batch, because its headers are too long.
  *   STALE        The same message was published with this key before; see args->first.
  *   INVALID      The key was used for a different message.
- *   UNAVAILABLE  The engine cannot be reached (feature.h), and the message is not stored. */
+ *   UNAVAILABLE  The engine cannot be reached (feature.h), and the message is not stored.
+ *
+ * Only the embedded engine returns STALE and INVALID.  The engine `jetstream` returns OK, and
+ * reports a repeated key later, in the outcome: with `is_repeated`, or with the error INVALID. */
 MUST_USE enum err server_publish(struct conn *c, const struct publish_args *args, uint64_t ref);
 
-/* Returns "host:port" of the broker that first accepted the message `m`.  The text is borrowed
- * until the end of the current turn of the loop. */
+/* Returns "host:port" of the broker that first accepted the message `m`, or of this broker if the
+ * origin is not known.  The engine `jetstream` knows it only for the latest outcome with
+ * `is_repeated`.  Copy the text if you need it after the current callback. */
 struct str server_origin_of(const struct server *s, struct mark m);
 
-/* Publishes a message on behalf of the broker itself, such as a record or a will.  No rights are
- * checked and no callback follows.  After BUSY there is no resume() either, so the caller has to
- * try again soon by itself. */
+/* Publishes a message on behalf of the broker itself, such as a record or a will.  args->key must
+ * be empty.  No rights are checked and no callback follows, so OK means only that the message was
+ * accepted.  The errors are BUSY, FULL, REFUSED and LIMIT, as for server_publish().  After BUSY
+ * there is no resume(), so the caller has to try again by itself, for example from a timer. */
 MUST_USE enum err server_publish_own(struct server *s, const struct publish_args *args);
 
 #endif

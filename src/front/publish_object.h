@@ -22,8 +22,9 @@ struct publish_object {
     const struct json_value *value[PUBLISH_MEMBER_COUNT];
 };
 
-/* Fills *object with the publish members among `m`, the members of a parsed object.  *object points
- * into *m.  If a member appears under both of its names, the name of `path` wins. */
+/* Overwrites *object with the publish members among `m`, the members of a parsed object.  `path` is
+ * PUBLISH_BY_LINE or PUBLISH_BY_SOCKET.  *object points into *m, so *m and the JSON text must
+ * outlive it.  If a member appears under both of its names, the name of `path` wins. */
 void publish_object_find(struct publish_object *object, const struct json_members *m,
                          enum publish_path path);
 
@@ -32,11 +33,12 @@ bool publish_object_has_headers(const struct publish_object *object);
 
 /* Converts the members that were found.  Options go into *o, which the caller has filled with the
  * defaults.  Type, encoding and meta are appended to `headers` in their stored form, as "name:
- * value" lines; `headers` may be NULL if publish_object_has_headers() is false.
+ * value" lines.  `headers` must have no limit, and may be NULL if publish_object_has_headers() is
+ * false.  A delay of 0 is ignored, and so is a timeout if only one copy is wanted.
  *
- * Strings with escapes are decoded into `room`, which must be as large as all values together; *o
- * may point into `room` afterwards.  Returns NULL on success, or a static sentence that names the
- * invalid member. */
+ * Strings with escapes are decoded into `room`, which must be as large as all values together.
+ * Afterwards, *o may point into `room` and into the JSON text.  Returns NULL on success, or a
+ * static sentence that names the invalid member; *o and `headers` may then be partly changed. */
 const char *publish_object_read(const struct publish_object *object, uint8_t *room,
                                 struct publish_options *o, struct buf *headers);
 

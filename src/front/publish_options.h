@@ -22,7 +22,7 @@
 
 enum { PUBLISH_TIMEOUT_MS = 5000 }; /* the default wait for copies */
 
-/* The strings are borrowed from the request. */
+/* Start with PUBLISH_OPTIONS_DEFAULT.  The strings are borrowed from the request. */
 struct publish_options {
     struct str  key;   /* the idempotency key; empty: none */
     struct str  after; /* if has_after: publish after all that this cursor covers; still as text */
@@ -38,9 +38,12 @@ struct publish_options {
 #define PUBLISH_OPTIONS_DEFAULT                                                                    \
     ((struct publish_options){.copies = 1, .timeout_ms = PUBLISH_TIMEOUT_MS})
 
-/* Parses `value` and sets the member in *o; a flag is "0" or "1".  Returns false if the value is
- * not valid.  Type, encoding and meta are ignored here, because the caller stores them as headers.
- * Any thread may call this. */
+/* Parses `value` and sets the member in *o; a flag is "0" or "1".  A key or a cursor is not copied,
+ * so `value` must outlive *o, and a cursor is not validated.  Returns false if the value is not
+ * valid; the member may have changed then, and publish_options_rule() has the error message.
+ *
+ * For type, encoding and meta, the function does nothing and returns true, because the caller
+ * stores them as headers.  Any thread may call this. */
 MUST_USE bool publish_options_read(struct publish_options *o, enum publish_member member,
                                    struct str value);
 
@@ -48,7 +51,8 @@ MUST_USE bool publish_options_read(struct publish_options *o, enum publish_membe
  * that the member has on `path`. */
 const char *publish_options_rule(enum publish_member member, enum publish_path path);
 
-/* Appends the stored headers for the expiry and for the retain flag, where those are set. */
+/* Appends the stored headers for the expiry and for the retain flag, where those are set.
+ * `headers` must have no limit; the caller checks its size against HEADERS_BYTES_MAX afterwards. */
 static inline void
 publish_options_write(const struct publish_options *o, struct buf *headers)
 {
@@ -74,15 +78,19 @@ publish_options_can_fail(const struct publish_options *o)
 }
 
 /* Checks whether this broker can honour the options for a message with this topic and body size.
- * Returns a problem with status 0 if it can, and otherwise the refusal, worded for `path`.  Sets
- * *due to the time at which the message is to be published, or to 0 for now.  If `topic` is empty,
- * only the time and the engine's features are checked. */
+ * Returns a problem with status 0 if it can, and otherwise the refusal, worded for `path`.  If
+ * `topic` is empty, only the time and the engine's features are checked.
+ *
+ * On success, *due is the time at which the message is to be published, or 0 for now.  A time in
+ * the past is refused in an HTTP head, but means "now" on the two JSON paths. */
 struct http_problem publish_options_problem(const struct server *s, const struct publish_options *o,
                                             enum publish_path path, struct str topic,
                                             size_t body_bytes, struct wall *due);
 
-/* Publishes the message now if `due` is 0, and otherwise stores it until `due`.  The result and the
- * callback answer(ref) are those of server_publish(). */
+/* Publishes the message now if `due` is 0, and otherwise stores it until `due`.  Pass the `due`
+ * from publish_options_problem(), or 0 if that call was skipped.  The caller has copied the
+ * options' key and stamp to *args.  The results and the callback answer(ref) are those of
+ * server_publish(). */
 MUST_USE static inline enum err
 publish_options_submit(struct conn *c, const struct publish_args *args, struct wall due,
                        uint64_t ref)

@@ -12,14 +12,16 @@
 
 struct conn;
 
-/* Sends the acknowledgement of a JSON socket, as render_ack() formats it.  `m` is the id of the
- * message.  `ref` is the client's own tag for the request, as JSON text, or empty. */
+/* Queues the acknowledgement of a publish on a JSON socket, as render_ack() formats it.  `m` is the
+ * id of the message, and `lamport` its Lamport time.  `causal` tells whether the publish had an
+ * "after" cursor, and whether the wait for it succeeded.  `ref` is the client's own tag for the
+ * request, as JSON text, or empty. */
 void receipts_write_ack(struct conn *c, struct mark m, uint64_t lamport, enum causal causal,
                         struct str ref);
 
-/* Sends the receipt for a line of POST /topics, as render_receipt() formats it; as a chunk of
- * HTTP/1.1 if `is_chunked` is set.  `scratch` is a buffer without a size limit, which the function
- * may overwrite. */
+/* Queues the receipt for a line of POST /topics, as render_receipt() formats it.  If `is_chunked`
+ * is set, the receipt is wrapped in a chunk of HTTP/1.1.  `scratch` is an initialised buffer
+ * without a size limit, which the function may overwrite, so *r must not point into it. */
 void receipts_write_line(struct conn *c, const struct receipt *r, bool is_chunked,
                          struct buf *scratch);
 

@@ -21,31 +21,37 @@ struct conn;
 enum { SHARED_BODY_BYTES = 512 }; /* a shorter body is copied instead of shared */
 
 /* Queues the parcel's bytes for sending.  The caller keeps its own reference, and may drop it at
- * once. */
+ * once.  If the parcel has fewer than 512 bytes, or the socket cannot share memory at present, the
+ * bytes are copied to conn_out() instead. */
 void conn_write_parcel(struct conn *c, struct parcel *p);
 
 /* Returns true if conn_write_slice() may be used for these bytes.  Returns false if the front has
- * to copy them: `blob` is NULL, the server is recording this output to reuse it for other
- * subscribers, or a copy is cheaper. */
+ * to copy them: `blob` is NULL, there are fewer than 512 bytes, the server is recording this output
+ * to reuse it for other subscribers, or the socket cannot share this memory at present. */
 bool conn_may_write_slice(const struct conn *c, struct str bytes, const void *blob);
 
-/* Queues `bytes`, which lie in `blob`, without copying them.  The connection holds a reference to
- * the blob for as long as it needs the bytes. */
+/* Queues `bytes`, which lie in `blob`, without copying them.  conn_may_write_slice() must just have
+ * returned true for them.  The connection takes its own reference to the blob, and holds it for as
+ * long as it needs the bytes. */
 void conn_write_slice(struct conn *c, struct str bytes, void *blob);
 
-/* Returns a draft to which the caller adds entries, and which `encode` later turns into the
- * connection's next bytes.  The draft is borrowed until anything else is written to the connection.
- * Returns NULL if no draft is possible or worthwhile; the caller then encodes into conn_out()
- * itself. */
+/* Returns a draft to which the caller adds entries with parcel_add_entry(), and which `encode`
+ * later turns into the connection's next bytes, on any thread.  It may be the draft that the
+ * previous call returned.  The connection owns the draft: add the entries at once, before anything
+ * else is written to the connection.
+ *
+ * Returns NULL if no draft is possible or worthwhile, as when conn_has_threads() is false.  The
+ * caller then encodes into conn_out() itself. */
 struct parcel *conn_draft(struct conn *c, parcel_encoder *encode);
 
 /* Returns true if connection threads are in use at present, so that a draft would be encoded
  * outside the event loop. */
 bool conn_has_threads(const struct conn *c);
 
-/* Returns the beginning of a long poll's answer: {"messages":[ followed by the message `e`.  One
- * message often wakes many polls, and they all get the same parcel.  The caller drops the returned
- * reference. */
+/* Returns the beginning of a long poll's answer: {"messages":[ followed by the message `e`, which
+ * must be neither a gap nor large.  One message often wakes many polls, and they all get the same
+ * parcel.  The function writes nothing to the connection and never returns NULL.  The caller drops
+ * the returned reference. */
 struct parcel *conn_page_start(struct conn *c, const struct entry *e);
 
 #endif

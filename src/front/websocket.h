@@ -6,7 +6,9 @@
  * in frames.  It also answers pings and the closing handshake.  A text frame ends the connection
  * (MQTT-6.0.0-1).
  *
- * The module only works on buffers and does no I/O.  The library wslay parses the frames. */
+ * The module only works on buffers and does no I/O.  The library wslay parses the frames.
+ *
+ * The buffers that the functions append to must have no size limit. */
 #ifndef FRONT_WEBSOCKET_H
 #define FRONT_WEBSOCKET_H
 
@@ -15,10 +17,11 @@
 
 struct websocket;
 
-/* Returns the state for one connection whose opening handshake is complete. */
+/* Returns the state for one connection whose opening handshake is complete.  It never returns NULL,
+ * and the caller frees the state with websocket_free(). */
 struct websocket *websocket_new(void);
 
-/* Frees the state.  `w` may be NULL. */
+/* Frees the state, without writing a close frame.  `w` may be NULL. */
 void websocket_free(struct websocket *w);
 
 /* Consumes all of `in`, which may begin and end in the middle of a frame.  Appends the data of
@@ -26,13 +29,15 @@ void websocket_free(struct websocket *w);
  * `out`.
  *
  * Returns OK, or REFUSED if the client has closed the WebSocket or broken a rule.  After REFUSED,
- * `out` has the close frame, and `payload` has the data that came before. */
+ * `out` has the close frame, and `payload` has the data that came before.  The caller then sends
+ * `out` and ends the connection. */
 MUST_USE enum err websocket_receive(struct websocket *w, struct str in, struct buf *payload,
                                     struct buf *out);
 
 /* Finds where the client's next WebSocket message begins, so that websocket_unwrap_frames() can
- * start there.  Returns true if it begins after *rest_bytes more bytes of input, which may be 0.
- * Returns false if that position is not known yet. */
+ * start there.  Returns true and sets *rest_bytes, possibly to 0, to the number of input bytes that
+ * must still go through websocket_receive() before that position.  Returns false if the input so
+ * far ends inside a frame header or before the last frame of a fragmented message. */
 bool websocket_find_next(const struct websocket *w, size_t *rest_bytes);
 
 /* The fast path for connection threads; it needs no struct websocket.  `in` must start at the
@@ -42,20 +47,21 @@ bool websocket_find_next(const struct websocket *w, size_t *rest_bytes);
 size_t websocket_unwrap_frames(struct str in, struct buf *payload);
 
 /* Turns the bytes of `out` from offset `at` to the end into one binary frame, by inserting a frame
- * header before them. */
+ * header of 2 to 10 bytes before them.  `at` must be at most out->n. */
 void websocket_frame(struct buf *out, size_t at);
 
-/* Does the same as websocket_frame(), for a frame that also includes the next `more` bytes that the
- * caller sends. */
+/* Like websocket_frame(), but the frame also includes `more` further bytes, which are not in `out`.
+ * The caller must send exactly that many payload bytes next, before any other frame. */
 void websocket_frame_before(struct buf *out, size_t at, size_t more);
 
-/* Appends a close frame to `out`, unless one was sent already. */
+/* Appends a close frame with the code for a normal closure to `out`, unless this module has
+ * produced a close frame already.  It does not free `w`. */
 void websocket_end(struct websocket *w, struct buf *out);
 
 enum { WEBSOCKET_ACCEPT_BYTES = 28 };
 
 /* Appends the value of the header Sec-WebSocket-Accept that answers the client's Sec-WebSocket-Key
- * `key`.  The value has WEBSOCKET_ACCEPT_BYTES bytes. */
+ * `key`.  The value has WEBSOCKET_ACCEPT_BYTES bytes.  The function does not validate `key`. */
 void websocket_accept(struct buf *out, struct str key);
 
 #endif

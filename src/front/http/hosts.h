@@ -18,29 +18,32 @@ enum {
     HOST_SHOWN_MAX   = 100, /* a name is cut to this many bytes in the log and in errors */
 };
 
-/* The unknown names that were logged already.  All zeros at first. */
+/* The unknown names that were logged already.  Start with all zeros; there is nothing to free. */
 struct hosts_logged {
     uint64_t hash[HOSTS_LOGGED_MAX];
     uint32_t count;
 };
 
 /* Validates a value for the option: a comma-separated list in which each item is a name, or
- * "*.name" for all names that end in ".name".  Returns NULL if the list is valid, or else a static
- * sentence that says what to write instead. */
+ * "*.name" for all names that end in ".name".  An item has no scheme or port, and "*" alone is not
+ * allowed.  Returns NULL if the list is valid or empty, or else a static sentence that says what to
+ * write instead. */
 const char *hosts_problem(struct str list);
 
 /* Returns true if `host` is empty, an IP address, "localhost", `own`, or matched by `list`.  The
- * port and the case of letters are ignored. */
+ * port, a trailing dot and the case of letters are ignored.  An empty `list` matches nothing: it is
+ * the caller that serves unknown names when the option is not set. */
 bool hosts_is_known(struct str own, struct str list, struct str host);
 
 /* Returns true if the request comes from a page at the same host as the request itself, such as the
  * broker's own page or one that a proxy serves beside it.  For that, the Origin header `origin`
- * must be "http://" or "https://" followed by `host`.  `host` must also pass hosts_is_known(),
- * which rules out a rebound name. */
+ * must be "http://" or "https://" followed by `host`, including its port.  `host` must not be
+ * empty, and must pass hosts_is_known(), which rules out a rebound name. */
 bool hosts_is_same_origin(struct str own, struct str list, struct str host, struct str origin);
 
-/* Logs that a client used the unknown name `host`, with the advice to set the option.  Each name is
- * logged once, up to HOSTS_LOGGED_MAX names. */
+/* Logs that a client used the unknown name `host`, with the advice to set the option, and remembers
+ * the name in *logged.  Each name is logged once, whatever its port or case.  After
+ * HOSTS_LOGGED_MAX names, one last line says that no more are logged. */
 void hosts_log_unknown(struct hosts_logged *logged, struct str host);
 
 #endif

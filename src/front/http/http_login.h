@@ -25,43 +25,58 @@ enum http_need {
     HTTP_NEEDS_ADMIN,
 };
 
-/* Logs the connection in with the request's credentials, and checks `need`.  It also checks that
- * the engine has the feature which the path needs.  With HTTP_NEEDS_NOTHING, the credentials are
- * ignored.
+/* Logs the connection in with the request's credentials, or as anonymous if there are none, and
+ * checks `need`.  It also checks that the engine has the feature which the path needs.  With
+ * HTTP_NEEDS_NOTHING, only the feature is checked, and the connection's login stays as it is.
  *
- * Returns OK if the request may go to its handler.  Returns BUSY if the login has to wait; call
- * again after resume().  Any other result means that the request is refused with *problem. */
+ *   OK           The request may go to its handler.
+ *   BUSY         The login has to wait; call again after resume().
+ *   INVALID      The credentials are malformed (400).  An open broker ignores them instead.
+ *   REFUSED      The user or the secret is wrong (401).
+ *   UNAVAILABLE  The broker is still waiting for the users of its cluster (503).
+ *   DENIED       A login, the right or the feature is missing.
+ *
+ * The last four set *problem, and the caller sends it as the answer. */
 MUST_USE enum err http_admit(struct conn *c, const struct http_request *r, enum http_need need,
                              struct http_problem *problem);
 
 /* Returns the refusal for a missing right: 401 if the client has not logged in, or else 403 with
- * the command that grants the right. */
+ * the command that grants the right.  The texts are static.  `need` must not be
+ * HTTP_NEEDS_NOTHING. */
 struct http_problem http_denied(const struct conn *c, enum http_need need);
 
-/* Handles the outcome of one record of a change to a user (http_users.c).  The request is answered
- * after the last record, or at the first failure. */
+/* Handles the outcome of one record of a change to a user (http_users.c); the front's answer()
+ * calls it for each such record.  The function answers the request after the last record, or at the
+ * first failure.  It ignores the outcomes that follow a failure. */
 void http_users_answer(struct conn *c, struct http_conn *h, const struct outcome *o);
 
 /* ---- requests from browsers ---- */
 
-/* Checks the Origin header of a request.  Returns NULL if the origin is listed in the option `cors`
- * or is this broker's own, and otherwise a static sentence for the refusal.  Sets *allowed to the
- * matching item of `cors`, or to an empty string if none matches. */
+/* Checks `origin`, the value of a request's Origin header.  Returns NULL if it is listed in the
+ * option `cors` or is this broker's own, and otherwise a static sentence for the refusal.  The
+ * broker's own origins are "http://" with its host name, its address or a loopback name, and its
+ * port.
+ *
+ * Sets *allowed to the matching item of `cors`, or to an empty string if none matches.  The item is
+ * borrowed from facts->cors until the options change (options() in front.h). */
 const char *http_origin_problem(const struct server_facts *facts, struct str origin,
                                 struct str *allowed);
 
-/* Returns true if `origin` is another broker of the cluster.  The web page of that broker switches
- * to this one when its own broker is down.  On success, *allowed is a copy of `origin` in memory
- * that belongs to the connection. */
+/* Returns true if `origin` is "http://" or "https://" followed by the "host:port" of a broker of
+ * the cluster.  The web page of that broker switches to this one when its own broker is down.
+ * After true, *allowed is a copy of `origin` that belongs to the connection, and the next call that
+ * returns true overwrites it.  After false, *allowed is unchanged. */
 bool http_is_member_page(struct conn *c, struct str origin, struct str *allowed);
 
 /* Returns true if the request prefers text/html to text/plain.  A browser that opens "/" does;
  * health checks and other programs do not. */
 bool http_wants_page(const struct http_request *r);
-enum { HTTP_WHY_BYTES = 300 };
 
-/* Checks the Host header against the option allowed-hosts (hosts.h).  Returns false and sets
- * *problem if the request is refused; the problem's text is written to `why`. */
+enum { HTTP_WHY_BYTES = 300 }; /* the size of a buffer for the text of a refusal */
+
+/* Checks the Host header against the option allowed-hosts (hosts.h).  If the option is not set, the
+ * function logs an unknown name and returns true.  Returns false and sets *problem (421) if the
+ * request is refused.  The problem's text is written to `why`, so `why` must outlive *problem. */
 bool http_is_host_allowed(struct server *s, struct str host, struct http_problem *problem,
                           char why[HTTP_WHY_BYTES]);
 

@@ -6,7 +6,10 @@
  *
  * Both keep their state in h->poll, and a connection runs one read at a time.  The HTTP front
  * passes the server's callbacks (front.h) on to the functions below.  http_poll.c implements the
- * request and the long poll, and http_stream.c the streams. */
+ * request and the long poll, and http_stream.c the streams.
+ *
+ * h->poll is NULL while no read is running.  A function that answers a long poll also frees
+ * h->poll, so check the pointer again after such a call. */
 #ifndef FRONT_HTTP_HTTP_POLL_H
 #define FRONT_HTTP_HTTP_POLL_H
 
@@ -30,15 +33,15 @@ struct http_poll {
     size_t     room; /* ONCE: the bytes that messages and gaps may take together */
     /* ONCE: the last message's body, if large, and its offset in `body`. */
     struct large_body_insert large;
-    /* Messages in the page, and the most that the client wants. */
+    /* `count` is the number of messages in the page, and `limit` the most that the client wants. */
     uint32_t count, limit;
     /* `patient`: the client waits for messages (wait > 0).  `skips`: messages beyond the limit are
      * only counted (skip_rest=1). */
     bool     patient, skips;
-    uint64_t skipped; /* the number of those messages */
+    uint64_t skipped; /* the number of messages that `skips` has left out */
     /* covered=1, and this broker lacks messages that the cursor covers. */
     bool uncovered;
-    /* The wait for those messages has ended; resume() continues. */
+    /* The wait for covered=1 has ended, and http_poll_resume() has not continued yet. */
     bool settled;
     /* The page has content, so the search for more ends within 100 ms. */
     bool        hurried;
@@ -46,52 +49,62 @@ struct http_poll {
     struct mono deadline;         /* the end of the time that the client is willing to wait */
 };
 
-/* Pulls the messages that the subscription has ready.  A long poll adds them to its page, and
- * answers once the page is full or no more messages are ready; a stream sends them. */
+/* Pulls the messages that the subscription has ready.  A stream sends them.  A long poll adds them
+ * to its page, and answers once the page is full, or has content and no more messages are ready.
+ * With wait=0, it also answers with an empty page once it has caught up.  Does nothing if h->poll
+ * is NULL, or while the read waits for covered=1. */
 void http_poll_ready(struct conn *c, struct http_conn *h);
 
 /* Records the result of the wait that covered=1 asks for, and schedules resume().  `reached` is
- * true if this broker now has all messages that the client's cursor covers. */
+ * true if this broker now has all messages that the client's cursor covers.  Does nothing if
+ * h->poll is NULL. */
 void http_poll_awaited(struct conn *c, struct http_conn *h, bool reached);
 
 /* Handles the timer HTTP_TIMER_POLL.  A long poll answers with the messages that it has, and a
- * stream sends a ping.  Work groups and topic lists use the same timer, and the function passes it
- * on to them. */
+ * stream sends a ping.  Requests for work groups and topic lists use the same timer, and the
+ * function passes it on to them.  Does nothing if none of these is running. */
 void http_poll_deadline(struct conn *c, struct http_conn *h);
 
 /* Continues after http_poll_awaited(): starts to read if the cursor is covered, and otherwise
  * answers 409.  Does nothing at other times.  h->poll must not be NULL. */
 void http_poll_resume(struct conn *c, struct http_conn *h);
 
-/* Frees the state of the read, and of a topic list, if there is any.  It neither answers nor ends
- * the subscription. */
+/* Frees the state of the read and sets h->poll to NULL, which it may be already.  It also frees the
+ * state of a topic list, if there is one.  It does not answer, end the subscription or stop the
+ * timer; unless the connection is closing, the caller has to do those. */
 void http_poll_close(struct http_conn *h);
 
 /* Sets *cursor to the cursor with which a client continues after all messages pulled so far.  The
- * text is valid until the next call of this function or of http_cursor_text().  Returns false if
- * the read starts at a time (since=), and the position for that time has not been read from disk
- * yet. */
+ * text is valid until the next call of this function, of another function here that writes to the
+ * client, or of http_cursor_text() or http_cursor_forget().  h->poll must not be NULL.
+ *
+ * Returns false and leaves *cursor unchanged if the read starts at a time (since=), and the
+ * position for that time has not been read from disk yet. */
 bool http_poll_cursor(struct conn *c, struct http_conn *h, struct str *cursor);
 
-/* Sends something harmless to find out whether the client is still there: a ping on a stream, or
- * else an early byte of the coming answer. */
+/* Sends something harmless to find out whether the client is still there.  A running stream sends a
+ * ping.  Otherwise the function sends the first byte of the coming answer early, if a read or a
+ * request for a work group is waiting, or the client has ended its input.  It sends nothing during
+ * POST /topics or a topic list.  h->poll may be NULL. */
 void http_poll_doubted(struct conn *c, struct http_conn *h);
 
-/* ---- streams ---- */
+/* ---- streams: except for http_stream_type(), h->poll must be a stream ---- */
 
-/* Returns the Content-Type for a stream of this kind. */
+/* Returns the static Content-Type for a stream.  `kind` is HTTP_POLL_SSE or HTTP_POLL_NDJSON. */
 struct str http_stream_type(enum http_poll_kind kind);
 
 /* Writes the response head and the starting cursor, starts the ping timer, and sends the messages
- * that are ready. */
+ * that are ready.  Call it once, after subscribing.  If the starting cursor is not known yet (see
+ * http_poll_cursor()), a later http_stream_pull() sends it. */
 void http_stream_begin(struct conn *c, struct http_conn *h);
 
-/* Sends the messages that are ready, as far as the connection has room. */
+/* Sends the messages that are ready, as far as the connection has room.  The server calls the
+ * front's ready() again for the rest. */
 void http_stream_pull(struct conn *c, struct http_conn *h);
 
 /* Sends a keep-alive and sets the timer for the next one in 15 s, so that proxies do not close the
  * connection as idle.  The keep-alive includes the cursor; with SSE, only if the cursor has moved.
- * A client that is not reading gets none. */
+ * If conn_has_room() is false, the function only sets the timer. */
 void http_stream_ping(struct conn *c, struct http_conn *h);
 
 #endif

@@ -10,13 +10,17 @@
 #include "front/http/http.h"
 
 /* The parser() callback of the HTTP front.  Returns the parser for the connection's next input: one
- * for request heads, one for lines, or none if the connection is reading another kind of body or
- * has unprocessed input left. */
+ * for request heads, or one for NDJSON lines.  Its `parse` is NULL if the connection is reading
+ * another kind of body or has unprocessed input left. */
 struct parser http_parser(const struct conn *c);
 
 /* Decodes the request head at the start of `in`, or takes the pre-parsed result if there is one.
- * The results are those of http_request_decode(): OK sets *r and *used, MORE means that the head is
- * incomplete, and PROTO sets *problem. */
+ * The results are those of http_request_decode():
+ *
+ *   OK     *r is set, and its strings are borrowed from `in`.  *used is the size of the head.
+ *   MORE   The head is incomplete.  Call again with the same bytes and those that follow; the
+ *          connection remembers how far they were scanned.
+ *   PROTO  The head is not valid, and *problem is the answer. */
 MUST_USE enum err http_next_head(struct conn *c, struct str in, struct http_request *r,
                                  size_t *used, struct http_problem *problem);
 

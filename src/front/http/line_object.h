@@ -16,16 +16,22 @@
 struct line_read {
     struct publish_args    args;    /* the parser sets topic, body, headers and memory */
     struct publish_options options; /* in: the request's defaults; out: the options of this line */
-    const char            *why; /* for the caller to keep the result: NULL, or the line's error */
+    /* The caller may keep the result of line_object_read() here.  The parser does not touch it. */
+    const char *why;
 };
 
-/* Parses `line` into *read.  Returns NULL on success, or a sentence that says what is wrong with
- * the line.
+/* Parses `line` into *read, whose `options` the caller has set to the request's defaults.  Returns
+ * NULL on success.  Otherwise returns a sentence that says what is wrong with the line, and *read
+ * is only partly set.  The sentence is static or is facts->message_long.
  *
  * `facts` supplies the size limit for bodies.  `meta` holds the request's Hearsay-Meta-* headers in
  * their stored form; each is added unless the line has a header of the same name.  The function
- * overwrites the buffers `scratch` and `headers`, and the strings in *read point into those two and
- * into `line`. */
+ * overwrites `scratch` and `headers`, two initialised buffers without a limit, and the strings in
+ * *read point into those two and into `line`.
+ *
+ * read->args.headers already includes the lines of publish_options_write().  The caller still has
+ * to call publish_options_problem(), and to copy the key and the stamp from the options to
+ * `args`. */
 const char *line_object_read(const struct server_facts *facts, struct str meta, struct buf *scratch,
                              struct buf *headers, struct str line, struct line_read *read);
 

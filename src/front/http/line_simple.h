@@ -11,7 +11,8 @@
 #include "base/parsed.h"
 
 /* A parsed line.  The members after `body` are empty or zero for a simple line; only
- * line_simple_parse() sets them, for other lines. */
+ * line_simple_parse() sets them, for other lines.  `headers` is in stored form, and the members
+ * after it mean the same as in struct publish_options. */
 struct line_simple {
     struct str topic, body;
     struct str headers, key, after;
@@ -20,16 +21,19 @@ struct line_simple {
 };
 
 /* Reads `line`, which is given without its line ending, into *simple.  Returns false if the line is
- * not simple.  The strings in *simple point into `line`, or into `room` if they had escapes.
- * `room` must have as many bytes as the line. */
+ * not simple; *simple is then meaningless.  The strings in *simple point into `line`, or into
+ * `room` if they had escapes.  `room` must have as many bytes as the line.  The caller checks the
+ * size of the body against the configured limit. */
 bool line_simple_read(struct str line, uint8_t *room, struct line_simple *simple);
 
 /* The parser for connection threads (base/parsed.h), which adds a struct line_simple for each line
  * that it can read.  It tries every line of the input, including those that only frame HTTP chunks.
  *
- * It also reads lines that are not simple, if their options fit into the struct.  The thread does
- * not know the request's head, so it reads them as if the head had no options, and without the
- * configured limit on the body.  The event loop has to allow for both. */
+ * It also reads valid lines that are not simple, unless they set a delay, a time, "acks" or
+ * "timeout", or their strings need more bytes than the line has.  The thread does not know the
+ * request's head, so it reads the lines as if the head had no options, and without the configured
+ * limit on the body.  The event loop must check that limit itself, and must not use such a result
+ * where the head's options would change it. */
 preparse_fn line_simple_parse;
 
 #endif

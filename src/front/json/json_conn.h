@@ -13,7 +13,10 @@
  *   json_request.c  decodes one object
  *   json_pending.c  the queue of pending answers
  *   json_publish.c  publishes, from the request to its answer
- *   json_groups.c   work groups */
+ *   json_groups.c   work groups
+ *
+ * The functions run on the loop's thread, and `j` is always the state of the connection `c`.
+ * Answers are appended to the connection's output, which leaves at the end of the turn. */
 #ifndef FRONT_JSON_JSON_CONN_H
 #define FRONT_JSON_JSON_CONN_H
 
@@ -68,6 +71,7 @@ struct json_copies {
 
 enum { JSON_AWAIT_AFTER, JSON_AWAIT_COPIES }; /* the refs for server_await() */
 
+/* The end of each error message about a missing right. */
 #define JSON_ASK_FOR_IT "log in, or ask an administrator for it"
 
 /* A subscription.  Its messages must not overtake its "subscribed" answer, so they are held back
@@ -82,7 +86,8 @@ struct json_sub {
 struct json_reading {
     struct background_work work;
     struct conn           *conn; /* NULL: the connection has closed */
-    /* The input; the unescaped strings; and a copy of a large message that had no escapes. */
+    /* `in` is the input, and `room` has the unescaped strings.  `body` is a copy of a large message
+     * that had no escapes. */
     struct buf          in, room, body;
     struct str          object;
     struct json_request request;
@@ -91,6 +96,7 @@ struct json_reading {
     bool                is_done;
 };
 
+/* The state of one connection, as conn_state() returns it. */
 struct json_conn {
     struct json_reading *reading;     /* a large object being decoded or not yet handled; or NULL */
     bool                 reads_large; /* the next object is large, and its job is yet to start */
@@ -131,62 +137,79 @@ struct json_conn {
 /* Returns the number of pending answers. */
 uint64_t json_pending_count(const struct json_conn *j);
 
-/* Appends an item to the queue, with a copy of `text`.  The queue grows as needed. */
+/* Appends an item to the queue, with a copy of `text`, and sets its `text_n`.  The queue grows as
+ * needed.  `text` must not point into j->texts. */
 void json_pending_add(struct json_conn *j, struct json_pending item, struct str text);
 
-/* Returns the text of the first item, borrowed until the queue changes. */
+/* Returns the text of the first item, borrowed until the queue changes.  The queue must not be
+ * empty. */
 struct str json_pending_text(const struct json_conn *j);
 
-/* Removes the first item and its text. */
+/* Removes the first item and its text, and sends nothing.  The queue must not be empty. */
 void json_pending_drop(struct json_conn *j);
 
 /* Sends and removes the complete answers (PENDING_TEXT) at the front of the queue. */
 void json_pending_flush(struct conn *c, struct json_conn *j);
 
-/* Sends `line` as the answer to the current request, or queues it if earlier answers are pending.
- * `line` must not point into j->texts. */
+/* Sends `line` as the answer to the current request, or queues a copy if earlier answers are
+ * pending.  `line` includes its newline, and must not point into j->texts. */
 void json_reply(struct conn *c, struct json_conn *j, struct str line);
 
-/* Does the same with an error whose text is `why`, and logs the refusal.  `ref` is the client's
- * tag, or empty.  The function overwrites j->cursor. */
+/* Answers the current request, through json_reply(), with an error whose text is `why`, and logs
+ * the refusal.  `ref` is the client's tag as JSON text, or empty.  The function overwrites
+ * j->cursor, so neither `why` nor `ref` may point into that buffer. */
 void json_reply_error(struct conn *c, struct json_conn *j, const char *why, struct str ref);
 
-/* Logs at debug level that the request with this number was refused. */
+/* Logs at debug level that a request was refused because of `why`.  `request` is the request's
+ * number on this connection, from 1. */
 void json_trace_refusal(const struct conn *c, uint32_t request, const char *why);
 
 /* ---- json.c ---- */
 
 /* Removes the first pending item, whose answer the caller has written.  Then sends the answers that
- * waited for it, and lets a paused connection continue. */
+ * waited for it, which may free j->take, and schedules resume() if a paused connection can
+ * continue.  Finishes the connection if the client has ended its input and no request or
+ * subscription is left. */
 void json_answered(struct conn *c, struct json_conn *j);
 
 /* ---- json_publish.c ---- */
 
-/* Handles a publish request.  Returns OK if the request is consumed, which includes a refusal with
- * an error answer.  Returns BUSY if the request has to wait. */
+/* Handles a publish request; *r need not outlive the call.  Returns OK if the request is consumed:
+ * its answer, which may be an error, has been written or is pending.  Returns BUSY if the request
+ * has to wait; pass it again after resume().  There is no other result.  The server may take over
+ * the buffer that holds a large message (publish.h). */
 MUST_USE enum err json_publish(struct conn *c, struct json_conn *j, const struct json_request *r);
 
-/* Handles the outcome of the publish that is first in the queue.  It answers the publish, unless
- * the client has asked for more copies; then it schedules resume(). */
+/* Handles the outcome of the publish that is first in the queue.  It writes the error, or the
+ * acknowledgement if the client wants one, and calls json_answered().  But if the message was
+ * stored and the client has asked for more copies, the item stays in the queue, and the function
+ * only schedules resume(), which calls json_publish_resume(). */
 void json_publish_answer(struct conn *c, struct json_conn *j, const struct outcome *o);
 
-/* Starts the wait for copies if a publish is in the state JSON_COPIES_STORED. */
+/* Starts the wait for copies if a publish is in the state JSON_COPIES_STORED, and otherwise does
+ * nothing.  The publish may be answered inside this call: if the copies exist already, or if the
+ * server has no room for another wait. */
 void json_publish_resume(struct conn *c, struct json_conn *j);
 
-/* Answers the publish whose wait for copies has ended.  `copies` brokers have the message, and
- * `reached` says whether those are as many as the client wanted. */
+/* Answers the publish whose wait for copies has ended, and calls json_answered().  `copies` brokers
+ * have the message, and `reached` says whether those are as many as the client wanted.  A client
+ * that wants no acknowledgement gets an answer only if `reached` is false.  The state must be
+ * JSON_COPIES_AWAITED. */
 void json_publish_copied(struct conn *c, struct json_conn *j, bool reached, uint32_t copies);
 
-/* Returns the static error message for a publish that was refused or may have failed with `e`. */
+/* Returns the static error message for a publish that ended with `e`: UNKNOWN, DENIED, FULL or
+ * REFUSED.  Any other value gets the message for LIMIT, that the message does not fit. */
 const char *json_failure(enum err e);
 
-/* Does the same, but prefers the engine's own explanation (feature.h), and also explains a reused
- * idempotency key. */
+/* Like json_failure(), but returns the engine's own explanation (feature.h) for UNAVAILABLE,
+ * UNKNOWN and FULL if there is one, and PUBLISH_KEY_REUSED for INVALID.  Use the text at once,
+ * because the engine's explanation can change. */
 const char *json_engine_failure(const struct conn *c, enum err e);
 
 /* ---- json_groups.c ---- */
 
-/* Handles a request for a work group.  The results are those of json_publish(). */
+/* Handles a request for a work group.  The results are those of json_publish().  j->take must be
+ * NULL; a take or a query for workers sets it. */
 MUST_USE enum err json_group_call(struct conn *c, struct json_conn *j,
                                   const struct json_request *r);
 
@@ -195,21 +218,25 @@ MUST_USE enum err json_group_call(struct conn *c, struct json_conn *j,
 void json_group_answer(struct conn *c, struct json_conn *j, const struct outcome *o);
 
 /* Shortens the wait of the pending take to 200 ms from its start, because another request is
- * waiting behind it.  j->take must not be NULL. */
+ * waiting behind it.  Does nothing if j->take is a query for workers.  j->take must not be NULL. */
 void json_take_hurry(struct conn *c, const struct json_conn *j);
 
-/* Sends the answer of a finished take if that has now reached the front of the queue. */
+/* If a take has finished and is now first in the queue, sends its answer, frees j->take and calls
+ * json_answered().  Otherwise does nothing; j->take may be NULL. */
 void json_take_resume(struct conn *c, struct json_conn *j);
 
-/* Ends the pending take, whose waiting time is over.  If messages are still on their way, the
- * function sets a short deadline and tries again. */
+/* Ends the pending take, whose waiting time is over.  The answer is sent now, or by
+ * json_take_resume() if earlier answers are pending.  If messages are still on their way, the
+ * function only sets the connection's deadline to 200 ms from now, to be called again then.
+ * j->take must not be NULL. */
 void json_take_deadline(struct conn *c, struct json_conn *j);
 
-/* Handles the end of the connection: gives the messages of a finished take back to their group if
- * the answer was never sent. */
+/* Gives the messages of a finished take back to their group if the answer was never sent.  The
+ * front's gone() calls this, before json_take_close().  j->take may be NULL. */
 void json_take_gone(struct conn *c, const struct json_conn *j);
 
-/* Frees j->take, if there is one, without sending an answer. */
+/* Frees j->take, if there is one, and sets it to NULL.  It does not send an answer, remove the
+ * take's pending item or cancel the wait for messages. */
 void json_take_close(struct json_conn *j);
 
 #endif

@@ -15,7 +15,9 @@
  * bounds that waste. */
 enum { JSON_SIMPLE_BYTES_MAX = 64 << 10 };
 
-/* The members mean the same as those in struct json_request and its options. */
+/* The members mean the same as those in struct json_request and its options.  A request must have
+ * "type", "topic", and "message" or "message_base64"; the members that it leaves out are empty, 0
+ * or false here. */
 struct json_simple {
     struct str topic, message, ref;
     struct str after; /* empty: the request has no "after" */
@@ -25,7 +27,9 @@ struct json_simple {
 };
 
 /* Reads a simple publish from the start of `in` into *publish.  Returns the number of bytes used,
- * including leading white space, or 0 if `in` does not start with a complete simple publish.
+ * including leading white space.  Returns 0 if the first JSON_SIMPLE_BYTES_MAX bytes of `in` do not
+ * start with a complete simple publish; *publish is then meaningless.  The caller checks the size
+ * of the message against the configured limit.
  *
  * The strings in *publish point into `in`, or into `room` if they had to be decoded.  `room` must
  * have as many bytes as `in`, but never needs more than JSON_SIMPLE_BYTES_MAX. */
