@@ -40,8 +40,7 @@ struct cluster_member {
 struct cluster_view {
     struct readiness ready;
     bool             disk_works;
-    /* `lamport` is this broker's Lamport clock, and `stamp` the highest Lamport time on its disk.
-     */
+    /* `lamport` is this broker's Lamport clock, and `stamp` the highest Lamport time on disk. */
     uint64_t lamport, stamp;
     /* Number of messages that peers have announced and this broker lacks. */
     uint64_t                     lack;
