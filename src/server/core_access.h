@@ -11,21 +11,31 @@
 
 struct server;
 
-/* Each of these returns NULL with another engine, and before the engine is open.  The store may be
- * used only on its own thread or before that runs, and the reader likewise. */
-struct broker       *server_broker(const struct server *s);
-struct store        *server_store(const struct server *s);
+/* Returns core, which only the loop's thread may use.  Like the next two functions, it returns a
+ * pointer that is valid until the engine is freed, or NULL with the engine `jetstream` and before
+ * the embedded engine has been opened. */
+struct broker *server_broker(const struct server *s);
+/* Returns the store.  Use it only on the store's thread, or before that thread starts. */
+struct store *server_store(const struct server *s);
+/* Returns the store's reader.  Use it only on the reader's thread, or before that thread starts. */
 struct store_reader *server_store_reader(const struct server *s);
 
 /* Core's direct answer to a fact. */
 struct fact_answer {
     enum err err;
-    uint64_t id;    /* by the kind of fact: the serial, session, await or take that it made */
+    /* The serial for FACT_PUBLISH, the session for FACT_SUBSCRIBE, and core's handle for FACT_AWAIT
+     * or FACT_TAKE.  It is 0 for other facts. */
+    uint64_t id;
     uint64_t stamp; /* the Lamport time of a take */
     bool     live;  /* the serial is that of a publish that is not stored */
 };
-/* Passes a fact to core, and carries out the effects before it returns.  It must not be called from
- * within an effect.  Once the server has closed, the answer is REFUSED. */
+/* Passes a fact to core, and carries out the effects before it returns.  Callbacks of the fronts,
+ * such as answer(), may therefore run inside the call; reads and writes of the disk are only
+ * queued.  The result's `err` is that of broker_step() for this kind of fact.  In LIFE_CLOSED it is
+ * REFUSED, and core does not see the fact.
+ *
+ * Call it on the loop's thread, with an open embedded engine.  A call from within an effect, which
+ * includes those callbacks, fails a CHECK. */
 struct fact_answer server_step(struct server *s, const struct fact *fact);
 
 #endif

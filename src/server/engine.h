@@ -24,10 +24,12 @@ struct engine {
     /* ---- start and stop ---- */
 
     /* Checks that the options suit the engine, without opening the engine. The server calls it at
-     * the start and at SIGHUP. On failure, it appends one line to `problem`. */
+     * the start and at SIGHUP. On failure, it returns an error and appends one line to `problem`;
+     * the server then does not start, or keeps its old options. */
     enum err (*check)(struct server *s, struct buf *problem);
     /* Opens the engine. The ports are open by then, but no connection has been accepted. On
-     * failure, it appends one line to `problem`. */
+     * failure, it returns an error and appends one line to `problem`; stop_threads() and free()
+     * then clean up. */
     enum err (*open)(struct server *s, struct buf *problem);
     /* Logs notices about the options for the operator, and looks for peers. The server calls it
      * just before the loop starts, and with `is_reload` after SIGHUP. */
@@ -37,24 +39,27 @@ struct engine {
     /* Processes the requests of this turn. The server calls it after reading all input of the turn,
      * if server.dirty was set. */
     void (*turn)(struct server *s);
-    /* Returns the time at which the engine needs its next turn, even if no input arrives. */
+    /* Returns the time at which the embedded engine's core must get FACT_TIME, even if no input
+     * arrives. An engine without core must return MONO_NEVER, and use its own timers. */
     struct mono (*deadline)(const struct server *s);
     /* Begins an orderly stop. From then on, publishes fail with REFUSED. */
     void (*stop)(struct server *s);
     /* Returns whether the server may exit after stop(), which requires that every publish has been
      * answered. */
     bool (*is_drained)(struct server *s);
-    /* Ends all threads of the engine. The server calls it when it closes, even after a failed
-     * open(), and closes the connections afterwards. */
+    /* Ends all threads of the engine. The server calls it when it closes, even if open() has failed
+     * or was never called, and closes the connections afterwards. */
     void (*stop_threads)(struct server *s);
-    /* Frees the engine. The connections and the loop no longer exist by then. */
+    /* Frees the engine, after stop_threads(). The connections and the loop no longer exist by
+     * then. */
     void (*free)(struct server *s);
 
     /* ---- publish ---- */
 
-    /* Implements server_publish(), which has checked the client's rights already. `c` is NULL for
-     * server_publish_own(). After returning OK, the engine reports the outcome by calling
-     * server_answer() with `who`. It answers each connection's publishes in their order. */
+    /* Implements server_publish(), which lists the errors and has checked the client's rights
+     * already. `c` is NULL for server_publish_own(). The engine copies *who. If it returns OK, it
+     * later reports the outcome once, as server_answer() does; after an error, no answer follows.
+     * It answers each connection's publishes in their order. */
     enum err (*publish)(struct server *s, struct conn *c, const struct publish_args *args,
                         const struct asker *who);
     /* Returns whether a publish that got BUSY is worth trying again now. */
@@ -63,23 +68,36 @@ struct engine {
     /* ---- subscribe: a `session` is the engine's id for a struct sub, not an MQTT session ---- */
 
     /* Opens a session for the subscription, and sets sub->session and sub->since. `parked` is an
-     * earlier subscription that the new one continues (see server_park()), or NULL. */
+     * earlier subscription that the new one continues (see server_park()), or NULL; the server
+     * closes it after a success. Returns LIMIT if there are too many sessions or filters, or
+     * UNAVAILABLE if the engine cannot be reached. No session is open after an error. */
     enum err (*subscribe)(struct conn *c, struct sub *sub, const struct subscribe_args *args,
                           const struct sub *parked);
-    /* Closes the session. */
+    /* Closes a session that subscribe() has opened. Its id is invalid afterwards. */
     void (*unsubscribe)(struct server *s, uint64_t session);
-    /* Adds or removes filters of an open session. */
+    /* Adds or removes filters of an open session. Returns LIMIT, and changes nothing, if there
+     * would be too many filters. */
     enum err (*change_filters)(struct server *s, uint64_t session,
                                const struct filter_change *change);
-    /* Returns the session's position in the log. */
+    /* Returns the lsn from which a new subscription with FROM_LSN would continue this session. */
     uint64_t (*session_lsn)(const struct server *s, uint64_t session);
-    /* The next four calls have the contracts of broker_ready(), broker_pull(), broker_stall() and
-     * broker_has_live() in core/broker.h. *ref is the pool handle of the struct sub. */
+    /* Takes the next session that has been woken, and sets *session and *ref. Returns false if
+     * there is none. *ref is the pool handle of the struct sub, or else names the reader of a work
+     * group. */
     bool (*next_ready)(struct server *s, uint64_t *session, uint64_t *ref);
+    /* Gets the session's next message or gap. With OK, *entry is borrowed until the next call to
+     * the engine. MORE means that there is nothing now, and BUSY that a read has to finish first.
+     * In both cases, next_ready() reports the session when it has more. */
     enum err (*pull)(struct server *s, uint64_t session, struct entry *entry);
+    /* Called instead of pull() when the client can take nothing now. The server pulls again by
+     * itself when the client has room. */
     void (*stall)(struct server *s, uint64_t session);
+    /* Returns whether live messages wait for the session. Session 0 stands for the one that
+     * next_ready() would return next. */
     bool (*has_live)(const struct server *s, uint64_t session);
-    /* Implements server_latest(), which has checked the client's rights already. */
+    /* Implements server_latest(), which has checked the client's rights already. After OK, the
+     * front's latest() follows with `ref`, unless the connection closes first. BUSY means that too
+     * many lookups or unsent bytes are waiting. */
     enum err (*latest)(struct conn *c, struct str topic, uint64_t ref);
 
     /* Appends the metrics that only this engine has. This member may be NULL. */
@@ -93,11 +111,12 @@ struct engine {
 };
 
 /* Returns the engine that the options name. For an unknown name it returns the embedded engine,
- * whose check() then reports the error. */
+ * whose check() then reports the error. The result is static. */
 const struct engine *engine_of(const struct config *c);
 
 /* ---- the embedded engine's implementations of the calls above ---- */
 
+/* The table of the embedded engine's calls. */
 extern const struct engine engine_embedded;
 
 #define CALL(result, name, parameters, arguments, server) result embedded_##name parameters;
@@ -105,22 +124,29 @@ extern const struct engine engine_embedded;
 #include "server/engine.def"
 #undef DO
 #undef CALL
+/* Implements open(): locks the data folder, recovers the store, and starts core and the threads. */
 enum err embedded_open(struct server *s, struct buf *problem);
-void     embedded_options(struct server *s);
+/* Implements options(): passes the current options to core. */
+void embedded_options(struct server *s);
+/* Implements publish(). It also applies a client's idempotency key (keys.h). */
 enum err embedded_publish(struct server *s, struct conn *c, const struct publish_args *args,
                           const struct asker *who);
+/* Implements latest(): copies `topic`, and queues the lookup for the store's thread. */
 enum err embedded_latest(struct conn *c, struct str topic, uint64_t ref);
 
 /* ---- services of the server for engines ---- */
 
 /* Passes the outcome of a publish to a stored topic, whether success or failure, to the publisher
- * that `who` identifies. */
+ * that `who` identifies. The front's answer() runs inside this call. If the connection is closing
+ * or gone, only the front's missed() or the MQTT server learns the outcome. */
 void server_answer(struct server *s, const struct asker *who, const struct outcome *o);
-/* Starts the reader's thread, which also runs the background work of the fronts. Every engine needs
- * it. */
+/* Starts the reader's thread, which also runs the background work of the fronts. Every engine
+ * starts it once in its open(), and ends it with server_stop_workers(). */
 void server_start_reader(struct server *s);
-/* Lets the reader's thread, and the store's thread if there is one, finish their queued jobs, and
- * ends them. The server enters LIFE_CLOSED. */
+/* Queues the saving of MQTT sessions if there is a store, and enters LIFE_CLOSED. It then waits
+ * until the reader's and the store's threads have finished their queued jobs, and ends them. The
+ * jobs' completion handlers run inside the call, but core gets no more facts. Call it exactly once;
+ * a thread that was never started is skipped. */
 void server_stop_workers(struct server *s);
 
 #endif

@@ -59,12 +59,15 @@ struct keys {
 
 /* Returns an empty table, which keys_free() frees. */
 struct keys *keys_new(void);
-void         keys_free(struct keys *k);
+/* Frees the table, including the keys in flight. The entries on disk stay. */
+void keys_free(struct keys *k);
 
-/* Returns the key for a publish. `text` is the key as the client sent it. Each `user` has separate
- * keys, so one user cannot use up another's; `user` is empty if the key belongs to no user. */
+/* Returns the key for a publish. `text` is the key as the client sent it. Each `user` name has
+ * separate keys, so one user cannot use up another's; `user` is empty if the key belongs to no
+ * user. */
 struct key key_of(struct str user, struct str text, struct str topic, struct str body);
-/* Appends the header line that carries the key. It must be the first header of the message. */
+/* Appends the header line that carries the key, which has KEY_LINE_BYTES. It must be the first
+ * header of the message. `headers` must have no limit. */
 void key_write(struct buf *headers, const struct key *key);
 
 /* Looks a key up before a publish, and returns:
@@ -72,24 +75,29 @@ void key_write(struct buf *headers, const struct key *key);
  *   OK         the message is a repetition; *row describes the first message
  *   BUSY       the message is a repetition, but the first one is still being written
  *   INVALID    the key was used for a message with another topic or body
+ * Always overwrites *row. A new key is not reserved until keys_begin().
  */
 MUST_USE enum err keys_find(struct keys *k, const struct key *key, struct wall now,
                             struct key_row *row);
-/* Marks a new key as in flight. `serial` is the number under which core will answer the publish. */
+/* Marks a key as in flight, until keys_on_stored() or keys_fail(). Call it when keys_find() has
+ * returned NOTFOUND and core has accepted the publish, but not for a live message. `serial` is the
+ * number under which core will answer the publish. */
 void keys_begin(struct keys *k, const struct key *key, uint64_t serial);
 /* Forgets the in-flight keys of `count` failed publishes, whose serials begin at `serial`, so that
- * the clients can try again. */
+ * the clients can try again. Serials without a key are ignored. */
 void keys_fail(struct keys *k, uint64_t serial, uint64_t count);
 
 /* Returns the changes of local state that must be written together with the batch: an entry with
- * the batch's keys, and deletions of old entries. The result is a blob that the caller owns, or
- * NULL if no message of the batch has a key. */
+ * the batch's keys, and deletions of up to 64 old entries. The result is a blob that the caller
+ * owns, or NULL if no message of the batch has a key. Call it once for each batch that is to be
+ * stored, including those of other brokers, because each result uses up an entry number. */
 struct local_state_list *keys_encode_batch(struct keys *k, const struct batch *b, struct wall now);
 /* Remembers the keys in `list`, a result of keys_encode_batch(), and ends their in-flight state.
- * Call it when the list is on disk. */
+ * Call it when the list is on disk. The caller still owns the list. */
 void keys_on_stored(struct keys *k, const struct local_state_list *list, struct wall now);
-/* Restores the keys of one entry from the disk. Call it at the start for each entry, in the order
- * of their numbers. */
+/* Restores the keys of one entry from the disk, except those older than KEY_MS. `key` and `body`
+ * are those of an entry of local state whose key begins with KEY_STATE_PREFIX. Call it at the start
+ * for each entry, in the order of their numbers, and before keys_encode_batch(). */
 void keys_restore(struct keys *k, struct str key, struct str body, struct wall now);
 
 #endif

@@ -28,7 +28,7 @@ enum life {
 };
 enum { LIFE_COUNT = LIFE_CLOSED + 1 };
 
-/* Returns whether the transition is allowed. */
+/* Returns whether the diagram above allows the transition. No state may follow itself. */
 bool life_may_enter(enum life from, enum life to);
 /* Sets *life to `to`. A transition that is not allowed is a bug, and fails a CHECK. */
 void life_enter(enum life *life, enum life to);

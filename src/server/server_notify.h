@@ -8,9 +8,9 @@
 
 struct server;
 
-/* Tells systemd that the broker is ready. If the watchdog is enabled, also starts a timer that
- * sends a sign of life twice in each watchdog period. Call it once, when the server begins to
- * serve. */
+/* Tells systemd that the broker is ready. If the watchdog is enabled, also sends a sign of life at
+ * once, and starts a timer that sends one twice in each watchdog period until the loop ends. Call
+ * it once, on the loop's thread, when the server begins to serve. */
 void server_notify_ready(struct server *s);
 
 #endif

@@ -13,28 +13,37 @@
 
 /* Returns the access state of a server, without any users yet. access_free() frees it. */
 struct access *access_new(struct server *s);
-/* Loads the users from the store, and writes a new secret to the file local-admin. Call it when the
- * store is open and its thread has not started yet. */
+/* Loads the users from the store, and writes a new secret to the file local-admin. Failures are
+ * only logged. The embedded engine calls it after gate_load(), when the store is open and its
+ * thread has not started yet. */
 void access_open(struct server *s);
-/* Stops the thread that checks passwords. No login may be checked afterwards. */
+/* Waits for the queued password checks, and ends their thread. Call it exactly once, before the
+ * loop is freed. No login may be checked afterwards. */
 void access_stop(struct access *a);
+/* Frees the state and drops its references to all users. Call it after access_stop(), when all
+ * connections are closed. */
 void access_free(struct access *a);
 
 /* Reads from the store the users whose records the commit has changed, and the users whose last
- * read failed. Call it on the store's thread, after the commit. Returns a list for
- * access_apply_updates(), or NULL if there are no such users. */
+ * read failed. Call it on the store's thread, after a successful commit. Returns a list that the
+ * caller must pass to access_apply_updates(), or NULL if there is no user to read. A user who
+ * cannot be read is listed without secret and rights, and is read again in the next call. */
 struct user_update *access_read_updates(struct server *s, const struct commit *c);
-/* Applies the updates to the users in memory, and frees the list, which may be NULL. Connections of
- * a changed user are ended shortly afterwards. Call it on the loop's thread. */
+/* Applies the updates to the users in memory, and frees the list, which may be NULL. Call it on the
+ * loop's thread. The connections of a changed or removed user are ended later, by a timer that
+ * starts after 50 ms. The call also lets the gate (gate.h) decide again, and the first user closes
+ * the links to older brokers that know no users. */
 void access_apply_updates(struct server *s, struct user_update *updates);
 
-/* Returns whether the broker knows at least one user. */
+/* Returns whether the broker knows at least one user. The local administrator does not count. */
 bool access_has_users(const struct server *s);
 /* Returns the id of the user who has logged in on the connection. Returns 0 for an anonymous caller
  * and for the local administrator. */
 uint64_t access_user_id(const struct conn *c);
-/* Gives the connection the rights of a caller without a login. Call it for a new connection, and
- * after a logout. */
+/* Replaces the connection's user with that of a client without a login. The client then has all
+ * rights if the gate (gate.h) is open, and none while the gate waits. If the gate is closed, it has
+ * the rights of the user "anonymous", or none if that user does not exist. Call it for a new
+ * connection, and after a logout. */
 void access_set_anonymous(struct conn *c);
 /* Drops the connection's references to its user and filters. A connection without a user has all
  * rights, so the connection must then be closed or get another user. */

@@ -76,31 +76,40 @@ struct access {
 
 /* ---- access.c ---- */
 
-/* Schedules a sweep over all connections. The sweep tells the front to end each connection whose
- * user has been changed or removed since the login. */
+/* Schedules a check of all connections, which is called a sweep here and is unrelated to core's
+ * sweep of the log. It begins after USERS_SWEEP_MS, or follows the sweep that is under way. The
+ * sweep calls the front's ousted() for each connection whose user has been changed or removed, or
+ * whose rights without a login have changed. A connection that was made while the gate waited stays
+ * open, and gets the current rights of a client without a login. */
 void access_recheck_conns(struct access *a);
 
 /* ---- user_load.c ---- */
 
 /* Reads all users from the store. Call it after gate_load() and before the store's thread starts.
- * If the store cannot be read completely, the function logs an error and sets `is_incomplete`. */
+ * If the store cannot be read completely, the function keeps the users that it has read, logs an
+ * error and sets `is_incomplete`. */
 void access_load_users(struct server *s);
 /* Frees a list of updates and drops their references to users. The list may be NULL. */
 void user_updates_free(struct user_update *updates);
 
 /* ---- login.c ---- */
 
-/* Checks `secret` against the hash of the user `u`. Returns OK if the secret is right, and REFUSED
- * if it is wrong or the user has no secret. BUSY means that a slow hash has to be computed first:
- * the connection is paused, the server later calls the front's resume(), and the caller then
- * repeats this call. */
+/* Checks `secret` against the hash of the user `u`. It neither logs the connection in nor counts a
+ * failure. Returns OK if the secret is right, and REFUSED if it is wrong or the user has no secret.
+ *
+ * BUSY means that a slow hash has to be computed first, or that the hashing thread's queue is full.
+ * The connection is then paused as by login_wait(). After the front's resume(), the caller repeats
+ * this call, which may return BUSY again. No resume() follows if the connection closes first. */
 enum err login_check(struct conn *c, const struct user *u, struct str secret);
-/* Stops reading from the connection, and calls the front's resume() some time after `until`.
- * Waiting logins are examined every LOGINS_RETRY_MS. */
+/* Stops reading from the connection. Once `until` has passed, the server reads again and calls the
+ * front's resume(), but never inside this call. Waiting logins are examined every LOGINS_RETRY_MS,
+ * so the wait can be that much longer. With MONO_NEVER, only a finished password check ends the
+ * wait. A second call replaces `until`. */
 void login_wait(struct conn *c, struct mono until);
-/* Prepares the list of waiting logins and the salt of the cache. */
+/* Prepares the list of waiting logins and the salt of the cache. access_new() calls it. */
 void logins_init(struct access *a);
-/* Stops the hashing thread and frees the cache. */
+/* Waits for the queued password checks, ends the hashing thread if there is one, and frees the
+ * cache. access_stop() calls it, exactly once. */
 void logins_fini(struct access *a);
 
 #endif

@@ -26,21 +26,24 @@ enum {
 struct failure {
     uint64_t    key; /* from failures_key(); 0: the slot is empty */
     uint32_t    count;
-    struct mono last, until; /* time of the last failure; earliest time of the next attempt */
+    struct mono last, until; /* `last`: the newest failure; `until`: the end of its delay */
 };
 struct failures {
     struct failure at[FAILURES_SETS][FAILURES_WAYS];
 };
 
-/* Returns the key for a client address and a user name, which is never 0. All IPv6 addresses of one
- * /64 network get the same key. */
+/* Returns the key for a client address and a user name, which may be empty. The key is never 0. An
+ * IPv4 address is in the first 4 bytes of `ip`. All IPv6 addresses of one /64 network get the same
+ * key. */
 uint64_t failures_key(const uint8_t ip[16], bool is_v6, struct str name);
-/* Returns whether the client may attempt a login now. If not, *until is the earliest time at which
- * it may. */
+/* Returns whether the client may attempt a login now. Always sets *until to the earliest time at
+ * which it may, which is `now` for a key without failures. The call records nothing. */
 bool failures_may_try(const struct failures *f, uint64_t key, struct mono now, struct mono *until);
-/* Records a failed login. Returns the number of consecutive failures, including this one. */
+/* Records a failed login, and starts the delay, if any, at `now`. Returns the number of consecutive
+ * failures, including this one. The count starts again at 1 if the key was cleared or replaced, or
+ * if its last failure is more than FAILURES_FORGET_MS old. */
 uint32_t failures_add(struct failures *f, uint64_t key, struct mono now);
-/* Forgets the failures of the key. Call it after a successful login. */
+/* Forgets the failures of the key, if it has any. Call it after a successful login. */
 void failures_clear(struct failures *f, uint64_t key);
 
 #endif

@@ -33,7 +33,8 @@ enum {
 enum user_role { ROLE_NONE, ROLE_MONITOR, ROLE_ADMIN, ROLE_COUNT };
 enum user_list { MAY_PUBLISH, MAY_SUBSCRIBE, USER_LISTS };
 
-/* A user is reference-counted, and must not be changed once it is in a table or a connection. */
+/* A user is reference-counted, and must not be changed once it is in a table or a connection. The
+ * count is not atomic, so only one thread at a time may use a user. */
 struct user {
     uint32_t       refs;
     uint64_t       id, lamport; /* `lamport` and `mark` are those of the user's first record */
@@ -50,58 +51,70 @@ struct user {
 
 /* Returns a user without name, secret or rights. The caller owns the only reference. */
 struct user *user_new(uint64_t id);
-/* Returns a copy that may be changed. The caller owns the only reference. */
+/* Returns a copy that may be changed without affecting `u`. The caller owns the only reference. */
 struct user *user_copy(const struct user *u);
 /* Adds a reference. */
 void user_keep(struct user *u);
 /* Drops a reference, and frees the user with the last one. `u` may be NULL. */
 void user_drop(struct user *u);
-/* Returns whether both users have the same name, secret and rights, or both are NULL. */
+/* Returns whether both users have the same name, hash, role, `is_damaged` and filters, in the same
+ * order. Their ids and ages are not compared. Either may be NULL, and NULL equals only NULL. */
 bool user_is_same(const struct user *a, const struct user *b);
 
-/* Sets the members of `u` that the JSON object contains, and leaves the others unchanged. Returns
- * NULL on success, or else an error message for people. After an error, some members may already
- * have been set. */
+/* Sets the members of `u` (enum user_member) that the JSON object contains, and copies their texts.
+ * A list of filters replaces the old list. Members that are missing or null stay unchanged, and
+ * unknown ones are ignored. Returns NULL on success, or else a static error message for people.
+ * After an error, `u` may be partly changed, and may even hold the invalid name. */
 const char *user_apply_json(struct user *u, struct str object);
-/* Returns NULL if `name` is a valid user name, or else an error message for people. */
+/* Returns NULL if `name` is a valid user name, or else a static error message for people. A valid
+ * name is 1 to USER_NAME_BYTES_MAX bytes of UTF-8, without ':' and ASCII control characters. */
 const char *user_name_problem(struct str name);
 
 /* The members of a user's JSON object, in records and in replies to administrators. */
 enum user_member { USER_NAME, USER_HASH, USER_ROLE, USER_PUBLISH, USER_SUBSCRIBE, USER_MEMBERS };
-/* Returns the member's name in JSON, such as "role". */
+/* Returns the member's name in JSON, such as "role". The text is static. */
 struct str user_member_name(enum user_member m);
-/* Appends one member as JSON, for example "role":"admin". */
+/* Appends one member as JSON, for example "role":"admin", without a comma or braces. `out` must
+ * have no limit. */
 void user_render(const struct user *u, enum user_member m, struct buf *out);
 
 /* Returns the filters of one of the user's lists, with %u replaced by the user's name and %c by
- * `client`, the MQTT client id. A filter is left out if the inserted name is not exactly one
- * literal topic level: a client with the id "#" gains nothing. The caller owns a reference to the
- * result, which is NULL if no filter remains. */
+ * `client`, the MQTT client id, which is empty for other protocols. The role is not considered. The
+ * caller owns a reference to the result, which is NULL if no filter remains.
+ *
+ * A filter is left out if the inserted name is not exactly one literal topic level: a client with
+ * an empty id or the id "#" gains nothing. It is also left out if the name would put '$' at its
+ * start, or if the result is not a valid filter. */
 struct filters *user_filters(const struct user *u, enum user_list list, struct str client);
 
 /* ---- building users from records ---- */
 
 /* Extracts the id from a record key such as "user/ID" or "user/ID/role". Returns false if the key
- * does not belong to a user. */
+ * does not belong to a user. *id is then meaningless. */
 bool user_id_of(struct str key, uint64_t *id);
 enum { USER_KEY_BYTES = 5 + 16 + 1 }; /* "user/ID" and a zero byte */
-/* Writes the key of the user's first record, "user/ID". */
+/* Writes the key of the user's first record, "user/ID", and a zero byte. ID has 16 hex digits. */
 void user_key(uint64_t id, char key[USER_KEY_BYTES]);
 
-/* Assembles users from their records. The caller sets `found` and `ctx`, adds the records in the
- * order of their keys, and then calls user_reader_end(). */
+/* Assembles users from their records. The caller zeroes the struct, sets `found` and `ctx`, adds
+ * the records in the order of their keys, and then calls user_reader_end(). Both functions that add
+ * a record call found() for the previous user when the record begins a new user. */
 struct user_reader {
     struct user *user; /* the user that is being assembled, or NULL */
     /* receives each complete user, and owns the reference */
     void (*found)(void *ctx, struct user *u);
     void *ctx;
 };
-/* Adds the next record. Deleted records and records of other kinds are ignored. */
+/* Adds the next record. Deleted records and records of other kinds are ignored. If
+ * user_apply_json() rejects the body, the members that it has set until then still count. */
 void user_reader_add(struct user_reader *r, const struct record *record);
 /* Adds a record whose bytes, including `key`, cannot be trusted. The user that it belongs to loses
- * the secret and all rights. Returns false if the key does not resemble that of a user. */
+ * the secret and all rights. Returns false, and does nothing, if the key does not begin with
+ * USER_RECORDS; one wrong byte in that prefix is tolerated. */
 bool user_reader_add_damaged(struct user_reader *r, struct str key);
-/* Completes the current user and passes it to found(), unless the user has no name. */
+/* Completes the current user, if there is one, and passes it to found(). A user without a name is
+ * dropped instead, unless it is damaged: it then gets the name "damaged-ID". The reader holds no
+ * memory afterwards, and can be used again. */
 void user_reader_end(struct user_reader *r);
 
 /* ---- the table of all users ---- */
@@ -112,18 +125,22 @@ struct users {
     uint32_t   nameless_count; /* users with `is_nameless` */
 };
 
+/* Initialises an empty table. */
 void users_init(struct users *all);
+/* Frees the table and drops its references. A user that a connection still holds stays valid. */
 void users_fini(struct users *all);
-/* Puts `u` into the table, and drops the previous user with this id, if any. The table takes over
- * the caller's reference. If `u` is NULL, the user is only removed. */
+/* Puts `u`, whose id must be `id`, into the table, and drops the previous user with this id, if
+ * any. The table takes over the caller's reference. If `u` is NULL, the previous user is only
+ * removed. The function does not enforce USERS_MAX. */
 void users_put(struct users *all, uint64_t id, struct user *u);
-/* Returns the newest user with this name, or NULL. Like the two functions below, it returns a
- * borrowed pointer, which is valid until the table changes. */
+/* Returns the newest user with this name, or NULL. Users are ordered by `lamport`, and then by
+ * `mark`. The pointer is borrowed until the table changes; call user_keep() to hold it longer. */
 struct user *users_find(const struct users *all, struct str name);
-/* Returns the user with this id, or NULL. */
+/* Returns the user with this id, or NULL. The pointer is borrowed until the table changes. */
 struct user *users_find_id(const struct users *all, uint64_t id);
 /* Returns the user whose secret has this hash, or NULL. This serves logins with a generated secret,
- * which need no user name. */
+ * which need no user name. A user is not found if a newer user has the same name. The pointer is
+ * borrowed until the table changes. */
 struct user *users_find_hash(const struct users *all, struct str hash);
 
 #endif

@@ -12,15 +12,20 @@ struct config_problem {
     char text[200]; /* space for an error message */
 };
 
-/* Parses and checks `text`, and stores the value in the field of `c` that the row `r` names. If
- * `append` is true and the option is a list, the text is added to the list instead of replacing it.
- * Returns NULL on success, or else an error message for people, which is a literal or lies in
- * `why`. */
+/* Parses and checks `text`, and stores the value in the field of `c` that the row `r` names. Texts
+ * are copied. If `append` is true and the option's kind is LIST, the text is added to the list
+ * instead of replacing it.
+ *
+ * Returns NULL on success, or else an error message for people, which names neither the option nor
+ * its value. The message is static or lies in `why`, which need not be initialised. After an error,
+ * a field of the kind TEXT, LIST or PORT is unchanged, but a field of another kind may hold a wrong
+ * value. */
 const char *config_value_set(struct config *c, const struct config_row *r, bool append,
                              const char *text, struct config_problem *why);
-/* Replaces the string *value with a copy of `text`, and frees the old string. If `append` is true,
- * the new string is the old one, a comma and `text`. Returns NULL on success, or an error message
- * if the result would exceed about 8 KiB. */
+/* Replaces the string *value with a copy of `text`, and frees the old string, which must be NULL or
+ * come from mem_new(). If `append` is true and the old string is not empty, the new string is the
+ * old one, a comma and `text`. Returns NULL on success. If the result would exceed 8 KiB, not
+ * counting the new comma, it returns a static error message and leaves *value unchanged. */
 const char *config_text_set(char **value, bool append, const char *text);
 
 #endif

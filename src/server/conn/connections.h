@@ -37,8 +37,8 @@ struct sub {
     bool         is_reading; /* the last pull ended because more has to be read from disk */
     bool         is_checked; /* its user may not read all topics that its filters match */
     bool         is_late;    /* the last pull ended because the turn had no more time */
-    struct list  parked;     /* in connections.parked */
-    struct mono  until;      /* the end of its time there */
+    struct list  parked;     /* in connections.parked while it waits for the next poll */
+    struct mono  until;      /* if parked: when the subscription is dropped */
 };
 
 /* A request that waits for copies of a message, or until this broker has caught up with a cursor.
@@ -85,32 +85,46 @@ struct connections {
     uint32_t         handshakes, handshakes_max; /* TLS handshakes under way, and their limit */
 };
 
-/* Prepares the server's `conns`.  Nothing listens yet. */
+/* Prepares the server's `conns`, which must be zeroed.  Nothing listens yet. */
 void connections_init(struct server *s);
-/* Frees the memory.  All connections and listeners must have been closed. */
+/* Frees the pools, the buffers and the TLS keys, but not `all` itself.  All connections and
+ * listeners must have been closed. */
 void connections_fini(struct connections *all);
 
 /* ---- listeners ---- */
 
-/* Opens all ports that the options name.  `files` is the number of descriptors that the process may
- * have open.  On failure, `problem` gets one line that says what to do. */
+/* Opens the main port and those of --listen.  If --host is a name and --bind is not given, it also
+ * tries the main port at 127.0.0.1, where a failure is only logged.  `files` is the number of
+ * descriptors that the process may have open.  Connections are limited to `files` minus
+ * FILES_RESERVED, or half of `files` if that is more, and to CONNS_MAX.
+ *
+ * Returns INVALID for a bad address in --bind or --listen, LIMIT for more than LISTEN_MAX items, or
+ * the error of listener_open().  One line that says what to do is then appended to `problem`.
+ * Listeners that were already opened stay open until server_close_listeners(). */
 MUST_USE enum err server_listen(struct server *s, uint64_t files, struct buf *problem);
-/* Opens the Unix socket for `hearsay user --data`, or warns.  The data folder must be locked. */
+/* Opens the Unix socket for `hearsay user --data`, or logs a warning.  Call it after
+ * server_listen(), when the data folder is locked. */
 void server_listen_local(struct server *s);
-/* Checks the option --listen without opening anything. */
+/* Checks the option --listen without opening anything.  It blocks while it looks up host names.
+ * Returns INVALID for a bad item, or LIMIT for more than LISTEN_MAX items, and then appends one
+ * line to `problem`. */
 MUST_USE enum err server_check_listen(const struct config *c, struct buf *problem);
-/* Stops accepting connections.  Those that exist stay open. */
+/* Closes all listeners, if any are open.  Existing connections stay open. */
 void server_close_listeners(struct server *s);
 /* Returns the counters of all listeners together, including closed ones. */
 struct listener_counts server_listened(const struct server *s);
 
 /* ---- the budget for input ---- */
 
+/* Prepares the budget.  connections_init() calls it. */
 void input_init(struct server *s);
-/* Records that the front now keeps `bytes` of this client's input.  The server stops reading the
- * connection while the budget is used up. */
+/* Records that the front now keeps `bytes` of this client's input in total.  While all clients
+ * together keep more than 128 MiB, the server reads from only one at a time of the connections that
+ * keep more than 1 MiB each.  That one is closed if its request is still incomplete after 30 s and
+ * memory is still short.  The call may therefore pause `c`, or resume another connection. */
 void input_count(struct conn *c, size_t bytes);
-/* Gives back the share of a connection that has closed. */
+/* Removes a closed connection and its bytes from the budget, which may resume another connection.
+ * Call it before the conn is freed. */
 void input_forget(struct conn *c);
 
 #endif

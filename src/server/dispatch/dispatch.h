@@ -16,50 +16,64 @@
 #include "server/server_private.h"
 
 /* Creates the dispatch state, and restores the groups from their records in the store. `nonce` is
- * this broker's nonce, by which other brokers recognise it. */
+ * this broker's nonce, by which other brokers recognise it. Call it when core exists and the
+ * store's thread has not started yet. If the records cannot be read, it only logs a warning. */
 void dispatch_open(struct server *s, uint64_t nonce);
-/* Frees the dispatch state. Does nothing if dispatch_open() was not called. */
+/* Frees the dispatch state, without writing records or calling fronts. Call it after the
+ * connections and the loop are gone. Does nothing if dispatch_open() was not called. */
 void dispatch_close(struct server *s);
-/* Does the pending work of groups and delayed messages. Returns at once if there is none. */
+/* Does the pending work of groups and delayed messages, and may call the fronts of workers. Returns
+ * at once if there is no work. If core has unprocessed requests (server.dirty), it puts the work
+ * off until the next call, but never twice in a row. The server calls it at the end of each turn of
+ * the loop, and again while dispatch_has_work() is true. Do not call it from an effect of core. */
 void dispatch_turn(struct server *s);
 /* Marks that there is work, and makes sure that the loop calls dispatch_turn(). */
 void dispatch_wake(struct server *s);
-/* Fills `at` with the addresses of the reachable brokers, including this one, and returns their
- * number. */
+/* Fills `at` with the addresses of the brokers that are reachable or linked, including this one,
+ * and returns their number. */
 uint32_t dispatch_reachable_brokers(const struct server *s, struct addr at[MEMBERS_MAX]);
-/* Sets *seen, which the caller has initialised with vector_init(), to the position up to which this
- * broker has read the log for the group. Returns false if this broker does not hand out the group's
- * messages, or the position is not known yet. */
+/* Overwrites *seen, which the caller has initialised with vector_init(), with the position up to
+ * which this broker has read the log for the group. Returns false if this broker does not hand out
+ * the group's messages, or the position is not known yet; *seen is then meaningless. The caller
+ * frees *seen with vector_fini() in both cases. */
 bool dispatch_position(const struct server *s, struct group *g, struct vector *seen);
-/* Publishes the group's records that are due. If a publish fails, the remaining records stay due
- * for a later turn. */
+/* Publishes the group's records that are due, without waiting for the disk. If a publish is
+ * refused, that record and the remaining ones stay due for a later turn. */
 void dispatch_write_records(struct server *s, struct group *g);
 /* Returns whether dispatch_turn() has work to do. */
 bool dispatch_has_work(const struct server *s);
-/* Wakes the reader whose session has new entries. Call it for a ready session that belongs to no
- * subscription; `ref` is the session's ref. An unknown ref is ignored. */
+/* Marks that the reader of a work group has new entries, which dispatch_turn() then pulls. Call it
+ * for a ready session that belongs to no subscription; `ref` is the ref from the engine's
+ * next_ready(). A ref that names no reader is ignored, with any engine. */
 void dispatch_on_session_ready(struct server *s, uint64_t ref);
 /* Applies a record whose key begins with GROUP_RECORDS. Call it when the record is on disk. */
 void dispatch_on_record(struct server *s, const struct record *r);
-/* Handles a frame about work groups that another broker has sent. */
+/* Handles a frame about work groups that another broker has sent. `e` is an EFFECT_GROUP. The call
+ * passes no fact to core, so it is safe within an effect; dispatch_turn() sends any reply. */
 void dispatch_on_frame(struct server *s, const struct effect *e);
-/* Publishes the message `e` as a dead letter to $dead/GROUP/TOPIC, with `reason` and the number of
- * attempts in its headers. Returns the result of server_publish_own(). */
+/* Publishes the message `e` as a dead letter to $dead/GROUP/TOPIC, or to $dead/GROUP if that topic
+ * would be too long or too deep. Its headers give the original topic and id, `reason`, and
+ * `attempt`, the number of attempts. The original headers are kept, without retain and expiry,
+ * unless the total would exceed HEADERS_BYTES_MAX. Returns the result of server_publish_own(): OK
+ * means accepted, not yet on disk, and after BUSY the caller must try again. */
 enum err dispatch_publish_dead_letter(struct server *s, const struct group *g,
                                       const struct entry *e, const char *reason, uint32_t attempt);
-/* Stops granting messages to a worker whose client has closed its sending side and may be gone. If
- * the front supports it, the socket is probed to find out. Works with any engine. */
+/* Stops granting messages to a worker whose client has closed its sending side and may be gone.
+ * Messages that are granted already are still delivered. If the front has doubted(), the socket is
+ * probed to find out whether the client is there. Does nothing if the connection has no pending
+ * take, and so works with any engine. */
 void dispatch_suspend_worker(struct conn *c);
 /* Lets a suspended worker get messages again. Call it when the probe shows that the client is still
  * there. Works with any engine. */
 void dispatch_resume_worker(struct conn *c);
-/* Ends the connection's pending takes. Messages that the client never saw go back to their groups
- * without counting as an attempt. If the connection's leases are bound to it, the other messages
- * that it holds count as failed. Works with any engine. */
+/* Ends the pending takes of a connection that has closed. Messages that the client never saw go
+ * back to their groups without counting as an attempt. If one of its takes was made with `is_bound`
+ * (server_group_wait()), the other messages that it holds count as failed. Works with any
+ * engine. */
 void dispatch_on_conn_closed(struct conn *c);
 /* Declares that the front passes each message of the connection's newest pending take to the client
  * at once, instead of collecting them for one reply. If the connection closes, those messages count
- * as seen. Call it right after server_group_wait(). */
+ * as seen. Call it right after server_group_wait(). The connection must have a pending take. */
 void dispatch_set_streaming(struct conn *c);
 
 #endif

@@ -6,8 +6,8 @@
 #define SERVER_DISPATCH_DISPATCH_STATE_H
 
 struct dispatch_state {
-    struct dispatch *groups;
-    struct delays   *delays;
+    struct dispatch *groups; /* exists from dispatch_open() until dispatch_close() */
+    struct delays   *delays; /* exists from delays_open() until delays_close() */
 };
 
 #endif

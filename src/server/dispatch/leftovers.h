@@ -16,12 +16,19 @@ struct leftovers {
     struct loop_timer timer;
 };
 
-/* Initialises `all` with an empty list. */
+/* Initialises `all` with an empty list. `all` keeps the pointer `s`, and must not be moved. The
+ * module runs on the loop's thread, driven by its own timer. */
 void leftovers_init(struct leftovers *all, struct server *s);
-/* Frees the list. Records that are not deleted yet are found again at the next start. */
+/* Frees the list. It cancels neither the timer nor a read, so call it only after the engine's
+ * threads and the loop have ended. Records that are not deleted yet are found again at the next
+ * start. */
 void leftovers_fini(struct leftovers *all);
-/* Schedules a cleanup if the record ends a group, or belongs to a group that has ended. Call it
- * after the record has been passed to groups_on_record(). */
+/* Schedules a cleanup if the record ends a group, or belongs to a group that has ended, and ignores
+ * any other record. Call it after the record has been passed to groups_on_record().
+ *
+ * The cleanup runs later, from the timer, and is repeated after a second if it fails. It deletes
+ * this broker's own records at once, and those of other brokers once the removal is an hour old.
+ * The record that ended the group always stays. */
 void leftovers_on_record(struct leftovers *all, const struct record *r);
 
 #endif

@@ -25,17 +25,21 @@ struct recent {
     bool          is_used; /* a lookup has succeeded since the last recent_tick() */
 };
 
-/* Adds a copy of `e`, and keeps a reference to its blob. The lsn of `e` must be higher than all
- * lsns added before. The copy has an empty `origin`. Nothing is added if `e` has no blob, or if
- * RECENT_BYTES_MAX would be exceeded. */
+/* Adds a copy of the struct `e`, and keeps a reference to its blob, in which the texts of the copy
+ * stay. The lsn of `e` must be higher than all lsns in the cache. The copy has an empty `origin`. A
+ * cache with RECENT_MAX messages first drops its oldest. Nothing is added if `e` has no blob, or if
+ * the size of its whole blob would take *r->bytes above RECENT_BYTES_MAX. Consecutive messages in
+ * the same blob count it only once. */
 void recent_add(struct recent *r, const struct entry *e);
-/* Drops all messages before `lsn`, and returns the message at `lsn`, or NULL if that is not cached.
- * The result is borrowed until the next call for this cache. */
+/* Drops all messages before `lsn`, and returns the message at `lsn`, which stays in the cache, or
+ * NULL if that message is not cached. The result and its texts are borrowed until the next call of
+ * any function for this cache. */
 const struct entry *recent_find(struct recent *r, uint64_t lsn);
-/* Empties the cache unless a lookup has succeeded since the previous tick. Call it periodically, so
- * that a group whose workers are at other brokers pins no memory. */
+/* Empties the cache unless a lookup has succeeded since the previous tick. dispatch.c calls it
+ * every 200 ms, so that a group whose workers are at other brokers pins no memory. */
 void recent_tick(struct recent *r);
-/* Empties the cache and frees its memory. The cache remains usable. */
+/* Empties the cache, frees its memory, and subtracts its blobs from *r->bytes. The cache remains
+ * usable. Call it also before the struct is discarded. */
 void recent_clear(struct recent *r);
 
 #endif

@@ -10,23 +10,30 @@
 #include "server/server_private.h"
 
 struct worker_queries {
-    /* our open questions; questions of other brokers that we must answer */
+    /* `questions`: our open questions. `replies`: questions of other brokers that we must
+     * answer. */
     struct list       questions, replies;
     uint64_t          numbers; /* number of our newest question */
     struct loop_timer timer;   /* fires when a question times out */
 };
-/* Returns the server's state of this module, which is part of the dispatch state. */
+/* Returns the server's state of this module, which is part of the dispatch state. It exists only
+ * with the embedded engine, from dispatch_open() until dispatch_close(). All functions here need
+ * it, and run on the loop's thread. */
 struct worker_queries *dispatch_worker_queries(const struct server *s);
 
-/* Initialises the state, without any questions. */
+/* Initialises the state, without any questions. dispatch_open() calls it. */
 void workers_open(struct server *s);
 /* Sets the name under which the connection appears in lists of workers: "USER@ADDRESS", or only the
- * address if the client has not logged in. */
+ * address if the client has not logged in. Call it after the connection has begun to wait for a
+ * group's messages; server_group_wait() does so. */
 void workers_set_name(struct conn *c);
-/* Answers the questions of other brokers, and sends our new questions. Passes the result of a
- * question to its front once all brokers have answered or the time is up. */
+/* Answers the questions of other brokers, and sends our new questions. Once all brokers have
+ * answered a question or the time is up, it calls the `found` callback of server_find_workers(),
+ * unless the connection has closed. The list is valid only during that callback. dispatch_turn()
+ * calls this function. */
 void workers_turn(struct server *s);
-/* Frees all open questions and replies, without calling the fronts. */
+/* Frees all open questions and replies, without calling the fronts. It does not stop the timer;
+ * dispatch_close() calls it after the loop is gone. */
 void workers_close(struct server *s);
 
 #endif

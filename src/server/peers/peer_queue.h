@@ -24,23 +24,29 @@ struct peer_queue {
     bool        slices; /* the peer understands PART; the owner of the queue sets this */
 };
 
-/* Initialises an empty queue. */
+/* Initialises an empty queue, with `slices` false. The struct must not be moved afterwards. */
 void peer_queue_init(struct peer_queue *q);
-/* Drops all frames, and leaves the queue as peer_queue_init() does. */
+/* Drops all frames, and leaves the queue as peer_queue_init() does. Call it when the link has
+ * ended, because the peer gets no notice about a partly sent frame. */
 void peer_queue_fini(struct peer_queue *q);
 /* Appends a frame. `frame` is a blob that holds one whole encoded frame. The queue takes its own
  * reference. */
 void peer_queue_add(struct peer_queue *q, void *frame, enum send_reason why);
 /* Appends a frame from wire_encode_long(), whose large `body` is separate and lies in `blob`. The
- * queue takes its own references to `frame` and `blob`. `q->slices` must be true. */
+ * queue takes its own references to `frame` and `blob`. `q->slices` must be true. Frame and body
+ * together must have more than SLICE_BYTES_MAX of payload, because the body is only sent in
+ * slices. */
 void peer_queue_add_large(struct peer_queue *q, void *frame, struct str body, void *blob,
                           enum send_reason why);
-/* Moves the next piece from the queue to the end of `out`: a whole frame, or a slice with at most
- * `slice_bytes` of a large frame. Returns false if the queue is empty. */
+/* Moves the next piece from the queue to the end of `out`, which must have no limit. Returns false
+ * if the queue is empty. If `q->slices` is true and the first frame's payload exceeds
+ * SLICE_BYTES_MAX (16 KiB), the piece is a PART frame with up to `slice_bytes` of that payload.
+ * Otherwise it is the whole frame. `slice_bytes` must be from 1 to SLICE_BYTES_MAX. */
 bool peer_queue_take(struct peer_queue *q, size_t slice_bytes, struct buf *out);
 /* Drops all queued frames with the reason `why`. If one of them was partly sent, the function
  * appends a notice to `out` that tells the peer to discard the slices. The caller must send that
- * notice before any other data frame. A peer that does not understand PART never needs one. */
+ * notice before any other data frame. A peer that does not understand PART never needs one. `out`
+ * must have no limit. */
 void peer_queue_withdraw(struct peer_queue *q, enum send_reason why, struct buf *out);
 
 #endif

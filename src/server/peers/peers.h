@@ -12,7 +12,7 @@
 #include "server/server_private.h"
 
 enum {
-    RESOLVE_RETRY_MS = 5000, /* between two lookups of a name that has no address */
+    RESOLVE_RETRY_MS = 5000, /* time between two lookups of a name that has no address */
     SEEDS_MAX        = 2 * MEMBERS_MAX,
 };
 
@@ -54,36 +54,57 @@ struct peers {
     struct loop_timer retry;  /* for the next lookup of names */
 };
 
+/* Returns the state of a server without links or seeds.  The caller frees it with peers_free(). */
 struct peers *peers_new(struct server *s);
-/* All links must have been closed. */
+/* Frees the state.  All links must have been closed, and the loop must have ended. */
 void peers_free(struct peers *all);
 
 /* ---- seeds ---- */
 
-/* Reads the peers file and --join, at the start and after SIGHUP.  On failure the earlier seeds
- * stay, and `problem` gets one line that says what to do. */
+/* Reads the seeds from the peers file and --join, at the start and after SIGHUP.  It looks up no
+ * names; server_resolve_seeds() does that.  A missing file is an error only if --peers names it and
+ * there is no --join.  Returns the error of file_read() or peers_parse(), or INVALID for a bad
+ * --join.  The earlier seeds then stay, and one line that says what to do is appended to
+ * `problem`. */
 MUST_USE enum err server_load_seeds(struct server *s, struct buf *problem);
-/* Logs which peers file was read, since people look for it in another folder. */
+/* Logs the full path of the peers file that was read, since people look for it in another folder.
+ * If there is no file and no --join, it logs that instead. */
 void server_tell_peers_file(const struct server *s);
-/* Starts a lookup for each seed.  Core gets the results as facts. */
+/* Starts a lookup for each seed that is `named` and has none under way, and sets the timer `retry`.
+ * Core later gets each result, even a failure, as FACT_SEED. */
 void server_resolve_seeds(struct server *s);
-/* The handler of the timer `retry`; `ctx` is the server. */
+/* The handler of the timer `retry`; `ctx` is the server.  It looks up the seeds that have no
+ * address, and the names of lost members, which may have moved.  It sets the timer again: to
+ * RESOLVE_RETRY_MS while a seed has no address, and otherwise to 10 s. */
 void server_on_retry(void *ctx);
 
 /* ---- links ---- */
 
-/* These three carry out core's effects.  `link` is an index into peers.link. */
+/* Carries out EFFECT_DIAL: starts to connect to `addr`, without waiting.  Core learns the result
+ * from a later fact.  A dial that fails at once, as every dial does while the server is stopping,
+ * is kept for peer_dials_failed(). */
 void peer_dial(struct server *s, const struct addr *addr);
+/* Carries out EFFECT_SEND: encodes the frame and queues it for the link.  `link` is an index into
+ * peers.link; a link that is free or closing is ignored.  A frame of the kind FRAME_PART is not
+ * sent, but withdraws the link's queued pushes.  A frame that exceeds the protocol's limits is
+ * logged as an error, and closes the link. */
 void peer_send(struct server *s, uint32_t link, const struct frame *frame);
+/* Carries out EFFECT_CLOSE: closes the link once its socket has sent the output that it holds.
+ * `link` is an index into peers.link; a free link is ignored. */
 void peer_close(struct server *s, uint32_t link);
-/* Reports to core the dials that have failed at once since the last call. */
+/* Reports to core the dials that have failed at once since the last call.  The server calls it in
+ * each turn; do not call it from an effect. */
 void peer_dials_failed(struct server *s);
-/* Reports that the socket of a link has sent data frames, and how many bytes of them still wait. */
+/* Refills a link's socket from its queue of data frames, and tells core how many bytes still wait.
+ * Call it when the socket has sent data frames.  `bytes_waiting` is unused, and a connection that
+ * is not an established link is ignored. */
 void peer_bulk_sent(struct conn *c, size_t bytes_waiting);
-/* Closes the links to brokers of releases that know no users.  Call it when the first user comes.
- */
+/* Refuses and closes the links to brokers whose release does not support users.  Call it when this
+ * broker gets its first user. */
 void peer_users_came(struct server *s);
-/* Drops the cached frame and its reference to the batch. */
+/* Drops the cached frame and its reference to the batch.  The cache remains usable, and keeps its
+ * buffer unless that is larger than FRAME_BYTES_MAX.  The server calls it at the end of each
+ * turn. */
 void push_cache_clear(struct push_cache *c);
 
 #endif
