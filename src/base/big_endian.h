@@ -7,7 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Writes the low `bytes` bytes of `value` at `to`, and returns the address after them. */
+/* Writes the low `bytes` bytes of `value` at `to`, and returns the address after them.  Higher
+ * bytes of `value` are dropped without an error. */
 static inline uint8_t *
 be_put(uint8_t *to, uint64_t value, size_t bytes)
 {

@@ -18,7 +18,8 @@ struct durations {
     uint64_t total_us;                   /* sum of all durations */
 };
 
-/* Counts `times` events that took `us` microseconds each. */
+/* Counts `times` events that took `us` microseconds each.  The function takes no lock, so only one
+ * thread may use a histogram at a time. */
 void durations_add(struct durations *h, uint64_t us, uint64_t times);
 
 #endif

@@ -9,10 +9,17 @@
 
 #include "base/str.h"
 
-/* Returns NULL if `host` is acceptable, and otherwise a static message for the user.  It rejects
- * URLs, "*", and numbers that are not a complete decimal IPv4 address.  Short loopback addresses
- * such as 127.1 are accepted, and so is a single number that is too large to be an address.  Other
- * names are not checked. */
+/* Checks a host name or address without its port; nothing is resolved.  Returns NULL if `host` is
+ * acceptable, and otherwise a static message for the user.  The function rejects:
+ *
+ *     - a URL, that is, any text with "://"
+ *     - "*"
+ *     - a number, or numbers separated by dots, unless they are a complete IPv4 address: four
+ *       decimal numbers up to 255, without leading zeros
+ *
+ * Two kinds of numbers are accepted nevertheless: a short loopback address such as 127.1, and a
+ * single decimal number above 4294967295, which some containers have as their name.  All other text
+ * is accepted, including an empty `host`. */
 const char *host_problem(struct str host);
 
 #endif

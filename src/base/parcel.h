@@ -15,27 +15,34 @@
 
 struct parcel;
 
-/* Encodes all entries of a draft, and appends the result to `out`.  The function may run on any
- * thread, so it must use only its arguments and the blobs that the draft keeps. */
+/* Encodes all entries of a draft, and appends the result to `out`, which has no limit.  `entries`
+ * is the memory of all parcel_add_entry() calls, in order and without separators or padding.  The
+ * function runs at most once for a draft.  It may run on any thread, so it must use only its
+ * arguments and the blobs that the draft keeps. */
 typedef void parcel_encoder(struct str entries, struct buf *out);
 
 /* Returns a new parcel with a copy of `bytes`.  The caller owns its one reference. */
 struct parcel *parcel_of(struct str bytes);
 
-/* Returns a new, empty draft.  The caller owns its one reference. */
+/* Returns a new, empty draft, which parcel_bytes() will encode with `encode`.  The caller owns its
+ * one reference. */
 struct parcel *parcel_draft(parcel_encoder *encode);
 
-/* Appends an entry of `bytes` bytes to a draft, and returns its memory, which the caller must fill
- * before the next call.  Only the creator may call this, before it passes the draft on.
- * `encoded_bytes` estimates the entry's length after encoding.  If the entry points into a blob
- * (base/blob.h), pass that as `blob`, and the draft keeps a reference until it is encoded;
- * otherwise pass NULL. */
+/* Appends an entry of `bytes` bytes to a draft, and returns the entry's memory for the caller to
+ * fill.  The memory is not aligned, and is valid only until the next parcel_add_entry() or
+ * parcel_bytes().  Only the creator may add entries, and only before it passes the draft on or
+ * calls parcel_bytes().
+ *
+ * `encoded_bytes` estimates the entry's length after encoding; it need not be exact.  If the entry
+ * points into a blob (base/blob.h), pass that as `blob`, and the draft keeps a reference until it
+ * is encoded or freed.  Otherwise pass NULL. */
 uint8_t *parcel_add_entry(struct parcel *p, size_t bytes, size_t encoded_bytes, void *blob);
 
-/* Returns true if the parcel was created as a draft with this encoder. */
+/* Returns true if the parcel was created as a draft with this encoder, even if it has been encoded
+ * since. */
 bool parcel_is_draft_of(const struct parcel *p, parcel_encoder *encode);
 
-/* Adds a reference. */
+/* Adds a reference, which the caller must later release with parcel_drop(). */
 void parcel_keep(struct parcel *p);
 
 /* Drops a reference, and frees the parcel with the last one.  `p` may be NULL. */
@@ -49,7 +56,9 @@ struct str parcel_bytes(struct parcel *p);
  * yet, this is the sum of the estimates. */
 size_t parcel_size(const struct parcel *p);
 
-/* Returns the memory that all parcels of the process use, counting each parcel once. */
+/* Returns the bytes of memory that all parcels of the process use for their contents, counting each
+ * parcel once.  A draft that is not encoded yet counts with its estimates, which are added in steps
+ * of 4 KiB.  Any thread may call this. */
 size_t parcel_bytes_used(void);
 
 #endif

@@ -15,8 +15,10 @@
 
 struct parsed;
 
-/* Parses the requests in `bytes`, and calls parsed_add() for each.  The function may run on any
- * thread, so it must use only its arguments. */
+/* Parses the requests in `bytes`, and calls parsed_add() for each complete one.  `bytes` is what
+ * one read brought, without the first p->by.skip_bytes.  The function may stop at any point, and
+ * reports no errors: the loop parses the rest.  It may run on any thread, so it must use only its
+ * arguments. */
 typedef void preparse_fn(struct str bytes, struct parsed *p);
 
 /* The loop's instructions to the thread for the next read. */
@@ -26,7 +28,7 @@ struct parser {
     uint8_t      version;    /* protocol version, for `parse` */
 };
 
-/* The results for one read. */
+/* The results for one read.  io/threads.c sets the struct up, and empties it for the next read. */
 struct parsed {
     struct parser     by;      /* the parser that produced the results */
     const struct buf *input;   /* the bytes that were read */
@@ -37,20 +39,28 @@ struct parsed {
     struct buf texts;
 };
 
-/* Frees the results and texts. */
+/* Frees the results and texts, but not `input` or the struct itself.  Pointers into the texts
+ * become invalid. */
 void parsed_fini(struct parsed *p);
 
-/* Returns `bytes` of memory that results may point into, for example for unescaped strings.  Call
- * this at most once for each input, because a second call may move or reuse the memory. */
+/* Returns `bytes` bytes of uninitialised memory that results may point into, for example for
+ * unescaped strings.  The memory belongs to `p`, and is valid as long as the results of this read.
+ * Call this at most once for each read, because a second call may move or reuse the memory. */
 uint8_t *parsed_room(struct parsed *p, size_t bytes);
 
-/* Stores a copy of `result`, which is `bytes` long, for the slice `request` of the input.  The
- * result may point into the request.  Results must be added in the order of their requests. */
+/* Stores a copy of `result`, which is `bytes` long, for `request`, which is a slice of p->input or
+ * of p->texts.  The copy is shallow, and may point into the request or into parsed_room().  Results
+ * must be added in the order of their requests. */
 void parsed_add(struct parsed *p, struct str request, const void *result, size_t bytes);
 
 /* Looks for a result that `parse` produced for a complete request at the start of `in`.  If there
- * is one, copies it to `result` and returns the length of the request.  Otherwise returns 0, as it
- * does if `p` is NULL.  The result, and the results for all earlier addresses, are removed. */
+ * is one, copies it to `result`, which must have the size that was passed to parsed_add(), and
+ * returns the length of the request.  Otherwise returns 0 and leaves `result` unchanged.  Each
+ * result can be taken once: the call removes the results for the address of `in` and for all
+ * earlier addresses.
+ *
+ * Returns 0 and removes nothing if `p` is NULL, if another function did the parsing, or if `in` is
+ * empty or lies outside p->input and p->texts, as a copy of the bytes does. */
 size_t parsed_take(struct parsed *p, preparse_fn *parse, struct str in, void *result);
 
 #endif

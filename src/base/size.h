@@ -9,15 +9,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Returns `bytes`, or SIZE_MAX if the number does not fit.  No limit admits SIZE_MAX, and no
- * allocation supplies it. */
+/* Returns `bytes`, or SIZE_MAX if the number does not fit into a size_t.  A later check against a
+ * limit, or an allocation, then fails instead of succeeding with a wrong size. */
 static inline size_t
 size_clamp(uint64_t bytes)
 {
     return bytes < SIZE_MAX ? (size_t)bytes : SIZE_MAX;
 }
 
-/* Returns the memory that a cache may use when it is allowed `bytes`.  The result is at most a
+/* Returns the memory that a cache may use when it is allowed `bytes`: the smaller of `bytes` and a
  * quarter of the address space, which is 1 GiB on a 32-bit machine. */
 static inline size_t
 size_of_cache(uint64_t bytes)

@@ -14,15 +14,16 @@
 /* The byte order mark U+FEFF in UTF-8. */
 #define TEXT_BOM "\xef\xbb\xbf"
 
-/* Removes a UTF-8 byte order mark from the start of *text, if there is one.  Returns NULL, or a
- * static error message if the text is UTF-16 or UTF-32. */
+/* Removes a UTF-8 byte order mark from the start of *text, if there is one, and returns NULL.  If
+ * text_is_wide() is true, leaves *text unchanged and returns a static error message. */
 const char *text_skip_bom(struct str *text);
 
-/* Returns true if the text looks like UTF-16 or UTF-32, judging by its byte order mark or else by
- * its first two bytes. */
+/* Returns true if the text looks like UTF-16 or UTF-32: it begins with a byte order mark of one of
+ * these, or its first two bytes are an ASCII character and a zero byte, in either order. */
 bool text_is_wide(struct str text);
 
-/* Moves the first line of *rest to *line, without its line ending.  Returns false if *rest is
+/* Moves the first line of *rest to *line, without its line ending.  Empty lines are returned too,
+ * and the last line needs no ending.  Returns false, and leaves *line unchanged, if *rest is
  * empty. */
 bool text_next_line(struct str *rest, struct str *line);
 
@@ -33,27 +34,34 @@ bool text_next_line(struct str *rest, struct str *line);
 struct str text_clean_value(struct str s);
 
 /* Moves the first item of *list to *item, cleaned by text_clean_value().  Items are separated by
- * commas or, as in a YAML block, by line endings.  Empty lines are skipped, but an empty item
- * before or after a comma is returned, so that the caller can reject it.  Returns false at the end
- * of the list; list->p is then NULL. */
+ * commas, even inside quotes, or by LF or CR LF, as in a YAML block.  Returns false at the end of
+ * the list, which list->p == NULL marks.
+ *
+ * An empty item that ends in a line ending is skipped.  Every other empty item is returned, so that
+ * the caller can reject it.  So "a,,b", "a," and "a\n" each have an empty second item, and "" has
+ * one empty item. */
 bool text_next_item(struct str *list, struct str *item);
 
 /* Parses a duration with units into milliseconds: 500ms, 5s, 1m, 2h, 30d, 1w, 1.5h, 1h30m, "30
- * days", "10 minutes".  Returns false for anything else, including a number without a unit, an
- * overflow, and a fraction of a millisecond. */
+ * days", "10 minutes".  Several units must go from larger to smaller.  Units of one or two letters
+ * must be in lower case, because M could mean months.  A number may have up to six decimals.
+ *
+ * Returns false, and leaves *ms unchanged, for anything else, including a number without a unit,
+ * surrounding blanks, an overflow, and a fraction of a millisecond. */
 bool text_to_ms(struct str s, uint64_t *ms);
 
 /* Parses a size into bytes: 100, 64K, 64MB, "64 MiB", 1.5G, 2T.  All units are powers of 1024, in
- * upper or lower case.  Returns false for anything else, including an overflow and a fraction of a
- * byte. */
+ * upper or lower case.  Returns false for anything else, including surrounding blanks, an overflow
+ * and a fraction of a byte; *bytes is then unspecified. */
 bool text_to_bytes(struct str s, uint64_t *bytes);
 
-/* Returns true if `number` followed by `word` is a duration or a size.  This detects a value such
- * as 30 days that a shell has split into two arguments. */
+/* Returns true if `number`, a blank and `word` together are a duration or a size of at most 40
+ * characters.  `number` must end in a digit and `word` begin with a letter, or the result is false.
+ * This detects a value such as 30 days that a shell has split into two arguments. */
 bool text_is_unit(struct str number, struct str word);
 
-/* Parses yes, true, on or 1 as true, and no, false, off or 0 as false, in upper or lower case.
- * Returns false for anything else. */
+/* Sets *flag to true for yes, true, on or 1, and to false for no, false, off or 0, in upper or
+ * lower case.  Returns whether `s` is one of these words; if it is not, *flag is set to false. */
 bool text_to_flag(struct str s, bool *flag);
 
 #endif

@@ -5,15 +5,21 @@
 #include "base/instant.h"
 #include "base/str.h"
 
-/* Parses `s` into *when.  The accepted forms are today, yesterday, 2026-01-02, 14:30, "yesterday
- * 14:30", and 2026-01-02T03:04:05.678Z, which may have an offset such as +01:00 instead of the Z.
- * A day without a time means the start of that day, and a time without a day means the day of
- * `now`.  Without Z or an offset, the time is local.  Returns false if `s` has another form, or if
- * the day does not exist. */
+/* Parses `s` into *when.  `s` is a day, a time, or a day and a time with a blank or T between them,
+ * as in "yesterday 14:30" or 2026-01-02T03:04:05.678Z.  Letters may be in either case.
+ *
+ *     day    today, yesterday or 2026-01-02
+ *     time   9:30, 14:30, 14:30:05 or 14:30:05.678, optionally followed by a zone
+ *     zone   Z, or an offset such as +01:00 or -0500
+ *
+ * A day without a time means the start of that day, and a time without a day means today.  Today is
+ * the date of `now` in the process's time zone, which also applies to a time without a zone.
+ * Returns false, and leaves *when unchanged, if `s` has another form or the day does not exist. */
 bool when_parse(struct str s, struct wall now, struct wall *when);
 
-/* Returns true if the text looks like a date and time with Z or an offset, and so means the same in
- * every time zone.  The text is not validated. */
+/* Returns true if the text looks like a date such as 2026-01-02, followed by a time with Z or an
+ * offset.  Such a text means the same in every time zone.  The result is false for 14:30Z and
+ * "today 14:30Z", whose day is local.  The text is not validated; when_parse() does that. */
 bool when_has_zone(struct str text);
 
 #endif

@@ -9,10 +9,13 @@
 
 #include "codec/json.h"
 
-/* Parses the flat object at the start of `in`, and returns its length including leading whitespace.
- * *m is then as json_parse() would set it, except that duplicate keys are not detected.  Returns 0,
- * leaving *m unspecified, if the parser declines the input.  It also declines an empty object, and
- * one with more than JSON_MEMBERS_MAX members. */
+/* Parses the flat object at the start of `in`, and returns its length, from any leading whitespace
+ * to the closing brace.  The bytes after the brace are not examined.  *m is overwritten as
+ * json_parse() would do it, except that duplicate keys are not detected.  Its keys and values point
+ * into `in`, and are not unescaped.
+ *
+ * Returns 0, leaving *m unspecified, if the parser declines the input.  It also declines an empty
+ * object, and one with more than JSON_MEMBERS_MAX (64) members. */
 size_t json_flat(struct str in, struct json_members *m);
 
 #endif

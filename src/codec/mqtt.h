@@ -5,7 +5,8 @@
  * and which properties the packet may have.  The caller checks whatever depends on a session or on
  * other packets, such as a topic alias, a packet id in use, or the right to use a filter.
  *
- * Decoded strings point into the input.  Section numbers refer to MQTT 5.0. */
+ * Decoded strings point into the input, and are valid as long as the input is.  Section numbers
+ * refer to MQTT 5.0. */
 #ifndef CODEC_MQTT_H
 #define CODEC_MQTT_H
 
@@ -20,7 +21,8 @@ enum mqtt_type {
 #undef MQTT_PACKET
 };
 
-/* The protocol level, as in CONNECT.  Every `version` parameter takes one of these. */
+/* The protocol level, as in CONNECT.  Every `version` parameter takes one of these, except that
+ * mqtt_get() also takes 0. */
 enum { MQTT_3_1 = 3, MQTT_3_1_1 = 4, MQTT_5 = 5 };
 
 /* The QoS bits in the first byte of a PUBLISH. */
@@ -73,8 +75,10 @@ struct mqtt_property {
     struct str            name;   /* name of a user property */
 };
 
-/* Decodes the first property of *properties into *p, and removes it from *properties.  Returns
- * false if none is left, or if the property is malformed, which cannot happen after mqtt_get(). */
+/* Decodes the first property of *properties into *p, and removes it from *properties.  *properties
+ * is a list of encoded properties without its length, such as mqtt_packet.properties.  Returns
+ * false if none is left, or if the property is malformed, which cannot happen after a successful
+ * mqtt_get(). */
 bool mqtt_property_next(struct str *properties, struct mqtt_property *p);
 
 /* Sets *p to the first property with this id.  Returns false if there is none; *p may then hold
@@ -124,15 +128,18 @@ struct mqtt_packet {
 };
 
 /* Decodes the client's packet at the start of `in`.  `version` is the version of the client's
- * CONNECT, or 0 before that, when only CONNECT is accepted.
+ * CONNECT, or 0 before that, when only CONNECT is accepted.  *p and *used are always overwritten.
  *
- *     OK      *p is set, and *used is the packet's length.
- *     MORE    The packet is incomplete.  *used is its full length, or 0 if not known yet.
- *     LIMIT   The packet is longer than `bytes_max`.  p->reason is MQTT_PACKET_TOO_LARGE.
- *     PROTO   The packet is malformed or not allowed.  p->reason says why, and p->type is set.
+ *     OK      *p is the packet, and *used is its length.
+ *     MORE    The packet is incomplete.  *used is its full length, or 0 if not known yet.  Call
+ *             again with the same bytes and those that follow.
+ *     LIMIT   The packet, with its fixed header, is longer than `bytes_max`.  This is reported as
+ *             soon as the length has arrived.  p->reason is MQTT_PACKET_TOO_LARGE.
+ *     PROTO   The packet is malformed or not allowed.  p->reason says why.
  *
- * If a CONNECT is refused, p->connect.version is the version in which to answer.  If that is 0, the
- * broker closes the connection without an answer. */
+ * After LIMIT or PROTO, p->type is set, and the caller must close the connection.  If the type is
+ * MQTT_CONNECT, p->connect.version is the version in which to answer first, or 0 if the client gets
+ * no answer. */
 MUST_USE enum err mqtt_get(struct str in, uint8_t version, size_t bytes_max, struct mqtt_packet *p,
                            size_t *used);
 
@@ -143,9 +150,9 @@ struct mqtt_filter {
     bool       no_local, retain_as_published;
 };
 
-/* Iterates over the filters of a decoded SUBSCRIBE or UNSUBSCRIBE, which has at least one.  Start
- * with *filters = p->filters.  Each call moves one filter to *f, and returns false if none is
- * left. */
+/* Iterates over the filters of a SUBSCRIBE or UNSUBSCRIBE that mqtt_get() has accepted, which has
+ * at least one.  Start with *filters = p->filters.  Each call moves one filter to *f and returns
+ * true, or returns false if none is left.  The options of an UNSUBSCRIBE's filters are all 0. */
 bool mqtt_filter_next(const struct mqtt_packet *p, struct str *filters, struct mqtt_filter *f);
 
 /* ---- encoding the packets of the broker ---- */
@@ -160,27 +167,47 @@ struct mqtt_writer {
     uint8_t     version;
 };
 
-/* Initializes the writer, and starts a packet.  `flags` are the low four bits of its first byte. */
+/* Initializes the writer, and starts a packet at the end of `out`.  `flags` are the low four bits
+ * of its first byte.  Until mqtt_end(), `out` holds an unfinished packet, so nothing else may write
+ * to it or consume from it. */
 void mqtt_begin(struct mqtt_writer *w, struct buf *out, uint8_t version, enum mqtt_type type,
                 uint8_t flags);
 
-/* These four functions append one field.  mqtt_put_text() writes a string of at most 65535 bytes
- * with its length, and mqtt_put_bytes() writes bytes without a length. */
+/* Appends one byte. */
 void mqtt_put_u8(struct mqtt_writer *w, uint8_t value);
+
+/* Appends a number of two bytes, most significant byte first. */
 void mqtt_put_u16(struct mqtt_writer *w, uint16_t value);
+
+/* Appends a string or binary data after its length of two bytes.  A CHECK fails if `text` is longer
+ * than 65535 bytes.  UTF-8 is not checked. */
 void mqtt_put_text(struct mqtt_writer *w, struct str text);
+
+/* Appends bytes without a length. */
 void mqtt_put_bytes(struct mqtt_writer *w, struct str bytes);
 
-/* These five functions write the packet's properties, between mqtt_properties_begin() and
- * mqtt_properties_end().  Before MQTT 5.0 there are no properties, and the functions write
- * nothing. */
+/* Starts the packet's properties.  Call this and mqtt_properties_end() wherever MQTT 5.0 has a list
+ * of properties, even an empty one.  Earlier versions have no properties, so for them this function
+ * and the next four write nothing.
+ *
+ * To encode a list of properties without its length or a packet, set only `out` and `version` in a
+ * zeroed writer, and call just the three mqtt_put_*() functions that follow. */
 void mqtt_properties_begin(struct mqtt_writer *w);
+
+/* Appends a numeric property in the width that `id` requires.  `value` must fit into that width. */
 void mqtt_put_number(struct mqtt_writer *w, enum mqtt_property_id id, uint32_t value);
+
+/* Appends a string or binary property of at most 65535 bytes. */
 void mqtt_put_string(struct mqtt_writer *w, enum mqtt_property_id id, struct str text);
+
+/* Appends a User Property.  `name` and `value` have at most 65535 bytes each. */
 void mqtt_put_user(struct mqtt_writer *w, struct str name, struct str value);
+
+/* Completes the properties by filling in their length. */
 void mqtt_properties_end(struct mqtt_writer *w);
 
-/* Completes the packet by filling in its length. */
+/* Completes the packet by filling in its length.  A CHECK fails if the properties were begun but
+ * not ended, or if the packet is longer than MQTT_PACKET_BYTES_MAX. */
 void mqtt_end(struct mqtt_writer *w);
 
 /* A PUBLISH to send.  This is the most frequent packet, so it is encoded in one step, without a
@@ -202,14 +229,16 @@ struct mqtt_outgoing {
     struct str properties, more;
 };
 
-/* Returns the length of the whole packet, including the payload. */
+/* Returns the length of the whole packet, including the payload even if s->is_large is set. */
 size_t mqtt_publish_bytes(uint8_t version, const struct mqtt_outgoing *s);
 
-/* Appends the PUBLISH to `out`. */
+/* Appends the PUBLISH to `out`.  The properties are left out before MQTT 5.0.  If s->is_large is
+ * set, the payload is left out, and the caller must send it directly after these bytes.  A CHECK
+ * fails if the packet exceeds the limit of `out` or MQTT_PACKET_BYTES_MAX. */
 void mqtt_put_publish(struct buf *out, uint8_t version, const struct mqtt_outgoing *s);
 
-/* Appends a PUBACK, PUBREC, PUBREL or PUBCOMP.  The reason code is omitted on success, and before
- * MQTT 5.0. */
+/* Appends a PUBACK, PUBREC, PUBREL or PUBCOMP, as `type` says, for the packet id `id`.  The reason
+ * code is omitted if it is MQTT_SUCCESS, and before MQTT 5.0. */
 void mqtt_put_ack(struct buf *out, uint8_t version, enum mqtt_type type, uint16_t id,
                   uint8_t reason);
 
@@ -217,11 +246,12 @@ void mqtt_put_ack(struct buf *out, uint8_t version, enum mqtt_type type, uint16_
  * connection. */
 void mqtt_put_disconnect(struct buf *out, uint8_t version, uint8_t reason);
 
-/* Returns the CONNACK return code of MQTT 3.1.1 and 3.1 that is closest to a reason code. */
+/* Returns the CONNACK return code of MQTT 3.1.1 and 3.1 for a reason code.  A reason without an
+ * equivalent becomes 3, "Server unavailable". */
 uint8_t mqtt_return_code(uint8_t reason);
 
-/* Returns the name of an error's reason code for the log, or "unspecified error" if the code has
- * none here. */
+/* Returns the name of an error's reason code as a static string, for trace lines.  Only the common
+ * errors of clients have a name; all other codes give "unspecified error". */
 const char *mqtt_reason_text(uint8_t reason);
 
 #endif

@@ -20,17 +20,26 @@ struct parts {
     uint64_t   total;   /* announced length of the payload */
 };
 
+/* Sets up the state of a new link, without an incomplete frame. */
 void parts_init(struct parts *p);
+
+/* Frees the memory when the link closes, and discards an incomplete frame. */
 void parts_fini(struct parts *p);
 
-/* Frees the memory of the last frame, unless a frame is incomplete. */
+/* Frees the memory of the last frame, which makes the *whole of parts_add() invalid.  Call this
+ * once that frame is handled, so that an idle link holds no memory.  Does nothing while a frame is
+ * incomplete. */
 void parts_trim(struct parts *p);
 
-/* Adds a received slice.
+/* Adds a copy of a slice.  `part` must come from wire_decode(), which checks its lengths.  `s` is
+ * the decoder's scratch memory (wire.h).
  *
- *     OK      The frame is complete.  *whole borrows from `p` until the next call.
- *     MORE    The frame is still incomplete, or the sender has abandoned it.
- *     PROTO   The slice is out of sequence, or the frame is malformed; see s->problem. */
+ *     OK      The frame is complete, and is decoded into *whole.  *whole points into `p` and `s`.
+ *             It is valid until the next call with `p`, or the next decoding with `s`.
+ *     MORE    The frame is still incomplete, or the sender has abandoned it.  The next slice after
+ *             an abandoned frame begins a new one.
+ *     PROTO   The slice is out of sequence, or the frame is malformed; s->problem says which.  The
+ *             caller must close the link. */
 MUST_USE enum err parts_add(struct parts *p, const struct frame_part *part, struct wire_scratch *s,
                             struct frame *whole);
 
@@ -40,13 +49,15 @@ struct parts_frame {
     struct str frame, body;
 };
 
-/* Appends the next PART frame to `out`, with up to `bytes_max` bytes of the payload.  `bytes_max`
- * must not exceed SLICE_BYTES_MAX.  *at counts the payload bytes that are sent: start with 0, and
- * each call advances it.  Returns true after the last slice. */
+/* Appends the next PART frame of `f` to `out`, with up to `bytes_max` bytes of the payload.
+ * `bytes_max` must be from 1 to SLICE_BYTES_MAX (16 KiB).  *at counts the payload bytes that are
+ * sent: start with 0, and each call advances it.  Returns true if this call appended the last
+ * slice.  A CHECK fails if `out` has no room. */
 bool parts_cut(struct buf *out, const struct parts_frame *f, size_t bytes_max, size_t *at);
 
-/* Appends a PART frame that abandons the frame after `at` bytes, instead of the remaining
- * slices. */
+/* Appends a PART frame to `out` that abandons `f`, instead of the remaining slices.  The receiver
+ * then discards the slices that it has.  `at` must be the value that the last parts_cut() left in
+ * *at. */
 void parts_give_up(struct buf *out, const struct parts_frame *f, size_t at);
 
 #endif

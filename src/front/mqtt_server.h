@@ -27,14 +27,18 @@ struct msg;
 struct mqtt_limits {
     size_t packet_bytes, connect_bytes; /* longest packet, and longest CONNECT */
 
-    /* Most sessions of the broker; most filters of one session; most unacknowledged messages of one
-     * client, in each direction. */
+    /* `clients` limits the sessions of the broker, connected or not.  `filters` limits the filters
+     * of one session.  `in_flight` limits the unacknowledged messages of one client, in each
+     * direction. */
     uint32_t clients, filters, in_flight;
     uint64_t connect_ms; /* time for a new connection to send CONNECT */
 
     /* Expiry of a persistent session before MQTT 5.0, where the client cannot choose it. */
     uint32_t session_s;
 };
+
+/* Figures for the metrics.  The first three are current numbers, and the others count from the
+ * start of the process. */
 struct mqtt_counts {
     uint64_t clients, sessions, filters; /* current numbers; `clients` are the connected ones */
     uint64_t refused;                    /* refused CONNECT packets */
@@ -50,28 +54,38 @@ struct server_totals {
     uint64_t sockets;         /* connections accepted since the start */
 };
 
-/* The server implements these two for MQTT.  server_mqtt() returns the broker's MQTT server. */
+/* Returns the current figures of the broker.  The server implements this function for MQTT, as it
+ * does the other two whose names begin with server_. */
 struct server_totals server_totals(const struct server *s);
-struct mqtt_server  *server_mqtt(const struct server *s);
 
-/* Creates an MQTT server without sessions. */
+/* Returns the broker's MQTT server, which `s` owns. */
+struct mqtt_server *server_mqtt(const struct server *s);
+
+/* Creates an MQTT server without sessions.  It keeps the pointer `s`.  The caller frees the result
+ * with mqtt_server_free(). */
 struct mqtt_server *mqtt_server_new(struct server *s);
 
-/* Frees the MQTT server and its sessions, without saving anything or publishing wills. */
+/* Frees the MQTT server and its sessions, without saving anything or publishing wills.  `mqtt` must
+ * not be NULL.  Call this only after all conns are closed and the loop has ended, because the
+ * sessions' timers are not cancelled. */
 void mqtt_server_free(struct mqtt_server *mqtt);
 
 /* ---- saving sessions: front/mqtt/persist/save.h ---- */
 
 /* Asks the server to write changes of local state in one commit.  Takes over one reference to
- * `list`.  The server reports the result with mqtt_server_on_saved(). */
+ * `list`.  The server reports the result later, with mqtt_server_on_saved().  The engine
+ * `jetstream` writes nothing, and reports OK. */
 void server_save_state(struct server *s, struct local_state_list *list);
 
-/* Reports the result of that commit, and releases the output that waited for it.  After an error,
- * the MQTT server retries the commit later. */
+/* Reports the result of server_save_state(), and releases the output that waited for it.  The
+ * output is released after an error too; the sessions then live in memory alone, and the MQTT
+ * server retries the commit later.  After mqtt_server_save_all(), the call is ignored. */
 void mqtt_server_on_saved(struct mqtt_server *mqtt, enum err err);
 
-/* Reports the outcome of a publish whose conn has already ended.  A `ref` that MQTT does not know,
- * such as one of another protocol, is ignored. */
+/* Reports the outcome of a publish whose conn has already ended.  `ref` is the one that was passed
+ * to server_publish(), and `err` is OK if the publish succeeded.  This matters only for a QoS 2
+ * publish, which the client may repeat on its next conn.  Any other `ref`, such as one of another
+ * protocol, is ignored. */
 void mqtt_server_on_late_answer(struct mqtt_server *mqtt, uint64_t ref, enum err err);
 
 /* ---- restoring sessions: the server calls these at startup, in this order ---- */
@@ -79,15 +93,19 @@ void mqtt_server_on_late_answer(struct mqtt_server *mqtt, uint64_t ref, enum err
 /* Called only if the previous process stopped in good order, and so has published its wills. */
 void mqtt_server_set_orderly_stop(struct mqtt_server *mqtt);
 
-/* Called for each row of local state.  `mqtt` is the struct mqtt_server. */
+/* Called for each row of local state, in key order.  `mqtt` is the struct mqtt_server.  The
+ * function copies what it keeps.  It ignores rows that are not MQTT's, and sessions beyond the
+ * limit mqtt_limits.clients. */
 void mqtt_server_restore_state(void *mqtt, struct str key, struct str body);
 
 /* QoS 2 publishes that await PUBREL may be newer than the saved sessions, so the server scans the
- * log for them.  Returns the lsn at which the scan begins, or 0 if no scan is needed, and sets
- * *text to the string to look for in the headers of messages. */
+ * log for them.  Returns the lsn at which the scan begins, or 0 if no scan is needed.  Always sets
+ * *text to MQTT_QOS2_MARKER, the static string to look for in the headers of messages. */
 uint64_t mqtt_server_scan_from(const struct mqtt_server *mqtt, struct str *text);
 
-/* Called for each message whose headers contain that string. */
+/* Called for each message of the scan that this broker accepted and whose headers contain
+ * MQTT_QOS2_MARKER.  `mqtt` is the struct mqtt_server.  The message's packet id then awaits PUBREL,
+ * unless the publisher has no session or its saved session already accounts for `lsn`. */
 void mqtt_server_restore_publish(void *mqtt, uint64_t lsn, struct str headers);
 
 /* The key prefix of the records of sessions and their subscriptions. */
@@ -100,67 +118,85 @@ void mqtt_server_restore_record(struct mqtt_server *mqtt, const struct record *r
 /* The key prefix of the records of wills. */
 #define MQTT_WILLS "mqtt-will/"
 
-/* Called for each will record that this broker wrote. */
+/* Called with the key of each will record that this broker wrote.  If no restored session has that
+ * will, this schedules the record's deletion. */
 void mqtt_server_restore_will_record(struct mqtt_server *mqtt, struct str key);
 
-/* Called last.  Starts the timers of the restored sessions, and schedules the records that are
- * missing. */
+/* Called last and always, even if reading the disk failed or the engine restores nothing.  Starts
+ * the timers of the restored sessions, and schedules the records that are missing. */
 void mqtt_server_finish_restore(struct mqtt_server *mqtt);
 
 /* ---- events while the broker runs and stops ---- */
 
-/* Called at shutdown, before the store closes: passes all unsaved changes to the server. */
+/* Called at shutdown, before the store closes.  Passes all unsaved changes to server_save_state(),
+ * and does not wait for the result.  Later changes are not saved. */
 void mqtt_server_save_all(struct mqtt_server *mqtt);
 
-/* Reports a new version of a will's record.  At startup, the server also reports the will records
- * of other brokers.  An empty body means that the record was deleted, because a broker has
- * published or discarded the will; `headers` tells which. */
+/* Reports a new version of a will's record; `headers` are those of the message that carried it.  At
+ * startup, the server also reports the will records of other brokers, with empty `headers`.  An
+ * empty body means that the record was deleted, because a broker has published or discarded the
+ * will. */
 void mqtt_server_on_will_record(struct mqtt_server *mqtt, const struct record *r,
                                 struct str headers);
 
-/* In the headers of such a deletion, this line says that the will was published. */
+/* If the headers of the message that deletes a will's record have this as their second and last
+ * line, the will was published.  Otherwise it was discarded. */
 #define WILL_SENT_LINE "sent: 1\n"
 
 /* The key prefix of the records of shared subscriptions (front/mqtt/share/membership_records.h). */
 #define MQTT_SHARES "mqtt-share/"
 
 /* Reports a record of a shared subscription, both at startup and when a new one is stored.  `lsn`
- * is the position of a new record in the log. */
+ * is the position of a new record in the log, and 0 at startup.  Deletions and malformed records
+ * are ignored. */
 void mqtt_server_on_share_record(struct mqtt_server *mqtt, const struct record *r, uint64_t lsn);
 
-/* Reports that another broker now holds the QoS 2 replica with this serial, for the client id with
- * the hash `client`.  If `client` is 0, no broker is left that could hold replicas, and all clients
- * stop waiting for one. */
+/* Reports that another broker now holds a QoS 2 replica, so that the client's output need no longer
+ * wait for it.  `client` is the hash of the client id.  `serial` is the number with which the
+ * replica was sent; any but the session's latest is ignored.  If `client` is 0, no broker is left
+ * that could hold replicas, and all clients stop waiting for one. */
 void mqtt_server_on_replicated(struct mqtt_server *mqtt, uint64_t client, uint64_t serial);
 
 /* This string is in the headers of each QoS 2 publish whose session outlives its connection. */
 #define MQTT_QOS2_MARKER "mqtt: 2i"
 
 /* Reports that a message with MQTT_QOS2_MARKER in its headers is on disk, whichever broker received
- * the publish. */
+ * the publish.  `lamport` is the message's stamp.  The MQTT server remembers a digest, to recognize
+ * the publish if its client moves here and repeats it.  Does nothing on a broker without peers. */
 void mqtt_server_on_qos2_stored(struct mqtt_server *mqtt, const struct msg *m, uint64_t lamport);
 
-/* Does the periodic work.  The server calls this once a second. */
+/* Does the periodic work for wills, shares, records, QoS 2 replicas and this broker's checkpoint.
+ * The server calls this once a second.  Sessions expire by their own timers, not here. */
 void mqtt_server_tick(struct mqtt_server *mqtt);
 
-/* Called when the broker begins to stop: publishes the wills while the log still accepts
- * publishes. */
+/* Called when the broker begins to stop, while the log still accepts publishes.  Publishes the
+ * wills of all sessions, connected or not, without waiting for their delays.  If the log is busy,
+ * the function gives up and leaves the remaining wills unsent.  It closes no conn. */
 void mqtt_server_stop(struct mqtt_server *mqtt);
 
 /* Returns the current counters. */
 struct mqtt_counts mqtt_server_counts(const struct mqtt_server *mqtt);
 
-/* ---- sessions as JSON objects, showing only the filters to which `reader` may subscribe ---- */
+/* ---- sessions as JSON objects ---- */
+
+/* `reader` is the conn that asks.  An object lists up to 10 of the session's filters, and only
+ * those that are not shared and to which `reader` may subscribe.  These functions do not check
+ * whether `reader` may see sessions at all. */
 
 struct conn;
 
-/* Appends up to `limit` sessions to `out`, separated by commas.  `at` is 0 for the first page, and
- * the result of the previous call for later pages.  Returns 0 if there are no more sessions.  A
+/* Appends one page of this broker's sessions to `out`, in no particular order, separated by commas
+ * and without enclosing brackets.  `at` is 0 for the first page, and the result of the previous
+ * call for later pages.  Returns 0 if there are no more sessions.
+ *
+ * A page has at most `limit` sessions, and `limit` must be at least 1.  It ends earlier once it
+ * exceeds 256 KiB or has scanned 16384 slots of the table, and the last page may be empty.  A
  * session may be missed or listed twice if others begin or end between two calls. */
 size_t mqtt_server_list_sessions(const struct mqtt_server *mqtt, const struct conn *reader,
                                  size_t at, uint32_t limit, struct buf *out);
 
-/* Appends the session with this client id to `out`.  Returns false if there is none. */
+/* Appends the session with this client id to `out`.  Returns false, and appends nothing, if this
+ * broker has none. */
 bool mqtt_server_show_session(const struct mqtt_server *mqtt, const struct conn *reader,
                               struct str client, struct buf *out);
 

@@ -14,7 +14,12 @@
  * The mqtt_send_*() functions write one message that another module has chosen.  Except for
  * mqtt_send_sys(), they require that mqtt_may_send() is true.  They drop a message that has expired
  * (MQTT-3.3.2-5), that exceeds the client's Maximum Packet Size (MQTT-3.1.2-25), or that is a will
- * which was published by mistake (cluster/wills.h). */
+ * which was published by mistake (cluster/wills.h).  Unless stated otherwise, the QoS is the lower
+ * of the message's and the subscription's, and a message with QoS 1 or 2 gets a flight (flight.h).
+ * These functions need a conn with a session, and overwrite the scratch memory of struct
+ * mqtt_server.
+ *
+ * To "send" is to queue a packet in the conn's output.  `m` is always conn_state(c). */
 #ifndef FRONT_MQTT_DELIVER_H
 #define FRONT_MQTT_DELIVER_H
 
@@ -24,51 +29,64 @@
 struct mqtt_conn;
 struct subscription;
 
-/* Sends messages until there are no more, the socket is full, or the window is closed.  Does
- * nothing if the conn has no session. */
+/* Sends messages until there are no more, the socket is full, the window is closed, or too much
+ * output is held (see mqtt_may_send()).  Does nothing if the conn has no session, or while the
+ * filters of a resumed session are still being passed to the server (mqtt_conn.resubscribe).
+ * Shared subscriptions have their own delivery (share/share.h), which this function starts when the
+ * resend is complete. */
 void mqtt_deliver(struct conn *c, struct mqtt_conn *m);
 
-/* Returns true if the client's window has room for one more message, and not too much output is
- * held back for the disk.  The conn must have a session. */
+/* Returns true if the client may be sent one more message.  The conn must have a session.  The room
+ * in the socket is not checked, but all of these must hold:
+ *
+ *     - The client's Receive Maximum allows another unacknowledged message.
+ *     - The session has fewer flights than mqtt_flights_max().
+ *     - The held output (persist/save.h) is less than 256 KiB, and includes no large payload. */
 bool mqtt_may_send(const struct conn *c, const struct mqtt_conn *m);
 
-/* Returns true if the conn is open, has finished its resend, and mqtt_may_send() is true. */
+/* Returns true if the conn is not closing, has a session, has no flights left to resend, and
+ * mqtt_may_send() is true. */
 bool mqtt_is_ready_for_new(const struct conn *c);
 
-/* Sends a retained message with the RETAIN flag set, using the options of this subscription
- * alone. */
+/* Sends the retained message `e` with the RETAIN flag set, using the QoS and Subscription
+ * Identifier of `subscription` alone.  The caller has checked that the topic matches. */
 void mqtt_send_retained(struct conn *c, struct mqtt_conn *m, const struct entry *e,
                         const struct subscription *subscription);
 
-/* Sends a message of history, if it matches a subscription whose history is being read. */
+/* Sends `e` as a message of history, if subscriptions_match_history() finds a subscription of the
+ * session for it.  Otherwise does nothing. */
 void mqtt_send_history(struct conn *c, struct mqtt_conn *m, const struct entry *e);
 
 /* Sends a $SYS value (sys.h) with QoS 0, if a subscription matches the topic and the user may read
- * it.  The value is not a message of the log. */
+ * it.  `is_retained` sets the RETAIN flag.  The value is not a message of the log. */
 void mqtt_send_sys(struct conn *c, struct str topic, struct str value, bool is_retained);
 
-/* Sends a message of a shared subscription to this member.  `share` is the share's number, which
- * the flight remembers. */
+/* Sends a message of a share to the member whose conn is `c`.  `subscription` is the member's
+ * subscription to the share.  `share` is the share's number, which the flight remembers.  The
+ * caller is not told if the message is dropped. */
 void mqtt_send_shared(struct conn *c, const struct entry *e,
                       const struct subscription *subscription, uint32_t share);
 
 /* Sends a message of a work group, with QoS 1 unless the subscription has QoS 0.  `group` is the
- * group's id, and `attempt` counts the deliveries of the message.
+ * group's id.  `attempt` counts the deliveries of the message; a client of MQTT 5.0 receives it as
+ * the user property "attempt".  The flight is not resent after a reconnect.
  *
  *     OK      the message was sent; with QoS 1, a flight now waits for PUBACK
- *     STALE   the message has expired, or is a will that was published by mistake
- *     LIMIT   the message exceeds the client's Maximum Packet Size */
+ *     STALE   not sent: the message has expired, or is a will that was published by mistake
+ *     LIMIT   not sent: the message exceeds the client's Maximum Packet Size */
 MUST_USE enum err mqtt_send_work(struct conn *c, const struct entry *e,
                                  const struct subscription *subscription, uint64_t group,
                                  uint32_t attempt);
 
-/* Handles PUBACK, PUBREC or PUBCOMP from the client, and continues delivery if that opens the
- * window. */
+/* Handles PUBACK, PUBREC or PUBCOMP from the client.  The conn must have a session.  A PUBREC
+ * without an error is answered with PUBREL, even for an unknown packet id, and its flight stays.
+ * Every other packet ends the flight with its packet id, or is ignored if there is none.  If that
+ * opens the window, the function sends further messages before it returns. */
 void mqtt_on_ack(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p);
 
-/* Prepares the resend for a conn that has just been attached to its session.  Returns the lsn from
- * which the caller must subscribe to the log, or 0 to subscribe after the session's `seen`
- * cursor. */
+/* Prepares the resend; mqtt_deliver() carries it out.  Call this once, when the conn has just been
+ * attached to its session, even if there are no flights.  Returns the lsn from which the caller
+ * must subscribe to the log, or 0 to subscribe after the session's `seen` cursor. */
 uint64_t mqtt_begin_resend(struct mqtt_conn *m);
 
 #endif

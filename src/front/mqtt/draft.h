@@ -9,10 +9,15 @@
 #include "codec/mqtt.h"
 #include "front/front.h"
 
-/* Replaces a call of mqtt_put_publish() on conn_out(), for a packet that need not be held back for
- * the disk.  The topic and properties are copied.  The payload is not: it must lie in `blob`, to
- * which the draft keeps a reference.  Returns false if the conn cannot use a draft now, or `blob`
- * is NULL; the caller must then encode the packet itself. */
+/* Queues a PUBLISH after the conn's earlier output, in place of a call of mqtt_put_publish() on
+ * conn_out().  The topic and properties are copied.  The payload is not: it must lie in `blob`, to
+ * which the draft keeps a reference.  The caller must have checked the client's Maximum Packet
+ * Size.  Do not use this with sent->is_large, or for a packet that may be sent only after the
+ * session is saved, such as one with QoS 2.
+ *
+ * Returns true if the packet is queued and counted in the $SYS statistics.  Returns false, and does
+ * nothing, if `blob` is NULL, if the conn's output is being held (persist/save.h), or if
+ * conn_draft() offers no draft.  The caller must then encode the packet itself. */
 bool mqtt_draft_publish(struct conn *c, const struct mqtt_outgoing *sent, void *blob);
 
 #endif

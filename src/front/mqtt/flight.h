@@ -44,22 +44,26 @@ struct flights {
     uint16_t       id_last;       /* the packet id that flight_add() chose last */
 };
 
-/* Removes all flights and frees the slots.  The table stays usable, and its packet ids continue
- * after id_last. */
+/* Removes all flights and frees the slots, but not the struct itself.  The table stays usable, and
+ * its packet ids continue after id_last. */
 void flights_free(struct flights *f);
 
-/* Adds a flight with a new packet id (MQTT-2.2.1-4), and returns it.  The table must hold fewer
- * than FLIGHTS_MAX flights. */
+/* Adds a flight with a new packet id (MQTT-2.2.1-4), and returns it.  `wants_pubrec` is true for
+ * QoS 2.  Besides the two arguments, the flight has its `id` and `order`; its other fields are
+ * zero, for the caller to set.  A caller that sets is_history must also increment f->history_count.
+ * A CHECK fails if the table already holds FLIGHTS_MAX flights. */
 struct flight *flight_add(struct flights *f, uint64_t lsn, bool wants_pubrec);
 
 /* Like flight_add(), but with a given packet id, as when a session is restored.  The id must not be
- * 0 or in flight already. */
+ * 0 or in flight already; use flight_find() to check.  f->id_last does not change. */
 struct flight *flight_put(struct flights *f, uint16_t id, uint64_t lsn, bool wants_pubrec);
 
 /* Returns the flight with this packet id, or NULL. */
 struct flight *flight_find(const struct flights *f, uint16_t id);
 
-/* Removes a flight from the table. */
+/* Removes a flight, and updates both counts.  `flight` must point into the table, not to a copy
+ * from flights_sorted(), and must not be used afterwards.  The other flights do not move, so a loop
+ * over the slots may call this. */
 void flight_end(struct flights *f, struct flight *flight);
 
 /* Returns an array with copies of all f->count flights, sorted by lsn and then by the order of

@@ -51,19 +51,27 @@ struct mqtt_meta {
     struct str properties;
 };
 
-/* Appends the headers for `meta` to `out`.  Returns LIMIT, and appends nothing, if they would
- * exceed HEADERS_BYTES_MAX.  The meta-* copy of a user property is simply left out if it does not
- * fit. */
+/* Appends the headers for `meta` to `out`, which must have no limit, and returns OK.  Returns
+ * LIMIT, and appends nothing, if the headers would exceed HEADERS_BYTES_MAX (16 KiB).
+ *
+ * meta->will is ignored; see headers_write_will().  The properties Topic Alias and Will Delay
+ * Interval are left out, because they are not part of the message.  The meta-* copy of a user
+ * property is left out if it does not fit, if its name is taken, or if it is not plain text. */
 MUST_USE enum err headers_write(struct buf *out, const struct mqtt_meta *meta);
 
-/* Appends the headers of a will to `out`, and adds the hash of the client id and the will's id to
- * the hidden header.  By these, the client's own broker recognizes the will.  If they might not fit
- * into HEADERS_BYTES_MAX, the headers are appended unchanged. */
+/* Appends a copy of `headers` to `out`, with `client` and `will` added to the hidden header, which
+ * is created if necessary.  `client` is the hash of the client id and `will` is the will's id; by
+ * these, the client's own broker recognizes the will.  `headers` must be what headers_write() wrote
+ * for the will, without a publisher or packet id, and must not point into `out`.  If fewer than 43
+ * bytes are left below HEADERS_BYTES_MAX, the headers are appended unchanged. */
 void headers_write_will(struct buf *out, struct str headers, uint64_t client, uint64_t will);
 
-/* Fills *meta from the headers of a stored message.  meta->properties points into `room`, whose old
- * contents are overwritten.  Invalid headers are ignored, because other programs can store any
- * headers. */
+/* Overwrites *meta with the attributes in the headers of a stored message.  The QoS is 1 unless the
+ * hidden header says otherwise.  Invalid headers are ignored, because other programs can store any
+ * headers.
+ *
+ * `room` is scratch memory: an initialised buffer without a limit, whose old contents may be
+ * overwritten.  meta->properties points into it, and is valid until `room` is next changed. */
 void headers_read(struct str headers, struct buf *room, struct mqtt_meta *meta);
 
 #endif

@@ -371,7 +371,7 @@ struct mqtt_server {
     /* Requests for a page of retained messages so far; gives each request its serial. */
     uint64_t retained_read_count;
 
-    /* Except for counts.sessions, which mqtt_server_counts() takes from the map. */
+    /* counts.sessions is not kept up to date; mqtt_server_counts() takes it from the map. */
     struct mqtt_counts counts;
 
     /* Three buffers and a match as scratch memory, which any call into this folder may
@@ -391,19 +391,22 @@ struct mqtt_server {
     struct mqtt_denials     denials;
 };
 
+/* Returns the MQTT server of the conn's broker. */
 static inline struct mqtt_server *
 mqtt_server_of(const struct conn *c)
 {
     return server_mqtt(conn_server(c));
 }
 
+/* Returns the broker's limits for MQTT, which belong to the server. */
 static inline const struct mqtt_limits *
 mqtt_limits_of(const struct conn *c)
 {
     return &server_facts(conn_server(c))->mqtt;
 }
 
-/* Returns the broker's limit on unacknowledged messages with QoS 1 or 2 to one client. */
+/* Returns the broker's limit on unacknowledged messages with QoS 1 or 2 to one client, which is at
+ * most FLIGHTS_MAX.  The client's own Receive Maximum may be lower. */
 static inline uint32_t
 mqtt_flights_max(const struct conn *c)
 {
@@ -414,29 +417,39 @@ mqtt_flights_max(const struct conn *c)
 /* ---- mqtt.c ---- */
 
 /* Ends the connection because of an error.  If the conn has a session, this logs the reason, sends
- * DISCONNECT (MQTT 5.0 only), and detaches the session so that its will is published.  Always
- * returns PROTO, which the caller passes on to the server to close the conn. */
+ * DISCONNECT (MQTT 5.0 only), and calls mqtt_session_detach() so that the will is published.  The
+ * session may then be freed.  Always returns PROTO.  The function does not close the conn: the
+ * caller passes the result on to the server, or calls conn_finish(). */
 MUST_USE enum err mqtt_fail(struct conn *c, struct mqtt_conn *m, uint8_t reason);
 
 /* Like mqtt_fail(), but logs `why` instead of the name of the reason code. */
 MUST_USE enum err mqtt_fail_with_text(struct conn *c, struct mqtt_conn *m, uint8_t reason,
                                       const char *why);
 
-/* Handles the next bytes of the client's MQTT stream, and buffers those that cannot be handled yet.
- * Any result but OK closes the conn. */
+/* Handles the next bytes of the client's MQTT stream, and copies those that cannot be handled yet
+ * to m->in.  If a packet has to wait, this pauses the conn and still returns OK; resume() continues
+ * with that packet.  On any result but OK, the server closes the conn:
+ *
+ *     PROTO     a packet is malformed, not allowed, or longer than the limit
+ *     REFUSED   the broker refused CONNECT, or the client sent DISCONNECT
+ *     LIMIT     m->in is full, because input kept arriving while the conn was paused */
 MUST_USE enum err mqtt_receive(struct conn *c, struct str s);
 
-/* Called before the conn closes.  If the broker is shutting down, this sends DISCONNECT and
- * detaches the session. */
+/* The finishing() callback of struct front, called before the conn closes.  If the broker is
+ * shutting down and the conn has a session, this sends DISCONNECT (MQTT 5.0 only) and detaches the
+ * session, keeping its will.  Otherwise it does nothing. */
 void mqtt_on_finishing(struct conn *c);
 
 /* ---- web.c: callbacks of struct front for MQTT over WebSocket (MQTT 5.0, section 6) ---- */
 
-/* Unwraps the WebSocket frames in `s`, and passes their payload to mqtt_receive().  Any result but
- * OK closes the conn. */
+/* Unwraps the WebSocket frames in `s`, passes their payload to mqtt_receive(), and answers control
+ * frames.  Returns the error of mqtt_receive() if there is one, and otherwise the result of
+ * websocket_receive().  On any result but OK, the server closes the conn. */
 MUST_USE enum err mqtt_web_receive(struct conn *c, struct str s);
 
-/* Wraps each packet of the conn's output in a frame, just before the output is sent. */
+/* The leaving() callback, called just before the conn's output is sent.  Wraps each packet in
+ * conn_out() in a frame, except for packets that must be held (persist/save.h).  `out` is not
+ * used. */
 void mqtt_web_on_flush(struct conn *c, struct buf *out);
 
 /* Calls mqtt_on_finishing(), frames the remaining output, and ends the WebSocket. */
@@ -448,96 +461,134 @@ void mqtt_web_on_finishing(struct conn *c);
  * the time and the port, and is not fit for secrets. */
 uint64_t mqtt_random(struct mqtt_server *mqtt);
 
-/* Returns the session with this client id, or NULL. */
+/* Returns this broker's session with this client id, or NULL.  The client may be offline, and the
+ * session may be a lent copy.  The pointer is valid until the session ends, which
+ * mqtt_session_detach(), mqtt_session_run_timers() and mqtt_session_forget() can cause. */
 struct mqtt_session *mqtt_session_find(const struct mqtt_server *mqtt, struct str client);
 
-/* Returns the session whose client id has this hash, or NULL. */
+/* Like mqtt_session_find(), but by the hash64() of the client id. */
 struct mqtt_session *mqtt_session_find_by_hash(const struct mqtt_server *mqtt, uint64_t hash);
 
-/* Creates an empty session, which the MQTT server owns, for a client id that has none.  Returns
- * NULL if the limit on sessions is reached. */
+/* Creates an empty session, which the MQTT server owns, with a copy of the client id.  That id must
+ * not have a session yet.  The new session has no conn, and its timer is not set.  Returns NULL if
+ * the broker already has mqtt_limits.clients sessions. */
 struct mqtt_session *mqtt_session_new(struct mqtt_server *mqtt, struct str client);
 
-/* Detaches the conn from its session, if it has one, and starts the timers for the will and for the
- * session's expiry.  If `sends_will` is false, the will is discarded.  A session with an expiry of
- * 0 may be freed before this returns. */
+/* Detaches the conn from its session; does nothing if it has none.  The session remembers the
+ * client's position in the log, and the conn loses its subscriptions at the server and its held
+ * output.  The conn is not closed.
+ *
+ * If `sends_will` is false, the will is discarded.  The function then sets the deadlines of the
+ * will and of the session, and calls mqtt_session_run_timers().  So before it returns, a will
+ * without a delay may be published, and a session with an expiry of 0 may be freed. */
 void mqtt_session_detach(struct conn *c, struct mqtt_conn *m, bool sends_will);
 
 /* For the session of an offline client: publishes the will and ends the session if they are due,
- * and otherwise sets the timer.  Returns false if the session was freed. */
+ * and otherwise sets the timer that calls this function again.  A session that ends publishes its
+ * will first, even if the will's delay is not over.  If the log is too busy for the will, the timer
+ * retries after 20 ms.  Returns false if the session was freed. */
 bool mqtt_session_run_timers(struct mqtt_session *s);
 
-/* Discards the will and the birth, and deletes the saved will and the will's record. */
+/* Frees the will and the birth without publishing them, and schedules the deletion of the saved
+ * will and of the will's record.  The session need not have a will. */
 void mqtt_session_drop_will(struct mqtt_session *s);
 
-/* Publishes the session's will, provided that its user may still publish to the topic, and then
- * discards it.  Returns false if the log is busy: the will stays, and the caller must retry. */
+/* Publishes the session's will, which must not be NULL, calls mqtt_session_drop_will(), and returns
+ * true.  It does not wait for the disk.  If the will's user may no longer publish to the topic, or
+ * the publish fails at once, the will is lost with a warning, and the result is true as well.
+ * Returns false only if the log is busy: the will stays, and the caller must retry. */
 bool mqtt_session_send_will(struct mqtt_session *s);
 
 /* Returns a copy of a will and its strings in one allocation, which the caller frees with
  * mem_free(). */
 struct stored_will *mqtt_will_new(const struct stored_will *of);
 
-/* Frees the session and deletes its saved state, without publishing its will.  The session's
- * records stay, so it ends at this broker only. */
+/* Frees a session that has no conn, and schedules the deletion of its saved state.  The will and
+ * the will's record are discarded, as by mqtt_session_drop_will().  The records of the session and
+ * its subscriptions stay, so it ends at this broker only. */
 void mqtt_session_forget(struct mqtt_session *s);
 
 /* For a connected session with resumes_by_vector: advances `seen` to the client's current position.
  * Clears resumes_by_vector once the client has reached the end of the log and the log contains
- * everything in `seen`, because an lsn then suffices. */
+ * everything in `seen`, because an lsn then suffices.  Does nothing for any other session, or while
+ * the conn still has flights to resend or filters in `resubscribe`. */
 void mqtt_session_update_seen(struct mqtt_session *s);
 
 /* ---- persist/restore.c ---- */
 
-/* Returns when a session that was restored at startup expires.  The result is computed from the
- * wall-clock time at which the client disconnected. */
+/* Returns when a session that was restored at startup expires: expiry_s after left_at, by the wall
+ * clock as it is now.  Returns the current time if that has passed, and MONO_NEVER if the session
+ * never expires. */
 struct mono mqtt_restored_session_end(const struct mqtt_session *s);
 
 /* ---- cluster/takeover.c ---- */
 
-/* Returns the owner's name from a session that another broker has handed over.  The name is empty
- * if that broker did not include it. */
+/* Returns the owner's name from a session that another broker has handed over.  The name points
+ * into h->body, and is empty if that broker did not include it. */
 struct str mqtt_handover_owner(const struct handover *h);
 
-/* Returns true if `r` is the record of a session whose client has been offline for longer than the
- * session's expiry. */
+/* Returns true if `r` is the record of a pinned session (cluster/checkpoint.h), as that of an
+ * offline client is, and was written longer ago than the session's expiry.  Returns false for all
+ * other records, including malformed ones. */
 bool mqtt_record_has_expired(const struct server *s, const struct record *r);
 
 /* ---- connect.c ---- */
 
-/* Handles a CONNECT packet.  Returns OK if the client is connected.  BUSY means that the packet has
- * to wait: the caller leaves it in the input and calls again later.  Any other result closes the
- * conn. */
+/* Handles a CONNECT packet.  The conn must not have a session.  This may close an older connection
+ * of the same client, and publish its will.
+ *
+ *     OK        The conn is attached to its session, and CONNACK is written.
+ *     BUSY      The packet has to wait for the login, for other brokers or for the log.  The
+ *               caller leaves it in the input, and calls again from resume().
+ *     REFUSED   The conn must close.  A CONNACK with the reason is written, unless the reason is
+ *               that CONNACK exceeds the client's Maximum Packet Size. */
 MUST_USE enum err mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p);
 
-/* Counts a refused CONNECT, and writes a CONNACK with this reason.  Writes nothing if `version` is
- * 0, which means unknown. */
+/* Counts a refused CONNECT, and writes a CONNACK with this reason, or with the closest return code
+ * before MQTT 5.0.  Writes nothing if `version` is 0, which means unknown.  The caller closes the
+ * conn. */
 void mqtt_refuse_connect(struct conn *c, uint8_t version, uint8_t reason);
 
 /* ---- publish.c ---- */
 
-/* These two functions query and set whether the client's QoS 2 publish with this packet id awaits
- * its PUBREL. */
+/* Returns true if the client's QoS 2 publish with this packet id awaits its PUBREL. */
 bool mqtt_is_awaiting_pubrel(const struct mqtt_session *s, uint16_t id);
+
+/* Sets whether the packet id awaits its PUBREL, and updates awaiting_pubrel_count.  This changes
+ * memory only; the caller has the session saved. */
 void mqtt_set_awaiting_pubrel(struct mqtt_session *s, uint16_t id, bool on);
 
-/* Returns the reason code if no client at all may publish to the topic, and otherwise 0.  The
- * user's rights are not checked. */
+/* Returns the reason code if no client at all may publish to the topic, and otherwise 0.  The code
+ * is MQTT_TOPIC_INVALID if topic_problem() rejects the topic, and MQTT_NOT_AUTHORIZED below $SYS/
+ * and $hearsay/.  The user's rights are not checked. */
 uint8_t mqtt_topic_refusal(struct str topic);
 
-/* Handles a PUBLISH packet: passes the message to the server, and queues its acknowledgement.  The
- * results are those of mqtt_connect(); a refused message still gives OK. */
+/* Handles a PUBLISH packet: passes the message to the server, and queues its acknowledgement, which
+ * is sent once its own outcome and all earlier ones are known.  The conn must have a session.
+ *
+ *     OK      The packet is handled.  This includes a refused message, and a repeated one with
+ *             QoS 2, which is acknowledged but not stored again.
+ *     BUSY    The server applies back-pressure, or 16384 acknowledgements are queued.  The caller
+ *             leaves the packet in the input, and calls again from resume().
+ *     PROTO   The topic alias is invalid, or a client of MQTT 5.0 has exceeded the broker's
+ *             Receive Maximum.  mqtt_fail() was called, and the conn must close. */
 MUST_USE enum err mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p);
 
-/* Handles a PUBREL packet: frees the packet id, and answers with PUBCOMP. */
+/* Handles a PUBREL packet: frees the packet id, and answers with PUBCOMP.  If the session outlives
+ * its connection, PUBCOMP is held until the session is saved.  An unknown id is answered with
+ * MQTT_PACKET_ID_UNKNOWN.  The conn must have a session. */
 void mqtt_pubrel(struct conn *c, struct mqtt_conn *m, uint16_t id);
 
-/* Called by the server with the outcome of a publish; `ref` is the number of its queued
- * acknowledgement.  Sends all acknowledgements that no longer wait for an earlier one. */
+/* The answer() callback of struct front.  `ref` is the number of the publish's queued
+ * acknowledgement.  Sends all acknowledgements that no longer wait for an earlier one.  Before MQTT
+ * 5.0, an acknowledgement cannot report an error, so a failed publish with QoS 1 or 2 makes the
+ * next resume() close the conn instead. */
 void mqtt_on_publish_outcome(struct conn *c, uint64_t ref, const struct outcome *o);
 
-/* Appends an acknowledgement to the queue, with the number m->ack_next.  Every publish of the conn
- * needs one, even a will or a publish with QoS 0, for which no packet is sent. */
+/* Appends an acknowledgement to the queue, and sends nothing.  It gets the number m->ack_next,
+ * which then rises by one.  So pass m->ack_next as the `ref` of server_publish(), and call this
+ * afterwards.  Every publish of the conn needs an acknowledgement in the queue, even a will or a
+ * publish with QoS 0, for which no packet is sent. */
 void mqtt_queue_ack(struct mqtt_conn *m, struct queued_ack ack);
 
 /* Returns the number of queued acknowledgements. */

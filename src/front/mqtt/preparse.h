@@ -13,24 +13,32 @@
 #include "codec/mqtt.h"
 #include "front/front.h"
 
-/* Returns how many bytes are missing from the incomplete packet in the conn's input buffer.
- * Returns 0 if there is no such packet or its length is not known yet, and also while the conn is
- * paused or has no session. */
+/* Returns how many bytes are missing from the incomplete packet in the conn's input buffer,
+ * mqtt_conn.in.  Returns 0 if the buffer does not begin with an incomplete packet, if the packet's
+ * length is not known yet or exceeds the broker's limit, and also while the conn is paused or has
+ * no session. */
 size_t mqtt_missing_bytes(const struct conn *c);
 
-/* The parser() callbacks of struct front, for plain MQTT and for WebSocket.  They tell the thread
- * how to parse its next read, and how many bytes to skip first.  They return an empty parser if the
- * start of the next packet or frame is not known. */
+/* The parser() callback of struct front for plain MQTT.  It tells the thread how to parse its next
+ * read, and how many bytes to skip first.  The thread parses up to 1024 packets of a read.  Returns
+ * a zeroed parser, with which the thread only reads, if the conn has no session or the start of the
+ * next packet is not known. */
 struct parser mqtt_parser(const struct conn *c);
+
+/* Like mqtt_parser(), but for MQTT over WebSocket.  The thread skips to the start of the next
+ * frame, unwraps the frames, and parses the packets in them. */
 struct parser mqtt_web_parser(const struct conn *c);
 
-/* Looks for WebSocket frames at the start of `in` that the thread has already unwrapped.  Returns
- * their length in `in` and sets *payload to their contents, or returns 0 if there are none.  `in`
- * must begin at the start of a WebSocket message. */
+/* Looks for WebSocket frames at the start of `in` that the thread has already unwrapped.  `in` must
+ * begin at the start of a WebSocket message.  Returns the frames' length in `in` and sets *payload
+ * to their contents, which are valid while the loop handles this read.  Returns 0, and leaves
+ * *payload unchanged, if there are none.  The same frames are returned only once. */
 size_t mqtt_parsed_frames(const struct conn *c, struct str in, struct str *payload);
 
-/* Looks for a pre-parsed packet at the start of `in`.  If this returns true, *p and *used are as
- * mqtt_get() would set them.  Otherwise the caller must call mqtt_get(). */
+/* Looks for a pre-parsed packet at the start of `in`.  A packet is found by its address, so not in
+ * a copy of the bytes, and only once.  If this returns true, *p and *used are as mqtt_get() sets
+ * them with OK.  Otherwise both are unspecified, and the caller must call mqtt_get(), which also
+ * reports any error. */
 bool mqtt_parsed_get(const struct conn *c, struct str in, struct mqtt_packet *p, size_t *used);
 
 #endif

@@ -57,34 +57,41 @@ struct subscriptions {
     uint32_t history_sent_count;
 };
 
-/* Frees all subscriptions, and leaves an empty table. */
+/* Frees all subscriptions, and leaves an empty table that can be used again. */
 void subscriptions_free(struct subscriptions *table);
 
 /* Returns the subscription with exactly this filter, or NULL. */
 struct subscription *subscriptions_find(const struct subscriptions *table, struct str filter);
 
-/* Adds a subscription with a copy of the filter, which must not be in the table yet.  The caller
- * sets the options and the lsn.  The result stays valid until the subscription is removed. */
+/* Adds a subscription with a copy of the filter, and returns it.  The filter must be valid, and
+ * must not be in the table yet.  The options and the lsn are zero, for the caller to set.  The
+ * table owns the subscription, whose address stays valid until it is removed.  Adding and removing
+ * may reorder table->at. */
 struct subscription *subscriptions_add(struct subscriptions *table, struct str filter);
 
 /* Removes and frees the subscription with this filter.  Returns false if there is none. */
 bool subscriptions_remove(struct subscriptions *table, struct str filter);
 
-/* Sets subscription->retained_upto, and updates the table's count. */
+/* Sets subscription->retained_upto to `upto`, and updates table->retained_count.  Pass 0 once no
+ * retained messages are pending.  The field must not be changed in any other way. */
 void subscriptions_set_retained(struct subscriptions *table, struct subscription *subscription,
                                 uint64_t upto);
 
-/* Sets subscription->history to a copy of `history`, or to NULL if that is empty.  Clears both
- * history flags, and updates the table's counts. */
+/* Sets subscription->history to a copy of `history`, or to NULL if that is empty.  The old text is
+ * freed first, so `history` must not point into it.  Clears is_reading_history and is_history_sent,
+ * and updates the table's counts. */
 void subscriptions_set_history(struct subscriptions *table, struct subscription *subscription,
                                struct str history);
 
-/* Marks a subscription's pending history as sent.  Its start is kept, because another broker needs
- * it if the client moves before it has acknowledged everything. */
+/* Sets is_history_sent, clears is_reading_history, and updates the table's counts.  The
+ * subscription must have history that is not marked as sent yet.  subscription->history is kept,
+ * because another broker needs it if the client moves before it has acknowledged everything. */
 void subscriptions_mark_history_sent(struct subscriptions *table,
                                      struct subscription  *subscription);
 
-/* Returns a subscription with pending retained messages, or NULL if there is none. */
+/* Returns a subscription with pending retained messages, or NULL if there is none.  While the table
+ * does not change, each call returns the same subscription.  To move on to the next one, call
+ * subscriptions_set_retained() with 0. */
 struct subscription *subscriptions_next_retained(struct subscriptions *table);
 
 /* The combined options of all subscriptions that match one message.  Zero the struct before its
@@ -97,18 +104,21 @@ struct mqtt_match {
     uint32_t id_count, id_cap, *id; /* the Subscription Identifiers */
 };
 
-/* Sets *match to the options of one subscription, or to "no match" if `subscription` is NULL. */
+/* Overwrites *match with the options of one subscription, without looking at its filter, lsn or No
+ * Local.  If `subscription` is NULL, match->is_matched is false. */
 void subscription_match_one(const struct subscription *subscription, struct mqtt_match *match);
 
-/* Sets *match from the subscriptions that match a message.  A subscription counts only if the
- * message's `lsn` is at or after its own; pass 0 for a message that is not stored, to skip that
- * check.  `is_own` says that this client published the message, which excludes subscriptions with
- * No Local (MQTT-3.8.3-3). */
+/* Overwrites *match with the combined options of the subscriptions that match a message to `topic`.
+ * If none does, match->is_matched is false, and the QoS and id_count are 0.
+ *
+ * A subscription counts only if the message's `lsn` is at or after its own; pass 0 for a message
+ * that is not stored, to skip that check.  `is_own` says that this client published the message,
+ * which excludes subscriptions with No Local (MQTT-3.8.3-3). */
 void subscriptions_match(const struct subscriptions *table, struct str topic, uint64_t lsn,
                          bool is_own, struct mqtt_match *match);
 
-/* Like subscriptions_match(), but for a message of history.  A subscription counts only if its
- * history is being read and `lsn` is before its own. */
+/* Like subscriptions_match(), but for a message of history.  A subscription counts only if it has
+ * is_reading_history and the message's `lsn` is before its own.  An `lsn` of 0 matches nothing. */
 void subscriptions_match_history(const struct subscriptions *table, struct str topic, uint64_t lsn,
                                  bool is_own, struct mqtt_match *match);
 
