@@ -1,7 +1,7 @@
 /* marker.h - a small file whose existence records a fact, and that survives a power cut.
  *
  * A marker lives beside a database so that the fact outlasts damage to that database.  It may hold
- * a few bytes of text, but a reader must cope with any text: a full disk or a power cut can leave
+ * a few bytes of text, but the caller must cope with any text: a full disk or a power cut can leave
  * the marker empty.  Writing and removing wait for the disk, so they are for rare events only. */
 #ifndef IO_MARKER_H
 #define IO_MARKER_H
@@ -11,15 +11,17 @@
 
 /* Returns whether the marker `name` exists in the folder `dir`.  The result is false only if the
  * marker is known to be absent; a marker that cannot be read counts as present.  Unless `text` is
- * NULL, the function appends the marker's text to it, up to the buffer's limit. */
+ * NULL, the function appends the marker's text to it.  If reading fails, or the text exceeds the
+ * buffer's limit, the function appends only a part or nothing, and still returns true. */
 bool marker_read(const char *dir, const char *name, struct buf *text);
 
-/* Creates the marker or overwrites its text, and syncs the file and the folder.  Returns IO with
- * errno set on failure; the marker may then exist without its text. */
+/* Creates the marker `name` in the existing folder `dir`, or overwrites its text, and syncs the
+ * file and the folder.  `text` may be empty.  Returns OK, or IO with errno set; after IO, the
+ * marker may exist with a part of its text or none. */
 MUST_USE enum err marker_write(const char *dir, const char *name, struct str text);
 
 /* Removes the marker and syncs the folder.  Returns OK, also if there was no marker, or IO with
- * errno set. */
+ * errno set.  After IO, the marker may still exist, or reappear after a power cut. */
 MUST_USE enum err marker_remove(const char *dir, const char *name);
 
 #endif

@@ -8,17 +8,19 @@
 #include <stdint.h>
 
 enum notice {
-    NOTICE_OPENING,   /* opening the files may take long; extends the start's timeout */
+    NOTICE_OPENING,   /* opening the files may take long; allows the start another 24 hours */
     NOTICE_READY,     /* the start, or a reload, is complete */
     NOTICE_RELOADING, /* the process is reloading its options */
-    NOTICE_STOPPING,
-    NOTICE_ALIVE, /* heartbeat; see notify_watchdog_ms() */
+    NOTICE_STOPPING,  /* the process has begun to shut down */
+    NOTICE_ALIVE,     /* heartbeat; see notify_watchdog_ms() */
 };
 
-/* Sends the notice without blocking.  If that fails, it logs a warning. */
+/* Sends the notice to systemd without blocking.  If sending fails, the function logs a warning and
+ * does not retry. */
 void notify_supervisor(enum notice what);
-/* Returns the watchdog's timeout: systemd ends the process if it sends no NOTICE_ALIVE for that
- * long.  Returns 0 if no watchdog is set for this process. */
+/* Returns the watchdog's timeout, from $WATCHDOG_USEC: systemd ends the process if it sends no
+ * NOTICE_ALIVE for that long.  The caller has to send those notices, at shorter intervals.  Returns
+ * 0 if the variable is missing or invalid, or if $WATCHDOG_PID names another process. */
 uint64_t notify_watchdog_ms(void);
 
 #endif

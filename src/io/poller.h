@@ -11,8 +11,9 @@
  * reported socket again, and a single call would later check thousands of sockets that have been
  * read meanwhile.  A caller that may have left bytes unread must therefore call poller_rearm().
  *
- * A loop has two pollers: one for new connections, and one for connections that have already sent
- * data.  Established clients therefore never wait behind thousands that connect at once. */
+ * A loop has two pollers: one for new connections, and one to which they move at their second
+ * read.  Established clients therefore never wait behind thousands that connect at once.  All
+ * functions run on the loop's thread. */
 #ifndef IO_POLLER_H
 #define IO_POLLER_H
 
@@ -23,7 +24,7 @@
 #include <sys/epoll.h>
 #include <uv.h>
 
-enum { POLLED_MAX = 64 };
+enum { POLLED_MAX = 64 }; /* events fetched from the kernel in one call */
 
 struct loop;
 struct sock;
@@ -38,24 +39,33 @@ struct poller {
     int                next, count;
 };
 
-/* Starts the poller on the loop.  From then on it calls sock_on_ready() for each ready socket. */
+/* Starts the poller on the loop.  *p must be zeroed, and must not move until poller_close().  From
+ * then on, the running loop calls sock_on_ready() for each ready socket, for about `budget_us` of
+ * processor time in each turn.  A CHECK fails if the kernel cannot create the epoll instance. */
 void poller_open(struct poller *p, struct loop *l, uint32_t budget_us);
-/* Closes the epoll descriptor.  Call it after libuv has closed the handle `poll`. */
+/* Closes the epoll descriptor, but none of the sockets.  Call it after libuv has closed the handle
+ * p->poll. */
 void poller_close(struct poller *p);
 /* Renews the budget.  Call it at the start of each turn. */
 void poller_begin_turn(struct poller *p);
-/* Changes the events for which the socket is watched from `was` to `events`.  Each is EPOLLIN,
- * EPOLLOUT, both, or 0 for "not watched".  Returns false if the kernel refuses, for example because
+/* Changes the events for which the socket `fd` is watched from `was` to `events`, which must
+ * differ.  Each is EPOLLIN, EPOLLOUT, both, or 0 for "not watched".  The poller keeps the pointer
+ * `s`, and passes it to sock_on_ready().  Events that were already fetched are still reported; see
+ * poller_forget().  Returns false, and changes nothing, if the kernel refuses, for example because
  * it cannot watch any more sockets. */
 bool poller_watch(struct poller *p, int fd, struct sock *s, uint32_t was, uint32_t events);
-/* Makes the kernel report a watched socket again, after the other ready sockets, if it still has
- * unread bytes.  `events` are the events for which it is watched. */
+/* Makes the kernel report the socket again, after the other ready sockets, if it still has unread
+ * bytes.  The socket must be watched, and `s` and `events` must be those of its last
+ * poller_watch(). */
 void poller_rearm(struct poller *p, int fd, struct sock *s, uint32_t events);
-/* Returns true if events were fetched from the kernel and are not handled yet. */
+/* Returns true if events were fetched from the kernel and are not handled yet.  libuv may not wake
+ * up for them, so the caller has to start another turn and call poller_handle_events(). */
 bool poller_has_more(const struct poller *p);
-/* Handles those events until none is left or the turn's budget is spent. */
+/* Calls sock_on_ready() for the events that are fetched but not handled, until none is left or the
+ * turn's budget is spent.  It fetches no new events.  The socks' callbacks run inside this call. */
 void poller_handle_events(struct poller *p);
-/* Discards the unhandled events of a sock.  Call it before the sock is closed. */
+/* Discards the fetched, unhandled events of a sock, but does not stop watching its socket.  Call it
+ * before the sock is freed, on both pollers of the loop. */
 void poller_forget(struct poller *p, const struct sock *s);
 
 #endif

@@ -9,14 +9,19 @@
  *   out       the bytes that were written last, through sock_out()
  *   bulk      large frames between brokers, which all other output may overtake
  *
- * A sock with new output is "dirty": the loop sends that output at the end of the turn.  All
- * functions here run on the loop's thread. */
+ * A sock with new output is "dirty": the loop sends that output at the end of the turn, or in a
+ * later turn if its budget is spent (turns.h).  All functions here run on the loop's thread.  Names
+ * such as closed(), ended() and leaving() are the callbacks in struct sock_events.
+ *
+ * No function here frees the sock.  While a task is in progress, do not call the sock_send_*()
+ * functions; sock_pump() is safe, because it defers its work until the task returns. */
 #ifndef IO_SOCK_PRIVATE_H
 #define IO_SOCK_PRIVATE_H
 
 #include "io/loop_private.h"
 #include "io/sock.h"
 
+/* sock.h describes the states and their order. */
 enum sock_state {
     SOCK_DIALLING,
     SOCK_OPEN,
@@ -52,12 +57,18 @@ struct sock {
     size_t          flight_bulk;   /* bytes of bulk frames in `flight` */
     size_t          counted;       /* this sock's part of loop.unsent */
     enum sock_state state;
-    enum err        why;
-    bool            writing, waited, ended, paused, has_spoken, is_hastened;
-    bool            is_crowded; /* links: bulk waits until the kernel has sent more */
-    int             room;       /* links: limit of unsent bytes in the kernel; otherwise 0 */
-    struct mono     crowded_at;
-    uint32_t        flush_ms;
+    enum err        why; /* DOOMED: the argument for closed() */
+    /* writing      sending is suspended until the socket is writable
+     * waited       drained() is due when all output has been sent
+     * ended        the end of the input has been read
+     * paused       sock_pause() has stopped the reading
+     * has_spoken   a new connection has had its first read
+     * is_hastened  the node `dirty` is in loop.hastened */
+    bool        writing, waited, ended, paused, has_spoken, is_hastened;
+    bool        is_crowded; /* links: bulk waits until the kernel has sent more */
+    int         room;       /* links: limit of unsent bytes in the kernel; otherwise 0 */
+    struct mono crowded_at;
+    uint32_t    flush_ms; /* FLUSHING, LINGERING: interval between checks of `left` */
     /* FLUSHING, LINGERING: bytes that the other side has yet to acknowledge. */
     size_t left;
     /* Bytes of the next write that sock_send_ahead() has already sent. */
@@ -66,8 +77,8 @@ struct sock {
     /* sock_liveness.c */
     uint8_t     check_count; /* checks since reading stopped; doubted() is called at 0 */
     bool        is_hung_up;  /* the poller has reported a FIN; unread bytes may precede it */
-    bool        is_probed;
-    uint16_t    probe_ms; /* interval between checks; 0: the probe is not sent yet */
+    bool        is_probed;   /* sock_probe() is waiting for an answer */
+    uint16_t    probe_ms;    /* interval between checks; 0: the probe is not sent yet */
     struct mono probed_at;
 
     /* sock_task.c */
@@ -83,93 +94,131 @@ struct sock {
 /* Stops all input and output.  At the end of a turn, once no task is in progress, the loop calls
  * closed(why) and frees the sock.  Further calls do nothing. */
 void sock_doom(struct sock *s, enum err why);
-/* Schedules sock_pump() for the end of the turn. */
+/* Schedules sock_pump() for the end of the turn.  Does nothing if the sock is already dirty, or is
+ * doomed. */
 void sock_mark_dirty(struct sock *s);
-/* Sends pending output until none is left, the socket is full, or a connection thread takes
- * over. */
+/* Sends pending output until none is left, the socket is full, or a connection thread takes over.
+ * Sends nothing unless the sock is open or flushing; output also waits for a task in progress and
+ * for the TLS handshake.  When nothing is left, a flushing sock goes on to close.  leaving(),
+ * bulk_sent() and drained() may run inside the call, and the sock may be doomed afterwards. */
 void sock_pump(struct sock *s);
-/* If `b` is empty and has a large allocation, moves the allocation to the loop's pool of buffers
- * for the next writer, or frees it. */
+/* If `b` is empty and has more than 16 KiB allocated, moves the allocation to the loop's pool of
+ * buffers for the next writer, or frees it.  `b` remains usable, and must have no limit. */
 void sock_recycle_buf(struct loop *l, struct buf *b);
-/* Handles the end of the input: calls ended(), or dooms a lingering sock. */
+/* Handles the end of the input.  Dooms a lingering sock with OK; for any other sock, starts the
+ * liveness checks and calls ended(). */
 void sock_on_end(struct sock *s);
-/* Sends as much of `flight` as the socket accepts.  If the connection is broken, dooms the sock and
- * returns false. */
+/* Sends as much of `flight` as the socket accepts, and returns true.  If bytes remain, the caller
+ * has to wait for the socket with sock_begin_flight().  If the connection is broken, dooms the sock
+ * and returns false. */
 bool sock_send_flight(struct sock *s);
-/* Suspends sending until the poller reports that the socket is writable again. */
+/* Suspends sending until the poller reports that the socket is writable again.  `flight` may be
+ * empty. */
 void sock_begin_flight(struct sock *s);
 
 /* Finalises `out` just before it is sent or queued: calls leaving(), which may rewrite the bytes,
  * and removes the bytes that sock_send_ahead() has already sent. */
 void sock_settle_out(struct sock *s);
-/* Sends `bytes`, encrypted if the sock uses TLS, and sets *taken to the number consumed.  If the
+/* Sends `bytes` ahead of all queues, sets *taken to the number consumed, which may be 0, and
+ * returns true.  `flight` must be empty.  The caller keeps the rest of `bytes`, and calls
+ * sock_begin_flight() if it has to wait.  With TLS, this is sock_send_encrypted().  If the
  * connection is broken, dooms the sock and returns false. */
 bool sock_send_bytes(struct sock *s, struct str bytes, size_t *taken);
-/* Like sock_send_bytes() for the content of `b`.  Without TLS, the unsent rest moves to `flight`;
- * with TLS, the part that is not encrypted yet stays in `b`. */
+/* Like sock_send_bytes(), but removes the consumed bytes from `b`, and calls sock_begin_flight()
+ * itself if the socket is full.  Without TLS, the unsent rest moves to `flight`; with TLS, the part
+ * that is not encrypted yet stays in `b`. */
 void sock_send_buf(struct sock *s, struct buf *b);
 
-/* Resumes sending after the poller has reported that the socket is writable. */
+/* Resumes sending after the poller has reported that the socket is writable.  Sends the rest of
+ * `flight` and, if the socket takes all of it, calls sock_pump(). */
 void sock_on_writable(struct sock *s);
 
 /* ---- sock_read.c ---- */
-/* Makes the poller watch for `events`: EPOLLIN, EPOLLOUT, both or 0.  Dooms the sock on failure. */
+/* Makes the poller watch for exactly `events`: EPOLLIN, EPOLLOUT, both or 0.  Dooms the sock with
+ * IO if the kernel refuses. */
 void sock_watch(struct sock *s, uint32_t events);
-/* Starts watching for input, unless the sock is paused, flushing or doomed, or has reached the end
- * of its input. */
+/* Starts watching for input if the sock is open or lingering, unless it is paused, still holds a
+ * read in `unread`, or has reached the end of its input.  It reads nothing itself. */
 void sock_read_start(struct sock *s);
-/* Updates the poller after `events` were handled.  `is_full` says that the read filled its buffer,
- * so that more bytes may be waiting. */
+/* Updates the poller after the epoll `events` were handled: stops watching for events that are no
+ * longer wanted, or has the socket reported again if input may be left.  `is_full` says that the
+ * read filled its buffer.  At its second read, a new connection moves to the loop's main poller. */
 void sock_after_read(struct sock *s, uint32_t events, bool is_full);
 
 /* ---- sock_liveness.c ---- */
-/* Schedules a check of whether the other side still exists, for a sock that is not being read. */
+/* Schedules sock_check_liveness() in one second, for an open sock that is not being read.  Does
+ * nothing if the sock's timer is already running. */
 void sock_schedule_liveness_check(struct sock *s);
-/* Performs that check.  The timer of an open sock calls it. */
+/* Checks whether the other side still exists, and dooms the sock with IO if the socket reports an
+ * error or a hang-up.  Otherwise it continues a sock_probe() if there is one.  Or else, while the
+ * sock is paused or its input has ended, it schedules the next check, and calls doubted() at the
+ * first check and every seventh after that.  The timer of an open sock calls this function. */
 void sock_check_liveness(struct sock *s);
 
 /* ---- sock_shared.c ---- */
 /* Moves the sock's draft parcel, if it has one, into the outbox.  The draft then gets no more
  * entries. */
 void sock_end_draft(struct sock *s);
-/* Returns the sock's outbox, creating it if necessary.  First moves the draft into it, and then the
- * bytes of `out`, unless a source has to be sent before those. */
+/* Returns the sock's outbox, creating it if necessary; the sock owns it.  First moves the draft
+ * into it, and then the bytes of `out`, unless a source has to be sent before those.  Moving `out`
+ * calls leaving(). */
 struct outbox *sock_fill_outbox(struct sock *s);
-/* Fills the outbox and sends it on the loop's thread. */
+/* Calls sock_fill_outbox(), sends the outbox on the loop's thread, and passes the result to
+ * sock_on_outbox_sent().  `flight` must be empty, and a TLS handshake must be complete. */
 void sock_send_outbox(struct sock *s);
-/* Handles the result `e` of outbox_send(), and frees the outbox if it is empty. */
+/* Handles the result `e` of outbox_send() for s->outbox, which must not be NULL.  After MORE, it
+ * waits for the socket to become writable; after an error, it dooms the sock.  If the outbox is
+ * empty, it frees it and sets s->outbox to NULL. */
 void sock_on_outbox_sent(struct sock *s, enum err e);
 
 /* ---- sock_task.c ---- */
-/* These three offer a job to a connection thread.  They return true if the thread has taken the
- * job, and false if the caller has to do it.  `first` holds the bytes of the handshake that were
- * already read. */
+/* The three sock_offload_*() functions offer a job to a connection thread; no task may be in
+ * progress.  They return true if the job has become s->task, whose result the loop handles when the
+ * task returns.  They return false if the caller has to do the job: for example, if threads are not
+ * in use or are overloaded, if the sock is not open, is waiting to write or is a link between
+ * brokers, or for the first few reads and sends of up to 2 KiB in a turn. */
+
+/* Offers one read.  `events` are the epoll events that the poller reported. */
 bool sock_offload_read(struct sock *s, uint32_t events);
+/* Offers the start of the TLS handshake.  `first` holds the bytes that were already read, and is
+ * copied. */
 bool sock_offload_handshake(struct sock *s, struct str first);
+/* Offers to send the outbox.  If a thread takes the job, the function calls sock_fill_outbox() and
+ * moves the outbox to the task. */
 bool sock_offload_send(struct sock *s);
 /* Blocks until the task in progress, if any, is done with the TLS state.  Call it before using that
  * state outside of a read or a send. */
 void sock_wait_for_tls(const struct sock *s);
 
 /* ---- sock_source.c ---- */
-/* Sends the bytes before the first source, or else that source's next pieces. */
+/* Sends the bytes before the first source, or else about 256 KiB at most of that source's next
+ * pieces.  Drops the source when it has ended.  The sock must have a source, and `flight` must be
+ * empty. */
 void sock_send_source(struct sock *s);
+/* Discards all sources, and the bytes that were queued before each, and calls each source's drop().
+ * The loop calls it just before closed(). */
 void sock_drop_sources(struct sock *s);
 /* Returns an estimate of the bytes that the sources have yet to produce. */
 size_t sock_sources_left(const struct sock *s);
 
 /* ---- sock_tls.c ---- */
-/* Decrypts received bytes, passes the plaintext to bytes(), and sends TLS's own replies. */
+/* Decrypts received bytes, sends TLS's own replies, and passes the plaintext to bytes() if there is
+ * any and the sock is open.  `bytes` may be empty, to start the handshake of a dialled sock.  Calls
+ * sock_on_end() after the other side's closing alert, and sock_refuse_tls() after an error. */
 void sock_receive_tls(struct sock *s, struct str bytes);
-/* Sends the records that TLS itself has put into `flight`, such as those of the handshake. */
+/* Sends the records that TLS itself has put into `flight`, such as those of the handshake.  If the
+ * socket is full, they are sent when it becomes writable. */
 void sock_send_tls_output(struct sock *s);
-/* Logs the problem and closes the sock, after tls_receive() has returned PROTO. */
+/* Call it after tls_receive() has returned PROTO.  Logs the problem, at a limited rate, and closes
+ * the sock with sock_finish(), so that TLS's alert is still sent. */
 void sock_refuse_tls(struct sock *s);
-/* Encrypts up to 64 KiB of `bytes`, sets *taken to that amount, and sends the ciphertext.  The part
- * that the socket does not accept stays in `flight`.  If the connection is broken, dooms the sock
- * and returns false. */
+/* Encrypts up to 64 KiB of `bytes`, sets *taken to that amount, sends the ciphertext and returns
+ * true.  The handshake must be complete.  The part that the socket does not accept stays in
+ * `flight`, and the caller then calls sock_begin_flight().  If the connection is broken, dooms the
+ * sock and returns false. */
 bool sock_send_encrypted(struct sock *s, struct str bytes, size_t *taken);
-/* Sends TLS's close_notify alert. */
+/* Sends TLS's close_notify alert and sets `tls_ended`; the socket stays open.  Call it once, after
+ * all other output of a flushing sock. */
 void sock_end_tls(struct sock *s);
 
 #endif

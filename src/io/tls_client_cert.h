@@ -16,14 +16,21 @@
 #include <openssl/ssl.h>
 
 /* Makes the handshakes of `ctx` obey the revocation lists, and ignore tickets whose verification
- * has expired.  `ctx` takes ownership of `lists`, because connections may use it after its tls_keys
- * are freed. */
+ * has expired, so that those clients do a full handshake.  Call it once, before `ctx` has
+ * connections.  The caller still has to load the authorities into `ctx` and make it ask for
+ * certificates.  `ctx` takes ownership of `lists`, which is not NULL even if there are no lists,
+ * because connections may use `ctx` after its struct tls_keys (tls.h) is freed. */
 void tls_client_cert_enforce(SSL_CTX *ctx, struct tls_crls *lists);
 
 /* Returns the time, in seconds since 1970, until which the authorities and revocation lists of
- * `ctx` accept the client's certificate, or 0 if they refuse it.  The client must have presented a
- * certificate.  Unless the connection started with this very `ctx`, the function verifies
- * signatures, which takes about 0.2 ms. */
+ * `ctx` accept the client's certificate.  That is when the first certificate of the chain expires,
+ * or the first list of its authorities becomes outdated.  The handshake of `ssl` must be complete,
+ * and the client must have presented a certificate.
+ *
+ * If the connection started with this very `ctx`, the result is the one that the handshake stored,
+ * and may lie in the past.  With another `ctx`, as after a reload, the function verifies the chain
+ * again, which takes about 0.2 ms.  It then returns 0 if the chain is refused, or if
+ * tls_client_cert_enforce() was not called for `ctx`. */
 int64_t tls_client_cert_until_s(SSL *ssl, SSL_CTX *ctx);
 
 #endif

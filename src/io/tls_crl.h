@@ -18,21 +18,30 @@
 
 struct tls_crls;
 
-/* Loads the lists in files->client_ca and files->crl, including outdated ones, into a new *out.
- * Returns INVALID, with advice in `problem`, if a file is damaged, if files->crl holds no list, if
- * there are more than 256 lists, or if a list is indirect or not signed by an authority in
- * client_ca. */
+/* Loads the lists in files->client_ca and files->crl, including outdated ones.  files->client_ca
+ * must name a file; files->crl may be "".  Returns OK and sets *out, even if there are no lists;
+ * the caller frees it with tls_crls_free().
+ *
+ * Returns INVALID, leaves *out unchanged and appends advice to `problem` if a file is unreadable or
+ * damaged, if the file files->crl holds no list, or if there are more than 256 lists.  It does the
+ * same if a list is not signed by an authority in client_ca, or is indirect, which means that it
+ * speaks for other authorities. */
 MUST_USE enum err tls_crls_load(struct tls_crls **out, const struct tls_files *files,
                                 struct buf *problem);
-void              tls_crls_free(struct tls_crls *lists); /* accepts NULL */
+/* Frees the lists, which no thread may still be using.  Accepts NULL. */
+void tls_crls_free(struct tls_crls *lists);
 
-/* Checks `cert` against all lists of `issuer`.  Returns X509_V_OK, X509_V_ERR_CERT_REVOKED, or
- * X509_V_ERR_CRL_HAS_EXPIRED if a list is outdated at `now_s`.  Lowers *until_s to the time at
- * which the first of those lists becomes outdated.  Times are in seconds since 1970. */
+/* Checks `cert` against all lists of `issuer`, the authority that signed it.  Returns
+ * X509_V_ERR_CERT_REVOKED if a list names the certificate, or else X509_V_ERR_CRL_HAS_EXPIRED if a
+ * list is outdated at `now_s`, or else X509_V_OK, also if the issuer has no list.
+ *
+ * The caller initialises *until_s, for example to INT64_MAX.  The function lowers it to the
+ * earliest time at which one of the issuer's lists becomes outdated; use it only after X509_V_OK.
+ * Times are in seconds since 1970. */
 int tls_crls_check(const struct tls_crls *lists, X509 *cert, const X509 *issuer, int64_t now_s,
                    int64_t *until_s);
-/* Returns the period of the list that becomes outdated first.  end_s is INT64_MAX if there is no
- * such list, or if `lists` is NULL. */
+/* Returns the period of validity of the list that becomes outdated first, which may already have
+ * ended.  The result's end_s is INT64_MAX if `lists` is NULL or empty, or if no list has an end. */
 struct tls_crl_period tls_crls_first_period(const struct tls_crls *lists);
 
 /* Converts a time to seconds since 1970.  Returns INT64_MAX for NULL or for an invalid time. */

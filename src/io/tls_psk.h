@@ -23,26 +23,36 @@
 
 enum { TLS_SECRETS_MAX = 2, TLS_SECRET_BYTES = 32, TLS_SECRET_DIGITS = 2 * TLS_SECRET_BYTES };
 
+/* One cluster key. */
 struct tls_secret {
     uint8_t bytes[TLS_SECRET_BYTES];
-    uint8_t name[TLS_SECRET_DIGITS]; /* the key's identity, which is sent unencrypted */
+    uint8_t name[TLS_SECRET_DIGITS]; /* identity: a hash in hex, sent unencrypted; no NUL */
 };
 struct tls_secrets {
     struct tls_secret at[TLS_SECRETS_MAX]; /* a dialling broker offers the first */
     uint32_t          count;
 };
 
-/* Loads a file with one or two keys, one on each line, as `hearsay key` prints them.  If the file
- * cannot be used, returns INVALID with advice in `problem`. */
+/* Overwrites *s with the one or two keys in `file`, and returns OK.  Each key is a line of 64 hex
+ * digits, as `hearsay key` prints it; empty lines and lines that begin with '#' are skipped.
+ * Returns INVALID and appends advice to `problem` if the file is unreadable, has 4096 bytes or
+ * more, has any other line, or has no key or more than two.  *s is then undefined.  The caller
+ * should wipe *s after use. */
 MUST_USE enum err tls_secrets_load(struct tls_secrets *s, const char *file, struct buf *problem);
 
-/* These two set up `ctx` to accept links, or to dial them, with the keys.  They copy `s`. */
+/* Makes the server context `ctx` accept links that offer any of the keys, which it copies.  Call it
+ * once, before `ctx` has connections.  A handshake without a known key is not refused here, so
+ * check tls_psk_is_proven() before trusting a link. */
 void tls_psk_accept(SSL_CTX *ctx, const struct tls_secrets *s);
+/* Makes the client context `ctx` offer the first key, which it copies.  Call it once, before `ctx`
+ * has connections.  `ctx` must trust no authority, and so serves only for links. */
 void tls_psk_dial(SSL_CTX *ctx, const struct tls_secrets *s);
 /* Returns true if the handshake is complete and the other side has proved that it has one of the
- * keys. */
+ * keys.  It works on both sides of a link. */
 bool tls_psk_is_proven(const SSL *ssl);
-/* Returns true if the dialling side offered a cluster key that this broker does not have. */
+/* On the accepting side, returns true if the dialling side offered a cluster key that this broker
+ * does not have.  It also works after a failed handshake.  Returns false if no cluster key was
+ * offered, or if tls_psk_accept() was not called for the connection's context. */
 bool tls_psk_is_unknown(const SSL *ssl);
 
 #endif

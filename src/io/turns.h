@@ -10,7 +10,8 @@
  *         do_one_piece();
  *
  * The budgets are separate, so no kind of work starves another.  They count the processor time of
- * the loop's thread; time that other programs take does not count. */
+ * the loop's thread; time that other programs take does not count.  Call all functions on that
+ * thread. */
 #ifndef IO_TURNS_H
 #define IO_TURNS_H
 
@@ -20,11 +21,11 @@
 
 enum {
     TURN_LIMIT_US = 5000, /* the goal: no turn takes longer */
-    TURN_LONG_US  = 2000,
+    TURN_LONG_US  = 2000, /* see turns_is_long() */
 };
 
 struct turn_times {
-    struct durations length;
+    struct durations length; /* histogram of the lengths of all turns */
     uint64_t         longest_us;
     uint64_t         woke_us; /* monotonic time of the turn's first event; 0: none yet */
     /* private */
@@ -33,12 +34,15 @@ struct turn_times {
     uint32_t shorts;   /* number of those turns */
 };
 
-/* Starts measuring.  Call it on the loop's thread before the first turn. */
+/* Starts measuring.  Call it before the first turn, with a zeroed *t, and again whenever the loop
+ * is restarted; it keeps `length` and `longest_us`. */
 void turns_begin(struct turn_times *t);
 /* Marks the moment at which the loop stops waiting and starts to work.  Only the first call in a
  * turn has an effect. */
 void turns_wake(struct turn_times *t);
-/* Ends a turn, adds its length to `length` and `longest_us`, and begins the next turn. */
+/* Ends a turn, adds its length to `length` and `longest_us`, and begins the next turn.  The length
+ * is the processor time since turns_wake(), or 0 without that call.  For most turns below 250
+ * microseconds, real time is used instead. */
 void turns_next(struct turn_times *t);
 
 /* The time allowed for one kind of work in one turn.  It starts to run at the first call of
@@ -56,13 +60,14 @@ struct turn_budget {
 /* Returns true if the current turn has already used more than TURN_LONG_US of processor time, for
  * example for a message of 16 MiB.  Work that can wait should then wait for the next turn. */
 bool turns_is_long(const struct turn_times *t);
-/* Returns a new budget of `limit_us`.  If the turn is already long, the budget is the smallest
- * possible, which still allows about 150 microseconds of work. */
+/* Returns a new budget of `limit_us`, for use in the current turn only.  If turns_is_long() is
+ * true, the budget is the smallest possible, which still allows about 150 microseconds of work. */
 struct turn_budget turns_budget(const struct turn_times *t, uint32_t limit_us);
-/* Returns true once the budget is used up.  Call it before each piece of work.  `guess_us` is a
- * rough cost of the work since the last call; it only decides how often the clock is read.  The
- * processor time is checked every 150 microseconds, so the work may exceed the budget by that much
- * plus one piece. */
+/* Returns true once the budget is used up, and from then on.  Call it before each piece of work;
+ * the first call always returns false.  `guess_us` is a rough cost of the work since the last call.
+ * It only decides how often the clock is read, which is whenever the guesses add up to 5
+ * microseconds, so it must not always be 0.  The processor time is checked every 150 microseconds,
+ * so the work may exceed the budget by that much plus one piece. */
 bool budget_is_spent(struct turn_budget *s, uint32_t guess_us);
 
 #endif

@@ -6,7 +6,8 @@
 
 #include <stdint.h>
 
-/* Returns the microseconds since 1970, or 0 if the clock is set to an earlier time. */
+/* Returns the microseconds since 1970, or 0 if the clock is set to an earlier time.  The result
+ * jumps, also backwards, when the clock is set, and two calls may return the same value. */
 uint64_t wall_us_now(void);
 
 #endif

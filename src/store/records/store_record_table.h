@@ -14,7 +14,11 @@
  * The table's "coverage" says which messages the rows reflect.  It differs from the log where the
  * log has gaps, and where rows were merged from a peer (core/types/types_missed.h).
  *
- * Only src/store includes this header.  Functions that return an error pass on SQLite's errors. */
+ * Only src/store includes this header.
+ *
+ * The functions that return an `enum err` return OK, or SQLite's error as FULL, BUSY, CORRUPT or
+ * IO.  After an error inside a transaction, the caller rolls back and reloads the state in memory
+ * with load_state(). */
 #ifndef STORE_RECORDS_STORE_RECORD_TABLE_H
 #define STORE_RECORDS_STORE_RECORD_TABLE_H
 
@@ -23,37 +27,52 @@
 #include "store/store_private.h"
 
 struct record_table {
-    sqlite3_stmt     *sql[8];
+    sqlite3_stmt     *sql[8];      /* prepared statements */
     bool              has_changes; /* since the last record_table_save_progress() */
     bool              is_behind;   /* messages above the lsn `from` are not applied yet */
-    uint64_t          from;
-    struct missed_set missed; /* the coverage; a copy of the SQL table `promised` */
-    uint64_t         *dirty;  /* streams whose coverage has to be written */
+    uint64_t          from;        /* how far the rows reflected the log at the opening */
+    struct missed_set missed;      /* the coverage; a copy of the SQL table `promised` */
+    uint64_t         *dirty;       /* streams whose coverage has to be written */
     uint32_t          dirty_count, dirty_cap;
 };
 
-/* Sets up the table after load_state(), and applies the records that an older release has added to
- * the log.  If applying them fails with anything but CORRUPT, for example on a full disk, the
- * function still returns OK, and record_table_tick() retries. */
+/* Creates s->promises, the table's state in memory, in place of any earlier one.  Call it after
+ * load_state(), outside a transaction.  Call record_table_close() later, even if this function
+ * fails.
+ *
+ * An older release adds records to the log without updating the table, which is then "behind".
+ * This function applies those records, in a transaction of its own.  If that fails with anything
+ * but CORRUPT, for example on a full disk, it still returns OK, and record_table_tick() retries. */
 enum err record_table_open(struct store *s);
-void     record_table_tick(struct store *s);
-void     record_table_close(struct store *s);
+/* If the table is behind, tries again to apply the missing records, and logs a failure.  Does
+ * nothing while the store is not loaded or refuses commits.  The store's housekeeping calls it,
+ * outside a transaction. */
+void record_table_tick(struct store *s);
+/* Frees s->promises and sets it to NULL, without writing anything.  Call it before the database is
+ * closed.  Does nothing if the table is not open. */
+void record_table_close(struct store *s);
 
-/* Applies message `i` of the batch, which was stored at `lsn` on RECORD_TOPIC.  Ignores the message
- * if it is no record, or if rows from a peer already reflect it.  Call it inside a transaction. */
+/* Passes the record in b->msg[i], which was stored at `lsn` on RECORD_TOPIC, to record_table_put().
+ * Ignores the message and returns OK if it is no record, or if record_coverage_has() is true for
+ * it.  Call it inside a transaction, and call record_table_save_if_changed() before the commit, so
+ * that the message is never applied twice. */
 enum err record_table_apply_msg(struct store *s, const struct batch *b, uint32_t i, uint64_t lsn);
-/* Deletes the tombstones that were written before `lsn_first`, the oldest lsn that retention
- * keeps. */
+/* Deletes the tombstones that were written before `lsn_first`, the oldest lsn that retention keeps.
+ * Rows of ended keys stay.  Call it inside the transaction of a step of retention. */
 enum err record_table_drop_tombstones(struct store *s, uint64_t lsn_first);
 /* Writes the changed coverage and, unless the table is behind, stores that the rows reflect the log
  * up to its end.  Call it inside a transaction. */
 enum err record_table_save_progress(struct store *s);
-/* Does the same, but only if a record or the coverage has changed. */
+/* Calls record_table_save_progress() if a record message was applied or the coverage has changed
+ * since the last save.  Otherwise returns OK. */
 enum err record_table_save_if_changed(struct store *s);
 
-/* Stores a record from the log or from a peer, unless its key has a newer record, or the key or one
- * above it has ended.  A record that ends its key also deletes the keys below it.  `lsn` is the end
- * of the log when the record arrived, and decides how long a tombstone stays. */
+/* Stores a copy of a record from the log or from a peer.  Call it inside a transaction.  `lsn` is
+ * the end of the log when the record arrived, and decides how long a tombstone stays.
+ *
+ * Of two records of a key, one that ends the key wins over one that does not; otherwise the higher
+ * (lamport, stream, seq) wins.  If `r` loses, or a key above its key has ended, the function stores
+ * nothing and returns OK.  A record that ends its key also deletes the keys below it. */
 enum err record_table_put(struct store *s, const struct record *r, uint64_t lsn);
 
 #define RECORD_TABLE_COLUMNS "key, ended, stream, seq, lamport, wall_ms, origin, body, hash"
@@ -61,23 +80,28 @@ enum err record_table_put(struct store *s, const struct record *r, uint64_t lsn)
 #define RECORD_TABLE_BY_PREFIX                                                                     \
     "SELECT " RECORD_TABLE_COLUMNS " FROM promises"                                                \
     " WHERE key >= ?1 AND key < ?1 || '~' AND length(body) > 0 ORDER BY key" /* 'z' < '~' */
-/* Fills *r from the current row of a query that begins with RECORD_TABLE_COLUMNS.  The texts are
- * valid until the query's next step.  Returns false if the row does not match its hash. */
+/* Overwrites *r with the current row of a query that begins with RECORD_TABLE_COLUMNS.  The texts
+ * are valid until the query is stepped, reset or finalised.  Returns false if the row does not
+ * match its hash; *r then holds the damaged values. */
 bool record_table_read_row(sqlite3_stmt *q, struct record *r);
 
 /* ---- store_record_coverage.c ---- */
 
-/* Loads the coverage from disk. */
+/* Replaces the coverage in memory with that on disk, and so discards unwritten changes. */
 enum err record_coverage_load(struct store *s);
 /* Marks the messages `first` to `last` of a stream as not reflected, because the log has only a gap
- * or their digests. */
+ * or their digests.  Both seqs are included.  This changes only memory; record_coverage_write()
+ * stores the change. */
 void record_coverage_add_missed(struct store *s, uint64_t stream, uint64_t first, uint64_t last);
-/* Returns true if rows from a peer reflected the message before it reached the log. */
+/* Returns true if rows from a peer reflected the message before it reached the log.  Such a message
+ * must not be applied again. */
 bool record_coverage_has(const struct store *s, struct mark m);
 /* Writes the coverage of the streams that changed.  Call it inside a transaction. */
 enum err record_coverage_write(struct store *s);
 /* Merges a peer's rows into the table by the rules in core/types/types_compare.h.  This carries out
- * a COMMIT_RECORDS, inside its transaction. */
+ * a COMMIT_RECORDS, inside its transaction.  It may delete rows, and overwrites s->scratch.  If
+ * set->ends is true, it also changes the coverage, which the caller saves with
+ * record_table_save_if_changed(). */
 enum err record_table_merge(struct store *s, const struct record_set *set);
 
 #endif

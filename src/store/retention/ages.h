@@ -19,7 +19,7 @@
  * When there are too many spans, two similar ones are merged, in such a way that rows only become
  * younger.  The module does no I/O: the store saves ages_text() in the row `ages` of the table
  * `meta`.  That text includes a checkpoint, the time of a recent commit, from which the next start
- * computes the downtime. */
+ * computes the downtime.  It is unrelated to SQLite's checkpoints. */
 #ifndef STORE_RETENTION_AGES_H
 #define STORE_RETENTION_AGES_H
 
@@ -35,14 +35,15 @@ enum {
 };
 
 struct age_span {
-    uint64_t upto; /* last lsn of the span, which starts after the previous span */
-    int64_t  add_ms;
+    uint64_t upto;   /* last lsn of the span, which starts after the previous span */
+    int64_t  add_ms; /* added to the stored time of each row in the span */
 };
 struct age_spans {
     struct age_span at[AGE_SPANS_MAX + 2];
     uint32_t        count;
 };
 
+/* A zeroed struct is ready for use; ages_read() restores a saved one.  There is nothing to free. */
 struct ages {
     struct age_spans clock;  /* corrections for steps of the clock and for uncounted downtime */
     struct age_spans pulled; /* negative corrections: the age of pulled batches at their arrival */
@@ -56,6 +57,8 @@ struct ages {
     uint64_t settles_ms; /* the simulator's override of AGE_SETTLES_MS, plus 1; 0: no override */
 
     /* The remaining members are not saved. */
+    /* Whether ages_now() has been called, and whether the clock was synchronised at its last
+     * call. */
     bool        has_begun, is_synced;
     struct wall now;      /* the last result of ages_now() */
     int64_t     ahead_ms; /* wall clock minus CLOCK_BOOTTIME */
@@ -66,52 +69,67 @@ struct ages {
     int64_t         run_ms;    /* add_ms of the first batch of the last span of `pulled` */
 };
 
-/* Returns the current time, for new rows and for computing ages.  This is the wall clock, except
- * that steps below AGE_STEP_MS are ignored.  If the clock has made a larger step, the function adds
- * a correction for all rows up to `lsn`, the last one in the log, and logs a jump once.  `newest`
- * is the time stored in the row at `lsn`; only the first call uses it. */
+/* Returns the current time, for new rows and for computing ages.  `c` is a fresh reading of the
+ * clocks, and `lsn` is the last row in the log, or 0.  `newest` is the time stored in that row;
+ * only the first call uses it, to compute the downtime.
+ *
+ * The result is the wall clock, except that steps below AGE_STEP_MS are ignored.  If the clock has
+ * made a larger step, the function adds a correction for all rows up to `lsn` and sets is_dirty.
+ * It logs a step of AGE_JUMP_MS or more. */
 struct wall ages_now(struct ages *a, const struct clocks *c, uint64_t lsn, struct wall newest);
 
-/* Resets the members that are not saved, as a restart of the process would. */
+/* Resets is_dirty and the members that are not saved, except settles_ms, as a restart of the
+ * process would.  The store in memory uses it to simulate a restart. */
 void ages_restart(struct ages *a);
 
 /* Returns the time from which the age of the row at `lsn` counts, on today's clock.  `row` is the
  * time stored in that row.  For a pulled batch, the result is earlier by the age that it arrived
- * with. */
+ * with.  Call ages_now() first; the age is its result minus this one. */
 struct wall ages_arrival(const struct ages *a, uint64_t lsn, struct wall row);
 /* Like ages_arrival(), but corrects only for the clock.  Use it for the time of a stream's newest
  * message, at `lsn`, which already allows for the age that the message arrived with. */
 struct wall ages_adjusted(const struct ages *a, uint64_t lsn, struct wall row);
 
 /* Like ages_adjusted(), for use at a start before ages_now().  The downtime counts at once if the
- * clock was synchronised before it; otherwise the result lies in the far future.  Use this only for
- * decisions that cannot lose a message. */
+ * clock was synchronised at the checkpoint, or if there is no checkpoint.  Otherwise the result
+ * lies in the far future, so that the row does not look old.  Use this only for decisions that
+ * cannot lose a message. */
 struct wall ages_guess(const struct ages *a, uint64_t lsn, struct wall row);
 
-/* Records that the rows `first` to `last`, which are being stored, were `age_ms` old on arrival. */
+/* Notes that the rows with the lsns `first` to `last`, inclusive, were `age_ms` old on arrival.
+ * Call it in the order of the lsns, as the rows are stored.  Does nothing if `age_ms` is 0, or if a
+ * span of `pulled` already reaches `first`.  Consecutive batches may share one span, and all get
+ * the lowest of their ages. */
 void ages_add_pulled(struct ages *a, uint64_t first, uint64_t last, uint64_t age_ms);
 
-/* Call it for each commit, whose last row is `lsn`.  If the state has changed or the checkpoint is
- * a minute old, it renews the checkpoint and returns true; the caller then saves ages_text() in
- * that commit and clears is_dirty. */
+/* Call it for each commit.  `lsn` is the commit's last row, and `now` is its time from ages_now().
+ * If the state has changed, or the checkpoint is missing or a minute old, the function renews the
+ * checkpoint, sets is_dirty and returns true.  The caller then saves ages_text() in that commit and
+ * clears is_dirty.  Always returns false before the first ages_now(), and if `lsn` is 0. */
 bool ages_checkpoint(struct ages *a, struct wall now, uint64_t lsn);
 
-/* Like ages_checkpoint(), for a store without commits: it renews an unchanged checkpoint only once
- * an hour. */
+/* Like ages_checkpoint(), but for periodic calls between commits.  It uses the last result of
+ * ages_now() as the time, and renews the checkpoint only if is_dirty is set, or the checkpoint is
+ * an hour old or lies in the future. */
 bool ages_tick(struct ages *a, uint64_t lsn);
 
-/* Drops the corrections above `lsn`, because those rows were not stored after all. */
+/* Drops the corrections for the rows above `lsn`.  Call it with the log's last lsn after loading
+ * the log, because those rows may have been rolled back.  It does not set is_dirty. */
 void ages_cut(struct ages *a, uint64_t lsn);
 
-/* Drops the spans that end below `lsn`, whose rows are no longer needed. */
+/* Drops the spans that end below `lsn`.  Afterwards, the times computed for rows below `lsn` may be
+ * wrong.  It does not set is_dirty. */
 void ages_forget(struct ages *a, uint64_t lsn);
 
-/* ages_text() formats the state for saving and returns its length.  The text is "checkpoint_ms
- * checkpoint_lsn synced", then " upto:add_ms" for each span of `clock`, then " upto-age_ms" for
- * each span of `pulled`. */
+/* Room for the longest result of ages_text(), with its NUL. */
 enum { AGES_TEXT_BYTES = 64 + 2 * AGE_SPANS_MAX * 42 };
+/* Writes the state to be saved into `text`, and returns its length without the final NUL.  The text
+ * is "checkpoint_ms checkpoint_lsn synced", then " upto:add_ms" for each span of `clock`, then "
+ * upto-age_ms" for each span of `pulled`. */
 size_t ages_text(const struct ages *a, char text[AGES_TEXT_BYTES]);
-/* Parses such a text into *a.  If the text is invalid, leaves *a empty and returns CORRUPT. */
+/* Overwrites all of *a with the state in a text from ages_text(), and returns OK.  The members that
+ * are not saved become zero.  If the text is invalid, zeroes *a, which is then still usable, and
+ * returns CORRUPT. */
 MUST_USE enum err ages_read(struct ages *a, struct str text);
 
 #endif

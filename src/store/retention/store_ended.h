@@ -5,19 +5,24 @@
  * enough for that, because all of them may restart at the same time.  So each broker stores the end
  * of such a stream in the table `ended`.
  *
- * The table holds at most RETIRED_MAX rows.  Further streams are remembered only in memory. */
+ * The table holds at most RETIRED_MAX rows.  Further streams are remembered only in memory.
+ *
+ * Both functions return OK, or SQLite's error as FULL, BUSY, CORRUPT or IO. */
 #ifndef STORE_RETENTION_STORE_ENDED_H
 #define STORE_RETENTION_STORE_ENDED_H
 
 #include "store/store_private.h"
 
-/* Adds or replaces a row for each stream in the list.  If the table is full, the function first
- * deletes obsolete rows, and skips the streams that still do not fit.  Call it inside a
- * transaction. */
+/* Adds or replaces a row for each stream in the list.  If the list might not fit, the function
+ * first deletes the rows of streams that this broker has since retired itself, or now has up to
+ * their end.  It skips the streams that still do not fit, which is not an error.  Call it inside a
+ * transaction, and roll that back after an error. */
 enum err ended_write(struct store *s, const struct ended_list *list);
 
-/* Loads the table into s->recovered at a start.  Skips damaged rows; peers announce those streams
- * again. */
+/* At a start, loads the table into a new array s->recovered.ended, and sets
+ * s->recovered.ended_count.  It does not free an earlier array.  load_recovered_fini() frees the
+ * new one, also after an error.  Rows that do not match their hash are skipped; peers announce
+ * those streams again. */
 enum err ended_load(struct store *s);
 
 #endif

@@ -6,11 +6,14 @@
  * gone.  A part covers a range of slots.  To get one:
  *
  *  1. Call store_queue_part().
- *  2. Submit a job that calls store_topics(), which then visits only the oldest queued part.
- *  3. When the job is done, read the results with store_part().
+ *  2. Submit a job that calls store_topics().  That call takes the oldest queued part, and calls
+ *     its visitor only for the topics of that part.  RECORD_TOPIC is never listed.
+ *  3. When the job is done, read the results with store_part().  The listing is complete when
+ *     `at` equals `places`; otherwise the next part starts at `at`.
  *
  * The process has one queue of parts.  It needs no lock, because a part is queued before its job is
- * submitted and is read only when that job runs. */
+ * submitted and is read only when that job runs.  Call the functions here only on the thread that
+ * submits the jobs. */
 #ifndef STORE_TOPICS_STORE_LIST_H
 #define STORE_TOPICS_STORE_LIST_H
 
@@ -21,7 +24,7 @@
 #include <stdint.h>
 
 enum {
-    TOPICS_PARTS_MAX  = 16,       /* unanswered parts; callers stay far below this */
+    TOPICS_PARTS_MAX  = 16,       /* size of the queue; see store_queue_part() */
     TOPICS_PART_LOOK  = 4096,     /* slots examined for one part, matching or not */
     TOPICS_PART_BYTES = 64 << 10, /* approximate limit of a part's output */
     TOPICS_ROW_BYTES  = 48,       /* estimated output for a topic, besides its name */
@@ -31,19 +34,25 @@ struct topics_part {
     /* Two texts, one after the other: a prefix that the names must have, and the name of the topic
      * after which the part starts.  If that name is empty, the part starts at the slot `at`. */
     char     text[2 * TOPIC_BYTES_MAX];
-    uint32_t prefix_bytes, after_bytes;
-    uint32_t at;            /* in: the first slot; out: the first slot of the next part */
-    uint32_t limit;         /* the most topics to visit */
-    uint32_t places, total; /* out: the number of slots, and of topics with any name */
-    enum err err;           /* out: OK, or NOTFOUND if the topic to start after is unknown */
+    uint32_t prefix_bytes, after_bytes; /* the lengths of the two texts; either may be 0 */
+    uint32_t at;    /* in: the first slot; out: the first slot of the next part */
+    uint32_t limit; /* in: the most topics to visit; out: reduced by those visited */
+    /* Out: `places` is the number of slots in the store, including free ones.  `total` is the
+     * number of topics in the store, whatever their prefix. */
+    uint32_t places, total;
+    /* Out: OK, or NOTFOUND if the topic to start after is unknown; no topic is visited then. */
+    enum err err;
 };
 
-/* Queues a copy of `part`, and returns its number. */
+/* Queues a copy of `part`, and returns its number for store_part().  The function does not check
+ * for a full queue: the caller must keep at most TOPICS_PARTS_MAX parts outstanding, or the oldest
+ * is overwritten. */
 uint64_t store_queue_part(const struct topics_part *part);
-/* Returns the part with this number.  It stays valid until TOPICS_PARTS_MAX more parts are
- * queued. */
+/* Returns the part with a `number` from store_queue_part().  Call it only when the part's job is
+ * done.  The part stays valid until TOPICS_PARTS_MAX later parts have been queued. */
 const struct topics_part *store_part(uint64_t number);
-/* Removes the part that was queued last.  Call it if that part's job could not be submitted. */
+/* Removes the part that was queued last.  Call it only if that part's job could not be submitted,
+ * and before queuing another part. */
 void store_cancel_part(void);
 
 #endif

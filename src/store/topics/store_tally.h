@@ -17,7 +17,11 @@
  *
  * topics_write() ends a tally and deletes the ranges' rows in `meta`.  A broker calls it when it
  * stops, because an older release would count some messages twice in a file that still has those
- * rows. */
+ * rows.
+ *
+ * The functions that return an `enum err` return OK, or SQLite's error as FULL, BUSY, CORRUPT or
+ * IO.  After an error inside a transaction, the caller rolls back and reloads the state in memory
+ * with load_state(). */
 #ifndef STORE_TOPICS_STORE_TALLY_H
 #define STORE_TOPICS_STORE_TALLY_H
 
@@ -40,25 +44,32 @@ struct tally {
     bool                has_rows; /* `meta` has rows for ranges */
     bool                is_running;
     uint32_t            next, end; /* the ranges [next, end) remain to be written */
-    struct tally_point  began;
+    struct tally_point  began;     /* the log when the tally began; topics_lsn moves to began.lsn */
 };
 
-/* Starts a tally, unless one is running, and returns true.  Returns false instead if there is so
- * little to write that the caller can simply use topics_write(). */
+/* Starts a tally, unless one is running, and returns true.  It writes nothing itself; tally_step()
+ * does.  Returns false instead if no tally is running, at most 256 topics have changed, and there
+ * are at most 16384 topic ids.  The caller can then simply use topics_write(). */
 bool tally_begin(struct store *s);
-/* Writes the next ranges if a tally is running.  Call it inside the transaction of a commit.
- * `messages` is the number of messages in that commit; a larger commit writes more ranges. */
+/* Writes the next ranges, and completes the tally after the last one.  Call it inside the
+ * transaction of a commit, after the commit's messages are counted.  `messages` is their number: a
+ * step writes about 128 rows, and one more for every 4 messages.  Does nothing if no tally is
+ * running, or if `messages` is 0. */
 MUST_USE enum err tally_step(struct store *s, uint64_t messages);
-/* Keeps the running tally from moving topics_lsn to `lsn` or beyond.  Call it when the message at
- * `lsn` is counted late, because the tally may already have passed its topic's range. */
+/* Keeps the running tally, if there is one, from moving topics_lsn to `lsn` or beyond.  Call it
+ * when the message at `lsn` is added to its topic's counts later than its commit, because the tally
+ * may already have passed that topic's range. */
 void tally_stay_below(struct store *s, uint64_t lsn);
-/* Ends the tally and deletes the ranges' rows in `meta`.  Call it in a transaction that has written
- * all changed topics. */
+/* Ends any running tally, frees and zeroes the tally's state, and deletes the ranges' rows in
+ * `meta`.  Call it in a transaction that has written all changed topics.  The caller then has to
+ * move topics_lsn to the end of the log, as topics_write() does. */
 MUST_USE enum err tally_forget(struct store *s);
-/* Loads the ranges' rows.  Call it after the topics are loaded, and before their messages and
- * removals are counted. */
+/* Loads the ranges' rows in `meta` into the zeroed s->topics.tally, and skips damaged ones.  It
+ * does not resume an interrupted tally.  Call it after the topics are loaded, and before their
+ * messages and removals are counted. */
 MUST_USE enum err tally_load(struct store *s);
-/* Returns how far the row of the topic with this id is up to date. */
+/* Returns how far the row of the topic `id` is up to date; ids begin at 1.  The result's lsn is at
+ * least topics_lsn.  Its `front` is 0 if the topic's range has no row in `meta`. */
 struct tally_point tally_point_of(const struct store *s, uint32_t id);
 
 #endif

@@ -27,14 +27,18 @@ struct gather {
     int                       failure, reason; /* of a failed write: SQLite's result, and errno */
 };
 
-/* Starts gathering.  Call it after BEGIN IMMEDIATE, on a connection with synchronous = FULL.  It
- * does nothing if the connection has no WAL, or if SQLite would write after the commit's sync. */
+/* Starts gathering, in a buffer of up to 124 KiB.  Call it after BEGIN IMMEDIATE, on a connection
+ * with synchronous = FULL.  Until gather_end(), *g must not move, and this function must not be
+ * called again.  It does nothing if the connection has no WAL, or if the file lacks
+ * SQLITE_IOCAP_POWERSAFE_OVERWRITE, because SQLite then writes after the commit's sync. */
 void gather_begin(struct gather *g, sqlite3 *db);
-/* Stops gathering.  Call it after the COMMIT, whether or not that succeeded.  Bytes that are still
- * in the buffer belong to no committed transaction and are dropped, because another program may be
- * writing to that part of the WAL by now. */
+/* Stops gathering, and forgets a failed write.  Call it at the end of each transaction: after the
+ * COMMIT, whether or not that succeeded, and before any ROLLBACK.  It is harmless if gathering has
+ * not started.  Bytes that are still in the buffer belong to no committed transaction and are
+ * dropped, because another program may be writing to that part of the WAL by now. */
 void gather_end(struct gather *g);
-/* Frees the buffer.  Call it only between transactions. */
+/* Frees the buffer, which gather_end() keeps for the next transaction; *g remains usable.  Call it
+ * only between transactions: when the store is idle, and before *g is discarded. */
 void gather_trim(struct gather *g);
 
 #endif

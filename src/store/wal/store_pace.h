@@ -16,7 +16,7 @@
 #include <sqlite3.h>
 #include <stdint.h>
 
-#define PACE_NO_PAUSE UINT64_MAX
+#define PACE_NO_PAUSE UINT64_MAX /* a piece_bytes that turns the pacing off */
 
 struct pace {
     /* The replacement; first, so the methods can find the struct. */
@@ -24,13 +24,19 @@ struct pace {
     const sqlite3_io_methods *real;
     int                       fd;
     store_sleep              *sleep_us;
-    uint64_t                  written;     /* bytes of the current piece */
-    _Atomic uint64_t          piece_bytes; /* any thread may change this at any time */
+    uint64_t                  written; /* bytes of the current piece */
+    /* The size of a piece.  Any thread may change it at any time. */
+    _Atomic uint64_t piece_bytes;
 };
 
-/* Paces all writes of `db` to its main file from now on; `p` must outlive the connection.  `fd` is
- * another descriptor of that file, which the caller still owns.  `sleep_us` makes the pauses.
- * There are no pauses until the caller lowers p->piece_bytes from PACE_NO_PAUSE. */
+/* Paces all writes of the open connection `db` to its main file, until the connection is closed.
+ * Call it once, with a zeroed *p that outlives the connection and does not move.  There are no
+ * pauses until the caller lowers p->piece_bytes from PACE_NO_PAUSE.  After each piece, the writing
+ * thread then calls sleep_us(500).  A failed piece makes the write return SQLITE_IOERR_FSYNC.
+ *
+ * `fd` is another descriptor of the file, and may be read-only.  The caller closes it, but only
+ * after all connections to the file, because closing any descriptor of a file drops the process's
+ * locks on it. */
 void pace_begin(struct pace *p, sqlite3 *db, int fd, store_sleep *sleep_us);
 
 #endif

@@ -5,8 +5,8 @@
  * whole_remove_side_files() writes to the file.  While a copy or a check is in progress, the WAL of
  * a running broker cannot shrink, and grows with each commit.
  *
- * On failure, the functions append one line to `problem`.  The line says what is wrong and what to
- * do, but does not name the file. */
+ * On failure, the functions write one line to `problem`.  The line says what is wrong and what to
+ * do, but does not name the file.  Pass an empty buffer, because they may also clear it. */
 #ifndef STORE_WHOLE_H
 #define STORE_WHOLE_H
 
@@ -16,20 +16,25 @@
 
 struct whole;
 
+/* The callbacks run inside whole_copy() and whole_check(), and must not be NULL. */
 struct whole_observer {
-    /* Gets one line that says what is damaged and where.  Only the first 100 faults are
-     * reported. */
+    /* Gets one line that says what is damaged and where, valid only during the call.  Only the
+     * first 100 faults are reported. */
     void (*fault)(void *ctx, const char *line);
+    /* Called very often.  Use only the ratio of `done` to `total`, which is an estimate; the unit
+     * differs between passes. */
     void (*progress)(void *ctx, uint64_t done, uint64_t total);
     void       *ctx;
-    struct wall now;
+    struct wall now; /* the current time, for whole_report.expired */
 };
 
 struct whole_report {
-    uint64_t    messages; /* without records, gaps and digest-only messages */
+    uint64_t messages; /* without records, gaps and digest-only messages */
+    /* `removed` counts the digest-only and the replaced messages, and `gaps` the gaps in the log.
+     * `streams` leaves out retired and empty streams, and `topics` those below $hearsay/. */
     uint64_t    removed, gaps, streams, topics;
     struct wall first, last; /* publishing times of the first and last message in the log */
-    uint64_t    faults;
+    uint64_t    faults;      /* all of them, also beyond the first 100 */
     /* These are set only for a file from a release without expiry, in which
      * Hearsay-Meta-Message-Expiry was an ordinary header: the number of messages with that header,
      * and how many of them have expired by `watch->now`. */
@@ -41,33 +46,43 @@ struct whole_report {
  * ignored. */
 enum whole_use { WHOLE_SHARED, WHOLE_ALONE };
 
-/* Opens a file with the current schema or an older one.  Returns STALE if the schema is newer,
- * INVALID if the file is not a broker.db, CORRUPT if it is damaged or truncated, BUSY if another
- * program has locked it, or IO. */
+/* Opens a file with the current schema or an older one.  Returns OK and sets *w, which the caller
+ * closes with whole_close(); after an error, *w is unchanged.  Returns STALE if the schema is
+ * newer, INVALID if the file is empty or not a broker.db, CORRUPT if it is damaged or truncated,
+ * BUSY if another program keeps it locked for 10 s, FULL if the disk is full, or IO, for example if
+ * the file is missing. */
 MUST_USE enum err whole_open(struct whole **w, const char *path, enum whole_use use,
                              struct buf *problem);
-void              whole_close(struct whole *w);
+/* Closes the file and frees `w`.  Accepts NULL. */
+void whole_close(struct whole *w);
 /* Returns the name of the file's cluster, or "".  The text is valid until whole_close(). */
 const char *whole_cluster(const struct whole *w);
 
-/* Returns the size that a copy will have, or slightly more. */
+/* Returns an estimate of a copy's size: the size of the pages that were in use at whole_open().
+ * The copy is usually slightly smaller, unless a broker has written more since. */
 uint64_t whole_bytes(const struct whole *w);
-/* Writes a copy, which needs no WAL, into the empty file at the absolute path `to`.  The caller has
- * to sync the copy.  Returns FULL if the disk is full, CORRUPT if the original is damaged, BUSY or
- * IO. */
+/* Writes a copy, which needs no WAL, into the empty file at the absolute path `to`, and blocks
+ * until it is done.  It reports to watch->progress(), and verifies no hashes.  The caller has to
+ * sync the copy, or remove it after an error.  Returns OK, FULL if the disk is full, CORRUPT or
+ * INVALID if the original is damaged, BUSY if it is locked, or IO. */
 MUST_USE enum err whole_copy(struct whole *w, const char *to, const struct whole_observer *watch,
                              struct buf *problem);
 /* Verifies the file in two passes: first SQLite's pages, then the hashes, numbers and order of the
- * log and the other tables.  Damage is not an error: the function reports it to watch->fault(),
- * counts it in found->faults and returns OK.  It fails only if the file cannot be read, as with
- * IO. */
+ * log and the other tables.  Blocks until it is done, and overwrites *found.  Damage is not an
+ * error: the function reports it to watch->fault(), counts it in found->faults and returns OK.  It
+ * returns IO, BUSY, FULL or INVALID, as whole_open() does, only if the file cannot be read.  After
+ * damage or an error, the counts in *found may be incomplete. */
 MUST_USE enum err whole_check(struct whole *w, const struct whole_observer *watch,
                               struct whole_report *found, struct buf *problem);
 
-/* Prepares the broker.db at `path` to be replaced by another file; its broker must be stopped.
- * Copies the WAL into the file, and then deletes the WAL, the other side files of SQLite and the
- * markers of damage.  The old file stays complete, unless it was damaged before.  Returns 0 or an
- * errno. */
+/* Prepares the broker.db at `path`, which need not exist, to be replaced by another file; its
+ * broker must be stopped.  Asks SQLite to copy the WAL into the file, and then deletes the files
+ * beside it that end in -wal, -shm and -journal, and the markers of damage, .broken and
+ * .rebuilding.
+ *
+ * Returns 0 on success.  Returns EBUSY or ENOSPC, and deletes nothing, if the copying fails on a
+ * lock or a full disk.  Other failures of the copying are ignored, so that a damaged file can be
+ * replaced.  If a file cannot be deleted, the function deletes the others and returns the errno. */
 MUST_USE int whole_remove_side_files(const char *path);
 
 #endif

@@ -11,29 +11,39 @@
 
 struct whole {
     sqlite3 *db;
-    char    *path, *cluster;
-    int64_t  schema;
-    uint64_t pages, free_pages;
+    char    *path, *cluster;    /* both owned; `cluster` is NULL if the file names none */
+    int64_t  schema;            /* the file's PRAGMA user_version */
+    uint64_t pages, free_pages; /* as of whole_open(); `pages` includes the free ones */
 };
 
-/* Describes the last SQLite error on w->db in `problem`, and returns it as INVALID, CORRUPT, FULL,
- * BUSY or IO. */
+/* Appends a description of the last SQLite error on w->db to `problem`, and returns that error as
+ * INVALID (not an SQLite file), CORRUPT, FULL, BUSY or IO, never OK.  Call it right after the
+ * SQLite call that failed. */
 enum err whole_failed(const struct whole *w, struct buf *problem);
 /* Runs `sql` and returns the first column of its first row, or 0 if there is no row or the query
  * fails. */
 int64_t whole_query_int(const struct whole *w, const char *sql);
 
+/* The context of one whole_check().  Both pointers are borrowed from its caller. */
 struct check {
     const struct whole_observer *watch;
     struct whole_report         *found;
 };
-/* Counts a fault, and passes its text to the observer if it is among the first 100. */
+/* Counts a fault in c->found->faults.  If the fault is among the first 100, formats its text, cuts
+ * it to 511 bytes, replaces control characters with '?', and passes it to c->watch->fault(). */
 void check_fault(struct check *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Walks the log, and reports faults in its hash chains, numbers, digests and dependencies with
- * check_fault().  Returns an error, described in `problem`, only if the walk cannot be done. */
+ * check_fault().  Adds the counts of messages, gaps and streams to c->found, which the caller has
+ * zeroed.  Call it inside a read transaction.
+ *
+ * Returns OK even if there are faults; a damaged page of messages is a fault, after which the walk
+ * goes on.  Returns an error from whole_failed() only if the walk cannot start or continue.
+ * `problem` must be empty, because the function may clear it. */
 enum err check_log(struct check *c, struct whole *w, struct buf *problem);
-/* Checks the hashes of the kept and retained messages, the records and the local state, and counts
- * the topics. */
+/* Checks the hashes of the kept and retained messages, the records and the local state, and that
+ * the topic ids have no holes.  Reports faults with check_fault(), and sets c->found->topics.  Call
+ * it inside the same transaction as check_log().  The check of hashes silently skips a table that
+ * an older file lacks, and the rows that SQLite cannot read. */
 void check_tables(struct check *c, struct whole *w);
 
 #endif
