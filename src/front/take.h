@@ -5,7 +5,13 @@
  * broker hands its session over; and the preparations that let clients resume after this broker has
  * died.  core/takeover/takeover.h describes the protocol between the brokers.
  *
- * The server implements the functions named server_*, and MQTT implements those named mqtt_*. */
+ * The server implements the functions named server_*, and MQTT implements those named mqtt_*.
+ *
+ * All functions run on the loop's thread.  The comments describe the engine `embedded`.  With the
+ * engine `jetstream`, server_has_others() is always false and sessions do not move: server_take()
+ * only tells the other brokers to close the client's old connection, and returns NOTFOUND.
+ * server_leads(), server_is_lost() and server_vector_at() then return false.  Do not call
+ * server_read_records() there, nor the functions that send or find checkpoints and replicas. */
 #ifndef FRONT_TAKE_H
 #define FRONT_TAKE_H
 
@@ -20,24 +26,31 @@ struct server;
 /* ---- a client has connected here: front/mqtt/cluster/takeover.c ---- */
 
 struct take_args {
-    uint64_t           key;      /* the hash of the client id */
-    struct str         records;  /* key prefixes of the records to read, one on each line */
+    uint64_t key; /* the hash of the client id */
+    /* Key prefixes of the records to read, one on each line, and at most RECORD_KEY_BYTES_MAX bytes
+     * in all. */
+    struct str         records;
     bool               is_clean; /* the client's session ends, wherever it is */
     bool               is_here;  /* the client has another connection here, so no broker is asked */
     struct client_user user;
 };
-/* Asks the other brokers for the session of the client on `c`, and sets *stamp to the Lamport time
- * of the connection.  Returns:
+/* Asks the other brokers for the session of the client on `c`.  Call it once for a connection.
+ * Whatever the result, it sets *stamp to the Lamport time of the connection.  Returns:
  *
- *   OK        the brokers are being asked, and a call of mqtt_taken() follows
- *   NOTFOUND  no broker is asked: there is none, one is too old, or `is_here` is set
- *   LIMIT     no broker is asked, because too many clients are waiting for answers */
+ *   OK        the brokers are being asked; a call of mqtt_taken() follows, unless `c` closes first
+ *   NOTFOUND  no broker is asked: the cluster has no other, a reachable one is of a release
+ *             without TAKE, or `is_here` is set
+ *   LIMIT     no broker is asked, because TAKES_MAX clients are waiting for answers */
 MUST_USE enum err server_take(struct conn *c, const struct take_args *args, uint64_t *stamp);
 
 /* Everything that the cluster knows of a client that has just connected. */
 struct taken {
-    uint64_t                 stamp;   /* Lamport time of the connection */
-    const struct handover   *session; /* the session from another broker; NULL: none has one */
+    /* Lamport time of the connection.  It replaces the one from server_take(), and may be
+     * higher. */
+    uint64_t stamp;
+    /* The best answer: the session, a lent copy or replica of it, or a denial.  NULL: no broker has
+     * anything. */
+    const struct handover   *session;
     const struct record_set *records; /* the client's records, or NULL */
     /* The answers are incomplete, so an old will may still arrive. */
     bool is_alone;
@@ -51,21 +64,32 @@ void mqtt_taken(struct conn *c, enum err err, const struct taken *taken);
 /* ---- a client has connected to another broker: front/mqtt/cluster/handover.c ---- */
 
 struct handover_request {
-    /* The hash of the client id; Lamport time of the new connection. */
+    /* `key` is the hash of the client id, and `stamp` is the Lamport time of the new connection. */
     uint64_t           key, stamp;
     bool               is_clean; /* the client's session ends */
     bool               is_late; /* the client is connected there already, so its will is not sent */
     struct client_user user;
 };
-/* This broker's answer.  Its pointers are borrowed until MQTT packs the next session. */
+/* This broker's answer.  Its pointers refer to MQTT's memory, so use or copy them before the next
+ * call into MQTT. */
 struct handover_reply {
     struct handover what;          /* names its messages by their lsns */
     uint64_t        lsn;           /* the client's position in this log; 0: what.seen has it */
     bool            has_published; /* the other broker must wait for publishes, such as the will */
 };
-/* Closes the client's connection to this broker and fills *reply with its session, with a refusal,
- * or with HANDOVER_NOTHING.  Returns BUSY if the log cannot take the client's will or records now;
- * the caller repeats the call soon. */
+/* Answers another broker's request `d` for a session, and overwrites *reply.  Unless it refuses,
+ * the function closes the client's connection to this broker, and sends or drops its will.  It
+ * returns OK with one of these values in reply->what.kind:
+ *
+ *   HANDOVER_SESSION  the session, of which this broker keeps a lent copy for a minute
+ *   HANDOVER_LENT     the lent copy of a session that was handed over before
+ *   HANDOVER_NOTHING  there is no session for this user here, or it has ended with this call
+ *   HANDOVER_NEWER    refusal: the client connected here at d->stamp or later
+ *   HANDOVER_DENIED   refusal: the session belongs to another user
+ *
+ * It returns BUSY if the log cannot take the client's will or records now.  The connection may be
+ * closed already; ignore *reply, and repeat the call soon.  The function publishes, so it must not
+ * be called while core's effects are being carried out. */
 MUST_USE enum err mqtt_server_hand_over(struct mqtt_server *h, const struct handover_request *d,
                                         struct handover_reply *reply);
 
@@ -73,46 +97,62 @@ MUST_USE enum err mqtt_server_hand_over(struct mqtt_server *h, const struct hand
 
 /* Receives the result of server_read_records().  `records` is borrowed; NULL: the read failed. */
 typedef void records_found(void *ctx, const struct record_set *records);
-/* Reads the records whose keys begin with one of the lines of `prefixes` in the background, and
- * calls `found` on the loop's thread, unless the server has closed by then. */
+/* Reads the records whose keys begin with one of the lines of `prefixes`, which is copied.  The
+ * function calls `found` with `ctx` once, on the loop's thread, unless the server has closed by
+ * then.  The read normally runs in the background; if the queue of the reader's thread is full, the
+ * read and the call of `found` happen inside this call.  A read cannot be cancelled, so `ctx` must
+ * stay valid until `found` is called or the server has closed. */
 void server_read_records(struct server *s, struct str prefixes, records_found *found, void *ctx);
 /* Is this broker the coordinator? */
 bool server_leads(const struct server *s);
-/* Has the broker with this origin been unreachable for at least `ms`? An empty origin asks whether
- * any broker has. */
+/* Has the broker with this origin been unreachable for at least `ms` milliseconds?  Only the time
+ * since this process started counts.  An origin that belongs to no member counts as unreachable for
+ * all of that time.  With an empty origin, the function asks whether any member has been
+ * unreachable for that long. */
 bool server_is_lost(const struct server *s, struct str origin, uint64_t ms);
 
-/* Counts of the calls of server_publish_own() since the start, which number the publishes from 1.
- * `taken` is the number of the last publish that the server accepted. */
+/* Progress of the stored messages that server_publish_own() has accepted since the start, which are
+ * numbered from 1.  Refused publishes and live messages get no number. */
 struct own_publishes {
+    /* The number of the last publish that the server accepted. */
     uint64_t taken;
-    /* The publishes up to this number are on disk, or lost because it was full. */
+    /* The publishes up to this number are on disk, or were lost because the disk was full. */
     uint64_t answered;
     uint64_t lost; /* the number of the last publish that was lost; 0: none */
 };
+/* Returns the current counts.  To wait for a publish, remember `taken` right after it, and wait
+ * until `answered` has reached that number. */
 struct own_publishes server_own_publishes(const struct server *s);
-/* Returns this broker's origin: its "host:port", as written in its streams. */
+/* Returns this broker's origin: its "host:port", as written in its streams.  The text is valid as
+ * long as the server. */
 struct str server_origin(const struct server *s);
 /* Returns the random number that identifies this process.  The other brokers know it too. */
 uint64_t server_nonce(const struct server *s);
 /* Does the cluster have other brokers, reachable or not, that could take over clients? */
 bool server_has_others(const struct server *s);
-/* Fills `seen` with the vector of the messages before `lsn`, and sets *stamp to the highest stamp
- * of the whole log.  Returns false if that part of the log is no longer in memory.  During the
- * start, the function reads such a position from the disk instead. */
+/* Fills `seen`, an initialised and empty vector, with the vector of the messages before `lsn`, and
+ * returns true.  Returns false if `lsn` is 0, lies beyond server_lsn(), or lies before the
+ * journal's tail, the part of the log that is in memory.  During the start, the function instead
+ * reads a position outside the tail from the disk, and blocks meanwhile.  In every case it sets
+ * *stamp to the highest stamp of the whole log. */
 MUST_USE bool server_vector_at(struct server *s, uint64_t lsn, struct vector *seen,
                                uint64_t *stamp);
-/* Sends the position `lsn` to the other brokers as this broker's checkpoint.  Returns false if that
- * part of the log is not in memory. */
+/* Makes the position `lsn` this broker's checkpoint, and sends it to the linked peers and to those
+ * that link later.  Returns false and does nothing if `lsn` lies before the journal's tail or
+ * beyond server_lsn(). */
 MUST_USE bool server_announce_checkpoint(struct server *s, uint64_t lsn);
-/* Sends a QoS 2 replica to the linked peers.  When a peer keeps it, the server calls
- * mqtt_server_on_replicated().  Returns false if no peer that can keep replicas is linked. */
+/* Sends a copy of the QoS 2 replica `spare` to the linked peers, except those that have more than 3
+ * MiB of replicas unacknowledged.  When a peer keeps it, the server calls
+ * mqtt_server_on_replicated(); that call may never come, so the caller needs a timeout.  Returns
+ * false if no peer that can keep replicas is linked. */
 MUST_USE bool server_send_qos2_replica(struct server *s, const struct client_replica *spare);
 /* Returns a counter that rises whenever a link opens.  The new peer has no QoS 2 replicas yet. */
 uint64_t server_link_ups(const struct server *s);
-/* Fills `seen` and *stamp with the last usable checkpoint of the broker process that wrote the
- * session record `r`. `nonce` names that process; it is 0 if the record does not.  Returns false if
- * no such checkpoint is known. */
+/* Finds the last usable checkpoint of the peer's process that wrote the session record `r`.
+ * `nonce` names that process; pass 0 if the record names none.  The function raises `seen`, which
+ * the caller has initialised, to the checkpoint, and sets *stamp to the checkpoint's stamp.
+ * Returns false if no such checkpoint is known, or if `seen` cannot hold it.
+ * broker_find_checkpoint() in core/takeover/takeover.h has the details. */
 MUST_USE bool server_find_checkpoint(const struct server *s, const struct record *r, uint64_t nonce,
                                      struct vector *seen, uint64_t *stamp);
 

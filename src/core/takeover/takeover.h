@@ -72,8 +72,8 @@ enum {
     /* Most takes, and most gives, at a time.  A further client connects without the session that
      * another broker may have. */
     TAKES_MAX = 100000,
-    /* After this process has stalled, gives wait so long before they ask the front, because unread
-     * frames may say that their TAKEs are late. */
+    /* After this process has stalled, gives wait this long before they ask the front, because
+     * unread frames may say that their TAKEs are late. */
     TAKE_STALL_MS  = 100,
     TAKE_AGAIN_MAX = 3,  /* most retries with a higher stamp */
     TAKE_READS_MAX = 32, /* most reads of the store at a time */
@@ -86,7 +86,8 @@ enum take_state { TAKE_ASKS, TAKE_STORES, TAKE_READS };
 
 /* This broker's search for the session of a client that has connected here. */
 struct take {
-    enum take_state    state;
+    enum take_state state;
+    /* `key` and `ref` come from struct client_connected; `stamp` is that of the connection. */
     uint64_t           key, ref, stamp;
     struct client_user user;
     bool               is_clean;
@@ -94,9 +95,11 @@ struct take {
     uint8_t            retries;  /* number of retries with a higher stamp */
     uint32_t           awaited;  /* a bit for the slot of each member that has yet to answer */
     uint32_t           sent_to; /* a bit for each member that was sent TAKE over its current link */
-    struct mono        until;
-    struct mark        after[MEMBERS_MAX];
-    uint32_t           after_count;
+    /* Deadline of TAKE_ASKS or TAKE_STORES. */
+    struct mono until;
+    /* The messages that TAKE_STORES waits for, besides best->seen: each answer's `after`. */
+    struct mark after[MEMBERS_MAX];
+    uint32_t    after_count;
     /* How many marks of `after`, and then of best->seen, are on this disk. */
     uint32_t stored;
     /* The best answer so far, with one reference; NULL: no broker had anything. */
@@ -150,7 +153,8 @@ struct peer_checkpoints {
     struct client_checkpoint *usable[CHECKPOINT_PROCESSES];
 };
 
-/* A client that is connected to this broker. */
+/* A client that is connected to this broker.  `key` is the hash of its client id, and `stamp` is
+ * the Lamport time at which it connected. */
 struct owned {
     uint64_t           key, stamp;
     struct client_user user;
@@ -171,6 +175,7 @@ struct replica_flow {
  * addressee dies. */
 enum { RELAYED_MAX = 64 };
 
+/* All takeover state of one broker. core/broker_part.h declares the functions that drive it. */
 struct takeover {
     struct pool takes, gives;
     struct map  by_key; /* the takes, by client key */
@@ -183,7 +188,8 @@ struct takeover {
     struct list take_reads, give_reads;
     struct list takes_reading, gives_reading;
     uint32_t    reads; /* number of reads that are running */
-    uint64_t    readers;
+    /* Number of reads started so far, from which each read gets its reader id. */
+    uint64_t readers;
     /* journal.changes + 1 when `storing` was last checked; 0: check again. */
     uint64_t changes;
     /* A bit for each member that missed a TAKE and has not answered since. */
@@ -205,21 +211,31 @@ struct takeover {
     uint32_t          relayed_next;
 };
 
+/* Initialises `t` without takes, gives, clients, checkpoints or replicas.  The struct must not move
+ * afterwards. */
 void takeover_init(struct takeover *t);
+/* Frees everything in `t`.  Unfinished takes and gives are dropped without an effect or a frame. */
 void takeover_fini(struct takeover *t);
 
-/* Registers a connected client, so that it is announced on links that open later.  Returns a handle
- * for owned_drop(), or 0 if TAKES_MAX clients are registered already. */
+/* Registers a copy of a connected client, so that it is announced on links that open later.
+ * Returns a handle for owned_drop(), which differs from the handles of all takes.  Returns 0 if
+ * TAKES_MAX clients are registered already; the client is then not announced on those links. */
 uint64_t owned_add(struct takeover *t, const struct owned *client);
-/* Unregisters a client.  Returns false if `handle` is not that of a registered client. */
+/* Unregisters the client for which owned_add() returned `handle`, and returns true.  Returns false
+ * and does nothing for any other value, such as 0, the handle of a take, or a handle that was
+ * dropped before. */
 bool owned_drop(struct takeover *t, uint64_t handle);
 
 /* Finds the checkpoint at which the client with the session record `r` resumes.  `nonce` names the
- * broker process that wrote the record.  If `nonce` is 0, the record does not name one, and the
- * result is the earliest position among the checkpoints of the record's origin.
+ * broker process that wrote the record.  If the record does not name one, pass 0; the result then
+ * covers only the messages that all usable checkpoints of the broker r->origin cover.  Only
+ * checkpoints received from peers are searched, after making usable those whose messages have
+ * reached this disk.
  *
- * The function raises `seen`, which the caller has initialised, to the checkpoint and sets *stamp.
- * It returns false if no usable checkpoint is known, or if `seen` cannot hold it. */
+ * The caller initialises `seen`.  The function raises each of its streams to the checkpoint, sets
+ * *stamp to the checkpoint's stamp, and returns true.  It returns false and changes neither if no
+ * usable checkpoint is known.  It also returns false if `seen` reaches its limit of streams; `seen`
+ * is then partly raised, and *stamp is set. */
 MUST_USE bool broker_find_checkpoint(struct broker *b, const struct record *r, uint64_t nonce,
                                      struct vector *seen, uint64_t *stamp);
 

@@ -2,7 +2,10 @@
  *
  * The server passes core's effects on to MQTT, and MQTT's answers back to core.  It also watches
  * each commit for messages that some module must hear of, such as the record of a will, whichever
- * broker they come from. */
+ * broker they come from.
+ *
+ * These functions belong to the engine `embedded`.  All but records_find_watched() run on the
+ * loop's thread. */
 #ifndef SERVER_PEERS_SERVER_TAKE_H
 #define SERVER_PEERS_SERVER_TAKE_H
 
@@ -10,25 +13,35 @@
 #include "server/core_access.h"
 #include "server/server_private.h"
 
-/* Handles EFFECT_TAKEN: passes the result of a take to the connection that waits for it. */
+/* Handles EFFECT_TAKEN: passes the result of a take to mqtt_taken() for the connection that waits
+ * for it.  If that connection is closing or gone, the result is dropped. */
 void server_taken(struct server *s, const struct effect *e);
-/* Handles EFFECT_ASKED: queues the request for server_answer_asked(). */
+/* Handles EFFECT_ASKED: only queues a copy of the request.  server_answer_asked() answers it. */
 void server_asked(struct server *s, const struct effect *e);
-/* Lets MQTT hand over the sessions that other brokers have asked for.  This steps core, so it must
- * not be called while effects are being carried out.  A request for which MQTT is busy stays queued
- * for the next turn. */
+/* Passes each queued request to mqtt_server_hand_over(), and gives the answer to core as FACT_GIVE.
+ * The server calls this in each turn.  It steps core, so it must not be called while effects are
+ * being carried out.  A request for which MQTT returns BUSY stays queued, and the loop runs another
+ * turn without waiting. */
 void server_answer_asked(struct server *s);
-/* Appends to `indexes` the index, as a uint32_t, of each watched message in the commit `c`. The
- * records of wills, shares, work groups and delays are watched, and so are the QoS 2 publishes of
- * persistent sessions, unless `is_alone` says that the cluster has no other broker.  The function
- * runs on the store's thread, after the commit. */
+/* Finds the watched messages in the commit `c`.  For each, it appends its index in c->batch to
+ * `indexes`, as a uint32_t in host byte order.  `indexes` must be initialised and have no limit.  A
+ * commit of another kind than COMMIT_BATCH adds nothing.
+ *
+ * The records of wills, shares, work groups and delays are watched, and so are the QoS 2 publishes
+ * of persistent sessions.  Set `is_alone` if the cluster has no other broker; those publishes are
+ * then left out.  The function uses only its arguments, and runs on the store's thread, after the
+ * commit. */
 void records_find_watched(const struct commit *c, bool is_alone, struct buf *indexes);
-/* Passes the messages that records_find_watched() found to their modules, on the loop's thread.
- * `lsn` is the position of the commit's first message.  If the commit consists of records copied
- * from a peer, all of them are passed on. */
+/* Passes the watched messages of the commit `c` to their modules, in order, once the commit is on
+ * disk.  `indexes` holds the bytes that records_find_watched() appended for the same commit, and
+ * `lsn` is the position of the commit's first message.  A commit of kind COMMIT_RECORDS holds
+ * records copied from a peer and has no indexes; each of its records of a watched kind is passed
+ * on, with `lsn` as its position. */
 void server_dispatch_records(struct server *s, const struct commit *c, struct str indexes,
                              uint64_t lsn);
-/* Tells core that the connection has ended, which cancels its take or unregisters its client. */
+/* Tells core that the connection has ended, which cancels its take or unregisters its client.  The
+ * server calls this for every connection that closes.  It does nothing if the connection never
+ * called server_take(), or was dropped before. */
 void server_take_drop(struct conn *c);
 
 #endif

@@ -24,7 +24,12 @@
  * The record of a following session has two other members instead of "cursor". "by" names the
  * process whose checkpoints apply: a broker that restarts without its disk does not know its former
  * sessions, so its new checkpoints are not valid for them. "since" is the checkpoint at the time of
- * writing, for brokers that started later and have received no checkpoint from that process. */
+ * writing, for brokers that started later and have received no checkpoint from that process.
+ *
+ * Here a session "needs a record" if it has a subscription and an expiry interval above 0, and is
+ * not a lent copy.  Pinning only schedules the record, and only if the cluster has another broker.
+ * mqtt_server_tick() announces the checkpoints, pins the sessions that lag, and makes the
+ * transitions to PINNED and FOLLOWS. */
 #ifndef FRONT_MQTT_CLUSTER_CHECKPOINT_H
 #define FRONT_MQTT_CLUSTER_CHECKPOINT_H
 
@@ -50,44 +55,58 @@ struct mqtt_position {
 };
 /* The checkpoint of this broker. */
 struct mqtt_checkpoint {
+    /* The sessions in the states DUE and WRITTEN. */
     struct list due;
     uint64_t    announced; /* lsn of the last checkpoint; 0: none was announced */
     uint64_t    head_ring[POSITION_LAG_TICKS]; /* server_lsn() at each of the last ticks */
-    uint32_t    ticks;
-    struct buf  cursor; /* the last checkpoint, encoded as a cursor */
-    struct buf  since;  /* the result of mqtt_position_since() while there is no checkpoint */
+    /* Number of calls of mqtt_server_tick() so far. */
+    uint32_t   ticks;
+    struct buf cursor; /* the last checkpoint, encoded as a cursor */
+    struct buf since;  /* the result of mqtt_position_since() while there is no checkpoint */
 };
 
+/* Initialises mqtt->checkpoint, which must be zeroed. */
 void mqtt_checkpoint_init(struct mqtt_server *mqtt);
+/* Frees the buffers of mqtt->checkpoint.  mqtt_server_free() calls it after freeing the
+ * sessions. */
 void mqtt_checkpoint_fini(struct mqtt_server *mqtt);
 
-/* Announces the first checkpoint, if there is none yet and no session is being pinned.  Call it
- * when a session is about to get a record. */
+/* Announces the end of the log as this process's first checkpoint.  Call it when a session is about
+ * to get a record.  It does nothing if a checkpoint was announced before, if any session is in DUE
+ * or WRITTEN, or if the cluster has no other broker. */
 void mqtt_checkpoint_begin(struct mqtt_server *mqtt);
-/* Pins the session at its current position, unless it has that cursor already.  Call it when the
- * client disconnects, and for a session that was restored or taken over.  Sessions without a record
- * are ignored. */
+/* Starts to pin the session: moves it to DUE, with a cursor before the first message that its
+ * client has not received or not acknowledged.  Call it when the client disconnects, and for a
+ * session that was restored or taken over.  It does nothing if the session needs no record, or has
+ * a cursor at that lsn already. */
 void mqtt_position_pin(struct mqtt_session *s);
-/* Pins the session at its current position and rewrites its record, even if the position is
- * unchanged. */
+/* Like mqtt_position_pin(), but schedules the record even if the position is unchanged.  Call it
+ * when another member of the record has changed, such as the user.  It does nothing if the session
+ * needs no record. */
 void mqtt_position_rewrite(struct mqtt_session *s);
-/* Reports that the session's record was published, which moves DUE to WRITTEN. */
+/* Reports that the session's record was published, which moves DUE to WRITTEN and frees
+ * position.cursor.  It does nothing in the other states. */
 void mqtt_position_on_written(struct mqtt_session *s);
-/* Reports that the session's record may have been lost on a full disk, which moves WRITTEN back to
- * DUE. */
+/* Reports that the session's record may have been lost on a full disk.  A session in WRITTEN goes
+ * back to DUE, with a cursor at its current position.  It does nothing in the other states. */
 void mqtt_position_on_lost(struct mqtt_session *s);
-/* Sets the state of a restored session whose client had disconnected before the restart.
- * `has_cursor` says whether its record has a cursor; if not, the session is pinned now. */
+/* Overwrites the position of a restored session whose client had disconnected before the restart.
+ * The session must not be in DUE or WRITTEN.  If its record has a cursor (`has_cursor`), the
+ * session becomes PINNED at s->lsn; otherwise it is passed to mqtt_position_pin(). */
 void mqtt_position_restore(struct mqtt_session *s, bool has_cursor);
-/* Returns the value of "since" for the record of a following session: a cursor at or before the
- * client's position.  The text is valid until the next call or the next checkpoint. */
+/* Returns the value of "since" for the record of a following session: the last checkpoint as a
+ * cursor, or the session's own position while there is no checkpoint.  The text is empty if that
+ * position is no longer in memory or is too long for a cursor.  It is valid until the next call for
+ * any session, or the next checkpoint. */
 struct str mqtt_position_since(const struct mqtt_session *s);
-/* Writes to `out` the cursor at which the session's history resumes.  `seen` and `stamp` say how
- * far the history was read; the function lowers `seen` to before all unacknowledged messages.
- * `out` is empty if the cursor would be too long. */
+/* Overwrites `out`, an initialised buffer, with the cursor at which the session's history resumes.
+ * The vector `seen` and its highest stamp, `stamp`, say how far the history was read.  The function
+ * first lowers the caller's `seen` to before the messages that the client has not acknowledged.
+ * `out` is left empty if the vector has too many streams for a cursor. */
 void mqtt_position_history_cursor(const struct mqtt_session *s, struct vector *seen, uint64_t stamp,
                                   struct buf *out);
-/* Releases the position's memory and list link.  Call it before the session is freed. */
+/* Frees the session's cursor and removes the session from mqtt_checkpoint.due.  Call it, in any
+ * state, before the session is freed.  It does not touch the session's record. */
 void mqtt_position_fini(struct mqtt_session *s);
 
 #endif

@@ -14,7 +14,9 @@
  * cluster remembers the client, identifier and digest of the last DEDUP_PUBLISHES_MAX stored QoS 2
  * publishes of all brokers.  A publish is a duplicate if it has the DUP flag, its client,
  * identifier, topic and payload match, and the broker knows of no PUBREL for the first one.  In
- * doubt the message is stored: a duplicate is better than a loss. */
+ * doubt the message is stored: a duplicate is better than a loss.
+ *
+ * A parameter named `id` is an MQTT packet identifier. */
 #ifndef FRONT_MQTT_CLUSTER_QOS2_DEDUP_H
 #define FRONT_MQTT_CLUSTER_QOS2_DEDUP_H
 
@@ -32,45 +34,62 @@ struct mqtt_session;
 enum { DEDUP_PUBLISHES_MAX = 65536 };
 
 struct mqtt_dedup {
+    /* Memory for the remembered stored publishes. */
     struct pool pool;
     struct map  by_id;   /* the stored publishes, by client and packet identifier */
     struct list oldest;  /* the same publishes, the oldest first */
     struct map  pending; /* the pending publishes of ended connections, by their refs */
-    uint64_t    refs;
+    /* Number of calls of mqtt_dedup_first_ref() so far. */
+    uint64_t refs;
 };
 
+/* Initialises mqtt->dedup, which must be zeroed. */
 void mqtt_dedup_init(struct mqtt_server *mqtt);
+/* Frees mqtt->dedup.  Call mqtt_dedup_forget_pending() for every session first. */
 void mqtt_dedup_fini(struct mqtt_server *mqtt);
-/* Returns the ref for the first publish of a new connection, which counts up from there.  A ref
- * matches the server's answer to its publish, and these refs are unique across connections, so that
- * an answer can be matched after its connection has ended. */
+/* Returns the ref for the first publish of a new connection, which counts up from there.  The
+ * server passes a publish's ref back with its answer.  Each call returns a new range of 2^40 refs,
+ * so that an answer can be matched after its connection has ended.  The ranges repeat after 2^22
+ * calls. */
 uint64_t mqtt_dedup_first_ref(struct mqtt_server *mqtt);
-/* Call this when the connection `m` leaves its session.  The session keeps the connection's QoS 2
- * publishes that the disk has not answered yet as pending, and frees the identifiers of failed
- * ones. */
+/* Call this once when the connection `m` leaves the session `s`, while m->acks is still intact.
+ * Each QoS 2 publish of the connection that the disk has not answered yet becomes a pending publish
+ * of the session, until mqtt_server_on_late_answer() gets its answer.  If a publish has failed
+ * already, its identifier stops waiting for PUBREL. */
 void mqtt_dedup_keep_pending(struct mqtt_session *s, const struct mqtt_conn *m);
 /* Is a publish with this identifier, from an earlier connection, still on its way to the disk? */
 bool mqtt_dedup_is_pending(const struct mqtt_session *s, uint16_t id);
-/* With `on`, removes the identifiers of the pending publishes from the session's set that waits for
- * PUBREL; without, puts them back.  The session is saved in between, because its row must list only
- * messages that are on disk. */
+/* If `on` is true, removes the identifiers of the pending publishes from the session's set of
+ * identifiers that wait for PUBREL.  If `on` is false, adds them to that set.  Call it with true
+ * before encoding the session's main row, which must list only messages that are on disk, and with
+ * false right afterwards. */
 void mqtt_dedup_hide_pending(struct mqtt_session *s, bool on);
-/* Frees the pending publishes of a session that ends. */
+/* Frees the session's pending publishes; call it before the session is freed.  The messages
+ * themselves are still stored, but their answers are ignored. */
 void mqtt_dedup_forget_pending(struct mqtt_session *s);
-/* Answers the repeats that wait for the pending publish `id`, which was stored or has failed with
- * `err`. The function is in publish.c. */
+/* Answers the repeats that the client has sent on `c`, its current connection, of the pending
+ * publish `id`.  `err` is OK if that publish was stored, and otherwise the reason why it failed.
+ * The acknowledgements keep the order of the client's publishes, and none is written if `c` is
+ * closing.  The function is in publish.c. */
 void mqtt_answer_repeated(struct conn *c, uint16_t id, enum err err);
 
 /* Records that a copy of the session from another broker lists this identifier as waiting for
  * PUBREL.  The stored publish with that identifier then counts for mqtt_dedup_is_duplicate(),
- * although it is older than the copy. */
+ * although it is older than the copy.  The function does nothing if this broker remembers no such
+ * publish. */
 void mqtt_dedup_mark_unreleased(struct mqtt_session *s, uint16_t id);
-/* Is this publish, which has the DUP flag, a repeat of a stored publish that still waits for
- * PUBREL? */
+/* Is this publish a repeat of a stored publish that still waits for PUBREL?  Call it only for a
+ * publish with the DUP flag.  The client, `id`, topic and payload must match those of a remembered
+ * publish; of the payload, only the length and a hash of the first 64 KiB are compared.  That
+ * publish must also be unknown to the session, which means that its stamp is above s->dedup_stamp,
+ * or have been marked by mqtt_dedup_mark_unreleased().  The function changes nothing: after true,
+ * the caller adds `id` to the identifiers that wait for PUBREL. */
 bool mqtt_dedup_is_duplicate(const struct mqtt_session *s, uint16_t id, struct str topic,
                              struct str payload);
-/* Handles PUBREL: forgets the pending and stored publishes with this identifier, which the client
- * may now reuse (MQTT-4.3.3-12).  Returns true if a stored publish was waiting for this PUBREL. */
+/* Handles PUBREL: forgets the client's pending and stored publishes with this identifier, which the
+ * client may now reuse (MQTT-4.3.3-12).  Returns true if a stored publish was waiting for this
+ * PUBREL, by the rule of mqtt_dedup_is_duplicate().  The caller itself removes `id` from the
+ * session's identifiers that wait for PUBREL. */
 bool mqtt_dedup_release(const struct mqtt_session *s, uint16_t id);
 
 #endif

@@ -19,7 +19,12 @@
  *
  * While a broker of an older release is reachable, the records are postponed.  The deletion of a
  * session or subscription is also saved locally until it is safely in the log, so that a restart
- * does not lose it. */
+ * does not lose it.
+ *
+ * A function that "schedules" only queues the work and sets that timer.  Functions that publish at
+ * once must not be called while the effects of core are being carried out.  They, and the timer,
+ * overwrite the scratch buffers mqtt->text and mqtt->payload when they encode a record.  To "end" a
+ * session's record is to delete it, and the records of its subscriptions, for good. */
 #ifndef FRONT_MQTT_CLUSTER_RECORDS_H
 #define FRONT_MQTT_CLUSTER_RECORDS_H
 
@@ -31,6 +36,7 @@
 struct mqtt_server;
 struct mqtt_session;
 
+/* Number of entries in each of the two tables of recent deletions. */
 enum { RECENT_ENDS = 1024 };
 
 struct mqtt_records {
@@ -38,8 +44,9 @@ struct mqtt_records {
     struct buf  deletions; /* the header lines of the deletions that wait to be published */
     struct buf  published; /* published deletions whose locally saved rows still exist */
     size_t      published_old_bytes; /* the size of `published` when `ticks` was last reset */
-    uint32_t    ticks;
-    struct map  found; /* during the start: the keys of this broker's records */
+    /* Seconds since old lines were last dropped from `published`. */
+    uint32_t   ticks;
+    struct map found; /* during the start: the keys of this broker's records */
     /* During the start: the key of the last session of another broker. */
     struct buf        foreign_key;
     struct loop_timer timer;
@@ -53,62 +60,88 @@ struct mqtt_records {
     uint64_t ended_id[RECENT_ENDS];
 };
 
+/* Initialises mqtt->records, which must be zeroed. */
 void mqtt_records_init(struct mqtt_server *mqtt);
+/* Frees mqtt->records when the server is freed.  It publishes nothing that is still scheduled, and
+ * does not cancel the timer, so the loop must not run again. */
 void mqtt_records_fini(struct mqtt_server *mqtt);
 
-/* Schedules the session's missing or changed records to be published.  Call it when a subscription
- * is added or changed.  It does nothing for a session that ends with its connection. */
+/* Schedules the session's missing or changed records to be published: those whose `has_record` is
+ * false, and those of subscriptions with `is_record_stale`.  Call it when a subscription is added
+ * or changed.  It may announce the first checkpoint (mqtt_checkpoint_begin()).  It does nothing if
+ * the session's expiry interval is 0. */
 void mqtt_records_update(struct mqtt_session *s);
-/* Schedules the deletion of the record of the subscription with this filter.  Call it before the
- * subscription is freed. */
+/* Schedules the deletion of the record of the subscription with this filter, which includes
+ * "$share/NAME/" for a share.  Call it before removing the subscription from the session.  It does
+ * nothing if there is no such subscription, or if the subscription has no record. */
 void mqtt_records_drop_subscription(struct mqtt_session *s, struct str filter);
-/* Schedules the end of the session's record, which also deletes those of its subscriptions.  Call
- * it before the session is freed. */
+/* Cancels the session's scheduled records and, if s->has_record is set, schedules the end of its
+ * record.  Call it before the session is freed. */
 void mqtt_records_end_session(struct mqtt_session *s);
-/* Stops maintaining the session's records without deleting them, because another broker, or another
- * session here, continues them. */
+/* Cancels the session's scheduled records and clears s->has_record, so that
+ * mqtt_records_end_session() leaves its records alone.  Call it when another broker, or another
+ * session here, continues the records. */
 void mqtt_records_disown(struct mqtt_session *s);
-/* Schedules the pending records to be published in the next turn of the loop. */
+/* Sets the timer to fire in the next turn of the loop.  It then publishes the scheduled deletions
+ * and the records of wills, shares and sessions, as far as the rate limit allows. */
 void mqtt_records_schedule(struct mqtt_server *mqtt);
-/* Appends `id` as 16 hexadecimal digits, the form that it has in keys. */
+/* Appends `id` to `out`, a buffer without a limit, as 16 hexadecimal digits, the form that it has
+ * in keys. */
 void mqtt_render_id(struct buf *out, uint64_t id);
-/* Publishes one record at once; `headers` has its "record: KEY" line.  Returns false if the log
- * cannot take it now. */
+/* Publishes one record at once, regardless of the rate limit and of older releases.  `headers`
+ * begins with the line "record: KEY\n" or "record-ends: KEY\n".  `body` is the value, and is empty
+ * for a deletion.  Both are copied.  Returns true if the server has accepted the message, which is
+ * not on disk yet.  Returns false if the log cannot take it now; nothing is queued, so the caller
+ * has to try again. */
 bool mqtt_records_publish(struct mqtt_server *mqtt, struct str headers, struct str body);
-/* Schedules the deletion of the record with this key. */
+/* Schedules the deletion of the one record with this key, which is copied.  This deletion is not
+ * saved locally, so a crash can lose it. */
 void mqtt_records_delete(struct mqtt_server *mqtt, struct str key);
-/* Publishes all pending deletions now, ignoring the rate limit.  Returns false if the log did not
- * take all of them; the caller tries again soon. */
+/* Publishes all scheduled deletions at once, regardless of the rate limit and of older releases.
+ * Returns false if the log did not take all of them; the rest stay scheduled. */
 bool mqtt_records_flush_deletions(struct mqtt_server *mqtt);
-/* Remembers that the record of this session, or of its will, is being deleted.  `id` is the ID in
- * that record's key.  The next two functions use this. */
+/* Remembers that the record of this session, or of its will, is being deleted, for
+ * mqtt_records_is_being_deleted() and mqtt_records_has_recent_deletion().  `id` is the ID in that
+ * record's key.  The function itself deletes nothing. */
 void mqtt_records_remember_deletion(const struct mqtt_session *s, uint64_t id);
-/* Is this the key of a will or session that this broker has recently deleted?  A read may still
- * find the record until the deletion is on disk.  A later deletion can displace the entry, so the
- * answer may be a false no. */
+/* Does `key` belong to a will or session whose ID was passed to mqtt_records_remember_deletion()?
+ * A read may still find the record until the deletion is on disk.  An ID is remembered until a
+ * later one displaces it from its table entry; the function then returns false for it. */
 bool mqtt_records_is_being_deleted(const struct mqtt_server *mqtt, struct str key);
-/* Was a will or session of the client with this hash deleted so recently that other brokers may
- * still have its record?  Clients share table entries, so the answer may be a false yes. */
+/* Was mqtt_records_remember_deletion() called in the last 5 s for the client whose id has the hash
+ * `client`?  Other brokers may then still have the record.  Clients share table entries, so the
+ * function may also return true because of another client. */
 bool mqtt_records_has_recent_deletion(const struct mqtt_server *mqtt, uint64_t client);
-/* Publishes all pending deletions and the session's pending records now, before a handover.
- * Returns false if the log did not take all of them; the caller tries again soon. */
+/* Publishes all scheduled deletions and the session's scheduled records at once, regardless of the
+ * rate limit and of older releases.  Call it before a handover.  Returns false if the log did not
+ * take all of them; the rest stay scheduled, and the caller tries again soon. */
 bool mqtt_records_flush_session(struct mqtt_session *s);
-/* Publishes the session's pending records ahead of those of other sessions, unless it has 128
- * subscriptions or more.  Call it before sending SUBACK.  Otherwise, when thousands of clients
- * subscribe at once, the other brokers would learn of the subscription seconds after the client. */
+/* Publishes the scheduled deletions and then the session's scheduled records at once, ahead of
+ * those of other sessions.  Call it before sending SUBACK.  Otherwise, when thousands of clients
+ * subscribe at once, the other brokers would learn of the subscription seconds after the client.
+ *
+ * It publishes at most 128 messages, and leaves the rest to the timer.  It does nothing if the
+ * session has no scheduled records or has 128 subscriptions or more, if the cluster has no other
+ * broker, or while records are postponed. */
 void mqtt_records_expedite(struct mqtt_session *s);
-/* Schedules the end of the session record with this key and of its subscriptions, whichever broker
- * wrote them. */
+/* Schedules the end of the session record with the key "mqtt/CLIENT/ID", whichever broker wrote it.
+ * The key is copied.  Unlike mqtt_records_end_session(), this is not saved locally, so a crash can
+ * lose it. */
 void mqtt_records_delete_session(struct mqtt_server *mqtt, struct str key);
 
 /* During the start: queues a deletion that was saved locally and may not have been published.
- * `line` is its header line, without the newline. */
+ * `line` is its header line without the newline, and is copied.  mqtt_records_reconcile() schedules
+ * the queue. */
 void mqtt_records_restore_deletion(struct mqtt_server *mqtt, struct str line);
-/* During the start, when all sessions are restored: compares them with the records that were found,
- * and schedules the missing records. */
+/* Call this once during the start, when all sessions are restored and mqtt_server_restore_record()
+ * has seen all records.  It schedules the records that are missing and the restored deletions,
+ * except those of subscriptions that exist again.  It pins disconnected sessions whose records have
+ * no cursor.  A record without a session is left alone, because it may be all that remains of a
+ * session after the loss of a disk. */
 void mqtt_records_reconcile(struct mqtt_server *mqtt);
-/* Call this each second.  It publishes records again that a full disk has lost, and drops the saved
- * rows of deletions that are safely in the log. */
+/* mqtt_server_tick() calls this each second.  If a full disk has lost publishes, it schedules the
+ * recent session records and deletions again.  It also drops the saved rows of deletions, 10 to 20
+ * s after they were published. */
 void mqtt_records_tick(struct mqtt_server *mqtt);
 
 #endif

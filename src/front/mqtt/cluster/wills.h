@@ -18,7 +18,8 @@
  * the last message that the client published on the topic of its will, such as "online".  If the
  * client has disconnected meanwhile, its will is not sent a second time.
  *
- * A cluster of one broker writes no such records. */
+ * A cluster of one broker writes no such records.  The timer of records.h publishes the records
+ * and deletions that the functions here schedule. */
 #ifndef FRONT_MQTT_CLUSTER_WILLS_H
 #define FRONT_MQTT_CLUSTER_WILLS_H
 
@@ -46,51 +47,75 @@ struct mqtt_wills {
     struct list ending;      /* known wills whose records were deleted, the oldest first */
     struct list due;         /* sessions whose will records are to be written */
     uint32_t    scan_wait_s; /* seconds until the next scan for the wills of lost brokers */
+    /* A read of all will records is running. */
     bool        is_scanning;
     struct mono ticked_at;  /* time of the last tick, to detect a stall of this process */
     struct mono not_before; /* see mqtt_wills_earliest_send() */
     uint32_t    verify_s;   /* seconds left of checking whether wills of local clients were sent */
     bool        had_lost;   /* at the last tick, a broker had been unreachable for 10 s */
     bool        had_unreachable; /* at the last tick, a broker was unreachable, however briefly */
-    bool        had_others;
+    /* At the last tick, the cluster had another broker. */
+    bool had_others;
 };
 
+/* Initialises mqtt->wills, which must be zeroed. */
 void mqtt_wills_init(struct mqtt_server *mqtt);
+/* Frees the known wills when the server is freed.  It sends no will and deletes no record. */
 void mqtt_wills_fini(struct mqtt_server *mqtt);
-/* Schedules the record of s->will to be written.  Call it when a client connects with a will.  It
- * does nothing in a cluster of one broker. */
+/* Schedules the record of s->will to be written, and chooses its ID, s->will_id, if it has none.
+ * Call it when a client connects with a will. s->will must not be NULL, and its record must not be
+ * scheduled already.  In a cluster of one broker the function does nothing; mqtt_wills_tick() makes
+ * up for that when a second broker joins. */
 void mqtt_will_replicate(struct mqtt_session *s);
-/* Schedules the deletion of the will's record, if there is one.  `is_sent` tells the other brokers
- * that the will was published, and not just discarded. */
+/* Schedules the deletion of the will's record, or cancels the record if it has not been written
+ * yet.  The function resets s->will_id, but leaves s->will to the caller, and may be called for a
+ * session without a will.  `is_sent` tells the other brokers that the will was published, and not
+ * just discarded. */
 void mqtt_will_delete_record(struct mqtt_session *s, bool is_sent);
 /* Returns the earliest time at which this broker may send a will; usually that time has passed.
- * After a stall of this process, the time is 3 s ahead, so that the broker first learns whether its
- * clients have connected elsewhere. */
+ * The function also detects stalls of this process, for which mqtt_wills_tick() calls it each
+ * second.  If the previous call was more than 2.5 s ago and the cluster has other brokers, the time
+ * moves to 3 s from now, so that the broker first learns whether its clients have connected
+ * elsewhere. */
 struct mono mqtt_wills_earliest_send(struct mqtt_server *mqtt);
-/* The session's client has connected to another broker at the Lamport time `stamp`. Could its birth
- * message here have a later stamp?  That old message would then outrank what the client publishes
- * at the new broker. */
+/* The session's client has connected to another broker at the Lamport time `stamp`.  Could its
+ * birth message here have a later stamp?  That old message would then outrank what the client
+ * publishes at the new broker.  If the client has published no birth message since this process
+ * started, the highest stamp in the log at the start is compared instead. */
 bool mqtt_will_is_ahead(const struct mqtt_session *s, uint64_t stamp);
-/* Records when the client connected, and whether a broker was unreachable then, which may still
- * send the will of an older connection.  `is_alone` comes from struct taken. */
+/* Notes in the session when its client connected, and whether a broker was unreachable then.  Such
+ * a broker may still send the will of an older connection, and this broker then publishes the birth
+ * message again.  `is_alone` comes from struct taken (front/take.h), and says that some broker's
+ * answer to the takeover is missing. */
 void mqtt_will_on_connect(struct mqtt_session *s, bool is_alone);
-/* Keeps a copy of a message that the client has published on the topic of its will, as its birth
- * message.  A message of more than 4096 bytes is not kept, and leaves the session without one. */
+/* Keeps a copy of a message that the client has published on the topic of its will, in place of its
+ * previous birth message.  `headers` are in their stored form.  If headers and body together exceed
+ * 4096 bytes, the session is left without a birth message. */
 void mqtt_will_keep_birth(struct mqtt_session *s, struct str headers, struct str body);
-/* Is the message with this metadata a false will?  It is if its connection still exists here, or
- * belongs to a reachable broker. */
+/* Is the message with this metadata a false will, which must not be delivered?  It is if the
+ * connection that it names is still open here, or if this broker knows the will's record and can
+ * reach the broker that wrote it.  A record stays known for 60 s after its deletion.  The result is
+ * false for a message that was not published from a will's record. */
 bool mqtt_will_is_false(const struct mqtt_server *mqtt, const struct mqtt_meta *meta);
-/* During a takeover, resolves the wills in `records` that the client's earlier brokers have left
- * behind.  A will is published if it has no delay or if `is_clean` ends the session; otherwise it
- * is discarded (MQTT-3.1.3-9).  Returns BUSY if the log cannot take a will now; the caller tries
- * again soon. */
+/* During a takeover, resolves the wills that the client's earlier brokers have left behind.
+ * `records` holds the client's records, or is NULL for none.  A will is published if it has no
+ * delay or if `is_clean` ends the session, provided that its user may still publish to its topic;
+ * otherwise it is discarded (MQTT-3.1.3-9).  Either way, the deletion of its record is scheduled.
+ * The function skips the will of a local session, and one that this broker is deleting already.
+ *
+ * Returns OK, or BUSY if the log cannot take a will now.  The caller then tries again soon, which
+ * may publish the wills before that one a second time. */
 MUST_USE enum err mqtt_wills_resolve_old(struct mqtt_server *mqtt, const struct record_set *records,
                                          bool is_clean);
-/* Publishes the will records that are due, and subtracts their number from the budget *left.
- * Returns false if some are left. */
+/* For the timer of records.h: publishes up to *left of the scheduled will records, and subtracts
+ * their number from *left.  Returns true if none remains.  Returns false if *left ran out or the
+ * log cannot take a record now; the rest stay scheduled. */
 bool mqtt_wills_write(struct mqtt_server *mqtt, uint32_t *left);
-/* Call this each second.  On the coordinator it sends the wills of lost brokers, and after a
- * partition it checks whether the wills of this broker's clients were sent. */
+/* mqtt_server_tick() calls this each second.  While a broker has been unreachable for 10 s, the
+ * coordinator reads the will records in the background, and sends up to 50 due wills for each read.
+ * For 30 s after such a broker has come back, every broker checks whether the wills of its own
+ * clients were sent falsely.  When the cluster gets its second broker, the function schedules the
+ * records of all connected clients' wills. */
 void mqtt_wills_tick(struct mqtt_server *mqtt);
 
 #endif

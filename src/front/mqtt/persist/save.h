@@ -22,7 +22,11 @@
  * messages.  One row says where that scan begins.
  *
  * While the disk refuses writes, clients are served without waiting, sessions exist only in memory,
- * and the broker retries the batch every second. */
+ * and the broker retries the batch every second.
+ *
+ * The mqtt_save_*() functions never write or block.  They queue rows, with copies of their
+ * arguments, and a timer starts the batch. "Soon" below means within about 250 ms, and "at once"
+ * means in the next turn of the loop, or as soon as the current batch is on disk. */
 #ifndef FRONT_MQTT_PERSIST_SAVE_H
 #define FRONT_MQTT_PERSIST_SAVE_H
 
@@ -45,8 +49,8 @@ enum {
 };
 
 /* The kinds of rows.  A key consists of one of these letters, a name, and a zero byte.  The key of
- * a subscription is that of its session, followed by the filter.  Each comment begins with the
- * name. */
+ * a subscription is that of its session, followed by the filter.  The comment on each kind says
+ * what its name is, and then what the row holds. */
 enum {
     SAVED_SESSION    = 'm', /* client id: a session, or one of its subscriptions */
     SAVED_WILL       = 'w', /* client id: its will */
@@ -86,7 +90,7 @@ enum {
     FLIGHT_FLAGS        = 8,
 };
 
-/* For a session that is handed over to another broker, which uses the same fields and flags. */
+/* For handing a session over to another broker.  A handover uses the fields and flags of rows. */
 enum {
     HANDOVER_FORMAT = 1,
     LENT_MS         = 60000, /* time for which the old broker keeps its copy of the session */
@@ -105,78 +109,105 @@ struct mqtt_saver {
     struct mono       received_at; /* time of the last QoS 2 publish */
     struct mono       later_at;    /* time at which the list `later` is due */
     struct loop_timer timer;
-    bool              has_failed, is_stopping;
+    /* `has_failed`: the disk refused the last batch.  `is_stopping`: the broker is stopping, and
+     * writes its last batch. */
+    bool has_failed, is_stopping;
     /* The previous process stopped cleanly, and so has sent all its wills. */
     bool follows_orderly_stop;
 };
 
+/* Initialises mqtt->saver, which must be zeroed. */
 void mqtt_saver_init(struct mqtt_server *mqtt);
+/* Frees mqtt->saver when the server is freed.  Rows that are still queued are lost, so a broker
+ * that stops calls mqtt_server_save_all() first. */
 void mqtt_saver_fini(struct mqtt_server *mqtt);
 
-/* Schedules the session's main row to be written soon.  The client does not wait.  Like
- * mqtt_save_now(), this does nothing for a session that ends with its connection. */
+/* Schedules the session's main row to be written soon, with the state that the session has then.
+ * The client does not wait.  The function does nothing if the session's expiry interval is 0. */
 void mqtt_save_later(struct mqtt_session *s);
-/* Schedules the session's main row for the next batch, and holds back the output to its client
- * until that batch is on disk. */
+/* Schedules the session's main row to be written at once, and holds back the output to its client
+ * until the row is on disk.  The function does nothing if the session's expiry interval is 0.
+ * While the disk refuses writes, it acts like mqtt_save_later(). */
 void mqtt_save_now(struct mqtt_session *s);
 /* Holds back the output to the session's client until all rows queued so far are on disk, such as
- * the deletion of the client's previous session.  This works for any expiry interval. */
+ * the deletion of the client's previous session.  This works for any expiry interval.  While the
+ * disk refuses writes, it does nothing. */
 void mqtt_save_await_commit(struct mqtt_session *s);
-/* Schedules the share's position to be written soon. */
+/* Schedules the share's position to be written soon.  The share is not copied: remove
+ * share->save_link from its list before freeing the share. */
 void mqtt_save_share(struct mqtt_server *mqtt, struct mqtt_share *share);
-/* Saves a new or changed subscription.  The client waits, as with mqtt_save_now(). */
+/* Queues the row of the new or changed subscription `w`, and calls mqtt_save_now(), so the client
+ * waits.  It does nothing if the expiry interval is 0. */
 void mqtt_save_subscription(struct mqtt_session *s, const struct subscription *w);
-/* Deletes the row of the subscription with this filter.  The client waits, as with
- * mqtt_save_now(). */
+/* Queues the deletion of the row of the subscription with this filter, and calls mqtt_save_now(),
+ * so the client waits.  It does nothing if the expiry interval is 0. */
 void mqtt_save_drop_subscription(struct mqtt_session *s, struct str filter);
-/* Schedules s->will to be written soon, so that the broker can publish it after a crash. */
+/* Schedules s->will, which must not be NULL, to be written soon, so that the broker can publish it
+ * after a crash.  This works for any expiry interval, and the client does not wait. */
 void mqtt_save_will(struct mqtt_session *s);
-/* Deletes the row of the will, if there is one.  For a will that was discarded this happens at
- * once, because a start after a crash would publish it (MQTT-3.1.2-10).  The row of a will that was
- * sent stays a moment longer, so that the message reaches the disk first. */
+/* Schedules the deletion of the will's row, if there is one.  If the will was discarded (`is_sent`
+ * is false), the row is deleted at once, because a start after a crash would publish it
+ * (MQTT-3.1.2-10).  The row of a will that was sent is only deleted soon, so that the message
+ * reaches the disk first. */
 void mqtt_save_drop_will(struct mqtt_session *s, bool is_sent);
-/* Deletes the rows of a session that has ended, except for its will.  Call it before the session is
- * freed. */
+/* Cancels the session's scheduled main row.  If the session was saved before, its rows are deleted
+ * at once, except for that of its will.  Call it before the session is freed, or when its expiry
+ * interval has become 0.  No client waits, unless the caller adds mqtt_save_await_commit(). */
 void mqtt_save_drop_session(struct mqtt_session *s);
-/* Deletes the row of the share `name`, which has ended. */
+/* Schedules the row of a share that has ended to be deleted soon.  `name` is
+ * "$share/NAME/FILTER". */
 void mqtt_save_drop_share(struct mqtt_server *mqtt, struct str name);
-/* Saves `body`, the encoded membership of a share, at once.  An empty body deletes the row. */
+/* Schedules `body`, the encoded membership of the share "$share/NAME/FILTER" in `share`, to be
+ * written at once.  An empty body deletes the row. */
 void mqtt_save_membership(struct mqtt_server *mqtt, struct str share, struct str body);
-/* Saves a record deletion that the other brokers have yet to learn of; `line` is its header line.
- * With `is_published`, the deletion is safely in the log, and its row is deleted. */
+/* Schedules a row to be written soon for the deletion of a record (front/mqtt/cluster/records.h),
+ * so that a restart does not lose the deletion.  `line` is its header line, without the newline.
+ * With `is_published`, the deletion is safely in the log or no longer wanted, and its row is
+ * deleted instead. */
 void mqtt_save_deletion(struct mqtt_server *mqtt, struct str line, bool is_published);
 /* Call this for each QoS 2 publish of the client.  It makes sure that the next start finds the
  * session and scans the log from before this message.  The client waits only if either is not saved
- * yet. */
+ * yet.  With an expiry interval of 0, the session is not saved and the client never waits. */
 void mqtt_save_on_qos2_publish(struct mqtt_session *s);
 
 /* Rows and handovers consist of fields: numbers as varints, and texts with their length in front.
- * The put functions append a field to `b`. The get functions consume one from the front of *from,
- * and return 0 or an empty text if none is left.  A returned text points into *from. */
-void       mqtt_field_put(struct buf *b, uint64_t value);
-void       mqtt_field_put_text(struct buf *b, struct str s);
-uint64_t   mqtt_field_get(struct str *from);
+ * This function appends a number to `b`, which must have no limit. */
+void mqtt_field_put(struct buf *b, uint64_t value);
+/* Appends a text field to `b`, which must have no limit. */
+void mqtt_field_put_text(struct buf *b, struct str s);
+/* Returns the number at the front of *from, and advances *from past it.  If *from is empty or does
+ * not begin with a complete varint, it returns 0 and leaves *from as it is. */
+uint64_t mqtt_field_get(struct str *from);
+/* Returns the text at the front of *from as a slice of the same bytes, and advances *from past it.
+ * The text is empty if no field is left, and cut short if *from ends inside it. */
 struct str mqtt_field_get_text(struct str *from);
 
-/* If the connection's output must wait, moves the bytes that were not released yet from conn_out()
- * to m->held.  Output waits for a batch, for a QoS 2 replica, and while the subscriptions of a
- * resumed session are being re-established. */
+/* If mqtt_is_holding(m), moves the new bytes in conn_out(c) to m->held; bytes that were released
+ * before stay.  `m` is the state of `c`.  Writing a packet does not hold it by itself, so the front
+ * calls this function before the output is sent. */
 void mqtt_hold(struct conn *c, struct mqtt_conn *m);
-/* Would output that is written to this connection now be held back? */
+/* Would output that is written to this connection now be held back?  It would while the session
+ * waits for a batch or a QoS 2 replica, while the subscriptions of a resumed session are being
+ * re-established, and while earlier output is still held.  A connection without a session holds
+ * nothing. */
 bool mqtt_is_holding(const struct mqtt_conn *m);
 /* May bytes that are shared between connections (front/shared.h) be sent to this one now?  They may
  * not while its output is held, nor over WebSocket, where they would need frames. */
 bool mqtt_may_send_cached(const struct mqtt_conn *m);
-/* Releases the held output, unless the session still waits for a batch or a replica.  Call it when
- * all subscriptions have been re-established. */
+/* Moves the held output to the client's connection, and asks for the connection to be resumed.
+ * Call it when all subscriptions have been re-established.  It does nothing if the session still
+ * waits for a batch or a replica, or if its connection is closing or gone. */
 void mqtt_release(struct mqtt_session *s);
-/* Ends the wait for the replica s->replica.serial, because a peer has it or the wait was given up.
- * Releases the held output if the session's row is on disk too. */
+/* Ends the wait for the replica s->replica.serial, because a peer has it or the wait was given up,
+ * and sets that serial to 0.  If the session's row is on disk too, it releases the output that
+ * waited for both. */
 void mqtt_save_on_replica_done(struct mqtt_session *s);
-/* Appends a large body to the output without copying it.  If the output is held, the body is held
- * too, and the connection keeps a reference to its blob. */
+/* Appends a large body to the output of `c`, whose state is `m`.  If the output is held, the body
+ * is held too.  The connection keeps its own reference to the body's blob instead of copying the
+ * bytes, unless another large body is held already. */
 void mqtt_write_large(struct conn *c, struct mqtt_conn *m, const struct large_body *body);
-/* Discards the held output of a connection that has ended. */
+/* Discards the held output of `c`, whose state is `m`, including a held large body.  Call it when
+ * the connection leaves its session.  It does nothing if no output is held. */
 void mqtt_held_drop(struct conn *c, struct mqtt_conn *m);
 
 #endif

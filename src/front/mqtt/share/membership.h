@@ -43,6 +43,8 @@ struct membership_change {
     struct vector finished;
 };
 
+/* What is known of one broker's members.  This module only stores `sessions` and `progress` for its
+ * caller. */
 struct membership_broker {
     uint64_t                 id;
     uint32_t                 change_count;
@@ -60,23 +62,30 @@ struct membership {
     uint32_t                  count, cap;
 };
 
+/* A message, as far as the draw needs it. */
 struct membership_message {
     struct mark mark;
     uint64_t    stamp;
 };
 
+/* Frees the entries of `t` and their vectors, and leaves `t` empty and usable. */
 void membership_fini(struct membership *t);
-/* Initialises `to` as a deep copy of `from`. The caller frees it with membership_fini(). */
+/* Overwrites `to`, without freeing its contents, with a deep copy of `from`, except that each
+ * broker's `progress` is empty.  The caller frees the copy with membership_fini(). */
 void membership_copy(struct membership *to, const struct membership *from);
-/* Adds a copy of a change of the broker `id`. Changes may arrive in any order.  Returns false if
- * the change is known already, or is older than all MEMBERSHIP_CHANGES_MAX remembered ones. */
+/* Adds a deep copy of a change of the broker `id`, and returns true.  Changes may arrive in any
+ * order.  If the broker has MEMBERSHIP_CHANGES_MAX changes already, the oldest is forgotten.
+ * Returns false and adds nothing if the change is older than all of those, or if a change with the
+ * same stamp and mark.stream is known.  Like membership_get_broker(), it adds an entry for a new
+ * broker. */
 bool membership_add_change(struct membership *t, uint64_t id,
                            const struct membership_change *change);
-/* Returns the entry of the broker `id`, and adds it if it is new.  Adding an entry invalidates the
- * pointers that were returned earlier. */
+/* Returns the entry of the broker `id`, never NULL.  For a new broker it adds an entry without
+ * changes, which invalidates the pointers that were returned earlier.  The entry belongs to `t`. */
 struct membership_broker *membership_get_broker(struct membership *t, uint64_t id);
-/* Lowers each stream of `v` to its position in `to`, if that is lower.  With `is_first`, `v`
- * becomes a copy of `to` instead, which starts a minimum over several vectors. */
+/* Lowers `v` to the messages that both `v` and `to` cover; a stream that `to` lacks is removed.
+ * With `is_first`, `v` becomes a copy of `to` instead, which starts a minimum over several vectors.
+ * In both cases `v` must be initialised. */
 void membership_lower_vector(struct vector *v, const struct vector *to, bool is_first);
 /* Is no change of any broker known? */
 bool membership_is_empty(const struct membership *t);
@@ -84,7 +93,10 @@ bool membership_is_empty(const struct membership *t);
 uint32_t membership_member_count(const struct membership *t, uint64_t id);
 
 /* Is the broker `me` responsible for the message, by the first draw or because earlier winners have
- * left? */
+ * left?  The result may be true even if a broker that has left had finished the message.  It is
+ * false for every broker if `t` is empty, or while no broker has members to take the message.  So
+ * that no message is lost, a broker whose own changes of that time are forgotten assumes that it
+ * had one member, and after 64 draws every broker is responsible. */
 bool membership_is_mine(const struct membership *t, uint64_t me, struct membership_message m);
 /* Must the broker `me` deliver an old message because of the changes between `before` and `now`? It
  * must if the message falls to it now, did not fall to it before, and was not finished by a broker
@@ -92,14 +104,15 @@ bool membership_is_mine(const struct membership *t, uint64_t me, struct membersh
 bool membership_is_newly_mine(const struct membership *before, const struct membership *now,
                               uint64_t me, struct membership_message m);
 /* The start of a backlog scan.  Each message that the scan must find has a higher stamp than
- * `above`, or lies outside the vector `behind`. */
+ * `above`, or, if `is_known` is set, is not covered by the vector `behind`. */
 struct scan_start {
     uint64_t      above;
     struct vector behind;   /* the caller frees it with vector_fini() */
     bool          is_known; /* false: `behind` is unused, and only `above` counts */
 };
-/* Sets *start so that a scan finds all messages for which membership_is_newly_mine() is true.
- * `now` is `before` with `change` added. */
+/* Overwrites *start, which need not be initialised, so that a scan finds all messages for which
+ * membership_is_newly_mine() is true.  `now` is `before` with `change` added.  The caller frees
+ * start->behind with vector_fini(), whether or not start->is_known is set. */
 void membership_find_scan_start(const struct membership *before, const struct membership *now,
                                 const struct membership_change *change, struct scan_start *start);
 

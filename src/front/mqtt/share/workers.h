@@ -16,15 +16,27 @@
 
 struct flight;
 
-/* Is there a work group with the name and the filter of this share? */
+/* Is there a work group now with the name and the filter of this share?  This looks the group up,
+ * whereas s->is_work says whether the share uses one. */
 bool mqtt_work_has_group(const struct mqtt_share *s);
-/* Asks the group for messages for the member, if the member is connected and has room.  `share` is
- * the full text, "$share/GROUP/FILTER". */
+/* Asks the group for messages for `member`.  `share` is the full text, "$share/GROUP/FILTER".  The
+ * messages are sent to the client as the group grants them, and each finished request starts the
+ * next one.  A client holds one unacknowledged message of the group at a time, or up to its Receive
+ * Maximum if it has set one below 65535.
+ *
+ * The function does nothing if the client holds that many already, is not connected, cannot take a
+ * message now, or has lost the right to read FILTER.  Call it again when that changes. */
 void mqtt_work_request(const struct mqtt_session *member, struct str share);
-/* Tells the group that the member wants no further messages. */
+/* Tells the group of the share "$share/GROUP/FILTER" in `share` that the member wants no further
+ * messages.  A request that is still running is not cancelled, so the caller must also remove the
+ * subscription or clear the share's `is_work`; messages that still arrive then go back to the
+ * group.  The client can still acknowledge the messages that it holds.  The function does nothing
+ * if the member is not connected. */
 void mqtt_work_quit(const struct mqtt_session *member, struct str share);
-/* Reports the client's acknowledgement of the message `f` to its group: as done, or as failed if
- * `reason` is an error code. */
+/* Reports to its group that the client on `c` has acknowledged the message `f`, which must have
+ * come from a work group.  `reason` is the reason code of the PUBACK: below 0x80 the message is
+ * done, and otherwise it has failed.  The caller ends the flight, and asks for more messages with
+ * mqtt_work_request(). */
 void mqtt_work_acknowledged(struct conn *c, const struct flight *f, uint8_t reason);
 
 #endif
