@@ -196,6 +196,9 @@ a_broker_that_names_nobody_listens_for_callers(void **state)
     for (int is_called = 0; is_called < 2; is_called++) {
         struct desk d;
         open_newcomer(&d, 0);
+        struct newcomer alone;
+        newcomer_init(&alone, true, 0, d.now);
+        assert_int_equal(newcomer_deadline(&alone).ms, d.now.ms + NEWCOMER_LISTEN_MS);
         pass(&d, ROSTER_DIAL_MAX_MS);
         assert_true(broker_is_newcomer(d.b));
         if (is_called)

@@ -60,6 +60,7 @@ a_group_counts_for_its_maker_until_it_ends(void **state)
     (void)state;
     write_owner("a", ADA);
     assert_counts("new", ADA, 1, 0);
+    assert_int_equal(groups_owner(office.at[0], STR("a")), 0); /* it does not exist yet */
     define("a", false);
     assert_counts("new", ADA, 2, 1);
     assert_counts("new", BOB, 2, 0);
@@ -86,6 +87,8 @@ a_reservation_counts_for_a_while(void **state)
 
     groups_reserve(office.at[0], STR("a"), ADA, office.now);
     define("a", false);
+    groups_reserve(office.at[0], STR("a"), ADA, office.now); /* the request is repeated */
+    assert_counts("new", ADA, 2, 1);
     define("a", true);
     assert_counts("new", ADA, 1, 0);
 }
