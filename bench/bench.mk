@@ -1,5 +1,5 @@
 # bench.mk - the load generators; bench/run starts brokers and measures.
-#   make bench                 prints a table        make bench BENCH=--record  writes docs/BENCH.md
+#   make bench                 prints a table
 #   make bench BENCH='json'    only that question; bench/run lists them
 BENCH ?=
 #   make soak-load SOAK="--seconds 60"   two brokers under steady load: nothing may grow (half an hour)

@@ -1,10 +1,8 @@
-"""What bench/run and bench/peers share: figures, the machine, ids, docs/BENCH.md."""
+"""What bench/run and bench/peers share: figures, the machine, ids."""
 
 import array
-import datetime
 import os
 import platform
-import re
 import sqlite3
 import subprocess
 import sys
@@ -28,28 +26,6 @@ class Results:
         mark = "" if good is None else ("yes" if good else "NO")
         self.lines.append((what, figure, wanted, mark))
         print(f"{what:<58} {figure:>26}  {wanted:<14} {mark}", flush=True)
-
-    def markdown(self):
-        """The lines that answer a question; those that explain one are for the terminal, and so is
-        the range of the rounds.  "…" stands for what the lines have in common."""
-        yield "| what | figure | goal |"
-        yield "|---|---|---|"
-        common = None
-        for what, figure, wanted, mark in self.lines:
-            if not wanted and what.startswith(" "):
-                continue
-            title, colon, part = what.partition(": ")
-            if what.startswith(" "):
-                what = "… " + what.strip()
-            elif colon and title == common:
-                what = "… " + part
-            else:
-                common = title
-            if not wanted and what.startswith("…"):
-                continue  # a rival's: the ratio says it
-            figure = re.sub(r" \([^()]* \.\. [^()]*\)$", "", figure)
-            missed = " (missed)" if mark == "NO" else ""
-            yield f"| {what} | {figure} | {wanted}{missed} |"
 
 
 def fate(r, subscribers, dropped):
@@ -135,35 +111,3 @@ def check_ids(db, path):
             if missing:
                 return f"{len(missing)} acknowledged ids are not there once, such as {missing[0]}"
     return None
-
-
-# ---- docs/BENCH.md -------------------------------------------------------------
-
-
-def version():
-    done = subprocess.run(["git", "-C", ROOT, "describe", "--always", "--dirty"],
-                          capture_output=True, text=True)
-    return done.stdout.strip() or "unknown"
-
-
-def setting(where, syncs):
-    """Of what the figures are."""
-    return (f"{datetime.date.today().isoformat()}, version {version()}; {where}. One thread alone "
-            f"writes and syncs 4 KiB {syncs:,} times a second.")
-
-
-def record(title, lines):
-    """Writes the section of this title and leaves the others as they are."""
-    path = os.path.join(ROOT, "docs", "BENCH.md")
-    with open(path) as f:
-        sections = re.split(r"(?m)^(?=## )", f.read())
-    text = "\n".join([f"## {title}", "", *lines, ""])
-    for i, section in enumerate(sections):
-        if section.startswith(f"## {title}\n"):
-            sections[i] = text
-            break
-    else:
-        sections.insert(-1 if sections[-1].startswith("## Known limits") else len(sections), text)
-    with open(path, "w") as f:
-        f.write("\n".join(s.strip("\n") + "\n" for s in sections if s.strip()))
-    say("written to docs/BENCH.md")
