@@ -249,6 +249,31 @@ what_is_no_log_of_ours(void **state)
     kit_folder_gone(d.dir);
 }
 
+/* A restore that fails after this step must leave the old file with all of its commits. */
+static void
+removing_the_wal_keeps_its_commits(void **state)
+{
+    struct disk d = {0};
+    char        path[128];
+    sqlite3    *db = NULL;
+    (void)state;
+    fill(&d);
+    disk_stop(&d);
+    disk_path(&d, "", path);
+
+    /* Leave a commit in the WAL, as a broker does that is killed. */
+    assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
+    assert_int_equal(sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL), SQLITE_OK);
+    assert_int_equal(sqlite3_exec(db, "CREATE TABLE last AS SELECT 7 AS n", NULL, NULL, NULL),
+                     SQLITE_OK);
+    sqlite3_close(db);
+    assert_true(disk_bytes(&d, "-wal") > 0);
+
+    assert_int_equal(whole_remove_side_files(path), 0);
+    assert_int_equal(disk_number(&d, "SELECT n FROM last"), 7);
+    kit_folder_gone(d.dir);
+}
+
 int
 main(void)
 {
@@ -258,6 +283,7 @@ main(void)
         cmocka_unit_test(a_topic_that_is_gone_does_not_count),
         cmocka_unit_test(a_page_without_which_nothing_is_read),
         cmocka_unit_test(what_is_no_log_of_ours),
+        cmocka_unit_test(removing_the_wal_keeps_its_commits),
     };
     kit_quiet();
     return cmocka_run_group_tests(tests, NULL, NULL);
