@@ -42,3 +42,16 @@ def test_every_broker_knows_the_filters(three):
         assert w.connect(b"me") == (0, 0)
         wait_for_records(three.brokers, [])
     assert all(t["topic"] != "$hearsay/records" for b in others for t in b.http("GET", "/topics").json()["topics"])
+
+
+def test_a_clean_start_beside_an_open_connection_deletes_the_old_records(three):
+    # Broken if the filters of a discarded session stay in the cluster, and come back at a later CONNECT.
+    here = three.brokers[0]
+    with Wire(here) as old, Wire(here) as new:
+        old.connect(b"me", clean=False)
+        old.send(subscribe(b"a/+", 1))
+        assert old.read()[0] == 0x90
+        for b in three.brokers:
+            harness.wait_for(lambda b=b: len(records(b)) == 2, 10, f"records at {b.port}")
+        assert new.connect(b"me") == (0, 0)
+        wait_for_records(three.brokers, [])

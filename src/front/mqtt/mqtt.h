@@ -169,8 +169,12 @@ struct mqtt_session {
     /* The will's record was published. */
     bool has_will_record;
 
-    /* The session's record was published. */
+    /* The session's record was published, and is current. */
     bool has_record;
+
+    /* The cluster may hold an outdated record of the session, which has to be deleted when the
+     * session ends.  mqtt_records_mark_outdated() sets it. */
+    bool has_outdated_record;
 
     /* The number of the broker's own publishes (own_publishes.taken) just after the session's last
      * record.  The record's outcome is known once that many publishes are answered. */

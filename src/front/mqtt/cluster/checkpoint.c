@@ -177,13 +177,6 @@ enter(struct mqtt_session *s, enum position_state next)
 }
 
 static void
-schedule_record(struct mqtt_session *s)
-{
-    s->has_record = false;
-    mqtt_records_update(s);
-}
-
-static void
 pin_at(struct mqtt_session *s, uint64_t lsn)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
@@ -193,7 +186,7 @@ pin_at(struct mqtt_session *s, uint64_t lsn)
     if (list_is_empty(&s->position.in))
         list_push_back(&mqtt->checkpoint.due, &s->position.in);
     if (server_has_others(s->server))
-        schedule_record(s);
+        mqtt_records_mark_outdated(s);
 }
 
 void
@@ -270,7 +263,7 @@ check_connected(struct mqtt_session *s, uint64_t limit)
     bool is_new      = stays && lsn > s->position.lsn && is_renewed_now(p, s);
     if (stays && lsn >= p->announced && lsn >= old && lsn > 0) {
         enter(s, POSITION_FOLLOWS);
-        schedule_record(s);
+        mqtt_records_mark_outdated(s);
     } else if (is_new || (follows && lsn < old)) {
         pin_at(s, lsn);
     }
@@ -287,7 +280,7 @@ check_due(struct mqtt_server *mqtt, uint64_t limit)
     {
         struct mqtt_session *s = LIST_OF(at, struct mqtt_session, position.in);
         if (s->position.state == POSITION_DUE && s->has_record)
-            schedule_record(s); /* it was pinned while the cluster had no other broker */
+            mqtt_records_mark_outdated(s); /* it was pinned while the cluster had no other broker */
         if (s->position.state == POSITION_WRITTEN && s->position.record_end_lsn == 0 &&
             stored >= s->record_publish_count)
             s->position.record_end_lsn = server_lsn(mqtt->server);

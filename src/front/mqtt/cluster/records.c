@@ -299,11 +299,19 @@ mqtt_records_has_recent_deletion(const struct mqtt_server *mqtt, uint64_t client
 }
 
 void
+mqtt_records_mark_outdated(struct mqtt_session *s)
+{
+    s->has_outdated_record |= s->has_record;
+    s->has_record = false;
+    mqtt_records_update(s);
+}
+
+void
 mqtt_records_end_session(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
     list_remove(&s->record_link);
-    if (!s->has_record)
+    if (!s->has_record && !s->has_outdated_record)
         return;
     size_t from = mqtt->records.deletions.n;
     write_line(&mqtt->records.deletions, STR(RECORD_ENDS_LINE), s, STR(""));
@@ -315,7 +323,8 @@ void
 mqtt_records_disown(struct mqtt_session *s)
 {
     list_remove(&s->record_link);
-    s->has_record = false;
+    s->has_record          = false;
+    s->has_outdated_record = false;
 }
 
 bool
@@ -502,9 +511,8 @@ republish_lost(struct mqtt_server *mqtt)
             s->subscriptions.at[i]->has_record = false;
         for (uint32_t i = 0; i < s->shared.count; i++)
             s->shared.at[i]->has_record = false;
-        s->has_record = false;
         mqtt_position_on_lost(s);
-        mqtt_records_update(s);
+        mqtt_records_mark_outdated(s);
     }
 }
 

@@ -75,10 +75,13 @@ void mqtt_records_update(struct mqtt_session *s);
  * "$share/NAME/" for a share.  Call it before removing the subscription from the session.  It does
  * nothing if there is no such subscription, or if the subscription has no record. */
 void mqtt_records_drop_subscription(struct mqtt_session *s, struct str filter);
-/* Cancels the session's scheduled records and, if s->has_record is set, schedules the end of its
- * record.  Call it before the session is freed. */
+/* Schedules the session's own record to be published again.  If the session ends before that, its
+ * records are deleted all the same. */
+void mqtt_records_mark_outdated(struct mqtt_session *s);
+/* Cancels the session's scheduled records and, if the cluster may hold a record of the session,
+ * schedules the end of that record.  Call it before the session is freed. */
 void mqtt_records_end_session(struct mqtt_session *s);
-/* Cancels the session's scheduled records and clears s->has_record, so that
+/* Cancels the session's scheduled records and forgets those that were published, so that
  * mqtt_records_end_session() leaves its records alone.  Call it when another broker, or another
  * session here, continues the records. */
 void mqtt_records_disown(struct mqtt_session *s);

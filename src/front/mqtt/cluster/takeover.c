@@ -253,8 +253,7 @@ add_subscriptions(struct conn *c, struct mqtt_session *s, const struct record_se
         rewind_to_other_session(s, r);
         mqtt_records_delete_session(mqtt_server_of(c), r->key);
     }
-    s->has_record = false; /* rewrite the session's record, which names the broker that has it */
-    mqtt_records_update(s);
+    mqtt_records_mark_outdated(s); /* the session's record names the broker that has it */
 }
 
 /* ---- the session ---- */
