@@ -25,7 +25,7 @@ enum group_parameter {
     GROUP_LEASE,
     GROUP_RETRY,
     GROUP_ATTEMPTS,
-    GROUP_MAX_DELIVER, /* other brokers' name for GROUP_ATTEMPTS */
+    GROUP_MAX_DELIVER, /* a synonym of GROUP_ATTEMPTS, as other products call it */
     GROUP_IN_FLIGHT,
     GROUP_PER_WORKER,
     GROUP_ORDERED_BY,
@@ -88,26 +88,47 @@ struct group_take {
     uint64_t wait_ms; /* how long to wait for the first message */
 };
 
-/* Reads the parameters "limit" (1 to 1000, default 1) and "wait" (0 to 60 seconds, default 30) into
- * *take.  A wait of 0 becomes 200 ms, because asking the coordinator takes time.  If a parameter is
- * not valid, returns false, fills *refusal and leaves *take unchanged. */
+/* Reads the parameters "limit" (1 to 1000, default 1) and "wait" (0 to 60, default 30) into *take.
+ * "wait" is a whole number of seconds, without a unit.  A wait of 0 becomes 200 ms, because asking
+ * the coordinator takes time.  If a parameter is not valid, returns false, fills *refusal (status
+ * 400) and leaves *take unchanged. */
 bool group_request_read_take(const struct group_request *request, struct group_take *take,
                              struct group_refusal *refusal);
 
 /* The result of group_request_settle(). */
 struct group_settled {
-    /* `done` counts the messages to which the verb was applied, whichever verb it was.  `already`
-     * counts those that were done before the request. */
+    /* Despite its name, `done` counts the messages to which any of the four verbs was applied.
+     * `already` counts the messages that the group had finished before this request. */
     uint64_t done, already;
-    /* Has status 409 if the client has no lease on some of the messages, and otherwise 0. */
+    /* Has status 409 if some messages were rejected for lack of a lease, and otherwise 0. */
     struct group_refusal not_leased;
-    struct mark          first; /* the first message without a lease */
+    struct mark          first; /* the first of the rejected messages */
 };
 
-/* Applies `verb` to each message in request->ids, and overwrites *s with the results.  The caller
- * must have checked `verb` with group_request_is_settle_verb(), and server_group_has_room().
- * Returns false and fills *refusal if a parameter or an id is not valid, or if there is no id; no
- * message has changed then.
+/* Applies `verb` to each message in request->ids, and overwrites *s with the results:
+ *
+ *   "done"    The work succeeded.
+ *   "fail"    The attempt failed, and counts towards the group's "attempts".
+ *   "later"   The worker gives the message back, and no attempt is counted.
+ *   "extend"  The lease now ends after the parameter "lease", by default the group's own.
+ *
+ * After "fail" and "later", the parameter "delay" says when the message is handed out again; by
+ * default the delay follows from the group's "retry".
+ *
+ * A message that is not finished yet is rejected (s->not_leased) in these cases:
+ *
+ *   - No worker of this broker holds it.
+ *   - The request has the parameter "attempt", and the current lease belongs to another attempt.
+ *   - The verb is not "done", the connection has a worker id (server_group_worker()), and another
+ *     worker holds the message in its second or a later attempt.
+ *   - The verb is "extend", and the message has been settled already.
+ *
+ * In all other cases the verb is applied, even if the lease belongs to another worker.
+ *
+ * The caller must have checked `verb` with group_request_is_settle_verb().  Because settling cannot
+ * be undone, server_group_has_room() must also have confirmed that the server can accept a write.
+ * The function returns false and fills *refusal if a parameter or an id is not valid, or if there
+ * is no id; no message has changed then.
  *
  * After true, the changes are only in memory, and the front continues in one of these ways:
  *
@@ -123,10 +144,10 @@ bool group_request_settle(const struct conn *c, struct group *g, struct str verb
 /* Returns true if `verb` is "done", "fail", "later" or "extend". */
 bool group_request_is_settle_verb(struct str verb);
 
-/* Returns true if one of request->ids is neither leased to a worker of this broker nor done, so
- * that group_request_settle() would set `not_leased`.  False is no guarantee, because the lease may
- * belong to another worker or attempt.  Also returns false if an id is not valid.  Changes
- * nothing. */
+/* Returns true if one of request->ids is neither leased to a worker of this broker nor finished, so
+ * that group_request_settle() would set `not_leased`.  After false, group_request_settle() may
+ * still reject a message for one of its other reasons.  Also returns false if an id is not valid.
+ * Changes nothing. */
 bool group_request_has_unleased(const struct group *g, const struct group_request *request);
 
 /* Appends to the sentence in *not_leased which worker holds the message, or that no reachable

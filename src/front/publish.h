@@ -25,23 +25,28 @@ struct outcome {
     struct mark mark;    /* the id of the message */
     uint64_t    lamport; /* the Lamport time of the message */
     bool        live; /* the topic is not stored: the message was only delivered, and has no mark */
-    bool        is_large; /* not every broker may accept the body, which matters for AWAIT_COPIES */
-    bool        is_repeated; /* this is the outcome of an earlier publish with the same key */
+    /* The body has more than BATCH_BODY_BYTES_MAX.  Some brokers keep only the digest of such a
+     * message, and do not count as copies, so the front passes this flag on to server_await(). */
+    bool is_large;
+    bool is_repeated; /* this is the outcome of an earlier publish with the same key */
 };
 
 struct publish_args {
     /* The caller has validated these three (core/topics/filter.h, base/limits.h).  The server
-     * copies them. */
+     * copies them.  `headers` is empty or consists of lines of the form "name: value\n".  The line
+     * RETAIN_HEADER (core/types/types_retained.h) makes the message a retained message. */
     struct str topic, headers, body;
     uint64_t   stamp; /* the message gets a Lamport time later than this; 0: no such demand */
     /* NULL, or the buffer that holds `body`.  If the body is large, the server may take over the
-     * buffer's memory instead of copying the body, so do not read the buffer after OK. */
+     * buffer's memory instead of copying the body, and then leaves the buffer empty.  So do not
+     * read `body` after OK.  The caller still owns the buffer, and reuses or frees it as usual. */
     struct buf *memory;
-    /* Store the message even if its topic is not stored.  A retained message is stored in any
-     * case. */
+    /* Store the message even if the broker is configured to deliver the messages of this topic
+     * without storing them.  A retained message is stored in any case. */
     bool keep;
     /* An idempotency key of at most PUBLISH_KEY_BYTES_MAX bytes, or empty.  The server stores a
-     * message only once if a client sends it again with the same key. */
+     * message only once if the same user sends it again with the same key.  The embedded engine
+     * remembers a key for up to a day (server/keys.h), and `jetstream` for up to 2 minutes. */
     struct str key;
     /* Receives the outcome of the earlier publish after STALE.  May be NULL if there is no key. */
     struct outcome *first;
@@ -53,28 +58,35 @@ enum { PUBLISH_KEY_BYTES_MAX = 255 };
  * connection closes first, the publish goes on, but answer() is not called.
  *
  *   OK           The server will call the front's answer(ref).
- *   BUSY         Keep the request, stop parsing, and try again after resume() (front.h).
- *   DENIED       The user may not publish to this topic.  Internal topics are not checked.
+ *   BUSY         Keep the request, stop parsing, and try again after resume() (front.h).  This is
+ *                also the result while an earlier publish with the same key is being stored.
+ *   DENIED       The user may not publish to this topic.
  *   FULL         The disk is full (HTTP 507).
  *   REFUSED      The broker is shutting down.
- *   LIMIT        The message would not fit into a batch, because its headers are too long.
+ *   LIMIT        The headers are too long once the engine has added its own.
  *   STALE        The same message was published with this key before; see args->first.
  *   INVALID      The key was used for a different message.
  *   UNAVAILABLE  The engine cannot be reached (feature.h), and the message is not stored.
  *
- * Only the embedded engine returns STALE and INVALID.  The engine `jetstream` returns OK, and
- * reports a repeated key later, in the outcome: with `is_repeated`, or with the error INVALID. */
+ * Only the embedded engine answers a repeated key with STALE, INVALID or BUSY.  The engine
+ * `jetstream` returns OK, and reports the repetition later, in the outcome: with `is_repeated`, or
+ * with the error INVALID.
+ *
+ * No right is checked for an internal topic (one that begins with "$hearsay/").  The front must
+ * therefore refuse such a topic from a client, as client_topic_problem() does. */
 MUST_USE enum err server_publish(struct conn *c, const struct publish_args *args, uint64_t ref);
 
 /* Returns "host:port" of the broker that first accepted the message `m`, or of this broker if the
- * origin is not known.  The engine `jetstream` knows it only for the latest outcome with
- * `is_repeated`.  Copy the text if you need it after the current callback. */
+ * origin is not known.  The engine `jetstream` remembers only one origin: that of the `mark` in the
+ * most recent outcome that had `is_repeated` set.  Copy the text if you need it after the current
+ * callback. */
 struct str server_origin_of(const struct server *s, struct mark m);
 
 /* Publishes a message on behalf of the broker itself, such as a record or a will.  args->key must
  * be empty.  No rights are checked and no callback follows, so OK means only that the message was
- * accepted.  The errors are BUSY, FULL, REFUSED and LIMIT, as for server_publish().  After BUSY
- * there is no resume(), so the caller has to try again by itself, for example from a timer. */
+ * accepted.  The errors are BUSY, FULL, REFUSED and LIMIT, as for server_publish(); an engine that
+ * cannot be reached causes BUSY instead of UNAVAILABLE.  After BUSY there is no resume(), so the
+ * caller has to try again by itself, for example from a timer. */
 MUST_USE enum err server_publish_own(struct server *s, const struct publish_args *args);
 
 #endif

@@ -40,15 +40,21 @@ void mosquitto_init(struct mosquitto *m);
 /* Frees all users and their strings. */
 void mosquitto_fini(struct mosquitto *m);
 /* Adds the users of a password_file to `m`.  `text` is the content of the file, and may be freed
- * after the call.  `file` is the name to show in error messages.  A line is refused if its
- * password is not hashed, if the kind of hash is unknown, or if its name is repeated, empty,
- * "anonymous" or longer than USER_NAME_BYTES_MAX.  A file that is not UTF-8 text counts as one
- * problem, and adds nothing. */
+ * after the call.  `file` is the name to show in error messages.  An empty file adds no users, and
+ * is not a problem.  A file that is not UTF-8 text counts as one problem, and adds nothing.
+ *
+ * Each line must have the form "name:hash", with one of the hashes of io/secret.h ("$7$", "$6$" or
+ * "sha256:").  A line is also refused if its name is empty, "anonymous", longer than
+ * USER_NAME_BYTES_MAX, or already in `m`. */
 void mosquitto_read_passwords(struct mosquitto *m, const char *file, struct str text);
-/* Adds the rights from an acl_file, and any users that appear only there.  Call it at most once,
- * after mosquitto_read_passwords(); `file` and `text` have the same meaning as there.  A file
- * without any topic counts as a problem.  If `problems` is 0 afterwards, both filter lists of
- * every user are marked `is_given`, even if they are empty. */
+/* Adds the rights from an acl_file to each user's `change.may`, and adds any users that appear only
+ * in that file.  Call it at most once, after mosquitto_read_passwords(); `file` and `text` have the
+ * same meaning as there.  A file that has no `user`, `topic` or `pattern` line at all counts as a
+ * problem.
+ *
+ * If `problems` is 0 afterwards, both filter lists of every user are marked `is_given` (user.h),
+ * even if they are empty.  The import therefore replaces the filters that a user already has at the
+ * broker, and an empty list takes them all away. */
 void mosquitto_read_acls(struct mosquitto *m, const char *file, struct str text);
 
 #endif

@@ -3,7 +3,8 @@
  * The pages are generated from the same option tables as --help, so the two cannot disagree.
  * `hearsay COMMAND --help=man` prints the page of a command, and `make` writes all pages to
  * build/man.  All functions print to standard output.  A caller that builds its own page begins
- * with manual_begin(), prints any section headings (.SH) itself, and ends with cli_finish(). */
+ * with manual_begin(), prints any section headings (.SH) itself, and ends with cli_finish()
+ * (cli/cli.h), which flushes the output and reports any write error. */
 #ifndef CLI_ARGS_MANUAL_H
 #define CLI_ARGS_MANUAL_H
 
@@ -23,8 +24,8 @@ void manual_text(const char *text);
  * letters and a colon, such as "LAG: ...", also starts a new paragraph. */
 void manual_paragraphs(const char *text);
 /* Prints the heading of a list item.  `name` is a name such as "--port".  `shape` is the
- * placeholder for its value, such as "N", or "" if it has none.  The caller then prints the
- * description with manual_text(). */
+ * placeholder for its value, such as "N", or "" if it has none.  Both are escaped as by
+ * manual_text().  The caller then prints the description with manual_text(). */
 void manual_item(const char *name, const char *shape);
 
 /* Prints the whole page of the command `c`, and flushes the output.  Returns EXIT_OK, or reports

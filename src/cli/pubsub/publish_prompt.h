@@ -16,13 +16,15 @@ enum { TERMINAL_LINE_BYTES = 4096 };
 /* Returns true if standard input and standard error are both terminals. */
 bool publish_can_prompt(void);
 /* Prompts for messages and publishes each to `h`, until Ctrl-D or a read error.  Call it only if
- * publish_can_prompt() is true.  `o` holds the options of `hearsay publish`.  An empty answer
- * selects the example that the prompt shows, such as the topic "stocks".
+ * publish_can_prompt() is true.  `o` holds the options of `hearsay publish`, of which --json and
+ * --quiet decide what is printed after each publish.  An empty answer selects the example that the
+ * prompt shows, such as the topic "stocks".  After a line that is too long, the function asks the
+ * same question again; this does not count as a failed publish.
  *
- * The caller fills in all of *p except `topic`, `body` and `body_bytes`.  The function
- * overwrites these for each message, and they are invalid after it returns.  A failed publish is
- * reported on standard error, and does not end the loop.  Returns the exit code of the last
- * failed publish, or EXIT_OK if none failed. */
+ * The caller fills in all of *p except `topic`, `body` and `body_bytes`.  The function overwrites
+ * these for each message, and they are invalid after it returns.  A failed publish is reported on
+ * standard error, and does not end the loop.  Returns the exit code of the last failed publish, or
+ * EXIT_OK if none failed. */
 int publish_prompt(struct hearsay *h, const struct options *o, struct hearsay_publish *p);
 
 #endif

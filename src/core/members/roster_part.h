@@ -20,23 +20,33 @@
 int find_tombstone(const struct roster *r, const struct addr *addr);
 /* Removes the member in `slot`, which must be in use and not ROSTER_SELF, and marks the roster as
  * needing to be saved.  The member's address gets a tombstone with `version`, and with the `nonce`
- * of the instance to refuse.  If the table of tombstones is full, an old one is dropped; a
- * tombstone from bury_left() may instead not be stored. */
+ * of the instance to refuse.
+ *
+ * If the table of tombstones is full, the NONCE_LEFT tombstone with the lowest version makes room,
+ * or the oldest tombstone if there is none of that kind.  A new NONCE_LEFT tombstone also needs
+ * room if there are ROSTER_LEFT_MAX of its kind already.  It can replace only an older one of its
+ * own kind, and is not stored if there is none. */
 void bury(struct roster *r, uint32_t slot, uint64_t version, uint64_t nonce);
 /* Calls bury() for a member that seems to have moved to another address.  Its tombstone has the
  * nonce NONCE_LEFT and refuses nobody, in case the member has not moved.  Returns the tombstone's
  * version.  That version is higher than the member's, and than those of the other NONCE_LEFT
- * tombstones (except absurd ones, from VERSION_MAX / 2), so that all brokers agree on which ones
- * are the oldest. */
+ * tombstones, so that all brokers agree on which ones are the oldest.  Tombstones with a version of
+ * VERSION_MAX / 2 or more are left out of this comparison, so that one faulty value cannot use up
+ * the versions of all later tombstones. */
 uint64_t bury_left(struct roster *r, uint32_t slot);
 
 /* ---- roster_call.c ---- */
 
 /* The reason for a call, which is a repeated dial to an address that belongs to no member. */
 enum call_reason {
-    CALL_NAME, /* the name of a wanted broker resolves to it; lasts ROSTER_NAME_MS */
-    CALL_LEFT, /* we removed its member as moved, and may have been wrong */
-    CALL_JOIN, /* an operator wants it back, even the instance that was removed */
+    /* The host name of a seed or a member resolves to the address.  The call expires ROSTER_NAME_MS
+     * after the last call_add() for it. */
+    CALL_NAME,
+    /* This broker removed the member at the address as moved, and may have been wrong. */
+    CALL_LEFT,
+    /* An operator asked, with --join, for the return of a removed broker at the address.  Even the
+     * instance that its tombstone refuses is then accepted. */
+    CALL_JOIN,
 };
 /* Adds a call to `addr`, which is due at once; roster_call_next() hands it out for dialling.
  * `host` is the host name, may be empty, and is copied up to HOST_BYTES_MAX.  If the table is full,
@@ -49,9 +59,10 @@ enum call_reason {
  * reason CALL_JOIN. */
 enum err call_add(struct roster *r, struct mono now, const struct addr *addr, struct str host,
                   enum call_reason reason);
-/* Notes that the dial to `dialled` reached a broker that announces another address.  The call
- * pauses for as long as the member at `announced` is linked, or is this broker.  A CALL_JOIN
- * becomes a CALL_NAME, and so can expire.  Does nothing if `dialled` has no call. */
+/* Notes that the dial to `dialled` reached a broker that announces a different address.  The call
+ * is due again ROSTER_CALL_MS after it was last due, but pauses for as long as the member at
+ * `announced` is linked, or is this broker.  A CALL_JOIN becomes a CALL_NAME, and so expires
+ * ROSTER_NAME_MS after its last call_add().  Does nothing if `dialled` has no call. */
 void call_found(struct roster *r, const struct addr *dialled, const struct addr *announced);
 /* Returns true if the address has a call with the reason CALL_JOIN. */
 bool call_is_join(const struct roster *r, const struct addr *addr);
@@ -61,8 +72,8 @@ void call_failed(struct roster *r, struct mono now, const struct addr *addr);
 
 /* ---- roster_moved.c ---- */
 
-/* Returns true if the address and nonce are those of an earlier instance of this broker, and the
- * address differs from the current one. */
+/* Returns true if the history (see roster_history_init()) lists an earlier instance of this broker
+ * with this address and nonce, and the address differs from the broker's current one. */
 bool roster_is_own_instance(const struct roster *r, const struct addr *addr, uint64_t nonce);
 /* Loads the history, which lists this broker's last INSTANCES_MAX instances, from the state `was`
  * that the store recovered, and appends the current process.  `was` may be NULL.  Call it once,
@@ -73,9 +84,10 @@ void roster_history_init(struct roster *r, const struct recovered *was);
  * another broker turns out to be running with that address and nonce, because this broker's data
  * folder is a copy of the other's. */
 void roster_history_drop(struct roster *r, const struct addr *addr, uint64_t nonce);
-/* Returns the slot of a member that has the host name `host`, in upper or lower case, and the port
- * of `but`, at an address other than `but`.  The result may be ROSTER_SELF.  Returns -1 if there is
- * no such member, or `host` is empty. */
+/* Looks for a member with the same host name and port as a given broker, but at another address.
+ * `host` is that broker's host name, in which the case of letters is ignored, and the parameter
+ * `but` is its address with its port.  Returns the member's slot, which may be ROSTER_SELF.
+ * Returns -1 if there is no such member, or `host` is empty. */
 int roster_find_name(const struct roster *r, struct str host, const struct addr *but);
 /* Makes way for `who`, a new member that has sent HELLO, but does not add it.  The candidates for
  * removal have the same host name and port at another address, are not linked, and have no

@@ -6,7 +6,9 @@
  * that the route needs.
  *
  * A browser also sends requests on behalf of any web page that it shows.  The checks of Origin and
- * Host at the end of this header keep foreign pages out. */
+ * Host at the end of this header keep foreign pages out.
+ *
+ * The header also declares http_users_answer(), which completes a request that changes a user. */
 #ifndef FRONT_HTTP_HTTP_LOGIN_H
 #define FRONT_HTTP_HTTP_LOGIN_H
 
@@ -26,8 +28,9 @@ enum http_need {
 };
 
 /* Logs the connection in with the request's credentials, or as anonymous if there are none, and
- * checks `need`.  It also checks that the engine has the feature which the path needs.  With
- * HTTP_NEEDS_NOTHING, only the feature is checked, and the connection's login stays as it is.
+ * checks `need`.  It also checks that the engine has the feature (front/feature.h) which the path
+ * needs, such as work groups for /groups.  With HTTP_NEEDS_NOTHING, only the feature is checked,
+ * and the connection's login stays as it is.
  *
  *   OK           The request may go to its handler.
  *   BUSY         The login has to wait; call again after resume().
@@ -45,9 +48,10 @@ MUST_USE enum err http_admit(struct conn *c, const struct http_request *r, enum 
  * HTTP_NEEDS_NOTHING. */
 struct http_problem http_denied(const struct conn *c, enum http_need need);
 
-/* Handles the outcome of one record of a change to a user (http_users.c); the front's answer()
- * calls it for each such record.  The function answers the request after the last record, or at the
- * first failure.  It ignores the outcomes that follow a failure. */
+/* Completes a request that changes or removes a user (http_users.c).  Such a request publishes one
+ * or more records, and the front's answer() calls this function with the outcome of each.  The
+ * function answers the request after the last record, or at the first failure.  It ignores the
+ * outcomes that follow a failure. */
 void http_users_answer(struct conn *c, struct http_conn *h, const struct outcome *o);
 
 /* ---- requests from browsers ---- */
@@ -63,20 +67,26 @@ const char *http_origin_problem(const struct server_facts *facts, struct str ori
                                 struct str *allowed);
 
 /* Returns true if `origin` is "http://" or "https://" followed by the "host:port" of a broker of
- * the cluster.  The web page of that broker switches to this one when its own broker is down.
- * After true, *allowed is a copy of `origin` that belongs to the connection, and the next call that
- * returns true overwrites it.  After false, *allowed is unchanged. */
+ * the cluster.  Such an origin is allowed because a web page that was loaded from another broker
+ * sends its requests to this broker when its own is down.  After true, *allowed is a copy of
+ * `origin` that belongs to the connection, and the next call that returns true overwrites it.
+ * After false, *allowed is unchanged. */
 bool http_is_member_page(struct conn *c, struct str origin, struct str *allowed);
 
-/* Returns true if the request prefers text/html to text/plain.  A browser that opens "/" does;
- * health checks and other programs do not. */
+/* Returns true if the request's Accept header gives text/html a higher q value than text/plain.  A
+ * browser that opens "/" does; health checks and most other programs do not.  The result is false
+ * for a tie, and without an Accept header. */
 bool http_wants_page(const struct http_request *r);
 
 enum { HTTP_WHY_BYTES = 300 }; /* the size of a buffer for the text of a refusal */
 
-/* Checks the Host header against the option allowed-hosts (hosts.h).  If the option is not set, the
- * function logs an unknown name and returns true.  Returns false and sets *problem (421) if the
- * request is refused.  The problem's text is written to `why`, so `why` must outlive *problem. */
+/* Checks `host`, the value of the Host header with or without a port.  Returns true if the host is
+ * known (hosts.h): it is empty, an IP address, "localhost", the broker's own host name, or listed
+ * in the option allowed-hosts.  If that option is not set, the function returns true for any other
+ * name as well, but logs the name.
+ *
+ * Otherwise it returns false and sets *problem (421); after true, *problem is unchanged.  The
+ * problem's text is written to `why`, so `why` must outlive *problem. */
 bool http_is_host_allowed(struct server *s, struct str host, struct http_problem *problem,
                           char why[HTTP_WHY_BYTES]);
 

@@ -33,7 +33,11 @@ struct subscription;
  * output is held (see mqtt_may_send()).  Does nothing if the conn has no session, or while the
  * filters of a resumed session are still being passed to the server (mqtt_conn.resubscribe).
  * Shared subscriptions have their own delivery (share/share.h), which this function starts when the
- * resend is complete. */
+ * resend is complete.  Like the mqtt_send_*() functions, it overwrites the scratch memory.
+ *
+ * Call it whenever sending may have become possible: from the front's ready() and resume()
+ * (front.h), after new subscriptions, and when a page of retained messages arrives.  mqtt_on_ack()
+ * calls it when an acknowledgement opens the window. */
 void mqtt_deliver(struct conn *c, struct mqtt_conn *m);
 
 /* Returns true if the client may be sent one more message.  The conn must have a session.  The room
@@ -54,7 +58,10 @@ void mqtt_send_retained(struct conn *c, struct mqtt_conn *m, const struct entry 
                         const struct subscription *subscription);
 
 /* Sends `e` as a message of history, if subscriptions_match_history() finds a subscription of the
- * session for it.  Otherwise does nothing. */
+ * session for it.  Otherwise does nothing.  `e` must be a stored message, not a gap.  If several
+ * subscriptions match, the message is sent once, and the highest of their QoS values applies.  The
+ * client receives an ordinary PUBLISH; only the flight is marked as history.  RETAIN is set only
+ * for a retained message whose subscription has Retain As Published. */
 void mqtt_send_history(struct conn *c, struct mqtt_conn *m, const struct entry *e);
 
 /* Sends a $SYS value (sys.h) with QoS 0, if a subscription matches the topic and the user may read
@@ -79,14 +86,16 @@ MUST_USE enum err mqtt_send_work(struct conn *c, const struct entry *e,
                                  uint32_t attempt);
 
 /* Handles PUBACK, PUBREC or PUBCOMP from the client.  The conn must have a session.  A PUBREC
- * without an error is answered with PUBREL, even for an unknown packet id, and its flight stays.
- * Every other packet ends the flight with its packet id, or is ignored if there is none.  If that
- * opens the window, the function sends further messages before it returns. */
+ * without an error is answered with PUBREL, even for an unknown packet id, and its flight stays.  A
+ * PUBACK, a PUBCOMP, or a PUBREC with an error ends the flight that has the same packet id, and is
+ * ignored if no flight has that id.  If the end of the flight opens the window, the function sends
+ * further messages before it returns. */
 void mqtt_on_ack(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p);
 
 /* Prepares the resend; mqtt_deliver() carries it out.  Call this once, when the conn has just been
  * attached to its session, even if there are no flights.  Returns the lsn from which the caller
- * must subscribe to the log, or 0 to subscribe after the session's `seen` cursor. */
+ * must subscribe to the log.  Returns 0 if the session's position is a cursor instead of an lsn, as
+ * it is after a takeover; the caller then subscribes after mqtt_session.seen (mqtt.h). */
 uint64_t mqtt_begin_resend(struct mqtt_conn *m);
 
 #endif
