@@ -6,6 +6,10 @@
  * cancel a delayed message, and retention does not remove it, so the cluster limits how many may
  * wait.
  *
+ * A message is dropped if its sender may no longer publish to the topic when it is due.  It may be
+ * published twice if a network partition leaves a coordinator on each side, or if a broker dies
+ * while publishing it.  Both copies then have the record's id in their `meta`, as `delayed-id`.
+ *
  * Call the functions below only if the engine has FEATURE_DELAYS (feature.h). */
 #ifndef FRONT_DELAYS_H
 #define FRONT_DELAYS_H
@@ -24,12 +28,17 @@ enum {
  * can exceed the limits. */
 bool server_may_delay(const struct server *s);
 
-/* Stores the message now, for subscribers to receive at the time `due`.  The function copies the
- * topic, headers and body, and ignores args->key, args->keep and args->memory.  It does not check
- * the limits above: call publish_options_problem() first.
+/* Stores the message now, for subscribers to receive at the time `due`, or as soon as possible if
+ * that time has passed.  The function copies the topic, headers and body.  It ignores the
+ * idempotency key in args->key, and also args->keep and args->memory (publish.h).
  *
- * The results and the callback answer(ref) are those of server_publish().  The callback comes when
- * the record is stored, not at `due`, and its outcome has the id of the record. */
+ * It does not check the limits above.  Call publish_options_problem() (publish_options.h) first,
+ * which checks all of them and also calls server_may_delay().
+ *
+ * The results and the callback answer(ref) are those of server_publish() (publish.h), including
+ * DENIED if the user may not publish to the topic, and LIMIT if the headers are too long.  The
+ * callback comes when the record is stored, not at `due`, and its outcome has the id of the
+ * record. */
 MUST_USE enum err server_publish_later(struct conn *c, const struct publish_args *args,
                                        struct wall due, uint64_t ref);
 

@@ -26,21 +26,24 @@ struct data_file {
     bool                is_quiet; /* suppresses the progress line */
 };
 
-/* Initialises `d`, and opens a database for reading; its broker may be running.  `given` is the
- * path of the file, or of a folder that contains a broker.db.  `command` is borrowed for as long
- * as `d` is used.  `is_quiet` suppresses the progress line, but not errors.  After success, call
+/* Initialises `d`, and opens a database for reading.  The database's broker may be running: each
+ * check and each copy then reads a consistent snapshot of its own.  `given` is the path of the
+ * file, or of a folder that contains a broker.db.  `command` is borrowed for as long as `d` is
+ * used.  `is_quiet` suppresses the progress line, but not errors.  After success, call
  * data_file_close(); after a failure, there is nothing to close. */
 bool data_file_open(struct data_file *d, const char *command, const char *given, bool is_quiet);
 /* Closes the database, if it is open. d->found stays valid. */
 void data_file_close(struct data_file *d);
-/* Checks the whole database, which must be open, prints the faults that it finds to standard
- * error, and fills d->found.  It returns true even if there are faults, so look at
- * d->found.faults.  False means that the file could not be read. */
+/* Checks the whole database, which must be open, prints the first 100 faults to standard error, and
+ * fills d->found.  It returns true even if there are faults, so look at d->found.faults, which
+ * counts all of them.  False means that the file could not be read. */
 bool data_file_check(struct data_file *d);
-/* Copies the open database `from`, or standard input if `from` is NULL, into the temporary file
- * of `to`, and checks the copy.  `to` comes from new_file_open(), and must still be empty.  `d`
- * must be another struct than `from`.  It need not be initialised or closed; after success,
- * d->found holds the result of the check.
+/* Copies the open database `from`, or standard input if `from` is NULL, into the temporary file of
+ * `to`, and checks the copy.  `to` comes from new_file_open(), and must still be empty.
+ *
+ * The function uses `d` to open, check and close the copy, so the caller neither initialises nor
+ * closes `d`, and must not pass the same struct as `from`.  After success, d->found holds the
+ * result of the check.
  *
  * Returns false if the disk has too little free space, if copying fails, if the copy cannot be
  * opened or read, or if it has faults and `accept_damage` is false.  After success, the caller

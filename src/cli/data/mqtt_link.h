@@ -28,10 +28,12 @@ struct mqtt_link {
 };
 
 /* Initialises `l`, connects with a clean session and without a keep-alive, and waits for the
- * CONNACK.  It logs in unless login->password is NULL.  `address` is borrowed until the link is
- * closed; if it implies no port, 1883 is used.  `ms` limits each attempt to connect and each
- * wait for a CONNACK separately.  Returns false on failure.  The caller must call
+ * CONNACK.  It logs in unless login->password is NULL.  `ms` limits each attempt to connect and
+ * each wait for a CONNACK separately.  Returns false on failure.  The caller must call
  * mqtt_link_close() in either case.
+ *
+ * `address` is borrowed until the link is closed.  If it has no port, the port is 8883 for the
+ * scheme mqtts://, and otherwise 1883, even with TLS.
  *
  * `authority` is the path of a CA certificate to trust, and turns TLS on.  If it is NULL and the
  * address asks for TLS, the system's certificates are trusted. */
@@ -47,28 +49,31 @@ struct mqtt_link_packet {
     struct str body;  /* the bytes after the fixed header */
     struct str whole; /* the complete packet, with its fixed header */
 };
-/* Waits for the next packet from the broker, and returns OK with the packet in *a.  While it
- * waits, it sends the packets that the caller has appended to l->out.  It returns as soon as it
- * has a packet, so part of l->out may remain for the next call.
+/* Waits for the next packet from the broker, and returns OK with the packet in *a.  While it waits,
+ * it sends the packets that the caller has appended to l->out.  It returns as soon as it has a
+ * packet, so part of l->out may remain for the next call.  If `ms` is 0, it only reads and sends
+ * what it can without waiting.
  *
  * Returns TIMEOUT if no packet arrives within `ms`; the link is then still usable.  The other
- * errors make it unusable: STALE if the broker closed the connection, IO if the connection
- * broke, PROTO if a packet's length is malformed, and LIMIT if a packet does not fit into l->in. */
+ * errors make it unusable: STALE if the broker closed the connection, IO if the connection broke,
+ * PROTO if a packet's length is malformed, and LIMIT if l->in is full.  That buffer grows to 64 KiB
+ * more than the largest packet that MQTT allows (256 MiB). */
 MUST_USE enum err mqtt_link_next(struct mqtt_link *l, uint64_t ms, struct mqtt_link_packet *a);
 
-/* Subscribes to the `count` filters with QoS 0, and appends the raw PUBLISH packet of each
- * matching retained message to `packets`, which must be initialised.  The packets have the
- * format of l->version.  Messages that are not retained are discarded, and the subscription
- * stays in place afterwards.  All messages are collected before the caller processes any,
- * because a broker may drop some of them if its client reads slowly.
+/* Subscribes to the `count` filters with QoS 0, and appends the raw PUBLISH packet of each matching
+ * retained message to `packets`, which must be initialised.  The packets have the format of
+ * l->version.  If filters overlap, the broker may send a message more than once, and each copy is
+ * appended.  Messages that are not retained are discarded, and the subscription stays in place
+ * afterwards.  All messages are collected before the caller processes any, because a broker may
+ * drop some of them if its client reads slowly.
  *
- * MQTT does not mark the last retained message.  The function therefore sends a PINGREQ after
- * the SUBSCRIBE, and returns true once the PINGRESP has arrived and no retained message has
- * followed for a second.
+ * MQTT does not mark the last retained message.  The function therefore sends a PINGREQ after the
+ * SUBSCRIBE, and returns true once the PINGRESP has arrived and no retained message has followed
+ * for a second.
  *
  * It returns false if the broker refuses a filter, if the connection fails, if `packets` reaches
  * its limit, or if, before the PINGRESP, `ms` passes without a retained message.  `packets` may
- * then hold some of the messages. */
+ * then hold some of the messages, and the caller should close the link. */
 bool mqtt_link_read_retained(struct mqtt_link *l, const char *const *filter, unsigned count,
                              uint64_t ms, struct buf *packets);
 

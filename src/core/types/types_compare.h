@@ -11,11 +11,12 @@
  * The asking broker applies these rules to each span, in this order:
  * 1. It drops a row of its own if the answer lacks that row although `seen` covers the row's
  *    message.  The peer saw that message, and then a later one that deleted or replaced it.
- * 2. It ignores a row of the answer if it has already seen the row's message.  If that row is not
- *    here, the key was deleted here.
+ * 2. It ignores a row of the answer if it has already seen the row's message.  Either it has that
+ *    row too, or it has applied a later message that deleted or replaced the row.
  * 3. Of the remaining rows, it keeps the newest for each key.
  *
- * Once each broker has asked the other, both have the same rows. */
+ * Rules 1 and 2 do not apply to the rows of keys that have ended.  Once each broker has asked the
+ * other, both have the same rows. */
 #ifndef CORE_TYPES_TYPES_COMPARE_H
 #define CORE_TYPES_TYPES_COMPARE_H
 
@@ -48,19 +49,27 @@ enum {
     RECORDS_LOOKING = 2, /* the sender has not yet found all other brokers */
 };
 
-/* A question or an answer.  A question has `after` and sums; an answer has spans, rows and `seen`.
- * The pointers are borrowed, unless record_set_copy() made the set. */
+/* A question or an answer.  A question has `after` and sums; an answer has `after`, `upto`, spans,
+ * rows and `seen`.  The asking broker passes each answer on to its store, which applies the rules
+ * above.
+ *
+ * A set from record_set_copy() or record_set_ask() is a blob that contains all of its arrays and
+ * strings.  Any other set borrows them. */
 struct record_set {
-    /* The range of keys that the set deals with, as in a span. */
+    /* The range of keys that an answer covers, as in a span.  A question leaves `upto` empty,
+     * because its last sum says where it ends. */
     struct str                after, upto;
     const struct record_sum  *sum;
     const struct record_span *span; /* the intervals that differ; `row` has all rows in them */
     const struct record      *row;  /* sorted by key */
-    /* Covers the messages that the rows reflect; sorted by stream, and empty without spans. */
+    /* Covers the messages that the rows reflect, and is sorted by stream.  An answer without spans
+     * may leave it empty, unless it is the first answer of a comparison. */
     const struct mark *seen;
     uint32_t           sums, spans, rows, seens; /* lengths of the four arrays */
     uint8_t            flags; /* in an answer: RECORDS_WAITING, RECORDS_LOOKING */
-    /* Only in a commit: all keys were compared, so our rows now reflect `seen`. */
+    /* True in one extra set, which the asking broker passes to its own store when all keys have
+     * been compared.  That set holds only the `seen` of the first answer, and tells the store that
+     * its rows now reflect those messages.  The field is unrelated to keys that have ended. */
     bool ends;
 };
 
@@ -77,21 +86,25 @@ bool record_span_has(const struct record_span *s, struct str key);
 bool record_set_has_seen(const struct record_set *s, struct mark m);
 /* Returns the set's row with this key, borrowed from the set, or NULL if it has none. */
 const struct record *record_set_find(const struct record_set *s, struct str key);
-/* Applies rule 1: returns true if the answer `s` shows that our row `own` must be dropped.  The
- * row's key must lie in one of the answer's spans. */
+/* Applies rule 1: returns true if the answer `s` shows that our row `own` must be dropped.  That is
+ * the case if s->seen covers the message of `own`, and `s` has either no row with that key or a row
+ * from another message.  The caller must make sure that the key lies in one of the answer's spans
+ * and has not ended; the function checks neither. */
 bool record_set_deletes(const struct record_set *s, const struct record *own);
 
 /* ---- building questions and answers, for the stores ---- */
 
 /* A callback that sets *r to the store's next row in key order, or returns false at the end.  It
- * skips deleted keys, but not keys that have ended.  The strings are borrowed until the next
- * call. */
+ * skips deleted keys, but not keys that have ended.  The strings are borrowed until the next call.
+ * After a read error, the callback returns false and notes the error in `ctx`; the store must then
+ * discard the question or answer. */
 typedef bool record_next(void *ctx, struct record *r);
 
 /* Builds the question about the keys after `after`, or about all keys if `after` is empty.  `next`
  * is called with `ctx`, inside this call only, and must begin at the first of those keys.  A
  * question covers at most RECORD_SUMS_MAX * RECORD_SUM_ROWS rows; if rows remain, the `upto` of its
- * last sum is not empty.  Returns a blob, never NULL, of which the caller owns one reference. */
+ * last sum is not empty.  It has at least one sum, even if there are no rows.  Returns a blob,
+ * never NULL, with its own copies of `after` and the keys.  The caller owns one reference. */
 struct record_set *record_set_ask(struct str after, record_next *next, void *ctx);
 /* Builds the answer to the valid question `ask`, except for `seen` and `flags`, which the caller
  * adds.  `next` is called with `ctx`, inside this call only, and must begin at the first key after

@@ -6,8 +6,10 @@
  *
  * - The log has a gap, so the records within the gap were never applied.  This is a missed range.
  *   It ends when the broker adopts the rows of a peer that has applied those messages.
- * - The adopted rows may also reflect messages that are not in this broker's log yet.  A range that
- *   begins at 0 says how far they reach.  Those messages must not change any row when they arrive.
+ * - The adopted rows may also reflect messages that are not in this broker's log yet.  Those
+ *   messages must not change any row when they arrive.  The set notes this as a range from 0, which
+ *   is no valid seq.  Such a range is not missed: it says that the adopted rows reflect every
+ *   message up to the end of the range.
  *
  * For example, a stream has the head 20, and its messages 4 to 9 arrived as a gap: the set holds
  * {4, 9}.  The broker then adopts the rows of a peer that had seen 25 messages of the stream, and
@@ -57,10 +59,11 @@ bool missed_adopt_peer_rows(struct missed_set *s, struct mark upto, uint64_t hea
 /* Returns the highest seq up to which the rows reflect every message of the stream.  The result may
  * be above `head`, and is 0 if the first message is not reflected. */
 uint64_t missed_upto(const struct missed_set *s, uint64_t stream, uint64_t head);
-/* Returns true if the rows reflect message `m` because rows adopted from a peer did. */
+/* Returns true if message `m` lies in its stream's range from 0, that is, if rows that were adopted
+ * from a peer reflect the message.  m.seq must be at least 1. */
 bool missed_is_from_peer(const struct missed_set *s, struct mark m);
 /* Returns true if the rows reflect message `m`, either through a peer's rows or because this broker
- * applied the message from its log. */
+ * applied the message from its log.  m.seq must be at least 1. */
 bool missed_is_reflected(const struct missed_set *s, struct mark m, uint64_t head);
 
 #endif

@@ -2,7 +2,17 @@
  *
  * Flags, environment variables and lines of the configuration file all deliver an option as text.
  * The option's row in config.def gives its kind, its bounds and its field. For example, "64M" for
- * tail-bytes is parsed as a SIZE, checked against the bounds, and stored as a number of bytes. */
+ * tail-bytes is parsed as a SIZE, checked against the bounds, and stored as a number of bytes.
+ *
+ *   PORT, COUNT  a decimal number
+ *   SIZE         a number of bytes, with or without a unit, such as 64M (base/text.h)
+ *   TIME         0, or a number with a unit, such as 10s; stored in milliseconds
+ *   FLAG         yes or no, or one of their synonyms (base/text.h)
+ *   TEXT, LIST   a text without control characters; commas separate the items of a LIST
+ *   LEVELS       log levels, such as info,store=debug
+ *   FORMAT       the format of log lines: text or json
+ *
+ * A numeric option whose default is "auto" also accepts that word, and stores CONFIG_AUTO. */
 #ifndef SERVER_CONFIG_CONFIG_VALUE_H
 #define SERVER_CONFIG_CONFIG_VALUE_H
 
@@ -23,9 +33,12 @@ struct config_problem {
 const char *config_value_set(struct config *c, const struct config_row *r, bool append,
                              const char *text, struct config_problem *why);
 /* Replaces the string *value with a copy of `text`, and frees the old string, which must be NULL or
- * come from mem_new(). If `append` is true and the old string is not empty, the new string is the
- * old one, a comma and `text`. Returns NULL on success. If the result would exceed 8 KiB, not
- * counting the new comma, it returns a static error message and leaves *value unchanged. */
+ * come from mem_new(). `text` may point into the old string. If `append` is true and the old string
+ * is neither NULL nor empty, the new string is the old one, a comma and `text`.
+ *
+ * Returns NULL on success. The only error is a text that is too long: `text` may have at most 8192
+ * bytes, and with `append`, that limit applies to `text` and the old string together. The function
+ * then returns a static error message and leaves *value unchanged. */
 const char *config_text_set(char **value, bool append, const char *text);
 
 #endif

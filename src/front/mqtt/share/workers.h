@@ -19,19 +19,27 @@ struct flight;
 /* Is there a work group now with the name and the filter of this share?  This looks the group up,
  * whereas s->is_work says whether the share uses one. */
 bool mqtt_work_has_group(const struct mqtt_share *s);
-/* Asks the group for messages for `member`.  `share` is the full text, "$share/GROUP/FILTER".  The
- * messages are sent to the client as the group grants them, and each finished request starts the
- * next one.  A client holds one unacknowledged message of the group at a time, or up to its Receive
- * Maximum if it has set one below 65535.
+/* Asks the group for messages for `member`.  `share` is the full text, "$share/GROUP/FILTER".  A
+ * client holds one unacknowledged message of the group at a time, or up to its Receive Maximum if
+ * it has set one below 65535.  The request waits until the group grants at least one message, and
+ * ends when the granted messages have been sent.  The next request then starts by itself.
  *
- * The function does nothing if the client holds that many already, is not connected, cannot take a
- * message now, or has lost the right to read FILTER.  Call it again when that changes. */
+ * The function does nothing if a request is running already, if the group no longer exists, or if
+ * the client:
+ * - is not connected, or has lost the right to read FILTER;
+ * - holds as many messages as it may;
+ * - cannot take a message now, because mqtt_is_ready_for_new() or conn_has_room() is false.
+ *
+ * Call it again when that may have changed, for example after a PUBACK. */
 void mqtt_work_request(const struct mqtt_session *member, struct str share);
-/* Tells the group of the share "$share/GROUP/FILTER" in `share` that the member wants no further
- * messages.  A request that is still running is not cancelled, so the caller must also remove the
- * subscription or clear the share's `is_work`; messages that still arrive then go back to the
- * group.  The client can still acknowledge the messages that it holds.  The function does nothing
- * if the member is not connected. */
+/* Cancels the member's request for messages of the share "$share/GROUP/FILTER" in `share`.  The
+ * client can still acknowledge the messages that it holds.  The function does nothing if the member
+ * is not connected.
+ *
+ * A request cannot be cancelled while messages are or may be on their way to it.  The caller must
+ * therefore also remove the subscription or clear the share's `is_work`, either before the call or
+ * right after it.  Messages that still arrive then go back to the group without counting as an
+ * attempt, and no further request starts. */
 void mqtt_work_quit(const struct mqtt_session *member, struct str share);
 /* Reports to its group that the client on `c` has acknowledged the message `f`, which must have
  * come from a work group.  `reason` is the reason code of the PUBACK: below 0x80 the message is
