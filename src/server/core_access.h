@@ -11,31 +11,42 @@
 
 struct server;
 
-/* Returns core, which only the loop's thread may use.  Like the next two functions, it returns a
- * pointer that is valid until the engine is freed, or NULL with the engine `jetstream` and before
- * the embedded engine has been opened. */
+/* The next three functions return a pointer that is valid until the engine is freed.  They return
+ * NULL if the engine is `jetstream`.  They also return NULL if the embedded engine has not been
+ * opened yet.  Once it is open, any thread may call them, but each object belongs to one thread. */
+
+/* Returns core, which only the loop's thread may use. */
 struct broker *server_broker(const struct server *s);
-/* Returns the store.  Use it only on the store's thread, or before that thread starts. */
+/* Returns the store.  While the store's thread runs, only that thread may use the store. */
 struct store *server_store(const struct server *s);
-/* Returns the store's reader.  Use it only on the reader's thread, or before that thread starts. */
+/* Returns the store's reader.  While the reader's thread runs, only that thread may use it. */
 struct store_reader *server_store_reader(const struct server *s);
 
 /* Core's direct answer to a fact. */
 struct fact_answer {
     enum err err;
     /* The serial for FACT_PUBLISH, the session for FACT_SUBSCRIBE, and core's handle for FACT_AWAIT
-     * or FACT_TAKE.  It is 0 for other facts. */
+     * or FACT_TAKE.  It is 0 for other facts.  It is valid only if `err` is OK, except for
+     * FACT_TAKE, whose handle is valid whenever it is not 0 (core/types/types_take.h).
+     *
+     * A serial is the number by which EFFECT_ANSWER later names the publish.  Core counts stored
+     * and live publishes separately, each from 1. */
     uint64_t id;
-    uint64_t stamp; /* the Lamport time of a take */
-    bool     live;  /* the serial is that of a publish that is not stored */
+    uint64_t stamp; /* FACT_TAKE (an MQTT takeover): the Lamport time of the client's connect */
+    bool     live;  /* FACT_PUBLISH: true if the message is live, and so is not stored */
 };
 /* Passes a fact to core, and carries out the effects before it returns.  Callbacks of the fronts,
  * such as answer(), may therefore run inside the call; reads and writes of the disk are only
- * queued.  The result's `err` is that of broker_step() for this kind of fact.  In LIFE_CLOSED it is
- * REFUSED, and core does not see the fact.
+ * queued.  In LIFE_CLOSED the result's `err` is REFUSED, and core does not see the fact.  Otherwise
+ * core/broker.h lists the errors for each kind of fact, and says where core takes over a reference
+ * that the fact holds.  All other data of the fact is borrowed for the call.
  *
  * Call it on the loop's thread, with an open embedded engine.  A call from within an effect, which
- * includes those callbacks, fails a CHECK. */
+ * includes those callbacks, fails a CHECK.
+ *
+ * To publish, use server_publish() or server_publish_own() instead of passing FACT_PUBLISH.  They
+ * note which connection waits for the answer.  server_step() records that connection under the new
+ * serial before it carries out any effect, so even an immediate answer reaches it. */
 struct fact_answer server_step(struct server *s, const struct fact *fact);
 
 #endif

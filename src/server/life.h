@@ -2,8 +2,9 @@
  *
  *     STARTING --> SERVING ------> STOPPING ------------------> CLOSED
  *                     |               ^                            ^
- *                     v               |                            |
- *                  BROKEN ------------+----> FAILING --> CONDEMNED-+
+ *                     |  +------------+                            |
+ *                     v  |                                         |
+ *                    BROKEN ---------------> FAILING --> CONDEMNED-+
  *
  * The upper row is the normal course. The lower row handles a broker.db whose structure is damaged:
  *
@@ -11,7 +12,8 @@
  *     FAILING     Another broker has everything that is in the file, so this server stops.
  *     CONDEMNED   The file is marked, so that the next start moves it aside.
  *
- * Every other state can also go directly to CLOSED. */
+ * A BROKEN server that is told to stop goes to STOPPING, as a healthy one does. Besides the arrows
+ * shown, every state except CLOSED itself can go directly to CLOSED. */
 #ifndef SERVER_LIFE_H
 #define SERVER_LIFE_H
 
@@ -28,7 +30,7 @@ enum life {
 };
 enum { LIFE_COUNT = LIFE_CLOSED + 1 };
 
-/* Returns whether the diagram above allows the transition. No state may follow itself. */
+/* Returns whether the transition is one of those described above. No state may follow itself. */
 bool life_may_enter(enum life from, enum life to);
 /* Sets *life to `to`. A transition that is not allowed is a bug, and fails a CHECK. */
 void life_enter(enum life *life, enum life to);
@@ -40,7 +42,8 @@ life_is_ending(enum life life)
     return life >= LIFE_STOPPING;
 }
 
-/* Returns whether the server is stopping because broker.db is damaged. */
+/* Returns whether the server is stopping because broker.db is damaged. It is false in CLOSED, even
+ * after a failure, so ask before the server is freed. */
 static inline bool
 life_has_failed(enum life life)
 {

@@ -13,11 +13,13 @@
 /* Returns true if the variable of `option` is one of the basic variables, which are a fixed list
  * in variables.c.  `option` is the name without the leading dashes, such as "cursor-file". */
 bool variable_is_basic(const char *option);
-/* Checks `text`, the value of the variable for `option` of `command`, such as "delay" of
- * "publish".  This covers options for which options.h lets a wrong value through, mostly because
- * their kind is OPTION_TEXT.  Returns NULL if the value is plausible, or if the option has no
- * check here.  Otherwise it returns a static text that says what the option expects, for example
- * "a time such as 10m".  It prints nothing; the caller warns and ignores the variable. */
+/* Checks `text`, the value of the variable for `option` of `command`, such as "delay" of "publish".
+ * This covers options for which options.h lets a wrong value through, mostly because their kind is
+ * OPTION_TEXT.  It is not meant for basic variables, and has no check for them.
+ *
+ * Returns NULL if the value is plausible, or if the option has no check here.  Otherwise it returns
+ * a static text that says what the option expects, for example "a time such as 10m".  It prints
+ * nothing; the caller warns and ignores the variable. */
 const char *variable_check(const char *command, const char *option, const char *text);
 
 #endif

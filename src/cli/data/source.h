@@ -6,11 +6,16 @@
  * The log of a busy broker keeps growing, so the source needs a point at which to stop.  When it is
  * opened, it notes the head (the highest sequence number) of each stream, and it ends at the first
  * message beyond those heads.  With engine = jetstream the streams have no common order, so the
- * source instead skips newer messages until every stream has reached its noted head.  If the handle
- * fails over to another broker, whose log may have another order, newer messages are returned too.
+ * source instead skips newer messages until every stream has reached its noted head.
  *
- * A function that returns an int returns an exit code (cli.h), and has printed the reason for any
- * failure. */
+ * The source sends its requests through a libhearsay handle, which may fail over to another broker.
+ * That broker's log may have another order, so the source then returns newer messages too.  It ends
+ * at the first empty page or, with JetStream, after the page that reaches all noted heads.
+ *
+ * A function that returns an int returns EXIT_OK or another exit code (cli.h), and has printed the
+ * reason for the failure.  A failed request gives the code that cli_fail() chooses, such as
+ * EXIT_UNREACHABLE or EXIT_REFUSED.  There is one exception: if a read of the log is answered with
+ * 404, the code is -1 and nothing is printed. */
 #ifndef CLI_DATA_SOURCE_H
 #define CLI_DATA_SOURCE_H
 
@@ -47,12 +52,13 @@ struct source {
     /* The filter whose retained messages are being read. */
     unsigned retained_filter_index;
     char     broker[300]; /* the broker that reported the heads */
-    uint32_t tag;         /* the cluster's tag, which each cursor contains */
+    uint32_t tag;         /* a hash of the cluster's name, which each cursor contains */
     /* `is_unordered`: the engine is JetStream.  `is_last_page`: with JetStream, the current page
      * reaches all heads.  `follows`: source_follow() has been called. */
     bool is_unordered, is_last_page, follows;
-    /* `expected` is the number of messages in the log at the start, of all topics, for the progress
-     * line.  `missing` counts those that were removed or lost before they could be read. */
+    /* `expected` is the number of messages that the log held when the source was opened, whether or
+     * not they match the filters.  It serves the progress line, and is never updated.  `missing`
+     * counts the messages that were removed or lost before they could be read. */
     uint64_t expected, missing;
     enum source_state { SOURCE_RETAINED, SOURCE_LOG, SOURCE_ENDED } state;
 };
@@ -63,22 +69,30 @@ struct source {
  * source_close() even after a failure.
  *
  * `filter` holds the values of --topic; more than SOURCE_FILTERS_MAX give EXIT_USAGE.  If it has
- * none, all topics are read, including those that begin with '$'.  Each first level of those
- * topics, such as "$dead", needs a filter of its own, so more than 15 such levels give
- * EXIT_ERROR. */
+ * none, the source builds its own filters to read all topics.  The first is "#", which matches no
+ * topic that begins with '$'.  The source therefore adds a filter such as "$dead/#" for each first
+ * level that begins with '$', and returns EXIT_ERROR if the broker has more than 15 of them. */
 int source_open(struct source *s, const char *command, struct hearsay *h,
                 const struct option_value *filter);
 /* Frees the source, but does not close its handle. */
 void source_close(struct source *s);
-/* Notes the broker's current heads as the new end, so that source_next() returns the messages
- * that have arrived since.  Call it only after source_next() has reached the end, and not after
- * source_follow(). */
+/* Notes the broker's current heads as the new end, so that source_next() continues from where it
+ * stopped and ends at those heads.  With JetStream, the newer messages that source_next() has
+ * already skipped are not returned.  After a failure, the heads are unchanged and the call may be
+ * repeated.
+ *
+ * Call it only after source_next() has reached the end, and not after source_follow().  The
+ * function does not check this.  If it is called too early, retained messages may be left out. */
 int source_extend(struct source *s);
-/* Fetches one page of new messages, and waits up to a second for them.  Call it after
- * source_next() has reached the end.  source_next() then returns the messages of that page, if
- * any, and ends again, so call the two in a loop.  If the current page still has unread
- * messages, these come first and nothing is fetched.  The noted heads do not change, but no
- * longer limit the messages. */
+/* Fetches one page of new messages, and waits up to a second for them.  Call it after source_next()
+ * has reached the end.  source_next() then returns the messages of that page, if any, and ends
+ * again, so call the two in a loop.  The noted heads do not change, but no longer limit the
+ * messages.  After a failure, the call may be repeated.
+ *
+ * The messages beyond the heads that the source has fetched already are not lost.  If the end lay
+ * in the middle of a page, the first call fetches nothing, and source_next() returns the rest of
+ * that page.  With JetStream, the first call goes back to the noted heads, so that the skipped
+ * messages are fetched again. */
 int source_follow(struct source *s);
 /* Returns true with the next message in *m, and blocks if it has to fetch a page.  The texts in
  * *m are valid until the next source_next(), source_follow() or source_close().  Returns false

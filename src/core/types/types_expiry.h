@@ -20,8 +20,9 @@ enum { EXPIRY_LINE_BYTES = 40 }; /* enough room for the header line */
 /* Parses a lifetime as users write it, such as "10m", into *seconds.  Returns false, and leaves
  * *seconds unchanged, if the text breaks the rule in EXPIRY_TIMES. */
 bool expiry_read(struct str text, uint32_t *seconds);
-/* Appends the expiry line to `headers`, which must be able to grow by EXPIRY_LINE_BYTES.  It does
- * not replace an existing expiry line; expiry_drop() removes that. */
+/* Appends the expiry line, including its final '\n', to `headers`.  The buffer must be empty or end
+ * with '\n', and must be able to grow by EXPIRY_LINE_BYTES.  Any value of `seconds` is allowed.
+ * The function does not replace an existing expiry line; expiry_drop() removes that. */
 void expiry_write(struct buf *headers, uint32_t seconds);
 /* Sets *seconds to the lifetime in the first valid expiry line of a message's headers.  Any decimal
  * number from 0 to UINT32_MAX is valid there.  Returns false, and leaves *seconds unchanged, if
@@ -62,11 +63,14 @@ entry_trim_gap(struct entry *gap)
     return true;
 }
 
-/* Returns how many consecutive messages at and just below a stream's floor had expired, after the
- * floor has risen to the end of `gap`.  `below` is that number for the old floor, which lies just
- * before the gap.  The result is gap->gap_expired, plus `below` if every message of the gap had
- * expired.  For example, with `below` = 3, a gap of 10 messages gives 13 if all had expired, and 4
- * if only its last 4 had. */
+/* For each stream, a broker counts how many of the last messages up to the floor, without a break,
+ * had already expired when retention removed them.  This function returns the new count when a gap
+ * raises the floor.  `gap` is the batch that stands for the gap, and begins just above the old
+ * floor.  `below` is the count at the old floor.
+ *
+ * The result is gap->gap_expired, plus `below` if every message of the gap had expired.  For
+ * example, with `below` = 3, a gap of 10 messages gives 13 if all had expired, and 4 if only its
+ * last 4 had. */
 static inline uint64_t
 batch_expired_at_floor(const struct batch *gap, uint64_t below)
 {

@@ -1,10 +1,10 @@
 /* types_replaced.h - tells apart the two reasons why a broker has only the digest of a message.
  *
  * For some topics, the operator wants to keep only the newest message.  The store then reduces each
- * older message to its digest (hash), which keeps the batch verifiable, and marks it as replaced.
+ * older message to its digest (hash), which keeps the batch verifiable, and flags it as replaced.
  * No broker tries to get the content of a replaced message back.
  *
- * A digest-only message without that mark has lost its content by accident, for example because it
+ * A digest-only message without that flag has lost its content by accident, for example because it
  * passed through an older release.  A peer may still have it in full, and the broker asks for
  * it. */
 #ifndef CORE_TYPES_TYPES_REPLACED_H
@@ -12,8 +12,12 @@
 
 #include "core/types/types.h"
 
-/* A bit of msg.flags that marks a message as replaced.  It is set only together with
- * MSG_DIGEST_ONLY.  Only peers that announce the capability CAN_LONG understand it. */
+/* A bit of msg.flags that says that a message was replaced.  It is set only together with
+ * MSG_DIGEST_ONLY.  A peer understands this bit if it announces the capability CAN_LONG
+ * (types_frame.h), which also stands for large messages.  Other peers receive the batch without the
+ * bit.
+ *
+ * The functions below rely on MSG_DIGEST_ONLY being 1, and on msg.flags having no third bit. */
 enum { MSG_REPLACED = 2 };
 
 /* Returns the number of digest-only messages in the batch, whether replaced or not. */
@@ -38,8 +42,8 @@ batch_unreplaced_digest_count(const struct batch *b)
 }
 
 /* Returns true if `b` is a better copy than `old` of the same batch.  It is better if it has fewer
- * digest-only messages, or equally many but more of them marked as replaced.  The function compares
- * only these counts; the caller must make sure that both are copies of one batch. */
+ * digest-only messages, or equally many but more of them flagged as replaced.  The function
+ * compares only these counts; the caller must make sure that both are copies of one batch. */
 static inline bool
 batch_improves(const struct batch *b, const struct batch *old)
 {

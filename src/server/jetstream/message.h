@@ -11,7 +11,10 @@
  * headers:
  *
  *     Hearsay: LAMPORT MICROSECONDS ORIGIN
- *     Hearsay-Headers: the content type and meta, escaped (only if the message has any)
+ *     Hearsay-Headers: the message's own headers, escaped (only if it has any)
+ *
+ * A message's own headers include its content type, and the names and values that the publisher
+ * attached as Hearsay-Meta-*.
  *
  * Other programs may publish to the streams too, so the decoders trust nothing.  They replace a
  * missing or malformed header with the default that `struct message` gives for the field. */
@@ -64,7 +67,9 @@ struct stream_partition {
  * with copies of all texts, which the caller releases with blob_drop().
  *
  * Returns NULL only if `m` has no valid sequence number, as in a reply that merely reports a status
- * such as 404.  An unusable subject or body gives a message with an empty `topic` instead. */
+ * such as 404.  A valid number is from 1 to 2^53 - 1.  A copy from the kept stream has to carry a
+ * valid number of its original.  An unusable subject or body does not give NULL, but a message with
+ * an empty `topic`. */
 struct message *message_from_nats(const struct stream_partition *partition,
                                   const struct nats_message *m, uint64_t now_us);
 /* Decodes `object`, the member "message" of a leader's reply to STREAM.MSG.GET.  The result is as
@@ -84,15 +89,19 @@ MUST_USE bool message_topic(const struct stream_partition *partition, struct str
                             uint8_t room[TOPIC_BYTES_MAX], struct str *topic);
 /* Returns the message or gap `m` as the `struct entry` that fronts expect.  The entry's texts point
  * into `m`, and its `blob` is `m`.  No reference is added, so the entry is valid only as long as
- * `m` is.  `stream` is the stream's id (`id` in struct log, not its index), which becomes part of
- * the entry's mark.  The entry's `lsn` is 0; the caller sets it if it is needed. */
+ * `m` is.  The entry's `lsn` is 0; the caller sets it if it is needed.
+ *
+ * `stream` becomes part of the entry's mark.  Pass the stream's id, not its index.  The engine
+ * describes each stream in a `struct log` (jetstream_private.h), whose member `id` holds that
+ * id. */
 struct entry message_entry(struct message *m, uint64_t stream);
 
 /* ---- the JSON of the JetStream API ---- */
 
 /* Splits a JSON object into its members, and overwrites *m with them.  The members point into the
- * same text as `value`.  Returns false if `value` is NULL, is not a valid object, or has more than
- * JSON_MEMBERS_MAX (64) members.  After false, *m must not be used. */
+ * same text as `value`.  Returns false if `value` is NULL, is not a valid object, has two members
+ * with the same name, or has more than JSON_MEMBERS_MAX (64) members.  After false, *m must not be
+ * used. */
 MUST_USE bool api_parse_object(const struct json_value *value, struct json_members *m);
 /* Returns the member `name` as a number, or 0 if it is missing or is not an unsigned integer. */
 uint64_t api_number(const struct json_members *m, const char *name);
@@ -127,7 +136,8 @@ struct api_answer {
  * request that got no reply.  a->code becomes:
  *
  *   API_NO_RESPONDERS  if the reply has the NATS status 503
- *   API_NO_ANSWER      if `reply` is NULL, is not a JSON object, or has an "error" without a code
+ *   API_NO_ANSWER      if `reply` is NULL, is not a JSON object, or has an "error" object without
+ *                      a code
  *   the `err_code`     if the reply has an "error" object
  *   API_OK             otherwise; the caller still has to check the members that it needs */
 void api_parse_reply(const struct nats_message *reply, struct api_answer *a);

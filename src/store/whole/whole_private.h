@@ -32,18 +32,23 @@ struct check {
 /* Counts a fault in c->found->faults.  If the fault is among the first 100, formats its text, cuts
  * it to 511 bytes, replaces control characters with '?', and passes it to c->watch->fault(). */
 void check_fault(struct check *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Walks the log, and reports faults in its hash chains, numbers, digests and dependencies with
- * check_fault().  Adds the counts of messages, gaps and streams to c->found, which the caller has
- * zeroed.  Call it inside a read transaction.
+/* Walks the log, and checks its hash chains, digests and dependencies, and the order of its seqs,
+ * lsns and Lamport times.  Reports faults with check_fault().  Adds the counts of messages, gaps
+ * and streams to c->found, which the caller has zeroed.  Call it inside a read transaction.
  *
- * Returns OK even if there are faults; a damaged page of messages is a fault, after which the walk
- * goes on.  Returns an error from whole_failed() only if the walk cannot start or continue.
- * `problem` must be empty, because the function may clear it. */
+ * Returns OK even if there are faults.  A damaged SQLite page in the table of messages is a fault,
+ * after which the walk goes on at the next row that it can read.  Returns an error from
+ * whole_failed() only if the walk cannot start or continue.  `problem` must be empty, because the
+ * function may clear it, and it is empty after OK. */
 enum err check_log(struct check *c, struct whole *w, struct buf *problem);
 /* Checks the hashes of the kept and retained messages, the records and the local state, and that
- * the topic ids have no holes.  Reports faults with check_fault(), and sets c->found->topics.  Call
- * it inside the same transaction as check_log().  The check of hashes silently skips a table that
- * an older file lacks, and the rows that SQLite cannot read. */
+ * the topic ids have no holes.  Reports faults with check_fault(), and sets c->found->topics to the
+ * number of topics outside $hearsay/.  Call it inside the same transaction as check_log(), either
+ * before or after that function.
+ *
+ * The check of hashes silently skips a table that an older file lacks.  If SQLite cannot read a
+ * row, it silently skips the rest of that table, too.  In contrast, a table of topics that cannot
+ * be read is a fault, and c->found->topics may then be 0. */
 void check_tables(struct check *c, struct whole *w);
 
 #endif
