@@ -13,8 +13,13 @@
  *     zone   Z, or an offset such as +01:00 or -0500
  *
  * A day without a time means the start of that day, and a time without a day means today.  Today is
- * the date of `now` in the process's time zone, which also applies to a time without a zone.
- * Returns false, and leaves *when unchanged, if `s` has another form or the day does not exist. */
+ * the date of `now` in the process's time zone, which also applies to a time without a zone.  If a
+ * change to or from daylight saving time skips or repeats such a local time, mktime() chooses the
+ * instant.  A date before 1970 gives a negative result.
+ *
+ * Returns false, and leaves *when unchanged, if `s` has another form or the day does not exist.
+ * The hour must be at most 23, minutes and seconds at most 59, and an offset at most 14:59.  A
+ * fraction of a second must have exactly three digits. */
 bool when_parse(struct str s, struct wall now, struct wall *when);
 
 /* Returns true if the text looks like a date such as 2026-01-02, followed by a time with Z or an

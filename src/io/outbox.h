@@ -29,8 +29,9 @@ struct outbox *outbox_new(void);
 /* Discards the unsent pieces, drops their references and frees the outbox.  Accepts NULL. */
 void outbox_free(struct outbox *o);
 
-/* Returns the size of the own bytes and the slices, or 0 for NULL.  Parcels are left out because
- * their memory is counted once for the whole process. */
+/* Returns the size of the own bytes and the slices, or 0 for NULL.  A slice counts with its own
+ * length, even if other outboxes share its blob.  Parcels are left out because their memory is
+ * counted once for the whole process. */
 static inline size_t
 outbox_unshared_bytes(const struct outbox *o)
 {
@@ -47,7 +48,8 @@ void outbox_add_parcel(struct outbox *o, struct parcel *p);
 /* Appends `bytes`, which must lie inside `blob`, without copying them.  The outbox takes a
  * reference of its own to `blob`, as outbox_add_parcel() does to a parcel. */
 void outbox_add_slice(struct outbox *o, struct str bytes, void *blob);
-/* Moves all pieces of `later` to the end of `o`, and frees `later`. */
+/* Moves all pieces of `later` to the end of `o`, together with their references, and frees `later`.
+ * The two must be different outboxes. */
 void outbox_join(struct outbox *o, struct outbox *later);
 
 /* Sends as much as the non-blocking socket `fd` accepts, and removes those bytes from the outbox.
@@ -62,8 +64,8 @@ MUST_USE enum err outbox_send(struct outbox *o, int fd, struct tls *tls, struct 
 /* Minimises the memory that the outbox holds; call it when the socket is full and the pieces may
  * wait for long.  It trims the own buffer, encodes draft parcels and copies wasteful slices. */
 void outbox_shrink(struct outbox *o);
-/* Returns true if `blob` is larger than twice the size of `bytes` plus 16 KiB.  A slice would then
- * keep much more memory alive, by its reference to `blob`, than a copy of `bytes` would take. */
+/* Returns true if the size of `blob` exceeds (2 * bytes.n) + 16 KiB.  A slice would then keep much
+ * more memory alive, by its reference to `blob`, than a copy of `bytes` would take. */
 bool outbox_slice_is_wasteful(struct str bytes, const void *blob);
 
 #endif

@@ -1,7 +1,8 @@
 /* user.h - declarations that the source files of `hearsay user` share.
  *
  * The command adds, changes, removes and lists the users of a cluster through the /users routes of
- * one broker (docs/HTTP.md).  Passwords are hashed by the command, so the broker receives only
+ * one broker (docs/HTTP.md).  A user logs in either with a password that a person chose, or with a
+ * random secret that the command generates.  The command hashes both, so the broker receives only
  * hashes.
  *
  *   user.c          parses the subcommands and their options
@@ -28,8 +29,9 @@ struct user_filters {
 };
 /* A new user, or the changes to an existing one.  All strings are borrowed. */
 struct user_change {
-    /* `hash` is the hash of the password or secret (io/secret.h).  `role` is "admin", "monitor",
-     * or "" for none.  A NULL hash or role keeps the current value. */
+    /* `hash` is the hash of the password or of the generated secret (io/secret.h).  `role` is
+     * "admin" (may do everything), "monitor" (may also see status, metrics and $SYS/ topics), or ""
+     * for none.  A NULL hash or role keeps the current value. */
     const char         *name, *hash, *role;
     struct user_filters may[USER_LISTS]; /* indexed by enum user_list */
 };
@@ -40,8 +42,10 @@ struct user_change {
  * succeeds, and the first request fails.
  *
  * With --data, the handle leads to the broker that runs in that folder, and logs in with the
- * administrator's secret from the file local-admin there.  HEARSAY_DATA does the same, but only
- * if that file is readable and no flag names a broker or a login. */
+ * administrator's secret from the file local-admin there.  The call fails if that file cannot be
+ * read, or if --port, --broker, --user or --credentials is given too.  --host is allowed, and
+ * serves if the broker cannot be reached locally.  HEARSAY_DATA acts like --data, but is ignored if
+ * the file is unreadable or any of these five flags is given. */
 struct hearsay *user_open(const struct options *o);
 /* Sends `change` to the broker, and waits for the answer.  Its strings must be valid UTF-8.  If
  * `add` is true, the broker creates the user, and otherwise it changes an existing one.

@@ -1,8 +1,9 @@
 /* report.h - logs changes in the cluster for the operator, without flooding the log.
  *
- * The operator wants one line, with the broker's name, when a member is lost or returns and when
- * the coordinator changes.  A line for every lost connection would bury those.  So this module
- * looks at the roster every REPORT_LOOK_MS, and gives each member one of these states:
+ * The operator wants one line when a member is lost or returns, and when the coordinator changes.
+ * The line names that member as host:port.  A line for every lost connection would bury these
+ * important lines.  So this module looks at the roster every REPORT_LOOK_MS, and gives each member
+ * one of these states:
  *
  *   UNMET    the member has not been reachable since this broker learned of it
  *   LINKED   this broker has a link with it
@@ -12,8 +13,8 @@
  *
  * A new state is logged only after it has lasted for the member's settle time.  That time starts at
  * REPORT_SETTLE_MS and doubles with each line, up to REPORT_SETTLE_MAX_MS.  It is reset when the
- * member has been steady for REPORT_STEADY_MS.  So a member that keeps coming and going causes at
- * most a line a minute in the long run, and a brief loss of a link causes none. */
+ * member has stayed in the same state for REPORT_STEADY_MS.  So a member that keeps coming and
+ * going causes at most a line a minute in the long run, and a brief loss of a link causes none. */
 #ifndef CORE_MEMBERS_REPORT_H
 #define CORE_MEMBERS_REPORT_H
 
@@ -24,8 +25,8 @@ enum {
     REPORT_UNMET_MS      = 10000, /* a member that stays UNMET this long is logged as unreachable */
     REPORT_SETTLE_MS     = 1000,
     REPORT_SETTLE_MAX_MS = 60000,
-    /* Least settle time from LINKED to REACHED.  For this long, the rows of other members may still
-     * name a member that has died. */
+    /* Least settle time from LINKED to REACHED.  A member that has died can look REACHED for this
+     * long, because the rows of the other members still name it. */
     REPORT_ROWS_MS   = ROSTER_HEARD_MS + 2 * ROSTER_ROW_MS,
     REPORT_STEADY_MS = 300000,
     /* A shorter time without a coordinator is a normal election, and is not logged. */
@@ -44,9 +45,9 @@ enum report_state {
 struct report_member {
     struct addr       addr;        /* family 0: this slot has no member */
     enum report_state logged, now; /* the state that was logged last, and the current one */
-    struct mono       since; /* start of the current state; for GONE, when it was last heard */
-    struct mono       seen;  /* when this module first saw the current state */
-    struct mono       gone;  /* start of the absence (GONE, REACHED or STOPPED) that was logged */
+    struct mono       since;       /* as `seen`, but for GONE, when the member was last heard */
+    struct mono       seen;        /* when this module first saw the current state */
+    struct mono       gone; /* start of the absence (GONE, REACHED or STOPPED) that was logged */
     uint32_t          settle_ms;
     bool              is_met;    /* it has been logged as linked or reached before */
     bool              is_silent; /* its link was lost because no data arrived */
@@ -69,7 +70,8 @@ struct report_view {
     bool         is_led;   /* the holder of that token is reachable */
 };
 
-/* Initialises *r, with the first check due at once.  The struct owns no memory. */
+/* Initialises *r, with the first check due at once.  `now` counts as the start of the process.  The
+ * struct owns no memory. */
 void report_init(struct report *r, struct mono now);
 /* Returns true if report_turn() has never run, or last ran at least REPORT_LOOK_MS ago. */
 bool report_is_due(const struct report *r, struct mono now);

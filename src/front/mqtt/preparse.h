@@ -14,15 +14,24 @@
 #include "front/front.h"
 
 /* Returns how many bytes are missing from the incomplete packet in the conn's input buffer,
- * mqtt_conn.in.  Returns 0 if the buffer does not begin with an incomplete packet, if the packet's
- * length is not known yet or exceeds the broker's limit, and also while the conn is paused or has
- * no session. */
+ * mqtt_conn.in.  The next packet begins after that many bytes of further input.  mqtt_parser()
+ * tells the thread to skip them, and mqtt_receive() copies only them to the buffer.  For MQTT over
+ * WebSocket, the number counts payload bytes, without the framing.
+ *
+ * Returns 0 if the buffer does not begin with an incomplete packet, or if the packet's length is
+ * not known yet, is malformed or exceeds the broker's limit.  It also returns 0 while the conn has
+ * no session or is paused, which means that the broker has stopped reading because a packet has to
+ * wait (mqtt_conn.is_paused). */
 size_t mqtt_missing_bytes(const struct conn *c);
 
-/* The parser() callback of struct front for plain MQTT.  It tells the thread how to parse its next
- * read, and how many bytes to skip first.  The thread parses up to 1024 packets of a read.  Returns
- * a zeroed parser, with which the thread only reads, if the conn has no session or the start of the
- * next packet is not known. */
+/* The parser() callback of struct front for MQTT without WebSocket.  The loop's thread calls it
+ * before it hands a read to a connection thread, and the result tells that thread how to parse the
+ * bytes.  If an earlier read ended in the middle of a packet, the thread skips the rest of that
+ * packet.  It then parses up to 1024 packets.
+ *
+ * Returns a zeroed parser, with which the thread only reads, if the conn has no session or the
+ * start of the next packet is not known.  That start is unknown if the input buffer is not empty
+ * and mqtt_missing_bytes() returns 0, for example because the conn is paused. */
 struct parser mqtt_parser(const struct conn *c);
 
 /* Like mqtt_parser(), but for MQTT over WebSocket.  The thread skips to the start of the next

@@ -27,18 +27,26 @@ void access_free(struct access *a);
 /* Reads from the store the users whose records the commit has changed, and the users whose last
  * read failed. Call it on the store's thread, after a successful commit. Returns a list that the
  * caller must pass to access_apply_updates(), or NULL if there is no user to read. A user who
- * cannot be read is listed without secret and rights, and is read again in the next call. */
+ * cannot be read is listed without rights and without the hash of a password or secret, and is read
+ * again in the next call. */
 struct user_update *access_read_updates(struct server *s, const struct commit *c);
-/* Applies the updates to the users in memory, and frees the list, which may be NULL. Call it on the
- * loop's thread. The connections of a changed or removed user are ended later, by a timer that
- * starts after 50 ms. The call also lets the gate (gate.h) decide again, and the first user closes
- * the links to older brokers that know no users. */
+/* Applies the updates to the users in memory, and frees the list. Call it on the loop's thread. If
+ * the list is NULL, the function does nothing. Otherwise it also lets the gate (gate.h) decide
+ * again. If the updates give this broker its first user, it closes the links to brokers whose
+ * release does not support users.
+ *
+ * The connections of a changed or removed user are not touched in this call, and may use their old
+ * rights until a timer has checked them. That check begins within 50 ms, or follows a check that is
+ * under way, and covers 4096 connections in each turn of the loop. It calls the front's ousted()
+ * for each affected connection, and the front closes the connection or logs it out. */
 void access_apply_updates(struct server *s, struct user_update *updates);
 
 /* Returns whether the broker knows at least one user. The local administrator does not count. */
 bool access_has_users(const struct server *s);
-/* Returns the id of the user who has logged in on the connection. Returns 0 for an anonymous caller
- * and for the local administrator. */
+/* Returns the id of the user who has logged in on the connection. This is the random ID in the keys
+ * of the user's records (users.h). It is the same on all brokers, and survives restarts and changes
+ * of the user. A user who is removed and added again gets a new id. Returns 0 for an anonymous
+ * caller, for the local administrator, and after access_drop_user(). */
 uint64_t access_user_id(const struct conn *c);
 /* Replaces the connection's user with that of a client without a login. The client then has all
  * rights if the gate (gate.h) is open, and none while the gate waits. If the gate is closed, it has

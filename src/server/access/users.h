@@ -3,12 +3,12 @@
  * A user is stored as records, which all brokers replicate. ID is random, and is new each time a
  * user is added.
  *
- *     user/ID          the whole user as it was added, as a JSON object
- *     user/ID/role     a later change of one member; likewise /hash, /publish and /subscribe
+ *     user/ID          the "first record": the whole user as it was added, as a JSON object
+ *     user/ID/role     a later change of the role; likewise /hash, /publish and /subscribe
  *
- * Each member has its own record so that changes on both sides of a network partition survive: if
- * one side changes the role and the other side the secret, both changes count. If both sides add a
- * user with the same name, the newer user counts.
+ * The name never changes. Every other field has a record of its own, so that changes on both sides
+ * of a network partition survive: if one side changes the role and the other side the secret, both
+ * changes count. If both sides add a user with the same name, the newer user counts.
  *
  * Callers without a login are the user "anonymous"; gate.h says what applies if there is no such
  * user. */
@@ -30,6 +30,8 @@ enum {
     USER_FILTERS_MAX    = 32, /* in each of a user's two lists */
 };
 
+/* A user with ROLE_NONE has only the rights that the filters give. ROLE_MONITOR may also see the
+ * status and the metrics, and read the topics below $SYS/. ROLE_ADMIN may do everything. */
 enum user_role { ROLE_NONE, ROLE_MONITOR, ROLE_ADMIN, ROLE_COUNT };
 enum user_list { MAY_PUBLISH, MAY_SUBSCRIBE, USER_LISTS };
 
@@ -45,7 +47,7 @@ struct user {
     struct filters *may[USER_LISTS];
     /* a record was unreadable, so the user has no secret and no rights */
     bool is_damaged;
-    /* the unreadable record held the name; the user is now "damaged-ID" */
+    /* the real name was lost with that record, and `name` holds the substitute "damaged-ID" */
     bool is_nameless;
 };
 
@@ -58,7 +60,8 @@ void user_keep(struct user *u);
 /* Drops a reference, and frees the user with the last one. `u` may be NULL. */
 void user_drop(struct user *u);
 /* Returns whether both users have the same name, hash, role, `is_damaged` and filters, in the same
- * order. Their ids and ages are not compared. Either may be NULL, and NULL equals only NULL. */
+ * order. `id`, `lamport` and `mark` are not compared. Either may be NULL, and NULL equals only
+ * NULL. */
 bool user_is_same(const struct user *a, const struct user *b);
 
 /* Sets the members of `u` (enum user_member) that the JSON object contains, and copies their texts.
@@ -82,18 +85,21 @@ void user_render(const struct user *u, enum user_member m, struct buf *out);
  * `client`, the MQTT client id, which is empty for other protocols. The role is not considered. The
  * caller owns a reference to the result, which is NULL if no filter remains.
  *
- * A filter is left out if the inserted name is not exactly one literal topic level: a client with
- * an empty id or the id "#" gains nothing. It is also left out if the name would put '$' at its
- * start, or if the result is not a valid filter. */
+ * A filter is left out if the user name or client id that it needs is not exactly one literal topic
+ * level. For example, a filter with %c gives no rights to a client whose id is empty or "#". A
+ * filter is also left out if the replacement would put '$' at its start, or if the result is not a
+ * valid filter. */
 struct filters *user_filters(const struct user *u, enum user_list list, struct str client);
 
 /* ---- building users from records ---- */
 
-/* Extracts the id from a record key such as "user/ID" or "user/ID/role". Returns false if the key
- * does not belong to a user. *id is then meaningless. */
+/* Extracts the id from a record key that is "user/ID" or begins with "user/ID/"; the rest of the
+ * key is not checked. ID must be exactly 16 hex digits, in either case, and may be 0. Returns false
+ * for any other key, and *id is then meaningless. */
 bool user_id_of(struct str key, uint64_t *id);
 enum { USER_KEY_BYTES = 5 + 16 + 1 }; /* "user/ID" and a zero byte */
-/* Writes the key of the user's first record, "user/ID", and a zero byte. ID has 16 hex digits. */
+/* Writes the key of the user's first record, "user/ID", and a zero byte. ID has 16 hex digits, in
+ * lower case. */
 void user_key(uint64_t id, char key[USER_KEY_BYTES]);
 
 /* Assembles users from their records. The caller zeroes the struct, sets `found` and `ctx`, adds
@@ -138,9 +144,10 @@ void users_put(struct users *all, uint64_t id, struct user *u);
 struct user *users_find(const struct users *all, struct str name);
 /* Returns the user with this id, or NULL. The pointer is borrowed until the table changes. */
 struct user *users_find_id(const struct users *all, uint64_t id);
-/* Returns the user whose secret has this hash, or NULL. This serves logins with a generated secret,
- * which need no user name. A user is not found if a newer user has the same name. The pointer is
- * borrowed until the table changes. */
+/* Returns the user whose secret has this hash, or NULL. This lets a client log in with a generated
+ * secret alone, without a user name: the hash of such a secret has no salt (io/secret.h), so the
+ * broker can compute it before it knows the user. A user is not found if a newer user has the same
+ * name. The pointer is borrowed until the table changes. */
 struct user *users_find_hash(const struct users *all, struct str hash);
 
 #endif

@@ -11,10 +11,11 @@
  *
  * The client reconnects to another broker, because its broker has died.  The new broker may have
  * received the message by replication, without the session's identifiers.  So each broker of a
- * cluster remembers the client, identifier and digest of the last DEDUP_PUBLISHES_MAX stored QoS 2
- * publishes of all brokers.  A publish is a duplicate if it has the DUP flag, its client,
- * identifier, topic and payload match, and the broker knows of no PUBREL for the first one.  In
- * doubt the message is stored: a duplicate is better than a loss.
+ * cluster remembers the client, identifier and digest of up to DEDUP_PUBLISHES_MAX of the newest
+ * QoS 2 publishes that any broker has stored.  It remembers only those whose session outlives its
+ * connection, because no others can be repeated.  A publish is a duplicate if it has the DUP flag,
+ * its client, identifier, topic and payload match, and the broker knows of no PUBREL for the first
+ * one.  In doubt the message is stored: a duplicate is better than a loss.
  *
  * A parameter named `id` is an MQTT packet identifier. */
 #ifndef FRONT_MQTT_CLUSTER_QOS2_DEDUP_H
@@ -43,19 +44,23 @@ struct mqtt_dedup {
     uint64_t refs;
 };
 
-/* Initialises mqtt->dedup, which must be zeroed. */
+/* Initialises mqtt->dedup, which must be zeroed.  It allocates nothing yet, and uses no other field
+ * of `mqtt`. */
 void mqtt_dedup_init(struct mqtt_server *mqtt);
-/* Frees mqtt->dedup.  Call mqtt_dedup_forget_pending() for every session first. */
+/* Frees the memory that mqtt->dedup owns, if any; the struct may also be merely zeroed.  Call
+ * mqtt_dedup_forget_pending() for every session first.  Zero the struct before initialising it
+ * again. */
 void mqtt_dedup_fini(struct mqtt_server *mqtt);
-/* Returns the ref for the first publish of a new connection, which counts up from there.  The
- * server passes a publish's ref back with its answer.  Each call returns a new range of 2^40 refs,
- * so that an answer can be matched after its connection has ended.  The ranges repeat after 2^22
- * calls. */
+/* Returns the ref for the first publish of a new connection.  The connection numbers its later
+ * publishes upwards from that ref.  The server passes a publish's ref back with its answer.  Each
+ * call returns a new range of 2^40 refs, so that an answer can be matched after its connection has
+ * ended.  The ranges repeat after 2^22 calls. */
 uint64_t mqtt_dedup_first_ref(struct mqtt_server *mqtt);
-/* Call this once when the connection `m` leaves the session `s`, while m->acks is still intact.
- * Each QoS 2 publish of the connection that the disk has not answered yet becomes a pending publish
- * of the session, until mqtt_server_on_late_answer() gets its answer.  If a publish has failed
- * already, its identifier stops waiting for PUBREL. */
+/* Call this once when the connection `m` leaves the session `s`, while its queue of unsent
+ * acknowledgements, m->acks, is still intact.  Each QoS 2 publish of the connection that the disk
+ * has not answered yet becomes a pending publish of the session, until mqtt_server_on_late_answer()
+ * (front/mqtt_server.h) gets its answer.  If a publish has failed already, its identifier stops
+ * waiting for PUBREL. */
 void mqtt_dedup_keep_pending(struct mqtt_session *s, const struct mqtt_conn *m);
 /* Is a publish with this identifier, from an earlier connection, still on its way to the disk? */
 bool mqtt_dedup_is_pending(const struct mqtt_session *s, uint16_t id);
@@ -74,16 +79,22 @@ void mqtt_dedup_forget_pending(struct mqtt_session *s);
 void mqtt_answer_repeated(struct conn *c, uint16_t id, enum err err);
 
 /* Records that a copy of the session from another broker lists this identifier as waiting for
- * PUBREL.  The stored publish with that identifier then counts for mqtt_dedup_is_duplicate(),
- * although it is older than the copy.  The function does nothing if this broker remembers no such
- * publish. */
+ * PUBREL.  mqtt_dedup_is_duplicate() then assumes that the remembered publish with that identifier
+ * still waits for PUBREL, whatever its stamp is.  The function does nothing if this broker
+ * remembers no such publish. */
 void mqtt_dedup_mark_unreleased(struct mqtt_session *s, uint16_t id);
 /* Is this publish a repeat of a stored publish that still waits for PUBREL?  Call it only for a
  * publish with the DUP flag.  The client, `id`, topic and payload must match those of a remembered
- * publish; of the payload, only the length and a hash of the first 64 KiB are compared.  That
- * publish must also be unknown to the session, which means that its stamp is above s->dedup_stamp,
- * or have been marked by mqtt_dedup_mark_unreleased().  The function changes nothing: after true,
- * the caller adds `id` to the identifiers that wait for PUBREL. */
+ * publish; of the payload, only the length and a hash of the first 64 KiB are compared.
+ *
+ * A match is not enough, because after PUBREL the client may send an equal message with the same
+ * identifier.  The session's own set of identifiers already accounts for the client's publishes up
+ * to the Lamport time s->dedup_stamp, which the handling of CONNECT or of a takeover sets.  So
+ * the remembered publish counts as waiting for PUBREL only if its stamp is above that time, or if
+ * mqtt_dedup_mark_unreleased() has marked it.
+ *
+ * The function changes nothing: after true, the caller adds `id` to the identifiers that wait for
+ * PUBREL. */
 bool mqtt_dedup_is_duplicate(const struct mqtt_session *s, uint16_t id, struct str topic,
                              struct str payload);
 /* Handles PUBREL: forgets the client's pending and stored publishes with this identifier, which the
