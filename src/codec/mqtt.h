@@ -137,9 +137,10 @@ struct mqtt_packet {
  *             soon as the length has arrived.  p->reason is MQTT_PACKET_TOO_LARGE.
  *     PROTO   The packet is malformed or not allowed.  p->reason says why.
  *
- * After LIMIT or PROTO, p->type is set, and the caller must close the connection.  If the type is
- * MQTT_CONNECT, p->connect.version is the version in which to answer first, or 0 if the client gets
- * no answer. */
+ * After LIMIT or PROTO, p->type is set, and the caller must close the connection.  If the refused
+ * packet is the client's first CONNECT, the caller sends a CONNACK with the reason before it
+ * closes, encoded for p->connect.version.  If that version is 0, the caller closes without a
+ * CONNACK. */
 MUST_USE enum err mqtt_get(struct str in, uint8_t version, size_t bytes_max, struct mqtt_packet *p,
                            size_t *used);
 
@@ -190,17 +191,22 @@ void mqtt_put_bytes(struct mqtt_writer *w, struct str bytes);
  * of properties, even an empty one.  Earlier versions have no properties, so for them this function
  * and the next four write nothing.
  *
- * To encode a list of properties without its length or a packet, set only `out` and `version` in a
- * zeroed writer, and call just the three mqtt_put_*() functions that follow. */
+ * A writer can also encode a list of properties on its own, outside any packet and with no length
+ * in front.  For that, set only `out` and `version` in a zeroed writer, and call only
+ * mqtt_put_number(), mqtt_put_string() and mqtt_put_user(). */
 void mqtt_properties_begin(struct mqtt_writer *w);
 
-/* Appends a numeric property in the width that `id` requires.  `value` must fit into that width. */
+/* Appends a numeric property in the width that `id` requires.  `id` must name a numeric property,
+ * and `value` must fit into its width; a Subscription Identifier must be below 2^28.  The function
+ * checks neither condition. */
 void mqtt_put_number(struct mqtt_writer *w, enum mqtt_property_id id, uint32_t value);
 
-/* Appends a string or binary property of at most 65535 bytes. */
+/* Appends a string or binary property.  A CHECK fails if `text` is longer than 65535 bytes.  UTF-8
+ * is not checked. */
 void mqtt_put_string(struct mqtt_writer *w, enum mqtt_property_id id, struct str text);
 
-/* Appends a User Property.  `name` and `value` have at most 65535 bytes each. */
+/* Appends a User Property.  A CHECK fails if `name` or `value` is longer than 65535 bytes.  UTF-8
+ * is not checked. */
 void mqtt_put_user(struct mqtt_writer *w, struct str name, struct str value);
 
 /* Completes the properties by filling in their length. */

@@ -5,9 +5,10 @@
  * locates them in a parsed object, and publish_object_read() converts their values.  The functions
  * use no server state, so any thread may call them.
  *
- * A few members have different names on the two paths, such as "lamport" in a line and
- * "lamport_timestamp" on a socket.  Each path also accepts the other's name, except for "type" on a
- * socket, where it names the type of the request.  Unknown members and null values are ignored. */
+ * Two members have different names on the two paths.  A line has "lamport" and "type" where a
+ * socket has "lamport_timestamp" and "content_type".  Each path also accepts the names of the
+ * other, with one exception: on a socket, "type" is the type of the request, and never the content
+ * type.  Unknown members are ignored, and a member whose value is null counts as absent. */
 #ifndef FRONT_PUBLISH_OBJECT_H
 #define FRONT_PUBLISH_OBJECT_H
 
@@ -24,17 +25,24 @@ struct publish_object {
 
 /* Overwrites *object with the publish members among `m`, the members of a parsed object.  `path` is
  * PUBLISH_BY_LINE or PUBLISH_BY_SOCKET.  *object points into *m, so *m and the JSON text must
- * outlive it.  If a member appears under both of its names, the name of `path` wins. */
+ * outlive it.  If a member appears under both of its names, the name of `path` wins, unless its
+ * value is null.  The same name cannot appear twice, because json_parse() refuses such an object.
+ * The values are not checked yet. */
 void publish_object_find(struct publish_object *object, const struct json_members *m,
                          enum publish_path path);
 
-/* Returns true if the object has a member that is stored as a header: type, encoding or meta. */
+/* Returns true if the object has a member that is stored as a header: type, encoding or meta.  The
+ * value of that member may still be empty or invalid. */
 bool publish_object_has_headers(const struct publish_object *object);
 
 /* Converts the members that were found.  Options go into *o, which the caller has filled with the
  * defaults.  Type, encoding and meta are appended to `headers` in their stored form, as "name:
  * value" lines.  `headers` must have no limit, and may be NULL if publish_object_has_headers() is
- * false.  A delay of 0 is ignored, and so is a timeout if only one copy is wanted.
+ * false.  A "delay" of 0 is ignored.
+ *
+ * "acks" says how many brokers must store the message (o->copies), and "timeout" limits the wait
+ * for those copies.  If o->copies is 1, there is no such wait, so "timeout" is ignored, even if its
+ * value is invalid.
  *
  * Strings with escapes are decoded into `room`, which must be as large as all values together.
  * Afterwards, *o may point into `room` and into the JSON text.  Returns NULL on success, or a

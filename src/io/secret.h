@@ -43,8 +43,9 @@ void secret_digest(struct str secret, char hash[SECRET_HASH_BYTES]);
 /* Returns how expensive it is to check a password against `hash`, or SECRET_NONE if `hash` is not
  * valid.  It only parses the text, and is always fast. */
 enum secret_kind secret_kind_of(struct str hash);
-/* Returns the number of PBKDF2 iterations of a valid "$7$" hash, and 0 for any other text.  The
- * cost of secret_matches() is proportional to it. */
+/* Returns the number of PBKDF2 iterations of a valid "$7$" hash, which is from 1 to
+ * SECRET_ITERATIONS_MAX.  Returns 0 for any other text.  The cost of secret_matches() is
+ * proportional to the number of iterations. */
 uint32_t secret_iterations(struct str hash);
 /* Returns true if `hash`, in any of the three forms, is the hash of `password`.  The final
  * comparison of the hashes takes constant time.  Returns false at once if `hash` is not valid, or

@@ -25,10 +25,11 @@ struct new_file {
     bool force, is_quiet;
 };
 
-/* Initialises `f`, and creates the temporary file for `path`, with mode 0600.  It fails if the
- * folder is missing or not writable, if `path` exists and `force` is false, if `path` exists and
- * is not a regular file, or if another command is writing the same file.  It then prints the
- * reason and returns false, and there is nothing to close.
+/* Initialises `f`, and creates the temporary file for `path`, with mode 0600.  The file is open for
+ * reading and writing, as f->fd.  The function fails if the folder is missing or not writable, if
+ * `path` exists and `force` is false, if `path` exists and is not a regular file, or if another
+ * command is writing the same file.  It then prints the reason to stderr and returns false, and
+ * there is nothing to close.
  *
  * After success, call new_file_close().  Until then, `f` must not move, and `command` is
  * borrowed.  The function replaces the handlers of SIGINT, SIGTERM, SIGHUP and SIGPIPE, except
@@ -43,7 +44,8 @@ bool new_file_open(struct new_file *f, const char *command, const char *path, bo
  * untouched, unless only the sync of the folder failed.  Call new_file_close() in either case. */
 bool new_file_finish(struct new_file *f);
 /* Closes `fd`, and removes the temporary file unless new_file_finish() has renamed it.  A second
- * call is harmless. */
+ * call is harmless, and so is a call after new_file_open() has failed, provided that no other
+ * new_file is open: every call resets the signal handlers. */
 void new_file_close(struct new_file *f);
 
 #endif

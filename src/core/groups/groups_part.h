@@ -1,10 +1,10 @@
 /* groups_part.h - the data structures of work groups, private to this folder and its tests.
  *
- * Read groups.h first: it explains leases, reports, grants, snapshots and deltas.  Every broker has
- * a struct group for each group, with an item for each message that it tracks individually.  Some
- * fields are used only on the dispatcher, and others only on the broker that leased the message to
- * one of its workers; the coordinator can have both roles.  Functions without a parameter `now` use
- * groups.now.
+ * Read groups.h first: it explains leases, reports, grants, snapshots, deltas and actions.  Every
+ * broker has a struct group for each group, with an item for each message that it tracks
+ * individually.  Some fields are used only on the dispatcher, and others only on the broker that
+ * leased the message to one of its workers; the coordinator can have both roles.  Functions without
+ * a parameter `now` use groups.now.
  *
  *   groups.c             lookup of groups, actions, reports, the turn
  *   groups_table.c       which messages are done, and the records that say so
@@ -30,8 +30,8 @@ enum {
     GROUP_MEMBERS_MAX = 32, /* current members of the cluster, plus some former ones */
 
     /* Every broker writes a snapshot after DELTAS_MAX deltas, or when its deltas are larger than
-     * SNAPSHOT_BYTES plus twice its last snapshot.  The dispatcher also writes one after
-     * SNAPSHOT_ITEMS changes plus one for each open message, or when there are changes and its last
+     * SNAPSHOT_BYTES plus twice its last snapshot.  The dispatcher also writes a snapshot when
+     * group.changes reaches SNAPSHOT_ITEMS + group.open, or when there are changes and its last
      * snapshot is SNAPSHOT_MS old. */
     GROUP_DELTAS_MAX     = 512,
     GROUP_SNAPSHOT_ITEMS = 1000,
@@ -41,7 +41,8 @@ enum {
     GROUP_STORE_TIMEOUT_MS = 10000, /* a record that is not stored after this time never will be */
     GROUP_REPORT_MS        = 1000,  /* interval of full reports, and of the status */
     GROUP_FEW_LEASES       = 100,   /* with no more leases than this, every report is a full one */
-    /* An array with room for more actions is freed when it is empty. */
+    /* When the queue of actions runs empty, its array is freed if it has room for more than this
+     * many actions. */
     GROUP_ACTIONS_KEPT = 512,
     GROUP_UNREAD_BYTES = 4 << 20, /* limit of one member's reports that wait for records */
     GROUP_RETRY_MS_MAX = 3600000, /* limit of the doubling delay between attempts */
@@ -126,8 +127,8 @@ struct group_waiter {
 
 /* The figures for one group that a member has reported to the dispatcher. */
 struct group_member_counts {
-    int64_t  capacity; /* further messages that the member can take */
-    uint64_t dead, removed;
+    int64_t  capacity;      /* further messages that the member can take */
+    uint64_t dead, removed; /* the member's group.dead and group.removed */
 };
 
 struct group {
@@ -159,15 +160,20 @@ struct group {
 
     /* The records that this broker writes. */
     struct list ends; /* settled items for the next delta */
-    /* Counts of this process's records: published, stored, and published up to and including the
-     * last snapshot. */
+    /* `written` counts the records of this group that this process has published, and `stored`
+     * counts those that have reached the disk and been applied.  `barrier` is the value of
+     * `written` just after the last snapshot.  The next snapshot waits until `stored` reaches
+     * `barrier`, or until GROUP_STORE_TIMEOUT_MS after the last write. */
     uint64_t    written, stored, barrier;
     struct mono written_at, changed_at;
     uint64_t    changes; /* changes since the last snapshot */
     /* Sizes of the deltas since the last snapshot, of that snapshot, and of the record being
      * written. */
     uint64_t bytes, snapshot_bytes, writing_bytes;
-    uint32_t slot, region;      /* the N in the key of the next delta is region * 65536 + slot */
+    /* The next delta gets the key group/ID/WRITER/N, where N is region * 65536 + slot.  `slot`
+     * counts the deltas since the last snapshot.  `region` switches between 0 and 1 with each
+     * snapshot, so new deltas overwrite only those from before the previous snapshot. */
+    uint32_t slot, region;
     bool     is_new;            /* this process has written no record of the group yet */
     bool     is_snapshot;       /* the record being written is a snapshot */
     bool     has_runs;          /* a delta since the last snapshot contained a run */
@@ -186,10 +192,14 @@ struct group {
         uint64_t    count;
     } state[ITEM_STATE_COUNT];
     struct group_member_counts counts[GROUP_MEMBERS_MAX];
-    int64_t                    unread_backlog; /* messages that were counted but not yet read */
+    /* Messages that group_add_backlog() has counted, minus those passed to group_on_message().  It
+     * is negative while the reader that counts is behind the other reader. */
+    int64_t unread_backlog;
 
     struct group_status status;
-    uint64_t            dead, removed; /* counted on this broker since its start */
+    /* `dead` counts dead letters, and `removed` counts messages that were lost to retention or
+     * expiry.  Both are this broker's own counts since its start. */
+    uint64_t dead, removed;
 };
 
 /* The remains of a group that ended long ago.  They let the broker ignore records of that group
@@ -212,6 +222,8 @@ struct group_member {
     struct buf reports;
 };
 
+/* All work groups of one broker.  `self`, `nonce`, `writer`, `has` and `ctx` are the arguments of
+ * groups_new(), which explains them. */
 struct groups {
     struct addr self;
     uint64_t    nonce, writer;
@@ -235,10 +247,10 @@ struct groups {
     /* The workers of this broker. */
     uint64_t    received; /* number of the last grant received under `token` */
     uint32_t    leased;
-    struct mono lease_ends; /* no lease expires before this time */
-    bool        is_full, has_older;
-    bool        has_news;    /* a report is due */
-    struct mono reported_at; /* time of the last full report */
+    struct mono lease_ends;         /* no lease expires before this time */
+    bool        is_full, has_older; /* copied from struct groups_view in each turn */
+    bool        has_news;           /* a report is due */
+    struct mono reported_at;        /* time of the last full report */
     bool        owes_full_report;
     uint32_t    few_leases; /* GROUP_FEW_LEASES, except in tests */
     struct map  workers;
@@ -301,8 +313,11 @@ void group_mark_gone(struct group *g);
 
 /* ---- groups_table.c ---- */
 
-/* Returns the item of message `m`, or NULL if it has none.  The group owns its items;
- * group_item_drop_if_done() and group_clear() free them. */
+/* Returns the item of message `m`, or NULL if it has none.  A message without an item is not
+ * necessarily done; use group_is_done() to find out.  The group owns its items, and
+ * group_item_drop_if_done() and group_clear() free them.  Those two also run when a record is
+ * applied, a message is settled or the group is freed, so do not keep the pointer across such a
+ * call. */
 struct group_item *group_item(const struct group *g, struct mark m);
 /* Returns the item of message `m`, and creates an open one in ITEM_NONE if necessary; never NULL.
  * It does not look at `seen`, so test group_is_done() first, or a finished message becomes open
@@ -314,14 +329,17 @@ void group_item_drop_if_done(struct group *g, struct group_item *it);
 /* Ends all leases of the group, frees its items with their unwritten results, empties `seen`, and
  * sets `ref` and `unread_backlog` to 0.  The definition and the waits stay. */
 void group_clear(struct group *g);
-/* Returns true if some message may be recorded as done only in a run of a delta, and not yet in a
- * snapshot on disk.  Older releases cannot read runs. */
+/* Returns true if a delta has contained a run, and this broker has not stored a snapshot since
+ * then.  An older release cannot read runs, so it might not learn that those messages are done.  A
+ * snapshot also counts as stored GROUP_STORE_TIMEOUT_MS after the last write. */
 bool group_has_unsnapshotted_runs(const struct group *g);
 
 /* ---- groups_ordering.c ---- */
 
-/* Returns the id of the ordering key for `topic`: a hash of its first `levels` levels, never 0.
- * `levels` must be at least 1.  A topic with fewer levels is hashed as a whole. */
+/* Returns the id of the ordering key for `topic`: a hash of its first `levels` levels, never 0.  A
+ * topic with fewer levels is hashed as a whole.  `levels` must be at least 1, which the function
+ * does not check.  Snapshots store the id, so it has to be the same on all brokers and in all
+ * releases. */
 uint64_t ordering_key_of_topic(struct str topic, uint64_t levels);
 /* Returns the first open message with this key, or NULL if there is none. */
 struct group_item *ordering_first(const struct group_order_key *order_key);
@@ -393,8 +411,10 @@ void dispatcher_tick(struct groups *gs);
 /* Moves the item to the end of the list for the state `to`, and updates the counts.  It does not
  * check that the state is right for the item; dispatcher_update_state() works that out. */
 void dispatcher_set_state(struct group *g, struct group_item *it, enum group_item_state to);
-/* Works out the state of an item that is new, is done or has failed, and that of the first message
- * with the same key.  Does nothing unless this broker is the dispatcher. */
+/* Works out the state of the item, and moves the item to the list for that state.  Call it when the
+ * item is new or has changed, for example because it is done or an attempt has failed.  In an
+ * ordered group, the function also updates the first message with the same key.  Does nothing
+ * unless this broker is the dispatcher. */
 void dispatcher_update_state(struct group *g, struct group_item *it);
 
 #endif

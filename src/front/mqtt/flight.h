@@ -44,8 +44,9 @@ struct flights {
     uint16_t       id_last;       /* the packet id that flight_add() chose last */
 };
 
-/* Removes all flights and frees the slots, but not the struct itself.  The table stays usable, and
- * its packet ids continue after id_last. */
+/* Removes all flights and frees the slots, but not the struct itself.  The table is then empty and
+ * stays usable.  Every field is zero except id_last, so the packet ids continue where they
+ * stopped. */
 void flights_free(struct flights *f);
 
 /* Adds a flight with a new packet id (MQTT-2.2.1-4), and returns it.  `wants_pubrec` is true for

@@ -14,9 +14,14 @@
 #include "server/server_private.h"
 
 /* Handles EFFECT_TAKEN: passes the result of a take to mqtt_taken() for the connection that waits
- * for it.  If that connection is closing or gone, the result is dropped. */
+ * for it.  If that connection is closing or gone, the function ignores the result; a broker that
+ * handed the session over still has its lent copy for a minute.  Core releases the blobs that `e`
+ * points to, so the caller has no reference to drop. */
 void server_taken(struct server *s, const struct effect *e);
-/* Handles EFFECT_ASKED: only queues a copy of the request.  server_answer_asked() answers it. */
+/* Handles EFFECT_ASKED, which says that a client has connected to another broker, and that this
+ * other broker asks for the client's session.  The function only queues a copy of that request;
+ * server_answer_asked() answers it.  The queue has no limit of its own, but core handles at most
+ * TAKES_MAX such requests at a time. */
 void server_asked(struct server *s, const struct effect *e);
 /* Passes each queued request to mqtt_server_hand_over(), and gives the answer to core as FACT_GIVE.
  * The server calls this in each turn.  It steps core, so it must not be called while effects are
@@ -39,9 +44,11 @@ void records_find_watched(const struct commit *c, bool is_alone, struct buf *ind
  * on, with `lsn` as its position. */
 void server_dispatch_records(struct server *s, const struct commit *c, struct str indexes,
                              uint64_t lsn);
-/* Tells core that the connection has ended, which cancels its take or unregisters its client.  The
- * server calls this for every connection that closes.  It does nothing if the connection never
- * called server_take(), or was dropped before. */
+/* Tells core that the connection has ended.  If its take is still running, core cancels the take.
+ * Otherwise core removes the client from its list of connected clients, which it announces to a
+ * peer whenever a link opens.  The server calls this function for every connection that closes.  It
+ * does nothing if server_take() was never called for the connection, and a second call does nothing
+ * either. */
 void server_take_drop(struct conn *c);
 
 #endif

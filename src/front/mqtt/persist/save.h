@@ -58,7 +58,7 @@ enum {
     SAVED_SEEN       = 'v', /* client id: its position as a vector, after a takeover */
     SAVED_MEMBERSHIP = 't', /* $share/NAME/FILTER: the membership changes of all brokers */
     SAVED_SEARCH_LSN = 'q', /* no name: where the scan for QoS 2 publishes begins */
-    SAVED_DELETION   = 'o', /* a line of mqtt_records.deletions that may be unpublished */
+    SAVED_DELETION   = 'o', /* the `line` of mqtt_save_deletion(): nothing; the body is empty */
 };
 
 /* Flags in the main row of a session, and in a handover. */
@@ -81,8 +81,9 @@ enum {
     FILTER_WANTS_RETAINED      = 16,
 };
 
-/* Flags of a message in flight.  A session's row stores them added to FLIGHT_FLAGS times the index
- * of the message's share (mqtt_share_index()). */
+/* Flags of a message in flight.  A session's row stores the flags and the message's share in one
+ * number: flags + FLIGHT_FLAGS * mqtt_share_index().  That index is 0 if the message did not come
+ * from a share. */
 enum {
     FLIGHT_RECEIVED     = 1,
     FLIGHT_WANTS_PUBREC = 2,
@@ -152,7 +153,12 @@ void mqtt_save_will(struct mqtt_session *s);
 void mqtt_save_drop_will(struct mqtt_session *s, bool is_sent);
 /* Cancels the session's scheduled main row.  If the session was saved before, its rows are deleted
  * at once, except for that of its will.  Call it before the session is freed, or when its expiry
- * interval has become 0.  No client waits, unless the caller adds mqtt_save_await_commit(). */
+ * interval has become 0.  No client waits, unless the caller adds mqtt_save_await_commit().
+ *
+ * The function does not end a wait that has begun: held output stays held, s->is_save_urgent keeps
+ * its value, and the session stays in the list `writing` if it is there.  Remove s->commit_link
+ * from that list before freeing the session.  If the session lives on, the caller clears
+ * s->is_saved. */
 void mqtt_save_drop_session(struct mqtt_session *s);
 /* Schedules the row of a share that has ended to be deleted soon.  `name` is
  * "$share/NAME/FILTER". */
@@ -160,18 +166,23 @@ void mqtt_save_drop_share(struct mqtt_server *mqtt, struct str name);
 /* Schedules `body`, the encoded membership of the share "$share/NAME/FILTER" in `share`, to be
  * written at once.  An empty body deletes the row. */
 void mqtt_save_membership(struct mqtt_server *mqtt, struct str share, struct str body);
-/* Schedules a row to be written soon for the deletion of a record (front/mqtt/cluster/records.h),
- * so that a restart does not lose the deletion.  `line` is its header line, without the newline.
- * With `is_published`, the deletion is safely in the log or no longer wanted, and its row is
- * deleted instead. */
+/* Remembers on the local disk that a replicated record has to be deleted
+ * (front/mqtt/cluster/records.h), so that a restart does not lose the deletion.  The broker deletes
+ * a record by publishing a message with a header such as "record: KEY" or "record-ends: KEY".
+ * `line` is that header, without the newline.
+ *
+ * If `is_published` is false, a row for `line` is written soon.  Pass true when the message is
+ * safely in the log, or the deletion is no longer wanted; the row is then deleted soon. */
 void mqtt_save_deletion(struct mqtt_server *mqtt, struct str line, bool is_published);
 /* Call this for each QoS 2 publish of the client.  It makes sure that the next start finds the
- * session and scans the log from before this message.  The client waits only if either is not saved
- * yet.  With an expiry interval of 0, the session is not saved and the client never waits. */
+ * session and scans the log from before this message.  The client waits only if its session has
+ * never been saved, or if this call has to save the position at which the scan begins.  With an
+ * expiry interval of 0, the session is not saved and the client never waits. */
 void mqtt_save_on_qos2_publish(struct mqtt_session *s);
 
-/* Rows and handovers consist of fields: numbers as varints, and texts with their length in front.
- * This function appends a number to `b`, which must have no limit. */
+/* Rows and handovers consist of fields: numbers as varints of up to 64 bits (base/varint.h), and
+ * texts with their length in front, also as a varint.  This function appends a number to `b`, which
+ * must have no limit. */
 void mqtt_field_put(struct buf *b, uint64_t value);
 /* Appends a text field to `b`, which must have no limit. */
 void mqtt_field_put_text(struct buf *b, struct str s);
@@ -182,21 +193,23 @@ uint64_t mqtt_field_get(struct str *from);
  * The text is empty if no field is left, and cut short if *from ends inside it. */
 struct str mqtt_field_get_text(struct str *from);
 
-/* If mqtt_is_holding(m), moves the new bytes in conn_out(c) to m->held; bytes that were released
- * before stay.  `m` is the state of `c`.  Writing a packet does not hold it by itself, so the front
- * calls this function before the output is sent. */
+/* If mqtt_is_holding(m), moves the unsent output from conn_out(c) to the end of m->held.  `m` is
+ * the state of `c`.  Bytes that are already cleared for sending remain in conn_out(c): those that
+ * were held and then released, and those that are already in WebSocket frames.  Writing a packet
+ * does not hold it by itself, so the front calls this function before the output is sent. */
 void mqtt_hold(struct conn *c, struct mqtt_conn *m);
 /* Would output that is written to this connection now be held back?  It would while the session
- * waits for a batch or a QoS 2 replica, while the subscriptions of a resumed session are being
- * re-established, and while earlier output is still held.  A connection without a session holds
- * nothing. */
+ * waits for a batch or a QoS 2 replica, during a resubscribe, and while earlier output is still
+ * held.  A connection without a session holds nothing.  A resubscribe registers the session's
+ * filters with the server again, as after CONNECT, and may take several turns
+ * (front/mqtt/subscribe.h). */
 bool mqtt_is_holding(const struct mqtt_conn *m);
-/* May bytes that are shared between connections (front/shared.h) be sent to this one now?  They may
- * not while its output is held, nor over WebSocket, where they would need frames. */
+/* May bytes that are shared between connections (front/shared_output.h) be sent to this one now?
+ * They may not while its output is held, nor over WebSocket, where they would need frames. */
 bool mqtt_may_send_cached(const struct mqtt_conn *m);
 /* Moves the held output to the client's connection, and asks for the connection to be resumed.
- * Call it when all subscriptions have been re-established.  It does nothing if the session still
- * waits for a batch or a replica, or if its connection is closing or gone. */
+ * Call it when a resubscribe has finished.  It does nothing if the session still waits for a batch
+ * or a replica, or if its connection is closing or gone. */
 void mqtt_release(struct mqtt_session *s);
 /* Ends the wait for the replica s->replica.serial, because a peer has it or the wait was given up,
  * and sets that serial to 0.  If the session's row is on disk too, it releases the output that
