@@ -34,12 +34,14 @@ bool text_next_line(struct str *rest, struct str *line);
 struct str text_clean_value(struct str s);
 
 /* Moves the first item of *list to *item, cleaned by text_clean_value().  Items are separated by
- * commas, even inside quotes, or by LF or CR LF, as in a YAML block.  Returns false at the end of
- * the list, which list->p == NULL marks.
+ * commas, even inside quotes, or by LF or CR LF, as in a YAML block.  After the last item, list->p
+ * is NULL.  A call with such a list returns false and leaves *item unchanged.
  *
- * An empty item that ends in a line ending is skipped.  Every other empty item is returned, so that
- * the caller can reject it.  So "a,,b", "a," and "a\n" each have an empty second item, and "" has
- * one empty item. */
+ * An item is empty if nothing is left of it after cleaning.  The function skips an empty item if
+ * the separator after it is a line ending, so "a\n\nb" and "a,\nb" each have two items.  It returns
+ * an empty item that comes before a comma or at the very end of the list, so that the caller can
+ * reject it.  Thus "a,,b", "a," and "a\n" each have an empty second item, and "" has one empty
+ * item.  To allow a final line ending, clean the whole list with text_clean_value() first. */
 bool text_next_item(struct str *list, struct str *item);
 
 /* Parses a duration with units into milliseconds: 500ms, 5s, 1m, 2h, 30d, 1w, 1.5h, 1h30m, "30
@@ -55,9 +57,10 @@ bool text_to_ms(struct str s, uint64_t *ms);
  * and a fraction of a byte; *bytes is then unspecified. */
 bool text_to_bytes(struct str s, uint64_t *bytes);
 
-/* Returns true if `number`, a blank and `word` together are a duration or a size of at most 40
- * characters.  `number` must end in a digit and `word` begin with a letter, or the result is false.
- * This detects a value such as 30 days that a shell has split into two arguments. */
+/* Detects a value such as 30 days that a shell has split into two arguments.  The function joins
+ * `number` and `word` with a blank, and returns true if the joined text is a duration or a size.
+ * It returns false if that text is longer than 40 bytes, if `number` does not end in a digit, or if
+ * `word` does not begin with a letter. */
 bool text_is_unit(struct str number, struct str word);
 
 /* Sets *flag to true for yes, true, on or 1, and to false for no, false, off or 0, in upper or

@@ -29,8 +29,9 @@ struct groups *server_groups(const struct server *s);
  * without work groups is reachable; GROUP_OLDER_BROKER is the error message for that. */
 bool server_may_group(const struct server *s);
 
-/* Returns true if the option `per_worker` can be used.  Returns false while a broker of an older
- * release is reachable, because that broker would misread the option. */
+/* Returns true if a group may have the option `per_worker`, which limits the number of messages
+ * that one worker holds.  Returns false while a broker of an older release is reachable, because
+ * that broker would misread the option. */
 bool server_may_limit_workers(const struct server *s);
 
 /* The error message for a request that fails server_may_group(). */
@@ -38,15 +39,22 @@ bool server_may_limit_workers(const struct server *s);
     "a broker of an older release is reachable, which knows no work groups: 'hearsay status' "     \
     "names it; upgrade it first"
 
-/* Returns the owner id for the groups that this connection creates, under which they count against
- * the user's limit (core/groups/groups_owner.h).  Returns 0 for an administrator and on an open
- * broker; only GROUPS_MAX applies then. */
+/* Returns the owner id of the connection's user.  Each group that the connection creates is
+ * recorded with this id, and counts towards that user's limit of groups
+ * (core/groups/groups_owner.h).  Returns 0 for an administrator and on an open broker; only
+ * GROUPS_MAX applies then. */
 uint64_t server_group_owner(const struct conn *c);
 
-/* Publishes the record that creates, changes or removes a group.  The caller has validated *made
- * and checked the limits on the number of groups, as group_request_define() does.  The results and
- * the callback answer(ref) are those of server_publish().  The change takes effect only when the
- * record is stored. */
+/* Publishes the record that creates or changes a group, or removes it if made->ends is set.  The
+ * function checks nothing.  The caller must check server_may_group(), validate *made, and check the
+ * limits on the number of groups, as group_request_define() does.
+ *
+ * The results are those of server_publish() (publish.h).  After OK, the server calls the front's
+ * answer(ref).  After BUSY, the front tries again after resume().  FULL means that the disk is
+ * full, and REFUSED that the broker is stopping.
+ *
+ * The change takes effect only when the record is stored, but a new group counts towards the limits
+ * at once. */
 MUST_USE enum err server_define_group(struct conn *c, const struct group_definition *made,
                                       uint64_t ref);
 
@@ -121,10 +129,16 @@ void server_find_workers(struct conn *c, const struct group *g, const struct mar
  * HTTP client can take on one connection and settle on another. */
 uint64_t server_group_worker(const struct conn *c);
 
-/* Returns true if the server can accept a write now.  A front asks before it settles messages,
- * because settling cannot be undone.  False has the meaning of BUSY (front.h): the front keeps the
- * request, and tries again after resume().  It also returns true if the disk has failed or the
- * broker is stopping, because waiting would not help; the write then reports the error. */
+/* Tells a front whether to settle messages now or to wait.  The front asks before each request that
+ * settles messages, because settling cannot be undone.
+ *
+ * Returns true if the server can accept a publish now.  The result is also true if the disk is full
+ * or has failed, or if the broker is stopping: waiting would not help, and server_group_write()
+ * reports the error.  The function reserves nothing, so server_group_write() can still return BUSY,
+ * for example if it has to publish a snapshot first.
+ *
+ * False has the meaning of BUSY (front.h).  The front keeps the request, and the server calls its
+ * resume() when the front should try again. */
 bool server_group_has_room(struct conn *c);
 
 /* Publishes the results that were settled in this group.  After OK, the server calls the front's
@@ -141,15 +155,17 @@ bool server_has_group(const struct server *s, struct str name, struct str filter
  * there is no such group, or if the connection is waiting for it already.  `worker` is copied, and
  * is the name under which lists show the connection.
  *
- * The front is expected to send each message as soon as given() receives it.  So if the connection
- * closes, these messages are not given back as unseen. */
+ * The front is expected to send each message as soon as given() receives it.  So, unlike with
+ * server_group_wait(), the client is assumed to have seen these messages even if the connection
+ * closes during the wait.  Each of them that is not settled then goes back to the group with a
+ * failed attempt. */
 void server_group_work(struct conn *c, struct str group, struct str worker, uint32_t want,
                        group_given *given);
 
 /* Settles the message `m` as `how` says; the server stores the result by itself, and no callback
  * follows.  `attempt` is the number that given() received with the message.  Does nothing if no
  * worker of this broker holds the message.  If the message has since been leased again, in another
- * attempt or to another worker, only GROUP_DONE counts. */
+ * attempt or to another worker, the call is ignored unless how->end is GROUP_DONE. */
 void server_group_settle(struct conn *c, uint64_t group, struct mark m, uint32_t attempt,
                          const struct group_ending *how);
 

@@ -20,12 +20,14 @@
 
 /* The _CHUNKED formats wrap each message in a chunk of HTTP/1.1. */
 enum output_format {
-    OUTPUT_JSON, /* a line on a JSON socket */
+    OUTPUT_JSON, /* a line on a JSON socket (docs/JSON.md) */
     OUTPUT_SSE,
     OUTPUT_SSE_CHUNKED,
     OUTPUT_NDJSON,
     OUTPUT_NDJSON_CHUNKED,
-    OUTPUT_PAGE, /* a further message in a long poll's answer: a leading comma, and no cursor */
+    /* A message in the answer to a long poll, with a leading comma and without a cursor.  The HTTP
+     * front writes the first message, which has no comma, with render_message() (render.h). */
+    OUTPUT_PAGE,
     /* The MQTT front encodes these four itself.  They are for QoS 0 without topic aliases and
      * subscription identifiers.  _AS_PUBLISHED keeps the publisher's RETAIN flag. */
     OUTPUT_MQTT_3,
@@ -55,10 +57,12 @@ struct output_message {
  * overwrites.  None of the three buffers may have a size limit.  Any thread may call this. */
 void output_format_encode(struct buf *out, const struct output_message *f, struct buf scratch[2]);
 
-/* Adds the message to `draft`, which must have been created with the encoder
- * output_format_encode_draft().  The entry must have a blob that holds its topic, headers and body.
- * The draft keeps a reference to that blob and copies everything else, so *f need not outlive the
- * call. */
+/* Adds the message to `draft`, to be encoded later.  The draft's encoder must be
+ * output_format_encode_draft(), or a function that passes these messages on to it, as in
+ * http/page_draft.c.  A draft has no size limit, and its messages may have different formats.
+ *
+ * f->entry->blob must not be NULL, and must hold the entry's topic, headers and body.  The draft
+ * keeps a reference to that blob and copies everything else, so *f need not outlive the call. */
 void output_format_add_to_draft(struct parcel *draft, const struct output_message *f);
 
 /* The encoder for a draft that output_format_add_to_draft() fills.  It appends, for each message,

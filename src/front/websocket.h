@@ -35,9 +35,10 @@ MUST_USE enum err websocket_receive(struct websocket *w, struct str in, struct b
                                     struct buf *out);
 
 /* Finds where the client's next WebSocket message begins, so that websocket_unwrap_frames() can
- * start there.  Returns true and sets *rest_bytes, possibly to 0, to the number of input bytes that
- * must still go through websocket_receive() before that position.  Returns false if the input so
- * far ends inside a frame header or before the last frame of a fragmented message. */
+ * start there.  Returns true, and sets *rest_bytes to the number of input bytes that must still go
+ * through websocket_receive() before that position.  The number is 0 if the next byte begins a
+ * message.  Returns false if the input so far ends inside a frame header or before the last frame
+ * of a fragmented message. */
 bool websocket_find_next(const struct websocket *w, size_t *rest_bytes);
 
 /* The fast path for connection threads; it needs no struct websocket.  `in` must start at the
@@ -55,7 +56,8 @@ void websocket_frame(struct buf *out, size_t at);
 void websocket_frame_before(struct buf *out, size_t at, size_t more);
 
 /* Appends a close frame with the code for a normal closure to `out`, unless this module has
- * produced a close frame already.  It does not free `w`. */
+ * produced a close frame already.  The caller then sends `out` and ends the connection; it need not
+ * wait for the client's close frame.  The function does not free `w`. */
 void websocket_end(struct websocket *w, struct buf *out);
 
 enum { WEBSOCKET_ACCEPT_BYTES = 28 };

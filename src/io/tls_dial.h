@@ -39,16 +39,20 @@ void tls_dial_free(struct tls_dial *d);
  *   LIMIT  the limit of `text` leaves no room for another TLS record (16 KiB). */
 MUST_USE enum err tls_dial_receive(struct tls_dial *d, struct str bytes, struct buf *text,
                                    struct buf *ciphertext);
-/* Returns true once the handshake is complete, so that tls_dial_encrypt() may be called. */
+/* Returns true once the handshake is complete, so that tls_dial_encrypt() may be called.  STALE
+ * does not change the result.  After PROTO, the result has no meaning, because the connection
+ * cannot be used any more. */
 bool tls_dial_is_ready(const struct tls_dial *d);
 /* Encrypts all of `text` and appends the result to `ciphertext`, for the caller to send.  Call it
- * only once tls_dial_is_ready() is true.  Returns OK, or PROTO if the connection is broken. */
+ * only once tls_dial_is_ready() is true.  `text` may be empty.  Returns OK, or PROTO if the
+ * connection is broken; tls_dial_problem() then says why.  Even after PROTO, the function may have
+ * appended bytes, such as a TLS alert. */
 MUST_USE enum err tls_dial_encrypt(struct tls_dial *d, struct str text, struct buf *ciphertext);
 /* Returns the reason for the last PROTO, or NULL if there was none.  The text is valid until
  * tls_trust_free(). */
 const char *tls_dial_problem(const struct tls_dial *d);
-/* Returns advice to append to the text of tls_dial_problem(): a static string that begins with ";
- * ", or "" if there is no advice.  Call it only after a PROTO. */
+/* Returns advice to append to the text of tls_dial_problem(): a static string that begins with a
+ * semicolon and a blank, or "" if there is no advice.  Call it only after a PROTO. */
 const char *tls_dial_advice(const struct tls_dial *d);
 
 #endif

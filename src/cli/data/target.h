@@ -31,7 +31,8 @@ struct target {
  * errors, as in "hearsay import: line 7 was not stored".  The handle and both strings are
  * borrowed until target_fini(). */
 void target_init(struct target *t, const char *command, struct hearsay *h, const char *noun);
-/* Frees the batch without sending it, so call target_flush() first.  The handle stays open. */
+/* Frees the batch without sending it, so call target_flush() first.  The handle stays open, and
+ * `first`, `published` and `failed` can still be read. */
 void target_fini(struct target *t);
 /* Copies `object`, one message as a JSON object without any newline, into the batch.  `number`
  * is the caller's number for the message, from 1.  Returns EXIT_OK, which does not mean that the
@@ -46,10 +47,18 @@ int target_put(struct target *t, uint64_t number, struct str object);
  *
  * A message that the broker refuses permanently, such as one with a bad topic, is reported on
  * standard error and counted in `failed`, and the result is still EXIT_OK.  Any other exit code
- * means that the caller should stop, for example because the broker is stopping or its disk is
- * full (EXIT_REFUSED), or because the connection failed.  The reason has then been printed,
- * along with the numbers of any messages whose outcome is unknown.  Continuing from `first` may
- * publish those messages twice. */
+ * means that the caller should stop, and the reason has been printed.
+ *
+ * EXIT_REFUSED means that the broker refused the whole request, or refused a message because it is
+ * stopping or its disk is full; such a message also counts in `failed`.  EXIT_UNREACHABLE means
+ * that no broker could be reached.  EXIT_ERROR usually means that the outcome of some messages is
+ * unknown.  If the whole answer is missing, the function prints the range of their numbers.  If the
+ * answer is incomplete, it prints only the first number without an answer.  Continuing from `first`
+ * may publish messages twice.
+ *
+ * The timeouts are those of the handle (hearsay_set_timeouts()).  If a connection fails, the handle
+ * tries its other brokers, but it never repeats a request that a broker may have received in
+ * full. */
 int target_flush(struct target *t);
 
 #endif

@@ -12,10 +12,14 @@
  *   ENDING    gives the members their pages, a few hundred per turn
  *
  * A session joins the next sweep when it has scanned SWEEP_MISSED messages without a match and has
- * at least SWEEP_LEFT more ahead, or when SWEEP_READERS sessions want to read from disk.  A member
- * gets its page and leaves early if its next message is above 16 KiB, or if it has more than 64 KiB
- * collected already.  A session that wants at least one in SWEEP_SPARSE messages gains nothing from
- * a sweep, and reads alone.
+ * at least SWEEP_LEFT more ahead, or when SWEEP_READERS sessions want to read from disk.  A session
+ * that wants at least one in SWEEP_SPARSE messages gains nothing from a sweep, and reads alone.  A
+ * sweep takes the first session in the queue, and all others whose positions are within SWEEP_NEAR
+ * lsns of that session's position.  The rest stay queued for a later sweep.
+ *
+ * A member leaves the sweep early if the next message for it is larger than 16 KiB, or if the sweep
+ * finds another message for it after collecting more than 64 KiB.  The member gets a page that ends
+ * just before that message, and continues alone from there.
  *
  * While clients keep arriving, one sweep would follow another and use all of the processor.  So
  * after a sweep has reached the end of the log, the next one waits twice as long as that sweep
@@ -39,7 +43,7 @@ struct sessions;
 enum {
     SWEEP_MISSED      = 128,
     SWEEP_LEFT        = 512,    /* a session with fewer messages ahead scans them alone */
-    SWEEP_NEAR        = 100000, /* most lsns between a member and the first waiting session */
+    SWEEP_NEAR        = 100000, /* maximum distance from the first queued session, in lsns */
     SWEEP_READERS     = 8,
     SWEEP_SPARSE      = 16,
     SWEEP_REST_MS_MAX = 300,
@@ -84,7 +88,8 @@ void sweep_leave(struct sessions *all, struct session *s);
  * before sessions start their own reads. */
 void sweep_gather_readers(struct sessions *all);
 /* Returns true if the page holds at least one in SWEEP_SPARSE of the messages that were scanned for
- * it.  The session of such a page should read alone. */
+ * it.  The result is also true if nothing was scanned.  The session of such a page should read
+ * alone, so session_take_page() stores the result in session.is_alone. */
 bool sweep_is_page_dense(const struct page *p);
 /* Does one turn's work: starts a sweep, scans, or gives pages to members with session_take_page().
  * Returns true and overwrites *read if the sweep needs the disk.  The caller then carries out *read
@@ -92,8 +97,10 @@ bool sweep_is_page_dense(const struct page *p);
  * false, *read is unchanged. */
 bool sweep_turn(struct sessions *all, const struct journal *j, struct mono now, struct read *read);
 /* Scans the page that sweep_turn() requested, and takes over the caller's reference.  Call it
- * exactly once for each request.  NULL means that the read failed, which ends the sweep; the
- * members still get the messages collected so far. */
+ * exactly once for each request, even if all members have left meanwhile.  A member that leaves
+ * early gets its page inside this call, through session_take_page().  NULL means that the read
+ * failed, which ends the sweep; later calls of sweep_turn() still give the members the messages
+ * collected so far. */
 void sweep_on_page(struct sessions *all, struct page *page);
 /* Returns when sweep_turn() next has work, which is a time in the past if it has work now.  Returns
  * MONO_NEVER while the sweep waits for the disk, or is idle with no session queued. */

@@ -10,8 +10,13 @@
  * answers with grants.  The broker leases each granted message to a worker, which then settles the
  * message as done or failed.  Only that broker knows the lease; leases are never on disk.  When a
  * broker no longer reports a message that it was granted, the dispatcher may grant the message
- * again, but only after the records that the report depends on have arrived.  A new dispatcher
- * grants nothing until it has a report from every reachable broker.
+ * again.
+ *
+ * But the message may be done already, and the record that says so may still be on its way to the
+ * dispatcher.  So each report names the records that its sender has applied; the report "depends
+ * on" them.  The dispatcher acts on a report only when it has those records, too.  A new dispatcher
+ * grants nothing until it has a full report from every reachable broker.  A full report lists all
+ * messages that the broker's workers hold, whereas other reports list only changes.
  *
  * Recording progress.  The state of a group is kept in records (types_record.h).  Each broker
  * writes progress under its own writer id, so brokers never overwrite each other's progress:
@@ -62,7 +67,8 @@ struct group_options {
     uint64_t attempts;  /* after this many failures, a message becomes a dead letter */
     uint64_t in_flight; /* most messages that all workers together may hold */
     /* Messages whose topics agree in this many leading levels are handed out one at a time, in
-     * order.  0 allows any order.  The value cannot be changed after the group is created. */
+     * order.  0 allows any order.  The fronts refuse to change the value for an existing group;
+     * this module does not check that. */
     uint64_t ordered_by;
     uint64_t per_worker; /* most messages that one worker may hold; 0: no limit */
 };
@@ -93,9 +99,9 @@ uint64_t groups_writer_of_key(struct str key);
  * records overwrite its old ones.  Does nothing if `writer` is 0.  Call it at startup, after the
  * stored records are applied and before the first group_write(). */
 void groups_resume_writer(struct groups *gs, uint64_t writer);
-/* Returns the id of a group that has ended, if `r` is the record that ended the group or is left
- * over from it.  Returns 0 otherwise, including when a new group has the same name.  The record's
- * key must begin with GROUP_RECORDS. */
+/* Finds out whether `r` belongs to a deleted group.  Returns the group's id if `r` is the record
+ * that deleted the group, or one of the group's old snapshots or deltas.  Returns 0 otherwise,
+ * including when a new group has the same name.  The record's key must begin with GROUP_RECORDS. */
 uint64_t groups_ended_id(struct groups *gs, const struct record *r);
 
 /* Returns the group with this name, or NULL if none exists. */
@@ -143,8 +149,10 @@ struct str group_filter(const struct group *g);
 /* Returns the group's options, borrowed from the group.  A new definition changes them in place. */
 const struct group_options *group_options_of(const struct group *g);
 /* Returns a pointer to a number that the caller may use freely; the server keeps the handle of the
- * group's log reader there.  The number starts as 0.  It is reset to 0 when the filter or the
- * ordering changes and when the group is deleted, because reading must then start again. */
+ * group's log reader there.  The number starts as 0.  It is reset to 0 when the group is deleted,
+ * and when a definition with another filter or another `ordered_by` is applied, because reading
+ * must then start again.  Such a definition can arrive if two brokers create a group of the same
+ * name at the same time. */
 uint64_t *group_ref(struct group *g);
 
 /* The figures of a group for the whole cluster.  The dispatcher sends them to all reachable brokers
@@ -153,8 +161,9 @@ struct group_status {
     uint64_t backlog; /* messages that are not done */
     uint64_t leased;  /* messages that workers hold */
     uint64_t waiting; /* further messages that workers are asking for */
-    /* Dead letters, and messages lost to retention or expiry; each broker counts from its own
-     * start. */
+    /* The number of dead letters, and of messages lost to retention or expiry.  Each is the sum of
+     * the brokers' counts.  A broker keeps its counts only in memory, so the sums can fall when a
+     * broker restarts or becomes unreachable. */
     uint64_t dead, removed;
     int64_t  oldest_ms; /* wall-clock publish time of the oldest open message; 0: none */
     uint64_t known;     /* 0: no status has arrived yet */
@@ -171,7 +180,9 @@ struct groups_view {
     struct token       token; /* the coordinator's token; epoch 0: there is no coordinator */
     uint32_t           count;
     const struct addr *at; /* the `count` reachable brokers, including this one */
-    /* Report even if no group exists, because groups_is_informed_leader() is in use. */
+    /* Send a report even if no group exists.  The server sets this if groups_is_report_owed() is
+     * true, and while there are delayed messages, which the coordinator publishes only when
+     * groups_is_informed_leader() is true. */
     bool is_asked;
     /* Send no report yet: a record that a new coordinator must know is still on its way to the
      * disk. */
@@ -194,13 +205,17 @@ void groups_on_frame(struct groups *gs, const struct addr *from, struct str text
 
 /* Adds the record with mark `m` to those that this broker's reports depend on.  The coordinator
  * accepts the reports only when it has that record, too.  groups_on_record() does this for the
- * records of groups; the server calls it for the records of delayed messages. */
+ * records of groups; the server calls it for the records of delayed messages.
+ *
+ * Call it when the record is on this broker's disk.  A dependency is never dropped, but the module
+ * keeps only the highest seq of each stream. */
 void groups_require_record(struct groups *gs, struct mark m);
 /* Returns true if the coordinator is waiting for a full report from this broker.  If no group
  * exists, only a turn with `is_asked` sends the report. */
 bool groups_is_report_owed(const struct groups *gs);
-/* Returns true if this broker is the coordinator, has a report from every reachable broker, and has
- * all records that those reports depend on.  It may then act for the whole cluster. */
+/* Returns true if this broker is the coordinator (the "leader" in the name), has a report from
+ * every reachable broker, and has all records that those reports depend on.  It may then act for
+ * the whole cluster. */
 bool groups_is_informed_leader(const struct groups *gs);
 
 /* ---- actions for the caller to carry out ---- */
@@ -265,9 +280,12 @@ struct group_ending {
 };
 /* Settles the leased message `m` in the way that `how` describes; *how is copied.  Except with
  * GROUP_BACK, the result is only queued for group_write(), and the lease lasts until that record is
- * on disk.  Until then, a second call replaces the result, unless it says GROUP_FAILED, which is
- * ignored.  If the last allowed attempt has failed, a GROUP_DEAD_LETTER action is queued instead of
+ * on disk.  If the last allowed attempt has failed, a GROUP_DEAD_LETTER action is queued instead of
  * the result.
+ *
+ * While the lease lasts, the message can be settled again.  A second call with GROUP_FAILED is
+ * ignored.  One with GROUP_BACK ends the lease at once, but the queued result is still written.
+ * Any other second call replaces the result.
  *
  * Returns OK, STALE if the message was already done, or NOTFOUND if no worker of this broker holds
  * it.  The function does not check which worker is answering: see group_is_taken_over(). */
@@ -284,14 +302,16 @@ MUST_USE enum err group_extend(struct group *g, struct mark m, uint64_t ms, stru
  *   attempt. */
 bool group_is_taken_over(const struct group *g, struct mark m, uint64_t attempt, uint64_t worker);
 /* Settles as GROUP_BACK every message that was leased to the worker at or after `since`.  Use it
- * when those messages never reached the worker. */
+ * when those messages never reached the worker.  Their leases end at once, and no attempt is
+ * counted.  The function removes neither the results that are already queued for group_write(), nor
+ * the GROUP_GIVE actions that the caller has not fetched yet. */
 void group_take_back(struct group *g, uint64_t worker, struct mono since);
 /* Handles a worker that has disconnected: ends its waits in all existing groups, and counts a
  * failed attempt for each message that it held and had not settled.  A wait in a group that has
  * ended needs group_cancel_wait(). */
 void groups_worker_left(struct groups *gs, uint64_t worker, struct mono now);
 
-/* Sets the name under which the worker is shown to a copy of `name`, shortened to fit
+/* Gives the worker a name for the lists of workers.  `name` is copied, and shortened to fit
  * GROUP_WORKER_BYTES.  The name is kept only while the worker waits or holds a message, so call
  * this after group_wait(). */
 void groups_name_worker(struct groups *gs, uint64_t worker, struct str name);

@@ -30,14 +30,16 @@ struct whole_observer {
 
 struct whole_report {
     uint64_t messages; /* without records, gaps and digest-only messages */
-    /* `removed` counts the digest-only and the replaced messages, and `gaps` the gaps in the log.
-     * `streams` leaves out retired and empty streams, and `topics` those below $hearsay/. */
+    /* `removed` counts the digest-only messages, including the replaced ones.  `gaps` counts the
+     * gaps in the log.  `streams` leaves out retired and empty streams, and `topics` those below
+     * $hearsay/. */
     uint64_t    removed, gaps, streams, topics;
     struct wall first, last; /* publishing times of the first and last message in the log */
     uint64_t    faults;      /* all of them, also beyond the first 100 */
-    /* These are set only for a file from a release without expiry, in which
-     * Hearsay-Meta-Message-Expiry was an ordinary header: the number of messages with that header,
-     * and how many of them have expired by `watch->now`. */
+    /* Older releases treated Hearsay-Meta-Message-Expiry as an ordinary header, but this release
+     * hides a message when that time is up.  These two counts warn of that before an upgrade, and
+     * are 0 for a newer file.  `expiring` counts the messages with that header, and `expired` those
+     * of them that this release would hide at the time whole_observer.now. */
     uint64_t expiring, expired;
 };
 
@@ -61,8 +63,9 @@ const char *whole_cluster(const struct whole *w);
 /* Returns an estimate of a copy's size: the size of the pages that were in use at whole_open().
  * The copy is usually slightly smaller, unless a broker has written more since. */
 uint64_t whole_bytes(const struct whole *w);
-/* Writes a copy, which needs no WAL, into the empty file at the absolute path `to`, and blocks
- * until it is done.  It reports to watch->progress(), and verifies no hashes.  The caller has to
+/* Writes a copy, which needs no WAL, into the file at the absolute path `to`, and blocks until it
+ * is done.  The file is created if it is missing.  If it exists, it must be empty, or the call
+ * fails.  The function reports to watch->progress(), and verifies no hashes.  The caller has to
  * sync the copy, or remove it after an error.  Returns OK, FULL if the disk is full, CORRUPT or
  * INVALID if the original is damaged, BUSY if it is locked, or IO. */
 MUST_USE enum err whole_copy(struct whole *w, const char *to, const struct whole_observer *watch,

@@ -1,5 +1,5 @@
 /* share.h - shared subscriptions: clients that subscribe to the same "$share/NAME/FILTER" divide
- * its messages among themselves (section 4.8.2).
+ * its messages among themselves (MQTT 5.0, section 4.8.2).
  *
  * Such a subscription is called a share here, and its sessions are its members.  A share has a
  * single position in the log, so no message is lost while all members are disconnected.  The share
@@ -17,10 +17,10 @@
  *
  * In a cluster, each broker delivers a part of the messages: see membership_records.h.
  *
- * A parameter `name` is the full text "$share/NAME/FILTER", except in mqtt_share_split().  The
- * functions that take a member look up the shares in member->shared, so each subscription there
- * must have its share.  To "deliver" is to write messages to the members' connections inside the
- * call, until no message is waiting or no member can take one. */
+ * A parameter `name` is the full text "$share/NAME/FILTER", except in mqtt_share_split().  When a
+ * function is called with a parameter `member`, a share must exist for every subscription in
+ * member->shared.  To "deliver" is to write messages to the members' connections inside the call,
+ * until no message is waiting or no member can take one. */
 #ifndef FRONT_MQTT_SHARE_SHARE_H
 #define FRONT_MQTT_SHARE_SHARE_H
 
@@ -45,13 +45,15 @@ struct mqtt_share {
     struct sub  *sub;
     /* Without `sub`: where reading resumes; 0: at the end of the log. */
     uint64_t lsn;
-    /* Sorted lsns of the returned messages.  Before the lsn `until`, only these are sent. */
+    /* The sorted lsns of the returned messages.  `until` is the position that the share had reached
+     * before it went back for them, which is 20 in the example above.  While the share reads the
+     * log before `until` again, it sends only the returned messages. */
     uint64_t *returned;
     uint32_t  returned_count, returned_cap, returned_next;
     uint64_t  until;
     /* The members at all brokers; NULL: not tracked, as with one broker. */
     struct mqtt_membership *membership;
-    struct list             save_link; /* link in mqtt_saver.shares */
+    struct list             save_link; /* in the list of shares to be saved (persist/save.h) */
     bool                    is_saved;
     /* A work group supplies the messages (workers.h), so the share has no position, owner or
      * membership. */
@@ -59,8 +61,8 @@ struct mqtt_share {
 };
 
 /* Sets *name to the NAME and *filter to the FILTER of "$share/NAME/FILTER", and returns true.  Both
- * are slices of `text`; they are not validated, and may be empty.  Returns false and changes
- * neither if `text` does not begin with "$share/". */
+ * are slices of `text`; they are not validated, and may be empty.  For example, "$share/x" has an
+ * empty FILTER.  Returns false and changes neither if `text` does not begin with "$share/". */
 bool mqtt_share_split(struct str text, struct str *name, struct str *filter);
 /* Frees all shares and the map mqtt->shares when the server is freed, after its connections have
  * closed.  The saved rows of the shares stay. */
@@ -73,14 +75,14 @@ void mqtt_shares_free(struct mqtt_server *mqtt);
  * added. */
 MUST_USE enum err mqtt_share_join(struct conn *c, struct mqtt_session *member, struct str name);
 /* Removes `member` from the share `name`, of which it must be a member, and delivers to the
- * remaining members.  With its last member, the share is freed and its saved row is deleted.  If
- * the session stays connected, remove the subscription from member->shared first. */
+ * remaining members.  If no member remains, the function frees the share and deletes its saved row.
+ * If the session stays connected, remove the subscription from member->shared first. */
 void mqtt_share_quit(struct mqtt_session *member, struct str name);
 /* Does a work group supply the messages of the member's share `name`?  The share must exist. */
 bool mqtt_share_is_work(const struct mqtt_session *member, struct str name);
-/* Call this each second.  A share whose work group has ended becomes an ordinary share, which
- * begins at the end of the log.  The members of the other shares with a work group ask for more
- * messages. */
+/* Checks each share that gets its messages from a work group; call it once a second.  If the group
+ * still exists, the function asks it for more messages for the share's members.  If the group has
+ * been removed, the share becomes an ordinary share, which begins at the end of the log. */
 void mqtt_shares_tick(struct mqtt_server *mqtt);
 /* Updates the membership of the session's shares after its client has connected; member->conn must
  * be set already.  The caller uses mqtt_shares_deliver() once the client can take messages. */
@@ -100,8 +102,8 @@ void mqtt_share_deliver(struct sub *sub);
  * messages for this member. */
 void mqtt_shares_deliver(const struct mqtt_session *member);
 /* Schedules the share with this number to be saved, because the member has acknowledged one of its
- * messages.  It does nothing for number 0, which stands for no share, if the client has
- * unsubscribed, if the session's expiry interval is 0, or if the share has a work group. */
+ * messages.  The function does nothing in four cases: `number` is 0, which stands for no share; the
+ * client has unsubscribed; the session's expiry interval is 0; or the share has a work group. */
 void mqtt_share_acknowledged(struct mqtt_session *member, uint32_t number);
 /* Returns the member's subscription to the share with this number, or NULL if the client has
  * unsubscribed.  The pointer is valid until that subscription is removed. */
@@ -110,11 +112,14 @@ const struct subscription *mqtt_share_subscription(const struct mqtt_session *me
 
 /* ---- for membership_records.c ---- */
 
-/* Returns the first lsn that the share has never read, or 0 if the share has no position yet. */
+/* Returns the first lsn that the share has never read.  Going back for returned messages does not
+ * lower the result.  The result is 0 if the share has no position yet, as when it has no reader and
+ * s->lsn is 0.  For a share with a work group, the result has no meaning. */
 uint64_t mqtt_share_new_lsn(const struct mqtt_share *s);
 /* Returns the lsn of the first message that is unread, returned, or unacknowledged with QoS 1.
- * Before that lsn, this broker has nothing left that another broker could deliver.  Backlog scans
- * are not taken into account.  The result is 0 if the share has no position yet. */
+ * This broker has finished its part of all earlier messages, except for those with QoS 2, which
+ * cannot go to another member anyway.  Backlog scans are not taken into account.  The result is 0
+ * if the share has no position yet. */
 uint64_t mqtt_share_unfinished_lsn(const struct mqtt_share *s);
 /* Moves the share to the end of the log and forgets its returned messages, because other brokers
  * take over its backlog.  It closes the share's readers, including that of a backlog scan, and
@@ -139,8 +144,8 @@ uint32_t mqtt_share_at_index(const struct mqtt_session *member, uint32_t index, 
 void mqtt_share_encode(const struct mqtt_share *s, struct buf *b);
 /* Creates the share `name`, without members, from `row`, a body that mqtt_share_encode() wrote.
  * The broker does this at its start, before it restores the sessions.  The function keeps no
- * pointer to its texts.  It does nothing if the share exists, or if `name` does not begin with
- * "$share/". */
+ * pointer to `name` or `row`.  It does nothing if the share exists, or if `name` does not begin
+ * with "$share/". */
 void mqtt_share_restore(struct mqtt_server *mqtt, struct str name, struct str row);
 /* Adds a restored session, which has no connection, to the share `name`.  If that share was not
  * restored, it is created at the end of the log.  The caller adds the subscription to
