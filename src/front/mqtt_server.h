@@ -77,9 +77,10 @@ void mqtt_server_free(struct mqtt_server *mqtt);
  * `jetstream` writes nothing, and reports OK. */
 void server_save_state(struct server *s, struct local_state_list *list);
 
-/* Reports the result of server_save_state(), and releases the output that waited for it.  The
- * output is released after an error too; the sessions then live in memory alone, and the MQTT
- * server retries the commit later.  After mqtt_server_save_all(), the call is ignored. */
+/* Reports the result of server_save_state().  The MQTT server then sends the packets that it has
+ * held back until their sessions were on disk.  It sends them after an error too; the sessions then
+ * live in memory alone, and the MQTT server retries the commit later.  After
+ * mqtt_server_save_all(), the call is ignored. */
 void mqtt_server_on_saved(struct mqtt_server *mqtt, enum err err);
 
 /* Reports the outcome of a publish whose conn has already ended.  `ref` is the one that was passed
@@ -99,13 +100,16 @@ void mqtt_server_set_orderly_stop(struct mqtt_server *mqtt);
 void mqtt_server_restore_state(void *mqtt, struct str key, struct str body);
 
 /* QoS 2 publishes that await PUBREL may be newer than the saved sessions, so the server scans the
- * log for them.  Returns the lsn at which the scan begins, or 0 if no scan is needed.  Always sets
- * *text to MQTT_QOS2_MARKER, the static string to look for in the headers of messages. */
+ * log for them, up to its end.  Returns the first lsn to be scanned, or 0 if no scan is needed.
+ * Always sets *text to MQTT_QOS2_MARKER, the static string to look for in the headers of
+ * messages. */
 uint64_t mqtt_server_scan_from(const struct mqtt_server *mqtt, struct str *text);
 
 /* Called for each message of the scan that this broker accepted and whose headers contain
- * MQTT_QOS2_MARKER.  `mqtt` is the struct mqtt_server.  The message's packet id then awaits PUBREL,
- * unless the publisher has no session or its saved session already accounts for `lsn`. */
+ * MQTT_QOS2_MARKER.  `mqtt` is the struct mqtt_server.  The function notes in the publisher's
+ * session that the message's packet id awaits PUBREL.  It does nothing if the publisher has no
+ * session, or if the session was saved after the message at `lsn`, and so knows the state of that
+ * id already. */
 void mqtt_server_restore_publish(void *mqtt, uint64_t lsn, struct str headers);
 
 /* The key prefix of the records of sessions and their subscriptions. */
@@ -119,11 +123,14 @@ void mqtt_server_restore_record(struct mqtt_server *mqtt, const struct record *r
 #define MQTT_WILLS "mqtt-will/"
 
 /* Called with the key of each will record that this broker wrote.  If no restored session has that
- * will, this schedules the record's deletion. */
+ * will, this schedules the record's deletion.  In the same pass, the server gives the will records
+ * of other brokers to mqtt_server_on_will_record().  Afterwards it gives the records of shares to
+ * mqtt_server_on_share_record(). */
 void mqtt_server_restore_will_record(struct mqtt_server *mqtt, struct str key);
 
 /* Called last and always, even if reading the disk failed or the engine restores nothing.  Starts
- * the timers of the restored sessions, and schedules the records that are missing. */
+ * the timers of the restored sessions.  If a restored session or subscription needs a record and
+ * mqtt_server_restore_record() has seen none, this schedules that record to be published. */
 void mqtt_server_finish_restore(struct mqtt_server *mqtt);
 
 /* ---- events while the broker runs and stops ---- */
@@ -132,15 +139,30 @@ void mqtt_server_finish_restore(struct mqtt_server *mqtt);
  * and does not wait for the result.  Later changes are not saved. */
 void mqtt_server_save_all(struct mqtt_server *mqtt);
 
-/* Reports a new version of a will's record; `headers` are those of the message that carried it.  At
- * startup, the server also reports the will records of other brokers, with empty `headers`.  An
- * empty body means that the record was deleted, because a broker has published or discarded the
- * will. */
+/* Reports that a will's record was written or deleted, so that the MQTT server can recognise and
+ * repair false wills (front/mqtt/cluster/wills.h).  The server calls this for each such record that
+ * it stores, including this broker's own, and at startup for the records of other brokers.
+ * `headers` are those of the message that carried the record.  They are empty if there is no such
+ * message: at startup, and for a record that a peer has sent as a row of its table.
+ *
+ * If `r` has a body and another broker wrote it, the function remembers the will's key and that
+ * broker.  It does not parse the body, and does not validate the key.
+ *
+ * An empty body means that the record was deleted.  A remembered will is then forgotten after 60 s.
+ * If the client has a session at this broker, the function also does the following:
+ * - If the session still has this will and the client is connected, the will was false.  The
+ *   function publishes the client's birth again, and schedules the record to be written again.
+ * - If the session still has this will and the client is offline, the function discards the will.
+ * - If the client has connected here with a new will during a network partition, and another broker
+ *   has deleted the old record with WILL_SENT_LINE, the function publishes the birth again. */
 void mqtt_server_on_will_record(struct mqtt_server *mqtt, const struct record *r,
                                 struct str headers);
 
-/* If the headers of the message that deletes a will's record have this as their second and last
- * line, the will was published.  Otherwise it was discarded. */
+/* The message that deletes a will's record has WILL_SENT_LINE as its second header line if the will
+ * counts as sent, and has no second line otherwise.  A will that counts as sent has usually been
+ * published, but not always.  A broker adds the line whenever it tries to publish a will from its
+ * record, even if the will's user has lost the right to publish.  It also adds the line just to
+ * make the client's new broker publish the birth again (mqtt_will_is_ahead()). */
 #define WILL_SENT_LINE "sent: 1\n"
 
 /* The key prefix of the records of shared subscriptions (front/mqtt/share/membership_records.h). */
@@ -190,8 +212,8 @@ struct conn;
  * call for later pages.  Returns 0 if there are no more sessions.
  *
  * A page has at most `limit` sessions, and `limit` must be at least 1.  It ends earlier once it
- * exceeds 256 KiB or has scanned 16384 slots of the table, and the last page may be empty.  A
- * session may be missed or listed twice if others begin or end between two calls. */
+ * exceeds 256 KiB or has scanned 16384 slots of the hash table of sessions, and the last page may
+ * be empty.  A session may be missed or listed twice if others begin or end between two calls. */
 size_t mqtt_server_list_sessions(const struct mqtt_server *mqtt, const struct conn *reader,
                                  size_t at, uint32_t limit, struct buf *out);
 

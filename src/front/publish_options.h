@@ -24,9 +24,11 @@ enum { PUBLISH_TIMEOUT_MS = 5000 }; /* the default wait for copies */
 
 /* Start with PUBLISH_OPTIONS_DEFAULT.  The strings are borrowed from the request. */
 struct publish_options {
-    struct str  key;   /* the idempotency key; empty: none */
-    struct str  after; /* if has_after: publish after all that this cursor covers; still as text */
-    uint64_t    stamp; /* the message gets a Lamport time later than this; 0: no such demand */
+    struct str key; /* the idempotency key; empty: none */
+    /* If has_after is set: the text of a cursor, not yet parsed.  The publish waits until this
+     * broker has all messages that the cursor covers. */
+    struct str  after;
+    uint64_t    stamp;      /* the message gets a Lamport time later than this; 0: no such demand */
     uint64_t    delay_ms;   /* publish after this delay; 0: no delay */
     struct wall at;         /* if has_at: publish at this time */
     uint32_t    expire_s;   /* the lifetime of the message; 0: unlimited */
@@ -51,8 +53,10 @@ MUST_USE bool publish_options_read(struct publish_options *o, enum publish_membe
  * that the member has on `path`. */
 const char *publish_options_rule(enum publish_member member, enum publish_path path);
 
-/* Appends the stored headers for the expiry and for the retain flag, where those are set.
- * `headers` must have no limit; the caller checks its size against HEADERS_BYTES_MAX afterwards. */
+/* Appends the stored headers for the expiry and for the retain flag, where those are set.  The
+ * expiry is written as a lifetime, which for a delayed message begins when the broker finally
+ * publishes it.  `headers` must have no limit; the caller checks its size against HEADERS_BYTES_MAX
+ * afterwards. */
 static inline void
 publish_options_write(const struct publish_options *o, struct buf *headers)
 {
@@ -78,8 +82,14 @@ publish_options_can_fail(const struct publish_options *o)
 }
 
 /* Checks whether this broker can honour the options for a message with this topic and body size.
- * Returns a problem with status 0 if it can, and otherwise the refusal, worded for `path`.  If
- * `topic` is empty, only the time and the engine's features are checked.
+ * Returns a problem with status 0 if it can, and otherwise the refusal, worded for `path`.  There
+ * are three checks:
+ * - The options do not have both a delay and `at`, and `at` is at most 365 days ahead.
+ * - The engine supports the copies, the `after` and the delay that the options ask for.
+ * - The message suits the options.  A delay, a key or several copies need a message that is stored.
+ *   A delayed message must be neither retained nor too large, must have no key, and the broker must
+ *   be able to take another delayed message now.
+ * If `topic` is empty, the third check is skipped.
  *
  * On success, *due is the time at which the message is to be published, or 0 for now.  A time in
  * the past is refused in an HTTP head, but means "now" on the two JSON paths. */

@@ -8,6 +8,11 @@
  * refuses a certificate if any list of the issuer names the certificate or is outdated.  An
  * authority needs no list.
  *
+ * A list is outdated from the second of its nextUpdate time on, and never if it has no such time.
+ * The start of its validity is not checked, so a list from the future applies at once.  A delta
+ * list counts as a list of its own: it can revoke certificates, but cannot cancel a revocation in
+ * another list.
+ *
  * Loaded lists never change, so several threads may check certificates at the same time. */
 #ifndef IO_TLS_CRL_H
 #define IO_TLS_CRL_H
@@ -19,13 +24,15 @@
 struct tls_crls;
 
 /* Loads the lists in files->client_ca and files->crl, including outdated ones.  files->client_ca
- * must name a file; files->crl may be "".  Returns OK and sets *out, even if there are no lists;
- * the caller frees it with tls_crls_free().
+ * must name a file in PEM format.  files->crl is "", or names a file with any number of lists in
+ * PEM format or one list in DER format.  Returns OK and sets *out, even if there are no lists; the
+ * caller frees it with tls_crls_free().
  *
- * Returns INVALID, leaves *out unchanged and appends advice to `problem` if a file is unreadable or
- * damaged, if the file files->crl holds no list, or if there are more than 256 lists.  It does the
- * same if a list is not signed by an authority in client_ca, or is indirect, which means that it
- * speaks for other authorities. */
+ * Returns INVALID, leaves *out unchanged and appends advice to `problem` in these cases:
+ * - A file is unreadable or damaged, or the file files->crl holds no list.
+ * - There are more than 256 lists.
+ * - A list is not signed by an authority in client_ca.
+ * - A list is indirect, which means that it speaks for other authorities. */
 MUST_USE enum err tls_crls_load(struct tls_crls **out, const struct tls_files *files,
                                 struct buf *problem);
 /* Frees the lists, which no thread may still be using.  Accepts NULL. */

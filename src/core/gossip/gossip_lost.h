@@ -1,13 +1,13 @@
-/* gossip_lost.h - replaces messages that were lost with their only disks by a gap.
+/* gossip_lost.h - stores a gap in place of messages of which every copy is lost.
  *
  * A broker waives a missing message when it has waited `causal-wait` for it (gossip_wait.c).  A
  * waived message may still arrive, because the broker that has it may be switched off or behind a
  * network cut.  But once every member is linked and has announced all that it has, and no member
  * has the message, the message is lost for good.
  *
- * The broker then stores a gap in its place.  Each subscriber is told of the gap once, and a cursor
- * from another broker that includes the lost message is now covered here.  Peers accept this gap
- * like any other.
+ * The broker then stores a gap in its place.  Each subscriber is told of the gap once.  A client
+ * may bring a cursor from another broker that covers the lost message; a wait for that cursor no
+ * longer waits for this message.  Peers accept this gap like any other.
  *
  * Each batch carries a hash that chains it to the previous batch of its stream, but no broker knows
  * that hash for the end of this gap.  The gap stores zero instead, which any following batch
@@ -19,19 +19,25 @@
 #include "core/gossip/gossip.h"
 
 /* Queues the commit of a gap for the missing messages of `s`, from s->held + 1 up to and including
- * `seq`, logs a warning, and returns true.  The gap is held at once, and becomes durable later.
+ * `seq`, logs a warning, and returns true.  The messages need not have been waived.  The gap is
+ * held at once, and becomes durable later.  The caller then calls release() (gossip_part.h), which
+ * queues the commits of the batches that were waiting for these messages.
+ *
  * Returns false and does nothing in these cases:
- * - The feature is off (journal.names_lost), or no message up to `seq` is missing.
- * - The messages may still exist: the members have not all been linked for WHOLE_MS
- *   (journal.is_whole), a peer's head of the stream differs from ours, or part of the stream is on
- *   its way.
- * - This process is appending to the stream, or stream_is_closed() is true.
+ * - journal.names_lost is false, which turns this module off.  The server always sets it to true.
+ * - No message up to `seq` is missing.
+ * - journal.is_whole is false.  It is true only once all members have been linked for WHOLE_MS,
+ *   which gives them time to announce all that they have.
+ * - A linked peer's head of the stream differs from ours, or part of the stream is on its way.
+ * - This process is appending to the stream.
+ * - The broker accepts no more of the stream, because the stream has forked or a peer has retired
+ *   it (stream_is_closed()).
  * - The queue of commits has COMMITS_MAX commits, or more than COMMITS_BYTES_MAX bytes. */
 bool gossip_declare_lost(const struct intake *in, struct stream *s, uint64_t seq);
-/* Calls gossip_declare_lost() for every stream with waived messages that are still missing, and
- * then queues the commits of the batches that were waiting for them.  A later call retries the
- * streams for which it returned false.  The broker calls this function once a second while
- * journal.is_whole is set. */
+/* Calls gossip_declare_lost() for every stream with waived messages that are still missing, up to
+ * the stream's highest waived seq.  It then queues the commits of the batches that were waiting for
+ * those messages.  A later call retries the streams for which gossip_declare_lost() returned false.
+ * The broker calls this function once a second while journal.is_whole is true. */
 void gossip_declare_waived_lost(const struct intake *in);
 
 #endif

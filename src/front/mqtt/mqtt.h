@@ -139,8 +139,9 @@ struct mqtt_session {
      * them. */
     uint64_t qos0_from_lsn;
 
-    /* Used at startup: the saved session accounts for the client's QoS 2 publishes before this
-     * lsn. */
+    /* Used at startup: awaiting_pubrel, as it was saved, already reflects the client's QoS 2
+     * publishes before this lsn.  The scan of the log adds only the packet ids of publishes from
+     * this lsn on. */
     uint64_t pubrel_scan_lsn;
 
     /* Links in the saver's lists (persist/save.h): of changed sessions, and of sessions that wait
@@ -159,8 +160,9 @@ struct mqtt_session {
     /* State of the copy of the QoS 2 handshakes at another broker (cluster/qos2_replica.h). */
     struct mqtt_replica replica;
 
-    /* The session accounts for the client's QoS 2 publishes up to this Lamport time.  Later ones,
-     * which another broker stored, may still await PUBREL (cluster/qos2_dedup.h). */
+    /* awaiting_pubrel already reflects the client's QoS 2 publishes up to this Lamport time.  A
+     * later publish, which another broker stored, may await PUBREL although its bit is not set
+     * (cluster/qos2_dedup.h). */
     uint64_t dedup_stamp;
 
     /* The id in the key of the will's record; 0 if the will is not to have a record. */
@@ -176,8 +178,9 @@ struct mqtt_session {
      * session ends.  mqtt_records_mark_outdated() sets it. */
     bool has_outdated_record;
 
-    /* The number of the broker's own publishes (own_publishes.taken) just after the session's last
-     * record.  The record's outcome is known once that many publishes are answered. */
+    /* The server numbers the broker's own publishes from 1 (struct own_publishes in front/take.h).
+     * This is the number of the publish that carried the session's latest record.  That record is
+     * on disk, or lost, once own_publishes.answered has reached this number. */
     uint64_t record_publish_count;
 
     /* save_link is in mqtt_saver.now: output to the client is held until the session is saved. */
@@ -226,8 +229,10 @@ struct mqtt_session {
 /* The acknowledgement that the broker owes for one publish.  Acknowledgements are queued, so that
  * the client receives them in the order of its publishes. */
 struct queued_ack {
-    enum mqtt_type type; /* PUBACK or PUBREC; MQTT_WILL if no packet is to be sent */
-    uint16_t       id;   /* packet id */
+    /* MQTT_PUBACK or MQTT_PUBREC.  A will or a publish with QoS 0 is not acknowledged, and has
+     * MQTT_WILL here, a value that stands for no packet type. */
+    enum mqtt_type type;
+    uint16_t       id; /* packet id */
     uint8_t        reason;
     bool           is_known;   /* false while the publish waits for the disk */
     bool           has_failed; /* the broker failed to store the message */
@@ -248,9 +253,10 @@ struct resend {
      * position. */
     uint64_t until;
 
-    /* The broker first resends all flights and then subscribes again at `until`.  This is necessary
-     * if a flight lies at or after `until`, as one of a shared subscription can, or if history is
-     * pending. */
+    /* If this is set, the broker first resends all flights, and then subscribes again at `until` to
+     * read the new messages.  That is necessary if a flight lies at or after `until`, as one of a
+     * shared subscription can, or if history is pending.  Otherwise one pass over the log finds
+     * first the flights and then the new messages. */
     bool rewinds;
 };
 
@@ -282,7 +288,8 @@ struct mqtt_conn {
     /* Bytes at the start of conn_out() that are already in WebSocket frames. */
     size_t web_framed;
 
-    /* Bytes of conn_out(), after the framed ones, that were held before and may now be sent. */
+    /* Bytes that have moved from `held`, below, back to conn_out() because they may now be sent.
+     * In conn_out() they follow the first web_framed bytes, and they must not be held again. */
     size_t released_bytes;
 
     /* Encoded packets that must not be sent until the session is saved (persist/save.h). */
@@ -378,8 +385,8 @@ struct mqtt_server {
     /* counts.sessions is not kept up to date; mqtt_server_counts() takes it from the map. */
     struct mqtt_counts counts;
 
-    /* Three buffers and a match as scratch memory, which any call into this folder may
-     * overwrite. */
+    /* Scratch memory, which any call into this folder may overwrite: three buffers, and room for
+     * the result of subscriptions_match(). */
     struct buf        text, payload, own_properties;
     struct mqtt_match match;
 
@@ -402,7 +409,8 @@ mqtt_server_of(const struct conn *c)
     return server_mqtt(conn_server(c));
 }
 
-/* Returns the broker's limits for MQTT, which belong to the server. */
+/* Returns the broker's limits for MQTT, which are the same for all clients.  The pointer is valid
+ * as long as the server exists, but the values may change when the broker reloads its options. */
 static inline const struct mqtt_limits *
 mqtt_limits_of(const struct conn *c)
 {
@@ -498,9 +506,12 @@ bool mqtt_session_run_timers(struct mqtt_session *s);
 void mqtt_session_drop_will(struct mqtt_session *s);
 
 /* Publishes the session's will, which must not be NULL, calls mqtt_session_drop_will(), and returns
- * true.  It does not wait for the disk.  If the will's user may no longer publish to the topic, or
- * the publish fails at once, the will is lost with a warning, and the result is true as well.
- * Returns false only if the log is busy: the will stays, and the caller must retry. */
+ * true.  The client may be connected or offline.  If the will's user may no longer publish to the
+ * topic, or the publish fails at once, the will is lost with a warning, and the result is true as
+ * well.  Returns false only if the log is busy: the will stays, and the caller must retry.
+ *
+ * The function does not wait for the disk.  If the write fails later, the session is not told, and
+ * does not publish the will again. */
 bool mqtt_session_send_will(struct mqtt_session *s);
 
 /* Returns a copy of a will and its strings in one allocation, which the caller frees with

@@ -37,14 +37,18 @@ uint32_t dispatch_reachable_brokers(const struct server *s, struct addr at[MEMBE
  * the group's messages, or the position is not known yet; *seen is then meaningless. The caller
  * frees *seen with vector_fini() in both cases. */
 bool dispatch_position(const struct server *s, struct group *g, struct vector *seen);
-/* Publishes the group's records that are due, without waiting for the disk. If a publish is
- * refused, that record and the remaining ones stay due for a later turn. */
+/* Publishes the records that the group has waiting to be written, without waiting for the disk. If
+ * a publish is refused, that record and the remaining ones wait for a later turn. */
 void dispatch_write_records(struct server *s, struct group *g);
 /* Returns whether dispatch_turn() has work to do. */
 bool dispatch_has_work(const struct server *s);
 /* Marks that the reader of a work group has new entries, which dispatch_turn() then pulls. Call it
- * for a ready session that belongs to no subscription; `ref` is the ref from the engine's
- * next_ready(). A ref that names no reader is ignored, with any engine. */
+ * when the engine's next_ready() reports a session with entries to pull, and that session belongs
+ * to no subscription. `ref` is the ref from next_ready(). A ref that names no reader is ignored,
+ * with any engine.
+ *
+ * Unlike dispatch_wake(), this does not wake the loop. It is meant for the end of a turn, where the
+ * server checks dispatch_has_work() afterwards. */
 void dispatch_on_session_ready(struct server *s, uint64_t ref);
 /* Applies a record whose key begins with GROUP_RECORDS. Call it when the record is on disk. */
 void dispatch_on_record(struct server *s, const struct record *r);
@@ -52,24 +56,33 @@ void dispatch_on_record(struct server *s, const struct record *r);
  * passes no fact to core, so it is safe within an effect; dispatch_turn() sends any reply. */
 void dispatch_on_frame(struct server *s, const struct effect *e);
 /* Publishes the message `e` as a dead letter to $dead/GROUP/TOPIC, or to $dead/GROUP if that topic
- * would be too long or too deep. Its headers give the original topic and id, `reason`, and
- * `attempt`, the number of attempts. The original headers are kept, without retain and expiry,
- * unless the total would exceed HEADERS_BYTES_MAX. Returns the result of server_publish_own(): OK
- * means accepted, not yet on disk, and after BUSY the caller must try again. */
+ * would be too long or too deep. `e` must be a message with its topic and body, not a gap.
+ *
+ * The dead letter has the original headers, except for retain and expiry. Four more headers give
+ * the original topic and id, `reason`, and `attempt`, the number of attempts. `reason` is copied as
+ * it is, so it must be short and contain no newline. If all headers together would exceed
+ * HEADERS_BYTES_MAX, the dead letter has only those four.
+ *
+ * Returns the result of server_publish_own(): OK if the dead letter is accepted, though not yet on
+ * disk, and otherwise BUSY, FULL, REFUSED or LIMIT. The function does not settle the message. The
+ * caller settles it as done after OK, and gives it back after FULL, so that another broker can try.
+ * After other errors it leaves the message open, and the group tries again when the lease next
+ * expires. */
 enum err dispatch_publish_dead_letter(struct server *s, const struct group *g,
                                       const struct entry *e, const char *reason, uint32_t attempt);
 /* Stops granting messages to a worker whose client has closed its sending side and may be gone.
- * Messages that are granted already are still delivered. If the front has doubted(), the socket is
- * probed to find out whether the client is there. Does nothing if the connection has no pending
- * take, and so works with any engine. */
+ * Messages that are granted already are still delivered. If the connection's front has a `doubted`
+ * callback, this function also calls sock_probe() to find out whether the client is still there.
+ * Does nothing if the connection has no pending take, and so works with any engine. */
 void dispatch_suspend_worker(struct conn *c);
 /* Lets a suspended worker get messages again. Call it when the probe shows that the client is still
  * there. Works with any engine. */
 void dispatch_resume_worker(struct conn *c);
 /* Ends the pending takes of a connection that has closed. Messages that the client never saw go
- * back to their groups without counting as an attempt. If one of its takes was made with `is_bound`
- * (server_group_wait()), the other messages that it holds count as failed. Works with any
- * engine. */
+ * back to their groups without counting as an attempt. Messages that the client has received and
+ * not settled normally stay leased, because it may settle them on another connection. But if the
+ * connection has ever called server_group_wait() with `is_bound`, which ties the leases to the
+ * connection, each of those messages counts as a failed attempt at once. Works with any engine. */
 void dispatch_on_conn_closed(struct conn *c);
 /* Declares that the front passes each message of the connection's newest pending take to the client
  * at once, instead of collecting them for one reply. If the connection closes, those messages count

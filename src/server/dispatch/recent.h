@@ -25,11 +25,14 @@ struct recent {
     bool          is_used; /* a lookup has succeeded since the last recent_tick() */
 };
 
-/* Adds a copy of the struct `e`, and keeps a reference to its blob, in which the texts of the copy
- * stay. The lsn of `e` must be higher than all lsns in the cache. The copy has an empty `origin`. A
- * cache with RECENT_MAX messages first drops its oldest. Nothing is added if `e` has no blob, or if
- * the size of its whole blob would take *r->bytes above RECENT_BYTES_MAX. Consecutive messages in
- * the same blob count it only once. */
+/* Adds a copy of the struct `e`. The texts are not copied: they still point into e->blob, to which
+ * the cache keeps a reference. The copy has an empty `origin`. The lsn of `e` must be higher than
+ * all lsns in the cache. This is not checked, and recent_find() may miss a message that was added
+ * out of order.
+ *
+ * A cache with RECENT_MAX messages first drops its oldest. Nothing is added if `e` has no blob, or
+ * if the size of its whole blob would take *r->bytes above RECENT_BYTES_MAX. Consecutive messages
+ * in the same blob count it only once. */
 void recent_add(struct recent *r, const struct entry *e);
 /* Drops all messages before `lsn`, and returns the message at `lsn`, which stays in the cache, or
  * NULL if that message is not cached. The result and its texts are borrowed until the next call of

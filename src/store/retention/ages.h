@@ -2,12 +2,12 @@
  *
  * Retention removes messages by age, and each row of the log stores the wall clock's time at its
  * arrival.  If the clock then jumps forward, the rows look older than they are.  For example, a
- * board starts with its clock 70 days behind, stores lsn 1 to 3, and then gets the right time.
+ * computer starts with its clock 70 days behind, stores lsn 1 to 3, and then gets the right time.
  * Retention would remove those messages at once.
  *
  * So this module keeps corrections.  A span says how much to add to the times of a range of rows to
- * express them on today's clock; the board gets the span (up to lsn 3, +70 days).  Rows after the
- * last span need no correction, and a clock that runs steadily needs no span.
+ * express them on today's clock; the example needs the span (up to lsn 3, +70 days).  Rows after
+ * the last span need no correction, and a clock that runs steadily needs no span.
  *
  * An age consists only of time that has provably passed:
  *  - the time that CLOCK_BOOTTIME counted while the process ran;
@@ -63,10 +63,14 @@ struct ages {
     struct wall now;      /* the last result of ages_now() */
     int64_t     ahead_ms; /* wall clock minus CLOCK_BOOTTIME */
     uint64_t    began_ms; /* CLOCK_BOOTTIME at the start */
-    /* Age that older rows gain if the downtime counts; zero once decided. */
+    /* The downtime before this start (add_ms), and the last row that was stored before it (upto).
+     * If the downtime turns out to count, the rows up to that lsn become so much older.  After an
+     * hour of uptime, ages_now() decides whether it counts, and zeroes this member. */
     struct age_span downtime;
     int64_t         jumped_ms; /* sum of the clock's steps since the start */
-    int64_t         run_ms;    /* add_ms of the first batch of the last span of `pulled` */
+    /* The add_ms with which the last span of `pulled` began, or 0.  The next batch joins that span
+     * unless it is much younger than the span's first batch. */
+    int64_t run_ms;
 };
 
 /* Returns the current time, for new rows and for computing ages.  `c` is a fresh reading of the
@@ -79,15 +83,17 @@ struct ages {
 struct wall ages_now(struct ages *a, const struct clocks *c, uint64_t lsn, struct wall newest);
 
 /* Resets is_dirty and the members that are not saved, except settles_ms, as a restart of the
- * process would.  The store in memory uses it to simulate a restart. */
+ * process would.  The simulator's store (store/memory/store_mem.h) uses it to simulate a
+ * restart. */
 void ages_restart(struct ages *a);
 
 /* Returns the time from which the age of the row at `lsn` counts, on today's clock.  `row` is the
  * time stored in that row.  For a pulled batch, the result is earlier by the age that it arrived
  * with.  Call ages_now() first; the age is its result minus this one. */
 struct wall ages_arrival(const struct ages *a, uint64_t lsn, struct wall row);
-/* Like ages_arrival(), but corrects only for the clock.  Use it for the time of a stream's newest
- * message, at `lsn`, which already allows for the age that the message arrived with. */
+/* Like ages_arrival(), but corrects only for the clock, and ignores the age with which a pulled
+ * batch arrived.  The store uses it to find out how long a stream has been quiet.  `lsn` is then
+ * the stream's last row, and `row` is the `received` time of the store's struct stream. */
 struct wall ages_adjusted(const struct ages *a, uint64_t lsn, struct wall row);
 
 /* Like ages_adjusted(), for use at a start before ages_now().  The downtime counts at once if the
@@ -128,8 +134,8 @@ enum { AGES_TEXT_BYTES = 64 + 2 * AGE_SPANS_MAX * 42 };
  * upto-age_ms" for each span of `pulled`. */
 size_t ages_text(const struct ages *a, char text[AGES_TEXT_BYTES]);
 /* Overwrites all of *a with the state in a text from ages_text(), and returns OK.  The members that
- * are not saved become zero.  If the text is invalid, zeroes *a, which is then still usable, and
- * returns CORRUPT. */
+ * the text does not hold become zero, including is_dirty and settles_ms.  If the text is empty or
+ * invalid, the function zeroes *a, which is then still usable, and returns CORRUPT. */
 MUST_USE enum err ages_read(struct ages *a, struct str text);
 
 #endif

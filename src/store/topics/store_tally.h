@@ -1,18 +1,20 @@
 /* store_tally.h - writes the rows of many topics a few at a time, as part of the commits.
  *
- * The table `topics` holds each topic's counts up to the lsn meta.topics_lsn.  A start adds the
- * later messages, and the later rows of `removals`, which say what retention has removed.  The
- * store has to bring the table up to date regularly, but writing 25,000 rows in one transaction
- * delays every publish by 50 ms.
+ * For each topic, the table `topics` counts the messages that were stored and the messages that
+ * retention has removed, up to the lsn meta.topics_lsn.  At startup, the store loads these counts.
+ * It then adds to them the later messages of the log, and the later rows of the table `removals`,
+ * which say what retention has removed.  The store has to bring `topics` up to date regularly, but
+ * writing 25,000 rows in one transaction delays every publish by 50 ms.
  *
  * A *tally* is one pass over the table in ranges of RANGE_TOPICS ids, in which each commit writes
  * the next few ranges.  For each written range, a row of `meta`, such as topics_range/7, says how
- * far that range is up to date, and a start adds only the messages and removals beyond that point.
- * Once all ranges are written, topics_lsn moves to where the tally began, and the earlier removals
- * are deleted:
+ * far that range is up to date.  At startup, the store adds only the messages and removals beyond
+ * that point.  Once all ranges are written, topics_lsn moves to where the tally began, and the
+ * earlier removals are deleted:
  *
  *     lsn 1000   the tally begins; topics_lsn is 400
- *     lsn 1003   range 0 is written: a start counts its messages from 1004 on, and others from 401
+ *     lsn 1003   range 0 is written.  After a crash now, the store would count the messages of
+ *                the topics in range 0 from lsn 1004 on, and those of other topics from 401 on
  *     lsn 1900   the last range is written; topics_lsn is 1000
  *
  * topics_write() ends a tally and deletes the ranges' rows in `meta`.  A broker calls it when it
@@ -33,8 +35,11 @@ struct store;
 
 /* How far the rows of some topics are up to date.  It is stored in `meta` as two varints. */
 struct tally_point {
-    uint64_t lsn;   /* the rows count the messages up to this lsn */
-    uint64_t front; /* and the removals below this lsn, which was the log's first at the time */
+    /* The topics' rows count the messages up to and including this lsn. */
+    uint64_t lsn;
+    /* The first lsn of the log when the topics' rows were written.  They include the rows of
+     * `removals` whose lsn is lower than this. */
+    uint64_t front;
 };
 
 /* All zero means that no tally is running and no range is ahead of topics_lsn. */
@@ -56,9 +61,16 @@ bool tally_begin(struct store *s);
  * step writes about 128 rows, and one more for every 4 messages.  Does nothing if no tally is
  * running, or if `messages` is 0. */
 MUST_USE enum err tally_step(struct store *s, uint64_t messages);
-/* Keeps the running tally, if there is one, from moving topics_lsn to `lsn` or beyond.  Call it
- * when the message at `lsn` is added to its topic's counts later than its commit, because the tally
- * may already have passed that topic's range. */
+/* Keeps the running tally, if there is one, from moving topics_lsn to `lsn` or beyond.  The
+ * function changes memory only, and does not lower the point of any range.
+ *
+ * The store counts a digest-only message only when a peer supplies its content, which may be long
+ * after its commit (damage/store_repair.c).  The caller then compares the message's `lsn` with the
+ * lsn from tally_point_of() for its topic:
+ * - If `lsn` is higher, call this function, so that the next startup still counts the message.  The
+ *   tally may already have skipped the topic's range as unchanged.
+ * - Otherwise the next startup will not count the message.  Do not call this function, but add the
+ *   message to the count in the topic's row. */
 void tally_stay_below(struct store *s, uint64_t lsn);
 /* Ends any running tally, frees and zeroes the tally's state, and deletes the ranges' rows in
  * `meta`.  Call it in a transaction that has written all changed topics.  The caller then has to

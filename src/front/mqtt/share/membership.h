@@ -34,12 +34,14 @@ enum {
     MEMBERSHIP_TICKETS_MAX = 15, /* further members at one broker get no tickets */
 };
 
-/* One announcement: from `stamp` on, a broker has this number of connected members. */
+/* One announcement: for messages after `stamp`, a broker has this number of connected members. */
 struct membership_change {
     uint64_t    stamp;
     uint32_t    members;
     struct mark mark; /* the mark of the change's record */
-    /* If `members` is 0: the broker has delivered its part of these messages. */
+    /* Used only if `members` is 0: of the messages that this vector covers, the broker has
+     * delivered all that it knew to be its own.  The vector must always be initialised, and may be
+     * empty. */
     struct vector finished;
 };
 
@@ -74,10 +76,13 @@ void membership_fini(struct membership *t);
  * broker's `progress` is empty.  The caller frees the copy with membership_fini(). */
 void membership_copy(struct membership *to, const struct membership *from);
 /* Adds a deep copy of a change of the broker `id`, and returns true.  Changes may arrive in any
- * order.  If the broker has MEMBERSHIP_CHANGES_MAX changes already, the oldest is forgotten.
- * Returns false and adds nothing if the change is older than all of those, or if a change with the
- * same stamp and mark.stream is known.  Like membership_get_broker(), it adds an entry for a new
- * broker. */
+ * order.  They are sorted by stamp, and of two changes with equal stamps, the one with the higher
+ * mark.stream counts as newer.  If the broker has MEMBERSHIP_CHANGES_MAX changes already, the
+ * oldest is forgotten.
+ *
+ * Returns false and adds nothing if the broker has that many changes and all are newer than
+ * `change`, or if it has a change with the same stamp and mark.stream.  Like
+ * membership_get_broker(), the function adds an entry for a new broker. */
 bool membership_add_change(struct membership *t, uint64_t id,
                            const struct membership_change *change);
 /* Returns the entry of the broker `id`, never NULL.  For a new broker it adds an entry without
@@ -92,19 +97,22 @@ bool membership_is_empty(const struct membership *t);
 /* Returns the number of members in the newest change of the broker `id`, or 0 if none is known. */
 uint32_t membership_member_count(const struct membership *t, uint64_t id);
 
-/* Is the broker `me` responsible for the message, by the first draw or because earlier winners have
- * left?  The result may be true even if a broker that has left had finished the message.  It is
- * false for every broker if `t` is empty, or while no broker has members to take the message.  So
- * that no message is lost, a broker whose own changes of that time are forgotten assumes that it
- * had one member, and after 64 draws every broker is responsible. */
+/* Is the broker `me` responsible for the message?  It is if it wins the first draw, or a later one:
+ * each time that a winner has left, the draw is repeated.  The result may be true even if a broker
+ * that has left had finished the message.  It is false for every broker if `t` is empty, or while
+ * no broker has members to take the message.
+ *
+ * In two cases, the function risks a duplicate rather than a lost message.  If `t` has forgotten
+ * how many members `me` had at the stamp of a draw, it assumes one member.  And if 64 draws find no
+ * winner that has stayed, the result is true for every broker. */
 bool membership_is_mine(const struct membership *t, uint64_t me, struct membership_message m);
 /* Must the broker `me` deliver an old message because of the changes between `before` and `now`? It
  * must if the message falls to it now, did not fall to it before, and was not finished by a broker
  * that has left. */
 bool membership_is_newly_mine(const struct membership *before, const struct membership *now,
                               uint64_t me, struct membership_message m);
-/* The start of a backlog scan.  Each message that the scan must find has a higher stamp than
- * `above`, or, if `is_known` is set, is not covered by the vector `behind`. */
+/* The start of a backlog scan.  The scan must read all messages with a higher stamp than `above`.
+ * If `is_known` is set, it must also read all messages that the vector `behind` does not cover. */
 struct scan_start {
     uint64_t      above;
     struct vector behind;   /* the caller frees it with vector_fini() */
