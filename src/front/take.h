@@ -26,9 +26,9 @@ struct server;
 /* ---- a client has connected here: front/mqtt/cluster/takeover.c ---- */
 
 struct take_args {
-    uint64_t key; /* the hash of the client id */
-    /* Key prefixes of the records to read, one on each line, and at most RECORD_KEY_BYTES_MAX bytes
-     * in all. */
+    uint64_t key; /* hash64() of the client id */
+    /* Key prefixes of the records to read, one on each line.  The text is copied, and a CHECK
+     * limits it to RECORD_KEY_BYTES_MAX bytes. */
     struct str         records;
     bool               is_clean; /* the client's session ends, wherever it is */
     bool               is_here;  /* the client has another connection here, so no broker is asked */
@@ -40,7 +40,14 @@ struct take_args {
  *   OK        the brokers are being asked; a call of mqtt_taken() follows, unless `c` closes first
  *   NOTFOUND  no broker is asked: the cluster has no other, a reachable one is of a release
  *             without TAKE, or `is_here` is set
- *   LIMIT     no broker is asked, because TAKES_MAX clients are waiting for answers */
+ *   LIMIT     no broker is asked, because TAKES_MAX clients are waiting for answers
+ *
+ * After NOTFOUND or LIMIT, no records are read and mqtt_taken() is not called.  The client connects
+ * with the session that this broker has, if any.
+ *
+ * After OK, the wait lasts at most TAKE_MS + TAKE_STORE_MS (3.5 s), plus the time to read the
+ * records.  mqtt_taken() is never called for `c` inside this call.  It may be called inside it,
+ * with STALE, for an earlier connection of the same client that is still waiting. */
 MUST_USE enum err server_take(struct conn *c, const struct take_args *args, uint64_t *stamp);
 
 /* Everything that the cluster knows of a client that has just connected. */
@@ -52,7 +59,9 @@ struct taken {
      * anything. */
     const struct handover   *session;
     const struct record_set *records; /* the client's records, or NULL */
-    /* The answers are incomplete, so an old will may still arrive. */
+    /* Some broker did not answer, or a message that the client needs did not arrive here in time.
+     * So the will of the client's previous connection may still reach this broker's log later,
+     * although the client is connected again. */
     bool is_alone;
 };
 /* Delivers the result of server_take().  `err` is OK, or STALE if the client has connected again
@@ -73,9 +82,13 @@ struct handover_request {
 /* This broker's answer.  Its pointers refer to MQTT's memory, so use or copy them before the next
  * call into MQTT. */
 struct handover_reply {
-    struct handover what;          /* names its messages by their lsns */
-    uint64_t        lsn;           /* the client's position in this log; 0: what.seen has it */
-    bool            has_published; /* the other broker must wait for publishes, such as the will */
+    struct handover what; /* names its messages by their lsns */
+    /* The client's position in this broker's log, or 0 if the vector what.seen gives the position
+     * instead. */
+    uint64_t lsn;
+    /* This broker may have published the client's will or records.  The other broker must have
+     * those messages on its disk before it answers the client. */
+    bool has_published;
 };
 /* Answers another broker's request `d` for a session, and overwrites *reply.  Unless it refuses,
  * the function closes the client's connection to this broker, and sends or drops its will.  It
@@ -105,10 +118,11 @@ typedef void records_found(void *ctx, const struct record_set *records);
 void server_read_records(struct server *s, struct str prefixes, records_found *found, void *ctx);
 /* Is this broker the coordinator? */
 bool server_leads(const struct server *s);
-/* Has the broker with this origin been unreachable for at least `ms` milliseconds?  Only the time
- * since this process started counts.  An origin that belongs to no member counts as unreachable for
- * all of that time.  With an empty origin, the function asks whether any member has been
- * unreachable for that long. */
+/* Returns true if the member with this origin ("host:port") is unreachable now, and has not been
+ * heard from for at least `ms` milliseconds.  Only the time since this process started counts.  The
+ * result is false for a reachable member and for this broker itself, even if `ms` is 0.  An origin
+ * that belongs to no member counts as silent since this process started.  With an empty origin, the
+ * function returns true if any member is lost in this sense. */
 bool server_is_lost(const struct server *s, struct str origin, uint64_t ms);
 
 /* Progress of the stored messages that server_publish_own() has accepted since the start, which are
@@ -132,9 +146,10 @@ uint64_t server_nonce(const struct server *s);
 bool server_has_others(const struct server *s);
 /* Fills `seen`, an initialised and empty vector, with the vector of the messages before `lsn`, and
  * returns true.  Returns false if `lsn` is 0, lies beyond server_lsn(), or lies before the
- * journal's tail, the part of the log that is in memory.  During the start, the function instead
- * reads a position outside the tail from the disk, and blocks meanwhile.  In every case it sets
- * *stamp to the highest stamp of the whole log. */
+ * journal's tail, the part of the log that is in memory.  There is one exception: while the broker
+ * is starting and the reader's thread does not run yet, the function looks up a position outside
+ * the tail on the disk, and blocks meanwhile.  In every case it sets *stamp to the highest stamp of
+ * the whole log. */
 MUST_USE bool server_vector_at(struct server *s, uint64_t lsn, struct vector *seen,
                                uint64_t *stamp);
 /* Makes the position `lsn` this broker's checkpoint, and sends it to the linked peers and to those
@@ -148,11 +163,14 @@ MUST_USE bool server_announce_checkpoint(struct server *s, uint64_t lsn);
 MUST_USE bool server_send_qos2_replica(struct server *s, const struct client_replica *spare);
 /* Returns a counter that rises whenever a link opens.  The new peer has no QoS 2 replicas yet. */
 uint64_t server_link_ups(const struct server *s);
-/* Finds the last usable checkpoint of the peer's process that wrote the session record `r`.
- * `nonce` names that process; pass 0 if the record names none.  The function raises `seen`, which
- * the caller has initialised, to the checkpoint, and sets *stamp to the checkpoint's stamp.
- * Returns false if no such checkpoint is known, or if `seen` cannot hold it.
- * broker_find_checkpoint() in core/takeover/takeover.h has the details. */
+/* Finds the position at which a client resumes after its broker has died.  `r` is the client's
+ * session record, and `nonce` names the process of the peer that wrote it; pass 0 if the record
+ * names none.  The position is that process's last usable checkpoint.  A checkpoint is usable once
+ * all messages before it are on this broker's disk.
+ *
+ * The function raises `seen`, which the caller has initialised, to the checkpoint, and sets *stamp
+ * to the checkpoint's stamp.  Returns false if no such checkpoint is known, or if `seen` cannot
+ * hold it.  broker_find_checkpoint() in core/takeover/takeover.h has the details. */
 MUST_USE bool server_find_checkpoint(const struct server *s, const struct record *r, uint64_t nonce,
                                      struct vector *seen, uint64_t *stamp);
 

@@ -40,9 +40,14 @@ void turns_begin(struct turn_times *t);
 /* Marks the moment at which the loop stops waiting and starts to work.  Only the first call in a
  * turn has an effect. */
 void turns_wake(struct turn_times *t);
-/* Ends a turn, adds its length to `length` and `longest_us`, and begins the next turn.  The length
- * is the processor time since turns_wake(), or 0 without that call.  For most turns below 250
- * microseconds, real time is used instead. */
+/* Ends a turn and begins the next one.  It counts the turn's length in the histogram `length`, and
+ * raises `longest_us` if the turn is the longest so far.  The length is 0 if turns_wake() was not
+ * called in this turn.
+ *
+ * Reading the processor time takes a system call.  So for a turn below 250 microseconds, the length
+ * is simply the time on the monotonic clock since turns_wake().  For a longer turn, it is the
+ * processor time that the turn has used.  The processor time is also read after 16 short turns in a
+ * row, or after short turns that total 500 microseconds. */
 void turns_next(struct turn_times *t);
 
 /* The time allowed for one kind of work in one turn.  It starts to run at the first call of
@@ -64,10 +69,13 @@ bool turns_is_long(const struct turn_times *t);
  * true, the budget is the smallest possible, which still allows about 150 microseconds of work. */
 struct turn_budget turns_budget(const struct turn_times *t, uint32_t limit_us);
 /* Returns true once the budget is used up, and from then on.  Call it before each piece of work;
- * the first call always returns false.  `guess_us` is a rough cost of the work since the last call.
- * It only decides how often the clock is read, which is whenever the guesses add up to 5
- * microseconds, so it must not always be 0.  The processor time is checked every 150 microseconds,
- * so the work may exceed the budget by that much plus one piece. */
+ * the first call always returns false.
+ *
+ * `guess_us` is a rough cost of the work since the last call, and is not charged to the budget.
+ * The function reads the monotonic clock whenever the guesses add up to 5 microseconds, so the
+ * guess must not always be 0.  If that clock has advanced by 150 microseconds since the last check,
+ * the function checks the processor time against the budget.  The work may therefore exceed the
+ * budget by 150 microseconds, plus the pieces between two readings of the monotonic clock. */
 bool budget_is_spent(struct turn_budget *s, uint32_t guess_us);
 
 #endif

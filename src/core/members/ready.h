@@ -5,18 +5,20 @@
  *
  * A process starts as not ready, and becomes ready in the first of these cases:
  *
- * 1. It has caught up.  Every member was dialled at least once, every linked peer has announced its
- *    messages in the first full HEADS of its link, and all announced messages are on disk here or
- *    replaced by a gap.  Streams that are frozen or retired here, or for which the journal has no
- *    room, do not count.
+ * 1. It has caught up.  At least one peer is linked, and every member was dialled at least once.
+ *    Every linked peer has announced its messages in a full HEADS frame, which lists all of its
+ *    streams.  All messages of each link's first such frame are on disk here, or replaced by a gap.
+ *    A stream does not count if it is retired here, if the journal has no room for it, or if it is
+ *    frozen: this broker refuses the rest of it, because a peer's copy contradicted the one here.
  * 2. It is alone, and no announced message is missing.  That holds at once if it knows no other
  *    member.  It holds after READY_REFUSED_MS without a link if every member refuses connections,
  *    which shows that no broker is running there.  Otherwise it holds after READY_ALONE_MS without
  *    a link.
  * 3. It started with a log, and none of the missing messages has arrived for READY_STUCK_MS.
- * 4. The missing messages are lost: every member is linked, and for READY_GONE_MS none has
- *    announced more than this broker has.  The wait allows for messages that are still on their way
- *    to a peer's disk.
+ * 4. The missing messages are lost, for example with the disk of the peer that announced them.  The
+ *    broker concludes this when, for READY_GONE_MS, every member has been linked and none has had a
+ *    message that this broker lacks, according to its latest HEADS.  The wait allows for messages
+ *    that are still on their way to a peer's disk.
  * 5. It started empty or with `is_refill`, and the operator has set `accept_empty` to say that no
  *    peer has messages.
  *
@@ -66,10 +68,13 @@ struct ready {
     uint32_t            refused;       /* bit mask of the members that refused our last dial */
     struct vector       missing;       /* announced heads that were not on disk at the last check */
     uint64_t            count;         /* number of missing messages at the last count */
-    /* Time of the last count, and of the last that was lower. */
+    /* `looked` is the time at which the missing messages were last counted.  `progress` is the last
+     * time at which their number had fallen, from which case 3 measures its timeout. */
     struct mono looked, progress;
-    struct mono start, alone; /* `alone`: since when no peer has been linked */
-    struct mono gone;         /* since when no member has had more; MONO_NEVER: one may have more */
+    /* `start` is the time of ready_init(), and `alone` the time since which no peer is linked. */
+    struct mono start, alone;
+    /* The time since which the condition of case 4 has held, or MONO_NEVER if it does not hold. */
+    struct mono gone;
 };
 
 /* Initialises *r in the state "not ready", and copies *config. */
@@ -80,9 +85,13 @@ void ready_fini(struct ready *r);
  * Clearing the option does not make a ready broker not ready. */
 void ready_accept_empty(struct ready *r, bool accept);
 
-/* Reports that the name of one seed was looked up; `found` is false if it has no address.  Until
- * all config.seeds are reported, and for good after one was not found, the broker cannot be sure
- * that it knows all members, and waits READY_ALONE_MS in case 2. */
+/* Reports the result of looking up one seed, which may be a name or a numeric address.  `found` is
+ * false if the seed has no address.  The function only counts its calls, and does not tell seeds
+ * apart.  Calls beyond config.seeds, such as for a retry, are allowed.
+ *
+ * Until config.seeds calls have been made, the broker cannot be sure that it knows all members, so
+ * case 2 always takes READY_ALONE_MS.  After any call with `found` false, that stays so
+ * permanently. */
 void ready_on_seed(struct ready *r, bool found);
 /* Reports that a dial to the member in the roster slot `slot` failed after `took_ms`.  For case 2,
  * the member counts as refusing connections if its last failed dial took less than
@@ -102,7 +111,9 @@ void ready_stalled(struct ready *r, struct mono now);
  * ready in this call, and so false if it was ready before; r->is_ready has the state.  Case 3 logs
  * a warning. */
 bool ready_turn(struct ready *r, const struct ready_view *view, struct mono now);
-/* Returns when ready_turn() must next be called, or MONO_NEVER if the broker is ready. */
+/* Returns the time by which ready_turn() must be called again, or MONO_NEVER if the broker is
+ * ready.  The time may have passed already.  It advances in steps of READY_LOOK_MS, so an idle
+ * broker may notice one of the timeouts above up to that much later. */
 struct mono ready_deadline(const struct ready *r);
 /* Returns the number of messages that ready_on_heads() has collected and that are not on disk here
  * yet, without the streams that case 1 leaves out.  The collection is emptied when the broker

@@ -4,9 +4,13 @@
  * sent.  A long poll collects one page of messages, answers with the page and a cursor, and ends.
  * A stream, in Server-Sent Events or NDJSON, sends messages until the client disconnects.
  *
- * Both keep their state in h->poll, and a connection runs one read at a time.  The HTTP front
- * passes the server's callbacks (front.h) on to the functions below.  http_poll.c implements the
- * request and the long poll, and http_stream.c the streams.
+ * A client that comes from another broker may have a cursor that covers messages which this broker
+ * does not have yet.  With the parameter covered=1, the read first waits for those messages, and is
+ * answered with 409 if they do not arrive in time.
+ *
+ * Long polls and streams keep their state in h->poll, and a connection runs one read at a time.
+ * The HTTP front passes the server's callbacks (front.h) on to the functions below.  http_poll.c
+ * implements the request and the long poll, and http_stream.c the streams.
  *
  * h->poll is NULL while no read is running.  A function that answers a long poll also frees
  * h->poll, so check the pointer again after such a call. */
@@ -24,14 +28,18 @@ enum http_poll_kind { HTTP_POLL_ONCE, HTTP_POLL_SSE, HTTP_POLL_NDJSON };
 struct http_poll {
     enum http_poll_kind kind;
     struct sub         *sub;
-    struct parcel      *start; /* ONCE: the first message, if other polls share it; or NULL */
-    struct buf          body;  /* ONCE: the messages that the loop has encoded */
-    struct page_draft   draft; /* ONCE: the messages that a thread will encode */
+    /* ONCE: the encoded beginning of the page, with its first message.  Polls that begin with the
+     * same message share these bytes (conn_page_start()).  NULL if the page is empty, or the first
+     * message is shorter than SHARED_BODY_BYTES or is large. */
+    struct parcel    *start;
+    struct buf        body;  /* ONCE: the messages that the loop has encoded */
+    struct page_draft draft; /* ONCE: the messages that a thread will encode */
     /* ONCE: a message did not fit the draft, so drafting has ended. */
     bool       is_undrafted;
     struct buf gaps; /* ONCE: the gaps as JSON, separated by commas */
     size_t     room; /* ONCE: the bytes that messages and gaps may take together */
-    /* ONCE: the last message's body, if large, and its offset in `body`. */
+    /* ONCE: a large message ends the page, and its content is not copied to the buffer `body`.
+     * This member holds the content, and the offset in that buffer at which it is to be sent. */
     struct large_body_insert large;
     /* `count` is the number of messages in the page, and `limit` the most that the client wants. */
     uint32_t count, limit;
@@ -39,20 +47,27 @@ struct http_poll {
      * only counted (skip_rest=1). */
     bool     patient, skips;
     uint64_t skipped; /* the number of messages that `skips` has left out */
-    /* covered=1, and this broker lacks messages that the cursor covers. */
+    /* The request has covered=1, and this broker lacks messages that the client's cursor covers. */
     bool uncovered;
     /* The wait for covered=1 has ended, and http_poll_resume() has not continued yet. */
     bool settled;
-    /* The page has content, so the search for more ends within 100 ms. */
-    bool        hurried;
-    uint64_t    sent_cursor_hash; /* streams: cursor_note() of the last cursor sent; 0: none */
-    struct mono deadline;         /* the end of the time that the client is willing to wait */
+    /* The page has content, and more is being read from the disk.  The timer has been set to answer
+     * within 100 ms, even if that read has not finished. */
+    bool hurried;
+    /* Streams: the hash of the last cursor that was sent, from cursor_note(); 0: none was sent. */
+    uint64_t    sent_cursor_hash;
+    struct mono deadline; /* the end of the time that the client is willing to wait */
 };
 
-/* Pulls the messages that the subscription has ready.  A stream sends them.  A long poll adds them
- * to its page, and answers once the page is full, or has content and no more messages are ready.
- * With wait=0, it also answers with an empty page once it has caught up.  Does nothing if h->poll
- * is NULL, or while the read waits for covered=1. */
+/* Pulls the messages that the subscription has ready.  Does nothing if h->poll is NULL, or while
+ * the read waits for covered=1.  A stream sends the messages.  A long poll adds them to its page,
+ * and answers at once if the page is full.  Otherwise the first of these cases applies:
+ *
+ * - If the subscription's time in this turn is used up, the poll continues in the next turn.
+ * - If the page has a message or a gap, and more has to be read from the disk, the poll waits for
+ *   that, but for at most 100 ms in all.
+ * - If the page has a message or a gap, the poll answers.
+ * - With wait=0, the poll answers with an empty page once it has caught up. */
 void http_poll_ready(struct conn *c, struct http_conn *h);
 
 /* Records the result of the wait that covered=1 asks for, and schedules resume().  `reached` is
@@ -70,8 +85,10 @@ void http_poll_deadline(struct conn *c, struct http_conn *h);
 void http_poll_resume(struct conn *c, struct http_conn *h);
 
 /* Frees the state of the read and sets h->poll to NULL, which it may be already.  It also frees the
- * state of a topic list, if there is one.  It does not answer, end the subscription or stop the
- * timer; unless the connection is closing, the caller has to do those. */
+ * state of a topic list (GET /topics without a filter), if there is one.  It does not answer, end
+ * the subscription or stop the timer.  Unless the connection is closing, the caller first passes
+ * h->poll->sub to server_unsubscribe() or server_park(), and also clears HTTP_TIMER_POLL with
+ * http_set_timer() and releases the page's room with conn_hold(c, 0). */
 void http_poll_close(struct http_conn *h);
 
 /* Sets *cursor to the cursor with which a client continues after all messages pulled so far.  The
@@ -82,10 +99,11 @@ void http_poll_close(struct http_conn *h);
  * position for that time has not been read from disk yet. */
 bool http_poll_cursor(struct conn *c, struct http_conn *h, struct str *cursor);
 
-/* Sends something harmless to find out whether the client is still there.  A running stream sends a
- * ping.  Otherwise the function sends the first byte of the coming answer early, if a read or a
+/* Sends something harmless to find out whether the client is still there.  h->poll may be NULL.  A
+ * running stream sends a ping.  Every other answer begins with "HTTP/1.1 ", so the function can
+ * send one byte of the next answer in advance.  It does so in three cases: a read is waiting, a
  * request for a work group is waiting, or the client has ended its input.  It sends nothing during
- * POST /topics or a topic list.  h->poll may be NULL. */
+ * POST /topics or a topic list. */
 void http_poll_doubted(struct conn *c, struct http_conn *h);
 
 /* ---- streams: except for http_stream_type(), h->poll must be a stream ---- */

@@ -34,9 +34,12 @@ struct json_take;
 enum json_pending_kind {
     PENDING_PUBLISH, /* waits for the outcome of a publish; the text is the ref */
     PENDING_TEXT,    /* is complete, and waits for earlier answers; the text is the whole line */
-    PENDING_GROUP,   /* waits for a write of a work group; the text is the ref, then the line */
-    /* Waits for the messages or the workers of a group; the text is the ref.  Only errors for
-     * unreadable input can be queued behind it. */
+    /* Waits until the definition of a work group, or the settling of its messages, is on disk.  The
+     * text is the ref, followed by the prepared answer for the case of success. */
+    PENDING_GROUP,
+    /* Waits for the messages of a take, or for the result of a query for workers, which finds the
+     * workers of a group on all brokers.  The text is the ref.  Later requests stay in the input
+     * meanwhile, so only errors for unreadable input can be queued behind this item. */
     PENDING_TAKE,
 };
 
@@ -45,8 +48,10 @@ struct json_pending {
     struct wall publish_at;      /* PUBLISH: when subscribers get the message; 0: at once */
     uint32_t    text_n, request; /* the length of the text; the request's number, for the log */
     uint16_t    ref_n;           /* GROUP: the length of the ref at the start of the text */
-    uint8_t     kind, causal;    /* enum json_pending_kind, enum causal */
-    bool        ack;             /* PUBLISH: the client wants an acknowledgement of success */
+    /* `kind` is an enum json_pending_kind.  `causal` is an enum causal (front/render.h): whether
+     * the messages that the publish named in "after" arrived in time, if it named any. */
+    uint8_t kind, causal;
+    bool    ack; /* PUBLISH: the client wants an acknowledgement of success */
 };
 
 /* The progress of a publish with "after", which waits until this broker has all messages that the
@@ -86,8 +91,9 @@ struct json_sub {
 struct json_reading {
     struct background_work work;
     struct conn           *conn; /* NULL: the connection has closed */
-    /* `in` is the input, and `room` has the unescaped strings.  `body` is a copy of a large message
-     * that had no escapes. */
+    /* `in` is the input, and `room` has the unescaped strings.  A large message without escapes is
+     * not in `room`, so the thread copies it to `body`.  The server can then take over a buffer
+     * with the message, and the loop need not copy it. */
     struct buf          in, room, body;
     struct str          object;
     struct json_request request;
@@ -115,8 +121,9 @@ struct json_conn {
     bool       paused; /* parsing has stopped until resume() */
     enum after after;
     struct buf after_covered; /* the last "after" cursor that was found to be covered */
-    /* The deadline for "after" that is shared by all requests in the first `after_bytes` of the
-     * input.  They had already arrived when the wait began, so their timeouts do not add up. */
+    /* The requests in the first `after_bytes` of the input had all arrived when one of them began
+     * to wait for "after".  They share the deadline `after_end`, so that ten such requests wait for
+     * one timeout in all, and not for ten in a row. */
     struct mono        after_end;
     size_t             after_bytes;
     size_t             left; /* input bytes from the start of the current object on */
@@ -197,8 +204,9 @@ void json_publish_resume(struct conn *c, struct json_conn *j);
  * JSON_COPIES_AWAITED. */
 void json_publish_copied(struct conn *c, struct json_conn *j, bool reached, uint32_t copies);
 
-/* Returns the static error message for a publish that ended with `e`: UNKNOWN, DENIED, FULL or
- * REFUSED.  Any other value gets the message for LIMIT, that the message does not fit. */
+/* Returns the static, plain text that explains to the client why a publish, or a write for a work
+ * group, failed with `e`.  UNKNOWN, DENIED, FULL and REFUSED each have their own text.  Any other
+ * value gets the text for LIMIT, "the message does not fit: make it smaller". */
 const char *json_failure(enum err e);
 
 /* Like json_failure(), but returns the engine's own explanation (feature.h) for UNAVAILABLE,
@@ -208,8 +216,17 @@ const char *json_engine_failure(const struct conn *c, enum err e);
 
 /* ---- json_groups.c ---- */
 
-/* Handles a request for a work group.  The results are those of json_publish().  j->take must be
- * NULL; a take or a query for workers sets it. */
+/* Handles a request of the type "group", "take", "done", "fail", "later" or "extend"
+ * (docs/WORK.md).  The engine must have FEATURE_GROUPS, and j->take must be NULL.  The function
+ * overwrites j->room and j->cursor.
+ *
+ * Returns OK if the request is consumed: its answer, which may be an error, has been written or is
+ * pending.  Returns BUSY, with j->take still NULL, if the request has to wait; pass it again after
+ * resume().
+ *
+ * A take sets j->take until it is answered, and so does a query for workers.  Such a query is made
+ * to show a group, and to name the worker that holds a message which the client has tried to settle
+ * without a lease. */
 MUST_USE enum err json_group_call(struct conn *c, struct json_conn *j,
                                   const struct json_request *r);
 

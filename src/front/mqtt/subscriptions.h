@@ -22,8 +22,9 @@ struct subscription {
     uint64_t   lsn;           /* normal delivery covers the messages from this lsn on */
     uint64_t   retained_upto; /* retained messages below this lsn are pending; 0 if none are */
 
-    /* Where the history before `lsn` starts: "earliest", a cursor, or "@" and milliseconds since
-     * 1970.  NULL if there is no history to send or to acknowledge (history.h). */
+    /* Where the history before `lsn` starts (history.h): "earliest", a cursor, or "@" and
+     * milliseconds since 1970.  NULL if the client asked for no history, or once it has received
+     * and acknowledged all messages of the history. */
     char    *history;
     uint32_t id;    /* Subscription Identifier, or 0 */
     uint32_t index; /* index in subscriptions.at */
@@ -99,9 +100,11 @@ struct subscription *subscriptions_next_retained(struct subscriptions *table);
  * mem_free(). */
 struct mqtt_match {
     /* Whether any subscription matches, and whether any of those has Retain As Published. */
-    bool     is_matched, retain_as_published;
-    uint8_t  qos;                   /* the highest QoS */
-    uint32_t id_count, id_cap, *id; /* the Subscription Identifiers */
+    bool    is_matched, retain_as_published;
+    uint8_t qos; /* the highest QoS */
+    /* The Subscription Identifier of each matching subscription that has one, in no particular
+     * order.  An identifier that several of them use appears several times. */
+    uint32_t id_count, id_cap, *id;
 };
 
 /* Overwrites *match with the options of one subscription, without looking at its filter, lsn or No
@@ -113,7 +116,11 @@ void subscription_match_one(const struct subscription *subscription, struct mqtt
  *
  * A subscription counts only if the message's `lsn` is at or after its own; pass 0 for a message
  * that is not stored, to skip that check.  `is_own` says that this client published the message,
- * which excludes subscriptions with No Local (MQTT-3.8.3-3). */
+ * which excludes subscriptions with No Local (MQTT-3.8.3-3).
+ *
+ * A filter that begins with a wildcard does not match a topic that begins with '$' (MQTT-4.7.2-1).
+ * The function gives "$share/" no special meaning; a session keeps its shared subscriptions in a
+ * second table, which is not used for matching. */
 void subscriptions_match(const struct subscriptions *table, struct str topic, uint64_t lsn,
                          bool is_own, struct mqtt_match *match);
 

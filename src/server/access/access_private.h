@@ -58,8 +58,9 @@ struct access {
     /* users whose read failed and must be repeated; only the store's thread uses this list */
     struct user_update *unread;
     struct failures     failures;
-    /* The rate limit for logging refused logins. Each line moves this time REFUSAL_LOG_MS ahead,
-     * and no line is written while it is a whole burst ahead of the clock. */
+    /* The rate limit for logging refused logins. Each logged line adds REFUSAL_LOG_MS to this
+     * value, starting from the current time if the value is in the past. Refusals are not logged
+     * while the value is REFUSAL_LOG_BURST * REFUSAL_LOG_MS or more ahead of the clock. */
     struct mono    refusals_logged_until;
     uint32_t       refusals_unlogged; /* refused logins since the last logged one */
     struct worker *hasher;            /* the hashing thread; NULL until the first slow hash */
@@ -77,10 +78,16 @@ struct access {
 /* ---- access.c ---- */
 
 /* Schedules a check of all connections, which is called a sweep here and is unrelated to core's
- * sweep of the log. It begins after USERS_SWEEP_MS, or follows the sweep that is under way. The
- * sweep calls the front's ousted() for each connection whose user has been changed or removed, or
- * whose rights without a login have changed. A connection that was made while the gate waited stays
- * open, and gets the current rights of a client without a login. */
+ * sweep of the log. The sweep begins after USERS_SWEEP_MS, and further calls do not postpone it. If
+ * a sweep is under way, another one begins USERS_SWEEP_MS after its end.
+ *
+ * The sweep calls the front's ousted() for each connection whose user has been changed or removed.
+ * It does the same for a connection that has not logged in, if the rights of anonymous clients have
+ * changed. The JSON front then closes the connection, and so does the MQTT front if it has accepted
+ * a CONNECT. The HTTP front ends a waiting read or a stream, and only logs an idle connection out.
+ *
+ * A connection that was made while the gate waited is not ousted. It gets the current rights of
+ * anonymous clients. */
 void access_recheck_conns(struct access *a);
 
 /* ---- user_load.c ---- */
@@ -99,7 +106,9 @@ void user_updates_free(struct user_update *updates);
  *
  * BUSY means that a slow hash has to be computed first, or that the hashing thread's queue is full.
  * The connection is then paused as by login_wait(). After the front's resume(), the caller repeats
- * this call, which may return BUSY again. No resume() follows if the connection closes first. */
+ * this call, which may return BUSY again. No resume() follows if the connection closes first. This
+ * function does not limit the number of repetitions; front/stranger.h describes the time limit for
+ * a login. */
 enum err login_check(struct conn *c, const struct user *u, struct str secret);
 /* Stops reading from the connection. Once `until` has passed, the server reads again and calls the
  * front's resume(), but never inside this call. Waiting logins are examined every LOGINS_RETRY_MS,

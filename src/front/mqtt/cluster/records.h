@@ -12,14 +12,19 @@
  * CLIENT and FILTER are hashes of the client id and the filter.  ID is random for each session, so
  * that two sessions of one client, on both sides of a network partition, do not end each other.
  *
- * The client's own broker relies on its saved sessions instead (front/mqtt/persist/save.h), so no
- * client waits for a record.  Records are written in the background, at most 128 every 10 ms,
- * because the publishes of clients share their commits.  The same timer writes the records of wills
- * and shares.
+ * The client's own broker relies on its saved sessions instead (front/mqtt/persist/save.h), so a
+ * client waits for its records only when it moves to another broker.  A timer publishes the records
+ * in the background.  They go into the same commits as the messages of clients, and a flood of
+ * records would delay those messages, so the timer publishes at most 128 every 10 ms.  It also
+ * publishes the records of wills, which count towards this rate limit, and those of shares, which
+ * do not.
  *
- * While a broker of an older release is reachable, the records are postponed.  The deletion of a
- * session or subscription is also saved locally until it is safely in the log, so that a restart
- * does not lose it.
+ * The timer postpones all of this while a broker is reachable whose release is too old to know
+ * records (it lacks CAN_RECORDS), because that broker would treat them as ordinary messages.
+ *
+ * A deletion is published as a message without a body, whose header line names the key.  The
+ * deletion of a session or subscription is also saved locally until it is safely in the log, so
+ * that a restart does not lose it.
  *
  * A function that "schedules" only queues the work and sets that timer.  Functions that publish at
  * once must not be called while the effects of core are being carried out.  They, and the timer,
@@ -43,16 +48,22 @@ struct mqtt_records {
     struct list due;       /* sessions with records that are missing or out of date */
     struct buf  deletions; /* the header lines of the deletions that wait to be published */
     struct buf  published; /* published deletions whose locally saved rows still exist */
-    size_t      published_old_bytes; /* the size of `published` when `ticks` was last reset */
-    /* Seconds since old lines were last dropped from `published`. */
+    /* The number of bytes at the start of `published` that the next clean-up drops.  In a clean-up,
+     * mqtt_records_tick() drops the lines that were there at the previous one, and their rows. */
+    size_t published_old_bytes;
+    /* Seconds since the last clean-up, counted while `published` is not empty.  At 10, the next
+     * clean-up is due. */
     uint32_t   ticks;
     struct map found; /* during the start: the keys of this broker's records */
-    /* During the start: the key of the last session of another broker. */
+    /* While the broker starts and reads its records: the key of the most recent session record, if
+     * another broker wrote it.  The subscription records that follow it are left out of `found`. */
     struct buf        foreign_key;
     struct loop_timer timer;
-    struct mono       refill_at;        /* time at which `budget` is refilled */
-    uint32_t          budget;           /* number of records that may be written until then */
-    uint64_t          answered_at_tick; /* own_publishes.answered at the last tick */
+    struct mono       refill_at; /* time at which `budget` is refilled */
+    uint32_t          budget;    /* number of records that may be written until then */
+    /* The value of server_own_publishes().answered (front/take.h) at the last tick.  If a publish
+     * with a higher number is lost, the next tick schedules records again. */
+    uint64_t answered_at_tick;
     /* Indexed by the client's hash: until this time, other brokers may not have received the
      * deletion of the client's records. */
     struct mono end_is_recent_until[RECENT_ENDS];
@@ -85,8 +96,10 @@ void mqtt_records_end_session(struct mqtt_session *s);
  * mqtt_records_end_session() leaves its records alone.  Call it when another broker, or another
  * session here, continues the records. */
 void mqtt_records_disown(struct mqtt_session *s);
-/* Sets the timer to fire in the next turn of the loop.  It then publishes the scheduled deletions
- * and the records of wills, shares and sessions, as far as the rate limit allows. */
+/* Sets the timer to fire in the next turn of the loop; repeated calls are harmless.  The timer then
+ * publishes the scheduled deletions and the records of wills, shares and sessions, in this order.
+ * If it has to stop early, it sets itself again: for 10 ms later at the rate limit, and for 1 s
+ * later if the log takes nothing or records are postponed. */
 void mqtt_records_schedule(struct mqtt_server *mqtt);
 /* Appends `id` to `out`, a buffer without a limit, as 16 hexadecimal digits, the form that it has
  * in keys. */
@@ -128,8 +141,9 @@ bool mqtt_records_flush_session(struct mqtt_session *s);
  * broker, or while records are postponed. */
 void mqtt_records_expedite(struct mqtt_session *s);
 /* Schedules the end of the session record with the key "mqtt/CLIENT/ID", whichever broker wrote it.
- * The key is copied.  Unlike mqtt_records_end_session(), this is not saved locally, so a crash can
- * lose it. */
+ * The key is copied but not checked, so pass the key of a record that was read.  Unlike
+ * mqtt_records_end_session(), this function does not call mqtt_records_remember_deletion(), and
+ * does not save the deletion locally, so a crash can lose it. */
 void mqtt_records_delete_session(struct mqtt_server *mqtt, struct str key);
 
 /* During the start: queues a deletion that was saved locally and may not have been published.
@@ -142,9 +156,10 @@ void mqtt_records_restore_deletion(struct mqtt_server *mqtt, struct str line);
  * no cursor.  A record without a session is left alone, because it may be all that remains of a
  * session after the loss of a disk. */
 void mqtt_records_reconcile(struct mqtt_server *mqtt);
-/* mqtt_server_tick() calls this each second.  If a full disk has lost publishes, it schedules the
- * recent session records and deletions again.  It also drops the saved rows of deletions, 10 to 20
- * s after they were published. */
+/* mqtt_server_tick() calls this each second.  If publishes were lost since the last call, because
+ * the disk was full or failed, the function schedules two things again: the deletions in
+ * `published`, and all records of each session that had a record not yet on disk at the last call.
+ * The function also drops the saved rows of deletions, 10 to 20 s after they were published. */
 void mqtt_records_tick(struct mqtt_server *mqtt);
 
 #endif
