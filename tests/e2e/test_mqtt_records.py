@@ -55,3 +55,17 @@ def test_a_clean_start_beside_an_open_connection_deletes_the_old_records(three):
             harness.wait_for(lambda b=b: len(records(b)) == 2, 10, f"records at {b.port}")
         assert new.connect(b"me") == (0, 0)
         wait_for_records(three.brokers, [])
+
+
+def test_a_session_that_waits_for_the_disk_is_resumed_without_an_expiry(broker):
+    # Broken if the new connection waits for ever for a save that was cancelled, and gets no CONNACK.
+    with Wire(broker) as old, Wire(broker) as new:
+        old.connect(b"me", clean=False)
+        old.send(subscribe(b"a", 1))
+        assert old.read()[0] == 0x90
+        broker.pause()  # so that the broker reads both packets in one turn
+        old.send(subscribe(b"b", 1))
+        new.send(packet(0x10, text(b"MQTT") + b"\5\0\0\0" + b"\0" + text(b"me")))
+        broker.resume()
+        first, body = new.read()
+        assert (first, body[:2]) == (0x20, b"\1\0")

@@ -277,6 +277,7 @@ mqtt_save_drop_session(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
     list_remove(&s->save_link);
+    s->is_save_urgent = false;
     if (!s->is_saved)
         return;
     if (s->has_saved_seen)

@@ -155,10 +155,9 @@ void mqtt_save_drop_will(struct mqtt_session *s, bool is_sent);
  * at once, except for that of its will.  Call it before the session is freed, or when its expiry
  * interval has become 0.  No client waits, unless the caller adds mqtt_save_await_commit().
  *
- * The function does not end a wait that has begun: held output stays held, s->is_save_urgent keeps
- * its value, and the session stays in the list `writing` if it is there.  Remove s->commit_link
- * from that list before freeing the session.  If the session lives on, the caller clears
- * s->is_saved. */
+ * Held output stays held, and the session stays in the list `writing` if it is there.  Remove
+ * s->commit_link from that list before freeing the session.  If the session lives on, the caller
+ * clears s->is_saved, and calls mqtt_save_await_commit(), which releases the output later. */
 void mqtt_save_drop_session(struct mqtt_session *s);
 /* Schedules the row of a share that has ended to be deleted soon.  `name` is
  * "$share/NAME/FILTER". */
