@@ -1,9 +1,8 @@
 /* parcel.h - encoded output that any number of sockets can send from the same memory.
  *
  * When a message goes to a thousand subscribers, the broker should not encode or copy it a thousand
- * times.  A "parcel" is a reference-counted string of bytes that all of their sockets share.  It is
- * immutable once its creator has passed it on, and from then on any thread may keep, read or drop
- * it.
+ * times.  A "parcel" is a reference-counted string of bytes that all of their sockets share.  Once
+ * its content is complete, it is immutable, and any thread may keep, read or drop it.
  *
  * A parcel can also move the work of encoding off the event loop.  It then begins as a "draft": a
  * list of entries that describe what to encode, and a function that encodes them.  The first thread
@@ -29,9 +28,10 @@ struct parcel *parcel_of(struct str bytes);
 struct parcel *parcel_draft(parcel_encoder *encode);
 
 /* Appends an entry of `bytes` bytes to a draft, and returns the entry's memory for the caller to
- * fill.  The memory is not aligned, and is valid only until the next parcel_add_entry() or
- * parcel_bytes().  Only the creator may add entries, and only before it passes the draft on or
- * calls parcel_bytes().
+ * fill.  The memory is valid only until the next parcel_add_entry() or parcel_bytes().  It is
+ * aligned for a type only if the sizes of all earlier entries are multiples of that alignment.  Add
+ * all entries on one thread, before the draft is queued for sending, shared or encoded; no CHECK
+ * enforces this.
  *
  * `encoded_bytes` estimates the entry's length after encoding; it need not be exact.  If the entry
  * points into a blob (base/blob.h), pass that as `blob`, and the draft keeps a reference until it
@@ -52,13 +52,14 @@ void parcel_drop(struct parcel *p);
  * encoded first; if another thread is encoding it, the call waits. */
 struct str parcel_bytes(struct parcel *p);
 
-/* Returns the length of parcel_bytes() without encoding anything.  For a draft that is not encoded
- * yet, this is the sum of the estimates. */
+/* Returns the length of the encoded bytes, without encoding or waiting.  For a draft that is not
+ * encoded yet, it returns the sum of the estimates instead, so the result may change later. */
 size_t parcel_size(const struct parcel *p);
 
-/* Returns the bytes of memory that all parcels of the process use for their contents, counting each
- * parcel once.  A draft that is not encoded yet counts with its estimates, which are added in steps
- * of 4 KiB.  Any thread may call this. */
+/* Returns the bytes that all parcels of the process have allocated for their encoded output,
+ * counting each parcel once.  A draft that is not encoded yet counts with its estimates instead,
+ * which are added whenever another 4 KiB have accumulated.  The memory of its entries and blobs is
+ * not counted.  Any thread may call this. */
 size_t parcel_bytes_used(void);
 
 #endif

@@ -4,7 +4,8 @@
  * connection, a client could go on using a certificate that has since expired or been revoked.  So
  * the handshake stores two things in the session, and thus in its tickets: the time at which the
  * verification expires, and the client's intermediate certificates, which a ticket otherwise lacks
- * and a later verification needs.
+ * and a later verification needs.  Intermediates that do not fit into 16 KiB are left out, so that
+ * verification may fail.  This module closes no connection; it only reports the time.
  *
  * Each SSL_CTX has ticket keys of its own, and a reload creates a new SSL_CTX.  A ticket is
  * therefore only ever resumed under the authorities and revocation lists that verified it. */
@@ -18,14 +19,16 @@
 /* Makes the handshakes of `ctx` obey the revocation lists, and ignore tickets whose verification
  * has expired, so that those clients do a full handshake.  Call it once, before `ctx` has
  * connections.  The caller still has to load the authorities into `ctx` and make it ask for
- * certificates.  `ctx` takes ownership of `lists`, which is not NULL even if there are no lists,
- * because connections may use `ctx` after its struct tls_keys (tls.h) is freed. */
+ * certificates.
+ *
+ * `lists` may be empty, but not NULL.  `ctx` takes ownership of it, because connections may still
+ * use `ctx` after its struct tls_keys (tls.h) is freed. */
 void tls_client_cert_enforce(SSL_CTX *ctx, struct tls_crls *lists);
 
 /* Returns the time, in seconds since 1970, until which the authorities and revocation lists of
- * `ctx` accept the client's certificate.  That is when the first certificate of the chain expires,
- * or the first list of its authorities becomes outdated.  The handshake of `ssl` must be complete,
- * and the client must have presented a certificate.
+ * `ctx` accept the client's certificate.  That is the earliest time at which a certificate of the
+ * chain expires, or a list of one of its authorities becomes outdated.  The handshake of `ssl` must
+ * be complete, and the client must have presented a certificate.
  *
  * If the connection started with this very `ctx`, the result is the one that the handshake stored,
  * and may lie in the past.  With another `ctx`, as after a reload, the function verifies the chain

@@ -4,7 +4,10 @@
  *
  *   earliest, latest, or a cursor        stays as it is; "now" becomes "latest"
  *   10m, "2 weeks ago"                   becomes an age in milliseconds, such as "600000ms"
- *   yesterday, "2026-01-31 14:30"        becomes an age, too, by this machine's clock */
+ *   yesterday, "2026-01-31 14:30"        becomes an age, too, by this machine's clock
+ *
+ * Blanks and a pair of quotes around the value are removed.  The words earliest, latest and now may
+ * be in either case, and come out in lower case.  base/when.h lists the forms of a moment. */
 #ifndef CLI_ARGS_FROM_H
 #define CLI_ARGS_FROM_H
 

@@ -60,15 +60,20 @@
     }
 
 /* Applies --url and --password.  Call it once, after options_parse() and before connecting, on
- * options that include MOSQUITTO_ROWS, CLI_BROKER_ROWS and "topic".
+ * options that include MOSQUITTO_ROWS, CLI_BROKER_ROWS (cli/cli.h) and "topic".
  *
- * The URL replaces the option host, and also user and topic if it contains them, even if they
- * were given as flags.  A password from the URL or from the flag --password goes to the variable
- * HEARSAY_PASSWORD; the flag wins.  The function then erases the values of both flags from the
- * process's command line, which other users can read, so both options read as "" afterwards.
+ * The URL replaces the option host, and also user and all topics if it contains them, even if they
+ * were given as flags.  The new values count as flags, and point into static memory.  The URL is
+ * not percent-decoded, and its topic begins after the first '/' that follows "://".  A password
+ * from the URL or from the flag --password replaces the variable HEARSAY_PASSWORD; the flag wins.
  *
- * If the URL lacks "://" or has 2048 bytes or more, it prints an error with the name `command`
- * and returns false; the command should then exit with EXIT_USAGE. */
+ * Other users can read the process's command line, so the function then erases the values of the
+ * two flags there, and they read as "" afterwards.  It does not erase the variable HEARSAY_URL, or
+ * the earlier values of a repeated flag.
+ *
+ * If the URL lacks "://" or has 2048 bytes or more, the function changes nothing, prints an error
+ * with the name `command`, and returns false; the command should then exit with EXIT_USAGE.  The
+ * host is not checked here. */
 bool mosquitto_apply_login(struct options *o, const char *command);
 
 #endif

@@ -1,10 +1,13 @@
 /* execute.h - runs a program for a message, for `hearsay subscribe --exec` and `hearsay work`.
  *
  * Anybody may have published the message, so no part of it is ever put into the command's text,
- * where a shell could execute it.  The program gets the body as its standard input, and the rest in
- * the environment variables MESSAGE_TOPIC, MESSAGE_ID, MESSAGE_TIME, MESSAGE_ORIGIN and
- * MESSAGE_TYPE.  It inherits the rest of the environment, standard output and standard error, and
- * starts with no signal blocked.  MESSAGE_TYPE is empty if the message has no content type. */
+ * where a shell could execute it.  The program gets the body as its standard input, and the
+ * environment variables MESSAGE_TOPIC, MESSAGE_ID, MESSAGE_TIME, MESSAGE_ORIGIN and MESSAGE_TYPE.
+ * MESSAGE_ID is empty if the message is not stored, and MESSAGE_TYPE is empty if it has no content
+ * type.  The message's meta is not passed on.
+ *
+ * The program inherits the rest of the environment, standard output and standard error, and starts
+ * with no signal blocked. */
 #ifndef CLI_PUBSUB_EXECUTE_H
 #define CLI_PUBSUB_EXECUTE_H
 
@@ -18,8 +21,8 @@ enum { EXECUTE_WHY_BYTES = 200 };
 
 /* Runs `command` with /bin/sh for the message `m`, and waits until it ends, without a timeout.
  * Returns true if it exits with 0.  Otherwise `why` receives a text such as "exit code 3" or
- * "signal 9 (Killed)", or the reason why the command could not be started.  The function prints
- * nothing itself. */
+ * "signal 9 (Killed)", or the reason why the shell could not be started.  A command that the shell
+ * cannot find gives "exit code 127".  The function prints nothing itself. */
 bool execute_shell(const char *command, const struct hearsay_message *m,
                    char why[EXECUTE_WHY_BYTES]);
 

@@ -15,10 +15,11 @@
 
 enum {
     TEND_MS = 1000, /* the period of housekeeping */
-    /* Time from the start of a stop for which publishes may still wait for their copies. */
+    /* After a stop has begun, publishes wait at most this long for their copies on peers. */
     STOP_COPIES_MS = 2000,
-    /* Time from the start of a stop for which the server waits until those publishes are answered,
-     * and until peers have the messages of a broken file.  Both are part of STOP_MS. */
+    /* After a stop has begun, the server waits at most this long until those publishes are
+     * answered, and until a peer has the messages of a broken broker.db.  Both times run within
+     * STOP_MS (server_private.h), the limit of the whole stop. */
     STOP_PATIENCE_MS = 3000,
 };
 
@@ -31,35 +32,43 @@ struct askers {
 };
 
 struct embedded {
-    struct broker       *broker;
-    struct store        *store;  /* belongs to the store's thread once that runs */
-    struct store_reader *reader; /* belongs to the reader's thread */
+    struct broker *broker; /* core */
+    /* While the store's thread runs, the loop uses `store` only for the marker files beside
+     * broker.db, with store_condemn() and store_rebuilt(). */
+    struct store        *store;
+    struct store_reader *reader; /* belongs to the reader's thread once that runs */
     struct worker       *store_worker;
     int                  lock_fd; /* holds the lock of the data folder; -1: not taken */
 
     bool          in_effects;   /* effects are being carried out, so no new step may begin */
-    struct asker  asking;       /* the publish that core is being told of */
+    struct asker  asking;       /* set before FACT_PUBLISH; server_step() adds it to a ring */
     struct askers askers;       /* publishes that are stored */
     struct askers live_askers;  /* publishes that are not stored; they have serials of their own */
-    struct buf    live_answers; /* answers to those, which wait until the messages are delivered */
-    uint32_t      receipts;     /* publishes that were answered in this turn */
+    struct buf    live_answers; /* a struct effect for each answer that server_answer_live() owes */
+    uint32_t      receipts;     /* counts answers in a turn; the first few overtake other output */
 
-    /* Requests that wait for a thread or for other brokers; each kind has a limit. */
+    /* The numbers of pending requests.  The first three count the jobs for lists of topics, newest
+     * messages and retained messages, and each has a limit.  `copies_waiting` counts the awaits for
+     * copies on peers, which delay a stop. */
     uint32_t topics_waiting, latest_waiting, standing_waiting, copies_waiting;
 
     struct loop_timer tend; /* fires each TEND_MS */
     /* the server's counts of commits and of reads when `tend` fired last */
-    uint64_t          commits_tended, reads_tended;
-    bool              is_tidy;      /* nothing was committed since housekeeping last had no work */
-    bool              reader_rests; /* nothing was read since the reader freed its cache */
-    bool              heap_is_trimmed; /* the reader's thread has just returned free memory */
-    struct store_disk disk;            /* the disk as the store's thread saw it last */
-    bool              refilling;       /* broker.db replaced a corrupt file, and is being filled */
+    uint64_t commits_tended, reads_tended;
+    /* The last housekeeping left no work, and found no commit and no delivery from the log since
+     * the one before.  server_persist() clears it. */
+    bool is_tidy;
+    /* The reader was told to free its cache, and `tend` has seen no read since. */
+    bool reader_rests;
+    /* A job that returns free memory to the system is queued or running on the reader's thread. */
+    bool              heap_is_trimmed;
+    struct store_disk disk;      /* the last report that was passed to server_looked() */
+    bool              refilling; /* broker.db replaced a corrupt file, and is being filled */
 
     struct loop_timer retain;           /* for the next step of retention */
-    uint64_t          commits_retained; /* the counter of commits at the last such step */
+    uint64_t          commits_retained; /* the count of commits at the last server_on_retain() */
     bool              retain_waits;     /* a step waits for a commit whose sync it can share */
-    /* each group of commits includes a step; only the store's thread uses this member */
+    /* The next group of commits is to include a step.  Only the store's thread uses this member. */
     bool                retains;
     uint64_t            retire_ms;   /* from server_retire_ms() */
     struct topic_rules *topic_rules; /* a reference to the rules, for the store */
@@ -69,21 +78,23 @@ struct embedded {
 /* Returns the state of an engine that has not been opened yet.  s->config must be set.  The caller
  * frees the result with embedded_free(). */
 struct embedded *embedded_new(struct server *s);
-/* Frees that state, and unlocks the data folder.  Core and the store must have been freed. */
+/* Frees that state, and unlocks the data folder if it was locked.  It does not stop the threads or
+ * free core, the store and its reader; the caller does that first. */
 void embedded_free(struct embedded *e);
 
 /* ---- effects ---- */
 
 /* Carries out the effects of one step of core, in their order.  Only server_step() calls it.
- * Callbacks of the fronts run inside the call, and must not pass facts to core.  Answers to live
- * publishes are kept for server_answer_live(). */
+ * Callbacks of the fronts run inside the call; if one passes a fact to core, a CHECK fails.
+ * Answers to live publishes are kept for server_answer_live(). */
 void server_carry_out(struct server *s, const struct effects *fx);
-/* Calls the fronts' answer() for the live publishes that core has answered.  Call it after their
- * messages were delivered.  An answer is held back further while an earlier stored publish of the
- * same connection is unanswered. */
+/* Calls the fronts' answer() for the live publishes that core has answered, unless the connection
+ * is closing or gone.  An answer is held back while an earlier stored publish of the same
+ * connection is unanswered.  The server calls this after each round of deliveries, even one that
+ * ran out of time, so an answer may precede the delivery of its message. */
 void server_answer_live(struct server *s);
-/* Remembers whom to answer for `serial`.  Unless the ring is empty, `serial` must equal a->next.
- * The ring grows as needed; a zeroed ring is empty. */
+/* Remembers whom to answer for `serial`.  Unless the ring is empty, a CHECK requires that `serial`
+ * equals a->next.  The ring grows as needed; a zeroed ring is empty. */
 void askers_add(struct askers *a, uint64_t serial, struct asker who);
 
 /* ---- the store's and the reader's threads ---- */
@@ -93,32 +104,40 @@ void askers_add(struct askers *a, uint64_t serial, struct asker who);
  * threads. */
 void server_start_workers(struct server *s);
 /* Queues a commit for the store's thread.  It copies the struct, and takes over the references in
- * it.  When the commit has succeeded or failed, core gets FACT_PERSISTED, unless the server has
- * closed.  The result of a COMMIT_NOTES goes to mqtt_server_on_saved() instead. */
+ * it.  For a COMMIT_BATCH, `notes` must be NULL, because the function puts the batch's idempotency
+ * keys there.  When the commit has succeeded or failed, core gets FACT_PERSISTED, unless the server
+ * has closed.  The result of a COMMIT_NOTES goes to mqtt_server_on_saved() instead. */
 void server_persist(struct server *s, const struct commit *commit);
 /* Queues a read for the reader's thread.  It copies `read` with its vector `have`, and keeps its
- * own reference to `want_ctx`.  Unless the server has closed, core later gets FACT_PAGE with the
- * number `reader`; the page is NULL if the read failed. */
+ * own reference to `want_ctx`, which is a blob or NULL.  Unless the server has closed, core later
+ * gets FACT_PAGE with the number `reader`; the page is NULL if the read failed. */
 void server_read(struct server *s, uint64_t reader, const struct read *read);
 /* The handler of the timer `tend`, which it sets again; `ctx` is the server.  It queues the store's
- * housekeeping, and does the periodic work of TLS, the MQTT server and the gate. */
+ * housekeeping, whose completion calls server_looked() and server_watch().  It also does the
+ * periodic work of TLS, the MQTT server and the gate, and makes the reader free its cache after a
+ * period without reads. */
 void server_on_tend(void *ctx);
-/* The handler of the timer `retain`; `ctx` is the server.  It queues a step of retention, whose
- * completion schedules the next one. */
+/* Requests a step of retention; `ctx` is the server.  This is the handler of the timer `retain`.
+ * If commits were queued since the last call, the step is left to the next group of commits, whose
+ * sync it shares.  Otherwise, or if the previous request still waits for a group, the step gets its
+ * own transaction.  Further steps are scheduled automatically. */
 void server_on_retain(void *ctx);
 
-/* Returns the time in milliseconds after which a quiet stream is retired: the option `retention`,
- * but at least a week.  Returns 0, which means never, if retention limits neither age nor size.
- * The server keeps the value from its start: core relies on it to go on using its own stream, and
- * the store must not retire that stream earlier. */
+/* Returns the time in milliseconds for which a stream must be quiet before it can be retired: the
+ * option `retention`, but at least a week.  Retention must also have removed all of its messages.
+ * Returns 0, which means never, if retention limits neither age nor size.  The server keeps the
+ * value from its start, because core and the store must agree on it: otherwise the store could
+ * retire a stream to which core still appends. */
 uint64_t server_retire_ms(const struct config *c);
-/* Copies the options about retention, topics and free space for the store's thread, which applies
- * them with its next step of retention or housekeeping.  If that thread runs, a step of retention
- * is scheduled at once.  Call it at the start and after SIGHUP. */
+/* Copies options for the store's thread.  The limits of retention apply from the next step of
+ * retention, whose timer is set to fire at once if that thread runs.  The rules for topics and the
+ * reserve of free space apply from the next housekeeping.  The server calls it at the start and
+ * after each successful reload, with either engine. */
 void server_store_options(struct server *s);
-/* Tells the store which topics keep only their newest message whole; their older messages become
- * digest-only.  The rules apply from the next message on, and the store keeps its own reference to
- * them.  Call it on the store's thread, or before that thread runs. */
+/* Tells the store which topics keep only their newest message whole.  From then on, each message
+ * that is stored on such a topic makes one message digest-only: the older of itself and the topic's
+ * newest so far.  Other stored messages stay as they are.  The store keeps its own reference to
+ * `rules`.  Call it on the store's thread, or before that thread runs. */
 void server_keep_newest(struct server *s, const struct topic_rules *rules);
 
 /* ---- a disk that is full, and a file that is broken ---- */
@@ -127,9 +146,14 @@ void server_keep_newest(struct server *s, const struct topic_rules *rules);
  * `has_room` or `too_large` has changed, it passes FACT_ROOM to core, so do not call it from an
  * effect. */
 void server_looked(struct server *s, const struct store_disk *disk);
-/* Makes the periodic checks; call it each second.  It notices a broken broker.db, and begins to
- * stop the server (LIFE_FAILING) once a peer has the file's messages.  It ends `refilling` when the
- * broker has caught up or --accept-empty is set.  It also drops expired parked subscriptions. */
+/* Makes the checks that follow each housekeeping and each reload of the options.  It may pass a
+ * fact to core, so do not call it from an effect.
+ *
+ * It calls server_on_broken_file() if the store has found broker.db corrupt, or if a repaired batch
+ * is damaged again.  In LIFE_BROKEN, it begins to stop the server (LIFE_FAILING) once one linked
+ * peer has all of the file's messages, except for fewer than CATCH_UP_ABOVE (8192) of the newest
+ * that were published here.  It ends `refilling` when the broker has caught up or --accept-empty is
+ * set.  It also drops expired parked subscriptions. */
 void server_watch(struct server *s);
 /* Enters LIFE_BROKEN and logs an error.  Call it when the structure of broker.db is found damaged.
  * Does nothing unless the state is LIFE_SERVING. */
@@ -137,12 +161,13 @@ void server_on_broken_file(struct server *s);
 /* Logs a warning if broker.db replaces a corrupt file (`refilling`).  With --accept-empty, it also
  * ends `refilling` at once.  Call it once, at the start. */
 void server_rebuild_begins(struct server *s);
-/* Returns whether the broker is stopping because of a broken file, and has messages that no peer
- * has yet. */
+/* Returns whether the broker is stopping because of a broken file, and no single linked peer is
+ * known to have all of its messages. */
 bool server_waits_for_others(const struct server *s);
 /* Marks a broken file to be moved aside at the next start, and enters LIFE_CONDEMNED.  Does nothing
- * unless the state is LIFE_FAILING and peers have all of the file's messages; the state also stays
- * if the mark cannot be written.  Call it before the links are closed. */
+ * unless the state is LIFE_FAILING and one linked peer is known to have all of the file's messages,
+ * so call it before the links are closed.  If the marker cannot be written, the state stays
+ * LIFE_FAILING. */
 void server_condemn(struct server *s);
 
 #endif

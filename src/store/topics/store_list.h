@@ -1,15 +1,21 @@
 /* store_list.h - lists the topics of a store in small parts.
  *
  * store_topics() runs on the store's thread, where a long listing would delay commits.  So a caller
- * asks for one small part at a time.  Each topic has a slot number, which stays the same for as
- * long as the topic exists; a new topic gets a slot at the end, or the slot of a topic that is
- * gone.  A part covers a range of slots.  To get one:
+ * asks for one small part at a time.  Each topic has a slot number.  A new topic gets the slot of a
+ * topic that is gone, or else a slot at the end, so a listing that is under way may miss it.
+ *
+ * RECORD_TOPIC, on which records travel, is never listed or counted, and has no slot.  Topics keep
+ * their slots, with one exception: if the store's first record reuses the id of a topic that is
+ * gone, all later slots move down by one.
+ *
+ * A part covers a range of slots.  To get one:
  *
  *  1. Call store_queue_part().
  *  2. Submit a job that calls store_topics().  That call takes the oldest queued part, and calls
- *     its visitor only for the topics of that part.  RECORD_TOPIC is never listed.
- *  3. When the job is done, read the results with store_part().  The listing is complete when
- *     `at` equals `places`; otherwise the next part starts at `at`.
+ *     its visitor only for the topics of that part.  If no part is queued, it lists all topics.
+ *  3. When the job is done, read the results with store_part().  Check `err` first.  The listing
+ *     is complete if `at` equals `places`; otherwise ask for a part with that `at` and with
+ *     `after_bytes` 0.  A part may visit no topic although more follow.
  *
  * The process has one queue of parts.  It needs no lock, because a part is queued before its job is
  * submitted and is read only when that job runs.  Call the functions here only on the thread that
@@ -25,7 +31,7 @@
 
 enum {
     TOPICS_PARTS_MAX  = 16,       /* size of the queue; see store_queue_part() */
-    TOPICS_PART_LOOK  = 4096,     /* slots examined for one part, matching or not */
+    TOPICS_PART_LOOK  = 4096,     /* most slots examined for one part, matching or not */
     TOPICS_PART_BYTES = 64 << 10, /* approximate limit of a part's output */
     TOPICS_ROW_BYTES  = 48,       /* estimated output for a topic, besides its name */
 };
@@ -40,7 +46,8 @@ struct topics_part {
     /* Out: `places` is the number of slots in the store, including free ones.  `total` is the
      * number of topics in the store, whatever their prefix. */
     uint32_t places, total;
-    /* Out: OK, or NOTFOUND if the topic to start after is unknown; no topic is visited then. */
+    /* Out: OK, or NOTFOUND if the topic to start after is unknown or is RECORD_TOPIC.  No topic is
+     * visited then, and `at` is unchanged. */
     enum err err;
 };
 
