@@ -1,6 +1,7 @@
-/* big_endian.h - reads and writes unsigned numbers of one to eight bytes, most significant byte
+/* big_endian.h - reads and writes unsigned numbers of up to eight bytes, most significant byte
  * first.  Peer frames, cursors, the input of hashes, MQTT, WebSocket and SQLite's files use this
- * order.  The caller checks that the buffer is long enough. */
+ * order for numbers of fixed width.  The caller ensures that `bytes` is at most 8 and that the
+ * buffer is long enough; nothing is checked here. */
 #ifndef BASE_BIG_ENDIAN_H
 #define BASE_BIG_ENDIAN_H
 

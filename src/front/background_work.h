@@ -3,7 +3,8 @@
  * All clients wait while the event loop works, so a job such as parsing a JSON message of 16 MiB
  * must run elsewhere.  The caller embeds a struct background_work in its own struct, next to the
  * job's input and output.  There are no locks: nothing else may touch that data until done() is
- * called.
+ * called.  With either engine, jobs run one after another on the reader's thread, so a long job
+ * also delays the reads from the store that are queued there.
  *
  * Call the functions below only on the loop's thread. */
 #ifndef FRONT_BACKGROUND_WORK_H
@@ -16,21 +17,23 @@ struct server;
 enum { BACKGROUND_WORK_BYTES = 256 << 10 }; /* the loop handles input up to this size itself */
 
 struct background_work {
-    /* Does the job, on another thread. */
+    /* Does the job: on the reader's thread, or on the loop's thread if the queue is full. */
     void (*run)(struct background_work *w);
     /* Runs afterwards on the loop's thread.  It is always called, even if the connection that asked
-     * for the job has closed, and it may free *w. */
+     * for the job has closed or the server is stopping, and it may free *w. */
     void (*done)(struct background_work *w);
 };
 
 /* Queues the job, whose `run` and `done` must be set; *w must stay valid until done() is called.  A
  * job cannot be cancelled.  If the queue is full, run() and done() are both called on the loop's
- * thread, before this function returns. */
+ * thread, before this function returns.  Do not call it once the server has stopped its threads
+ * (LIFE_CLOSED); nothing checks that. */
 void server_start_background_work(struct server *s, struct background_work *w);
 
 /* Empties the buffer and frees its memory; the buffer keeps its limit and can be used again at
  * once.  An allocation above BACKGROUND_WORK_BYTES is freed on another thread, because the system
- * takes milliseconds to unmap it. */
+ * takes milliseconds to unmap it.  If the queue is full or the server has stopped its threads, this
+ * call frees the memory itself. */
 void server_free_buf(struct server *s, struct buf *b);
 
 #endif

@@ -1,13 +1,14 @@
 /* pieces.h - encodes a large body (large_body.h) in pieces, as fast as the client reads them.
  *
  * Encoding many megabytes at once would block the event loop, and would need a copy for each
- * client.  This iterator encodes 48 KiB at a time, straight from the memory that all clients share.
+ * client.  This iterator encodes up to 48 KiB at a time, straight from the memory that all clients
+ * share.
  *
  * As a member of a JSON object, a body is a string if it is valid UTF-8, as in ,"body":"...".
- * Otherwise it is base64 under another name, ,"body_base64":"...".  The iterator must therefore
- * scan the whole body before it can write the name:
+ * Otherwise it is base64 under another name, ,"body_base64":"...".  Before it can write the name,
+ * the iterator must therefore scan the body to its end, or until it finds invalid UTF-8:
  *
- *   SCAN -> NAME -> BODY -> DONE        a raw body starts at BODY */
+ *   SCAN -> NAME -> BODY -> DONE        a raw body (body.name is NULL) starts at BODY */
 #ifndef FRONT_PIECES_H
 #define FRONT_PIECES_H
 
@@ -16,8 +17,8 @@
 #include "front/large_body.h"
 
 enum {
-    PIECE_BYTES       = 48 << 10,  /* body bytes in a piece; a multiple of 3, as base64 needs */
-    PIECES_SCAN_BYTES = 512 << 10, /* body bytes that one call checks for UTF-8 */
+    PIECE_BYTES       = 48 << 10,  /* most body bytes in a piece; a multiple of 3, for base64 */
+    PIECES_SCAN_BYTES = 512 << 10, /* most body bytes that one call checks for UTF-8 */
 };
 
 enum pieces_state { PIECES_SCAN, PIECES_NAME, PIECES_BODY, PIECES_DONE };
@@ -27,8 +28,8 @@ struct pieces {
     enum pieces_state state;
     /* Offset in the body up to which it is scanned (SCAN) or encoded (BODY). */
     size_t     at;
-    bool       is_text;     /* the body is valid UTF-8 as far as it is scanned */
-    struct buf text, chunk; /* the current piece, without and with its HTTP chunk framing */
+    bool       is_text;     /* the body is valid UTF-8 so far; false before any scan */
+    struct buf text, chunk; /* hold the current piece as JSON, and as an HTTP chunk */
 };
 
 /* Starts the iterator at the beginning of the body.  It copies *body and takes a reference to the
@@ -39,8 +40,9 @@ void pieces_init(struct pieces *p, const struct large_body *body);
  * be called in any state. */
 void pieces_fini(struct pieces *p);
 
-/* Produces the next piece of output, as a chunk of HTTP/1.1 if body.is_chunked is set.  The pieces
- * include the member's comma, name and quotes, but not the last, empty chunk of a response.
+/* Produces the next piece of output, as a chunk of HTTP/1.1 if body.is_chunked is set.  For a JSON
+ * member, the pieces include its comma, name and quotes.  They never include the last, empty chunk
+ * of a response.
  *
  *   OK     *piece is set, and is valid until the next call or pieces_fini().
  *   MORE   The call has scanned a part of the body and has no output yet.  Call again in a

@@ -4,16 +4,18 @@
  * for example when a network failure cuts off all clients, and the turn would take too long.  So
  * the sockets are in an epoll instance of their own, which libuv watches as a single descriptor.
  * The poller handles events until its budget for the turn is spent (turns.h), and handles the
- * remaining events first in the next turn.
+ * remaining events in later turns, before any newer ones.
  *
- * A socket that is watched only for reading is edge-triggered: it is reported when bytes arrive,
- * not for as long as bytes are waiting.  With level triggering, the kernel would queue each
- * reported socket again, and a single call would later check thousands of sockets that have been
- * read meanwhile.  A caller that may have left bytes unread must therefore call poller_rearm().
+ * A socket that is watched only for reading is edge-triggered: it is reported when bytes arrive or
+ * the connection ends, not for as long as bytes are waiting.  With level triggering, the kernel
+ * would queue each reported socket again, and a single call would later check thousands of sockets
+ * that have been read meanwhile.  A caller that may have left bytes unread must therefore call
+ * poller_rearm().
  *
- * A loop has two pollers: one for new connections, and one to which they move at their second
- * read.  Established clients therefore never wait behind thousands that connect at once.  All
- * functions run on the loop's thread. */
+ * A loop has two pollers, each with its own budget.  Accepted connections start in one, and move to
+ * the main poller at their second read; dialled connections start in the main poller.  Established
+ * clients therefore never wait behind thousands that connect at once.  All functions run on the
+ * loop's thread. */
 #ifndef IO_POLLER_H
 #define IO_POLLER_H
 
@@ -55,8 +57,8 @@ void poller_begin_turn(struct poller *p);
  * it cannot watch any more sockets. */
 bool poller_watch(struct poller *p, int fd, struct sock *s, uint32_t was, uint32_t events);
 /* Makes the kernel report the socket again, after the other ready sockets, if it still has unread
- * bytes.  The socket must be watched, and `s` and `events` must be those of its last
- * poller_watch(). */
+ * bytes, or has ended or failed.  A CHECK fails if the socket is not watched.  `s` and `events`
+ * must be those of its last poller_watch(), which is not checked. */
 void poller_rearm(struct poller *p, int fd, struct sock *s, uint32_t events);
 /* Returns true if events were fetched from the kernel and are not handled yet.  libuv may not wake
  * up for them, so the caller has to start another turn and call poller_handle_events(). */

@@ -1,7 +1,8 @@
 /* tls_psk.h - authenticates the links between brokers with the cluster's key.
  *
- * A link uses TLS 1.3 with an external pre-shared key (RFC 8446, section 2.2; RFC 9257), so brokers
- * need no certificates to trust each other.  With OpenSSL 3.0, that takes three precautions:
+ * If the cluster has a key, a link uses TLS 1.3 with an external pre-shared key (RFC 8446, section
+ * 2.2; RFC 9257), so brokers need no certificates to trust each other.  With OpenSSL 3.0, that
+ * takes three precautions:
  *
  *  - The dialling broker offers only the cipher suite whose hash fits the key.  With another suite,
  *    the key would be ignored.
@@ -11,9 +12,9 @@
  *    after the handshake, because a session resumed from a ticket otherwise looks the same.  Links
  *    get no tickets.
  *
- * A broker offers only its first key, but accepts two.  So an operator can replace the key in three
- * steps, each done at all brokers: add the new key after the old one, swap them, remove the old
- * one. */
+ * A broker offers only its first key, but accepts each of its one or two keys.  So an operator can
+ * replace the key in three steps, each done at all brokers: add the new key after the old one, swap
+ * them, remove the old one. */
 #ifndef IO_TLS_PSK_H
 #define IO_TLS_PSK_H
 
@@ -35,24 +36,29 @@ struct tls_secrets {
 
 /* Overwrites *s with the one or two keys in `file`, and returns OK.  Each key is a line of 64 hex
  * digits, as `hearsay key` prints it; empty lines and lines that begin with '#' are skipped.
- * Returns INVALID and appends advice to `problem` if the file is unreadable, has 4096 bytes or
- * more, has any other line, or has no key or more than two.  *s is then undefined.  The caller
- * should wipe *s after use. */
+ * Blanks and quotes around a line, and a UTF-8 byte order mark, are ignored.  Returns INVALID and
+ * appends advice to `problem` if the file is unreadable, has 4096 bytes or more, has any other
+ * line, or has no key or more than two.  *s is then undefined, and may hold a key.  The caller
+ * should wipe *s in either case. */
 MUST_USE enum err tls_secrets_load(struct tls_secrets *s, const char *file, struct buf *problem);
 
 /* Makes the server context `ctx` accept links that offer any of the keys, which it copies.  Call it
  * once, before `ctx` has connections.  A handshake without a known key is not refused here, so
  * check tls_psk_is_proven() before trusting a link. */
 void tls_psk_accept(SSL_CTX *ctx, const struct tls_secrets *s);
-/* Makes the client context `ctx` offer the first key, which it copies.  Call it once, before `ctx`
- * has connections.  `ctx` must trust no authority, and so serves only for links. */
+/* Makes the client context `ctx` offer the first key, which it copies.  It also limits the TLS 1.3
+ * cipher suites of `ctx` to one, and makes it demand a certificate from a server without the key.
+ * Call it once, before `ctx` has connections.  `ctx` must trust no authority, which is not checked,
+ * and so serves only for links. */
 void tls_psk_dial(SSL_CTX *ctx, const struct tls_secrets *s);
 /* Returns true if the handshake is complete and the other side has proved that it has one of the
  * keys.  It works on both sides of a link. */
 bool tls_psk_is_proven(const SSL *ssl);
 /* On the accepting side, returns true if the dialling side offered a cluster key that this broker
- * does not have.  It also works after a failed handshake.  Returns false if no cluster key was
- * offered, or if tls_psk_accept() was not called for the connection's context. */
+ * does not have.  Any unknown identity of TLS_SECRET_DIGITS bytes counts as such a key; of several
+ * identities, the last that OpenSSL tried decides.  It also works after a failed handshake.
+ * Returns false if no key was offered, or if tls_psk_accept() was not called for the connection's
+ * context. */
 bool tls_psk_is_unknown(const SSL *ssl);
 
 #endif

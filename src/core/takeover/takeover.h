@@ -2,59 +2,68 @@
  *
  * A client may connect to any broker of the cluster, but it must have only one connection, and its
  * session must follow it (MQTT-3.1.4-3).  The new broker does not know where the session is, so it
- * sends a TAKE frame to every broker that it can reach.  Each of them closes the client's old
- * connection, if it has one, and answers with a GIVE frame.  GIVE carries a `struct handover`: the
- * session, or the statement that the broker has none.
+ * sends a TAKE frame to every broker that it can reach.  Each of them answers with a GIVE frame,
+ * which carries a `struct handover`: the session, a copy of it, a refusal, or nothing.  Unless it
+ * refuses, the broker first closes the client's old connection.  No broker is asked if the client
+ * still has a connection at the new broker.
  *
- * The asking broker keeps a `struct take`, which goes through these states and ends with
- * EFFECT_TAKEN:
+ * The asking broker keeps a `struct take`, which goes through these states.  It ends with
+ * EFFECT_TAKEN, unless FACT_TAKE_DROP cancels it:
  *
  *   TAKE_ASKS    waits until all brokers have answered, for at most TAKE_MS
  *   TAKE_STORES  waits, for at most TAKE_STORE_MS, until the local disk has every message that
  *                the client has seen, and what the other brokers published last, such as its will
- *   TAKE_READS   reads the client's records, and finds its unacknowledged messages in this log
+ *   TAKE_READS   reads the client's records, and finds its unacknowledged messages in this log;
+ *                skipped if there is nothing to look up
  *
  * An answering broker keeps a `struct give`, which goes through these states and ends with GIVE:
  *
  *   GIVE_ASKED   asks the protocol front for the session: EFFECT_ASKED at the end of the turn,
  *                which the front answers with FACT_GIVE
- *   GIVE_STORES  waits until everything that this broker has published so far is on its disk
- *   GIVE_READS   translates lsns, which are valid only in this log, into marks and a vector,
- *                which all brokers understand
+ *   GIVE_STORES  if the front may have published a will or records, waits until the disk has
+ *                answered every publish that this broker has accepted so far
+ *   GIVE_READS   reads the store to translate lsns, which are valid only in this log, into marks
+ *                and a vector, which all brokers understand; skipped if no read is needed
  *
  * A dead broker cannot answer, so each broker sends two things in advance:
  *
- * Checkpoints.  Once a second, a broker sends a log position in a PLACE frame.  Its clients have
- * received all messages before that position.  The exceptions, such as slow clients, have a
- * position of their own in their records.  Those records lie before the checkpoint in the log, so a
- * peer uses a checkpoint only when everything before it is on the peer's disk.
+ * Checkpoints.  A broker with persistent sessions sends a log position in a PLACE frame: once a
+ * second if the position has advanced, and again on each new link.  Its clients have received all
+ * messages before that position.  The exceptions, such as slow clients, have a position of their
+ * own in their records.  Those records lie before the checkpoint in the log, so a peer uses a
+ * checkpoint only when everything before it is on the peer's disk.
  *
- * QoS 2 replicas.  Whenever a QoS 2 handshake advances, the client's broker sends its peers a SPARE
- * frame with the handover that GIVE would carry now.  The broker answers the client only when one
- * peer has acknowledged that replica.  If the broker dies, the next take gets the replica instead
- * of the session, so that messages with QoS 2 are still delivered exactly once.
+ * QoS 2 replicas.  When a QoS 2 handshake of a persistent session advances, the client's broker
+ * sends its peers a SPARE frame with a copy of the session, in the form of a handover.  If the
+ * broker dies, the next take gets that replica instead of the session, so that messages with QoS 2
+ * are still delivered exactly once.  The broker answers the client when one peer has acknowledged
+ * the replica, but does not wait for peers that are absent or hang
+ * (front/mqtt/cluster/qos2_replica.h).
  *
  * Conflicts are decided by stamps: the Lamport times at which the connections began.
  *
  *   - A client that connects to two brokers at once starts two takes.  The take with the lower
- *     stamp ends with STALE; if the stamps are equal, that of the lower broker address does.
+ *     stamp ends with STALE; if the stamps are equal, that of the lower broker address does.  A
+ *     second take at the same broker ends the first with STALE.
  *   - A broker refuses a TAKE if the client connected to it with a later stamp.  Clocks differ a
  *     little, and the client is at the asking broker now, so that broker retries with a higher one.
+ *     If it is refused again after TAKE_AGAIN_MAX retries, its take ends with STALE.
  *   - When a link opens, for example after a network partition, both brokers announce their
- *     connected clients.  Of two connections of one client, the one with the lower stamp is
- *     closed, and its will is not sent.
+ *     connected clients, with TAKEs that expect no GIVE.  Of two connections of one client, the one
+ *     with the lower stamp is closed, and its will is not sent.
  *
  * TAKE also names the user who has logged in.  If the session belongs to another user, its broker
- * keeps it and answers with a denial (front/mqtt/owner.h).  Takes of different users do not end
- * each other.
+ * normally keeps the session and its connection, and answers with a denial; front/mqtt/owner.h
+ * lists the exceptions, such as an administrator.  Takes of different users do not end each other,
+ * but a TAKE of an older release names no user and competes with any take of the client.
  *
  * A broker that does not answer in time gets a second TAKE with the flag TAKE_LATE.  It then closes
- * the old connection without sending the will, because the client is connected again.  Later takes
- * do not wait for this "silent" broker until it has answered once, so a broker that hangs delays
- * only a few clients.
+ * the old connection without sending the will, because the client is connected again.  That broker
+ * now counts as "silent", until it sends a GIVE or a new link with it opens.  Later takes send it
+ * TAKE_LATE at once and do not wait for it, so a broker that hangs delays only a few clients.
  *
- * While a broker of an older release without TAKE is reachable, no broker is asked, and sessions
- * stay where they are. */
+ * While a broker of an older release without TAKE is reachable, a client that connects starts no
+ * take, and its session stays where it is. */
 #ifndef CORE_TAKEOVER_TAKEOVER_H
 #define CORE_TAKEOVER_TAKEOVER_H
 
@@ -65,21 +74,22 @@
 #include "core/types/types_take.h"
 
 enum {
-    TAKE_MS = 1000,
+    TAKE_MS = 1000, /* longest time in TAKE_ASKS, including retries */
     /* Longest time in TAKE_STORES.  Some clients give up after 4 s, and a message from a broker two
      * links away may need 1 s. */
     TAKE_STORE_MS = 2500,
-    /* Most takes, and most gives, at a time.  A further client connects without the session that
-     * another broker may have. */
+    /* The limit for each of takes, gives, registered clients and QoS 2 replicas.  Without a free
+     * take, a client connects without the session that another broker may have.  Without a free
+     * give, a TAKE gets no answer. */
     TAKES_MAX = 100000,
-    /* After this process has stalled, gives wait this long before they ask the front, because
-     * unread frames may say that their TAKEs are late. */
+    /* After this process has stalled for more than TAKE_MS, gives wait this long before they ask
+     * the front, because unread frames may say that their TAKEs are late. */
     TAKE_STALL_MS  = 100,
     TAKE_AGAIN_MAX = 3,  /* most retries with a higher stamp */
-    TAKE_READS_MAX = 32, /* most reads of the store at a time */
+    TAKE_READS_MAX = 32, /* most reads of the store at a time, for takes and gives together */
 };
 
-/* These bits mark the reader ids of this module: a bit of its own, and that of gossip. */
+/* The reader id of each of this module's reads from the store has both of these bits set. */
 #define TAKEOVER_READER (GOSSIP_READER | UINT64_C(1) << 54)
 
 enum take_state { TAKE_ASKS, TAKE_STORES, TAKE_READS };
@@ -87,22 +97,30 @@ enum take_state { TAKE_ASKS, TAKE_STORES, TAKE_READS };
 /* This broker's search for the session of a client that has connected here. */
 struct take {
     enum take_state state;
-    /* `key` and `ref` come from struct client_connected; `stamp` is that of the connection. */
+    /* `key` and `ref` come from struct client_connected; `stamp` is that of the connection.  A
+     * retry raises it, and so does a handover whose stamp is not lower. */
     uint64_t           key, ref, stamp;
     struct client_user user;
     bool               is_clean;
-    bool               is_alone; /* some broker did not answer in time, or could not be asked */
-    uint8_t            retries;  /* number of retries with a higher stamp */
-    uint32_t           awaited;  /* a bit for the slot of each member that has yet to answer */
-    uint32_t           sent_to; /* a bit for each member that was sent TAKE over its current link */
+    /* Something may be missing: a broker was late, silent or out of reach, or TAKE_STORES timed
+     * out. */
+    bool     is_alone;
+    uint8_t  retries; /* number of retries with a higher stamp */
+    uint32_t awaited; /* a bit for the slot of each member that has yet to answer */
+    /* A bit for each member that was sent TAKE, directly or through a neighbour; a new link with
+     * the member clears it.  When the take succeeds, it announces the client to the other linked
+     * members. */
+    uint32_t sent_to;
     /* Deadline of TAKE_ASKS or TAKE_STORES. */
     struct mono until;
-    /* The messages that TAKE_STORES waits for, besides best->seen: each answer's `after`. */
+    /* The messages that TAKE_STORES waits for, besides best->seen: the `after` of each answer, and
+     * of the QoS 2 replica that this broker had. */
     struct mark after[MEMBERS_MAX];
     uint32_t    after_count;
     /* How many marks of `after`, and then of best->seen, are on this disk. */
     uint32_t stored;
-    /* The best answer so far, with one reference; NULL: no broker had anything. */
+    /* The best handover so far, with one reference, or NULL.  It starts as this broker's QoS 2
+     * replica of the client, if there is one. */
     struct handover *best;
     struct list      in; /* link in the list for its state */
     uint64_t         reader;
@@ -121,9 +139,9 @@ struct give {
     uint64_t           id, key, stamp;
     struct client_user user;
     bool               is_clean, is_late;
-    /* GIVE_STORES waits until the publishes up to this serial are answered. */
+    /* GIVE_STORES waits until the publishes up to this serial are answered; 0: no wait. */
     uint64_t serial;
-    uint64_t lsn; /* the client's position in this log; 0: `what` has it as a vector */
+    uint64_t lsn; /* the client's position in this log; 0: `what` has it, or there is none */
     /* `what` names its messages by lsns, and their marks must be looked up. */
     bool is_unlocated;
     /* The answer, with one reference.  In GIVE_ASKED it is a QoS 2 replica, the handover that a
@@ -136,8 +154,8 @@ struct give {
 /* A checkpoint: the position at which a broker's clients resume if that broker dies, unless their
  * records say otherwise. */
 struct client_checkpoint {
-    uint64_t    nonce; /* identifies the broker process that announced the checkpoint */
-    uint64_t    stamp;
+    uint64_t    nonce; /* the broker process that announced it; 0 in this broker's own */
+    uint64_t    stamp; /* no message in `seen` has a higher stamp */
     uint32_t    count, origin_bytes;
     struct mark seen[]; /* the position as a vector; the broker's origin follows the last mark */
 };
@@ -146,8 +164,9 @@ struct client_checkpoint {
  * the last checkpoint of this many processes of each broker. */
 enum { CHECKPOINT_PROCESSES = 4 };
 struct peer_checkpoints {
-    /* The newest checkpoint, a blob, or NULL.  It becomes usable when all messages before it,
-     * and with them the clients' records, are on this disk. */
+    /* The newest checkpoint while it is not usable yet: a blob, or NULL.  The next PLACE frame or
+     * broker_find_checkpoint() makes it usable if all messages before it, and with them the
+     * clients' records, are on this disk.  If they are not, that PLACE frame replaces it. */
     struct client_checkpoint *next;
     /* The last usable checkpoint of each process, the newest process first. */
     struct client_checkpoint *usable[CHECKPOINT_PROCESSES];
@@ -163,7 +182,7 @@ struct owned {
  * the peer has not sent MEMBERS yet.  `is_on`: clients are left to be announced. */
 struct announcing {
     bool     is_new, is_on;
-    uint32_t at; /* index of the next client in takeover.owned */
+    uint32_t at; /* where pool_next() continues in takeover.owned */
 };
 
 /* Flow control for the QoS 2 replicas on one link: the bytes sent, and the bytes acknowledged. */
@@ -171,8 +190,8 @@ struct replica_flow {
     uint64_t sent, kept;
 };
 
-/* Number of relayed TAKEs that are remembered, so that this broker can answer them if their
- * addressee dies. */
+/* Number of relayed TAKEs that are remembered, so that this broker can answer them with an empty
+ * GIVE when its link with their addressee closes. */
 enum { RELAYED_MAX = 64 };
 
 /* All takeover state of one broker. core/broker_part.h declares the functions that drive it. */
@@ -184,25 +203,27 @@ struct takeover {
     struct list asked;      /* gives for which EFFECT_ASKED is still to be sent */
     struct mono ask_at;     /* earliest time for sending EFFECT_ASKED */
     struct list publishing; /* gives in GIVE_STORES, the oldest first */
-    /* Takes and gives that wait to start their read, because TAKE_READS_MAX reads are running. */
+    /* Takes and gives whose read is to be started, or repeated after a failure.  They stay here
+     * beyond the end of the turn only while TAKE_READS_MAX reads are running. */
     struct list take_reads, give_reads;
     struct list takes_reading, gives_reading;
     uint32_t    reads; /* number of reads that are running */
     /* Number of reads started so far, from which each read gets its reader id. */
     uint64_t readers;
-    /* journal.changes + 1 when `storing` was last checked; 0: check again. */
+    /* One more than the value of journal.changes at the last check of `storing`, which is thus
+     * checked again only when the journal has changed.  0 forces a check. */
     uint64_t changes;
-    /* A bit for each member that missed a TAKE and has not answered since. */
+    /* A bit for each silent member: it missed a TAKE, and has neither answered nor linked since. */
     uint32_t                  silent;
     struct pool               owned;
     struct announcing         announcing[LINKS_MAX];
-    bool                      has_unannounced; /* on some link, clients are left to be announced */
-    bool                      can_announce;    /* at least one such link is up */
+    bool                      has_unannounced; /* some link may have clients left to announce */
+    bool                      can_announce;    /* at the last tick, one such link was up */
     struct client_checkpoint *own_checkpoint;  /* the checkpoint announced last; a blob, or NULL */
     struct peer_checkpoints   checkpoints[MEMBERS_MAX];
     struct pool               replicas; /* QoS 2 replicas of other brokers' clients */
     struct map                replica_by_key;
-    /* Replicas to be acknowledged when their client's last publish is on this disk. */
+    /* Replicas to be acknowledged when their client's last QoS 2 publish is on this disk. */
     struct list         unacked_replicas;
     uint64_t            replica_changes; /* journal.changes when that list was last checked */
     struct replica_flow replica_flow[LINKS_MAX];
@@ -232,10 +253,10 @@ bool owned_drop(struct takeover *t, uint64_t handle);
  * checkpoints received from peers are searched, after making usable those whose messages have
  * reached this disk.
  *
- * The caller initialises `seen`.  The function raises each of its streams to the checkpoint, sets
- * *stamp to the checkpoint's stamp, and returns true.  It returns false and changes neither if no
- * usable checkpoint is known.  It also returns false if `seen` reaches its limit of streams; `seen`
- * is then partly raised, and *stamp is set. */
+ * The caller initialises `seen`.  The function raises `seen` so that it covers the checkpoint, sets
+ * *stamp to the checkpoint's stamp (the lowest, if there are several), and returns true.  It
+ * returns false and changes neither if no usable checkpoint is known.  It also returns false if
+ * `seen` reaches its limit of streams; `seen` is then partly raised, and *stamp is set. */
 MUST_USE bool broker_find_checkpoint(struct broker *b, const struct record *r, uint64_t nonce,
                                      struct vector *seen, uint64_t *stamp);
 

@@ -4,9 +4,11 @@
  *
  *   {"topic":"lamp/1","body":"on","retain":true}
  *
- * A line has "topic", either "body" or "body_base64", and any members of base/publish.def.  Options
- * in the head of the request are the defaults for all lines.  This is the complete parser;
- * line_simple.h has a fast path for the most common lines.  Any thread may call it. */
+ * A line has "topic", either "body" or "body_base64", and any members of base/publish.def; other
+ * members are ignored.  Options in the head of the request, such as the expiry, are the defaults
+ * for all lines.  (The head's key and `after` are not: http_lines.c handles them itself.)  This is
+ * the complete parser, and any thread may call it.  line_simple.h has a fast path for the most
+ * common lines. */
 #ifndef FRONT_HTTP_LINE_OBJECT_H
 #define FRONT_HTTP_LINE_OBJECT_H
 
@@ -20,18 +22,20 @@ struct line_read {
     const char *why;
 };
 
-/* Parses `line` into *read, whose `options` the caller has set to the request's defaults.  Returns
- * NULL on success.  Otherwise returns a sentence that says what is wrong with the line, and *read
- * is only partly set.  The sentence is static or is facts->message_long.
+/* Parses `line` into *read, whose `options` the caller has set to the request's defaults.  It also
+ * checks the topic, and the sizes of the body and the headers.  Returns NULL on success.  Otherwise
+ * returns a sentence that says what is wrong with the line, and *read is only partly set.  The
+ * sentence is static or is facts->message_long.
  *
  * `facts` supplies the size limit for bodies.  `meta` holds the request's Hearsay-Meta-* headers in
  * their stored form; each is added unless the line has a header of the same name.  The function
- * overwrites `scratch` and `headers`, two initialised buffers without a limit, and the strings in
- * *read point into those two and into `line`.
+ * overwrites `scratch` and `headers`, two initialised buffers without a limit, and the strings that
+ * it sets in *read point into those two and into `line`.  read->args.memory is `scratch` if the
+ * body is there, and otherwise NULL.
  *
- * read->args.headers already includes the lines of publish_options_write().  The caller still has
- * to call publish_options_problem(), and to copy the key and the stamp from the options to
- * `args`. */
+ * read->args.headers already includes the headers for the expiry and the retain flag.  The caller
+ * still has to call publish_options_problem(), to wait for `after`, and to copy the key and the
+ * stamp from the options to `args`. */
 const char *line_object_read(const struct server_facts *facts, struct str meta, struct buf *scratch,
                              struct buf *headers, struct str line, struct line_read *read);
 
