@@ -13,14 +13,15 @@
  * ignored, as under nohup, or that already has a handler, is left alone.  The handlers do not
  * restart system calls, so a blocking call may fail with EINTR. */
 void stop_catch(void);
-/* Returns the number of the last of these signals that has arrived, or 0 if none has.  The
- * number is never cleared.  The signal's default action is in force again by then, so after its
- * report a command can pass the number to raise(), and the shell sees it end by that signal. */
+/* Returns the number of the last signal that the handlers have caught, or 0 if there was none.  The
+ * number is never cleared.  Catching a signal restores its default action, until stop_catch() is
+ * called again.  So after its report a command can pass the number to raise(), and the shell sees
+ * the command end by that signal. */
 int stop_signal(void);
-/* Blocks until `fd` has input, is at its end or has an error, and then returns true.  It reads
- * nothing.  Returns false if a signal that stop_catch() handles arrives first, or has already
- * arrived.  Checking stop_signal() before read() would not be enough: after a signal between the
- * two calls, the read could block for ever. */
+/* Blocks until `fd` has input, is at its end or has an error, and then returns true; it also
+ * returns true if the wait itself fails.  It reads nothing.  Returns false, even if there is input,
+ * once stop_signal() is not 0.  Checking stop_signal() before read() would not be enough: after a
+ * signal between the two calls, the read could block for ever. */
 bool stop_wait_for_input(int fd);
 
 #endif

@@ -3,7 +3,7 @@
  * A large frame would block a link between two brokers for so long that control frames, such as
  * pings, arrive too late.  The sender therefore cuts the frame's payload into slices, and sends
  * each slice as a PART frame.  Control frames may come between the slices, but other data frames
- * may not.
+ * may not; the caller of parts_add() has to check that.
  *
  * So a link has at most one incomplete frame, of at most PARTS_BYTES_MAX.  The receiver's memory
  * grows with the bytes that have arrived, not with the announced length.  There is no timeout: a
@@ -15,7 +15,7 @@
 
 /* The receiver's state for one link. */
 struct parts {
-    struct buf payload; /* the slices received so far */
+    struct buf payload; /* the slices so far; they stay after the frame ends, until parts_trim() */
     uint8_t    kind;    /* kind of the incomplete frame; 0 if there is none */
     uint64_t   total;   /* announced length of the payload */
 };
@@ -35,7 +35,8 @@ void parts_trim(struct parts *p);
  * the decoder's scratch memory (wire.h).
  *
  *     OK      The frame is complete, and is decoded into *whole.  *whole points into `p` and `s`.
- *             It is valid until the next call with `p`, or the next decoding with `s`.
+ *             It is valid until the next call with `p`, or the next decoding with `s`.  Only the
+ *             batch of a PUSH or LIVE frame is a blob of its own, which the caller has to drop.
  *     MORE    The frame is still incomplete, or the sender has abandoned it.  The next slice after
  *             an abandoned frame begins a new one.
  *     PROTO   The slice is out of sequence, or the frame is malformed; s->problem says which.  The
@@ -56,8 +57,9 @@ struct parts_frame {
 bool parts_cut(struct buf *out, const struct parts_frame *f, size_t bytes_max, size_t *at);
 
 /* Appends a PART frame to `out` that abandons `f`, instead of the remaining slices.  The receiver
- * then discards the slices that it has.  `at` must be the value that the last parts_cut() left in
- * *at. */
+ * then discards the slices that it has.  The last slice must not have been sent, and `at` must be
+ * the value that the latest parts_cut() left in *at; otherwise the receiver's parts_add() returns
+ * PROTO. */
 void parts_give_up(struct buf *out, const struct parts_frame *f, size_t at);
 
 #endif

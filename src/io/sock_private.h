@@ -13,8 +13,9 @@
  * later turn if its budget is spent (turns.h).  All functions here run on the loop's thread.  Names
  * such as closed(), ended() and leaving() are the callbacks in struct sock_events.
  *
- * No function here frees the sock.  While a task is in progress, do not call the sock_send_*()
- * functions; sock_pump() is safe, because it defers its work until the task returns. */
+ * No function here frees the sock.  A task is one read or send by a connection thread (threads.h).
+ * While a task is in progress, do not call the sock_send_*() functions of this header; no CHECK
+ * enforces that.  sock_pump() is safe, because it defers its work until the task returns. */
 #ifndef IO_SOCK_PRIVATE_H
 #define IO_SOCK_PRIVATE_H
 
@@ -45,37 +46,38 @@ struct sock {
     struct loop_timer timer; /* for dialling, liveness checks, flushing or lingering */
     struct buf        out;
     struct outbox    *outbox; /* may be NULL */
-    /* A parcel being filled, or NULL; joins the outbox before `out` grows. */
+    /* The parcel that writers are filling (sock_draft()), or NULL.  It moves to the outbox before
+     * `out` or the outbox gets more output. */
     struct parcel  *draft;
     struct list     sourced;       /* list of struct sourced */
     size_t          sourced_bytes; /* bytes waiting in `sourced`, without future pieces */
     struct buf      bulk;          /* frames, one after another */
     struct buf      bulk_sizes;    /* a uint32_t for each frame */
     struct tls     *tls;           /* NULL without TLS */
-    bool            tls_ended;     /* TLS has sent its closing alert */
+    bool            tls_ended;     /* no closing alert is due: it was queued, or TLS failed */
     struct buf      flight;        /* bytes that the socket has not accepted yet */
-    size_t          flight_bulk;   /* bytes of bulk frames in `flight` */
+    size_t          flight_bulk;   /* initial size of `flight` if that holds bulk, or 0 */
     size_t          counted;       /* this sock's part of loop.unsent */
     enum sock_state state;
     enum err        why; /* DOOMED: the argument for closed() */
     /* writing      sending is suspended until the socket is writable
-     * waited       drained() is due when all output has been sent
-     * ended        the end of the input has been read
+     * waited       drained() is due once an open sock has sent all output
+     * ended        the end of the input, or TLS's closing alert, has been read
      * paused       sock_pause() has stopped the reading
-     * has_spoken   a new connection has had its first read
-     * is_hastened  the node `dirty` is in loop.hastened */
+     * has_spoken   the poller has reported input on this new connection before
+     * is_hastened  the node `dirty` was last put into loop.hastened; sending does not clear this */
     bool        writing, waited, ended, paused, has_spoken, is_hastened;
     bool        is_crowded; /* links: bulk waits until the kernel has sent more */
-    int         room;       /* links: limit of unsent bytes in the kernel; otherwise 0 */
+    int         room;       /* links: unsent bytes in the kernel that set is_crowded; else 0 */
     struct mono crowded_at;
     uint32_t    flush_ms; /* FLUSHING, LINGERING: interval between checks of `left` */
-    /* FLUSHING, LINGERING: bytes that the other side has yet to acknowledge. */
+    /* FLUSHING, LINGERING: bytes that were unsent or unacknowledged at the last check. */
     size_t left;
     /* Bytes of the next write that sock_send_ahead() has already sent. */
     size_t ahead;
 
     /* sock_liveness.c */
-    uint8_t     check_count; /* checks since reading stopped; doubted() is called at 0 */
+    uint8_t     check_count; /* counts the checks modulo 7; doubted() is called at 0 */
     bool        is_hung_up;  /* the poller has reported a FIN; unread bytes may precede it */
     bool        is_probed;   /* sock_probe() is waiting for an answer */
     uint16_t    probe_ms;    /* interval between checks; 0: the probe is not sent yet */
@@ -88,49 +90,55 @@ struct sock {
     size_t       task_unshared_bytes; /* the part of them that is not in parcels */
     uint32_t     read_bytes;          /* size of the last read, as an estimate of the next */
     uint32_t     missed;              /* events that the poller reported during `task` */
-    bool         is_send_deferred;    /* the loop wanted to send during `task` */
+    bool         is_send_deferred;    /* sock_pump() is due when `task` returns */
 };
 
-/* Stops all input and output.  At the end of a turn, once no task is in progress, the loop calls
- * closed(why) and frees the sock.  Further calls do nothing. */
+/* Stops all input and output, apart from a task in progress, and wakes the loop.  Pending output is
+ * never sent.  At the end of a turn, once no task is in progress, the loop calls closed(why) and
+ * frees the sock.  Further calls do nothing. */
 void sock_doom(struct sock *s, enum err why);
-/* Schedules sock_pump() for the end of the turn.  Does nothing if the sock is already dirty, or is
- * doomed. */
+/* Schedules sock_pump() for the end of the turn, without waking the loop.  Does nothing if the sock
+ * is already dirty, or is doomed. */
 void sock_mark_dirty(struct sock *s);
-/* Sends pending output until none is left, the socket is full, or a connection thread takes over.
- * Sends nothing unless the sock is open or flushing; output also waits for a task in progress and
- * for the TLS handshake.  When nothing is left, a flushing sock goes on to close.  leaving(),
- * bulk_sent() and drained() may run inside the call, and the sock may be doomed afterwards. */
+/* Sends pending output until none is left, the sock has to wait for the poller, or a connection
+ * thread takes over.  Sends nothing unless the sock is open or flushing, nor while `writing` is set
+ * or a task is in progress.  The output of an open sock also waits for the TLS handshake.  A
+ * flushing sock goes on to close when nothing is left, or without its output if the handshake is
+ * incomplete.  leaving(), bulk_sent(), drained() and the callbacks of sources may run inside the
+ * call, and the sock may be doomed afterwards. */
 void sock_pump(struct sock *s);
 /* If `b` is empty and has more than 16 KiB allocated, moves the allocation to the loop's pool of
  * buffers for the next writer, or frees it.  `b` remains usable, and must have no limit. */
 void sock_recycle_buf(struct loop *l, struct buf *b);
-/* Handles the end of the input.  Dooms a lingering sock with OK; for any other sock, starts the
- * liveness checks and calls ended(). */
+/* Handles the end of the input, and sets `ended`.  Dooms a lingering sock with OK.  For an open
+ * sock, starts the liveness checks and calls ended(). */
 void sock_on_end(struct sock *s);
 /* Sends as much of `flight` as the socket accepts, and returns true.  If bytes remain, the caller
  * has to wait for the socket with sock_begin_flight().  If the connection is broken, dooms the sock
  * and returns false. */
 bool sock_send_flight(struct sock *s);
-/* Suspends sending until the poller reports that the socket is writable again.  `flight` may be
- * empty. */
+/* Sets `writing`, which suspends sending until the poller reports that the socket is writable, and
+ * makes drained() due.  `flight` may be empty.  Dooms the sock if the socket cannot be watched. */
 void sock_begin_flight(struct sock *s);
 
 /* Finalises `out` just before it is sent or queued: calls leaving(), which may rewrite the bytes,
  * and removes the bytes that sock_send_ahead() has already sent. */
 void sock_settle_out(struct sock *s);
 /* Sends `bytes` ahead of all queues, sets *taken to the number consumed, which may be 0, and
- * returns true.  `flight` must be empty.  The caller keeps the rest of `bytes`, and calls
- * sock_begin_flight() if it has to wait.  With TLS, this is sock_send_encrypted().  If the
- * connection is broken, dooms the sock and returns false. */
+ * returns true.  `flight` must be empty.  With TLS, up to 64 KiB are consumed even if the socket is
+ * full, and their unsent ciphertext stays in `flight`.  The caller keeps the rest of `bytes`, and
+ * calls sock_begin_flight() if it has to wait.  If the connection is broken, dooms the sock and
+ * returns false. */
 bool sock_send_bytes(struct sock *s, struct str bytes, size_t *taken);
 /* Like sock_send_bytes(), but removes the consumed bytes from `b`, and calls sock_begin_flight()
  * itself if the socket is full.  Without TLS, the unsent rest moves to `flight`; with TLS, the part
  * that is not encrypted yet stays in `b`. */
 void sock_send_buf(struct sock *s, struct buf *b);
 
-/* Resumes sending after the poller has reported that the socket is writable.  Sends the rest of
- * `flight` and, if the socket takes all of it, calls sock_pump(). */
+/* Resumes sending after the poller has reported that the socket is writable.  If `is_crowded` is
+ * set, clears it, adapts `room` to the speed of the link, and calls bulk_sent() and sock_pump().
+ * Otherwise sends the rest of `flight`.  If the socket takes all of that, clears `writing`, calls
+ * bulk_sent() if those bytes were bulk, and calls sock_pump(). */
 void sock_on_writable(struct sock *s);
 
 /* ---- sock_read.c ---- */
@@ -138,21 +146,24 @@ void sock_on_writable(struct sock *s);
  * IO if the kernel refuses. */
 void sock_watch(struct sock *s, uint32_t events);
 /* Starts watching for input if the sock is open or lingering, unless it is paused, still holds a
- * read in `unread`, or has reached the end of its input.  It reads nothing itself. */
+ * read in `unread`, or has reached the end of its input.  It reads nothing itself.  Dooms the sock
+ * if the socket cannot be watched. */
 void sock_read_start(struct sock *s);
 /* Updates the poller after the epoll `events` were handled: stops watching for events that are no
  * longer wanted, or has the socket reported again if input may be left.  `is_full` says that the
- * read filled its buffer.  At its second read, a new connection moves to the loop's main poller. */
+ * read filled its buffer.  The second time that `events` has EPOLLIN, an accepted connection moves
+ * from loop.newcomers to the loop's main poller. */
 void sock_after_read(struct sock *s, uint32_t events, bool is_full);
 
 /* ---- sock_liveness.c ---- */
-/* Schedules sock_check_liveness() in one second, for an open sock that is not being read.  Does
- * nothing if the sock's timer is already running. */
+/* Schedules sock_check_liveness() in one second; it is meant for an open sock.  Does nothing if the
+ * sock's timer is already running, so the check may come sooner. */
 void sock_schedule_liveness_check(struct sock *s);
-/* Checks whether the other side still exists, and dooms the sock with IO if the socket reports an
- * error or a hang-up.  Otherwise it continues a sock_probe() if there is one.  Or else, while the
- * sock is paused or its input has ended, it schedules the next check, and calls doubted() at the
- * first check and every seventh after that.  The timer of an open sock calls this function. */
+/* Checks whether the other side still exists; the timer of an open sock calls this function.  Dooms
+ * the sock with IO if the connection has failed or was reset; a FIN alone is no failure.  Otherwise
+ * continues a sock_probe() if there is one.  Without a probe, the checks go on only while the sock
+ * is paused or its input has ended.  The first of those checks, and every seventh after it, calls
+ * doubted(); a probe counts as the first. */
 void sock_check_liveness(struct sock *s);
 
 /* ---- sock_shared.c ---- */
@@ -175,8 +186,8 @@ void sock_on_outbox_sent(struct sock *s, enum err e);
 /* The three sock_offload_*() functions offer a job to a connection thread; no task may be in
  * progress.  They return true if the job has become s->task, whose result the loop handles when the
  * task returns.  They return false if the caller has to do the job: for example, if threads are not
- * in use or are overloaded, if the sock is not open, is waiting to write or is a link between
- * brokers, or for the first few reads and sends of up to 2 KiB in a turn. */
+ * in use or are overloaded, or if the sock is not open, is waiting to write or is a link between
+ * brokers.  The loop usually also keeps the first few reads and sends of up to 2 KiB in a turn. */
 
 /* Offers one read.  `events` are the epoll events that the poller reported. */
 bool sock_offload_read(struct sock *s, uint32_t events);
@@ -187,13 +198,15 @@ bool sock_offload_handshake(struct sock *s, struct str first);
  * moves the outbox to the task. */
 bool sock_offload_send(struct sock *s);
 /* Blocks until the task in progress, if any, is done with the TLS state.  Call it before using that
- * state outside of a read or a send. */
+ * state outside of a read or a send.  A CHECK fails if the task has no TLS. */
 void sock_wait_for_tls(const struct sock *s);
 
 /* ---- sock_source.c ---- */
-/* Sends the bytes before the first source, or else about 256 KiB at most of that source's next
- * pieces.  Drops the source when it has ended.  The sock must have a source, and `flight` must be
- * empty. */
+/* Sends the bytes that wait before the first source, if there are any.  Otherwise sends that
+ * source's next pieces until about 256 KiB are sent, the socket is full, or the source has no piece
+ * ready.  It then waits for the poller with sock_begin_flight() even if the socket has room, so
+ * that other socks get their turn.  A source that has ended is dropped instead.  The sock must have
+ * a source and no outbox, and `flight` must be empty. */
 void sock_send_source(struct sock *s);
 /* Discards all sources, and the bytes that were queued before each, and calls each source's drop().
  * The loop calls it just before closed(). */
@@ -202,23 +215,26 @@ void sock_drop_sources(struct sock *s);
 size_t sock_sources_left(const struct sock *s);
 
 /* ---- sock_tls.c ---- */
-/* Decrypts received bytes, sends TLS's own replies, and passes the plaintext to bytes() if there is
- * any and the sock is open.  `bytes` may be empty, to start the handshake of a dialled sock.  Calls
- * sock_on_end() after the other side's closing alert, and sock_refuse_tls() after an error. */
+/* Decrypts received bytes and sends TLS's own replies.  If the sock is still open, passes any
+ * plaintext to bytes(), and calls sock_on_end() after the other side's closing alert.  Calls
+ * sock_refuse_tls() after an error.  `bytes` may be empty, to start the handshake of a dialled
+ * sock.  When the handshake completes, the sock becomes dirty, so that waiting output is sent. */
 void sock_receive_tls(struct sock *s, struct str bytes);
 /* Sends the records that TLS itself has put into `flight`, such as those of the handshake.  If the
- * socket is full, they are sent when it becomes writable. */
+ * socket is full or `writing` is set, they are sent when the socket becomes writable.  Dooms the
+ * sock if the connection is broken. */
 void sock_send_tls_output(struct sock *s);
-/* Call it after tls_receive() has returned PROTO.  Logs the problem, at a limited rate, and closes
- * the sock with sock_finish(), so that TLS's alert is still sent. */
+/* Logs why TLS has failed, at a limited rate except at the debug level.  Sets `tls_ended`, and
+ * closes the sock with sock_finish(), so that TLS's alert is still sent.  Call it after
+ * tls_receive() has returned PROTO. */
 void sock_refuse_tls(struct sock *s);
 /* Encrypts up to 64 KiB of `bytes`, sets *taken to that amount, sends the ciphertext and returns
  * true.  The handshake must be complete.  The part that the socket does not accept stays in
  * `flight`, and the caller then calls sock_begin_flight().  If the connection is broken, dooms the
  * sock and returns false. */
 bool sock_send_encrypted(struct sock *s, struct str bytes, size_t *taken);
-/* Sends TLS's close_notify alert and sets `tls_ended`; the socket stays open.  Call it once, after
- * all other output of a flushing sock. */
+/* Sets `tls_ended` and, if the handshake is complete, sends TLS's close_notify alert.  It does not
+ * close the socket.  Call it once, after all other output of a flushing sock. */
 void sock_end_tls(struct sock *s);
 
 #endif

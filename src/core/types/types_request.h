@@ -9,16 +9,18 @@
 #include <stdint.h>
 
 /* Where a new session starts to read the log:
- *   LATEST    at the next new message
+ *   LATEST    after the messages that this broker has or that its peers have announced
  *   EARLIEST  at the oldest stored message
  *   CURSOR    after the messages that a vector covers
  *   SINCE     at a wall-clock time
- *   LSN       at a position in this broker's own log, obtained from the same process */
+ *   LSN       at a position in this broker's own log, which must be above 0.  The engine
+ *             `jetstream` ignores the position, and starts at the next new message. */
 enum subscribe_from { FROM_LATEST, FROM_EARLIEST, FROM_CURSOR, FROM_SINCE, FROM_LSN };
 
 /* A change to the filters of a session: `add` and `drop` are borrowed arrays of `add_count` and
- * `drop_count` filters.  All filters must be valid, none may be listed twice, and the session must
- * keep at least one. */
+ * `drop_count` filters.  The caller ensures that all filters are valid, that none is listed twice,
+ * and that the session keeps at least one.  Adding a filter that the session has, or dropping one
+ * that it lacks, has no effect. */
 struct filter_change {
     const struct str *add, *drop;
     uint32_t          add_count, drop_count;
@@ -28,27 +30,33 @@ struct filter_change {
 struct copies_ask {
     struct mark mark;
     int         wanted;  /* a number above 0, COPIES_MAJORITY or COPIES_ALL */
-    bool        is_long; /* the message is large, so some members may have only its digest */
+    bool        is_long; /* the message is large: only peers that accept large messages count */
 };
 
 /* The conditions for which the server can wait with the fact FACT_AWAIT (broker.h).  `vector`,
  * `copies` and `mark` are fields of that fact. */
 enum await_kind {
-    AWAIT_COVERED, /* this broker's disk has all that `vector` covers, except for retired streams */
-    AWAIT_AFTER,   /* the same, but after one timeout nobody waits for the same messages again */
-    AWAIT_COPIES,  /* `copies` members, counting this broker, have `mark` on disk */
+    /* This broker's disk has all messages that `vector` covers, except for those of retired streams
+     * and those that the broker has found to be lost, because no member has them. */
+    AWAIT_COVERED,
+    /* The same condition, but the broker remembers for which messages a wait has timed out.  While
+     * it remembers them (core/missed.h), later waits skip them and end as "not reached". */
+    AWAIT_AFTER,
+    AWAIT_COPIES, /* `copies` members, counting this broker, have `mark` on disk */
 };
 /* Numbers of copies that depend on the roster: a majority of its members, or all of them, whether
  * reachable or not. */
 enum { COPIES_MAJORITY = -1, COPIES_ALL = -2 };
 
-/* Whether clients may be sent to this broker, and if not, why.  See ready.h. */
+/* Whether clients may be sent to this broker, and if not, why.  "Caught up" is the state that
+ * ready.h decides after the start; it includes a broker that is alone or has stopped waiting.
+ * The engine `jetstream` reports only READY, STOPPING and ENGINE. */
 enum readiness_kind {
     READINESS_READY,
-    READINESS_SEEKING,     /* it knows of other members, but has no link with any yet */
-    READINESS_CATCHING_UP, /* it lacks messages that peers have, or waits for their HEADS */
-    /* Its disk is full, and either another member accepts publishes or this broker has not caught
-     * up. */
+    READINESS_SEEKING,     /* it has not caught up, and has no link with a peer */
+    READINESS_CATCHING_UP, /* it has not caught up, and has a link with a peer */
+    /* Its disk is full or short of room, and either another reachable member accepts publishes or
+     * this broker has not caught up. */
     READINESS_FULL,
     READINESS_DISK,     /* its disk is failing */
     READINESS_STOPPING, /* it is shutting down */
@@ -57,17 +65,25 @@ enum readiness_kind {
 };
 struct readiness {
     enum readiness_kind kind;
-    uint64_t            missing; /* messages that peers have announced and that are not here yet */
-    bool                has_caught_up; /* it has caught up with its peers since it started */
+    /* Number of announced messages that the broker still needs in order to catch up.  It is 0 once
+     * the broker has caught up, even if it lags later, and while the broker is stopping. */
+    uint64_t missing;
+    /* The broker has caught up, whatever `kind` says.  ready.h has the one case in which this
+     * becomes false again.  With `jetstream`: the engine has been usable at least once. */
+    bool has_caught_up;
 };
 
 /* Counters of live messages, which are delivered but not stored. */
 struct live_counts {
     /* Messages published at this broker, received from peers, and delivered to sessions. */
     uint64_t published, came, delivered;
-    uint64_t lost;          /* dropped for a session whose client read nothing for too long */
-    uint64_t missed;        /* not sent to a linked peer because it was too slow */
-    size_t   waiting_bytes; /* memory of the messages that sessions have yet to take */
+    /* Messages that were dropped before a session took them, because too many were waiting.  A
+     * message counts once for each such session. */
+    uint64_t lost;
+    /* Messages that were not sent to a linked peer, because its queue was full or because it does
+     * not accept large messages.  A message counts once for each such peer. */
+    uint64_t missed;
+    size_t   waiting_bytes; /* memory of the batches with messages that sessions have yet to take */
 };
 
 #endif

@@ -5,9 +5,11 @@
  * messages.  But the browser still sends the page's name as Host, so the broker can refuse names
  * that it does not know.
  *
- * If the option is not set, the broker serves every name and only logs the unknown ones.  In the
- * functions below, `list` is the value of the option, `own` is the broker's own host name, and
- * `host` is the Host header as it arrived, with or without a port. */
+ * If the option is not set, the broker logs an unknown name instead of refusing it.  Even then, a
+ * page at such a name does not pass hosts_is_same_origin().  Requests for /peer may use any name.
+ *
+ * In the functions below, `list` is the value of the option, `own` is the broker's own host name,
+ * and `host` is the Host header as it arrived, with or without a port. */
 #ifndef FRONT_HTTP_HOSTS_H
 #define FRONT_HTTP_HOSTS_H
 
@@ -21,7 +23,7 @@ enum {
 /* The unknown names that were logged already.  Start with all zeros; there is nothing to free. */
 struct hosts_logged {
     uint64_t hash[HOSTS_LOGGED_MAX];
-    uint32_t count;
+    uint32_t count; /* entries in `hash`; HOSTS_LOGGED_MAX + 1 once logging has ended */
 };
 
 /* Validates a value for the option: a comma-separated list in which each item is a name, or
@@ -43,7 +45,8 @@ bool hosts_is_same_origin(struct str own, struct str list, struct str host, stru
 
 /* Logs that a client used the unknown name `host`, with the advice to set the option, and remembers
  * the name in *logged.  Each name is logged once, whatever its port or case.  After
- * HOSTS_LOGGED_MAX names, one last line says that no more are logged. */
+ * HOSTS_LOGGED_MAX names, the next new name causes one last line, which says that no more are
+ * logged. */
 void hosts_log_unknown(struct hosts_logged *logged, struct str host);
 
 #endif

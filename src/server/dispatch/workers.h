@@ -10,11 +10,11 @@
 #include "server/server_private.h"
 
 struct worker_queries {
-    /* `questions`: our open questions. `replies`: questions of other brokers that we must
-     * answer. */
+    /* `questions` holds this broker's open questions. `replies` holds the questions of other
+     * brokers that this broker has yet to answer. */
     struct list       questions, replies;
-    uint64_t          numbers; /* number of our newest question */
-    struct loop_timer timer;   /* fires when a question times out */
+    uint64_t          numbers; /* the number given to the newest of this broker's questions */
+    struct loop_timer timer;   /* for the earliest timeout; an answer does not stop it */
 };
 /* Returns the server's state of this module, which is part of the dispatch state. It exists only
  * with the embedded engine, from dispatch_open() until dispatch_close(). All functions here need
@@ -24,13 +24,15 @@ struct worker_queries *dispatch_worker_queries(const struct server *s);
 /* Initialises the state, without any questions. dispatch_open() calls it. */
 void workers_open(struct server *s);
 /* Sets the name under which the connection appears in lists of workers: "USER@ADDRESS", or only the
- * address if the client has not logged in. Call it after the connection has begun to wait for a
- * group's messages; server_group_wait() does so. */
+ * address if the client is anonymous. The name is kept only while the connection waits for a
+ * group's messages or holds a lease, so call this after the wait has begun, as server_group_wait()
+ * does. For an MQTT worker, server_group_work() then replaces the name with the client id. */
 void workers_set_name(struct conn *c);
-/* Answers the questions of other brokers, and sends our new questions. Once all brokers have
- * answered a question or the time is up, it calls the `found` callback of server_find_workers(),
- * unless the connection has closed. The list is valid only during that callback. dispatch_turn()
- * calls this function. */
+/* Answers the questions of other brokers, and sends this broker's new questions. Once all brokers
+ * that were asked have answered a question, or the time is up, it calls the `found` callback of
+ * server_find_workers(), unless the connection is closing or gone. The list of workers is valid
+ * only during that callback. dispatch_turn() calls this function in the turns in which it has
+ * work. */
 void workers_turn(struct server *s);
 /* Frees all open questions and replies, without calling the fronts. It does not stop the timer;
  * dispatch_close() calls it after the loop is gone. */
