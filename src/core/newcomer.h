@@ -3,32 +3,36 @@
  * The users of a cluster are records.  A broker whose disk was replaced has none, and cannot tell
  * whether the cluster has none or whether they have yet to arrive.  If it served clients meanwhile,
  * a stranger could add an administrator whom all brokers would then accept.  So such a broker, a
- * newcomer, is not ready, and the server admits only its local administrator.
+ * newcomer, is not ready, and the server admits only its local administrator.  The server decides
+ * who is a newcomer (server/access/gate.h): a broker without a cluster key never is, and one that
+ * restarts during its wait goes on waiting.
  *
  * The wait ends in one of three ways:
  *  1. The newcomer has compared all records (compare.h) with a peer that is not waiting itself.
- *  2. The whole cluster is new.  The newcomer has compared all records with every member, and
- *     neither it nor any of them is still looking for another broker.  A newcomer is looking while
- *     a name in its options has no address, while a member is unreachable, and during its first
- *     NEWCOMER_LISTEN_MS, in which brokers that its options do not name have time to dial it.
+ *  2. The whole cluster is new.  The newcomer is linked with every member and has compared all
+ *     records with each, and neither it nor any of them is still looking for another broker.  A
+ *     newcomer is looking while a name in its options has no address, while a member is
+ *     unreachable, and during its first NEWCOMER_LISTEN_MS, in which brokers that its options do
+ *     not name have time to dial it.
  *  3. The operator sets `accept_empty`.
  *
- * Each RECORDS frame says whether its sender is waiting and looking, and a newcomer repeats its
- * comparisons to learn of changes.  For example, A and B are empty and name each other, and A also
- * names C, which is down.  B has compared with all that it names, but A is still looking, so both
- * wait for C.
+ * A RECORDS frame, the answer in a comparison, says whether its sender is waiting and looking, and
+ * a newcomer repeats its comparisons to learn of changes.  For example, A and B are empty and name
+ * each other, and A also names C, which is down.  B has compared with all that it names, but A is
+ * still looking, so both wait for C.
  *
- * A peer of an older release, without the capability CAN_NEWCOMER, never says that it waits.  A
- * peer that keeps no records at all has no users either, and counts as compared for the second way
- * only. */
+ * A peer of an older release, without the capability CAN_NEWCOMER, never says that it waits, so one
+ * comparison with it ends the wait.  A linked peer without CAN_RECORDS keeps no records and thus no
+ * users; it counts as compared for the second way only. */
 #ifndef CORE_NEWCOMER_H
 #define CORE_NEWCOMER_H
 
 #include "core/members/roster.h"
 
 enum {
-    NEWCOMER_LISTEN_MS = ROSTER_DIAL_MAX_MS + 500, /* running brokers dial at least this often */
-    NEWCOMER_REPEAT_MS = 500,                      /* between two rounds of comparisons */
+    /* Longer than the longest pause before a running broker dials one of its members again. */
+    NEWCOMER_LISTEN_MS = ROSTER_DIAL_MAX_MS + 500,
+    NEWCOMER_REPEAT_MS = 500, /* longest pause between two rounds of comparisons */
 };
 
 struct broker;
@@ -36,7 +40,7 @@ struct broker;
 struct newcomer {
     bool is_waiting;
     bool has_all_addresses; /* each broker that the options name has an address */
-    /* The end of the first NEWCOMER_LISTEN_MS; MONO_NEVER once that time has passed. */
+    /* The end of the first NEWCOMER_LISTEN_MS; MONO_NEVER once newcomer_tick() has seen it pass. */
     struct mono listens_until;
 };
 
@@ -44,9 +48,11 @@ struct newcomer {
  * `names` is the number of other brokers that its options name.  Unless `names` is 0, the caller
  * must set n->has_all_addresses once every name has resolved. */
 void newcomer_init(struct newcomer *n, bool is_waiting, uint32_t names, struct mono now);
-/* Ends the wait of b->newcomer if one of the three ways applies; the third also logs a warning.
- * Otherwise it updates the flags that RECORDS frames carry, and schedules more comparisons.  Call
- * it in each turn.  It does nothing if the broker is not waiting. */
+/* Ends the wait of b->newcomer if one of the three ways applies, with a warning in the log if only
+ * the third does.  When the wait ends, it tells the roster whether the broker can accept publishes
+ * now.  While the wait goes on, it schedules more comparisons.  In both cases it updates the flags
+ * that RECORDS frames carry.  Call it in each turn.  It does nothing if the broker is not
+ * waiting. */
 void newcomer_tick(struct broker *b);
 /* Returns when newcomer_tick() must run even without input: at the end of the first
  * NEWCOMER_LISTEN_MS.  Returns MONO_NEVER if a tick has already seen that time pass, or if the

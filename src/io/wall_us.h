@@ -1,6 +1,7 @@
 /* wall_us.h - the wall clock in microseconds.
  *
- * It orders events on different brokers where the milliseconds of `struct wall` are too coarse. */
+ * The engine `jetstream` derives the times and stamps of messages from it, because the milliseconds
+ * of `struct wall` are too coarse to order them. */
 #ifndef IO_WALL_US_H
 #define IO_WALL_US_H
 

@@ -6,11 +6,16 @@
  *   --user NAME         the password is in HEARSAY_PASSWORD, or is typed at the terminal
  *   --credentials FILE  FILE has one line: name:password, or a secret from `hearsay user add`
  *
- * HEARSAY_PASSWORD without a user name is taken as such a secret, too.
+ * HEARSAY_PASSWORD without a user name or a file is taken as such a secret, too.
  *
- * Both options can also be given as environment variables, and flags take precedence.  Container
- * images and service files often set HEARSAY_USER to the Unix account that runs the program.  That
- * variable is therefore ignored unless there is also a password or a credentials file. */
+ * Both options can also be given as environment variables, which their flags override.  A file
+ * takes precedence over HEARSAY_PASSWORD, except that the flag --user with HEARSAY_PASSWORD
+ * overrides HEARSAY_CREDENTIALS.  If HEARSAY_CREDENTIALS names no file, it is ignored with a
+ * warning.
+ *
+ * Container images and service files often set HEARSAY_USER to the Unix account that runs the
+ * program.  So if that variable is the only hint of a login, it is ignored unless somebody types a
+ * password at the prompt.  With the flag --credentials, the name in the variable is not used. */
 #ifndef CLI_ARGS_CREDENTIALS_H
 #define CLI_ARGS_CREDENTIALS_H
 
@@ -43,25 +48,28 @@ struct credentials {
  * CREDENTIALS_BYTES bytes or more. */
 const char *credentials_prompt(const char *user);
 /* Overwrites `c` with the login in the file at `path`, without regard to any option or variable.
- * Prints an error and returns false if the file is unreadable, does not have exactly one
- * non-empty line, or has CREDENTIALS_BYTES bytes or more.  It also does so if the file's mode
- * gives any access to "others"; access for the group is allowed.  `option` and `command` are the
- * names to show in the error, such as "--from-credentials" and "import". */
+ * Prints an error and returns false if the file is unreadable, is in UTF-16, has a zero byte, does
+ * not have exactly one line that is not blank, or has CREDENTIALS_BYTES bytes or more.  It also
+ * does so if the file's mode gives any access to "others"; access for the group is allowed.  `c`
+ * then holds no login.  `option` and `command` are the names to show in the error, such as
+ * "--from-credentials" and "import". */
 bool credentials_read_file(struct credentials *c, const char *path, const char *option,
                            const char *command);
 /* Overwrites `c` with the login from the options and the environment, and prompts for a password
  * if a user name lacks one.  `o` must have the options of CREDENTIALS_ROWS, and must outlive
  * `c`.  `command` is the name to show in errors.  Having no login at all is a success.
  *
- * Prints the reason and returns false if the credentials file is unusable or belongs to another
- * user than the one named, if the user name contains a colon, or if the flag --user gets no
- * password.  The command should then exit with EXIT_USAGE. */
+ * Prints the reason and returns false if the chosen file is unusable (see credentials_read_file())
+ * or names another user than the options do, if the flag --user gets no password, or if the user
+ * name contains a colon.  The command should then not use `c`, and exit with EXIT_USAGE.  If
+ * HEARSAY_USER is the only hint of a login, the call never fails: a name with a colon is
+ * ignored. */
 bool credentials_read(struct credentials *c, const struct options *o, const char *command);
 /* Works like credentials_read(), but avoids a needless prompt.  If the only hint of a login is a
  * name in HEARSAY_USER and there is a terminal, it first sends GET /users to `broker`, a handle
- * without a login.  It prompts only if the broker refuses that request with a status other than
- * 404.  It does not set the login on `broker`.  With a NULL `broker`, it is the same as
- * credentials_read(). */
+ * without a login.  It then prompts only if the broker refuses that request with a status other
+ * than 404.  Otherwise, even if the broker is unreachable, it succeeds without a login.  It does
+ * not set the login on `broker`.  With a NULL `broker`, it is the same as credentials_read(). */
 bool credentials_read_for(struct credentials *c, const struct options *o, const char *command,
                           struct hearsay *broker);
 

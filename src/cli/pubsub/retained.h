@@ -1,8 +1,8 @@
 /* retained.h - fetches the retained messages that match a filter, with GET /retained/{filter}.
  *
- * Like mosquitto_sub, `hearsay sub` prints the retained messages before any new ones.  The commands
- * speak HTTP, where retained messages need a request of their own.  That request also returns a
- * cursor, so that the subscription can continue without missing a message. */
+ * Like mosquitto_sub, `hearsay sub` can print the retained messages before any new ones.  The
+ * commands speak HTTP, where retained messages need a request of their own.  That request also
+ * returns a cursor, so that the subscription can continue without missing a message. */
 #ifndef CLI_PUBSUB_RETAINED_H
 #define CLI_PUBSUB_RETAINED_H
 
@@ -22,12 +22,14 @@ typedef bool retained_handler(void *data, const struct hearsay_message *m);
  *
  * On HEARSAY_OK, `cursor` holds the zero-terminated cursor from which to read the messages that
  * were published since the first page.  The result is also HEARSAY_OK if the handler stops the
- * reading, or if a malformed page cuts it short.  An older broker that lacks the route gives
- * HEARSAY_OK and the cursor "".
+ * reading, or if the broker answers 404.  An older broker that lacks the route does that, and
+ * leaves the cursor "".  Malformed answers are not reported either: a malformed message skips the
+ * rest of its page, and a malformed page ends the reading.  If that is the first page, `cursor` is
+ * not usable.
  *
- * Returns HEARSAY_INVALID, without a request, if the filter has more than 521 bytes.  Any other
- * failure is the status of hearsay_get(), and hearsay_text() has the reason.  The handler may
- * have received some messages by then. */
+ * Returns HEARSAY_INVALID, without a request and without changing `cursor`, if the filter has more
+ * than 521 bytes.  Any other failure is the status of hearsay_get(), and hearsay_text() has the
+ * reason.  The handler may have received some messages by then. */
 enum hearsay_status retained_read(struct hearsay *h, const char *filter, retained_handler *handler,
                                   void *data, struct buf *cursor);
 

@@ -5,7 +5,8 @@
  * a key and a body, and only the module that wrote the body understands it.
  *
  * A writer collects its changes in a list, and the store applies the list in order, in one
- * transaction.  This header defines the encoding of that list in memory. */
+ * transaction.  The engine `jetstream` has no store, and discards the list.  This header defines
+ * the encoding of that list in memory. */
 #ifndef CORE_TYPES_TYPES_LOCAL_STATE_H
 #define CORE_TYPES_TYPES_LOCAL_STATE_H
 
@@ -15,7 +16,8 @@
 enum local_state_kind {
     LOCAL_STATE_PUT,  /* store the body under the key, replacing an earlier one */
     LOCAL_STATE_DROP, /* delete the entry with this key */
-    /* Delete all entries whose keys begin with this key, which must end with a zero byte. */
+    /* Delete all entries whose keys begin with this key.  The key must end with a zero byte;
+     * nothing checks that, and another key deletes the wrong entries. */
     LOCAL_STATE_DROP_ALL,
     LOCAL_STATE_KIND_COUNT
 };
@@ -36,7 +38,8 @@ struct local_state_list {
 };
 
 /* Appends the encoding of the change *n, with copies of its key and body, to `list`.  The buffer
- * must be initialised and have no limit.  Nothing is stored until the caller commits the list. */
+ * must be initialised and have no limit.  Nothing is stored until the caller copies the buffer into
+ * a struct local_state_list and commits that. */
 static inline void
 local_state_add(struct buf *list, const struct local_state *n)
 {

@@ -6,17 +6,20 @@
 
 /* Core gets the first values in struct broker_config, and later ones with FACT_OPTIONS. */
 struct broker_options {
-    /* Limit of the memory for the journal's tail, which holds the newest batches of the log. */
+    /* Limit of the memory for the journal's tail, which holds the newest batches of the log.  The
+     * very newest batch stays even if it exceeds the limit. */
     size_t tail_bytes;
-    /* Longest wait for a missing earlier message that no peer has; 0 means 10 s. */
+    /* How long a batch waits for a missing earlier message that no peer supplies; 0 means 10 s.  It
+     * also limits how long a subscriber waits for the repair of a damaged message. */
     uint64_t causal_wait_ms;
     /* An array of `rule_count` rules that say which topics are stored and when their messages
-     * expire (rules.h).  There may be at most TOPIC_RULES_MAX, and their filters must be valid.
-     * Core copies them. */
+     * expire (rules.h).  Their filters must be valid, and more than TOPIC_RULES_MAX rules fail a
+     * CHECK.  Core copies them. */
     const struct topic_rule *rule;
     uint32_t                 rule_count;
-    /* If set, a broker that started empty does not wait for the messages and records of its peers:
-     * see ready.h and newcomer.h. */
+    /* If set, a broker that started empty, or replaced a corrupt store, does not wait for the
+     * messages and records of its peers: see ready.h and newcomer.h.  Clearing it later does not
+     * resume the wait. */
     bool accept_empty;
 };
 

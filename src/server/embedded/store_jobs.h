@@ -1,15 +1,17 @@
 /* store_jobs.h - the jobs that the loop hands to the store's thread and to the reader's thread.
  *
- * The loop must never wait for the disk, so two threads do all work on broker.db. The store's
- * thread runs a `struct store_job`: all writes, and a few small queries. The reader's thread runs a
- * `struct read_job`, so that long reads do not delay commits. For each kind of job, run_*() does
- * the work on the job's thread, and on_*_done() handles the result on the loop's thread.
+ * The loop must not wait for the disk, so while the broker serves, it hands its work on broker.db
+ * to two threads. The store's thread runs a `struct store_job`: all commits, housekeeping, and a
+ * few small queries. The reader's thread runs a `struct read_job`, so that long reads do not delay
+ * commits. Below, run_*() and commit_group_*() do the work on the job's thread, and on_*() handles
+ * the result on the loop's thread. The engine `jetstream` starts only the reader's thread, for
+ * background work.
  *
  *     server_store.c     starts the two threads, and passes each job to its functions
  *     commits.c          writes commits, many in one transaction
  *     retention.c        removes messages that are too old or exceed the size limit
  *     retained_msgs.c    reads retained messages for clients
- *     queries.c          reads history for core; lists topics and newest messages for clients
+ *     queries.c          reads pages for core; lists topics and newest messages for clients
  *
  * `struct retained` is the result of a retention step. It has nothing to do with retained
  * messages. */
@@ -28,7 +30,7 @@ enum job_kind { JOB_COMMIT, JOB_TICK, JOB_TOPICS, JOB_RETAIN, JOB_LATEST };
 struct commit_job {
     struct commit        commit;
     struct commit_result result;
-    struct user_update  *users; /* the users that the commit has changed, or NULL */
+    struct user_update  *users; /* changed users, read after a successful commit, or NULL */
     /* indexes of the batch's messages that the server itself must handle; from
      * records_find_watched() */
     struct buf        records;
@@ -42,23 +44,24 @@ struct commit_job {
 
 /* Does the store's housekeeping and checks the disk, once a second. */
 struct tick_job {
-    bool idle; /* there was no commit since the previous tick */
-    /* the store has no housekeeping left; the loop passes its belief, and the job updates it */
+    bool idle; /* no commit was queued since the previous tick */
+    /* True if `idle` is set and the store has no housekeeping left. The loop passes its belief, and
+     * the job skips the housekeeping if the store agrees. Otherwise the job updates this member. */
     bool                is_tidy;
-    struct topic_rules *rules; /* the job holds one reference */
-    struct store_disk   disk;
+    struct topic_rules *rules; /* one reference; the job passes them to server_keep_newest() */
+    struct store_disk   disk;  /* result: the state of the disk */
 };
 
 /* Requests a retention step. */
 struct retain_job {
-    /* true: run the step now; false: include it in the next group of commits */
+    /* true: run the step now; false: leave it pending, for a group of commits to include */
     bool             alone;
     struct retained *retained; /* if `alone`: what the step removed, or NULL */
 };
 
-/* Lists topics for a client. In all jobs, `conn` is the pool handle of the client's connection, and
- * `ref` is the front's own reference for the request. If the connection has closed by the time that
- * a job is done, its result is dropped. */
+/* Lists topics for a client. In each job for a client, `conn` is the pool handle of the client's
+ * connection, and `ref` is the front's own number for the request. If the connection is closing or
+ * gone when the job is done, the front is not called, and the result is dropped. */
 struct topics_job {
     uint64_t   conn, ref;
     struct buf names; /* the names, concatenated */
@@ -69,7 +72,7 @@ struct topics_job {
 struct latest_job {
     uint64_t     conn, ref;
     struct buf   topic;
-    enum err     err;  /* BUSY: the lookup was not run, and must be queued again */
+    enum err     err;  /* BUSY: no answer yet; on_latest_done() queues the job again */
     struct page *page; /* if `err` is OK: a page with one entry */
 };
 
@@ -85,8 +88,10 @@ struct store_job {
     };
 };
 
-/* Reads a page of the retained messages that match `filter`, starting at the topic `from`. The job
- * sets `next` to the topic at which the next page begins. */
+/* Reads a page of the retained messages that match `filter`, starting at the topic `from`. The page
+ * ends with the message that reaches `bytes_max`, or earlier, and may be empty although more
+ * follows. The job sets `next` to the topic at which the next page begins, or empties it after the
+ * last page. */
 struct retained_msg_job {
     uint64_t   conn, ref;
     struct buf filter, from, next;
@@ -97,7 +102,7 @@ struct retained_msg_job {
 };
 
 enum read_kind {
-    READS_LOG, /* a page of history for core */
+    READS_LOG, /* a read for core: messages of the log, or records */
     READS_RETAINED_MSGS,
     READS_FREE_CACHE, /* reads nothing: frees the reader's cache */
     READS_TRIM_HEAP,  /* reads nothing: returns the process's free memory to the system */
@@ -122,10 +127,12 @@ struct read_job {
  * store_job_submit(). */
 struct store_job *store_job_new(enum job_kind kind);
 /* Queues the job for the store's thread, which must be running, and takes the job over. Call it on
- * the loop's thread. The job is freed after its on_*_done() has run, which is never inside this
- * call. Callers must limit their jobs, because more than 65536 queued jobs fail a CHECK. */
+ * the loop's thread. The loop later handles the result, never inside this call, and then frees the
+ * job. Callers must limit their jobs, because more than 65536 queued jobs fail a CHECK. */
 void store_job_submit(struct server *s, struct store_job *j);
-/* Returns the wall-clock time as the store counts it. Call it on the store's thread. */
+/* Returns the wall-clock time from store_time(). The call also lets the store notice that the clock
+ * was set, so that retention does not misjudge the age of messages. Call it on the store's
+ * thread. */
 struct wall store_job_now(struct server *s);
 
 /* ---- commits.c ---- */
@@ -139,15 +146,19 @@ struct commit_group {
     uint32_t           count, messages;
 };
 /* Adds the job to the group, which borrows it until the flush. Flushes the group if it now has
- * COMMIT_GROUP_MAX commits, or at least 2048 messages while a retention step is pending. Call it on
- * the store's thread. */
+ * COMMIT_GROUP_MAX commits, or at least 2048 messages while a retention step is pending. A commit
+ * that is not a batch counts as one message. Call it on the store's thread. */
 void commit_group_add(struct server *s, struct commit_group *g, struct commit_job *j);
-/* Writes all commits of the group in one transaction, together with a retention step if one is
- * pending. Stores each commit's success or failure in its job's `result`, and empties the group.
- * Does nothing if the group is empty. Call it on the store's thread. */
+/* Writes all commits of the group in one transaction, unless the store refuses them. A pending
+ * retention step joins the transaction; if disk space is scarce or the transaction fails, the step
+ * stays pending. Fills in each job for on_commit_done(), with its success or failure in `result`,
+ * and empties the group. Does nothing if the group is empty. Call it on the store's thread. */
 void commit_group_flush(struct server *s, struct commit_group *g);
-/* Reports the result to core, or for a COMMIT_NOTES to the MQTT server. After a success, it also
- * applies the commit's users, idempotency keys and records. It releases everything that the job
+/* Reports the result to core in FACT_PERSISTED, or for a COMMIT_NOTES (local state) to the MQTT
+ * server. After a success, it applies the commit's users and idempotency keys before that report,
+ * and handles the messages in `j->records` after it. Once the server has closed, core is not told,
+ * and those messages are skipped. It also passes `j->disk` to server_looked() if `is_first` is set,
+ * and calls on_retain_carried() if `has_retention_step` is set. It releases everything that the job
  * holds, but not the job itself. */
 void on_commit_done(struct server *s, struct commit_job *j);
 
@@ -155,16 +166,20 @@ void on_commit_done(struct server *s, struct commit_job *j);
 
 /* Returns the current limits of retention. It is safe to call on the store's thread. */
 struct retention retention_of(struct server *s);
-/* Runs a step now if `j->alone` is set, and stores the result in `j->retained`. A failure is only
- * logged. Without `j->alone`, it makes the next group of commits include a step. */
+/* If `j->alone` is set, runs a step now in place of any pending one, and stores the result in
+ * `j->retained`. A failure is only logged, and leaves NULL there. Without `j->alone`, it makes a
+ * step pending, for commit_group_flush(). */
 void run_retain(struct server *s, struct retain_job *j);
-/* Tells core what was removed, releases `j->retained`, and schedules the next step. That step
- * follows at once if there is more to remove, after 20 ms if `j->alone` is false, and otherwise
- * after 100 ms to 60 s, depending on the limits of retention. */
+/* Tells core what was removed, if anything, and releases `j->retained`. It then arranges the next
+ * JOB_RETAIN: at once if there is more to remove; after 20 ms if `j->alone` is false, in case no
+ * group includes the pending step; and otherwise after 100 ms to 60 s, depending on the limits of
+ * retention. Once the server has closed, it only releases `j->retained`. */
 void on_retain_done(struct server *s, struct retain_job *j);
-/* Tells core what a step within a group of commits has removed, and schedules the next step if
- * nothing more is to be removed; otherwise the next group includes another step. Takes over
- * `retained`, which may be NULL. Call it on the loop's thread. */
+/* Tells core what a step within a group of commits has removed. If nothing more is to be removed,
+ * it sets the timer for the next JOB_RETAIN to 100 ms to 60 s. Otherwise another step is pending
+ * already, and the timer stays as it is. Takes over `retained`, which is NULL if the step had
+ * nothing to do. Once the server has closed, it only releases `retained`. Call it on the loop's
+ * thread. */
 void on_retain_carried(struct server *s, struct retained *retained);
 
 /* ---- queries.c ---- */
@@ -180,9 +195,10 @@ void on_topics_done(struct server *s, struct topics_job *j);
  * the remaining jobs get BUSY. */
 void run_latest(struct server *s, void *const *job, uint32_t count);
 /* Passes the result to the front's latest(), releases the page and the topic, and returns true. An
- * expired message becomes NOTFOUND, and a message becomes BUSY while clients leave more than
- * UNSENT_BYTES_MAX unread. Returns false if the job got BUSY from run_latest() and has been queued
- * again; the caller must then not free it. */
+ * expired message becomes NOTFOUND, and any other message becomes BUSY while more than
+ * UNSENT_BYTES_MAX bytes wait to be sent to all clients together. If run_latest() gave the job
+ * BUSY, and both the connection and the server are still open, it instead queues the job again and
+ * returns false; the caller must then not free the job. */
 bool on_latest_done(struct server *s, struct store_job *j);
 /* Carries out `j->read` for core, and sets `j->err` and `j->page`, which is NULL after an error. */
 void run_read(struct server *s, struct read_job *j);
@@ -193,13 +209,14 @@ void on_read_done(struct server *s, struct read_job *j);
 
 /* ---- retained_msgs.c ---- */
 
-/* Reads a page of retained messages. Sets `j->err`, `j->retained_msgs.next`, and `j->page`, which
- * is NULL after an error. */
+/* Reads a page of retained messages. Sets `j->err`, `j->page` and `j->retained_msgs.next`. After an
+ * error, the page is NULL and `next` is meaningless. */
 void run_retained_msgs(struct server *s, struct read_job *j);
-/* Passes the page or the error to the front's standing(), and releases what the job holds. CORRUPT
- * also calls server_on_broken_file(). The client never learns the name of a topic that it may not
- * read: if `next` is such a topic, it is replaced by a name just after the page's last topic. If
- * the page is empty then, a new job continues the search instead. */
+/* Passes the page or the error to the front's standing(), unless the server has closed, and
+ * releases what the job holds. CORRUPT also calls server_on_broken_file(). The client must not
+ * learn the name of a topic that it may not read. So if `next` is such a topic, it is replaced by a
+ * name just after the page's last topic. If that page is empty, the front is not called yet: a new
+ * job takes over the buffers and continues the search. */
 void on_retained_msgs_done(struct server *s, struct read_job *j);
 
 #endif

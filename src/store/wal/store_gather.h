@@ -1,14 +1,15 @@
 /* store_gather.h - combines SQLite's small writes to the WAL into large ones.
  *
  * SQLite writes each page of a transaction with two system calls, one for the frame's header and
- * one for the page.  While a transaction is open, this module replaces the I/O methods of the WAL
- * file, and gathers consecutive writes in a buffer.  It writes the buffer before any other
- * operation on the file, and thus before the sync of the COMMIT.  Other connections see the frames
- * only after that sync.
+ * one for the page.  Between gather_begin() and gather_end(), this module replaces the I/O methods
+ * of the WAL file, and gathers consecutive writes in a buffer.  It writes the buffer when the next
+ * write does not fit or goes to another offset, and before the file is read, truncated, measured or
+ * synced, and thus before the sync of the COMMIT.  Other connections see the frames only after that
+ * sync.
  *
- * If writing the buffer fails, SQLite already believes that those writes succeeded.  So every later
- * operation of the transaction fails as well, and the transaction cannot commit, not even after a
- * ROLLBACK TO a savepoint. */
+ * If writing the buffer fails, SQLite already believes that those writes succeeded.  So until
+ * gather_end(), the module writes nothing more to the file, and every read or sync fails as well.
+ * The transaction thus cannot commit, not even after a ROLLBACK TO a savepoint. */
 #ifndef STORE_WAL_STORE_GATHER_H
 #define STORE_WAL_STORE_GATHER_H
 
@@ -18,7 +19,7 @@
 
 /* A zeroed struct is ready for gather_begin(). */
 struct gather {
-    /* The replacement; first, so the methods can find the struct. */
+    /* The methods that replace `real`.  This member is first, so that they can find the struct. */
     sqlite3_io_methods        methods;
     const sqlite3_io_methods *real;
     sqlite3_file             *wal;
@@ -28,14 +29,16 @@ struct gather {
 };
 
 /* Starts gathering, in a buffer of up to 124 KiB.  Call it after BEGIN IMMEDIATE, on a connection
- * with synchronous = FULL.  Until gather_end(), *g must not move, and this function must not be
- * called again.  It does nothing if the connection has no WAL, or if the file lacks
- * SQLITE_IOCAP_POWERSAFE_OVERWRITE, because SQLite then writes after the commit's sync. */
+ * with synchronous = FULL.  Until gather_end(), *g must not move, and a second call fails a CHECK
+ * if the first has started gathering.  The function does nothing if the connection has no WAL, or
+ * if the database file lacks SQLITE_IOCAP_POWERSAFE_OVERWRITE, because SQLite then writes after the
+ * commit's sync. */
 void gather_begin(struct gather *g, sqlite3 *db);
-/* Stops gathering, and forgets a failed write.  Call it at the end of each transaction: after the
- * COMMIT, whether or not that succeeded, and before any ROLLBACK.  It is harmless if gathering has
- * not started.  Bytes that are still in the buffer belong to no committed transaction and are
- * dropped, because another program may be writing to that part of the WAL by now. */
+/* Stops gathering, and forgets a failed write.  Call it at the end of each transaction that called
+ * gather_begin(): after the COMMIT, if there is one, whether or not that succeeded, and before a
+ * ROLLBACK of the whole transaction.  It is harmless if gathering has not started.  Bytes that are
+ * still in the buffer belong to no committed transaction and are dropped, because another program
+ * may be writing to that part of the WAL by now. */
 void gather_end(struct gather *g);
 /* Frees the buffer, which gather_end() keeps for the next transaction; *g remains usable.  Call it
  * only between transactions: when the store is idle, and before *g is discarded. */
