@@ -1,7 +1,7 @@
 /* local.h - a libhearsay handle that reaches a broker through a Unix socket instead of TCP.
  *
- * `hearsay user --data` uses such a handle to talk to the broker that runs in a data folder.  This
- * header is not part of the public interface of libhearsay. */
+ * `hearsay user --data` prefers such a handle to talk to the broker that runs in a data folder.
+ * This header is not part of the public interface of libhearsay. */
 #ifndef CLIENT_LOCAL_H
 #define CLIENT_LOCAL_H
 
@@ -19,9 +19,10 @@
  * request.  If no broker listens there, that request fails.  The handle uses the Unix socket both
  * to publish and to subscribe, without TLS.  The caller frees the handle with hearsay_close(). */
 struct hearsay *local_open(const char *socket_path);
-/* Returns whether a process accepts connections at `socket_path`.  The function connects once,
- * without blocking, and closes the connection without sending anything.  It returns false whenever
- * that attempt fails, so also if this process lacks the permission to use the socket. */
+/* Returns whether a process listens at `socket_path`; that process need not be answering.  The
+ * function connects once, without blocking, and closes the connection without sending anything.  It
+ * returns false whenever that attempt fails, so also if this process lacks the permission to use
+ * the socket, or if the listener's queue is full. */
 bool local_is_listening(const char *socket_path);
 
 #endif

@@ -3,14 +3,15 @@
  * A broker keeps its messages either in its own store or in NATS JetStream (server/engine.h), and
  * the two engines cannot do the same things.  A front never asks which engine it runs on.  Before
  * it uses a feature, it looks at server_facts()->engine.lacks[feature].  If that is not NULL, the
- * front refuses the request and passes the text on to its client. */
+ * front refuses the request, and passes the text on to its client.  MQTT is an exception: a client
+ * gets only a reason code for a shared subscription, and before MQTT 5.0 also for a session. */
 #ifndef FRONT_FEATURE_H
 #define FRONT_FEATURE_H
 
 enum feature {
     FEATURE_GROUPS,   /* work groups */
     FEATURE_DELAYS,   /* delayed messages */
-    FEATURE_USERS,    /* adding, changing and removing users at run time */
+    FEATURE_USERS,    /* requests that add, change or remove users */
     FEATURE_PEERS,    /* links with other brokers, and forgetting a member */
     FEATURE_SESSIONS, /* MQTT sessions that outlive their connections */
     FEATURE_SHARES,   /* MQTT shared subscriptions */
@@ -21,13 +22,13 @@ enum feature {
 };
 
 /* An engine's limits, and its error messages.  Each text is a sentence for users that says what to
- * do next. */
+ * do next.  With the embedded engine, which has every feature, all members are NULL or 0. */
 struct engine_facts {
     const char *lacks[FEATURE_COUNT]; /* why the feature is refused; NULL: the engine has it */
-    int         copies_max;  /* the most copies that a publish can ask for without FEATURE_COPIES */
-    const char *unavailable; /* why calls return UNAVAILABLE at present */
+    int         copies_max;  /* the highest `acks` of a publish if FEATURE_COPIES is lacking */
+    const char *unavailable; /* the engine's latest reason for UNAVAILABLE; the text changes */
     const char *unknown;     /* why a publish ends with UNKNOWN; NULL: because a commit failed */
-    const char *full; /* why a publish ends with FULL; NULL: because this broker's disk is full */
+    const char *full; /* why a publish ends with FULL; NULL: the front blames the local disk */
 };
 
 #endif

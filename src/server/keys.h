@@ -5,15 +5,19 @@
  * has two states:
  *
  *     in flight      from keys_begin() until the message is on disk or has failed
- *     remembered     then for KEY_MS, as long as it is among the newest KEYS_MAX keys
+ *     remembered     once the message is on disk, until KEY_MS after its publish, as long as the
+ *                    key is among the newest KEYS_MAX
  *
  * A hash of the key travels as the first header of its message, so a broker also learns the keys of
- * messages from other brokers. If two brokers accept the same key before either hears from the
- * other, both messages are stored.
+ * messages from other brokers, unless those arrive digest-only. If two brokers accept the same key
+ * before either hears from the other, both messages are stored.
  *
  * To survive a restart, the keys of each batch are saved as one numbered entry of local state
- * (core/types/types_local_state.h), in the same transaction as the batch. An entry is deleted after
- * all of its keys have been forgotten. */
+ * (core/types/types_local_state.h), in the same transaction as the batch. When all keys of an entry
+ * have been forgotten, a later batch with keys deletes the entry.
+ *
+ * This describes the embedded engine. The engine `jetstream` uses only key_of(), and lets NATS
+ * detect repetitions. */
 #ifndef SERVER_KEYS_H
 #define SERVER_KEYS_H
 
@@ -42,7 +46,7 @@ struct key_row {
     struct key  key;
     struct mark mark;
     uint64_t    lamport;
-    struct wall published; /* when the first broker accepted the message */
+    struct wall published; /* the time of the message's batch; never in the future */
     uint64_t    entry;     /* number of the entry on disk that holds this key */
 };
 
@@ -66,8 +70,8 @@ void keys_free(struct keys *k);
  * separate keys, so one user cannot use up another's; `user` is empty if the key belongs to no
  * user. */
 struct key key_of(struct str user, struct str text, struct str topic, struct str body);
-/* Appends the header line that carries the key, which has KEY_LINE_BYTES. It must be the first
- * header of the message. `headers` must have no limit. */
+/* Appends the header line that carries the key, which has KEY_LINE_BYTES. The line counts only if
+ * it is the first header of the message. `headers` must have no limit. */
 void key_write(struct buf *headers, const struct key *key);
 
 /* Looks a key up before a publish, and returns:
@@ -75,13 +79,14 @@ void key_write(struct buf *headers, const struct key *key);
  *   OK         the message is a repetition; *row describes the first message
  *   BUSY       the message is a repetition, but the first one is still being written
  *   INVALID    the key was used for a message with another topic or body
- * Always overwrites *row. A new key is not reserved until keys_begin().
- */
+ * If the key is new or in flight, *row is zeroed. The call also forgets expired keys. A new key is
+ * not reserved until keys_begin(). */
 MUST_USE enum err keys_find(struct keys *k, const struct key *key, struct wall now,
                             struct key_row *row);
 /* Marks a key as in flight, until keys_on_stored() or keys_fail(). Call it when keys_find() has
- * returned NOTFOUND and core has accepted the publish, but not for a live message. `serial` is the
- * number under which core will answer the publish. */
+ * returned NOTFOUND and core has accepted a client's publish, but not for a live message. Without
+ * this call, a key is still remembered once its message is on disk. `serial` is the number under
+ * which core will answer the publish. */
 void keys_begin(struct keys *k, const struct key *key, uint64_t serial);
 /* Forgets the in-flight keys of `count` failed publishes, whose serials begin at `serial`, so that
  * the clients can try again. Serials without a key are ignored. */
@@ -92,7 +97,8 @@ void keys_fail(struct keys *k, uint64_t serial, uint64_t count);
  * owns, or NULL if no message of the batch has a key. Call it once for each batch that is to be
  * stored, including those of other brokers, because each result uses up an entry number. */
 struct local_state_list *keys_encode_batch(struct keys *k, const struct batch *b, struct wall now);
-/* Remembers the keys in `list`, a result of keys_encode_batch(), and ends their in-flight state.
+/* Remembers the keys in `list`, a result of keys_encode_batch(), and ends their in-flight state. A
+ * key that is remembered already keeps its first message, and one older than KEY_MS is skipped.
  * Call it when the list is on disk. The caller still owns the list. */
 void keys_on_stored(struct keys *k, const struct local_state_list *list, struct wall now);
 /* Restores the keys of one entry from the disk, except those older than KEY_MS. `key` and `body`

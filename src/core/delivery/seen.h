@@ -2,11 +2,15 @@
  *
  * A vector has a mark for each stream, and a log can have thousands of streams.  If each of
  * thousands of sessions kept its own copy, the copies would take much memory.  So the vector has
- * two parts.  `below` covers all messages before the log position at which the session started, and
- * all sessions that started there share it.  `more` holds the marks that this session has seen in
- * addition.  For each stream, the higher of the two seqs counts.
+ * two parts.  `below` covers all messages before one log position, and is shared by the sessions
+ * that had caught up with the log when a batch at that position woke them.  A new session has no
+ * such part.  `more` holds the marks that this session has seen in addition.  For each stream, the
+ * higher of the two seqs counts.
  *
- * For example, `below` = {A: 10, B: 7} and `more` = {B: 9} stand for {A: 10, B: 9}. */
+ * For example, `below` = {A: 10, B: 7} and `more` = {B: 9} stand for {A: 10, B: 9}.
+ *
+ * While a session is caught up (SESSION_HEAD in session.h), the whole log counts as seen, and its
+ * vector keeps only the marks that were beyond the log when it caught up. */
 #ifndef CORE_DELIVERY_SEEN_H
 #define CORE_DELIVERY_SEEN_H
 
@@ -22,16 +26,16 @@ struct seen_marks {
 void seen_init(struct seen_marks *s);
 /* Frees `more` and drops the shared part.  *s is then empty, and may be used again. */
 void seen_fini(struct seen_marks *s);
-/* Returns the highest seq of the stream that was seen, or 0 if none was. */
+/* Returns the higher of the two parts' seqs for the stream, or 0 if neither part has it. */
 uint64_t seen_seq(const struct seen_marks *s, uint64_t stream);
 /* Marks the stream of `m` as seen up to m.seq; a seq that is already covered changes nothing.
- * Returns OK, or LIMIT without a change if the stream is new to `more`, and `more` already has
+ * Returns OK, or LIMIT without a change if the stream has to be added to `more`, which already has
  * STREAMS_MAX streams. */
 MUST_USE enum err seen_raise(struct seen_marks *s, struct mark m);
-/* Marks all messages that `below` covers as seen, in addition to those in `more`.  `s` must not
- * have a shared part yet.  The caller keeps its reference to `below`.  A list of 256 marks or more
- * becomes the shared part, with a reference of its own; a shorter one is merged into `more`, as by
- * seen_flatten().  If `below` is NULL, the function does nothing. */
+/* Marks all messages that `below` covers as seen, in addition to those in `more`.  A CHECK requires
+ * that `s` has no shared part yet.  The caller keeps its reference to `below`.  A list of 256 marks
+ * or more becomes the shared part, with a reference of its own; a shorter one is merged into
+ * `more`, as by seen_flatten().  If `below` is NULL, the function does nothing. */
 void seen_share(struct seen_marks *s, struct mark_list *below);
 /* Drops the shared part, if there is one, so that only the marks in `more` count as seen.  These
  * include the marks of a short list that seen_share() has merged. */

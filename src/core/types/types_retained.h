@@ -2,8 +2,9 @@
  * retained`, which describes a step of retention.
  *
  * A new subscriber may ask for the retained message of each topic that it subscribes to.  That is
- * the newest message of the topic with the header line RETAIN_HEADER, in the order of (lamport,
- * stream, seq) (MQTT-3.3.1-5).  If that message has an empty body, the topic has no retained
+ * the newest message of the topic with the header line RETAIN_HEADER (MQTT-3.3.1-5).  The embedded
+ * engine compares messages by Lamport time, then by stream and seq; the engine `jetstream` takes
+ * the one that NATS stored last.  If that message has an empty body, the topic has no retained
  * message (MQTT-3.3.1-6).  No client can write the header line itself, and releases that do not
  * know the line pass it on unchanged. */
 #ifndef CORE_TYPES_TYPES_RETAINED_H
@@ -32,15 +33,16 @@ headers_have_retain(struct str headers)
  * answers for each name with one of these values, which lets the store skip names that cannot
  * match. */
 enum names_next {
-    NAMES_WANTED, /* return this name's message, and continue with the next name */
+    NAMES_WANTED, /* this name's message is wanted; continue with the next name */
     NAMES_FROM,   /* skip this name, and continue at the first name at or after *from */
     NAMES_END,    /* neither this name nor any later one is wanted */
 };
 /* The callback.  `ctx` is the pointer that was passed with it, and `name` is a topic, borrowed for
  * the call.  Names are sorted by their bytes.  `from` is an empty buffer without a limit.  To
  * return NAMES_FROM, the callback appends a text that sorts after `name`; otherwise it leaves the
- * buffer empty.  It runs on the store's reader thread, so it must not use data that the event loop
- * changes. */
+ * buffer empty.  The store skips a wanted message that is damaged, and if the page is full, asks
+ * about the name again for the next page.  The callback runs on the reader's thread, so it must not
+ * use data that the event loop changes. */
 typedef enum names_next names_want(const void *ctx, struct str name, struct buf *from);
 
 #endif

@@ -1,14 +1,15 @@
 /* jetstream.h - the engine that stores messages in a NATS JetStream cluster (docs/ENGINES.md).
  *
  * The embedded engine keeps all messages at every broker, so one disk limits the whole cluster.
- * With this engine a broker stores nothing.  It divides the topics among several NATS streams,
- * forwards each publish to the stream of its topic, and reads the streams for its subscribers.  In
- * this folder, a "server" in prose is a NATS server, while `struct server` is the broker.  A
- * "stream" is a NATS stream, a replicated log on those servers, and not a stream of core.
+ * With this engine a broker stores nothing on its disk.  It divides the topics among several NATS
+ * streams, forwards each publish to the stream of its topic, and reads the streams for its
+ * subscribers.  In this folder, a "server" in prose is a NATS server, while `struct server` is the
+ * broker.  A "stream" is a NATS stream, a replicated log on those servers, and not a stream of
+ * core.
  *
  * The broker creates no JetStream consumers, which are read positions that the servers store.  Each
  * stream republishes new messages on an ordinary subject, and the broker reads older messages by
- * sequence number from any replica.  So the servers keep no state for a broker, and reading needs
+ * sequence number from any replica.  So the servers store no state for a broker, and reading needs
  * no majority.  Ten thousand clients that reconnect put no load on JetStream's meta group, the Raft
  * group that has to agree on each new stream or consumer.
  *
@@ -23,7 +24,7 @@
  *   sessions.c     finds the next message of each subscription
  *   queries.c      finds the newest message of a topic, and retained messages
  *   catalog.c      lists the names of topics
- *   brokers.c      exchanges heartbeats with other brokers; answers /cluster and /metrics
+ *   brokers.c      exchanges heartbeats and MQTT takeovers; answers /cluster and /metrics
  *   monitor.c      checks whether the servers sync to disk, and whether they have free space
  *   js_users.c     loads the users from the configuration file
  *   subject.c      converts between topics and NATS subjects
@@ -39,11 +40,13 @@
  * it, and the server calls its members on the loop's thread.
  *
  * Its open() never fails, and does not wait for NATS: the engine connects in the background, and
- * the broker reports that it is not ready until all streams work.
+ * the broker reports that it is not ready until all streams work.  After that, one working stream
+ * is enough, unless another one has wrong settings, or is missing and cannot be created.
  *
  * The engine lacks some features, among them work groups, delayed messages, persistent MQTT
- * sessions and shared subscriptions.  open() lists them all in server.facts.engine, so that the
- * fronts refuse requests for them. */
+ * sessions and shared subscriptions.  open() lists them in server.facts.engine, so that the fronts
+ * refuse requests for them.  The engine also stores every message, so check() refuses the topic
+ * options `store = no` and `keep = 1`. */
 extern const struct engine engine_jetstream;
 
 #endif
