@@ -1,10 +1,11 @@
 /* receipts.h - acknowledges publishes that arrive in a stream, on a JSON socket or as NDJSON.
  *
  * One disk commit completes hundreds of such publishes at once, and each gets a line of JSON, its
- * receipt.  Formatting all these lines would take time from the event loop.  When the loop is busy,
- * these functions therefore only add the values to a draft, and the connection's thread encodes
- * them (shared_output.h).  Otherwise they write the text at once.  The client receives the same
- * bytes in the same order either way, and the arguments need not outlive the call. */
+ * receipt.  Formatting all these lines would take time from the event loop.  If conn_draft()
+ * (shared_output.h) offers a draft, as it may while the server uses its connection threads, these
+ * functions therefore only add the values to the draft, to be encoded later.  Otherwise they write
+ * the text to conn_out() at once.  The client receives the same bytes in the same order either way,
+ * and the arguments need not outlive the call. */
 #ifndef FRONT_RECEIPTS_H
 #define FRONT_RECEIPTS_H
 
@@ -13,9 +14,10 @@
 struct conn;
 
 /* Queues the acknowledgement of a publish on a JSON socket, as render_ack() formats it.  `m` is the
- * id of the message, and `lamport` its Lamport time.  `causal` tells whether the publish had an
- * "after" cursor, and whether the wait for it succeeded.  `ref` is the client's own tag for the
- * request, as JSON text, or empty. */
+ * id of the message, with stream 0 if the message is not stored, and `lamport` is its Lamport time.
+ * `causal` tells whether the publish had an "after" cursor, and whether the wait for it succeeded.
+ * `ref` is the client's own tag for the request, as JSON text, or empty.  This short form cannot
+ * report a duplicate, a delay or the number of copies. */
 void receipts_write_ack(struct conn *c, struct mark m, uint64_t lamport, enum causal causal,
                         struct str ref);
 

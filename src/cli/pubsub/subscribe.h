@@ -37,22 +37,25 @@
 
 /* The behaviour in which the two commands differ. */
 struct subscribe_how {
-    bool with_topic;    /* print the topic before the body, unless --json or --format is given */
-    bool no_newline;    /* do not add a newline to output that lacks one */
-    bool is_total;      /* --timeout limits the whole run, not each wait for a message */
-    bool retained;      /* print retained messages first, if reading starts at "latest" */
-    bool only_retained; /* print the retained messages and exit */
+    bool with_topic; /* print the topic before the body, unless --json or --format is given */
+    bool no_newline; /* do not add a newline to output that lacks one */
+    /* If set, messages do not restart --timeout.  The time counts from the start of the run, and
+     * restarts only once, when the broker accepts the subscription. */
+    bool is_total;
+    bool retained;      /* begin with the retained messages, if reading starts at "latest" */
+    bool only_retained; /* handle only the retained messages, whatever `retained` and --from say */
 };
 
 /* Connects to the broker that the options name, and handles messages until --count, --timeout or
  * an error ends the run.  With `only_retained`, it ends after the retained messages.  While the
- * broker is unreachable, it keeps retrying.  `o` must have been parsed with the options that are
- * listed at SUBSCRIBE_ROWS.
+ * broker is unreachable or answers 503, it retries until --timeout expires.  `o` must have been
+ * parsed with the options that are listed at SUBSCRIBE_ROWS.
  *
  * Returns the exit code, and has printed the reason for any failure.  When --timeout expires,
- * the code is EXIT_TIMEOUT, or EXIT_UNREACHABLE if the broker was unreachable then.  A failed
- * --exec command does not end the run, but turns a result of EXIT_OK into EXIT_ERROR.  If
- * standard output is a pipe whose reader has gone, SIGPIPE ends the process. */
+ * the code is EXIT_TIMEOUT, or EXIT_UNREACHABLE if the command has had to retry and has neither
+ * subscribed nor received a new message or gap since.  A failed --exec command does not end the
+ * run, but turns a result of EXIT_OK into EXIT_ERROR.  If standard output is a pipe whose reader
+ * has gone, SIGPIPE ends the process, unless that signal is ignored. */
 int subscribe_run(const struct options *o, const struct subscribe_how *how);
 
 #endif

@@ -3,8 +3,9 @@
  * The owner is stored in a record of its own, "group/ID/owner", with the body "GENERATION OWNER".
  * Older releases store and replicate this record and otherwise ignore it, since "owner" is not a
  * hex number.  The generation of a group name rises each time that the group is deleted.  The
- * record counts only for the generation that it names, so it ends with its group.  A group without
- * such a record counts for no user.
+ * record counts only for the generation that it names, so it does not apply to a later group of the
+ * same name.  A group that an administrator or a client of an open broker created has no owner, and
+ * counts for no user.
  *
  * A group exists only when its definition is on disk.  Until then, a reservation counts in its
  * place; otherwise a client could exceed the limits by sending many requests at once.  Other
@@ -17,13 +18,14 @@
 
 enum {
     GROUPS_PER_USER_MAX = 100,   /* the caller enforces it, with groups_count_others() */
-    GROUP_RESERVED_MS   = 30000, /* a reservation ends after this time */
+    GROUP_RESERVED_MS   = 30000, /* a reservation ends after this time at the latest */
 };
 
+/* The owner of one group name, from an owner record or from groups_reserve(). */
 struct group_owner {
-    uint64_t    user;       /* a hash of the user's name; 0: none */
-    uint64_t    generation; /* `user` counts only if the group has this generation */
-    struct mono reserved_until;
+    uint64_t    user;           /* a hash of the user's name; 0: none */
+    uint64_t    generation;     /* `user` counts only if the group has this generation */
+    struct mono reserved_until; /* until then, the group counts even if it does not exist */
 };
 
 /* The result of groups_count_others(). */
@@ -35,23 +37,26 @@ struct group_counts {
  * is the hash of a user's name. */
 struct group_counts groups_count_others(const struct groups *gs, struct str name, uint64_t user,
                                         struct mono now);
-/* Makes the new group `name` count as a group of `user`, or of no user if that is 0, for
- * GROUP_RESERVED_MS.  Call it after publishing the definition, which is then on its way to the
- * disk.  The function checks no limit, and replaces the owner that this broker knows for the
- * name. */
+/* Makes `user` the owner of the new group `name` in this broker's memory; 0 means no owner.  The
+ * group then counts even while it does not exist, until GROUP_RESERVED_MS have passed or it is
+ * deleted.  The owner stays after that time.  Call it after publishing the definition, which is
+ * then on its way to the disk.  The function checks no limit, and replaces the owner that this
+ * broker knows for the name. */
 void groups_reserve(struct groups *gs, struct str name, uint64_t user, struct mono now);
-/* Returns the user who created the group, or 0 if there is no such group or it has no owner. */
+/* Returns the owner of the group, or 0 if the group has no owner or does not exist, even if it is
+ * reserved.  If two users create a group at once, the last owner record or reservation wins. */
 uint64_t groups_owner(const struct groups *gs, struct str name);
 
 /* Appends the headers and the body of the record that makes `user` the owner of a new group.  If
- * `user` is 0, the record deletes the owner record instead.  Both buffers must be initialised and
- * have no limit.  The caller publishes the record on RECORD_TOPIC before the definition, so that a
- * crash cannot leave a group without its owner. */
+ * `user` is 0, the body stays empty, and the record deletes the owner record instead.  Both buffers
+ * must be initialised and have no limit.  The caller publishes the record on RECORD_TOPIC: a new
+ * owner before the definition, so that a crash cannot leave a group without its owner, and a
+ * deletion after the group's removal. */
 void groups_write_owner(struct groups *gs, struct str name, uint64_t user, struct buf *headers,
                         struct buf *body);
-/* Applies an owner record, unless the owner of a later generation is known.  It ignores all other
- * records, including the deletion of an owner record.  Call it for each record that
- * groups_on_record() gets. */
+/* Sets a group's owner from an owner record, unless the owner of a later generation is known.  It
+ * ignores all other records, including the deletion of an owner record.  Call it for each record
+ * that groups_on_record() gets. */
 void groups_read_owner(struct groups *gs, const struct record *r);
 
 #endif

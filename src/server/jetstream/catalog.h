@@ -2,7 +2,7 @@
  *
  * GET /topics needs to know which topics exist, and so does a request for the retained messages of
  * a wildcard filter.  With the JetStream engine, the broker keeps no such list.  For each new
- * listing it asks every NATS stream for its subjects that match a filter, converts them to topics,
+ * listing it asks the NATS streams for their subjects that match a filter, converts them to topics,
  * and sorts them.  The result is a catalog.
  *
  * A client reads a long listing in pages.  The broker therefore caches each catalog for up to 10
@@ -16,9 +16,8 @@
 
 #include "server/jetstream/jetstream_private.h"
 
-/* The nominal limit on the topics of one catalog.  A topic usually appears both in a log and in its
- * kept stream, so a catalog fails when the streams report more than twice this number of
- * subjects. */
+/* The nominal limit on the topics of one catalog.  A topic can appear both in a log and in its kept
+ * stream, so a catalog fails when the streams report more than twice this number of subjects. */
 enum { CATALOG_ROWS_MAX = 250000 };
 
 struct catalog {
@@ -57,8 +56,9 @@ struct catalog_request {
  * request cannot be cancelled, so ask->ctx must stay valid even if the client's connection closes.
  * The callback is omitted only if the engine is stopped first.
  *
- * The cache holds 32 catalogs, and drops the least recently used one to make room.  Returns BUSY,
- * and never calls ask->found(), if all 32 have a callback that is pending or running. */
+ * The cache holds 32 catalogs, and makes room by dropping the least recently used one whose
+ * callback is neither pending nor running.  If a new catalog is needed and none can be dropped, the
+ * function returns BUSY and never calls ask->found(). */
 MUST_USE enum err catalog_get(struct jetstream *js, const struct catalog_request *ask);
 /* Returns the index of the first row whose name is equal to `name` or sorts after it, or c->count
  * if there is no such row.  An empty `name` gives 0, and so does a catalog that has failed. */
@@ -68,27 +68,30 @@ uint32_t catalog_find(const struct catalog *c, struct str name);
  * together exceed 128 MiB, it also frees the newest catalogs beyond that limit.  It never frees a
  * catalog whose callback is pending.  The engine calls this on every tick (JS_TICK_MS). */
 void catalogs_tick(struct jetstream *js);
-/* Frees all catalogs and cancels their requests to NATS, without calling the pending callbacks.  A
- * caller of catalog_get() has to free its own `ctx`.  The engine calls this when it is freed.  The
- * thread for background work must have ended by then, because that thread sorts large catalogs. */
+/* Frees all catalogs and cancels their requests to NATS, without calling the pending callbacks.  It
+ * frees the `ctx` of js_topics_part(); any other caller of catalog_get() has to free its own.  The
+ * engine calls this when the engine is freed.  The thread for background work must have ended by
+ * then, because that thread sorts large catalogs. */
 void catalogs_fini(struct jetstream *js);
 
 /* Implements server_topics_part() of front/front.h: starts to look up one page of the topics that
- * begin with ask->prefix, sorted by name.  The page has at most ask->limit topics, and never more
- * than 1000.  *ask and its texts are copied.  Always sets *number to 0, since this engine does not
- * use it.  Returns:
+ * begin with ask->prefix, sorted by name.  The page starts after the topic ask->after if that is
+ * given, and otherwise at row ask->at.  It has at most ask->limit topics, and never more than 1000.
+ * If ask->at is 0, a new catalog is always built.  *ask and its texts are copied.  Always sets
+ * *number to 0, since this engine does not use it.  Returns:
  *
  *   OK           the front's topics() callback receives the page after this function has returned,
  *                unless the connection is closing or closed by then
  *   INVALID      ask->prefix or ask->after is longer than TOPIC_BYTES_MAX
  *   BUSY         as for catalog_get(); try again later
  *   LIMIT        ask->at is 0, and all clients together have more than UNSENT_BYTES_MAX (128 MiB)
- *                of unread output
+ *                of unread output, as conn_count_unsent() in server/conn/conn.h counts it
  *   UNAVAILABLE  ask->at is 0, and the engine has never been ready
  *
  * The page has an `err` of its own: OK, UNAVAILABLE if the catalog has failed, or NOTFOUND if
  * ask->after is given but is not in the catalog.  The catalog covers the whole levels of the prefix
- * ("home/#" for "home/li"), and the page's `total` counts all topics of that catalog. */
+ * ("home/#" for "home/li"), or all topics if those levels are not a valid topic.  The page's
+ * `total` counts all topics of that catalog. */
 enum err js_topics_part(struct conn *c, const struct topics_ask *ask, uint64_t *number);
 /* Implements server_topics_found(): overwrites *list with the page that js_topics_part() has found.
  * Call it only from the front's topics() callback.  The rows are not copied, and are valid only

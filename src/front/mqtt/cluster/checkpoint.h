@@ -1,25 +1,28 @@
 /* checkpoint.h - tells the other brokers where in the log each client resumes if this broker dies.
  *
  * Writing a record for each acknowledged message would cost too much.  Instead, the broker
- * announces one position for all its clients once a second: the checkpoint.  A session "follows"
- * the checkpoint if its client has received and acknowledged everything before it.  So thousands of
- * busy clients cost a few hundred bytes a second.  After a failure, they get the messages since the
- * last checkpoint again.
+ * announces one position for all its clients, the checkpoint, and advances it up to once a second.
+ * A session "follows" the checkpoint if its record has no position of its own.  The
+ * checkpoint waits until the client of such a session has received and acknowledged everything
+ * before it, except history and messages of shares, which have their own positions.  So thousands
+ * of busy clients cost a few hundred bytes a second.  After a failure, they get the messages since
+ * the last checkpoint again.
  *
  * A client that is disconnected, or slow, would hold the checkpoint back.  Its session is therefore
  * "pinned": the session's record (records.h) gets a "cursor" with a position of its own.  The
  * states of a session are:
  *
- *     FOLLOWS -> DUE      the client disconnected, or lags by POSITION_LAG_TICKS seconds
+ *     FOLLOWS -> DUE      the client disconnected, or lags by POSITION_LAG_TICKS seconds; or the
+ *                         session was restored or taken over, or got its first owner
  *     DUE     -> WRITTEN  the record with the cursor was published
  *     WRITTEN -> PINNED   the checkpoint can pass that record, so every broker that uses
  *                         the checkpoint also has the record
  *     PINNED  -> FOLLOWS  the client is connected and has caught up; the cursor is removed
- *     any     -> DUE      the cursor has changed, or its record was lost on a full disk
+ *     any     -> DUE      the cursor or owner has changed, or a full disk lost the record
  *
- * The invariant: the checkpoint passes a session's position only in state PINNED.  This also holds
- * after another broker has taken the session over, because a third broker may know only this
- * broker's record.
+ * The invariant: if a session needs a record, the checkpoint passes its position only in state
+ * PINNED (but see mqtt_checkpoint_begin()).  This also holds after another broker has taken the
+ * session over, because a third broker may know only this broker's record.
  *
  * The record of a following session has two other members instead of "cursor". "by" names the
  * process whose checkpoints apply: a broker that restarts without its disk does not know its former
@@ -27,9 +30,10 @@
  * writing, for brokers that started later and have received no checkpoint from that process.
  *
  * Here a session "needs a record" if it has a subscription and an expiry interval above 0, and is
- * not a lent copy.  Pinning only schedules the record, and only if the cluster has another broker.
- * mqtt_server_tick() announces the checkpoints, pins the sessions that lag, and makes the
- * transitions to PINNED and FOLLOWS. */
+ * not a lent copy.  Each second, mqtt_server_tick() pins the sessions that lag, makes the
+ * transitions to PINNED and FOLLOWS, and announces the checkpoint if it has advanced and a session
+ * depends on it.  While the cluster has no other broker, as always with the engine `jetstream`, the
+ * tick does none of this, and pinning moves a session to DUE without scheduling its record. */
 #ifndef FRONT_MQTT_CLUSTER_CHECKPOINT_H
 #define FRONT_MQTT_CLUSTER_CHECKPOINT_H
 
@@ -47,8 +51,11 @@ enum { POSITION_LAG_TICKS = 10 };
 /* The state of one session's position, as the other brokers know it. */
 struct mqtt_position {
     enum position_state state;
-    uint64_t            lsn; /* the position of the session's cursor; unused in FOLLOWS */
-    /* WRITTEN: the record lies before this lsn; 0: not on disk yet. */
+    /* The position at which the session was last pinned, or 0 if that was a vector
+     * (mqtt_session.resumes_by_vector).  It is unused in FOLLOWS. */
+    uint64_t lsn;
+    /* In WRITTEN, the record lies before this lsn.  It is 0 until a tick finds the record on
+     * disk. */
     uint64_t    record_end_lsn;
     char       *cursor; /* DUE: the encoded cursor for the record; owned */
     struct list in;     /* DUE and WRITTEN: link in mqtt_checkpoint.due */
@@ -61,8 +68,8 @@ struct mqtt_checkpoint {
     uint64_t    head_ring[POSITION_LAG_TICKS]; /* server_lsn() at each of the last ticks */
     /* Number of calls of mqtt_server_tick() so far. */
     uint32_t   ticks;
-    struct buf cursor; /* the last checkpoint, encoded as a cursor */
-    struct buf since;  /* the result of mqtt_position_since() while there is no checkpoint */
+    struct buf cursor; /* the last checkpoint as a cursor; empty if none, or if too long */
+    struct buf since;  /* the result of mqtt_position_since() while `cursor` is empty */
 };
 
 /* Initialises mqtt->checkpoint, which must be zeroed. */
@@ -71,18 +78,21 @@ void mqtt_checkpoint_init(struct mqtt_server *mqtt);
  * sessions. */
 void mqtt_checkpoint_fini(struct mqtt_server *mqtt);
 
-/* Announces the end of the log as this process's first checkpoint.  Call it when a session is about
- * to get a record.  It does nothing if a checkpoint was announced before, if any session is in DUE
- * or WRITTEN, or if the cluster has no other broker. */
+/* Announces the end of the log as this process's first checkpoint, without checking whether a
+ * following session lags behind it.  Call it when a session is about to get a record.  It does
+ * nothing if a checkpoint was announced before, if any session is in DUE or WRITTEN, or if the
+ * cluster has no other broker. */
 void mqtt_checkpoint_begin(struct mqtt_server *mqtt);
 /* Starts to pin the session: moves it to DUE, with a cursor before the first message that its
- * client has not received or not acknowledged.  Call it when the client disconnects, and for a
- * session that was restored or taken over.  It does nothing if the session needs no record, or has
- * a cursor at that lsn already. */
+ * client has not received or not acknowledged, and schedules its record.  If that position is no
+ * longer in memory or is too long for a cursor, the cursor is the last checkpoint instead, and may
+ * be empty.  Call it when the client disconnects, after a takeover, and for a restored session
+ * whose client was connected until the restart.  It does nothing if the session needs no record, or
+ * has a cursor at that lsn already. */
 void mqtt_position_pin(struct mqtt_session *s);
-/* Like mqtt_position_pin(), but schedules the record even if the position is unchanged.  Call it
- * when another member of the record has changed, such as the user.  It does nothing if the session
- * needs no record. */
+/* Like mqtt_position_pin(), but moves the session to DUE even if it has a cursor at that lsn
+ * already.  Call it when another member of the record has changed, such as the user.  It does
+ * nothing if the session needs no record. */
 void mqtt_position_rewrite(struct mqtt_session *s);
 /* Reports that the session's record was published, which moves DUE to WRITTEN and frees
  * position.cursor.  It does nothing in the other states. */
@@ -91,18 +101,19 @@ void mqtt_position_on_written(struct mqtt_session *s);
  * back to DUE, with a cursor at its current position.  It does nothing in the other states. */
 void mqtt_position_on_lost(struct mqtt_session *s);
 /* Overwrites the position of a restored session whose client had disconnected before the restart.
- * The session must not be in DUE or WRITTEN.  If its record has a cursor (`has_cursor`), the
- * session becomes PINNED at s->lsn; otherwise it is passed to mqtt_position_pin(). */
+ * The session must not be in DUE or WRITTEN; no CHECK enforces that.  If its record has a cursor
+ * (`has_cursor`), the session becomes PINNED at s->lsn; otherwise it is passed to
+ * mqtt_position_pin(). */
 void mqtt_position_restore(struct mqtt_session *s, bool has_cursor);
 /* Returns the value of "since" for the record of a following session: the last checkpoint as a
- * cursor, or the session's own position while there is no checkpoint.  The text is empty if that
- * position is no longer in memory or is too long for a cursor.  It is valid until the next call for
- * any session, or the next checkpoint. */
+ * cursor, or the session's own position if there is no checkpoint or it is too long for a cursor.
+ * The text is empty if that position is no longer in memory or is too long for a cursor.  It is
+ * valid until the next call for any session, or the next checkpoint. */
 struct str mqtt_position_since(const struct mqtt_session *s);
 /* Overwrites `out`, an initialised buffer, with the cursor at which the session's history resumes.
  * The vector `seen` and its highest stamp, `stamp`, say how far the history was read.  The function
- * first lowers the caller's `seen` to before the messages that the client has not acknowledged.
- * `out` is left empty if the vector has too many streams for a cursor. */
+ * first lowers the caller's `seen` to before the messages that the client has not acknowledged,
+ * except those of shares.  `out` is left empty if the vector has too many streams for a cursor. */
 void mqtt_position_history_cursor(const struct mqtt_session *s, struct vector *seen, uint64_t stamp,
                                   struct buf *out);
 /* Frees the session's cursor and removes the session from mqtt_checkpoint.due.  Call it, in any
