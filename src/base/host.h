@@ -17,9 +17,10 @@
  *     - a number, or numbers separated by dots, unless they are a complete IPv4 address: four
  *       decimal numbers up to 255, without leading zeros
  *
- * Two kinds of numbers are accepted nevertheless: a short loopback address such as 127.1, and a
- * single decimal number above 4294967295, which some containers have as their name.  All other text
- * is accepted, including an empty `host`. */
+ * Three forms are accepted nevertheless, if they have no leading zeros: a short loopback address
+ * such as 127.1, whose numbers are at most 255; a single decimal number above 4294967295, which
+ * some containers have as their name; and a single decimal number followed by a dot.  All other
+ * text is accepted, including an empty `host`. */
 const char *host_problem(struct str host);
 
 #endif

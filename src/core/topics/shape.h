@@ -18,8 +18,8 @@ struct shape {
     bool     has_rest; /* the filter ends with '#' */
 };
 
-/* The distinct shapes of a set of filters.  Shapes are never removed, so the list may include some
- * that no filter has any more.  A zeroed struct is an empty list. */
+/* The distinct shapes of a set of filters.  No function removes a shape, so the list may include
+ * some that no filter has any more.  A zeroed struct is an empty list. */
 struct shapes {
     struct shape *at;
     uint32_t      count, cap;
@@ -44,7 +44,8 @@ struct str shape_filter(const struct shape *s, struct str topic, uint8_t text[SH
 void shapes_add(struct shapes *all, struct str filter);
 /* Returns true if the list has more than 2 * `filters` + 16 shapes, where `filters` is the number
  * of wildcard filters that the caller has now.  Most shapes are then unused, so the caller should
- * set all->count to 0 and add its current filters again. */
+ * rebuild the list, for example by setting all->count to 0 and adding its current wildcard filters
+ * again. */
 bool shapes_are_stale(const struct shapes *all, uint32_t filters);
 
 #endif

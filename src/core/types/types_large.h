@@ -1,9 +1,10 @@
 /* types_large.h - the size above which a message counts as large.
  *
- * A large message gets a batch of its own, and that batch takes over the memory of the body instead
- * of copying it.  The peer protocol sets the threshold to BATCH_BODY_BYTES_MAX, and real brokers
- * always use that value.  It is a variable so that the simulator and unit tests can lower it, and
- * exercise the code for large messages with short bodies. */
+ * A large message gets a batch of its own, and that batch can take over the memory of the body
+ * instead of copying it.  The peer protocol sets the threshold to BATCH_BODY_BYTES_MAX, and real
+ * brokers always use that value.  The threshold is a variable so that the simulator and unit tests
+ * can lower it, and exercise core's code for large messages with short bodies.  The codec, the
+ * fronts and the server compare with the constant instead. */
 #ifndef CORE_TYPES_TYPES_LARGE_H
 #define CORE_TYPES_TYPES_LARGE_H
 

@@ -15,11 +15,12 @@
  * The hidden header begins with the QoS.  Up to three fields in hex follow it: "i" with the packet
  * id, "p" with the publisher, and "w" with the will's id (see struct mqtt_meta).  The rest, after a
  * blank, is in base64.  It holds the user properties, and the properties that have no header of
- * their own or are not plain text.
+ * their own or are not plain text.  Plain text is valid UTF-8 that is not empty, has no ASCII
+ * control characters, and has no blank at either end.
  *
- * The hidden header is omitted where it would only say "1", so a plain publish with QoS 1 has no
- * headers at all.  If a message has no hidden header, as when it came over HTTP, each remaining
- * meta-* header becomes a user property. */
+ * The hidden header is omitted where it would only say "1", so a publish with QoS 1 and no other
+ * attribute has no headers at all.  If a message has no hidden header, as when it came over HTTP,
+ * each meta-* header that stands for no other property is read as a user property. */
 #ifndef FRONT_MQTT_HEADERS_H
 #define FRONT_MQTT_HEADERS_H
 
@@ -37,11 +38,11 @@ struct mqtt_meta {
     bool     expires;
     uint32_t expiry_s;
 
-    /* Hash of the publisher's client id where No Local, QoS 2 or a will needs it; otherwise 0. */
+    /* Hash of the publisher's client id where No Local, `will` or `id` needs it; otherwise 0. */
     uint64_t publisher;
 
-    /* The will's id, if one broker published this will for a client of another broker
-     * (cluster/wills.h); otherwise 0. */
+    /* The will's id, if this message is a will that a broker published from the will's replicated
+     * record (cluster/wills.h); otherwise 0. */
     uint64_t will;
 
     /* Packet id of a QoS 2 publish whose session outlives its connection; otherwise 0. */
@@ -56,7 +57,8 @@ struct mqtt_meta {
  *
  * meta->will is ignored; see headers_write_will().  The properties Topic Alias and Will Delay
  * Interval are left out, because they are not part of the message.  The meta-* copy of a user
- * property is left out if it does not fit, if its name is taken, or if it is not plain text. */
+ * property is left out if it does not fit, if its name is taken or contains ':', or if its name or
+ * value is not plain text. */
 MUST_USE enum err headers_write(struct buf *out, const struct mqtt_meta *meta);
 
 /* Appends a copy of `headers` to `out`, with `client` and `will` added to the hidden header, which
@@ -67,8 +69,9 @@ MUST_USE enum err headers_write(struct buf *out, const struct mqtt_meta *meta);
 void headers_write_will(struct buf *out, struct str headers, uint64_t client, uint64_t will);
 
 /* Overwrites *meta with the attributes in the headers of a stored message.  The QoS is 1 unless the
- * hidden header says otherwise.  Invalid headers are ignored, because other programs can store any
- * headers.
+ * hidden header says otherwise.  The function never fails, because other programs can store any
+ * headers: it leaves out invalid properties.  It does not validate the hex fields of the hidden
+ * header.
  *
  * `room` is scratch memory: an initialised buffer without a limit, whose old contents may be
  * overwritten.  meta->properties points into it, and is valid until `room` is next changed. */

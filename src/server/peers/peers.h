@@ -16,14 +16,16 @@ enum {
     SEEDS_MAX        = 2 * MEMBERS_MAX,
 };
 
-/* The encoded PUSH or LIVE frame that was sent last, since it usually goes to several links. */
+/* The PUSH or LIVE frame that was encoded last, since it usually goes to several links.  Frames
+ * with a large message bypass the cache. */
 struct push_cache {
     struct batch *batch; /* a reference, so that no other batch can get the same address */
     uint8_t       flags;
     struct buf    bytes;
 };
 
-/* A name and port at which another broker may listen. */
+/* A name and port at which another broker may listen.  An entry that is not `named` is either
+ * unused, or serves to look up the name of a member that has no link. */
 struct seed {
     struct server *server;
     char           host[HOST_BYTES_MAX + 1];
@@ -32,20 +34,24 @@ struct seed {
     bool           join;   /* --join names it, so it is dialled even if it was forgotten */
     bool           asking; /* a lookup is under way */
     bool           found;  /* the last lookup gave an address */
-    bool           told;   /* the log has said that it has no address */
+    bool           told;   /* the last lookup gave none, and the log has reported that */
 };
 
 struct peers {
     struct conn        *link[LINKS_MAX]; /* by core's number for the link; NULL: free */
     struct wire_scratch scratch;         /* holds the frame that was decoded last */
     struct push_cache   cache;
-    struct buf          asked; /* effects about moving clients that wait for the end of the step */
+    /* Other brokers' requests for MQTT sessions, which wait for server_answer_asked(). */
+    struct buf asked;
 
-    struct addr dial_failed[LINKS_MAX]; /* dials that failed at once; core hears in the next turn */
+    struct addr dial_failed[LINKS_MAX]; /* failed dials that wait for peer_dials_failed() */
     uint32_t    dial_failed_count;
-    struct addr keyless[LINKS_MAX]; /* a ring: with cluster-key-optional, dial these without key */
+    /* With cluster-key-optional, a ring of the addresses at which the handshake with the cluster
+     * key has failed.  The next dial to such an address is made without the key, and removes the
+     * entry. */
+    struct addr keyless[LINKS_MAX];
     uint32_t    keyless_next;
-    struct mono key_told_again; /* the log reports no refused link before this time */
+    struct mono key_told_again; /* no warning of a peer's key or old release before this time */
 
     struct seed       seed[SEEDS_MAX];
     uint32_t          seed_count;
@@ -61,46 +67,59 @@ void peers_free(struct peers *all);
 
 /* ---- seeds ---- */
 
-/* Reads the seeds from the peers file and --join, at the start and after SIGHUP.  It looks up no
- * names; server_resolve_seeds() does that.  A missing file is an error only if --peers names it and
- * there is no --join.  Returns the error of file_read() or peers_parse(), or INVALID for a bad
- * --join.  The earlier seeds then stay, and one line that says what to do is appended to
- * `problem`. */
+/* Reads the seeds from the peers file and --join.  The embedded engine calls this at the start and
+ * after SIGHUP.  The function looks up no names and tells core nothing; server_resolve_seeds() does
+ * that.  Seeds beyond SEEDS_MAX, and IPv6 addresses with a zone, are skipped with a warning.
+ *
+ * A missing file is an error only if --peers names it and there is no --join.  Returns OK, the
+ * error of file_read() or peers_parse(), or INVALID for a bad --join.  After an error the earlier
+ * seeds stay, and one line that says what to do is appended to `problem`. */
 MUST_USE enum err server_load_seeds(struct server *s, struct buf *problem);
 /* Logs the full path of the peers file that was read, since people look for it in another folder.
- * If there is no file and no --join, it logs that instead. */
+ * If there is no file and no --join, it logs that instead.  Call it after server_load_seeds() has
+ * succeeded. */
 void server_tell_peers_file(const struct server *s);
 /* Starts a lookup for each seed that is `named` and has none under way, and sets the timer `retry`.
- * Core later gets each result, even a failure, as FACT_SEED. */
+ * Core gets each result, even a failure, as FACT_SEED, if the seed is still `named` then.  For a
+ * numeric address this happens during the call, so do not call it while effects are being carried
+ * out. */
 void server_resolve_seeds(struct server *s);
-/* The handler of the timer `retry`; `ctx` is the server.  It looks up the seeds that have no
- * address, and the names of lost members, which may have moved.  It sets the timer again: to
- * RESOLVE_RETRY_MS while a seed has no address, and otherwise to 10 s. */
+/* The handler of the timer `retry`; `ctx` is the server.  It looks up the `named` seeds that have
+ * no address.  Once each of those seeds has had its first result, it also looks up, one after
+ * another, the names of the members that have no link, since they may have moved.  It sets the
+ * timer again: to RESOLVE_RETRY_MS while a `named` seed has no address, and otherwise to 10 s. */
 void server_on_retry(void *ctx);
 
 /* ---- links ---- */
 
 /* Carries out EFFECT_DIAL: starts to connect to `addr`, without waiting.  Core learns the result
- * from a later fact.  A dial that fails at once, as every dial does while the server is stopping,
- * is kept for peer_dials_failed(). */
+ * from a later fact.  If the server is stopping or has no free connection, the dial fails at once
+ * and is kept for peer_dials_failed().  At most LINKS_MAX such failures are kept; core never hears
+ * of further ones. */
 void peer_dial(struct server *s, const struct addr *addr);
-/* Carries out EFFECT_SEND: encodes the frame and queues it for the link.  `link` is an index into
- * peers.link; a link that is free or closing is ignored.  A frame of the kind FRAME_PART is not
- * sent, but withdraws the link's queued pushes.  A frame that exceeds the protocol's limits is
- * logged as an error, and closes the link. */
+/* Carries out EFFECT_SEND: encodes the frame and queues it for the link.  Control frames may
+ * overtake data frames (peer_queue.h).  `link` is an index into peers.link (CHECK); a link that is
+ * free or closing is ignored.  A frame of the kind FRAME_PART is not sent, but withdraws the link's
+ * queued PUSH frames, except those that answer a PULL.
+ *
+ * The function logs the reason and closes the link if the frame exceeds the protocol's limits, or
+ * if more than LINK_CONTROL_BYTES_MAX of control frames are waiting. */
 void peer_send(struct server *s, uint32_t link, const struct frame *frame);
-/* Carries out EFFECT_CLOSE: closes the link once its socket has sent the output that it holds.
- * `link` is an index into peers.link; a free link is ignored. */
+/* Carries out EFFECT_CLOSE: stops reading from the link, and closes it once its socket has sent its
+ * output, or when the peer stops taking that output (CONN_FLUSH_MS).  Core then gets
+ * FACT_LINK_CLOSED, and only then is the link free.  `link` is an index into peers.link (CHECK); a
+ * free link is ignored. */
 void peer_close(struct server *s, uint32_t link);
-/* Reports to core the dials that have failed at once since the last call.  The server calls it in
- * each turn; do not call it from an effect. */
+/* Gives core a FACT_DIAL_FAILED for each dial that peer_dial() has kept.  The server calls it in
+ * each turn.  It must not be called while effects are being carried out (CHECK). */
 void peer_dials_failed(struct server *s);
 /* Refills a link's socket from its queue of data frames, and tells core how many bytes still wait.
  * Call it when the socket has sent data frames.  `bytes_waiting` is unused, and a connection that
  * is not an established link is ignored. */
 void peer_bulk_sent(struct conn *c, size_t bytes_waiting);
-/* Refuses and closes the links to brokers whose release does not support users.  Call it when this
- * broker gets its first user. */
+/* Refuses and closes the links to brokers whose release does not support users.  Call it once this
+ * broker has its first user; without users it does nothing.  A link whose HELLO has not arrived yet
+ * is checked when the HELLO arrives. */
 void peer_users_came(struct server *s);
 /* Drops the cached frame and its reference to the batch.  The cache remains usable, and keeps its
  * buffer unless that is larger than FRAME_BYTES_MAX.  The server calls it at the end of each

@@ -2,8 +2,9 @@
  *
  * Suppose that a broker was switched off for weeks, and still has old messages of a stream that the
  * others have retired.  The others must not accept those messages as new.  Memory alone is not
- * enough for that, because all of them may restart at the same time.  So each broker stores the end
- * of such a stream in the table `ended`.
+ * enough for that, because all of them may restart at the same time.  A broker that retires a
+ * stream itself records that in the table `streams`.  A broker that is told of the retirement, and
+ * lacks some or all of the stream, stores the stream's last seq in the table `ended`.
  *
  * The table holds at most RETIRED_MAX rows.  Further streams are remembered only in memory.
  *
@@ -15,8 +16,9 @@
 
 /* Adds or replaces a row for each stream in the list.  If the list might not fit, the function
  * first deletes the rows of streams that this broker has since retired itself, or now has up to
- * their end.  It skips the streams that still do not fit, which is not an error.  Call it inside a
- * transaction, and roll that back after an error. */
+ * their end.  It skips the streams that still do not fit, which is not an error.  A replaced row
+ * counts as a new one for this, so a full table is not updated.  Call it inside a transaction, and
+ * roll that back after an error. */
 enum err ended_write(struct store *s, const struct ended_list *list);
 
 /* At a start, loads the table into a new array s->recovered.ended, and sets
