@@ -15,10 +15,11 @@
 
 struct parsed;
 
-/* Parses the requests in `bytes`, and calls parsed_add() for each complete one.  `bytes` is what
- * one read brought, without the first p->by.skip_bytes.  The function may stop at any point, and
- * reports no errors: the loop parses the rest.  It may run on any thread, so it must use only its
- * arguments. */
+/* Parses requests in `bytes`, and calls parsed_add() for each result.  A "request" is whatever the
+ * loop parses in one step, such as an MQTT packet or the head of an HTTP request.  `bytes` is what
+ * one read brought, decrypted and without the first p->by.skip_bytes; it is never empty.  The
+ * function may skip requests or stop at any point, and reports no errors: the loop parses the rest.
+ * It may run on any thread, so it must use only its arguments. */
 typedef void preparse_fn(struct str bytes, struct parsed *p);
 
 /* The loop's instructions to the thread for the next read. */
@@ -44,17 +45,18 @@ struct parsed {
 void parsed_fini(struct parsed *p);
 
 /* Returns `bytes` bytes of uninitialised memory that results may point into, for example for
- * unescaped strings.  The memory belongs to `p`, and is valid as long as the results of this read.
- * Call this at most once for each read, because a second call may move or reuse the memory. */
+ * unescaped strings.  The memory belongs to `p`, and is valid until the loop has handled this read.
+ * Call this at most once for each read, and put nothing else into p->texts, because either may move
+ * or reuse the memory.  No CHECK enforces that. */
 uint8_t *parsed_room(struct parsed *p, size_t bytes);
 
 /* Stores a copy of `result`, which is `bytes` long, for `request`, which is a slice of p->input or
  * of p->texts.  The copy is shallow, and may point into the request or into parsed_room().  Results
- * must be added in the order of their requests. */
+ * must be added in the order of their requests, or parsed_take() misses some of them. */
 void parsed_add(struct parsed *p, struct str request, const void *result, size_t bytes);
 
 /* Looks for a result that `parse` produced for a complete request at the start of `in`.  If there
- * is one, copies it to `result`, which must have the size that was passed to parsed_add(), and
+ * is one, copies it to `result`, which must have room for the bytes that parsed_add() stored, and
  * returns the length of the request.  Otherwise returns 0 and leaves `result` unchanged.  Each
  * result can be taken once: the call removes the results for the address of `in` and for all
  * earlier addresses.

@@ -2,7 +2,12 @@
  *
  * GET /cluster shows the members, their links and the coordinator, but a front must not look into
  * the engine that knows them.  server_cluster() (front.h) therefore copies that state into the
- * plain structs below.  Another broker may have a different view at the same moment. */
+ * plain structs below.  Another broker may have a different view at the same moment.
+ *
+ * The comments describe the engine `embedded`.  With `jetstream`, the members are the brokers whose
+ * heartbeats have arrived through NATS, and this broker.  Another member is then linked and
+ * reachable, with a lag of 0, while it is heard, and `able` means that it is also ready.  There is
+ * no coordinator, `lack` is 0, and `stamp` equals `lamport`. */
 #ifndef FRONT_CLUSTER_H
 #define FRONT_CLUSTER_H
 
@@ -22,32 +27,37 @@ struct cluster_member {
      *   self         the member is this broker
      *   linked       this broker has a direct link to the member
      *   reachable    the member can be reached, directly or through others
-     *   able         the member can be elected: its disk works, and it has been up for 3 s
+     *   able         the member can be elected: it is ready, is no newcomer, has a working disk
+     *                with room, and has been up for 3 s
      *   away         the member has announced that it is stopping
      *   coordinator  the member is the coordinator */
     bool self, linked, reachable, able, away, coordinator;
-    /* The member's release understands records.  No broker writes records while a member without
-     * this flag is reachable. */
+    /* The member's release understands records.  server_may_promise() (front.h) is false while a
+     * member without this flag is reachable.  Both this flag and `large` are assumed to be true
+     * until the member's current process has had a link with this broker. */
     bool     records;
-    bool     large; /* accepts messages above 1 MiB; other members get only their digests */
+    bool     large; /* the member accepts messages above 1 MiB, and not only their digests */
     uint32_t links; /* bit i is set if this member and cluster_view.member[i] hear each other */
-    /* Number of messages that this broker has and the member is not known to have. */
+    /* Number of messages that this broker has on disk and the member is not known to have.  It is 0
+     * for this broker, and CLUSTER_UNKNOWN for a member that is not linked. */
     uint64_t lag;
     uint64_t heard_ms; /* time since the last news of the member, direct or through others */
 };
 
-/* The strings in a view are borrowed until the end of the current turn of the loop. */
+/* The strings in a view are borrowed from the engine.  Use them before returning to the loop, and
+ * before the next server_cluster(). */
 struct cluster_view {
     struct readiness ready;
-    bool             disk_works;
+    bool             disk_works; /* the disk accepts writes and has room */
     /* `lamport` is this broker's Lamport clock, and `stamp` the highest Lamport time on disk. */
     uint64_t lamport, stamp;
     /* Number of messages that peers have announced and this broker lacks. */
-    uint64_t                     lack;
-    uint64_t                     epoch;    /* the epoch of the coordinator's election */
-    const char                  *election; /* the name of this broker's election state */
-    bool                         has_coordinator;
-    struct cluster_member        coordinator; /* only addr, host and nonce are set */
+    uint64_t    lack;
+    uint64_t    epoch;    /* the epoch of the last accepted coordinator */
+    const char *election; /* the name of this broker's election state */
+    bool        has_coordinator;
+    /* Meaningful only if `has_coordinator` is true.  Only addr, host and nonce are set. */
+    struct cluster_member        coordinator;
     uint32_t                     member_count;
     struct cluster_member        member[MEMBERS_MAX];
     const struct cluster_member *self; /* points into `member` */
@@ -58,8 +68,8 @@ struct cluster_view {
 struct server;
 
 /* Returns true if `text`, of the form "host:port", names a member of the cluster, which may be this
- * broker.  The host is the member's name or its IP address; no DNS lookup is made.  Returns false
- * for a malformed text. */
+ * broker or an unreachable one.  The host is the member's name or its IP address; no DNS
+ * lookup is made.  Returns false for a malformed text. */
 bool server_is_member(const struct server *s, struct str text);
 
 #endif

@@ -3,7 +3,8 @@
  * The table counts failed logins for each pair of client address and user name. The first three
  * failures cause no delay, since people mistype, and a device with an old password may share its
  * address with a device that has the new one. After the fourth failure the client must wait 1 s
- * before its next attempt, then 2 s, 4 s, and from then on 8 s.
+ * before its next attempt, then 2 s, 4 s, and from then on 8 s. A login with the right generated
+ * secret, which cannot be guessed, or with a client certificate does not wait (access.c).
  *
  * The table has a fixed size. A key belongs to one set of FAILURES_WAYS slots, and when that set is
  * full, a new key replaces the key whose last failure is the oldest. An all-zero table is empty. */
@@ -36,14 +37,15 @@ struct failures {
  * IPv4 address is in the first 4 bytes of `ip`. All IPv6 addresses of one /64 network get the same
  * key. */
 uint64_t failures_key(const uint8_t ip[16], bool is_v6, struct str name);
-/* Returns whether the client may attempt a login now. Always sets *until to the earliest time at
- * which it may, which is `now` for a key without failures. The call records nothing. */
+/* Returns whether the client may attempt a login now. Always sets *until: to the end of the key's
+ * last delay, which may be in the past, or to `now` for a key without failures. The call records
+ * nothing. */
 bool failures_may_try(const struct failures *f, uint64_t key, struct mono now, struct mono *until);
 /* Records a failed login, and starts the delay, if any, at `now`. Returns the number of consecutive
  * failures, including this one. The count starts again at 1 if the key was cleared or replaced, or
  * if its last failure is more than FAILURES_FORGET_MS old. */
 uint32_t failures_add(struct failures *f, uint64_t key, struct mono now);
-/* Forgets the failures of the key, if it has any. Call it after a successful login. */
+/* Forgets the failures of the key, if it has any. Call it when a secret was accepted. */
 void failures_clear(struct failures *f, uint64_t key);
 
 #endif

@@ -1,7 +1,7 @@
-/* dispatch_state.h - the part of a server's state that belongs to this folder.
+/* dispatch_state.h - the server's state for work groups and delayed messages.
  *
  * Work groups and delayed messages are both kept as records, and in both the coordinator decides
- * when a message is handed out.  Each pointer is NULL with an engine that lacks the feature. */
+ * when a message is handed out.  The engine `jetstream` has neither, so both pointers stay NULL. */
 #ifndef SERVER_DISPATCH_DISPATCH_STATE_H
 #define SERVER_DISPATCH_DISPATCH_STATE_H
 

@@ -6,19 +6,19 @@
  *
  *  - It has a body: the key's current value.
  *  - It is a tombstone, with an empty body: the key was deleted.  The tombstone keeps out older
- *    records that arrive late.  It stays until retention has removed all messages that were in the
- *    log when the tombstone was written.
- *  - It has ended: the key and all keys below "KEY/" are gone for good.  Such a row stays for ever,
- *    because records below the key may arrive at any time.
+ *    records that arrive late.  Retention removes the tombstone together with the message that
+ *    deleted the key.
+ *  - It has ended: the key and all keys below "KEY/" are gone for good.  Retention never removes
+ *    such a row, because records below the key may arrive at any time.
  *
  * The table's "coverage" says which messages the rows reflect.  It differs from the log where the
- * log has gaps, and where rows were merged from a peer (core/types/types_missed.h).
+ * log has gaps or only digests, and where rows were merged from a peer (core/types/types_missed.h).
  *
  * Only src/store includes this header.
  *
  * The functions that return an `enum err` return OK, or SQLite's error as FULL, BUSY, CORRUPT or
- * IO.  After an error inside a transaction, the caller rolls back and reloads the state in memory
- * with load_state(). */
+ * IO.  After an error inside a transaction, the state in memory may be wrong: the caller rolls
+ * back with commit_end(), and load_state() has to succeed before the next write. */
 #ifndef STORE_RECORDS_STORE_RECORD_TABLE_H
 #define STORE_RECORDS_STORE_RECORD_TABLE_H
 
@@ -28,9 +28,9 @@
 
 struct record_table {
     sqlite3_stmt     *sql[8];      /* prepared statements */
-    bool              has_changes; /* since the last record_table_save_progress() */
-    bool              is_behind;   /* messages above the lsn `from` are not applied yet */
-    uint64_t          from;        /* how far the rows reflected the log at the opening */
+    bool              has_changes; /* the progress or the coverage has to be saved */
+    bool              is_behind;   /* records above the lsn `from` may be missing from the rows */
+    uint64_t          from;        /* the progress that was on disk when the table was opened */
     struct missed_set missed;      /* the coverage; a copy of the SQL table `promised` */
     uint64_t         *dirty;       /* streams whose coverage has to be written */
     uint32_t          dirty_count, dirty_cap;
@@ -40,9 +40,12 @@ struct record_table {
  * load_state(), outside a transaction.  Call record_table_close() later, even if this function
  * fails.
  *
- * An older release adds records to the log without updating the table, which is then "behind".
- * This function applies those records, in a transaction of its own.  If that fails with anything
- * but CORRUPT, for example on a full disk, it still returns OK, and record_table_tick() retries. */
+ * The saved "progress" is the lsn up to which the rows reflect the log.  The table is "behind" if
+ * the log goes further, as after a crash, or after an older release has added records without
+ * updating the table.  This function then marks the gaps above that lsn as missed, and applies the
+ * records above it in a transaction of its own.  If that fails, for example on a full disk, the
+ * function still returns OK, and record_table_tick() retries.  Only CORRUPT from the search for
+ * gaps is returned. */
 enum err record_table_open(struct store *s);
 /* If the table is behind, tries again to apply the missing records, and logs a failure.  Does
  * nothing while the store is not loaded or refuses commits.  The store's housekeeping calls it,
@@ -55,10 +58,11 @@ void record_table_close(struct store *s);
 /* Passes the record in b->msg[i], which was stored at `lsn` on RECORD_TOPIC, to record_table_put().
  * Ignores the message and returns OK if it is no record, or if record_coverage_has() is true for
  * it.  Call it inside a transaction, and call record_table_save_if_changed() before the commit, so
- * that the message is never applied twice. */
+ * that the next record_table_open() does not apply the message again. */
 enum err record_table_apply_msg(struct store *s, const struct batch *b, uint32_t i, uint64_t lsn);
-/* Deletes the tombstones that were written before `lsn_first`, the oldest lsn that retention keeps.
- * Rows of ended keys stay.  Call it inside the transaction of a step of retention. */
+/* Deletes the tombstones that were stored with an lsn below `lsn_first`, the oldest lsn that
+ * retention keeps.  Rows of ended keys stay.  Call it inside the transaction of a step of
+ * retention. */
 enum err record_table_drop_tombstones(struct store *s, uint64_t lsn_first);
 /* Writes the changed coverage and, unless the table is behind, stores that the rows reflect the log
  * up to its end.  Call it inside a transaction. */
@@ -68,7 +72,8 @@ enum err record_table_save_progress(struct store *s);
 enum err record_table_save_if_changed(struct store *s);
 
 /* Stores a copy of a record from the log or from a peer.  Call it inside a transaction.  `lsn` is
- * the end of the log when the record arrived, and decides how long a tombstone stays.
+ * the position of the record's message, or the end of the log for a peer's row.  It decides how
+ * long a tombstone stays.
  *
  * Of two records of a key, one that ends the key wins over one that does not; otherwise the higher
  * (lamport, stream, seq) wins.  If `r` loses, or a key above its key has ended, the function stores
@@ -87,21 +92,24 @@ bool record_table_read_row(sqlite3_stmt *q, struct record *r);
 
 /* ---- store_record_coverage.c ---- */
 
-/* Replaces the coverage in memory with that on disk, and so discards unwritten changes. */
+/* Replaces the coverage in memory with that on disk, and so discards unwritten changes.  After
+ * an error, the coverage in memory may be incomplete. */
 enum err record_coverage_load(struct store *s);
 /* Marks the messages `first` to `last` of a stream as not reflected, because the log has only a gap
- * or their digests.  Both seqs are included.  This changes only memory; record_coverage_write()
- * stores the change. */
+ * or their digests.  Both seqs are included.  Messages for which record_coverage_has() is true stay
+ * reflected.  This changes only memory; record_coverage_write() stores the change. */
 void record_coverage_add_missed(struct store *s, uint64_t stream, uint64_t first, uint64_t last);
-/* Returns true if rows from a peer reflected the message before it reached the log.  Such a message
- * must not be applied again. */
+/* Returns true if the coverage says that rows merged from a peer reflect the message, which then
+ * must not be applied.  It does not tell whether the store has applied the message from its log. */
 bool record_coverage_has(const struct store *s, struct mark m);
 /* Writes the coverage of the streams that changed.  Call it inside a transaction. */
 enum err record_coverage_write(struct store *s);
 /* Merges a peer's rows into the table by the rules in core/types/types_compare.h.  This carries out
- * a COMMIT_RECORDS, inside its transaction.  It may delete rows, and overwrites s->scratch.  If
- * set->ends is true, it also changes the coverage, which the caller saves with
- * record_table_save_if_changed(). */
+ * a COMMIT_RECORDS, inside its transaction.  In an interval of keys that has a damaged row, it
+ * deletes that row and skips rule 2.  It may overwrite s->scratch.
+ *
+ * If set->ends is true, the comparison is complete, and the function adds the messages in set->seen
+ * to the coverage.  The caller saves that with record_table_save_if_changed(). */
 enum err record_table_merge(struct store *s, const struct record_set *set);
 
 #endif
