@@ -9,6 +9,11 @@ enum { NETWORK_BYTES = 8 }; /* the leading bytes of an IPv6 address, which ident
 uint64_t
 failures_key(const uint8_t ip[16], bool is_v6, struct str name)
 {
+    static const uint8_t mapped_prefix[] = {[10] = 0xff, 0xff};
+    if (is_v6 && memcmp(ip, mapped_prefix, sizeof mapped_prefix) == 0) {
+        ip += sizeof mapped_prefix;
+        is_v6 = false;
+    }
     const struct str part[] = {{ip, is_v6 ? NETWORK_BYTES : 4}, name};
     struct hash128   hash   = hash128(part, 2);
     uint64_t         key;

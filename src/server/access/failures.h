@@ -35,7 +35,7 @@ struct failures {
 
 /* Returns the key for a client address and a user name, which may be empty. The key is never 0. An
  * IPv4 address is in the first 4 bytes of `ip`. All IPv6 addresses of one /64 network get the same
- * key, and so do all IPv4-mapped addresses (::ffff:a.b.c.d). */
+ * key. An IPv4-mapped address (::ffff:a.b.c.d) counts as that IPv4 address. */
 uint64_t failures_key(const uint8_t ip[16], bool is_v6, struct str name);
 /* Returns whether the client may attempt a login now. Always sets *until: to the end of the key's
  * last delay, which may be in the past, or to `now` for a key without failures. The call records

@@ -43,6 +43,12 @@ who_it_is(void **state)
     assert_true(failures_key(a, true, STR("x")) == failures_key(b, true, STR("x")));
     assert_true(failures_key(a, true, STR("x")) != failures_key(a, true, STR("y")));
     assert_true(failures_key(a, true, STR("x")) != failures_key(home, false, STR("x")));
+
+    /* A socket that listens on all addresses sees IPv4 clients as ::ffff:a.b.c.d. */
+    static const uint8_t mapped[16] = {[10] = 0xff, 0xff, 10, 0, 0, 1};
+    static const uint8_t other[16]  = {[10] = 0xff, 0xff, 10, 0, 0, 2};
+    assert_true(failures_key(mapped, true, STR("x")) != failures_key(other, true, STR("x")));
+    assert_true(failures_key(mapped, true, STR("x")) == failures_key(home, false, STR("x")));
 }
 
 /* Broken if a caller who tries many names can make the broker forget recent failures, or run out of
