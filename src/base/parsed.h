@@ -41,13 +41,16 @@ struct parsed {
 };
 
 /* Frees the results and texts, but not `input` or the struct itself.  Pointers into the texts
- * become invalid. */
+ * become invalid.  Both buffers are left empty, so `p` may be used or finalised again.  An all-zero
+ * struct may be finalised, too. */
 void parsed_fini(struct parsed *p);
 
 /* Returns `bytes` bytes of uninitialised memory that results may point into, for example for
  * unescaped strings.  The memory belongs to `p`, and is valid until the loop has handled this read.
- * Call this at most once for each read, and put nothing else into p->texts, because either may move
- * or reuse the memory.  No CHECK enforces that. */
+ * It has no particular alignment.  If `bytes` is 0, the result may be NULL.
+ *
+ * Call this at most once for each read, and put nothing else into p->texts.  A second call, or any
+ * other write to p->texts, may move or reuse the memory.  No CHECK enforces that. */
 uint8_t *parsed_room(struct parsed *p, size_t bytes);
 
 /* Stores a copy of `result`, which is `bytes` long, for `request`, which is a slice of p->input or

@@ -17,7 +17,10 @@
 /* Returns a new handle for the broker that listens at `socket_path`; never NULL.  The path is
  * copied, and is not checked: as with hearsay_open(), the handle connects only at its first
  * request.  If no broker listens there, that request fails.  The handle uses the Unix socket both
- * to publish and to subscribe, without TLS.  The caller frees the handle with hearsay_close(). */
+ * to publish and to subscribe, without TLS.  The caller frees the handle with hearsay_close().
+ *
+ * The broker treats the connection like one from 127.0.0.1, and does not log it in as any user.
+ * Set a login with hearsay_set_login(), as for any other handle. */
 struct hearsay *local_open(const char *socket_path);
 /* Returns whether a process listens at `socket_path`; that process need not be answering.  The
  * function connects once, without blocking, and closes the connection without sending anything.  It

@@ -8,9 +8,9 @@
  *
  * A socket that is watched only for reading is edge-triggered: it is reported when bytes arrive or
  * the connection ends, not for as long as bytes are waiting.  With level triggering, the kernel
- * would queue each reported socket again, and a single call would later check thousands of sockets
- * that have been read meanwhile.  A caller that may have left bytes unread must therefore call
- * poller_rearm().
+ * would queue each reported socket again, and one later call of epoll_wait() would have to check
+ * thousands of sockets that have been read meanwhile.  Because of the edge triggering, a caller
+ * that may have left bytes unread must call poller_rearm().
  *
  * A loop has two pollers, each with its own budget.  Accepted connections start in one, and move to
  * the main poller at their second read; dialled connections start in the main poller.  Established
@@ -46,7 +46,7 @@ struct poller {
  * processor time in each turn.  A CHECK fails if the kernel cannot create the epoll instance. */
 void poller_open(struct poller *p, struct loop *l, uint32_t budget_us);
 /* Closes the epoll descriptor, but none of the sockets.  Call it after libuv has closed the handle
- * p->poll. */
+ * p->poll.  Sockets may still be watched at that time; their unhandled events are dropped. */
 void poller_close(struct poller *p);
 /* Renews the budget.  Call it at the start of each turn. */
 void poller_begin_turn(struct poller *p);

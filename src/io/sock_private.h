@@ -10,8 +10,14 @@
  *   bulk      large frames between brokers, which all other output may overtake
  *
  * A sock with new output is "dirty": the loop sends that output at the end of the turn, or in a
- * later turn if its budget is spent (turns.h).  All functions here run on the loop's thread.  Names
- * such as closed(), ended() and leaving() are the callbacks in struct sock_events.
+ * later turn if its budget is spent (turns.h).  A dirty sock is "hastened" if sock_hasten() or
+ * sock_overtake() has moved it to the list loop.hastened, which the loop serves before loop.dirty.
+ *
+ * A link between brokers is "crowded" if the kernel holds so many of its unsent bytes that the sock
+ * sends no more bulk for now.  An urgent frame cannot overtake bytes that are in the kernel.
+ *
+ * All functions here run on the loop's thread.  Names such as closed(), ended() and leaving() are
+ * the callbacks in struct sock_events.
  *
  * No function here frees the sock.  A task is one read or send by a connection thread (threads.h).
  * While a task is in progress, do not call the sock_send_*() functions of this header; no CHECK
@@ -50,13 +56,13 @@ struct sock {
      * `out` or the outbox gets more output. */
     struct parcel  *draft;
     struct list     sourced;       /* list of struct sourced */
-    size_t          sourced_bytes; /* bytes waiting in `sourced`, without future pieces */
+    size_t          sourced_bytes; /* in `sourced`, without what sources have yet to produce */
     struct buf      bulk;          /* frames, one after another */
     struct buf      bulk_sizes;    /* a uint32_t for each frame */
     struct tls     *tls;           /* NULL without TLS */
     bool            tls_ended;     /* no closing alert is due: it was queued, or TLS failed */
     struct buf      flight;        /* bytes that the socket has not accepted yet */
-    size_t          flight_bulk;   /* initial size of `flight` if that holds bulk, or 0 */
+    size_t          flight_bulk;   /* bytes of bulk put into `flight`; 0 once all are sent */
     size_t          counted;       /* this sock's part of loop.unsent */
     enum sock_state state;
     enum err        why; /* DOOMED: the argument for closed() */
@@ -65,15 +71,19 @@ struct sock {
      * ended        the end of the input, or TLS's closing alert, has been read
      * paused       sock_pause() has stopped the reading
      * has_spoken   the poller has reported input on this new connection before
-     * is_hastened  the node `dirty` was last put into loop.hastened; sending does not clear this */
-    bool        writing, waited, ended, paused, has_spoken, is_hastened;
-    bool        is_crowded; /* links: bulk waits until the kernel has sent more */
-    int         room;       /* links: unsent bytes in the kernel that set is_crowded; else 0 */
-    struct mono crowded_at;
-    uint32_t    flush_ms; /* FLUSHING, LINGERING: interval between checks of `left` */
+     * is_hastened  the sock was hastened since it last became dirty; stays set after sending */
+    bool writing, waited, ended, paused, has_spoken, is_hastened;
+    bool is_crowded; /* links: bulk waits until the kernel has sent more */
+    /* A link becomes crowded if the kernel holds at least this many unsent bytes after a send of
+     * bulk.  The limit adapts to the speed of the link.  It is 0 if the sock is not a link. */
+    int         room;
+    struct mono crowded_at; /* when the link last became crowded */
+    uint32_t    flush_ms;   /* FLUSHING, LINGERING: interval between checks of `left` */
     /* FLUSHING, LINGERING: bytes that were unsent or unacknowledged at the last check. */
     size_t left;
-    /* Bytes of the next write that sock_send_ahead() has already sent. */
+    /* A caller that knows how its next output will begin can send those bytes early, with
+     * sock_send_ahead().  This field counts them.  The caller later writes the whole output, and
+     * sock_settle_out() removes this many bytes from its front. */
     size_t ahead;
 
     /* sock_liveness.c */
@@ -103,9 +113,9 @@ void sock_mark_dirty(struct sock *s);
 /* Sends pending output until none is left, the sock has to wait for the poller, or a connection
  * thread takes over.  Sends nothing unless the sock is open or flushing, nor while `writing` is set
  * or a task is in progress.  The output of an open sock also waits for the TLS handshake.  A
- * flushing sock goes on to close when nothing is left, or without its output if the handshake is
- * incomplete.  leaving(), bulk_sent(), drained() and the callbacks of sources may run inside the
- * call, and the sock may be doomed afterwards. */
+ * flushing sock goes on to close when nothing is left.  If its handshake is incomplete, it does not
+ * wait, and its output is never sent.  leaving(), bulk_sent(), drained() and the callbacks of
+ * sources may run inside the call, and the sock may be doomed afterwards. */
 void sock_pump(struct sock *s);
 /* If `b` is empty and has more than 16 KiB allocated, moves the allocation to the loop's pool of
  * buffers for the next writer, or frees it.  `b` remains usable, and must have no limit. */
@@ -149,10 +159,12 @@ void sock_watch(struct sock *s, uint32_t events);
  * read in `unread`, or has reached the end of its input.  It reads nothing itself.  Dooms the sock
  * if the socket cannot be watched. */
 void sock_read_start(struct sock *s);
-/* Updates the poller after the epoll `events` were handled: stops watching for events that are no
- * longer wanted, or has the socket reported again if input may be left.  `is_full` says that the
- * read filled its buffer.  The second time that `events` has EPOLLIN, an accepted connection moves
- * from loop.newcomers to the loop's main poller. */
+/* Updates the poller after the epoll `events` were handled.  It stops watching for events that are
+ * no longer wanted.  If input may be left, it makes sure that the poller reports the socket again.
+ * `is_full` says that the read filled its buffer.
+ *
+ * An accepted connection starts in loop.newcomers, a separate poller for new connections
+ * (poller.h).  The second call with EPOLLIN in `events` moves it to the loop's main poller. */
 void sock_after_read(struct sock *s, uint32_t events, bool is_full);
 
 /* ---- sock_liveness.c ---- */
@@ -178,8 +190,9 @@ struct outbox *sock_fill_outbox(struct sock *s);
  * sock_on_outbox_sent().  `flight` must be empty, and a TLS handshake must be complete. */
 void sock_send_outbox(struct sock *s);
 /* Handles the result `e` of outbox_send() for s->outbox, which must not be NULL.  After MORE, it
- * waits for the socket to become writable; after an error, it dooms the sock.  If the outbox is
- * empty, it frees it and sets s->outbox to NULL. */
+ * calls sock_begin_flight(), so sending resumes when the socket is writable.  After an error, it
+ * dooms the sock with `e`.  Whatever `e` is, it then frees the outbox and sets s->outbox to NULL if
+ * the outbox is empty. */
 void sock_on_outbox_sent(struct sock *s, enum err e);
 
 /* ---- sock_task.c ---- */
@@ -187,12 +200,18 @@ void sock_on_outbox_sent(struct sock *s, enum err e);
  * progress.  They return true if the job has become s->task, whose result the loop handles when the
  * task returns.  They return false if the caller has to do the job: for example, if threads are not
  * in use or are overloaded, or if the sock is not open, is waiting to write or is a link between
- * brokers.  The loop usually also keeps the first few reads and sends of up to 2 KiB in a turn. */
+ * brokers.
+ *
+ * A read or a send of at most 2 KiB is small; the size of a read is estimated from the previous
+ * one.  The functions also return false for the loop's first four small jobs in each turn, and for
+ * every small job of a hastened sock, because a thread would only delay those.  This rule does not
+ * apply during a TLS handshake, or if threads_are_eager() is true. */
 
 /* Offers one read.  `events` are the epoll events that the poller reported. */
 bool sock_offload_read(struct sock *s, uint32_t events);
-/* Offers the start of the TLS handshake.  `first` holds the bytes that were already read, and is
- * copied. */
+/* Offers the start of the TLS handshake; s->tls must be set already.  `first` holds the bytes that
+ * were already read.  It may be empty, and is copied.  If it is longer than READ_BYTES (64 KiB),
+ * the result is false.  After false, the caller passes `first` to sock_receive_tls(). */
 bool sock_offload_handshake(struct sock *s, struct str first);
 /* Offers to send the outbox.  If a thread takes the job, the function calls sock_fill_outbox() and
  * moves the outbox to the task. */

@@ -44,12 +44,16 @@ MUST_USE enum err tls_secrets_load(struct tls_secrets *s, const char *file, stru
 
 /* Makes the server context `ctx` accept links that offer any of the keys, which it copies.  Call it
  * once, before `ctx` has connections.  A handshake without a known key is not refused here, so
- * check tls_psk_is_proven() before trusting a link. */
+ * check tls_psk_is_proven() before trusting a link.  The module uses SSL_set_app_data() on the
+ * connections of `ctx`, so the caller must not. */
 void tls_psk_accept(SSL_CTX *ctx, const struct tls_secrets *s);
-/* Makes the client context `ctx` offer the first key, which it copies.  It also limits the TLS 1.3
- * cipher suites of `ctx` to one, and makes it demand a certificate from a server without the key.
- * Call it once, before `ctx` has connections.  `ctx` must trust no authority, which is not checked,
- * and so serves only for links. */
+/* Makes the client context `ctx` offer the first key of `s`.  The keys are copied, and the copy is
+ * wiped and freed with `ctx`.  The function also limits `ctx` to one TLS 1.3 cipher suite, and
+ * turns on the verification of certificates, so the handshake fails if the server lacks the key.
+ * Call it once, before `ctx` has connections.
+ *
+ * Neither of these is checked: `s` must hold at least one key, and `ctx` must trust no authority,
+ * so `ctx` serves only for links.  The caller sets TLS 1.3 as the minimum version itself. */
 void tls_psk_dial(SSL_CTX *ctx, const struct tls_secrets *s);
 /* Returns true if the handshake is complete and the other side has proved that it has one of the
  * keys.  It works on both sides of a link. */

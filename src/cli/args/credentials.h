@@ -6,16 +6,24 @@
  *   --user NAME         the password is in HEARSAY_PASSWORD, or is typed at the terminal
  *   --credentials FILE  FILE has one line: name:password, or a secret from `hearsay user add`
  *
- * HEARSAY_PASSWORD without a user name or a file is taken as such a secret, too.
+ * HEARSAY_PASSWORD without a user name or a file is taken as such a secret, too.  A line ending at
+ * the end of that variable is removed.  If the rest is empty, or has CREDENTIALS_BYTES bytes or
+ * more, the variable counts as unset.
  *
- * Both options can also be given as environment variables, which their flags override.  A file
- * takes precedence over HEARSAY_PASSWORD, except that the flag --user with HEARSAY_PASSWORD
- * overrides HEARSAY_CREDENTIALS.  If HEARSAY_CREDENTIALS names no file, it is ignored with a
- * warning.
+ * The variables HEARSAY_USER and HEARSAY_CREDENTIALS stand in for --user and --credentials, and
+ * each flag overrides its variable.  If no file exists at the path in HEARSAY_CREDENTIALS, that
+ * variable is ignored with a warning.  The password comes from the first of these that applies:
+ *
+ *  1. the file that the flag --credentials names
+ *  2. HEARSAY_PASSWORD, if the flag --user is given
+ *  3. the file that HEARSAY_CREDENTIALS names
+ *  4. HEARSAY_PASSWORD
+ *  5. the prompt, if there is a user name
  *
  * Container images and service files often set HEARSAY_USER to the Unix account that runs the
  * program.  So if that variable is the only hint of a login, it is ignored unless somebody types a
- * password at the prompt.  With the flag --credentials, the name in the variable is not used. */
+ * password at the prompt.  With the flag --credentials, the name in the variable is not used,
+ * although a colon in that name is still an error. */
 #ifndef CLI_ARGS_CREDENTIALS_H
 #define CLI_ARGS_CREDENTIALS_H
 
@@ -45,7 +53,7 @@ struct credentials {
 /* Asks at the terminal for the password of `user`, without echo.  The result is in a static
  * buffer, and is valid until the next prompt, including one by credentials_read().  Returns NULL
  * if standard input or standard error is not a terminal, or if the input is empty or has
- * CREDENTIALS_BYTES bytes or more. */
+ * CREDENTIALS_BYTES bytes or more; it prints no error then.  The result has no final newline. */
 const char *credentials_prompt(const char *user);
 /* Overwrites `c` with the login in the file at `path`, without regard to any option or variable.
  * Prints an error and returns false if the file is unreadable, is in UTF-16, has a zero byte, does
@@ -59,10 +67,14 @@ bool credentials_read_file(struct credentials *c, const char *path, const char *
  * if a user name lacks one.  `o` must have the options of CREDENTIALS_ROWS, and must outlive
  * `c`.  `command` is the name to show in errors.  Having no login at all is a success.
  *
- * Prints the reason and returns false if the chosen file is unusable (see credentials_read_file())
- * or names another user than the options do, if the flag --user gets no password, or if the user
- * name contains a colon.  The command should then not use `c`, and exit with EXIT_USAGE.  If
- * HEARSAY_USER is the only hint of a login, the call never fails: a name with a colon is
+ * A user name can be given together with a file: by the flag --user, or by HEARSAY_USER if the file
+ * comes from HEARSAY_CREDENTIALS.  A name in the file must then be the same.  If the file holds
+ * only a secret, the login is the given name with that secret.
+ *
+ * Prints the reason and returns false if the chosen file is unusable (see credentials_read_file()),
+ * if the two names differ, if the flag --user gets no password, or if the name from --user or
+ * HEARSAY_USER contains a colon.  The command should then not use `c`, and exit with EXIT_USAGE.
+ * If HEARSAY_USER is the only hint of a login, the call never fails: a name with a colon is
  * ignored. */
 bool credentials_read(struct credentials *c, const struct options *o, const char *command);
 /* Works like credentials_read(), but avoids a needless prompt.  If the only hint of a login is a

@@ -34,8 +34,9 @@ struct failures {
 };
 
 /* Returns the key for a client address and a user name, which may be empty. The key is never 0. An
- * IPv4 address is in the first 4 bytes of `ip`. All IPv6 addresses of one /64 network get the same
- * key. An IPv4-mapped address (::ffff:a.b.c.d) counts as that IPv4 address. */
+ * IPv4 address is in the first 4 bytes of `ip`, and the other 12 are ignored. All IPv6 addresses of
+ * one /64 network count as one address. An IPv4-mapped address (::ffff:a.b.c.d) counts as that IPv4
+ * address. The key is a hash without a seed, and two pairs with the same key share one count. */
 uint64_t failures_key(const uint8_t ip[16], bool is_v6, struct str name);
 /* Returns whether the client may attempt a login now. Always sets *until: to the end of the key's
  * last delay, which may be in the past, or to `now` for a key without failures. The call records
@@ -45,7 +46,8 @@ bool failures_may_try(const struct failures *f, uint64_t key, struct mono now, s
  * failures, including this one. The count starts again at 1 if the key was cleared or replaced, or
  * if its last failure is more than FAILURES_FORGET_MS old. */
 uint32_t failures_add(struct failures *f, uint64_t key, struct mono now);
-/* Forgets the failures of the key, if it has any. Call it when a secret was accepted. */
+/* Forgets the failures of the key, if it has any, and ends its delay. Call it after a successful
+ * login with a password or a generated secret. */
 void failures_clear(struct failures *f, uint64_t key);
 
 #endif

@@ -4,9 +4,10 @@
  * asks for one small part at a time.  Each topic has a slot number.  A new topic gets the slot of a
  * topic that is gone, or else a slot at the end, so a listing that is under way may miss it.
  *
- * RECORD_TOPIC, on which records travel, is never listed or counted, and has no slot.  Topics keep
- * their slots, with one exception: if the store's first record reuses the id of a topic that is
- * gone, all later slots move down by one.
+ * RECORD_TOPIC, on which records travel, is never listed or counted, and has no slot.  The store
+ * creates that topic when it stores its first record.  If RECORD_TOPIC then replaces a topic that
+ * is gone, the free slot disappears and all later topics move down by one slot, so a listing that
+ * is under way may skip one topic.  In all other cases, a topic keeps its slot.
  *
  * A part covers a range of slots.  To get one:
  *
@@ -14,12 +15,13 @@
  *  2. Submit a job that calls store_topics().  That call takes the oldest queued part, and calls
  *     its visitor only for the topics of that part.  If no part is queued, it lists all topics.
  *  3. When the job is done, read the results with store_part().  Check `err` first.  The listing
- *     is complete if `at` equals `places`; otherwise ask for a part with that `at` and with
- *     `after_bytes` 0.  A part may visit no topic although more follow.
+ *     is complete if `at` equals `places`, the number of slots.  Otherwise ask for a part with that
+ *     `at` and with `after_bytes` 0.  A part may visit no topic although more follow.  With a
+ *     `limit` of 0, a part visits nothing and does not get past the next matching topic.
  *
- * The process has one queue of parts.  It needs no lock, because a part is queued before its job is
- * submitted and is read only when that job runs.  Call the functions here only on the thread that
- * submits the jobs. */
+ * The process has one queue of parts.  It needs no lock, because two threads never use a part at
+ * the same time: the store's thread uses it only while the job runs, and the caller only before and
+ * after that.  Call the functions here only on the thread that submits the jobs. */
 #ifndef STORE_TOPICS_STORE_LIST_H
 #define STORE_TOPICS_STORE_LIST_H
 
@@ -51,15 +53,15 @@ struct topics_part {
     enum err err;
 };
 
-/* Queues a copy of `part`, and returns its number for store_part().  The function does not check
- * for a full queue: the caller must keep at most TOPICS_PARTS_MAX parts outstanding, or the oldest
- * is overwritten. */
+/* Queues a copy of `part`, and returns its number for store_part().  The numbers start at 0.  The
+ * function does not check for a full queue: the caller must keep at most TOPICS_PARTS_MAX parts
+ * outstanding, or the oldest is overwritten. */
 uint64_t store_queue_part(const struct topics_part *part);
 /* Returns the part with a `number` from store_queue_part().  Call it only when the part's job is
  * done.  The part stays valid until TOPICS_PARTS_MAX later parts have been queued. */
 const struct topics_part *store_part(uint64_t number);
 /* Removes the part that was queued last.  Call it only if that part's job could not be submitted,
- * and before queuing another part. */
+ * and before queuing another part; neither is checked.  The next part gets the same number. */
 void store_cancel_part(void);
 
 #endif
