@@ -14,12 +14,13 @@
  *     newcomer is looking while a name in its options has no address, while a member is
  *     unreachable, and during its first NEWCOMER_LISTEN_MS, in which brokers that its options do
  *     not name have time to dial it.
- *  3. The operator sets `accept_empty`.
+ *  3. The operator sets the option accept-empty, at the start or with SIGHUP.
  *
  * A RECORDS frame, the answer in a comparison, says whether its sender is waiting and looking, and
- * a newcomer repeats its comparisons to learn of changes.  For example, A and B are empty and name
- * each other, and A also names C, which is down.  B has compared with all that it names, but A is
- * still looking, so both wait for C.
+ * a newcomer repeats its comparisons to learn of changes.  For example, A and B are empty, and the
+ * options of each name the other.  A's options also name C, which is down.  B has compared its
+ * records with A, the only broker that B's options name.  But A is still looking for C, so both go
+ * on waiting.
  *
  * A peer of an older release, without the capability CAN_NEWCOMER, never says that it waits, so one
  * comparison with it ends the wait.  A linked peer without CAN_RECORDS keeps no records and thus no
@@ -45,8 +46,9 @@ struct newcomer {
 };
 
 /* Initialises *n, which owns no memory.  `is_waiting` says whether the broker is a newcomer, and
- * `names` is the number of other brokers that its options name.  Unless `names` is 0, the caller
- * must set n->has_all_addresses once every name has resolved. */
+ * `names` is the number of seeds in the peers file and in --join, whether they are host names or
+ * numeric addresses.  Unless `names` is 0, the caller must set n->has_all_addresses once every seed
+ * has an address. */
 void newcomer_init(struct newcomer *n, bool is_waiting, uint32_t names, struct mono now);
 /* Ends the wait of b->newcomer if one of the three ways applies, with a warning in the log if only
  * the third does.  When the wait ends, it tells the roster whether the broker can accept publishes
@@ -56,7 +58,7 @@ void newcomer_init(struct newcomer *n, bool is_waiting, uint32_t names, struct m
 void newcomer_tick(struct broker *b);
 /* Returns when newcomer_tick() must run even without input: at the end of the first
  * NEWCOMER_LISTEN_MS.  Returns MONO_NEVER if a tick has already seen that time pass, or if the
- * broker is not waiting. */
+ * broker is not waiting.  The repeated comparisons have their own deadline, compare_deadline(). */
 struct mono newcomer_deadline(const struct newcomer *n);
 
 /* Returns true if the broker started as a newcomer and is still waiting.  Once the wait has ended,

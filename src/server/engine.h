@@ -7,9 +7,9 @@
  * counters, and the order of work in a turn of the loop.
  *
  * All calls run on the loop's thread. An engine lists the features that it lacks in
- * server.facts.engine (front/feature.h), and the fronts refuse requests for them. Most calls that
- * only such a feature needs therefore have no member here, and go directly to the embedded
- * engine. */
+ * server.facts.engine (front/feature.h), and the fronts refuse requests for them. So the code for a
+ * feature that only the embedded engine has, such as work groups, never runs with another engine.
+ * That code mostly calls the embedded engine directly, and not through struct engine. */
 #ifndef SERVER_ENGINE_H
 #define SERVER_ENGINE_H
 
@@ -33,16 +33,18 @@ struct engine {
      * failure, it returns an error and appends one line to `problem`; stop_threads() and free()
      * then clean up. */
     enum err (*open)(struct server *s, struct buf *problem);
-    /* Logs notices about the options for the operator. The server calls it just before the loop
-     * starts, and with `is_reload` after each SIGHUP, even if the new options were refused. With
-     * `is_reload`, the embedded engine reads the peers file again and looks for those peers. */
+    /* Logs notices about the options for the operator, and may discover new peers: with
+     * `is_reload`, the embedded engine reads the peers file again and looks for the peers in it.
+     * The server calls it just before the loop starts, and with `is_reload` after each SIGHUP, even
+     * if the new options were refused. */
     void (*discover)(struct server *s, bool is_reload);
     /* Applies the options that can change while the broker runs. The server calls it after a SIGHUP
      * whose options it has accepted, but not at the start. */
     void (*options)(struct server *s);
-    /* Processes the requests of this turn. After reading the input of a turn, the server clears
-     * server.dirty and makes this call if the flag was set. That may happen several times in one
-     * turn; a turn that is already long may leave it to the next. */
+    /* Processes the requests of this turn. Any code that leaves work for this call sets
+     * server.dirty, as server_step() does when it passes a fact to core. After reading the input of
+     * a turn, the server clears the flag and makes this call if the flag was set. That may happen
+     * several times in one turn; a turn that is already long may leave it to the next. */
     void (*turn)(struct server *s);
     /* Returns the time at which the embedded engine's core must get FACT_TIME, even if no input
      * arrives. An engine without core must return MONO_NEVER, and use its own timers. */
@@ -77,9 +79,9 @@ struct engine {
     /* ---- subscribe: a `session` is the engine's id for a struct sub, not an MQTT session ---- */
 
     /* Opens a session for the subscription, and sets sub->session and sub->since. `parked` is an
-     * earlier subscription (see server_park()), or NULL. If its filters are the same, the new
-     * session takes over the live messages that wait for `parked`, which the server closes
-     * after a success.
+     * earlier subscription (see server_park()), or NULL. If both subscriptions have the same
+     * filters, the new session takes over the live messages that wait for `parked`. The server
+     * closes `parked` if this call succeeds.
      *
      * Returns LIMIT if there are too many sessions or filters. The engine `jetstream` returns
      * UNAVAILABLE while one of its NATS streams has not worked yet, cannot be created or has wrong
@@ -95,8 +97,8 @@ struct engine {
                                const struct filter_change *change);
     /* Returns the session's position as an lsn. With the embedded engine, a new subscription with
      * FROM_LSN continues from there; the result is 0 while a session with FROM_SINCE still looks
-     * for its start. With `jetstream`, lsns serve only for comparisons, and FROM_LSN always starts
-     * at the end of the logs. */
+     * for its start. With `jetstream`, an lsn only tells which of two positions is the earlier, and
+     * FROM_LSN always starts at the end of the logs. */
     uint64_t (*session_lsn)(const struct server *s, uint64_t session);
     /* Takes the next session from the queue of those that may have entries to pull, and sets
      * *session and *ref. Returns false if there is none. *ref is the pool handle of the struct sub,
@@ -146,7 +148,13 @@ extern const struct engine engine_embedded;
 enum err embedded_open(struct server *s, struct buf *problem);
 /* Implements options(): passes the current options to core. */
 void embedded_options(struct server *s);
-/* Implements publish(). It also applies a client's idempotency key (keys.h). */
+/* Implements publish(). If `c` is not NULL, it also applies the idempotency key (keys.h): a
+ * repetition returns STALE with the first outcome in *args->first, or BUSY while the first message
+ * is still being written. The same key with another topic or body returns INVALID. The memory of a
+ * large body may be taken over (see `memory` in struct publish_args).
+ *
+ * A live message is answered with `live` set in the outcome, at the end of a turn, but never before
+ * the connection's earlier publishes. Its key is not remembered. */
 enum err embedded_publish(struct server *s, struct conn *c, const struct publish_args *args,
                           const struct asker *who);
 /* Implements latest(): copies `topic`, and queues the lookup for the store's thread. */
@@ -156,11 +164,13 @@ enum err embedded_latest(struct conn *c, struct str topic, uint64_t ref);
 
 /* Passes the outcome of a publish to a stored topic, whether success or failure, to the publisher
  * that `who` identifies. The front's answer() runs inside this call. If the connection is closing,
- * the front's missed() runs instead, if there is one; if it is gone, mqtt_server_on_late_answer()
- * does. The outcome of an own publish is only counted.
+ * the front's missed() (front/front.h) gets the outcome instead, if the front has that callback; if
+ * the connection is gone, mqtt_server_on_late_answer() gets the error code. The outcome of an own
+ * publish is only counted.
  *
- * Connections that got BUSY are resumed at the end of a turn, but this call does not ask the loop
- * for one. */
+ * An answer lets the server resume the connections that got BUSY, which it does at the end of a
+ * turn. This call does not make sure that such an end follows, so the engine must call loop_touch()
+ * afterwards. */
 void server_answer(struct server *s, const struct asker *who, const struct outcome *o);
 /* Starts the reader's thread, which also runs the background work of the fronts. Every engine
  * starts it once in its open(), and ends it with server_stop_workers(). */

@@ -66,9 +66,10 @@ struct keys *keys_new(void);
 /* Frees the table, including the keys in flight. The entries on disk stay. */
 void keys_free(struct keys *k);
 
-/* Returns the key for a publish. `text` is the key as the client sent it. Each `user` name has
- * separate keys, so one user cannot use up another's; `user` is empty if the key belongs to no
- * user. */
+/* Returns the key for a publish. `text` is the key as the client sent it. The same text from two
+ * users gives two different keys, so one user's publish never counts as a repetition of another's.
+ * `user` is empty for a client without a login, and for the key that the broker gives a delayed
+ * message. */
 struct key key_of(struct str user, struct str text, struct str topic, struct str body);
 /* Appends the header line that carries the key, which has KEY_LINE_BYTES. The line counts only if
  * it is the first header of the message. `headers` must have no limit. */
@@ -85,8 +86,9 @@ MUST_USE enum err keys_find(struct keys *k, const struct key *key, struct wall n
                             struct key_row *row);
 /* Marks a key as in flight, until keys_on_stored() or keys_fail(). Call it when keys_find() has
  * returned NOTFOUND and core has accepted a client's publish, but not for a live message. Without
- * this call, a key is still remembered once its message is on disk. `serial` is the number under
- * which core will answer the publish. */
+ * this call, a key is still remembered once its message is on disk. The key must not be in flight
+ * already; the function does not check that. `serial` is the number under which core will answer
+ * the publish. Serials may come in any order. */
 void keys_begin(struct keys *k, const struct key *key, uint64_t serial);
 /* Forgets the in-flight keys of `count` failed publishes, whose serials begin at `serial`, so that
  * the clients can try again. Serials without a key are ignored. */
@@ -94,12 +96,15 @@ void keys_fail(struct keys *k, uint64_t serial, uint64_t count);
 
 /* Returns the changes of local state that must be written together with the batch: an entry with
  * the batch's keys, and deletions of up to 64 old entries. The result is a blob that the caller
- * owns, or NULL if no message of the batch has a key. Call it once for each batch that is to be
- * stored, including those of other brokers, because each result uses up an entry number. */
+ * owns, or NULL if no message of the batch has a key. Call it for each batch that is to be stored,
+ * including those of other brokers. Call it only once for a batch, because each result uses up an
+ * entry number. */
 struct local_state_list *keys_encode_batch(struct keys *k, const struct batch *b, struct wall now);
-/* Remembers the keys in `list`, a result of keys_encode_batch(), and ends their in-flight state. A
- * key that is remembered already keeps its first message, and one older than KEY_MS is skipped.
- * Call it when the list is on disk. The caller still owns the list. */
+/* Remembers the keys in `list`, a result of keys_encode_batch(), and ends the in-flight state of
+ * all of them. A key that is remembered already keeps its first message, and one older than KEY_MS
+ * is not remembered. Call it when the list is on disk, but not if keys_encode_batch() returned NULL
+ * or the write failed. Pass the lists in the order in which they were encoded, because old entries
+ * are deleted in that order. The caller still owns the list. */
 void keys_on_stored(struct keys *k, const struct local_state_list *list, struct wall now);
 /* Restores the keys of one entry from the disk, except those older than KEY_MS. `key` and `body`
  * are those of an entry of local state whose key begins with KEY_STATE_PREFIX. Call it at the start

@@ -2,15 +2,17 @@
  *
  * A vector has a mark for each stream, and a log can have thousands of streams.  If each of
  * thousands of sessions kept its own copy, the copies would take much memory.  So the vector has
- * two parts.  `below` covers all messages before one log position, and is shared by the sessions
- * that had caught up with the log when a batch at that position woke them.  A new session has no
- * such part.  `more` holds the marks that this session has seen in addition.  For each stream, the
- * higher of the two seqs counts.
+ * two parts.  `below` covers all messages before one log position.  A session that has caught up
+ * with the log gets this part when a new batch brings a message for it, and all sessions that get
+ * it for the same batch share one list.  A new session has no such part.  `more` holds the marks
+ * that this session has seen in addition.  For each stream, the higher of the two seqs counts.
  *
  * For example, `below` = {A: 10, B: 7} and `more` = {B: 9} stand for {A: 10, B: 9}.
  *
- * While a session is caught up (SESSION_HEAD in session.h), the whole log counts as seen, and its
- * vector keeps only the marks that were beyond the log when it caught up. */
+ * While a session is caught up (SESSION_HEAD in session.h), the whole log counts as seen.  The
+ * session's vector then keeps only the marks of messages that this broker did not have when the
+ * session caught up.  Such marks come from the cursor of a client that has read further at another
+ * broker. */
 #ifndef CORE_DELIVERY_SEEN_H
 #define CORE_DELIVERY_SEEN_H
 
@@ -33,9 +35,10 @@ uint64_t seen_seq(const struct seen_marks *s, uint64_t stream);
  * STREAMS_MAX streams. */
 MUST_USE enum err seen_raise(struct seen_marks *s, struct mark m);
 /* Marks all messages that `below` covers as seen, in addition to those in `more`.  A CHECK requires
- * that `s` has no shared part yet.  The caller keeps its reference to `below`.  A list of 256 marks
- * or more becomes the shared part, with a reference of its own; a shorter one is merged into
- * `more`, as by seen_flatten().  If `below` is NULL, the function does nothing. */
+ * that `s` has no shared part yet, even if `below` is NULL.  The caller keeps its reference to
+ * `below`.  A list of 256 marks or more becomes the shared part, with a reference of its own; a
+ * shorter one is merged into `more`, as by seen_flatten().  NULL stands for an empty list, and
+ * changes nothing. */
 void seen_share(struct seen_marks *s, struct mark_list *below);
 /* Drops the shared part, if there is one, so that only the marks in `more` count as seen.  These
  * include the marks of a short list that seen_share() has merged. */

@@ -16,8 +16,8 @@
 enum local_state_kind {
     LOCAL_STATE_PUT,  /* store the body under the key, replacing an earlier one */
     LOCAL_STATE_DROP, /* delete the entry with this key */
-    /* Delete all entries whose keys begin with this key.  The key must end with a zero byte;
-     * nothing checks that, and another key deletes the wrong entries. */
+    /* Delete all entries whose keys begin with this key.  The key must end with a zero byte.  The
+     * store does not check that, and deletes the wrong entries if the last byte is not zero. */
     LOCAL_STATE_DROP_ALL,
     LOCAL_STATE_KIND_COUNT
 };
@@ -38,8 +38,9 @@ struct local_state_list {
 };
 
 /* Appends the encoding of the change *n, with copies of its key and body, to `list`.  The buffer
- * must be initialised and have no limit.  Nothing is stored until the caller copies the buffer into
- * a struct local_state_list and commits that. */
+ * must be initialised and have no limit.  The encoding sets no limit on the size of key or body.
+ * Nothing is stored until the caller copies the buffer into a struct local_state_list and commits
+ * that, for example with server_save_state() (front/mqtt_server.h). */
 static inline void
 local_state_add(struct buf *list, const struct local_state *n)
 {

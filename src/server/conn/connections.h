@@ -1,5 +1,5 @@
-/* connections.h - the part of a server's state that belongs to this folder: the listeners, all
- * connections and their subscriptions, and the memory that they hold together.
+/* connections.h - the part of a server's state that the code in server/conn/ manages: the
+ * listeners, all connections and their subscriptions, and the memory that they hold together.
  *
  * It is the same with every engine, and only the loop's thread uses it. */
 #ifndef SERVER_CONN_CONNECTIONS_H
@@ -19,22 +19,26 @@ enum {
     /* The most incoming TLS handshakes at a time.  Handshakes also take at most three quarters of
      * the allowed connections, so that other clients still get in. */
     HANDSHAKES_MAX = 16384,
-    FILES_RESERVED = 96,    /* file descriptors for the store, the links and the listeners */
-    FILES_MIN      = 64,    /* with fewer descriptors, a broker could hardly serve anybody */
-    PARK_MS        = 10000, /* lifetime of a parked subscription; less if all subs are taken */
-    LISTEN_MAX     = 16,    /* the most items in --listen */
-    LISTENERS_MAX  = LISTEN_MAX + 3, /* plus the main port, localhost, and the Unix socket */
+    FILES_RESERVED = 96, /* file descriptors for the store, the links and the listeners */
+    FILES_MIN      = 64, /* with fewer descriptors, a broker could hardly serve anybody */
+    /* The lifetime of a parked subscription.  The oldest one is dropped earlier if a new
+     * subscription finds no room. */
+    PARK_MS       = 10000,
+    LISTEN_MAX    = 16,             /* the most items in --listen */
+    LISTENERS_MAX = LISTEN_MAX + 3, /* plus the main port, localhost, and the Unix socket */
 };
 
 /* One subscription of a connection. */
 struct sub {
     struct conn *conn;
-    struct list  in_conn;    /* in conn->subs */
-    struct list  stalled;    /* in conn->stalled after a pull ran out of room or of time */
-    uint64_t     session;    /* the engine's handle for the subscription */
-    uint64_t     ref;        /* the front's own reference */
-    uint64_t     since;      /* the log's lsn at subscribing; only later ones count for latency */
-    bool         is_reading; /* the engine's last pull said BUSY: it must read the log first */
+    struct list  in_conn; /* in conn->subs */
+    struct list  stalled; /* in conn->stalled after a pull ran out of room or of time */
+    uint64_t     session; /* the engine's handle for the subscription */
+    uint64_t     ref;     /* the front's own reference */
+    /* The log's lsn when the subscription began.  Only later messages count in the metric of
+     * delivery latency, because history is old without being late. */
+    uint64_t since;
+    bool     is_reading; /* the engine's last pull said BUSY: it must read the log first */
     /* Each message is checked against the user's rights.  This is set for good when a filter
      * matches more than the user may read, or when the connection gets another user. */
     bool        is_checked;
@@ -56,7 +60,7 @@ struct wait {
 struct connections {
     struct listener       *listener[LISTENERS_MAX];
     uint32_t               listener_count;
-    struct listener_counts listened; /* the sums of listeners that have been closed */
+    struct listener_counts listened; /* total counters of the listeners that were closed */
     struct buf             refusal;  /* the answer to a client when all connections are taken */
 
     struct pool pool;  /* of struct conn, for clients and for links to other brokers */
@@ -77,17 +81,20 @@ struct connections {
     struct loop_timer input_end;   /* the time limit for input_turn; see input_count() */
 
     struct delivery out;
-    size_t          unsent; /* unsent, unshared bytes of clients with 256 KiB or more of them */
-    size_t          held;   /* output that fronts are building or keep back: see conn_hold() */
+    /* Bytes that wait to be sent to clients.  Parcels, which connections share, do not count.  A
+     * client counts only while it has at least CONN_ROOM_BYTES (256 KiB) of other output. */
+    size_t unsent;
+    size_t held; /* output that fronts are building or keep back: see conn_hold() */
 
-    struct hosts_logged hosts_told; /* unknown names in Host headers that the log has reported */
+    struct hosts_logged hosts_told; /* unknown names in Host headers that were logged already */
 
     struct tls_keys *tls; /* certificate and cluster key; NULL if neither is configured */
     struct tls_watch tls_watch;
     uint32_t         handshakes, handshakes_max; /* TLS handshakes under way, and their limit */
 };
 
-/* Prepares the server's `conns`, which must be zeroed.  Nothing listens yet. */
+/* Prepares the server's `conns`, which must be zeroed.  s->facts.cluster must be set already; the
+ * function reads nothing else of the server.  Nothing listens yet. */
 void connections_init(struct server *s);
 /* Frees the pools, the buffers and the TLS keys, but not `all` itself.  All connections and
  * listeners must have been closed. */
@@ -97,9 +104,11 @@ void connections_fini(struct connections *all);
 
 /* Opens the main port and those of --listen, and blocks while it looks up host names.  The main
  * port is opened at the address of --bind.  Without --bind, it is opened at the address of --host
- * if this machine has that address, and otherwise at all addresses.  Without --bind, a --host that
- * is a name for this machine also makes the function try the main port at 127.0.0.1, where a
- * failure is only logged.
+ * if this machine has that address, and otherwise at all addresses.
+ *
+ * A host name resolves to a single address, which clients that connect to localhost would miss.  So
+ * if there is no --bind and --host is a name for this machine, the function also opens the main
+ * port at 127.0.0.1.  If that fails, it only logs the failure.
  *
  * `files` is the number of descriptors that the process may have open.  The ports refuse new
  * connections when the open ones, including links, reach a limit: `files` minus FILES_RESERVED, or
@@ -120,7 +129,9 @@ MUST_USE enum err server_check_listen(const struct config *c, struct buf *proble
 /* Closes all listeners, if any are open, and removes the Unix socket's file.  Existing connections
  * stay open. */
 void server_close_listeners(struct server *s);
-/* Returns the counters of all listeners together, including closed ones. */
+/* Returns the counters of all listeners together, including closed ones.  `accepted` counts all
+ * incoming connections, and `over_limit` those among them that were refused at the limit of
+ * connections.  `out_of_files` counts how often accept() failed for lack of file descriptors. */
 struct listener_counts server_listened(const struct server *s);
 
 /* ---- the budget for input ---- */

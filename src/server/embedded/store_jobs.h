@@ -31,8 +31,9 @@ struct commit_job {
     struct commit        commit;
     struct commit_result result;
     struct user_update  *users; /* changed users, read after a successful commit, or NULL */
-    /* indexes of the batch's messages that the server itself must handle; from
-     * records_find_watched() */
+    /* The indexes of the batch's watched messages, from records_find_watched(). Most of them are
+     * records, such as those of wills or work groups. Once they are on disk, the loop passes each
+     * to the module that it concerns (server/peers/server_take.h). */
     struct buf        records;
     bool              is_alone; /* the cluster had no other broker when the job was made */
     bool              is_first; /* this is the first commit of its group */
@@ -45,8 +46,10 @@ struct commit_job {
 /* Does the store's housekeeping and checks the disk, once a second. */
 struct tick_job {
     bool idle; /* no commit was queued since the previous tick */
-    /* True if `idle` is set and the store has no housekeeping left. The loop passes its belief, and
-     * the job skips the housekeeping if the store agrees. Otherwise the job updates this member. */
+    /* Both input and result. The loop sets it if `idle` is set and an earlier tick left no
+     * housekeeping to do. The job then skips the housekeeping, unless store_is_tidy() reports new
+     * work, as after a retention step. After housekeeping, the job sets it to true if `idle` is set
+     * and nothing is left to do, and to false otherwise. */
     bool                is_tidy;
     struct topic_rules *rules; /* one reference; the job passes them to server_keep_newest() */
     struct store_disk   disk;  /* result: the state of the disk */
@@ -151,8 +154,9 @@ struct commit_group {
 void commit_group_add(struct server *s, struct commit_group *g, struct commit_job *j);
 /* Writes all commits of the group in one transaction, unless the store refuses them. A pending
  * retention step joins the transaction; if disk space is scarce or the transaction fails, the step
- * stays pending. Fills in each job for on_commit_done(), with its success or failure in `result`,
- * and empties the group. Does nothing if the group is empty. Call it on the store's thread. */
+ * stays pending. If the step leaves more to remove, another step becomes pending for the next
+ * group. Fills in each job for on_commit_done(), with its success or failure in `result`, and
+ * empties the group. Does nothing if the group is empty. Call it on the store's thread. */
 void commit_group_flush(struct server *s, struct commit_group *g);
 /* Reports the result to core in FACT_PERSISTED, or for a COMMIT_NOTES (local state) to the MQTT
  * server. After a success, it applies the commit's users and idempotency keys before that report,
@@ -175,17 +179,19 @@ void run_retain(struct server *s, struct retain_job *j);
  * group includes the pending step; and otherwise after 100 ms to 60 s, depending on the limits of
  * retention. Once the server has closed, it only releases `j->retained`. */
 void on_retain_done(struct server *s, struct retain_job *j);
-/* Tells core what a step within a group of commits has removed. If nothing more is to be removed,
- * it sets the timer for the next JOB_RETAIN to 100 ms to 60 s. Otherwise another step is pending
- * already, and the timer stays as it is. Takes over `retained`, which is NULL if the step had
- * nothing to do. Once the server has closed, it only releases `retained`. Call it on the loop's
- * thread. */
+/* Handles the result of a retention step that a group of commits has "carried", that is, included
+ * in its transaction. Takes over `retained`, which is NULL if the step had nothing to do, and tells
+ * core what was removed. If `retained` is NULL or nothing more is to be removed, it schedules the
+ * next JOB_RETAIN in 100 ms to 60 s. Otherwise commit_group_flush() has made another step pending
+ * already, and the timer stays as it is. Once the server has closed, it only releases `retained`.
+ * Call it on the loop's thread. */
 void on_retain_carried(struct server *s, struct retained *retained);
 
 /* ---- queries.c ---- */
 
-/* Appends the next requested part of the list of topics (store/topics/store_list.h) to `j->names`
- * and `j->found`, which must be initialised without a limit. */
+/* Appends one part of the list of topics to `j->names` and `j->found`, which must be initialised
+ * without a limit. The job does not say which part: it gets the oldest one that the loop has queued
+ * with store_queue_part() (store/topics/store_list.h). */
 void run_topics(struct server *s, struct topics_job *j);
 /* Passes the topics that the client may read to its front's topics(), and frees the job's
  * buffers. */
@@ -194,17 +200,20 @@ void on_topics_done(struct server *s, struct topics_job *j);
  * Each gets the result of store_latest() in `err` and `page`. After 64 lookups or 16 MiB of bodies,
  * the remaining jobs get BUSY. */
 void run_latest(struct server *s, void *const *job, uint32_t count);
-/* Passes the result to the front's latest(), releases the page and the topic, and returns true. An
- * expired message becomes NOTFOUND, and any other message becomes BUSY while more than
- * UNSENT_BYTES_MAX bytes wait to be sent to all clients together. If run_latest() gave the job
- * BUSY, and both the connection and the server are still open, it instead queues the job again and
- * returns false; the caller must then not free the job. */
+/* Passes the result to the front's latest(), releases the page and the topic, and returns true. If
+ * the message has expired, the front gets NOTFOUND instead. In place of any other message, the
+ * front gets BUSY while more than UNSENT_BYTES_MAX bytes wait to be sent to all clients together.
+ *
+ * BUSY in `err` means something else: run_latest() has not done the lookup yet. If both the
+ * connection and the server are still open, the function then only queues the job again and returns
+ * false; the caller must not free the job. */
 bool on_latest_done(struct server *s, struct store_job *j);
 /* Carries out `j->read` for core, and sets `j->err` and `j->page`, which is NULL after an error. */
 void run_read(struct server *s, struct read_job *j);
-/* Hands the page over to core in FACT_PAGE, or drops it if the server has closed. The page is NULL
- * if the read failed, and CORRUPT also calls server_on_broken_file(). Releases what `j->read`
- * holds. */
+/* Hands the page over to core in FACT_PAGE, together with `j->reader`, by which core recognises the
+ * read. If the read failed, core gets a NULL page, but not the error code. After CORRUPT, the
+ * function first calls server_on_broken_file(). Once the server has closed, that call does nothing,
+ * and the page is dropped. Releases what `j->read` holds, but not the job itself. */
 void on_read_done(struct server *s, struct read_job *j);
 
 /* ---- retained_msgs.c ---- */
@@ -213,10 +222,12 @@ void on_read_done(struct server *s, struct read_job *j);
  * error, the page is NULL and `next` is meaningless. */
 void run_retained_msgs(struct server *s, struct read_job *j);
 /* Passes the page or the error to the front's standing(), unless the server has closed, and
- * releases what the job holds. CORRUPT also calls server_on_broken_file(). The client must not
- * learn the name of a topic that it may not read. So if `next` is such a topic, it is replaced by a
- * name just after the page's last topic. If that page is empty, the front is not called yet: a new
- * job takes over the buffers and continues the search. */
+ * releases what the job holds. CORRUPT also calls server_on_broken_file().
+ *
+ * The client must not learn the name of a topic that it may not read. So if `next` is such a topic,
+ * the function replaces it with a name just after the page's last topic. If `next` is such a topic
+ * and the page is empty, there is no last topic. Only in that case is the front not called yet: a
+ * new job takes over the buffers and continues the search. */
 void on_retained_msgs_done(struct server *s, struct read_job *j);
 
 #endif

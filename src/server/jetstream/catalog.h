@@ -24,13 +24,14 @@ struct catalog {
     /* OK, or UNAVAILABLE with the reason in `why` and no rows.  A catalog fails if it exceeds the
      * limit that CATALOG_ROWS_MAX sets, or if the names in all catalogs with a pending callback
      * exceed 128 MiB.  A failed request to NATS is retried, but fails the catalog if the engine is
-     * not ready or if 10 seconds have passed since catalog_get(). */
+     * not ready (the broker reports that it cannot use its NATS streams) or if 10 seconds have
+     * passed since catalog_get(). */
     enum err err;
     char     why[JS_WHY_BYTES];
     /* `count` topics, each listed once, sorted by the bytes of their names.  A row's own `count` is
      * the number of the topic's messages in its log (with `is_retained`, only the retained ones),
-     * but at least 1.  NATS reports no position for a subject, so `newest_lsn` repeats that
-     * number. */
+     * but at least 1.  The web page watches a row's `newest_lsn` to see that the topic has changed.
+     * NATS reports no position for a subject, so `newest_lsn` holds the row's `count` instead. */
     struct topic_row *row;
     uint32_t          count;
 };
@@ -54,7 +55,9 @@ struct catalog_request {
  *
  * After OK, ask->found() is called exactly once, and never before this function has returned.  The
  * request cannot be cancelled, so ask->ctx must stay valid even if the client's connection closes.
- * The callback is omitted only if the engine is stopped first.
+ * The callback is omitted only if the engine is stopped first.  Nothing reports that, so the caller
+ * must keep a list of its pending requests, and free them when the engine is freed, as
+ * js_queries_fini() does.
  *
  * The cache holds 32 catalogs, and makes room by dropping the least recently used one whose
  * callback is neither pending nor running.  If a new catalog is needed and none can be dropped, the
@@ -69,9 +72,9 @@ uint32_t catalog_find(const struct catalog *c, struct str name);
  * catalog whose callback is pending.  The engine calls this on every tick (JS_TICK_MS). */
 void catalogs_tick(struct jetstream *js);
 /* Frees all catalogs and cancels their requests to NATS, without calling the pending callbacks.  It
- * frees the `ctx` of js_topics_part(); any other caller of catalog_get() has to free its own.  The
- * engine calls this when the engine is freed.  The thread for background work must have ended by
- * then, because that thread sorts large catalogs. */
+ * also frees the pending requests of js_topics_part().  Any other caller of catalog_get() has to
+ * free its own ask->ctx.  The engine calls this when the engine is freed.  The thread for
+ * background work must have ended by then, because that thread sorts large catalogs. */
 void catalogs_fini(struct jetstream *js);
 
 /* Implements server_topics_part() of front/front.h: starts to look up one page of the topics that
@@ -89,9 +92,10 @@ void catalogs_fini(struct jetstream *js);
  *   UNAVAILABLE  ask->at is 0, and the engine has never been ready
  *
  * The page has an `err` of its own: OK, UNAVAILABLE if the catalog has failed, or NOTFOUND if
- * ask->after is given but is not in the catalog.  The catalog covers the whole levels of the prefix
- * ("home/#" for "home/li"), or all topics if those levels are not a valid topic.  The page's
- * `total` counts all topics of that catalog. */
+ * ask->after is given but is not in the catalog.  The catalog's filter is the prefix up to its last
+ * '/', followed by '#': the prefix "home/li" gives "home/#".  The catalog covers all topics if the
+ * prefix has no '/', or if the part up to it is not a valid topic.  The page's `total` counts all
+ * topics of that catalog. */
 enum err js_topics_part(struct conn *c, const struct topics_ask *ask, uint64_t *number);
 /* Implements server_topics_found(): overwrites *list with the page that js_topics_part() has found.
  * Call it only from the front's topics() callback.  The rows are not copied, and are valid only
