@@ -57,9 +57,10 @@ struct str parcel_bytes(struct parcel *p);
 size_t parcel_size(const struct parcel *p);
 
 /* Returns the bytes that all parcels of the process have allocated for their encoded output,
- * counting each parcel once.  A draft that is not encoded yet counts with its estimates instead,
- * which are added whenever another 4 KiB have accumulated.  The memory of its entries and blobs is
- * not counted.  Any thread may call this. */
+ * counting each parcel once.  A draft that is not encoded yet counts with the sum of its estimates
+ * instead.  Each draft updates the total only when that sum has grown by 4 KiB, so the total may
+ * lack up to 4 KiB for each draft.  The memory of a draft's entries and blobs is not counted.  Any
+ * thread may call this. */
 size_t parcel_bytes_used(void);
 
 #endif

@@ -32,8 +32,9 @@ struct pieces {
     struct buf text, chunk; /* hold the current piece as JSON, and as an HTTP chunk */
 };
 
-/* Starts the iterator at the beginning of the body.  It copies *body and takes a reference to the
- * body's blob.  Call pieces_fini() afterwards. */
+/* Starts the iterator at the beginning of the body.  *p need not be zeroed.  The function copies
+ * *body and takes a reference to the body's blob.  It does not copy the string body->name, which
+ * must outlive the iterator.  Call pieces_fini() afterwards. */
 void pieces_init(struct pieces *p, const struct large_body *body);
 
 /* Frees the iterator's buffers and drops the reference to the blob, but does not free *p.  It may
@@ -42,7 +43,8 @@ void pieces_fini(struct pieces *p);
 
 /* Produces the next piece of output, as a chunk of HTTP/1.1 if body.is_chunked is set.  For a JSON
  * member, the pieces include its comma, name and quotes.  They never include the last, empty chunk
- * of a response.
+ * of a response.  A piece can be longer than PIECE_BYTES: base64 adds a third, JSON escapes take up
+ * to six bytes for each byte of the body, and a chunk adds its framing.  Only OK changes *piece.
  *
  *   OK     *piece is set, and is valid until the next call or pieces_fini().
  *   MORE   The call has scanned a part of the body and has no output yet.  Call again in a

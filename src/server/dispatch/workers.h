@@ -24,15 +24,19 @@ struct worker_queries *dispatch_worker_queries(const struct server *s);
 /* Initialises the state, without any questions. dispatch_open() calls it. */
 void workers_open(struct server *s);
 /* Sets the name under which the connection appears in lists of workers: "USER@ADDRESS", or only the
- * address if the client is anonymous. The name is kept only while the connection waits for a
- * group's messages or holds a lease, so call this after the wait has begun, as server_group_wait()
- * does. For an MQTT worker, server_group_work() then replaces the name with the client id. */
+ * address if the client is anonymous. The address is the client's IP address and port. A name that
+ * does not fit in GROUP_WORKER_BYTES is truncated. The name is kept only while the connection waits
+ * for a group's messages or holds a lease, so call this after the wait has begun, as
+ * server_group_wait() does. For an MQTT worker, server_group_work() then replaces the name with the
+ * client id. */
 void workers_set_name(struct conn *c);
 /* Answers the questions of other brokers, and sends this broker's new questions. Once all brokers
  * that were asked have answered a question, or the time is up, it calls the `found` callback of
  * server_find_workers(), unless the connection is closing or gone. The list of workers is valid
- * only during that callback. dispatch_turn() calls this function in the turns in which it has
- * work. */
+ * only during that callback. The callback may call server_find_workers() again.
+ *
+ * dispatch_turn() calls this function after dispatch_wake(). A new question, a frame from another
+ * broker and the timer each call dispatch_wake(). */
 void workers_turn(struct server *s);
 /* Frees all open questions and replies, without calling the fronts. It does not stop the timer;
  * dispatch_close() calls it after the loop is gone. */

@@ -24,14 +24,15 @@ struct push_cache {
     struct buf    bytes;
 };
 
-/* A name and port at which another broker may listen.  An entry that is not `named` is either
- * unused, or serves to look up the name of a member that has no link. */
+/* A name and port at which another broker may listen.  An entry normally comes from the peers file
+ * or --join, and then has the flag `named`.  An entry without that flag is either unused, or serves
+ * to look up the host name of a member that has no link. */
 struct seed {
     struct server *server;
     char           host[HOST_BYTES_MAX + 1];
     uint16_t       port;
-    bool           named;  /* the peers file or --join names it now */
-    bool           join;   /* --join names it, so it is dialled even if it was forgotten */
+    bool           named;  /* the peers file or --join currently lists it */
+    bool           join;   /* --join lists it, so it is dialled even after `hearsay forget` */
     bool           asking; /* a lookup is under way */
     bool           found;  /* the last lookup gave an address */
     bool           told;   /* the last lookup gave none, and the log has reported that */
@@ -51,7 +52,9 @@ struct peers {
      * entry. */
     struct addr keyless[LINKS_MAX];
     uint32_t    keyless_next;
-    struct mono key_told_again; /* no warning of a peer's key or old release before this time */
+    /* The earliest time for the next warning that a peer lacks the right cluster key, or that its
+     * release does not support users.  These warnings are logged at most once a minute. */
+    struct mono key_told_again;
 
     struct seed       seed[SEEDS_MAX];
     uint32_t          seed_count;
@@ -86,8 +89,9 @@ void server_tell_peers_file(const struct server *s);
 void server_resolve_seeds(struct server *s);
 /* The handler of the timer `retry`; `ctx` is the server.  It looks up the `named` seeds that have
  * no address.  Once each of those seeds has had its first result, it also looks up, one after
- * another, the names of the members that have no link, since they may have moved.  It sets the
- * timer again: to RESOLVE_RETRY_MS while a `named` seed has no address, and otherwise to 10 s. */
+ * another, the names of the members that have no link, since they may have moved.  It does that
+ * even while a seed has no address.  It sets the timer again: to RESOLVE_RETRY_MS while a `named`
+ * seed has no address, and otherwise to 10 s. */
 void server_on_retry(void *ctx);
 
 /* ---- links ---- */
@@ -99,8 +103,12 @@ void server_on_retry(void *ctx);
 void peer_dial(struct server *s, const struct addr *addr);
 /* Carries out EFFECT_SEND: encodes the frame and queues it for the link.  Control frames may
  * overtake data frames (peer_queue.h).  `link` is an index into peers.link (CHECK); a link that is
- * free or closing is ignored.  A frame of the kind FRAME_PART is not sent, but withdraws the link's
- * queued PUSH frames, except those that answer a PULL.
+ * free or closing is ignored.  This function sets no limit on queued data frames; core limits how
+ * much it queues.
+ *
+ * Core never sends slices itself, because the queue cuts large frames into PART frames.  Core uses
+ * the kind FRAME_PART as a command instead: the function does not queue that frame, but withdraws
+ * the link's queued PUSH frames, except those that answer a PULL.
  *
  * The function logs the reason and closes the link if the frame exceeds the protocol's limits, or
  * if more than LINK_CONTROL_BYTES_MAX of control frames are waiting. */
@@ -117,9 +125,10 @@ void peer_dials_failed(struct server *s);
  * Call it when the socket has sent data frames.  `bytes_waiting` is unused, and a connection that
  * is not an established link is ignored. */
 void peer_bulk_sent(struct conn *c, size_t bytes_waiting);
-/* Refuses and closes the links to brokers whose release does not support users.  Call it once this
- * broker has its first user; without users it does nothing.  A link whose HELLO has not arrived yet
- * is checked when the HELLO arrives. */
+/* Sends a REFUSE frame to each linked broker whose release does not support users, and closes the
+ * link as peer_close() does.  Core gets no fact during the call, so the call is safe while effects
+ * are being carried out.  Call the function once this broker has its first user; without users it
+ * does nothing.  A link whose HELLO has not arrived yet is checked when the HELLO arrives. */
 void peer_users_came(struct server *s);
 /* Drops the cached frame and its reference to the batch.  The cache remains usable, and keeps its
  * buffer unless that is larger than FRAME_BYTES_MAX.  The server calls it at the end of each

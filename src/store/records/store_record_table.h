@@ -36,16 +36,21 @@ struct record_table {
     uint32_t          dirty_count, dirty_cap;
 };
 
-/* Creates s->promises, the table's state in memory, in place of any earlier one.  Call it after
- * load_state(), outside a transaction.  Call record_table_close() later, even if this function
- * fails.
+/* Creates s->promises, the table's state in memory, and frees any earlier state.  The SQL tables
+ * must exist already.  Call it after load_state(), outside a transaction.  Call
+ * record_table_close() later, even if this function fails.
  *
  * The saved "progress" is the lsn up to which the rows reflect the log.  The table is "behind" if
  * the log goes further, as after a crash, or after an older release has added records without
- * updating the table.  This function then marks the gaps above that lsn as missed, and applies the
- * records above it in a transaction of its own.  If that fails, for example on a full disk, the
- * function still returns OK, and record_table_tick() retries.  Only CORRUPT from the search for
- * gaps is returned. */
+ * updating the table.  This function then catches up in two steps.  First it searches the log above
+ * that lsn for gaps, and marks them as missed, together with any messages that retention has
+ * removed before they were applied.  Then it applies the records above that lsn, in a transaction
+ * of its own.
+ *
+ * The function returns any error from preparing its statements or from loading the progress and the
+ * coverage.  It also returns CORRUPT if the search for gaps finds the database damaged.  After any
+ * other failure to catch up, such as a full disk, it returns OK, and record_table_tick()
+ * retries. */
 enum err record_table_open(struct store *s);
 /* If the table is behind, tries again to apply the missing records, and logs a failure.  Does
  * nothing while the store is not loaded or refuses commits.  The store's housekeeping calls it,
@@ -81,10 +86,11 @@ enum err record_table_save_if_changed(struct store *s);
 enum err record_table_put(struct store *s, const struct record *r, uint64_t lsn);
 
 #define RECORD_TABLE_COLUMNS "key, ended, stream, seq, lamport, wall_ms, origin, body, hash"
-/* Selects the records whose keys begin with ?1, without deleted and ended ones. */
+/* Selects the records whose keys begin with ?1, without deleted and ended ones.  The upper bound
+ * works because '~' sorts after every character that a key may contain. */
 #define RECORD_TABLE_BY_PREFIX                                                                     \
     "SELECT " RECORD_TABLE_COLUMNS " FROM promises"                                                \
-    " WHERE key >= ?1 AND key < ?1 || '~' AND length(body) > 0 ORDER BY key" /* 'z' < '~' */
+    " WHERE key >= ?1 AND key < ?1 || '~' AND length(body) > 0 ORDER BY key"
 /* Overwrites *r with the current row of a query that begins with RECORD_TABLE_COLUMNS.  The texts
  * are valid until the query is stepped, reset or finalised.  Returns false if the row does not
  * match its hash; *r then holds the damaged values. */
@@ -96,17 +102,23 @@ bool record_table_read_row(sqlite3_stmt *q, struct record *r);
  * an error, the coverage in memory may be incomplete. */
 enum err record_coverage_load(struct store *s);
 /* Marks the messages `first` to `last` of a stream as not reflected, because the log has only a gap
- * or their digests.  Both seqs are included.  Messages for which record_coverage_has() is true stay
- * reflected.  This changes only memory; record_coverage_write() stores the change. */
+ * or their digests.  Both seqs are included, and the caller ensures that 1 <= first <= last.
+ * Messages for which record_coverage_has() is true stay reflected.  Once the coverage has
+ * MISSED_RANGES_MAX ranges, the new range is merged with the stream's previous one, so the messages
+ * between them count as missed too.  The function changes only memory; record_coverage_write()
+ * stores the change. */
 void record_coverage_add_missed(struct store *s, uint64_t stream, uint64_t first, uint64_t last);
-/* Returns true if the coverage says that rows merged from a peer reflect the message, which then
- * must not be applied.  It does not tell whether the store has applied the message from its log. */
+/* Returns true if rows that were merged from a peer reflect the message, which then must not be
+ * applied.  Despite its name, the function checks only that part of the coverage: it returns false
+ * for a message that the rows reflect only because the store applied it from its own log. */
 bool record_coverage_has(const struct store *s, struct mark m);
 /* Writes the coverage of the streams that changed.  Call it inside a transaction. */
 enum err record_coverage_write(struct store *s);
 /* Merges a peer's rows into the table by the rules in core/types/types_compare.h.  This carries out
- * a COMMIT_RECORDS, inside its transaction.  In an interval of keys that has a damaged row, it
- * deletes that row and skips rule 2.  It may overwrite s->scratch.
+ * a COMMIT_RECORDS, inside its transaction.  If an interval of keys has a damaged row, the function
+ * deletes that row.  The row's true key is unknown, so in that interval the function also accepts
+ * the peer's rows for messages that the table reflects already, which it would otherwise ignore.
+ * It may overwrite s->scratch.
  *
  * If set->ends is true, the comparison is complete, and the function adds the messages in set->seen
  * to the coverage.  The caller saves that with record_table_save_if_changed(). */

@@ -25,14 +25,18 @@ struct gather {
     sqlite3_file             *wal;
     sqlite3_int64             offset; /* of `bytes` in the file */
     struct buf                bytes;
-    int                       failure, reason; /* of a failed write: SQLite's result, and errno */
+    /* SQLite's result and the errno of a failed write.  The module repeats them to SQLite, so
+     * callers see an ordinary SQLite error and need not read these fields. */
+    int failure, reason;
 };
 
 /* Starts gathering, in a buffer of up to 124 KiB.  Call it after BEGIN IMMEDIATE, on a connection
- * with synchronous = FULL.  Until gather_end(), *g must not move, and a second call fails a CHECK
- * if the first has started gathering.  The function does nothing if the connection has no WAL, or
- * if the database file lacks SQLITE_IOCAP_POWERSAFE_OVERWRITE, because SQLite then writes after the
- * commit's sync. */
+ * with synchronous = FULL; the function checks neither condition.  Until gather_end(), *g must not
+ * move, and a second call fails a CHECK if the first has started gathering.
+ *
+ * The function does nothing if the connection has no WAL.  It also does nothing if the database
+ * file lacks SQLITE_IOCAP_POWERSAFE_OVERWRITE.  SQLite then writes padding after the commit's sync,
+ * and that padding would stay in the buffer until gather_end() dropped it. */
 void gather_begin(struct gather *g, sqlite3 *db);
 /* Stops gathering, and forgets a failed write.  Call it at the end of each transaction that called
  * gather_begin(): after the COMMIT, if there is one, whether or not that succeeded, and before a

@@ -9,25 +9,35 @@
  * the last checkpoint again.
  *
  * A client that is disconnected, or slow, would hold the checkpoint back.  Its session is therefore
- * "pinned": the session's record (records.h) gets a "cursor" with a position of its own.  The
- * states of a session are:
+ * "pinned": the session's record (records.h) gets a "cursor" with a position of its own.
+ *
+ * This broker knows a session's position as an lsn, or, for a while after a takeover, as a vector
+ * (mqtt_session.resumes_by_vector).  Other brokers cannot use this broker's lsns, so a cursor is
+ * always an encoded vector.  The broker can convert an lsn only while that part of the log is in
+ * memory (server_vector_at()), and the result must fit in CURSOR_BYTES_MAX.
+ *
+ * The states of a session are:
  *
  *     FOLLOWS -> DUE      the client disconnected, or lags by POSITION_LAG_TICKS seconds; or the
- *                         session was restored or taken over, or got its first owner
+ *                         session was restored or taken over
  *     DUE     -> WRITTEN  the record with the cursor was published
- *     WRITTEN -> PINNED   the checkpoint can pass that record, so every broker that uses
- *                         the checkpoint also has the record
+ *     WRITTEN -> DUE      a full disk may have lost that record
+ *     WRITTEN -> PINNED   the checkpoint can pass that record, which is itself a message in the
+ *                         log; a broker that uses such a checkpoint also has the record
  *     PINNED  -> FOLLOWS  the client is connected and has caught up; the cursor is removed
- *     any     -> DUE      the cursor or owner has changed, or a full disk lost the record
+ *     any     -> DUE      the session is pinned at a new position, or mqtt_position_rewrite()
+ *                         is called
  *
  * The invariant: if a session needs a record, the checkpoint passes its position only in state
- * PINNED (but see mqtt_checkpoint_begin()).  This also holds after another broker has taken the
- * session over, because a third broker may know only this broker's record.
+ * PINNED (but see mqtt_checkpoint_begin()).  The invariant also holds after another broker has
+ * taken the session over.  A third broker may not have received the new broker's record, and would
+ * then resume the session from this broker's record and checkpoint.
  *
- * The record of a following session has two other members instead of "cursor". "by" names the
- * process whose checkpoints apply: a broker that restarts without its disk does not know its former
- * sessions, so its new checkpoints are not valid for them. "since" is the checkpoint at the time of
- * writing, for brokers that started later and have received no checkpoint from that process.
+ * The record of a following session has the JSON fields "by" and "since" instead of "cursor".  "by"
+ * names the process whose checkpoints apply: a broker that restarts without its disk does not know
+ * its former sessions, so its new checkpoints are not valid for them. "since" is the checkpoint at
+ * the time of writing, for brokers that started later and have received no checkpoint from that
+ * process.
  *
  * Here a session "needs a record" if it has a subscription and an expiry interval above 0, and is
  * not a lent copy.  Each second, mqtt_server_tick() pins the sessions that lag, makes the
@@ -51,8 +61,8 @@ enum { POSITION_LAG_TICKS = 10 };
 /* The state of one session's position, as the other brokers know it. */
 struct mqtt_position {
     enum position_state state;
-    /* The position at which the session was last pinned, or 0 if that was a vector
-     * (mqtt_session.resumes_by_vector).  It is unused in FOLLOWS. */
+    /* The lsn at which the session was last pinned, or 0 if the session was pinned at a vector.  It
+     * is unused in FOLLOWS. */
     uint64_t lsn;
     /* In WRITTEN, the record lies before this lsn.  It is 0 until a tick finds the record on
      * disk. */
@@ -84,15 +94,19 @@ void mqtt_checkpoint_fini(struct mqtt_server *mqtt);
  * cluster has no other broker. */
 void mqtt_checkpoint_begin(struct mqtt_server *mqtt);
 /* Starts to pin the session: moves it to DUE, with a cursor before the first message that its
- * client has not received or not acknowledged, and schedules its record.  If that position is no
- * longer in memory or is too long for a cursor, the cursor is the last checkpoint instead, and may
- * be empty.  Call it when the client disconnects, after a takeover, and for a restored session
- * whose client was connected until the restart.  It does nothing if the session needs no record, or
- * has a cursor at that lsn already. */
+ * client has not received or not acknowledged, and schedules its record.  If that position cannot
+ * be converted to a cursor (see above), the last checkpoint serves as the cursor.  If there is no
+ * usable checkpoint either, the cursor is empty, and other brokers cannot rebuild the session from
+ * that record.
+ *
+ * Call the function when the client disconnects, after a takeover, and for a restored session whose
+ * client was connected until the restart.  It does nothing if the session needs no record, or has a
+ * cursor at that lsn already. */
 void mqtt_position_pin(struct mqtt_session *s);
 /* Like mqtt_position_pin(), but moves the session to DUE even if it has a cursor at that lsn
- * already.  Call it when another member of the record has changed, such as the user.  It does
- * nothing if the session needs no record. */
+ * already.  Call it when another field of the record has changed.  For example, an older release
+ * saved sessions without an owner, and such a session gets one when its client connects
+ * (front/mqtt/owner.h).  It does nothing if the session needs no record. */
 void mqtt_position_rewrite(struct mqtt_session *s);
 /* Reports that the session's record was published, which moves DUE to WRITTEN and frees
  * position.cursor.  It does nothing in the other states. */
@@ -101,14 +115,15 @@ void mqtt_position_on_written(struct mqtt_session *s);
  * back to DUE, with a cursor at its current position.  It does nothing in the other states. */
 void mqtt_position_on_lost(struct mqtt_session *s);
 /* Overwrites the position of a restored session whose client had disconnected before the restart.
- * The session must not be in DUE or WRITTEN; no CHECK enforces that.  If its record has a cursor
- * (`has_cursor`), the session becomes PINNED at s->lsn; otherwise it is passed to
- * mqtt_position_pin(). */
+ * The session must not be in DUE or WRITTEN; no CHECK enforces that.  `has_cursor` says whether the
+ * session's replicated record, as the store had it at the start, has a cursor.  If so, the session
+ * becomes PINNED at s->lsn, even if it resumes by vector, and no record is scheduled.  Otherwise
+ * the function resets the session to FOLLOWS and calls mqtt_position_pin(). */
 void mqtt_position_restore(struct mqtt_session *s, bool has_cursor);
 /* Returns the value of "since" for the record of a following session: the last checkpoint as a
  * cursor, or the session's own position if there is no checkpoint or it is too long for a cursor.
- * The text is empty if that position is no longer in memory or is too long for a cursor.  It is
- * valid until the next call for any session, or the next checkpoint. */
+ * The text is empty if the session's position cannot be converted to a cursor either.  It is valid
+ * until the next call for any session, or the next checkpoint. */
 struct str mqtt_position_since(const struct mqtt_session *s);
 /* Overwrites `out`, an initialised buffer, with the cursor at which the session's history resumes.
  * The vector `seen` and its highest stamp, `stamp`, say how far the history was read.  The function

@@ -1,33 +1,42 @@
 /* takeover.h - fetches a connecting client's session from the other brokers.
  *
  * In a cluster, the session may be at any broker, or its broker may have died.  So CONNECT waits
- * while the other brokers are asked (core/takeover/takeover.h).  The session is then built from
- * their best answer or from its replicated records (records.h), unless this broker's own is at
- * least as recent.  CONNECT continues as if the client had always used this broker.  handover.c is
- * the answering side. */
+ * while the other brokers are asked (core/takeover/takeover.h).  This broker uses their best answer
+ * if that is more recent than its own session, or if it has none.  If no answer is usable, and this
+ * broker has no session or only a lent copy, it builds the session from the replicated records
+ * (records.h).  Records never replace a local session that was not lent, even if they are newer.
+ * CONNECT then continues as if the client had always used this broker.  handover.c is the answering
+ * side. */
 #ifndef FRONT_MQTT_CLUSTER_TAKEOVER_H
 #define FRONT_MQTT_CLUSTER_TAKEOVER_H
 
 #include "front/mqtt/mqtt.h"
 
 /* Starts or continues the takeover for a CONNECT with the client id `client`, which is not empty.
- * `m` is the state of `c`, and the user has logged in.  *is_clean is the packet's Clean Start flag;
- * the function sets it to true if this user replaces the session of another user.  Returns:
+ * `m` is the state of `c`, and the user has logged in.  *is_clean is the packet's Clean Start flag.
+ *
+ * The session may belong to another user.  The table in front/mqtt/owner.h then decides whether the
+ * connecting user may replace the session, as an administrator may.  If so, the function sets
+ * *is_clean to true; otherwise it returns DENIED.  The caller must already have applied that table
+ * to a session at this broker.  Returns:
  *
  *   OK      finished; a further call returns OK and sets *is_clean again, but does nothing more
  *   BUSY    not finished: leave the CONNECT unconsumed, and call again when the conn is resumed
  *   STALE   another connection with this client id, here or at another broker, wins
- *   DENIED  a session at another broker, alive or dead, belongs to another user; the function
- *           logs the denial, at a limited rate
+ *   DENIED  another broker has, or had when it died, a session that this user may neither resume
+ *           nor replace; the function logs the denial, at a limited rate
  *
- * After STALE or DENIED, the caller refuses the connection.  Before it returns OK, the function
- * sends or drops the wills that the client has left at dead brokers.  Without *is_clean,
- * mqtt_session_find() then finds the client's session, unless none could be recovered or the limit
- * of sessions is reached.  This may be a new struct in place of an older local session, so look it
- * up again.  With *is_clean, the function schedules the deletion of the records of the client's
- * other sessions, and the caller ends the local one.
+ * The wait for the other brokers lasts at most 3.5 s, plus the time to read the records
+ * (server_take()).  Back-pressure on the publishing of wills can prolong BUSY.  The caller refuses
+ * the connection with MQTT_SERVER_BUSY after STALE, and with MQTT_NOT_AUTHORIZED after DENIED.
  *
- * In these cases the first call finishes at once, and fetches no session, record or will: the
+ * Before it returns OK, the function sends or drops the wills that the client has left at dead
+ * brokers.  Without *is_clean, mqtt_session_find() then finds the client's session, unless none
+ * could be recovered or the limit of sessions is reached.  This may be a new struct in place of an
+ * older local session, so look it up again.  With *is_clean, the function schedules the deletion of
+ * the records of the client's other sessions, and the caller ends the local one.
+ *
+ * In these cases the first call returns OK at once, and fetches no session, record or will: the
  * client is still connected to this broker; the cluster has no other member; a reachable broker is
  * too old for takeovers; TAKES_MAX takeovers are running; or the engine is `jetstream`.  If the
  * other brokers are merely unreachable, CONNECT still waits while the records are read.  Whatever
@@ -35,10 +44,18 @@
 MUST_USE enum err mqtt_takeover_run(struct conn *c, struct mqtt_conn *m, struct str client,
                                     bool *is_clean);
 /* Frees the state that mqtt_takeover_run() keeps in `m`.  Call it with the client's session `s`
- * when the CONNECT is accepted, and with NULL when the connection closes.  The session gets the
- * stamp of this connection, notes when the client connected and whether that was during a network
- * partition (wills.h), and will send its QoS 2 replica again.  The function does nothing if
- * mqtt_takeover_run() was never called, or if the state has been freed already. */
+ * when the CONNECT is accepted, and with NULL when the connection closes.  The function does
+ * nothing if mqtt_takeover_run() was never called, or if the state has been freed already.
+ *
+ * Given a session, the function sets s->stamp to the Lamport time of this connection, which decides
+ * between competing connections of the client.  It also records when the client connected and
+ * whether that was during a network partition (wills.h), and arranges for the session's QoS 2
+ * replica to be sent again.
+ *
+ * The function does not cancel a takeover that is still waiting for answers, so never pass NULL
+ * while the connection is open.  The server cancels the takeover when the connection closes
+ * (server_take_drop()).  A broker that has handed the session over by then keeps its lent copy for
+ * a minute, as usual. */
 void mqtt_takeover_finish(struct mqtt_conn *m, struct mqtt_session *s);
 
 #endif
