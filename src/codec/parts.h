@@ -26,17 +26,18 @@ void parts_init(struct parts *p);
 /* Frees the memory when the link closes, and discards an incomplete frame. */
 void parts_fini(struct parts *p);
 
-/* Frees the memory of the last frame, which makes the *whole of parts_add() invalid.  Call this
- * once that frame is handled, so that an idle link holds no memory.  Does nothing while a frame is
- * incomplete. */
+/* Frees the memory of the last frame, whether it was completed or abandoned, which makes the *whole
+ * of parts_add() invalid.  Call this once that frame is handled, so that an idle link holds no
+ * memory.  Does nothing while a frame is incomplete, or if the memory is freed already. */
 void parts_trim(struct parts *p);
 
 /* Adds a copy of a slice.  `part` must come from wire_decode(), which checks its lengths.  `s` is
  * the decoder's scratch memory (wire.h).
  *
  *     OK      The frame is complete, and is decoded into *whole.  *whole points into `p` and `s`.
- *             It is valid until the next call with `p`, or the next decoding with `s`.  Only the
- *             batch of a PUSH or LIVE frame is a blob of its own, which the caller has to drop.
+ *             It is valid until the next call with `p`, or the next decoding with `s`.  There is
+ *             one exception: the batch of messages in a PUSH or LIVE frame is a separate blob.
+ *             The caller owns a reference to that blob, and has to drop it.
  *     MORE    The frame is still incomplete, or the sender has abandoned it.  The next slice after
  *             an abandoned frame begins a new one.
  *     PROTO   The slice is out of sequence, or the frame is malformed; s->problem says which.  The
@@ -57,9 +58,12 @@ struct parts_frame {
 bool parts_cut(struct buf *out, const struct parts_frame *f, size_t bytes_max, size_t *at);
 
 /* Appends a PART frame to `out` that abandons `f`, instead of the remaining slices.  The receiver
- * then discards the slices that it has.  The last slice must not have been sent, and `at` must be
- * the value that the latest parts_cut() left in *at; otherwise the receiver's parts_add() returns
- * PROTO. */
+ * then discards the slices that it has.  The function reads the kind of the frame from f->frame, so
+ * those bytes must still be valid.  A CHECK fails if `out` has no room.
+ *
+ * The last slice must not have been sent, and `at` must be the value that the latest parts_cut()
+ * left in *at; otherwise the receiver's parts_add() returns PROTO.  A frame of which no slice was
+ * sent need not be abandoned, but a call with `at` 0 does no harm between two frames. */
 void parts_give_up(struct buf *out, const struct parts_frame *f, size_t at);
 
 #endif

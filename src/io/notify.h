@@ -21,7 +21,7 @@ void notify_supervisor(enum notice what);
 /* Returns the watchdog's timeout from $WATCHDOG_USEC, rounded down to milliseconds.  systemd ends a
  * process that sends no NOTICE_ALIVE for that long, so the caller has to send those notices at
  * shorter intervals.  Returns 0 if the variable is missing or invalid, or if $WATCHDOG_PID is set
- * to anything but the id of this process. */
+ * to anything but the id of this process.  The caller then sends no NOTICE_ALIVE. */
 uint64_t notify_watchdog_ms(void);
 
 #endif

@@ -5,14 +5,20 @@
  * sends a TAKE frame to every broker that it can reach.  Each of them answers with a GIVE frame,
  * which carries a `struct handover`: the session, a copy of it, a refusal, or nothing.  Unless it
  * refuses, the broker first closes the client's old connection.  No broker is asked if the client
- * still has a connection at the new broker.
+ * still has a connection at the new broker.  Between two brokers that have no direct link, other
+ * brokers relay the frames.
+ *
+ * There are two kinds of refusal.  HANDOVER_NEWER says that the client connected to the answering
+ * broker later.  HANDOVER_DENIED, a "denial", says that the session belongs to another user.
  *
  * The asking broker keeps a `struct take`, which goes through these states.  It ends with
- * EFFECT_TAKEN, unless FACT_TAKE_DROP cancels it:
+ * EFFECT_TAKEN, unless FACT_TAKE_DROP cancels it.  The result in that effect is OK, or the error
+ * STALE if the take has lost against another connection of the client.
  *
  *   TAKE_ASKS    waits until all brokers have answered, for at most TAKE_MS
  *   TAKE_STORES  waits, for at most TAKE_STORE_MS, until the local disk has every message that
- *                the client has seen, and what the other brokers published last, such as its will
+ *                the client has seen.  If an answering broker may have published the client's
+ *                will or records, the take also waits for that broker's latest message
  *   TAKE_READS   reads the client's records, and finds its unacknowledged messages in this log;
  *                skipped if there is nothing to look up
  *
@@ -28,10 +34,10 @@
  * A dead broker cannot answer, so each broker sends two things in advance:
  *
  * Checkpoints.  A broker with persistent sessions sends a log position in a PLACE frame: once a
- * second if the position has advanced, and again on each new link.  Its clients have received all
- * messages before that position.  The exceptions, such as slow clients, have a position of their
- * own in their records.  Those records lie before the checkpoint in the log, so a peer uses a
- * checkpoint only when everything before it is on the peer's disk.
+ * second if the position has advanced, and again on each new link.  Each of the broker's clients
+ * either has received all messages before that position, or has a position of its own in its
+ * record, as a slow client does.  Those records lie before the checkpoint in the log, so a peer
+ * uses a checkpoint only when everything before it is on the peer's disk.
  *
  * QoS 2 replicas.  When a QoS 2 handshake of a persistent session advances, the client's broker
  * sends its peers a SPARE frame with a copy of the session, in the form of a handover.  If the
@@ -45,9 +51,10 @@
  *   - A client that connects to two brokers at once starts two takes.  The take with the lower
  *     stamp ends with STALE; if the stamps are equal, that of the lower broker address does.  A
  *     second take at the same broker ends the first with STALE.
- *   - A broker refuses a TAKE if the client connected to it with a later stamp.  Clocks differ a
- *     little, and the client is at the asking broker now, so that broker retries with a higher one.
- *     If it is refused again after TAKE_AGAIN_MAX retries, its take ends with STALE.
+ *   - A broker refuses a TAKE if the client connected to it with a higher stamp.  But the Lamport
+ *     clock of the asking broker may merely be behind, and the client is connected there now.  The
+ *     asking broker therefore sends TAKE again with a higher stamp.  If it is still refused after
+ *     TAKE_AGAIN_MAX retries, its take ends with STALE.
  *   - When a link opens, for example after a network partition, both brokers announce their
  *     connected clients, with TAKEs that expect no GIVE.  Of two connections of one client, the one
  *     with the lower stamp is closed, and its will is not sent.
@@ -97,11 +104,12 @@ enum take_state { TAKE_ASKS, TAKE_STORES, TAKE_READS };
 /* This broker's search for the session of a client that has connected here. */
 struct take {
     enum take_state state;
-    /* `key` and `ref` come from struct client_connected; `stamp` is that of the connection.  A
-     * retry raises it, and so does a handover whose stamp is not lower. */
+    /* `key` and `ref` come from struct client_connected.  `stamp` is the Lamport time of the
+     * connection.  Core replaces the stamp with a new, higher Lamport time before each retry, and
+     * at the end of the take if best->stamp is at least as high. */
     uint64_t           key, ref, stamp;
     struct client_user user;
-    bool               is_clean;
+    bool               is_clean; /* Clean Start: the other brokers end the client's session */
     /* Something may be missing: a broker was late, silent or out of reach, or TAKE_STORES timed
      * out. */
     bool     is_alone;
@@ -113,14 +121,16 @@ struct take {
     uint32_t sent_to;
     /* Deadline of TAKE_ASKS or TAKE_STORES. */
     struct mono until;
-    /* The messages that TAKE_STORES waits for, besides best->seen: the `after` of each answer, and
-     * of the QoS 2 replica that this broker had. */
+    /* TAKE_STORES waits for the messages in best->seen, and for these.  Each handover that the take
+     * has received may add one mark, from handover.after.  So may the QoS 2 replica of the client
+     * that this broker had when the take began. */
     struct mark after[MEMBERS_MAX];
     uint32_t    after_count;
     /* How many marks of `after`, and then of best->seen, are on this disk. */
     uint32_t stored;
-    /* The best handover so far, with one reference, or NULL.  It starts as this broker's QoS 2
-     * replica of the client, if there is one. */
+    /* The best handover so far, with one reference, or NULL.  A session is better than a denial,
+     * and a denial is better than a copy.  Of two handovers of one kind, the one with the higher
+     * stamp is better.  At first this is the client's QoS 2 replica, if this broker has one. */
     struct handover *best;
     struct list      in; /* link in the list for its state */
     uint64_t         reader;
@@ -141,8 +151,10 @@ struct give {
     bool               is_clean, is_late;
     /* GIVE_STORES waits until the publishes up to this serial are answered; 0: no wait. */
     uint64_t serial;
-    uint64_t lsn; /* the client's position in this log; 0: `what` has it, or there is none */
-    /* `what` names its messages by lsns, and their marks must be looked up. */
+    /* The client's position in this log.  It is 0 if the handover below has the position as a
+     * vector already, or if there is no position. */
+    uint64_t lsn;
+    /* The handover below names its messages by lsns, and their marks must be looked up. */
     bool is_unlocated;
     /* The answer, with one reference.  In GIVE_ASKED it is a QoS 2 replica, the handover that a
      * take of this broker had received, or NULL. */
@@ -164,9 +176,11 @@ struct client_checkpoint {
  * the last checkpoint of this many processes of each broker. */
 enum { CHECKPOINT_PROCESSES = 4 };
 struct peer_checkpoints {
-    /* The newest checkpoint while it is not usable yet: a blob, or NULL.  The next PLACE frame or
-     * broker_find_checkpoint() makes it usable if all messages before it, and with them the
-     * clients' records, are on this disk.  If they are not, that PLACE frame replaces it. */
+    /* The newest checkpoint while it is not usable yet: a blob, or NULL.  It can be used once this
+     * disk has all messages before it, which include the clients' records.  Core tests that when
+     * the peer's next PLACE frame arrives, and in broker_find_checkpoint(), and then moves the
+     * checkpoint to `usable`.  If the test fails when a PLACE frame arrives, core discards this
+     * checkpoint and keeps the new one here. */
     struct client_checkpoint *next;
     /* The last usable checkpoint of each process, the newest process first. */
     struct client_checkpoint *usable[CHECKPOINT_PROCESSES];
@@ -178,8 +192,9 @@ struct owned {
     uint64_t           key, stamp;
     struct client_user user;
 };
-/* The progress of announcing this broker's clients on one link.  `is_new`: the link has opened, and
- * the peer has not sent MEMBERS yet.  `is_on`: clients are left to be announced. */
+/* The progress of announcing this broker's clients on one link.  `is_new` is set from the opening
+ * of the link until the peer sends its first MEMBERS frame, which lists the cluster's members.  The
+ * announcing then begins, and `is_on` is set while clients are left to be announced. */
 struct announcing {
     bool     is_new, is_on;
     uint32_t at; /* where pool_next() continues in takeover.owned */
@@ -218,7 +233,7 @@ struct takeover {
     struct pool               owned;
     struct announcing         announcing[LINKS_MAX];
     bool                      has_unannounced; /* some link may have clients left to announce */
-    bool                      can_announce;    /* at the last tick, one such link was up */
+    bool                      can_announce;    /* at least one such link was up at the last tick */
     struct client_checkpoint *own_checkpoint;  /* the checkpoint announced last; a blob, or NULL */
     struct peer_checkpoints   checkpoints[MEMBERS_MAX];
     struct pool               replicas; /* QoS 2 replicas of other brokers' clients */
@@ -232,8 +247,8 @@ struct takeover {
     uint32_t          relayed_next;
 };
 
-/* Initialises `t` without takes, gives, clients, checkpoints or replicas.  The struct must not move
- * afterwards. */
+/* Initialises `t` without takes, gives, clients, checkpoints or replicas.  It need not be zeroed
+ * first, and must not move afterwards. */
 void takeover_init(struct takeover *t);
 /* Frees everything in `t`.  Unfinished takes and gives are dropped without an effect or a frame. */
 void takeover_fini(struct takeover *t);
@@ -248,15 +263,17 @@ uint64_t owned_add(struct takeover *t, const struct owned *client);
 bool owned_drop(struct takeover *t, uint64_t handle);
 
 /* Finds the checkpoint at which the client with the session record `r` resumes.  `nonce` names the
- * broker process that wrote the record.  If the record does not name one, pass 0; the result then
- * covers only the messages that all usable checkpoints of the broker r->origin cover.  Only
- * checkpoints received from peers are searched, after making usable those whose messages have
- * reached this disk.
+ * broker process that wrote the record; the caller reads it from the member "by" of the record's
+ * JSON (front/mqtt/cluster/checkpoint.h).  If the record does not name a process, pass 0; the
+ * result then covers only the messages that all usable checkpoints of the broker r->origin cover.
+ * The function uses `r` only in that case.  Only checkpoints received from peers are searched,
+ * after making usable those whose messages have reached this disk.
  *
  * The caller initialises `seen`.  The function raises `seen` so that it covers the checkpoint, sets
  * *stamp to the checkpoint's stamp (the lowest, if there are several), and returns true.  It
  * returns false and changes neither if no usable checkpoint is known.  It also returns false if
- * `seen` reaches its limit of streams; `seen` is then partly raised, and *stamp is set. */
+ * `seen` reaches its limit of streams; `seen` is then partly raised, and *stamp is set.  The result
+ * does not tell these two failures apart. */
 MUST_USE bool broker_find_checkpoint(struct broker *b, const struct record *r, uint64_t nonce,
                                      struct vector *seen, uint64_t *stamp);
 

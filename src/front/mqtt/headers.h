@@ -2,8 +2,9 @@
  * headers of a stored message.
  *
  * The log stores the messages of all protocols in one form: topic, body, and headers, which are
- * lines of text.  An MQTT subscriber must get back the properties that the publisher set, and
- * clients of HTTP, JSON and SQL should see and set those that make sense to them.  The headers are:
+ * lines of text that each end with "\n".  An MQTT subscriber must get back the properties that the
+ * publisher set, and clients of HTTP, JSON and SQL should see and set those that make sense to
+ * them.  The headers are:
  *
  *     content-type: text/plain       Content Type
  *     meta-response-topic: a/b       Response Topic; likewise meta-correlation-data
@@ -38,27 +39,35 @@ struct mqtt_meta {
     bool     expires;
     uint32_t expiry_s;
 
-    /* Hash of the publisher's client id where No Local, `will` or `id` needs it; otherwise 0. */
+    /* The hash64() of the publisher's client id, or 0.  It is stored in three cases: the publisher
+     * uses No Local subscriptions, which must not receive its own messages; the message has a
+     * packet id in the member `id`; or it has a will's id in the member `will`. */
     uint64_t publisher;
 
-    /* The will's id, if this message is a will that a broker published from the will's replicated
-     * record (cluster/wills.h); otherwise 0. */
+    /* If a broker published this message from the replicated record of a will, this is the will's
+     * id: the random number in that record's key (cluster/wills.h).  Otherwise it is 0. */
     uint64_t will;
 
     /* Packet id of a QoS 2 publish whose session outlives its connection; otherwise 0. */
     uint16_t id;
 
-    /* Properties, encoded as in a packet.  headers_read() leaves out the expiry. */
+    /* The properties, encoded as in a packet, but without the Property Length in front of them.
+     * headers_read() leaves out the expiry. */
     struct str properties;
 };
 
 /* Appends the headers for `meta` to `out`, which must have no limit, and returns OK.  Returns
- * LIMIT, and appends nothing, if the headers would exceed HEADERS_BYTES_MAX (16 KiB).
+ * LIMIT, and appends nothing, if the headers would exceed HEADERS_BYTES_MAX (16 KiB).  Bytes that
+ * were in `out` before do not count.  meta->properties must be well-formed, as they are after a
+ * successful mqtt_get(); the function silently ignores a malformed property and all that follow it.
  *
  * meta->will is ignored; see headers_write_will().  The properties Topic Alias and Will Delay
- * Interval are left out, because they are not part of the message.  The meta-* copy of a user
- * property is left out if it does not fit, if its name is taken or contains ':', or if its name or
- * value is not plain text. */
+ * Interval are left out, because they are not part of the message.
+ *
+ * The hidden header holds every user property, but the meta-* copy is left out if it does not fit,
+ * if the property's name contains ':', or if its name or value is not plain text.  The copy is also
+ * left out if an earlier user property has a copy with the same name, or if the name is
+ * "response-topic", "correlation-data" or "message-expiry". */
 MUST_USE enum err headers_write(struct buf *out, const struct mqtt_meta *meta);
 
 /* Appends a copy of `headers` to `out`, with `client` and `will` added to the hidden header, which
@@ -69,12 +78,14 @@ MUST_USE enum err headers_write(struct buf *out, const struct mqtt_meta *meta);
 void headers_write_will(struct buf *out, struct str headers, uint64_t client, uint64_t will);
 
 /* Overwrites *meta with the attributes in the headers of a stored message.  The QoS is 1 unless the
- * hidden header says otherwise.  The function never fails, because other programs can store any
- * headers: it leaves out invalid properties.  It does not validate the hex fields of the hidden
- * header.
+ * hidden header begins with 0 or 2.  The function never fails, because other programs can store any
+ * headers.  It ignores a header whose value is invalid for its property.  It ignores all properties
+ * of the hidden header if one of them is malformed or does not belong there.  It does not validate
+ * the hex fields of the hidden header.
  *
  * `room` is scratch memory: an initialised buffer without a limit, whose old contents may be
- * overwritten.  meta->properties points into it, and is valid until `room` is next changed. */
+ * overwritten, so `headers` must not point into it.  meta->properties is empty or points into
+ * `room`, and is valid until `room` is next changed. */
 void headers_read(struct str headers, struct buf *room, struct mqtt_meta *meta);
 
 #endif

@@ -3,7 +3,8 @@
  * The engine joins two parts that do not know each other.  Core (core/broker.h) is a state machine
  * that answers facts with effects.  The store (store/store.h) is the log on disk.  For example,
  * core answers a publish with the effect "persist this batch"; the engine gives that job to the
- * store's thread, and passes the result back to core as a fact.
+ * store's thread, and passes the result back to core as a fact.  Passing one fact to core and
+ * carrying out its effects is a "step of core"; see server_step() in core_access.h.
  *
  * Members belong to the loop's thread unless their comment names another one.  A server with the
  * other engine has this struct too, but no core and no store in it. */
@@ -17,9 +18,10 @@ enum {
     TEND_MS = 1000, /* the period of housekeeping */
     /* After a stop has begun, publishes wait at most this long for their copies on peers. */
     STOP_COPIES_MS = 2000,
-    /* After a stop has begun, the server waits at most this long until those publishes are
-     * answered, and until a peer has the messages of a broken broker.db.  Both times run within
-     * STOP_MS (server_private.h), the limit of the whole stop. */
+    /* After a stop has begun, the server waits at most this long for two things: for the answers to
+     * those publishes and, if broker.db is broken, for a peer to have all of its messages.  This
+     * limit, STOP_COPIES_MS and STOP_MS (server_private.h), the limit of the whole stop, all count
+     * from the beginning of the stop. */
     STOP_PATIENCE_MS = 3000,
 };
 
@@ -40,12 +42,15 @@ struct embedded {
     struct worker       *store_worker;
     int                  lock_fd; /* holds the lock of the data folder; -1: not taken */
 
-    bool          in_effects;   /* effects are being carried out, so no new step may begin */
+    bool          in_effects;   /* effects are being carried out, so core must get no new fact */
     struct asker  asking;       /* set before FACT_PUBLISH; server_step() adds it to a ring */
     struct askers askers;       /* publishes that are stored */
     struct askers live_askers;  /* publishes that are not stored; they have serials of their own */
     struct buf    live_answers; /* a struct effect for each answer that server_answer_live() owes */
-    uint32_t      receipts;     /* counts answers in a turn; the first few overtake other output */
+    /* The number of publishes answered in this turn.  The connections that get the first 16 answers
+     * are written to early, so that these publishers do not wait while the server sends messages to
+     * thousands of subscribers. */
+    uint32_t receipts;
 
     /* The numbers of pending requests.  The first three count the jobs for lists of topics, newest
      * messages and retained messages, and each has a limit.  `copies_waiting` counts the awaits for
@@ -55,12 +60,15 @@ struct embedded {
     struct loop_timer tend; /* fires each TEND_MS */
     /* the server's counts of commits and of reads when `tend` fired last */
     uint64_t commits_tended, reads_tended;
-    /* The last housekeeping left no work, and found no commit and no delivery from the log since
-     * the one before.  server_persist() clears it. */
+    /* The store had no work left after the last housekeeping, and between the last two
+     * housekeepings nothing was committed and no message was delivered from the log.
+     * server_persist() clears this flag. */
     bool is_tidy;
     /* The reader was told to free its cache, and `tend` has seen no read since. */
     bool reader_rests;
-    /* A job that returns free memory to the system is queued or running on the reader's thread. */
+    /* Set when a job that returns free memory to the system is queued for the reader's thread, and
+     * cleared when that job has finished.  It keeps a second such job from being queued
+     * meanwhile. */
     bool              heap_is_trimmed;
     struct store_disk disk;      /* the last report that was passed to server_looked() */
     bool              refilling; /* broker.db replaced a corrupt file, and is being filled */
@@ -118,9 +126,14 @@ void server_read(struct server *s, uint64_t reader, const struct read *read);
  * period without reads. */
 void server_on_tend(void *ctx);
 /* Requests a step of retention; `ctx` is the server.  This is the handler of the timer `retain`.
- * If commits were queued since the last call, the step is left to the next group of commits, whose
- * sync it shares.  Otherwise, or if the previous request still waits for a group, the step gets its
- * own transaction.  Further steps are scheduled automatically. */
+ * Call it only while the store's thread runs.  If commits were queued since the last call, the step
+ * is left to the next group of commits, whose sync it shares.  Otherwise, or if the previous
+ * request still waits for a group, the step gets its own transaction.
+ *
+ * Further steps are scheduled automatically.  If no group has included the step after 20 ms, the
+ * timer fires again.  While more is left to remove, one step follows another.  When nothing is
+ * left, or when a step in its own transaction has failed, the timer is set to between 100 ms and a
+ * minute, depending on the limits of retention.  The store logs a failure. */
 void server_on_retain(void *ctx);
 
 /* Returns the time in milliseconds for which a stream must be quiet before it can be retired: the
@@ -134,26 +147,32 @@ uint64_t server_retire_ms(const struct config *c);
  * reserve of free space apply from the next housekeeping.  The server calls it at the start and
  * after each successful reload, with either engine. */
 void server_store_options(struct server *s);
-/* Tells the store which topics keep only their newest message whole.  From then on, each message
- * that is stored on such a topic makes one message digest-only: the older of itself and the topic's
- * newest so far.  Other stored messages stay as they are.  The store keeps its own reference to
- * `rules`.  Call it on the store's thread, or before that thread runs. */
+/* Tells the store which topics keep only their newest message whole.  From then on, whenever the
+ * store adds a message to such a topic, it compares that message with the topic's newest one so
+ * far, and makes the older of the two digest-only.  Other stored messages stay as they are.  The
+ * store keeps its own reference to `rules`.  Call it on the store's thread, or before that thread
+ * runs. */
 void server_keep_newest(struct server *s, const struct topic_rules *rules);
 
 /* ---- a disk that is full, and a file that is broken ---- */
 
-/* Copies the state of the disk that the store's thread has reported, and updates the metrics.  If
- * `has_room` or `too_large` has changed, it passes FACT_ROOM to core, so do not call it from an
- * effect. */
+/* Copies the state of the disk that the store's thread has reported, and updates the metrics.  It
+ * passes FACT_ROOM to core if disk->has_room has changed, or disk->too_large, the size from which a
+ * message no longer fits on the disk.  So do not call it from an effect. */
 void server_looked(struct server *s, const struct store_disk *disk);
-/* Makes the checks that follow each housekeeping and each reload of the options.  It may pass a
- * fact to core, so do not call it from an effect.
+/* Makes the checks that follow each housekeeping and each successful reload of the options.  Call
+ * it only with the embedded engine, and not from an effect, because it may pass facts to core:
+ * FACT_STOP, for example, when it stops the server.  It does four things:
  *
- * It calls server_on_broken_file() if the store has found broker.db corrupt, or if a repaired batch
- * is damaged again.  In LIFE_BROKEN, it begins to stop the server (LIFE_FAILING) once one linked
- * peer has all of the file's messages, except for fewer than CATCH_UP_ABOVE (8192) of the newest
- * that were published here.  It ends `refilling` when the broker has caught up or --accept-empty is
- * set.  It also drops expired parked subscriptions. */
+ *   - It calls server_on_broken_file() if the store has found broker.db corrupt.  It also does so
+ *     if core has rewritten a damaged batch (core/gossip/gossip_repair.h) and later found that
+ *     batch damaged again.
+ *   - In LIFE_BROKEN, it begins to stop the server (LIFE_FAILING) once one linked peer has all of
+ *     the file's messages.  The peer may still lack fewer than CATCH_UP_ABOVE (8192) of the newest
+ *     messages that were published here.
+ *   - It ends `refilling` when the broker has caught up, or when the operator has set the option
+ *     --accept-empty, which makes the broker serve without the missing messages.
+ *   - It drops expired parked subscriptions. */
 void server_watch(struct server *s);
 /* Enters LIFE_BROKEN and logs an error.  Call it when the structure of broker.db is found damaged.
  * Does nothing unless the state is LIFE_SERVING. */
