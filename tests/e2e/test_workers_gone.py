@@ -44,6 +44,10 @@ def test_ten_thousand_workers_only_disconnect(broker, kind):
     before = broker.resident_kib()
     for i in range(10_000):
         (mqtt_worker(broker, b"w%d" % i) if kind == "mqtt" else ask(broker, kind)).close()
+        # The broker's pools keep their peak size.  Without this wait, the scheduler would decide
+        # how many connections pile up, and so how much memory the broker keeps.
+        if i % 1000 == 0:
+            harness.wait_for(lambda: broker.metric("conns_open") < 1000, what="the end of earlier workers")
     wait_until_read(broker)
     began = time.monotonic()
     broker.publish("t/a", "second")
