@@ -37,7 +37,7 @@
  * exists, and for at least GROUP_KEPT_MS after it was deleted; to refer to a group for longer, keep
  * its id.  In this header, a group has "ended" when it was deleted.
  *
- * Not promised: that a message is processed only once.  It is handed out again when its lease
+ * A message may be processed more than once: the dispatcher hands it out again when its lease
  * expires, and during a cut each side has a dispatcher of its own. */
 #ifndef CORE_GROUPS_GROUPS_H
 #define CORE_GROUPS_GROUPS_H
@@ -320,7 +320,7 @@ void groups_name_worker(struct groups *gs, uint64_t worker, struct str name);
 struct group_worker_load {
     struct str  name;     /* borrowed until the worker has no wait or lease left */
     uint32_t    messages; /* number of messages that the worker holds */
-    struct mono since;    /* start of its oldest lease, or of its wait if it holds nothing */
+    struct mono since;    /* start of the worker's oldest lease, or else of its wait */
 };
 /* Lists this broker's workers of the group, and writes at most `most` of them to `at`.  The worker
  * with the oldest lease comes first.  Returns the number of workers, which may exceed `most`. */

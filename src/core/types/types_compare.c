@@ -221,8 +221,8 @@ is_full(const struct answer *a)
     return a->set.rows == RECORD_ROWS_MAX || a->bytes >= RECORD_SET_BYTES;
 }
 
-/* Ends an interval, whose rows begin at index `first`.  If it differs, it becomes a span of the
- * answer; otherwise its rows are discarded. */
+/* Ends an interval, whose rows begin at index `first`.  An interval that differs becomes a span of
+ * the answer; the rows of any other interval are discarded. */
 static void
 end_span(struct answer *a, struct str after, struct str upto, uint32_t first, uint64_t differs)
 {

@@ -323,7 +323,7 @@ count_client(struct mqtt_server *mqtt)
         mqtt->sys.traffic.clients_maximum = mqtt->counts.clients;
 }
 
-/* This function is long: it lists the steps of a CONNECT in the order in which they must happen. */
+/* long: the function lists the steps of a CONNECT in the order in which they must happen. */
 enum err
 mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 {

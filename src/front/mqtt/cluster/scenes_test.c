@@ -502,7 +502,8 @@ come_and_go(uint64_t seed)
     c[0] = connect(lab.broker[1], "last", true);
     subscribe(c[0], SHARE);
     lab_spread();
-    lab_wait(6); /* it checks for 4 s whether brokers that took it for lost know of its members */
+    /* For 4 s, the broker checks whether peers that considered it lost know of its members. */
+    lab_wait(6);
     work(c[0], &r, done, 0);
     for (int i = 0; i < MANY; i++)
         if (done[i] == 0)
