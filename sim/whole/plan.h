@@ -1,0 +1,52 @@
+/* plan.h - a random run: its size and its classes of faults, all drawn from the seed.
+ *
+ * An exception to a promise applies only near a fault of a certain kind, so a run with all kinds of
+ * faults excuses much.  Most profiles therefore allow only one family of faults. */
+#ifndef SIM_WHOLE_PLAN_H
+#define SIM_WHOLE_PLAN_H
+
+#include "sim/whole/world.h"
+
+enum fault {
+#define FAULT(name, family, weight, text) FAULT_##name,
+#include "sim/whole/faults.def"
+    FAULT_END
+};
+
+struct plan {
+    struct world_config world;
+    const char         *profile;    /* such as "stops" */
+    uint64_t            faults;     /* a bit for each class */
+    uint32_t            trouble_ms; /* how long the faults should go on */
+    uint32_t            gap_ms;     /* the mean time between two faults */
+};
+
+struct plan plan_draw(uint64_t seed);
+
+static inline bool
+plan_has(const struct plan *plan, enum fault f)
+{
+    return plan->faults >> f & 1;
+}
+
+const char *fault_class_name(enum fault f);
+/* Returns FAULT_END if no class has this name. */
+enum fault fault_class_of(struct str name);
+
+/* Sets the options that the traits of the plan need.  The main program calls it. */
+void faults_prepare(const struct plan *plan);
+/* From now on, faults of the plan happen at random times while the world runs. */
+void faults_begin(void);
+/* No more faults happen.  Mends the network and the disks, and runs the world until each broker
+ * that has ever run listens again. */
+void faults_end(void);
+/* Sets the header line, such as "Authorization: Bearer x\r\n", with which the operator of the
+ * fault `forget` logs in.  It is borrowed. */
+void faults_set_login(const char *header_line);
+
+/* The clients implement this: one whole run.  The world is open and no broker runs yet.  It sets
+ * options, starts brokers and clients, calls faults_begin(), runs the world for `trouble_ms`, calls
+ * faults_end(), lets the clients finish, and judges. */
+void workload_run(const struct plan *plan);
+
+#endif
