@@ -150,7 +150,7 @@ $(BUILD)/libsim.a: $(patsubst %.c,$(BUILD)/%.o,$(filter-out %_test.c sim/main.c,
 # A test links what its folder may know, and nothing else.
 lib_of = $(patsubst %,$(BUILD)/lib%.a,$(1))
 define tests_of
-$(patsubst %.c,$(BUILD)/%,$(call files_in,$(1),*_test.c)): %: %.o $(call lib_of,$(2))
+$(patsubst %.c,$(BUILD)/%,$(filter-out sim/whole/%,$(call files_in,$(1),*_test.c))): %: %.o $(call lib_of,$(2))
 	$$(CC) $$(LDFLAGS) -o $$@ $$^ $$(LIBS) -lcmocka -ljansson
 endef
 $(eval $(call tests_of,src/base,base))
@@ -224,7 +224,7 @@ format:
 	clang-format -i $$(git ls-files '*.c' '*.h')
 
 -include $(wildcard tools/cover.mk tools/install.mk packaging/packaging.mk bench/bench.mk tests/fuzz/fuzz.mk tests/crash/crash.mk \
-                    tests/chaos/chaos.mk tools/check-32.mk)
+                    tests/chaos/chaos.mk tools/check-32.mk sim/whole/whole.mk)
 
 clean:
 	rm -rf build

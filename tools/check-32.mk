@@ -9,8 +9,8 @@ ARM          = $(BUILD)/arm32
 HOST_ARCH   := $(shell $(CC) -print-multiarch 2>/dev/null)
 ARM_FLAGS    = $(LANGUAGE) $(INCLUDES) $(WARN) -Werror -fsyntax-only -DHAS_LIBNATS=$(NATS) \
                -I/usr/share/include/llhttp -idirafter /usr/include -idirafter /usr/include/$(HOST_ARCH)
-ARM_SOURCES  = $(call files_in,src,*.c) \
-               $(wildcard sim/*.c bench/*.c examples/*.c tests/scenario/*.c tests/crash/*.c tests/fuzz/*.c)
+ARM_SOURCES  = $(call files_in,src,*.c) $(call files_in,sim,*.c) \
+               $(wildcard bench/*.c examples/*.c tests/scenario/*.c tests/crash/*.c tests/fuzz/*.c)
 ARM_STAMPS   = $(ARM_SOURCES:%.c=$(ARM)/%.ok)
 
 $(ARM)/src/store/store_schema.ok: $(SCHEMA)

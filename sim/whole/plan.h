@@ -19,6 +19,7 @@ struct plan {
     uint64_t            faults;     /* a bit for each class */
     uint32_t            trouble_ms; /* how long the faults should go on */
     uint32_t            gap_ms;     /* the mean time between two faults */
+    const char         *clients;    /* the option --clients, or NULL */
 };
 
 struct plan plan_draw(uint64_t seed);
@@ -48,5 +49,8 @@ void faults_set_login(const char *header_line);
  * options, starts brokers and clients, calls faults_begin(), runs the world for `trouble_ms`, calls
  * faults_end(), lets the clients finish, and judges. */
 void workload_run(const struct plan *plan);
+/* The clients implement this too.  It is called up to 20 ms before each fault and each repair, so
+ * that they can have messages in flight at that moment. */
+void workload_before_fault(void);
 
 #endif

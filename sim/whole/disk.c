@@ -1,0 +1,140 @@
+/* disk.c - the faults of disks, and the checker's look at a database. */
+#include "sim/whole/world_private.h"
+
+#include "sim/whole/os/fs.h"
+#include "sim/whole/os/os.h"
+
+#include <sqlite3.h>
+#include <stdio.h>
+
+enum { NEARLY_FULL_BYTES = 20 << 20 }; /* less than the default of disk-reserve */
+
+#define DATABASE "/data/broker.db"
+
+static struct {
+    struct fs *fs;
+    uint64_t   made_ms;
+} backups[WORLD_BROKERS_MAX];
+
+/* The new disk has the files of `contents`, and the troubles of the old one. */
+static void
+replace_files(uint32_t broker, const struct fs *contents)
+{
+    struct machine *m = os_machine(broker);
+    CHECK(!m->process);
+    m->fs->names = m->fs->synced_names = contents->names;
+}
+
+void
+disk_erase(uint32_t broker)
+{
+    replace_files(broker, fs_new());
+    incident_begin(INCIDENT_EMPTY_DISK, broker, broker, 0);
+}
+
+void
+disk_back_up(uint32_t broker)
+{
+    backups[broker].fs      = fs_copy(os_machine(broker)->fs);
+    backups[broker].made_ms = world_now_ms();
+    world_trace("== backup of %c", world_letter(broker));
+}
+
+void
+disk_restore(uint32_t broker, uint32_t from_backup_of)
+{
+    const struct fs *backup = backups[from_backup_of].fs;
+    replace_files(broker, backup ? fs_copy(backup) : fs_new());
+    incident_begin(INCIDENT_OLD_DISK, broker, from_backup_of,
+                   (int64_t)backups[from_backup_of].made_ms);
+}
+
+void
+disk_set_full(uint32_t broker, bool is_full)
+{
+    struct fs *fs = os_machine(broker)->fs;
+    incident_end(INCIDENT_FULL_DISK, broker, broker);
+    fs->free_bytes =
+        is_full ? world_vary(STREAM_DISKS, 0, 0, 1) * NEARLY_FULL_BYTES : FS_ROOMY_BYTES;
+    if (is_full)
+        incident_begin(INCIDENT_FULL_DISK, broker, broker, 0);
+}
+
+void
+disk_set_failing(uint32_t broker, uint32_t percent)
+{
+    incident_end(INCIDENT_FAILING_DISK, broker, broker);
+    os_machine(broker)->fs->failing_percent = percent;
+    if (percent > 0)
+        incident_begin(INCIDENT_FAILING_DISK, broker, broker, percent);
+}
+
+void
+disk_set_slow(uint32_t broker, uint32_t before_ms, uint32_t after_ms)
+{
+    struct fs *fs = os_machine(broker)->fs;
+    incident_end(INCIDENT_SLOW_DISK, broker, broker);
+    fs->slow_before_ms = before_ms;
+    fs->slow_after_ms  = after_ms;
+    if (before_ms + after_ms > 0)
+        incident_begin(INCIDENT_SLOW_DISK, broker, broker, before_ms + after_ms);
+}
+
+struct sqlite3 *
+disk_open_database(uint32_t broker)
+{
+    static unsigned       copy_count;
+    const struct fs_file *file = fs_find(os_machine(broker)->fs, DATABASE);
+    const struct fs_file *wal  = fs_find(os_machine(broker)->fs, DATABASE "-wal");
+    char                  path[32];
+    sqlite3              *db = NULL;
+    if (!file)
+        return NULL;
+    snprintf(path, sizeof path, "/copy-%u-wal", ++copy_count);
+    if (wal)
+        fs_put(fs_current(), path, buf_str(&wal->bytes));
+    snprintf(path, sizeof path, "/copy-%u", copy_count);
+    fs_put(fs_current(), path, buf_str(&file->bytes));
+    fs_current()->synced_names.count = 0; /* this disk never loses its power */
+    CHECK(sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL) == SQLITE_OK);
+    sqlite3_exec(db, "PRAGMA temp_store = MEMORY", NULL, NULL, NULL);
+    return db;
+}
+
+/* Flips the last bit of each occurrence of `row`.  Returns whether there was one. */
+static bool
+flip_in_file(struct fs_file *f, struct str row)
+{
+    bool has_flipped = false;
+    for (uint8_t *at; f && f->bytes.n > 0 && (at = memmem(f->bytes.p, f->bytes.n, row.p, row.n));) {
+        at[row.n - 1] ^= 1;
+        has_flipped = true;
+    }
+    return has_flipped;
+}
+
+/* The bit flips in broker.db itself.  A flip in the WAL would break its checksums, and so cut off
+ * all later commits, which is the fault of an old disk. */
+void
+disk_flip_bit(uint32_t broker)
+{
+    static const char query[] =
+        "SELECT CAST(digest || ifnull(headers, '') || body AS BLOB) FROM messages"
+        " WHERE length(body) BETWEEN 1 AND 1000 ORDER BY (lsn * ?1) % 1009 LIMIT 20";
+    struct machine *m    = os_machine(broker);
+    sqlite3        *db   = disk_open_database(broker);
+    sqlite3_stmt   *rows = NULL;
+    CHECK(!m->process);
+    if (db && sqlite3_prepare_v2(db, query, -1, &rows, NULL) == SQLITE_OK)
+        sqlite3_bind_int(rows, 1, (int)world_draw(STREAM_DISKS, 1, 1008));
+    while (rows && sqlite3_step(rows) == SQLITE_ROW) {
+        struct str row = {.p = sqlite3_column_blob(rows, 0)};
+        row.n          = (size_t)sqlite3_column_bytes(rows, 0);
+        if (row.n > 0 && flip_in_file(fs_find(m->fs, DATABASE), row)) {
+            incident_begin(INCIDENT_FLIPPED_BIT, broker, broker, 0);
+            break;
+        }
+    }
+    sqlite3_finalize(rows);
+    sqlite3_close(db);
+}
