@@ -3,19 +3,11 @@
 #include "sim/whole/verdict.h"
 
 #include "base/buf.h"
-#include "sim/whole/world_private.h"
+#include "sim/whole/world_test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <sys/wait.h>
-
-#define EXPECT(condition)                                                                          \
-    ((condition) ? (void)0 : world_violation("test", "line %d: %s", __LINE__, #condition))
 
 struct request {
     struct buf    answer;
@@ -100,7 +92,7 @@ static void
 restart(uint32_t broker)
 {
     machine_start(broker);
-    world_run_for(3000);
+    world_run_for(4500); /* past its election, which takes a commit */
 }
 
 /* ---- the scripts ---- */
@@ -126,9 +118,8 @@ run_troubled_cluster(void *seed)
 }
 
 static void
-kill_around_a_sync(void *ctx)
+kill_around_a_sync(void)
 {
-    (void)ctx;
     open_cluster((struct world_config){.brokers = 1});
     EXPECT(publish(0, "acknowledged"));
     machine_kill_at(0, KILL_BEFORE_SYNC, 1, true);
@@ -147,10 +138,9 @@ kill_around_a_sync(void *ctx)
 }
 
 static void
-pause_and_resume(void *ctx)
+pause_and_resume(void)
 {
     struct request r;
-    (void)ctx;
     open_cluster((struct world_config){.brokers = 1});
     machine_pause(0);
     begin_request(&r, 0, "POST /topics/t", "waits");
@@ -163,9 +153,8 @@ pause_and_resume(void *ctx)
 }
 
 static void
-trouble_a_disk(void *ctx)
+trouble_a_disk(void)
 {
-    (void)ctx;
     open_cluster((struct world_config){.brokers = 1});
     EXPECT(publish(0, "old"));
     disk_back_up(0);
@@ -189,9 +178,8 @@ trouble_a_disk(void *ctx)
 }
 
 static void
-move_a_broker(void *ctx)
+move_a_broker(void)
 {
-    (void)ctx;
     open_cluster((struct world_config){.brokers = 2});
     machine_kill(1);
     machine_move(1);
@@ -241,24 +229,6 @@ a_crash_fails_the_run(void **state)
     assert_string_equal(v->violated[0].rule, "crash");
     verdict_free(v);
 }
-
-struct script {
-    void (*run)(void *ctx);
-};
-
-static void
-run_script(void **state)
-{
-    assert_true(world_isolate(((struct script *)*state)->run, NULL));
-}
-
-#define SCRIPT(script)                                                                             \
-    {                                                                                              \
-        .name = #script, .test_func = run_script, .initial_state = &(struct script)                \
-        {                                                                                          \
-            script                                                                                 \
-        }                                                                                          \
-    }
 
 int
 main(void)
