@@ -1,0 +1,84 @@
+/* The rules about MQTT connections: which are accepted, and which are closed. */
+#include "sim/whole/rules/judge.h"
+
+static void
+check_is_accepted(struct judge *j, const struct connection *c)
+{
+    int64_t due           = c->opened_at + PROMPT_MS;
+    bool    was_impatient = c->ending != ENDING_BY_BROKER && c->ended_at < due;
+    if (c->accepted_at > due && !was_impatient && due <= j->history->ended_at &&
+        timeline_was_calm(j->timeline, c->opened_at, due))
+        judge_violate(j, RULE_connect_is_accepted,
+                      "%s connected to %c at %.3f, and got reason 0x%02X%s", c->client->name,
+                      LETTER(c->broker), SECONDS(c->opened_at), c->reason,
+                      c->reason == 0 ? " or no answer in time" : "");
+}
+
+static void
+check_is_closed(struct judge *j, const struct connection *old)
+{
+    for (const struct connection *c = old; (c = judge_next_accepted(c));) {
+        int64_t both_until =
+            earlier_of(earlier_of(old->closed_at, c->ended_at), j->history->ended_at);
+        int64_t from = earlier_of(c->opened_at, old->accepted_at), due = c->accepted_at + PROMPT_MS;
+        if (both_until <= due)
+            continue;
+        bool had_fault = timeline_were_apart(j->timeline, from, due) ||
+                         judge_was_disturbed(j, old, c->opened_at, due);
+        if (!judge_excuses(j, EXCEPTION_two_connections_while_apart,
+                           had_fault &&
+                               both_until <= timeline_quiet_at(j->timeline, c->accepted_at,
+                                                               BOUND_two_connections_while_apart)))
+            judge_violate(j, RULE_one_connection, "%s was connected to %c and %c from %.3f to %.3f",
+                          c->client->name, LETTER(old->broker), LETTER(c->broker),
+                          SECONDS(c->accepted_at), SECONDS(both_until));
+    }
+}
+
+/* Could another broker still take an earlier connection for open, which `c` has not replaced? */
+static bool
+has_older_rival(const struct judge *j, const struct connection *c)
+{
+    for (const struct connection *old = c->previous; old; old = old->previous) {
+        bool was_told =
+            old->ending != ENDING_VANISHED && old->ending != ENDING_LEFT_OPEN &&
+            !timeline_lasted(j->timeline, 1 << INCIDENT_CUT | 1 << INCIDENT_DELAY,
+                             1u << old->client->site, old->ended_at, old->ended_at + LATENCY_MS);
+        if (old->broker != c->broker && !was_told && old->closed_at >= c->ended_at - LATENCY_MS &&
+            timeline_were_apart(j->timeline, old->opened_at, c->accepted_at))
+            return true;
+    }
+    return false;
+}
+
+static void
+check_stays(struct judge *j, const struct connection *c)
+{
+    /* A broker that was kept from reading may close the connection for its keep-alive. */
+    int64_t from = c->heard_at - LATENCY_MS;
+    if (judge_was_disturbed(j, c, from, c->ended_at) ||
+        judge_excuses(j, EXCEPTION_older_connection_wins, has_older_rival(j, c)))
+        return;
+    judge_violate(j, RULE_connection_stays,
+                  "%c closed the connection of %s at %.3f with reason 0x%02X; it began at %.3f",
+                  LETTER(c->broker), c->client->name, SECONDS(c->ended_at), c->reason,
+                  SECONDS(c->opened_at));
+}
+
+void
+judge_connections(struct judge *j)
+{
+    EACH_ROW(connection, c, j->history, connections) {
+        if (c->client->role == ROLE_USER)
+            continue;
+        check_is_accepted(j, c);
+        if (c->accepted_at != NEVER && c->ending == ENDING_LEFT_OPEN)
+            check_is_closed(j, c);
+        if (c->accepted_at != NEVER && c->ending == ENDING_BY_BROKER)
+            check_stays(j, c);
+    }
+    EACH_ROW(client, c, j->history, clients)
+        if (c->stays && !c->is_served)
+            judge_violate(j, RULE_client_is_served,
+                          "%s lacks its connection, a SUBACK or the end of a publish", c->name);
+}

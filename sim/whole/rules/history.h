@@ -1,0 +1,288 @@
+/* history.h - all that the checker may know of a run: what the clients did and saw, the record of
+ * the faults, and the brokers' files at the end.  It knows nothing of a broker's memory.
+ *
+ * Times are milliseconds since the run began, and NEVER if the event has not happened.  Each table
+ * is in the order in which its rows were added, and rows do not move. */
+#ifndef SIM_WHOLE_RULES_HISTORY_H
+#define SIM_WHOLE_RULES_HISTORY_H
+
+#include "sim/whole/world.h"
+
+/* Small enough that durations can be added to it. */
+#define NEVER (INT64_MAX / 4)
+
+enum rule {
+#define RULE(name, promise) RULE_##name,
+#define EXCEPTION(name, bound_ms, text)
+#include "sim/whole/rules/rules.def"
+    RULE_END
+};
+
+enum role {
+    ROLE_SUBSCRIBER, /* has ordinary subscriptions to lanes, and may publish */
+    ROLE_MEMBER,     /* of the share of its lane */
+    ROLE_DEVICE,     /* has a will and a retained state */
+    ROLE_WATCHER,    /* follows the states of all devices */
+    ROLE_NEWCOMER,   /* subscribes to the states at the end */
+    ROLE_WORKER,
+    ROLE_USER, /* logs in with an account that will be removed */
+    ROLE_POSTER,
+    ROLE_READER, /* reads all lanes over HTTP */
+};
+
+struct client {
+    char               name[24];
+    enum role          role;
+    uint32_t           site;
+    bool               is_slow_reader; /* it sometimes reads nothing for seconds */
+    struct account    *account;        /* of ROLE_USER */
+    struct connection *first, *last;   /* of an MQTT client */
+    /* At the end: the client wants a connection, and whether it has all that it asked for. */
+    bool stays, is_served;
+    /* Of ROLE_DEVICE: the retained state in each broker's file at the end, or NULL. */
+    struct message *state_at[WORLD_BROKERS_MAX];
+};
+
+enum ending {
+    ENDING_NONE,
+    ENDING_DISCONNECT,
+    ENDING_DROPPED,   /* the client closed or reset the connection */
+    ENDING_VANISHED,  /* the broker was not told */
+    ENDING_LEFT_OPEN, /* the client went elsewhere, and only waits for the broker to close it */
+    ENDING_TIMEOUT,   /* the client dropped it because the broker did not answer */
+    ENDING_BY_BROKER,
+};
+
+/* An MQTT connection on which the client has sent CONNECT. */
+struct connection {
+    struct client     *client;
+    struct connection *previous, *next; /* of the same client */
+    uint32_t           broker;
+    bool               is_clean, keeps_session; /* the session is to outlast the connection */
+    int64_t            keep_alive_ms, will_delay_ms;
+    struct message    *will, *birth, *farewell;
+
+    bool     has_session; /* Session Present */
+    uint32_t session;     /* counts the client's CONNACKs without Session Present */
+    uint8_t  reason;      /* of a CONNACK that refuses, or of the broker's DISCONNECT */
+
+    int64_t     opened_at, accepted_at, heard_at; /* heard: the last packet from the broker */
+    int64_t     ended_at, closed_at;              /* closed: by the broker, after LEFT_OPEN */
+    enum ending ending;
+};
+
+/* Data messages are published to a few lanes, and each subscription is for one lane. */
+enum { LANES = 3, LANE_OF_STATES = LANES };
+
+struct interest {
+    struct connection *connection; /* that got the SUBACK */
+    uint32_t           lane;
+    uint8_t            qos;
+    int64_t            granted_at, ended_at; /* ended: the client sent UNSUBSCRIBE */
+};
+
+enum message_kind {
+    MESSAGE_DATA,
+    MESSAGE_KEYED,
+    MESSAGE_DELAYED,
+    MESSAGE_JOB,
+    MESSAGE_ORDERED_JOB, /* its lane is its ordering key */
+    MESSAGE_BIRTH,
+    MESSAGE_FAREWELL, /* a device's last state before DISCONNECT */
+    MESSAGE_WILL,
+};
+
+/* Each message has a text of its own, which tells its number wherever it turns up. */
+struct message {
+    uint32_t          number;
+    enum message_kind kind;
+    struct client    *publisher;
+    char              topic[48], text[32];
+    uint32_t          lane;
+    uint8_t           qos; /* 1 for HTTP */
+    int64_t           delay_ms;
+    /* The first row of each list; they are linked by `next`. */
+    struct attempt  *attempts;
+    struct copy     *copies, *dead_letters;
+    struct delivery *deliveries;
+    struct lease    *leases;
+};
+
+enum answer { ANSWER_NONE, ANSWER_STORED, ANSWER_REFUSED };
+
+/* One PUBLISH packet or POST request. */
+struct attempt {
+    struct message    *message;
+    struct attempt    *next;
+    struct connection *connection; /* NULL for HTTP */
+    uint32_t           broker;
+    uint32_t           disks; /* that have the message if the answer is ANSWER_STORED */
+    int64_t            sent_at, answered_at;
+    enum answer        answer;
+};
+
+struct message_id {
+    uint64_t stream, seq;
+};
+
+/* A message in the brokers' files at the end. */
+struct copy {
+    struct message   *message; /* NULL if nobody has published this topic and body */
+    struct copy      *next;    /* by time */
+    struct message_id id;
+    uint32_t          origin, holders; /* a broker, and a bit for each broker */
+    int64_t           stored_at;       /* by the origin's clock */
+};
+
+/* A PUBLISH packet that a client received, unless it repeats a QoS 2 message that it still holds.
+ */
+struct delivery {
+    struct message    *message;
+    struct delivery   *next;
+    struct connection *connection;
+    uint8_t            qos;
+    /* The client dropped the message, since it held another one with this packet id. */
+    bool    is_swallowed;
+    int64_t at;
+    /* When and where the client sent PUBACK or PUBCOMP. */
+    int64_t            finished_at;
+    struct connection *finished_on;
+};
+
+enum job_result {
+    JOB_KEPT,    /* the worker said nothing, so the lease ran out */
+    JOB_DROPPED, /* the worker closed the connection that held the job */
+    JOB_FAILED,
+    JOB_POSTPONED, /* with `later`, which uses up no attempt */
+    JOB_DONE,
+};
+
+struct lease {
+    struct message  *message;
+    struct lease    *next;
+    struct client   *worker;
+    struct delivery *delivery; /* for an MQTT worker, whose lease has no further times */
+    bool             ends_with_connection;
+    uint32_t         broker, attempt;
+    enum job_result  result;
+    int64_t          taken_at, released_at;
+    /* The lease has begun anew between these two times; both are `taken_at` without `extend`. */
+    int64_t renewed_from, renewed_to;
+    /* When and by which broker `done` was answered. */
+    int64_t  confirmed_at;
+    uint32_t confirmed_by;
+};
+
+/* A worker of the plain group waited in vain. */
+struct idle_wait {
+    struct client *worker;
+    uint32_t       broker;
+    int64_t        from, to;
+};
+
+/* What an HTTP reader got: one message, or a gap up to `gap_end`. */
+struct reading {
+    struct client    *reader;
+    struct message_id id;
+    uint64_t          gap_end;
+    int64_t           at;
+};
+
+struct account {
+    char     name[24];
+    uint32_t added_by, removed_by; /* brokers */
+    int64_t  added_at, removal_sent_at, removed_at;
+    uint32_t holders; /* a bit for each broker that lists the user at the end */
+};
+
+struct login {
+    struct account *account;
+    uint32_t        broker;
+    int64_t         sent_at, answered_at;
+    bool            is_accepted;
+};
+
+/* A scripted exchange that tries one rule of the protocol, or a packet that broke one. */
+struct probe {
+    enum rule rule;
+    uint32_t  broker;
+    int64_t   began_at, ended_at;
+    bool      is_interrupted; /* the exchange failed before the step that matters */
+    char      failure[200];   /* "" if the broker was right */
+};
+
+#define HISTORY_TABLES(X)                                                                          \
+    X(client, clients)                                                                             \
+    X(connection, connections)                                                                     \
+    X(interest, interests)                                                                         \
+    X(message, messages)                                                                           \
+    X(attempt, attempts)                                                                           \
+    X(copy, copies)                                                                                \
+    X(delivery, deliveries)                                                                        \
+    X(lease, leases)                                                                               \
+    X(idle_wait, idle_waits)                                                                       \
+    X(reading, readings)                                                                           \
+    X(account, accounts)                                                                           \
+    X(login, logins)                                                                               \
+    X(probe, probes)                                                                               \
+    X(incident, incidents)
+
+struct history {
+#define X(type, table)                                                                             \
+    struct type *table;                                                                            \
+    uint32_t     table##_count;
+    HISTORY_TABLES(X)
+#undef X
+    int64_t started_at[WORLD_BROKERS_MAX]; /* first start of each broker */
+    int64_t prepared_at;                   /* all brokers have the users, groups and shares */
+    int64_t ended_at;
+    bool    has_recovered, has_retention;
+    /* The settings of both work groups, and the sum of their backlogs at all brokers in the end. */
+    int64_t  lease_ms, retry_ms;
+    uint32_t attempts_max, backlog;
+};
+
+/* Loops over a table of the history, or over one of the lists of a message. */
+#define EACH_ROW(type, row, history, table)                                                        \
+    for (const struct type *row = (history)->table;                                                \
+         (row) < (history)->table + (history)->table##_count; (row)++)
+#define EACH_LINKED(type, row, first)                                                              \
+    for (const struct type *row = (first); row; (row) = (row)->next)
+
+struct history *history_new(void);
+void            history_free(struct history *h);
+
+/* Each of these adds a row.  Its other times are NEVER, and its other members 0. */
+struct client     *history_add_client(struct history *h, const char *name, enum role role);
+struct connection *history_add_connection(struct history *h, struct client *client, uint32_t broker,
+                                          int64_t at);
+struct interest   *history_add_interest(struct history *h, struct connection *c, uint32_t lane,
+                                        uint8_t qos, int64_t at);
+struct message    *history_add_message(struct history *h, enum message_kind kind,
+                                       struct client *publisher, uint32_t lane, uint8_t qos);
+struct attempt    *history_add_attempt(struct history *h, struct message *m, uint32_t broker,
+                                       int64_t at);
+/* `m` may be NULL. */
+struct copy     *history_add_copy(struct history *h, struct message *m, bool is_dead_letter,
+                                  struct message_id id, uint32_t origin, int64_t at);
+struct delivery *history_add_delivery(struct history *h, struct message *m, struct connection *c,
+                                      uint8_t qos, int64_t at);
+struct lease    *history_add_lease(struct history *h, struct message *m, struct client *worker,
+                                   uint32_t broker, uint32_t attempt, int64_t at);
+struct account  *history_add_account(struct history *h, const char *name);
+/* These copy their row. */
+void history_add_idle_wait(struct history *h, struct idle_wait row);
+void history_add_reading(struct history *h, struct reading row);
+void history_add_login(struct history *h, struct login row);
+void history_add_probe(struct history *h, const struct probe *row);
+void history_add_incident(struct history *h, const struct incident *row);
+
+/* Records a CONNACK that accepts the connection. */
+void history_accept(struct connection *c, bool has_session, int64_t at);
+
+/* Returns the message that has this text, which may be padded with dots, or NULL. */
+struct message *history_find_message(const struct history *h, struct str text);
+/* Reads an id such as "5f0c6a1b2d3e4f50-4". */
+struct message_id history_parse_id(struct str text);
+
+#endif

@@ -1,0 +1,227 @@
+/* The rules about work groups.  One group has the messages of the kind MESSAGE_JOB, and an ordered
+ * one those of MESSAGE_ORDERED_JOB. */
+#include "sim/whole/rules/judge.h"
+
+enum { IDLE_MS = 1000 }; /* of the rule group_keeps_working */
+
+static int64_t
+released_at(const struct lease *l)
+{
+    const struct delivery *d = l->delivery;
+    return d ? earlier_of(d->finished_at, d->connection->ended_at) : l->released_at;
+}
+
+/* Returns when the worker had told its broker that the job is done, or NEVER. */
+static int64_t
+done_sent_at(const struct lease *l)
+{
+    return l->result != JOB_DONE ? NEVER : l->delivery ? l->delivery->finished_at : l->released_at;
+}
+
+/* Returns when the broker certainly knew that the job is done, or NEVER. */
+static int64_t
+done_at(const struct judge *j, const struct lease *l)
+{
+    if (l->result != JOB_DONE)
+        return NEVER;
+    return l->delivery ? judge_settled_at(j, l->delivery) : l->confirmed_at;
+}
+
+/* Returns until when the worker was entitled to take the job for its own. */
+static int64_t
+held_until(const struct judge *j, const struct lease *l)
+{
+    return earlier_of(released_at(l), l->renewed_from + j->history->lease_ms - LATENCY_MS);
+}
+
+static int64_t
+first_done_sent_at(const struct message *m)
+{
+    int64_t at = NEVER;
+    EACH_LINKED(lease, l, m->leases)
+        at = earlier_of(at, done_sent_at(l));
+    return at;
+}
+
+static void
+check_is_finished(struct judge *j, const struct message *m)
+{
+    if (m->copies && !m->dead_letters && first_done_sent_at(m) == NEVER &&
+        !judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention))
+        judge_violate(j, RULE_job_is_finished, "%s, stored by %c at %.3f, is neither done nor dead",
+                      m->text, LETTER(m->copies->origin), SECONDS(m->copies->stored_at));
+}
+
+/* The job of `done` was handed out or set aside again, by `broker` at the time `at`. */
+static void
+check_comeback(struct judge *j, const struct lease *done, uint32_t broker, int64_t at,
+               const char *how)
+{
+    const struct timeline *t     = j->timeline;
+    int64_t                since = done_at(j, done);
+    if (at <= since + LATENCY_MS)
+        return;
+    enum spread spread =
+        timeline_spread(t, done->confirmed_by, since, broker, at, BOUND_done_not_replicated);
+    /* The answer to a take may have been on its way, and a late `done` races with the next lease.
+     */
+    bool is_held_up = spread == SPREAD_HELD_UP ||
+                      timeline_were_apart(t, done->taken_at, since + BOUND_done_not_replicated) ||
+                      (spread == SPREAD_UNDER_WAY && released_at(done) > held_until(j, done)) ||
+                      (done->delivery && timeline_began(t, CRASHES, 1u << done->broker, since,
+                                                        since + BOUND_done_not_replicated));
+    if (!judge_excuses(j, EXCEPTION_done_not_replicated, is_held_up))
+        judge_violate(j, RULE_done_job_stays_done,
+                      "%s was done at %c at %.3f, and was %s by %c at %.3f", done->message->text,
+                      LETTER(done->confirmed_by), SECONDS(since), how, LETTER(broker), SECONDS(at));
+}
+
+static void
+check_stays_done(struct judge *j, const struct message *m)
+{
+    EACH_LINKED(lease, done, m->leases) {
+        if (done_at(j, done) == NEVER)
+            continue;
+        EACH_LINKED(lease, again, done->next)
+            check_comeback(j, done, again->broker, again->taken_at, "handed out");
+        if (m->dead_letters && judge_has_true_time(j, m->dead_letters))
+            check_comeback(j, done, m->dead_letters->origin, m->dead_letters->stored_at,
+                           "set aside");
+        return;
+    }
+}
+
+/* Was `second` handed out while `first` was held, although nothing had ended that lease? */
+static bool
+overlaps(struct judge *j, const struct lease *first, const struct lease *second)
+{
+    const struct timeline *t = j->timeline;
+    if (second->taken_at < first->taken_at || second->taken_at >= held_until(j, first))
+        return false;
+    /* A fault may have ended the lease, or have delayed the answer with which it began. */
+    int64_t from = first->taken_at - LATENCY_MS;
+    if (timeline_began(t, CRASHES, 1u << first->broker, from, second->taken_at) ||
+        timeline_was_disturbed(t, first->broker, first->worker->site, from,
+                               first->ends_with_connection ? second->taken_at : first->taken_at))
+        return false;
+    return !judge_excuses(
+        j, EXCEPTION_two_workers_while_apart,
+        timeline_were_apart(t, first->taken_at - BOUND_two_workers_while_apart, second->taken_at) ||
+            timeline_were_two_down(t, from, second->taken_at));
+}
+
+static void
+check_attempts(struct judge *j, const struct message *m)
+{
+    uint32_t attempts = 0;
+    int64_t  last_at  = 0;
+    EACH_LINKED(lease, l, m->leases) {
+        attempts += l->result != JOB_POSTPONED;
+        last_at = l->taken_at;
+        if (l->next && overlaps(j, l, l->next))
+            judge_violate(j, RULE_job_has_one_worker,
+                          "%s took %s at %c at %.3f, and %s at %c at %.3f", l->worker->name,
+                          m->text, LETTER(l->broker), SECONDS(l->taken_at), l->next->worker->name,
+                          LETTER(l->next->broker), SECONDS(l->next->taken_at));
+    }
+    bool is_dead_twice = m->dead_letters && m->dead_letters->next;
+    if (attempts <= j->history->attempts_max && !is_dead_twice)
+        return;
+    int64_t from = m->attempts->sent_at - BOUND_attempts_counted_again;
+    int64_t to   = is_dead_twice ? NEVER : last_at;
+    if (!judge_excuses(j, EXCEPTION_attempts_counted_again,
+                       timeline_lasted(j->timeline, CRASHES | STOPS, ANY_BROKER, from, to) ||
+                           timeline_were_apart(j->timeline, from, to)))
+        judge_violate(j, RULE_job_has_limited_attempts, "%s had %u attempts%s", m->text, attempts,
+                      is_dead_twice ? " and two dead letters" : "");
+}
+
+/* `before` and `m` have the same ordering key, and were published in this order at one broker. */
+static void
+check_order(struct judge *j, const struct message *before, const struct message *m)
+{
+    const struct lease *first = m->leases;
+    if (first && before->copies && !before->dead_letters &&
+        first_done_sent_at(before) > first->taken_at &&
+        !judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
+        !judge_excuses(j, EXCEPTION_lost_with_disk,
+                       timeline_began(j->timeline, DISK_LOSSES, 1u << before->copies->origin,
+                                      before->attempts->sent_at, m->attempts->sent_at)))
+        judge_violate(j, RULE_jobs_keep_order, "%s took %s at %c at %.3f, before %s was done",
+                      first->worker->name, m->text, LETTER(first->broker), SECONDS(first->taken_at),
+                      before->text);
+    EACH_LINKED(lease, held, before->leases)
+        EACH_LINKED(lease, next, m->leases)
+            if (overlaps(j, held, next))
+                judge_violate(
+                    j, RULE_jobs_keep_order, "%s took %s at %c at %.3f, while %s held %s at %c",
+                    next->worker->name, m->text, LETTER(next->broker), SECONDS(next->taken_at),
+                    held->worker->name, before->text, LETTER(held->broker));
+}
+
+/* The job was due from `due_at` until a worker took it with the lease `next`. */
+static void
+check_waits(struct judge *j, int64_t due_at, const struct lease *next)
+{
+    const struct timeline *t = j->timeline;
+    EACH_ROW(idle_wait, wait, j->history, idle_waits) {
+        int64_t from = later_of(wait->from, due_at), to = earlier_of(wait->to, next->taken_at);
+        if (to - from <= IDLE_MS + LATENCY_MS)
+            continue;
+        from = to - IDLE_MS - LATENCY_MS;
+        if (!judge_excuses(
+                j, EXCEPTION_group_pauses,
+                timeline_has_changed(t, from - BOUND_group_pauses, to) ||
+                    timeline_were_apart(t, from - BOUND_group_pauses, to) ||
+                    timeline_lasted(t, DISK_TROUBLES, ANY_BROKER, from - BOUND_group_pauses, to) ||
+                    timeline_spread(t, next->message->attempts->broker, due_at, wait->broker, from,
+                                    IDLE_MS) == SPREAD_HELD_UP))
+            judge_violate(j, RULE_group_keeps_working,
+                          "%s waited at %c from %.3f to %.3f, while %s was due from %.3f",
+                          wait->worker->name, LETTER(wait->broker), SECONDS(wait->from),
+                          SECONDS(wait->to), next->message->text, SECONDS(due_at));
+    }
+}
+
+static void
+check_is_handed_out(struct judge *j, const struct message *m)
+{
+    const struct history *h         = j->history;
+    const struct attempt *published = judge_acknowledged(m);
+    /* If an attempt number is missing, a lease got lost on its way to a worker. */
+    if (published && m->leases && m->leases->attempt == 1)
+        check_waits(j, published->answered_at, m->leases);
+    EACH_LINKED(lease, l, m->leases) {
+        if (!l->next || l->next->attempt != l->attempt + 1 || l->attempt == 0 ||
+            l->attempt > h->attempts_max)
+            continue;
+        int64_t ended_at = l->renewed_to + h->lease_ms;
+        if (!l->delivery &&
+            !timeline_was_disturbed(j->timeline, l->broker, l->worker->site, l->taken_at, ended_at))
+            ended_at = earlier_of(ended_at, l->released_at);
+        check_waits(j, ended_at + (h->retry_ms << (l->attempt - 1)), l->next);
+    }
+}
+
+void
+judge_jobs(struct judge *j)
+{
+    const struct message *last_of_key[LANES] = {0};
+    EACH_ROW(message, m, j->history, messages) {
+        if (m->kind != MESSAGE_JOB && m->kind != MESSAGE_ORDERED_JOB)
+            continue;
+        check_is_finished(j, m);
+        check_stays_done(j, m);
+        check_attempts(j, m);
+        if (m->kind == MESSAGE_JOB) {
+            check_is_handed_out(j, m);
+        } else if (judge_acknowledged(m)) {
+            if (last_of_key[m->lane])
+                check_order(j, last_of_key[m->lane], m);
+            last_of_key[m->lane] = m;
+        }
+    }
+    if (j->history->backlog > 0)
+        judge_violate(j, RULE_job_is_finished, "the brokers report a backlog of %u in all",
+                      j->history->backlog);
+}

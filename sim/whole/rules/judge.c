@@ -1,0 +1,149 @@
+#include "sim/whole/rules/judge.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+const char *
+judge_rule_name(enum rule rule)
+{
+    static const char *const names[] = {
+#define RULE(name, promise) #name,
+#define EXCEPTION(name, bound_ms, text)
+#include "sim/whole/rules/rules.def"
+    };
+    return names[rule];
+}
+
+void
+judge_history(const struct history *h, struct verdict *verdict)
+{
+    struct timeline *timeline = timeline_new(h);
+    struct judge     j        = {h, timeline, verdict};
+    memset(verdict, 0, sizeof *verdict);
+    /* A cluster that has lost its users and groups with all its disks is a new one. */
+    if (!judge_excuses(&j, EXCEPTION_lost_with_disk,
+                       timeline_is_lost(timeline, 0, h->prepared_at - 2 * BOUND_lost_with_disk,
+                                        BOUND_lost_with_disk))) {
+        judge_publishes(&j);
+        judge_connections(&j);
+        judge_sessions(&j);
+        judge_shares(&j);
+        judge_wills(&j);
+        judge_states(&j);
+        judge_jobs(&j);
+        judge_posts(&j);
+        judge_logins(&j);
+        judge_protocol(&j);
+    }
+    timeline_free(timeline);
+}
+
+void
+judge_violate(struct judge *j, enum rule rule, const char *format, ...)
+{
+    if (j->verdict->violations[rule]++ > 0)
+        return;
+    va_list args;
+    va_start(args, format);
+    vsnprintf(j->verdict->first_violation[rule], sizeof j->verdict->first_violation[rule], format,
+              args);
+    va_end(args);
+}
+
+bool
+judge_excuses(struct judge *j, enum exception exception, bool applies)
+{
+    j->verdict->exceptions[exception] += applies;
+    return applies;
+}
+
+const struct attempt *
+judge_acknowledged(const struct message *m)
+{
+    EACH_LINKED(attempt, a, m->attempts)
+        if (a->answer == ANSWER_STORED)
+            return a;
+    return NULL;
+}
+
+uint32_t
+judge_copies_met(const struct judge *j, const struct message *m)
+{
+    uint32_t copies = 0, perhaps_gone = 0;
+    EACH_LINKED(copy, c, m->copies)
+        copies++;
+    EACH_LINKED(attempt, a, m->attempts)
+        perhaps_gone += j->history->has_retention ||
+                        timeline_is_lost(j->timeline, a->broker, a->sent_at, BOUND_lost_with_disk);
+    if (!m->attempts || !m->attempts->next)
+        return copies > 1 ? copies : 1;
+    return copies + perhaps_gone > 1 ? copies + perhaps_gone : 1;
+}
+
+bool
+judge_has_true_time(const struct judge *j, const struct copy *c)
+{
+    return !timeline_began(j->timeline, CLOCK_STEPS, 1u << c->origin, 0, NEVER);
+}
+
+bool
+judge_was_unaware(const struct judge *j, const struct copy *first, const struct copy *second,
+                  int64_t bound_ms)
+{
+    const struct timeline *t = j->timeline;
+    if (!judge_has_true_time(j, first) || !judge_has_true_time(j, second))
+        return timeline_began(t, CRASHES, ANY_BROKER, 0, NEVER) || timeline_were_apart(t, 0, NEVER);
+    /* The second origin may have taken its decision while it could not store the message. */
+    return timeline_began(t, CRASHES, 1u << first->origin, first->stored_at,
+                          first->stored_at + bound_ms) ||
+           timeline_lasted(t, DISK_TROUBLES, 1u << first->origin | 1u << second->origin,
+                           first->stored_at, first->stored_at + bound_ms) ||
+           timeline_spread(t, first->origin, first->stored_at, second->origin, second->stored_at,
+                           bound_ms) == SPREAD_HELD_UP;
+}
+
+const struct connection *
+judge_previous_accepted(const struct connection *c)
+{
+    do
+        c = c->previous;
+    while (c && c->accepted_at == NEVER);
+    return c;
+}
+
+const struct connection *
+judge_next_accepted(const struct connection *c)
+{
+    do
+        c = c->next;
+    while (c && c->accepted_at == NEVER);
+    return c;
+}
+
+bool
+judge_was_disturbed(const struct judge *j, const struct connection *c, int64_t from, int64_t to)
+{
+    return timeline_was_disturbed(j->timeline, c->broker, c->client->site, from, to);
+}
+
+int64_t
+judge_settled_at(const struct judge *j, const struct delivery *d)
+{
+    int64_t at = d->finished_at + LATENCY_MS;
+    if (d->finished_at == NEVER || d->finished_on->ended_at < at ||
+        judge_was_disturbed(j, d->finished_on, d->finished_at, at))
+        return NEVER;
+    return at;
+}
+
+bool
+judge_left_interest_behind(const struct judge *j, const struct interest *i)
+{
+    /* A CONNECT that got no answer may have moved the session all the same. */
+    EACH_LINKED(connection, c, i->connection->next)
+        if (timeline_spread(j->timeline, i->connection->broker, i->granted_at, c->broker,
+                            c->opened_at, BOUND_session_change_not_replicated) == SPREAD_HELD_UP &&
+            c->reason == 0)
+            return true;
+    return false;
+}

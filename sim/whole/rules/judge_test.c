@@ -1,0 +1,733 @@
+/* If this failed, the checker would overlook a broken promise, or excuse one without a cause.
+ *
+ * Each case builds a small history of two brokers with one anomaly near the time T.  The checker
+ * has to name its rule and no other.  If the case has a fault, that fault has to excuse the
+ * anomaly. */
+#include "sim/whole/rules/judge.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+enum { A, B, T = 50000, END = 200000 };
+
+static struct history *h;
+
+/* ---- building histories ---- */
+
+static struct client *
+add_client(enum role role)
+{
+    struct client *c = history_add_client(h, "client", role);
+    c->stays = c->is_served = true;
+    return c;
+}
+
+static struct connection *
+connect_at(struct client *client, uint32_t broker, int64_t at)
+{
+    struct connection *last = client->last, *c = history_add_connection(h, client, broker, at);
+    c->keeps_session = true;
+    c->keep_alive_ms = 4000;
+    history_accept(c, last != NULL, at + 1);
+    return c;
+}
+
+static struct connection *
+end_at(struct connection *c, enum ending ending, int64_t at)
+{
+    c->ending   = ending;
+    c->heard_at = c->ended_at = at;
+    return c;
+}
+
+/* The client drops its connection, and continues its session at the other broker. */
+static struct connection *
+move_at(struct connection *c, int64_t at)
+{
+    return connect_at(end_at(c, ENDING_DROPPED, at)->client, !c->broker, at + 10);
+}
+
+static struct connection *
+subscribe_as(enum role role, uint32_t broker)
+{
+    struct connection *c = connect_at(add_client(role), broker, 1000);
+    history_add_interest(h, c, role == ROLE_WATCHER ? LANE_OF_STATES : 0, 2, 1100);
+    return c;
+}
+
+static struct copy *
+store(struct message *m, uint32_t origin, int64_t at)
+{
+    struct copy *c =
+        history_add_copy(h, m, false, (struct message_id){origin + 1, (uint64_t)at}, origin, at);
+    c->holders = 1 << A | 1 << B;
+    return c;
+}
+
+static struct attempt *
+send_to(struct message *m, uint32_t broker, int64_t at)
+{
+    struct attempt *a = history_add_attempt(h, m, broker, at);
+    a->connection     = m->publisher->last;
+    a->answer         = ANSWER_STORED;
+    a->answered_at    = at + 2;
+    return a;
+}
+
+static struct message *
+publish_by(struct client *publisher, enum message_kind kind, uint8_t qos, int64_t at)
+{
+    struct message *m      = history_add_message(h, kind, publisher, 0, qos);
+    uint32_t        broker = publisher->last ? publisher->last->broker : A;
+    send_to(m, broker, at);
+    if (kind != MESSAGE_DELAYED)
+        store(m, broker, at + 1);
+    return m;
+}
+
+static struct message *
+publish(enum message_kind kind, uint8_t qos, int64_t at)
+{
+    return publish_by(add_client(ROLE_POSTER), kind, qos, at);
+}
+
+static struct delivery *
+deliver(struct message *m, struct connection *c, int64_t at)
+{
+    struct delivery *d = history_add_delivery(h, m, c, m->qos, at);
+    d->finished_at     = at + 2;
+    d->finished_on     = c;
+    return d;
+}
+
+/* A device that is online at A from 1 s on. */
+static struct connection *
+add_device(void)
+{
+    struct client     *device = add_client(ROLE_DEVICE);
+    struct connection *c      = connect_at(device, A, 1000);
+    c->will                   = history_add_message(h, MESSAGE_WILL, device, LANE_OF_STATES, 1);
+    c->birth                  = publish_by(device, MESSAGE_BIRTH, 1, 1100);
+    c->heard_at               = END;
+    device->state_at[A] = device->state_at[B] = c->birth;
+    return c;
+}
+
+static void
+send_will(struct connection *c, uint32_t origin, int64_t at)
+{
+    store(c->will, origin, at);
+    if (c->ending != ENDING_NONE)
+        c->client->state_at[A] = c->client->state_at[B] = c->will;
+}
+
+static struct lease *
+lease(struct message *m, uint32_t broker, int64_t from, int64_t to, enum job_result result)
+{
+    uint32_t attempt = 1;
+    EACH_LINKED(lease, earlier, m->leases)
+        attempt++;
+    struct lease *l = history_add_lease(h, m, add_client(ROLE_WORKER), broker, attempt, from);
+    l->result       = result;
+    l->released_at  = to;
+    l->confirmed_at = result == JOB_DONE ? to + 2 : NEVER;
+    return l;
+}
+
+static struct account *
+add_account(int64_t removed_at)
+{
+    struct account *a  = history_add_account(h, "user");
+    a->added_at        = removed_at == NEVER ? T : 1000;
+    a->removal_sent_at = a->removed_at = removed_at;
+    a->holders                         = removed_at == NEVER ? 1 << A | 1 << B : 0;
+    return a;
+}
+
+static void
+add_fault(enum incident_kind kind, uint32_t broker, int64_t from, int64_t to)
+{
+    history_add_incident(h, &(struct incident){.kind     = kind,
+                                               .broker   = broker,
+                                               .other    = !broker,
+                                               .began_ms = (uint64_t)from,
+                                               .ended_ms = (uint64_t)to,
+                                               .down_ms  = (uint64_t)from});
+}
+
+/* ---- faults ---- */
+
+static void
+cut(void)
+{
+    add_fault(INCIDENT_CUT, A, T - 100, T + 20000);
+}
+
+static void
+crash(void)
+{
+    add_fault(INCIDENT_KILL, A, T + 500, T + 20000);
+}
+
+static void
+stop(void)
+{
+    add_fault(INCIDENT_STOP, A, T, T + 20000);
+}
+
+static void
+lose_disk(void)
+{
+    crash();
+    add_fault(INCIDENT_EMPTY_DISK, A, T + 600, T + 600);
+}
+
+static void
+set_retention(void)
+{
+    h->has_retention = true;
+}
+
+static void
+lose_member(void)
+{
+    struct connection *c = move_at(subscribe_as(ROLE_MEMBER, B), T + 100);
+    c->is_clean          = true;
+    history_accept(c, false, T + 111);
+}
+
+/* ---- anomalies ---- */
+
+static void
+cluster_stays_apart(void)
+{
+    h->has_recovered = false;
+}
+
+static void
+copy_is_missing(void)
+{
+    publish(MESSAGE_DATA, 1, T)->copies->holders = 1 << A;
+}
+
+static void
+phantom_is_stored(void)
+{
+    store(NULL, A, T);
+}
+
+static void
+answer_is_late(void)
+{
+    publish(MESSAGE_DATA, 1, T)->attempts->answered_at = T + 3000;
+}
+
+static void
+message_is_lost(void)
+{
+    send_to(history_add_message(h, MESSAGE_DATA, add_client(ROLE_POSTER), 0, 1), A, T);
+}
+
+static void
+qos2_is_stored_twice(void)
+{
+    struct connection *c = connect_at(add_client(ROLE_SUBSCRIBER), A, 1000);
+    struct message    *m = publish_by(c->client, MESSAGE_DATA, 2, T);
+    m->attempts->answer  = ANSWER_NONE;
+    move_at(c, T + 1);
+    send_to(m, B, T + 100);
+    store(m, B, T + 101);
+}
+
+static void
+log_is_reordered(void)
+{
+    struct client *client = connect_at(add_client(ROLE_SUBSCRIBER), A, 1000)->client;
+    publish_by(client, MESSAGE_DATA, 1, T);
+    publish_by(client, MESSAGE_DATA, 1, T + 5)->copies->id.seq = 1;
+}
+
+static void
+connect_is_refused(void)
+{
+    end_at(history_add_connection(h, add_client(ROLE_SUBSCRIBER), A, T), ENDING_BY_BROKER, T + 1)
+        ->reason = 0x88;
+}
+
+static void
+client_is_stuck(void)
+{
+    add_client(ROLE_SUBSCRIBER)->is_served = false;
+}
+
+static void
+old_connection_stays(void)
+{
+    struct connection *c = subscribe_as(ROLE_SUBSCRIBER, A);
+    move_at(c, T);
+    c->ending    = ENDING_LEFT_OPEN;
+    c->closed_at = T + 25000;
+}
+
+static void
+new_connection_is_closed(void)
+{
+    struct connection *c                                       = subscribe_as(ROLE_SUBSCRIBER, A);
+    end_at(move_at(c, T), ENDING_BY_BROKER, T + 21000)->reason = 0x8E;
+    c->ending                                                  = ENDING_VANISHED;
+}
+
+static void
+session_is_lost(void)
+{
+    struct connection *c = connect_at(add_client(ROLE_SUBSCRIBER), A, 1000);
+    history_add_interest(h, c, 0, 1, T);
+    history_accept(move_at(c, T + 2000), false, T + 2011);
+}
+
+static void
+session_comes_back(void)
+{
+    struct connection *c = move_at(subscribe_as(ROLE_SUBSCRIBER, A), T);
+    c->is_clean          = true;
+    c->keeps_session     = false;
+    connect_at(end_at(c, ENDING_DISCONNECT, T + 100)->client, A, T + 3000);
+}
+
+static void
+session_misses_message(void)
+{
+    subscribe_as(ROLE_SUBSCRIBER, A);
+    publish(MESSAGE_DATA, 1, T);
+}
+
+static void
+packet_id_is_reused(void)
+{
+    struct connection *c                                         = subscribe_as(ROLE_SUBSCRIBER, A);
+    deliver(publish(MESSAGE_DATA, 2, T), c, T + 2)->is_swallowed = true;
+}
+
+static void
+repeat_to(enum role role, uint8_t qos, int64_t first_at)
+{
+    struct connection *c = subscribe_as(role, A);
+    struct message    *m = publish(MESSAGE_DATA, qos, first_at - 2);
+    deliver(m, c, first_at);
+    deliver(m, move_at(c, T + 500), T + 6000);
+}
+
+static void
+qos1_comes_again(void)
+{
+    repeat_to(ROLE_SUBSCRIBER, 1, T - 5000);
+}
+
+static void
+qos2_comes_again(void)
+{
+    repeat_to(ROLE_SUBSCRIBER, 2, T);
+}
+
+static void
+share_repeats(void)
+{
+    repeat_to(ROLE_MEMBER, 2, T);
+}
+
+static void
+share_repeats_old_message(void)
+{
+    repeat_to(ROLE_MEMBER, 1, T - 2000);
+}
+
+static void
+later_message_overtakes(void)
+{
+    struct connection *reader = subscribe_as(ROLE_SUBSCRIBER, B);
+    struct connection *writer = connect_at(add_client(ROLE_SUBSCRIBER), A, 1000);
+    struct message    *first  = publish_by(writer->client, MESSAGE_DATA, 1, T);
+    deliver(publish_by(move_at(writer, T + 10)->client, MESSAGE_DATA, 1, T + 100), reader, T + 110);
+    deliver(first, reader, T + 21000);
+}
+
+static void
+share_misses_message(void)
+{
+    subscribe_as(ROLE_MEMBER, A);
+    publish(MESSAGE_DATA, 2, T);
+}
+
+static void
+will_is_lost(void)
+{
+    struct connection *c = end_at(add_device(), ENDING_DROPPED, T + 500);
+    c->accepted_at       = T;
+    c->opened_at         = T - 1;
+}
+
+static void
+will_is_skipped(void)
+{
+    struct connection *c = move_at(add_device(), T + 500);
+    c->birth             = publish_by(c->client, MESSAGE_BIRTH, 1, T + 600);
+}
+
+static void
+will_is_late(void)
+{
+    send_will(end_at(add_device(), ENDING_DROPPED, T + 500), B, T + 11000);
+}
+
+static void
+will_is_false(void)
+{
+    send_will(add_device(), B, T + 10000);
+}
+
+static void
+will_ignores_delay(void)
+{
+    struct connection *c = end_at(add_device(), ENDING_DROPPED, T);
+    c->will_delay_ms     = 3000;
+    send_will(c, A, T + 1);
+}
+
+static void
+will_comes_twice(void)
+{
+    struct connection *c = end_at(add_device(), ENDING_DROPPED, T);
+    send_will(c, A, T + 1);
+    send_will(c, B, T + 11000);
+}
+
+static void
+states_differ(void)
+{
+    add_device()->client->state_at[B] = NULL;
+}
+
+static void
+dead_device_is_online(void)
+{
+    store(end_at(add_device(), ENDING_DROPPED, T)->will, A, T + 1);
+}
+
+static void
+state_is_hidden(void)
+{
+    add_device();
+    connect_at(add_client(ROLE_NEWCOMER), B, END - 1000);
+}
+
+static void
+watcher_misses_will(void)
+{
+    struct connection *c = end_at(add_device(), ENDING_DROPPED, T);
+    deliver(c->birth, subscribe_as(ROLE_WATCHER, B), 1200);
+    send_will(c, A, T + 1);
+}
+
+static void
+job_is_forgotten(void)
+{
+    lease(publish(MESSAGE_JOB, 1, T), A, T + 5, T + 10, JOB_FAILED);
+}
+
+static void
+done_job_comes_again(void)
+{
+    struct message *m = publish(MESSAGE_JOB, 1, T);
+    lease(m, A, T + 5, T + 10, JOB_DONE);
+    lease(m, B, T + 8000, T + 8010, JOB_DONE);
+}
+
+static void
+job_has_two_workers(void)
+{
+    struct message *m = publish(MESSAGE_JOB, 1, T);
+    lease(m, A, T + 5, T + 2000, JOB_FAILED);
+    lease(m, B, T + 1000, T + 1010, JOB_DONE);
+}
+
+static void
+job_overtakes(void)
+{
+    lease(publish(MESSAGE_ORDERED_JOB, 1, T), A, T + 500, T + 510, JOB_DONE);
+    lease(publish(MESSAGE_ORDERED_JOB, 1, T + 10), A, T + 20, T + 30, JOB_DONE);
+}
+
+static void
+key_has_two_workers(void)
+{
+    struct message *m = publish(MESSAGE_ORDERED_JOB, 1, T - 5000);
+    lease(m, A, T - 4000, T + 10, JOB_DONE);
+    lease(m, B, T, T + 1000, JOB_DONE);
+    lease(publish(MESSAGE_ORDERED_JOB, 1, T - 4000), A, T + 20, T + 30, JOB_DONE);
+}
+
+static void
+job_has_many_attempts(void)
+{
+    struct message *m = publish(MESSAGE_JOB, 1, T);
+    for (int64_t i = 0; i < 3; i++)
+        lease(m, B, T + i * 1000, T + i * 1000 + 10, i < 2 ? JOB_FAILED : JOB_DONE);
+}
+
+static void
+worker_waits(void)
+{
+    struct lease *l = lease(publish(MESSAGE_JOB, 1, T - 2000), B, T + 5000, T + 5010, JOB_DONE);
+    history_add_idle_wait(h, (struct idle_wait){l->worker, B, T + 1000, T + 3000});
+}
+
+static void
+key_is_stored_twice(void)
+{
+    struct message *m = publish(MESSAGE_KEYED, 1, T);
+    send_to(m, B, T + 1000);
+    store(m, B, T + 1001);
+}
+
+static struct message *
+publish_delayed(uint32_t origin, int64_t at)
+{
+    struct message *m = publish(MESSAGE_DELAYED, 1, T - 5000);
+    m->delay_ms       = 5000;
+    store(m, origin, at);
+    return m;
+}
+
+static void
+delayed_is_early(void)
+{
+    publish_delayed(A, T - 100);
+}
+
+static void
+delayed_is_late(void)
+{
+    publish_delayed(B, T + 8000);
+}
+
+static void
+delayed_comes_twice(void)
+{
+    store(publish_delayed(A, T), B, T + 8000);
+}
+
+static void
+reader_skips(void)
+{
+    add_client(ROLE_READER);
+    publish(MESSAGE_DATA, 1, T);
+}
+
+static void
+reader_gets_twice(void)
+{
+    struct reading r = {add_client(ROLE_READER), publish(MESSAGE_DATA, 1, T)->copies->id, 0, T + 5};
+    history_add_reading(h, r);
+    history_add_reading(h, r);
+}
+
+static void
+user_is_refused(void)
+{
+    history_add_login(h, (struct login){add_account(NEVER), B, T + 2000, T + 2001, false});
+}
+
+static void
+removed_user_logs_in(void)
+{
+    history_add_login(h, (struct login){add_account(T), B, T + 2000, T + 2001, true});
+}
+
+static void
+removed_user_logs_in_at_start(void)
+{
+    add_fault(INCIDENT_STOP, B, T - 1000, T + 2000);
+    removed_user_logs_in();
+}
+
+static void
+removed_user_stays_connected(void)
+{
+    struct connection *c = connect_at(add_client(ROLE_USER), B, 2000);
+    c->client->account   = add_account(T);
+    c->heard_at          = T + 5000;
+}
+
+static void
+removed_user_is_back(void)
+{
+    add_account(T)->holders = 1 << A | 1 << B;
+}
+
+/* ---- the cases ---- */
+
+struct damage {
+    const char *name;
+    void (*anomaly)(void);
+    enum rule rule;
+    void (*fault)(void);
+    enum exception exception; /* EXCEPTION_END: the fault excuses nothing */
+};
+
+#define FORBIDDEN(anomaly, rule)                                                                   \
+    {                                                                                              \
+#anomaly, anomaly, RULE_##rule, NULL, EXCEPTION_END                                        \
+    }
+#define EXCUSED(anomaly, rule, fault, exception)                                                   \
+    {                                                                                              \
+#anomaly, anomaly, RULE_##rule, fault, EXCEPTION_##exception                               \
+    }
+#define NOT_EXCUSED(anomaly, rule, fault) EXCUSED(anomaly, rule, fault, END)
+
+static const struct damage damages[] = {
+    FORBIDDEN(cluster_stays_apart, cluster_recovers),
+    NOT_EXCUSED(copy_is_missing, logs_are_equal, cut),
+    FORBIDDEN(phantom_is_stored, stored_was_published),
+    FORBIDDEN(answer_is_late, publish_is_answered),
+    EXCUSED(message_is_lost, acknowledged_is_stored, lose_disk, lost_with_disk),
+    EXCUSED(message_is_lost, acknowledged_is_stored, set_retention, removed_by_retention),
+    NOT_EXCUSED(message_is_lost, acknowledged_is_stored, crash),
+    EXCUSED(qos2_is_stored_twice, stored_once, cut, unacknowledged_stored_again),
+    NOT_EXCUSED(qos2_is_stored_twice, stored_once, stop),
+    FORBIDDEN(log_is_reordered, stored_in_order),
+    FORBIDDEN(connect_is_refused, connect_is_accepted),
+    FORBIDDEN(client_is_stuck, client_is_served),
+    EXCUSED(old_connection_stays, one_connection, cut, two_connections_while_apart),
+    EXCUSED(new_connection_is_closed, connection_stays, cut, older_connection_wins),
+    EXCUSED(session_is_lost, session_is_kept, crash, session_change_not_replicated),
+    NOT_EXCUSED(session_is_lost, session_is_kept, stop),
+    EXCUSED(session_comes_back, ended_session_is_gone, cut, session_change_not_replicated),
+    NOT_EXCUSED(session_misses_message, session_misses_nothing, cut),
+    NOT_EXCUSED(packet_id_is_reused, packet_id_is_free, cut),
+    EXCUSED(qos1_comes_again, delivered_once, crash, qos1_repeated_after_fault),
+    NOT_EXCUSED(qos1_comes_again, delivered_once, stop),
+    EXCUSED(qos2_comes_again, delivered_once, cut, qos2_repeated_without_replica),
+    NOT_EXCUSED(qos2_comes_again, delivered_once, crash),
+    EXCUSED(later_message_overtakes, delivered_in_order, cut, publisher_moved_in_fault),
+    EXCUSED(share_misses_message, share_misses_nothing, lose_member, lost_with_member_session),
+    NOT_EXCUSED(share_misses_message, share_misses_nothing, stop),
+    EXCUSED(share_repeats, share_delivers_once, crash, share_repeats_after_crash),
+    EXCUSED(share_repeats, share_delivers_once, cut, share_repeats_while_apart),
+    NOT_EXCUSED(share_repeats_old_message, share_delivers_once, crash),
+    NOT_EXCUSED(share_repeats_old_message, share_delivers_once, stop),
+    EXCUSED(will_is_lost, will_is_sent, crash, will_not_saved),
+    EXCUSED(will_is_skipped, will_is_sent, crash, will_dropped_on_return),
+    EXCUSED(will_is_late, will_is_prompt, crash, will_waits_for_cluster),
+    EXCUSED(will_is_false, will_is_not_early, cut, false_will),
+    EXCUSED(will_ignores_delay, will_is_not_early, stop, will_at_stop),
+    EXCUSED(will_comes_twice, will_is_sent_once, crash, will_sent_by_two),
+    FORBIDDEN(states_differ, states_are_equal),
+    NOT_EXCUSED(dead_device_is_online, state_is_true, cut),
+    NOT_EXCUSED(state_is_hidden, newcomer_sees_state, crash),
+    NOT_EXCUSED(watcher_misses_will, watcher_sees_state, cut),
+    FORBIDDEN(job_is_forgotten, job_is_finished),
+    EXCUSED(done_job_comes_again, done_job_stays_done, crash, done_not_replicated),
+    NOT_EXCUSED(done_job_comes_again, done_job_stays_done, stop),
+    EXCUSED(job_has_two_workers, job_has_one_worker, cut, two_workers_while_apart),
+    FORBIDDEN(job_overtakes, jobs_keep_order),
+    EXCUSED(key_has_two_workers, jobs_keep_order, cut, two_workers_while_apart),
+    EXCUSED(job_has_many_attempts, job_has_limited_attempts, crash, attempts_counted_again),
+    EXCUSED(worker_waits, group_keeps_working, crash, group_pauses),
+    EXCUSED(key_is_stored_twice, key_is_stored_once, cut, key_not_announced),
+    FORBIDDEN(delayed_is_early, delay_is_kept),
+    EXCUSED(delayed_is_late, delay_is_kept, crash, delay_waits_for_cluster),
+    EXCUSED(delayed_comes_twice, delayed_is_published_once, cut, delayed_published_by_two),
+    FORBIDDEN(reader_skips, reader_gets_each_once),
+    FORBIDDEN(reader_gets_twice, reader_gets_each_once),
+    EXCUSED(user_is_refused, user_is_accepted, cut, user_change_not_replicated),
+    EXCUSED(removed_user_logs_in, removed_user_is_refused, cut, user_change_not_replicated),
+    FORBIDDEN(removed_user_logs_in_at_start, removed_user_is_refused),
+    FORBIDDEN(removed_user_stays_connected, removed_user_is_refused),
+    EXCUSED(removed_user_is_back, users_are_kept, lose_disk, lost_with_disk),
+};
+#define EACH_DAMAGE(d)                                                                             \
+    for (const struct damage *d = damages; (d) < damages + sizeof damages / sizeof *damages; (d)++)
+
+/* Judges a history, and returns the only rule that it violates, or RULE_END. */
+static enum rule
+judge(void (*anomaly)(void), void (*fault)(void), struct verdict *verdict)
+{
+    h                = history_new();
+    h->started_at[A] = h->started_at[B] = 0;
+    h->prepared_at                      = 5000;
+    h->ended_at                         = END;
+    h->has_recovered                    = true;
+    h->lease_ms                         = 3000;
+    h->retry_ms                         = 200;
+    h->attempts_max                     = 2;
+    anomaly();
+    if (fault)
+        fault();
+    judge_history(h, verdict);
+    history_free(h);
+    enum rule violated = RULE_END;
+    for (enum rule rule = 0; rule < RULE_END; rule++) {
+        if (verdict->violations[rule] > 0 && violated != RULE_END)
+            fail_msg("besides %s: %s", judge_rule_name(violated), verdict->first_violation[rule]);
+        if (verdict->violations[rule] > 0)
+            violated = rule;
+    }
+    return violated;
+}
+
+static void
+each_anomaly_violates_its_rule_unless_its_fault_excuses_it(void **state)
+{
+    static struct verdict verdict;
+    (void)state;
+    EACH_DAMAGE(d) {
+        if (judge(d->anomaly, NULL, &verdict) != d->rule)
+            fail_msg("%s does not violate %s", d->name, judge_rule_name(d->rule));
+        enum rule violated = judge(d->anomaly, d->fault, &verdict);
+        if (d->exception == EXCEPTION_END
+                ? violated != d->rule
+                : violated != RULE_END || verdict.exceptions[d->exception] == 0)
+            fail_msg("%s is judged wrongly with its fault: %s", d->name,
+                     violated == RULE_END ? "no violation" : verdict.first_violation[violated]);
+    }
+}
+
+static enum rule probed_rule;
+
+static void
+probe_fails(void)
+{
+    history_add_probe(h, &(struct probe){probed_rule, A, T, T + 1, false, "the broker was wrong"});
+}
+
+/* The rules of the protocol come last, and are all judged by their probes. */
+static void
+each_rule_and_exception_has_a_case(void **state)
+{
+    static struct verdict verdict;
+    bool                  has_rule[RULE_END] = {0}, has_exception[EXCEPTION_END + 1] = {0};
+    (void)state;
+    EACH_DAMAGE(d)
+        has_rule[d->rule] = has_exception[d->exception] = true;
+    for (enum rule rule = 0; rule < RULE_packets_are_valid; rule++)
+        if (!has_rule[rule])
+            fail_msg("no case violates %s", judge_rule_name(rule));
+    for (probed_rule = RULE_packets_are_valid; probed_rule < RULE_END; probed_rule++)
+        assert_int_equal(judge(probe_fails, cut, &verdict), probed_rule);
+    for (enum exception exception = 0; exception < EXCEPTION_END; exception++)
+        if (!has_exception[exception])
+            fail_msg("no case needs exception number %d", exception);
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_anomaly_violates_its_rule_unless_its_fault_excuses_it),
+        cmocka_unit_test(each_rule_and_exception_has_a_case),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,132 @@
+/* The rules about idempotency keys, delayed messages and the cursors of HTTP readers. */
+#include "sim/whole/rules/judge.h"
+
+/* Was `second` published at a broker to which nobody had announced `first`? */
+static bool
+was_not_announced(const struct judge *j, const struct copy *first, const struct copy *second)
+{
+    const struct timeline *t = j->timeline;
+    EACH_LINKED(attempt, a, first->message->attempts)
+        EACH_LINKED(attempt, again, first->message->attempts) {
+            if (a == again || a->broker != first->origin || again->broker != second->origin ||
+                a->answer == ANSWER_REFUSED || again->answer == ANSWER_REFUSED)
+                continue;
+            /* A broker accepts publishes as soon as it listens, before it has any link. */
+            int64_t stored_at = earlier_of(a->answered_at, again->sent_at);
+            bool    is_new    = timeline_lasted(t, CRASHES | STOPS, 1u << again->broker,
+                                                again->sent_at - PROMPT_MS, again->sent_at) ||
+                          j->history->started_at[again->broker] > again->sent_at - CALM_MS;
+            if (a->broker == again->broker
+                    ? timeline_began(t, DISK_LOSSES, 1u << a->broker, a->sent_at, again->sent_at)
+                    : is_new ||
+                          timeline_were_apart(t, again->sent_at - PROMPT_MS,
+                                              again->sent_at + PROMPT_MS) ||
+                          timeline_spread(t, a->broker, stored_at, again->broker, again->sent_at,
+                                          BOUND_key_not_announced) != SPREAD_REACHED)
+                return true;
+            /* Only the first attempts at the two brokers can have made the copies. */
+            if (a->answer == ANSWER_STORED && again->answer == ANSWER_STORED &&
+                a->sent_at < again->sent_at)
+                return false;
+        }
+    return false;
+}
+
+static void
+check_key(struct judge *j, const struct message *m)
+{
+    for (const struct copy *first = m->copies; first && first->next; first = first->next)
+        if (!judge_excuses(j, EXCEPTION_key_not_announced,
+                           was_not_announced(j, first, first->next) ||
+                               (timeline_began(j->timeline, CLOCK_STEPS, ANY_BROKER, 0, NEVER) &&
+                                was_not_announced(j, first->next, first))))
+            judge_violate(j, RULE_key_is_stored_once,
+                          "%s is stored by %c at %.3f and by %c at %.3f", m->text,
+                          LETTER(first->origin), SECONDS(first->stored_at),
+                          LETTER(first->next->origin), SECONDS(first->next->stored_at));
+}
+
+static void
+check_delay(struct judge *j, const struct message *m)
+{
+    const struct timeline *t    = j->timeline;
+    const struct copy     *sent = m->copies;
+    const struct attempt  *a    = m->attempts;
+    if (!sent)
+        return;
+    for (const struct copy *first = sent; first->next; first = first->next)
+        if (!judge_excuses(
+                j, EXCEPTION_delayed_published_by_two,
+                judge_was_unaware(j, first, first->next, BOUND_delayed_published_by_two)))
+            judge_violate(j, RULE_delayed_is_published_once,
+                          "%s was published by %c at %.3f and by %c at %.3f", m->text,
+                          LETTER(first->origin), SECONDS(first->stored_at),
+                          LETTER(first->next->origin), SECONDS(first->next->stored_at));
+
+    /* The message is due by the clock of one broker, and is published by that of another. */
+    if (timeline_began(t, CLOCK_STEPS, ANY_BROKER, 0, NEVER))
+        return;
+    int64_t due     = a->answered_at + m->delay_ms;
+    bool    is_late = a->answer == ANSWER_STORED && sent->stored_at > due + PROMPT_MS &&
+                   !judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
+                   !judge_excuses(j, EXCEPTION_delay_waits_for_cluster,
+                                  !timeline_was_calm(t, due, due + PROMPT_MS) &&
+                                      sent->stored_at <=
+                                          timeline_quiet_at(t, due, BOUND_delay_waits_for_cluster));
+    if (is_late || sent->stored_at < a->sent_at + m->delay_ms - 1)
+        judge_violate(j, RULE_delay_is_kept, "%s was due at %.3f, and %c published it at %.3f",
+                      m->text, SECONDS(a->sent_at + m->delay_ms), LETTER(sent->origin),
+                      SECONDS(sent->stored_at));
+}
+
+static void
+check_reading_order(struct judge *j, const struct reading *r)
+{
+    for (const struct reading *before = r; before-- != j->history->readings;) {
+        if (before->reader != r->reader || before->id.stream != r->id.stream || before->gap_end > 0)
+            continue;
+        if (before->id.seq >= r->id.seq)
+            judge_violate(j, RULE_reader_gets_each_once, "%s got %016llx-%llu at %.3f, after -%llu",
+                          r->reader->name, (unsigned long long)r->id.stream,
+                          (unsigned long long)r->id.seq, SECONDS(r->at),
+                          (unsigned long long)before->id.seq);
+        return;
+    }
+}
+
+static bool
+has_read(const struct history *h, const struct client *reader, struct message_id id)
+{
+    EACH_ROW(reading, r, h, readings)
+        if (r->reader == reader && r->id.stream == id.stream &&
+            (r->id.seq == id.seq || (r->id.seq < id.seq && id.seq <= r->gap_end)))
+            return true;
+    return false;
+}
+
+static void
+check_reader(struct judge *j, const struct client *reader)
+{
+    EACH_ROW(copy, c, j->history, copies)
+        if (c->message && c->message->kind == MESSAGE_DATA && !has_read(j->history, reader, c->id))
+            judge_violate(j, RULE_reader_gets_each_once,
+                          "%s got neither %s, stored by %c at %.3f, nor a gap for it", reader->name,
+                          c->message->text, LETTER(c->origin), SECONDS(c->stored_at));
+}
+
+void
+judge_posts(struct judge *j)
+{
+    EACH_ROW(message, m, j->history, messages) {
+        if (m->kind == MESSAGE_KEYED)
+            check_key(j, m);
+        if (m->kind == MESSAGE_DELAYED)
+            check_delay(j, m);
+    }
+    EACH_ROW(reading, r, j->history, readings)
+        if (r->gap_end == 0)
+            check_reading_order(j, r);
+    EACH_ROW(client, c, j->history, clients)
+        if (c->role == ROLE_READER)
+            check_reader(j, c);
+}

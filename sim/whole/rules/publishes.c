@@ -1,0 +1,158 @@
+/* The rules about the log, and about what becomes of a publish. */
+#include "sim/whole/rules/judge.h"
+
+static void
+check_logs(struct judge *j)
+{
+    const struct history *h       = j->history;
+    uint32_t              brokers = 0;
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
+        if (h->started_at[broker] != NEVER)
+            brokers |= 1u << broker;
+    if (!h->has_recovered)
+        judge_violate(j, RULE_cluster_recovers, "the cluster is not whole after the faults");
+    EACH_ROW(copy, c, h, copies) {
+        if (!c->message)
+            judge_violate(j, RULE_stored_was_published, "nobody has published %016llx-%llu",
+                          (unsigned long long)c->id.stream, (unsigned long long)c->id.seq);
+        else if (c->holders != brokers &&
+                 !judge_excuses(j, EXCEPTION_removed_by_retention, h->has_retention))
+            judge_violate(j, RULE_logs_are_equal, "%s, stored by %c at %.3f, is missing at %c",
+                          c->message->text, LETTER(c->origin), SECONDS(c->stored_at),
+                          LETTER(__builtin_ctz(brokers ^ c->holders)));
+    }
+}
+
+static void
+check_answer(struct judge *j, const struct attempt *a)
+{
+    int64_t due = a->sent_at + PROMPT_MS;
+    if (a->message->qos == 0 || (a->answer == ANSWER_STORED && a->answered_at <= due) ||
+        due > j->history->ended_at || !timeline_was_calm(j->timeline, a->sent_at, due))
+        return;
+    /* The client may have left first, or may not have been reading. */
+    if (a->answer != ANSWER_REFUSED && a->connection &&
+        (a->connection->ended_at < due || a->message->publisher->is_slow_reader))
+        return;
+    judge_violate(j, RULE_publish_is_answered, "%s, sent to %c at %.3f, %s", a->message->text,
+                  LETTER(a->broker), SECONDS(a->sent_at),
+                  a->answer == ANSWER_REFUSED ? "was refused" : "got no answer in time");
+}
+
+static bool
+were_disks_lost(const struct judge *j, const struct attempt *a)
+{
+    uint32_t lost = 0;
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
+        lost += timeline_began(j->timeline, DISK_LOSSES, 1u << broker, a->sent_at, NEVER);
+    if (lost < a->disks)
+        return false;
+    /* The answer to a repeated message may rest on the copy of an earlier attempt. */
+    EACH_LINKED(attempt, other, a->message->attempts)
+        if (timeline_is_lost(j->timeline, other->broker, other->sent_at,
+                             BOUND_lost_with_disk + LATENCY_MS))
+            return true;
+    return timeline_is_lost(j->timeline, a->broker, a->answered_at, BOUND_lost_with_disk);
+}
+
+static void
+check_is_stored(struct judge *j, const struct message *m)
+{
+    const struct attempt *a = judge_acknowledged(m);
+    /* By a clock that was set back, a delayed message may not be due yet. */
+    if (!a || m->copies ||
+        (m->kind == MESSAGE_DELAYED &&
+         timeline_began(j->timeline, CLOCK_STEPS, ANY_BROKER, 0, NEVER)) ||
+        judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) ||
+        judge_excuses(j, EXCEPTION_lost_with_disk, were_disks_lost(j, a)))
+        return;
+    judge_violate(j, RULE_acknowledged_is_stored, "%s, acknowledged by %c at %.3f, is in no log",
+                  m->text, LETTER(a->broker), SECONDS(a->answered_at));
+}
+
+/* Was the broker of a repeated QoS 2 PUBLISH unable to learn of the earlier attempt? */
+static bool
+could_not_ask(const struct judge *j, const struct attempt *first, const struct attempt *again)
+{
+    const struct timeline *t    = j->timeline;
+    int64_t                from = first->sent_at, to = again->sent_at + LATENCY_MS;
+    if (timeline_began(t, DISK_LOSSES, 1u << first->broker, from, to) &&
+        timeline_spread(t, first->broker, from, again->broker, to, BOUND_lost_with_disk) ==
+            SPREAD_HELD_UP)
+        return true;
+    if (first->broker == again->broker)
+        return false;
+    return timeline_were_apart(t, from, to) || timeline_were_two_down(t, from, to) ||
+           timeline_began(t, CRASHES, 1u << first->broker, from, from + LATENCY_MS);
+}
+
+static void
+check_copies(struct judge *j, const struct message *m)
+{
+    uint32_t copies = 0, sent = 0, excused = 0;
+    EACH_LINKED(copy, c, m->copies)
+        copies++;
+    EACH_LINKED(attempt, a, m->attempts)
+        sent += a->answer != ANSWER_REFUSED;
+    if (copies > 0 && sent == 0)
+        judge_violate(j, RULE_stored_was_published, "%s was refused, but is stored", m->text);
+    /* Other rules count the copies of messages that brokers publish themselves, or have a key. */
+    if (copies < 2 || m->kind == MESSAGE_BIRTH || m->kind == MESSAGE_KEYED ||
+        m->kind == MESSAGE_DELAYED || (m->qos < 2 && copies <= sent))
+        return;
+    EACH_LINKED(attempt, again, m->attempts) {
+        bool is_excused = false;
+        for (const struct attempt *first = m->attempts; first != again; first = first->next)
+            is_excused |= could_not_ask(j, first, again);
+        excused += is_excused;
+    }
+    if (!judge_excuses(j, EXCEPTION_unacknowledged_stored_again, copies <= 1 + excused))
+        judge_violate(j, RULE_stored_once,
+                      "%s of %s with QoS %u is stored by %c at %.3f and by %c at %.3f", m->text,
+                      m->publisher->name, m->qos, LETTER(m->copies->origin),
+                      SECONDS(m->copies->stored_at), LETTER(m->copies->next->origin),
+                      SECONDS(m->copies->next->stored_at));
+}
+
+/* Is the attempt the only one of its message, and the only source of its copy? */
+static bool
+is_sole_source(const struct attempt *a)
+{
+    const struct message *m = a->message;
+    return a->connection && m->attempts == a && !a->next && m->copies && !m->copies->next &&
+           m->kind == MESSAGE_DATA;
+}
+
+static void
+check_order(struct judge *j, const struct attempt *a)
+{
+    if (!is_sole_source(a))
+        return;
+    for (const struct attempt *before = a; before-- != j->history->attempts;) {
+        if (before->sent_at < a->connection->opened_at)
+            return;
+        if (before->connection != a->connection || !is_sole_source(before))
+            continue;
+        struct message_id first = before->message->copies->id, second = a->message->copies->id;
+        if (first.stream == second.stream && first.seq > second.seq)
+            judge_violate(j, RULE_stored_in_order, "%s, sent to %c at %.3f, is stored before %s",
+                          a->message->text, LETTER(a->broker), SECONDS(a->sent_at),
+                          before->message->text);
+        return;
+    }
+}
+
+void
+judge_publishes(struct judge *j)
+{
+    check_logs(j);
+    EACH_ROW(attempt, a, j->history, attempts) {
+        check_answer(j, a);
+        check_order(j, a);
+    }
+    EACH_ROW(message, m, j->history, messages)
+        if (m->kind != MESSAGE_WILL) {
+            check_is_stored(j, m);
+            check_copies(j, m);
+        }
+}

@@ -1,0 +1,262 @@
+/* The rules about MQTT sessions: whether they are present, and what they deliver. */
+#include "sim/whole/rules/judge.h"
+
+#include "base/mem.h"
+
+/* ---- presence ---- */
+
+/* Between the accepted connections `last` and `c`, did the client send a CONNECT that got no answer
+ * and would have changed whether there is a session? */
+static bool
+is_presence_in_doubt(const struct connection *last, const struct connection *c)
+{
+    for (const struct connection *between = last->next; between != c; between = between->next)
+        if (between->reason == 0 &&
+            (between->is_clean || between->keeps_session != last->keeps_session))
+            return true;
+    return false;
+}
+
+static void
+check_is_kept(struct judge *j, const struct connection *last, const struct connection *c)
+{
+    EACH_ROW(interest, i, j->history, interests) {
+        if (i->connection->client != c->client || i->connection->session != last->session ||
+            i->ended_at <= c->accepted_at)
+            continue;
+        enum spread spread =
+            timeline_spread(j->timeline, i->connection->broker, i->granted_at, c->broker,
+                            c->opened_at, BOUND_session_change_not_replicated);
+        if (judge_excuses(j, EXCEPTION_session_change_not_replicated,
+                          spread == SPREAD_HELD_UP || judge_left_interest_behind(j, i)))
+            continue;
+        judge_violate(j, RULE_session_is_kept,
+                      "%s left %c at %.3f, and had no session at %c at %.3f", c->client->name,
+                      LETTER(last->broker), SECONDS(last->ended_at), LETTER(c->broker),
+                      SECONDS(c->accepted_at));
+        return;
+    }
+}
+
+/* `last` has ended the session, and `c` has found it present. */
+static void
+check_is_gone(struct judge *j, const struct connection *last, const struct connection *c)
+{
+    const struct timeline *t     = j->timeline;
+    int64_t                bound = BOUND_session_change_not_replicated;
+    int64_t ended_at             = last->is_clean ? last->accepted_at : last->ended_at + LATENCY_MS;
+    /* A session that ends with its connection lasts until the broker has noticed that end. */
+    if (last->ending != ENDING_DISCONNECT || c->opened_at < last->ended_at + LATENCY_MS ||
+        judge_was_disturbed(j, last, last->ended_at, last->ended_at + LATENCY_MS))
+        return;
+    bool is_held_up = timeline_began(t, CRASHES, 1u << last->broker, ended_at, ended_at + bound) ||
+                      timeline_spread(t, last->broker, ended_at, c->broker, c->opened_at, bound) ==
+                          SPREAD_HELD_UP;
+    /* A broker cannot end a session of which it has not heard. */
+    for (const struct connection *old = last->previous; old; old = old->previous)
+        is_held_up |=
+            old->keeps_session &&
+            timeline_spread(t, old->broker, earlier_of(old->ended_at, old->opened_at + bound),
+                            last->broker, last->opened_at, bound) == SPREAD_HELD_UP;
+    if (!judge_excuses(j, EXCEPTION_session_change_not_replicated, is_held_up))
+        judge_violate(j, RULE_ended_session_is_gone,
+                      "%s ended its session at %c at %.3f, and found it at %c at %.3f",
+                      c->client->name, LETTER(last->broker), SECONDS(last->ended_at),
+                      LETTER(c->broker), SECONDS(c->accepted_at));
+}
+
+static void
+check_presence(struct judge *j, const struct connection *c)
+{
+    const struct connection *last = judge_previous_accepted(c);
+    if (c->accepted_at == NEVER || c->is_clean || !last || is_presence_in_doubt(last, c))
+        return;
+    if (last->keeps_session && !c->has_session)
+        check_is_kept(j, last, c);
+    if (!last->keeps_session && c->has_session)
+        check_is_gone(j, last, c);
+}
+
+/* ---- losses ---- */
+
+static void
+check_misses_nothing(struct judge *j, const struct interest *i)
+{
+    const struct client *client = i->connection->client;
+    if (client->role != ROLE_SUBSCRIBER || !client->stays || i->ended_at != NEVER ||
+        i->connection->session != client->last->session)
+        return;
+    EACH_ROW(message, m, j->history, messages) {
+        if (m->kind != MESSAGE_DATA || m->lane != i->lane || m->qos == 0 || !m->copies ||
+            m->attempts->sent_at <= i->granted_at)
+            continue;
+        const struct delivery *swallowed    = NULL;
+        bool                   is_delivered = false;
+        EACH_LINKED(delivery, d, m->deliveries)
+            if (d->connection->client == client) {
+                swallowed = d->is_swallowed ? d : swallowed;
+                is_delivered |= !d->is_swallowed;
+            }
+        if (is_delivered)
+            continue;
+        if (swallowed)
+            judge_violate(j, RULE_packet_id_is_free,
+                          "%s got %s from %c at %.3f with a packet id that it held", client->name,
+                          m->text, LETTER(swallowed->connection->broker), SECONDS(swallowed->at));
+        else if (!judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
+                 !judge_excuses(j, EXCEPTION_session_change_not_replicated,
+                                judge_left_interest_behind(j, i)))
+            judge_violate(j, RULE_session_misses_nothing,
+                          "%s subscribed at %.3f, and never got %s, stored by %c at %.3f",
+                          client->name, SECONDS(i->granted_at), m->text, LETTER(m->copies->origin),
+                          SECONDS(m->copies->stored_at));
+    }
+}
+
+/* ---- repeats ---- */
+
+static bool
+has_changed_brokers(const struct connection *from, const struct connection *to)
+{
+    for (const struct connection *c = from; c != to; c = c->next)
+        if (c->next->broker != from->broker)
+            return true;
+    return false;
+}
+
+static bool
+may_repeat(struct judge *j, const struct delivery *first, const struct delivery *again)
+{
+    const struct timeline *t          = j->timeline;
+    int64_t                settled_at = judge_settled_at(j, first);
+    if (first->connection == again->connection)
+        return false;
+    if (first->qos < 2 && settled_at == NEVER)
+        return true;
+
+    int64_t bound =
+        first->qos < 2 ? BOUND_qos1_repeated_after_fault : BOUND_qos2_repeated_without_replica;
+    int64_t from = first->at - LATENCY_MS, to = earlier_of(settled_at + bound, again->at);
+    bool    lost_disk  = timeline_began(t, DISK_LOSSES, ANY_BROKER, from, again->at);
+    bool lacks_replica = (lost_disk || has_changed_brokers(first->connection, again->connection)) &&
+                         (timeline_were_apart(t, from, to) || timeline_were_two_down(t, from, to));
+    if (first->qos == 2)
+        return judge_excuses(j, EXCEPTION_qos2_repeated_without_replica, lacks_replica);
+    return judge_excuses(j, EXCEPTION_qos1_repeated_after_fault,
+                         lacks_replica || timeline_began(t, CRASHES, ANY_BROKER, from, to));
+}
+
+static bool
+is_of_same_session(const struct delivery *a, const struct delivery *b)
+{
+    return !b->is_swallowed && a->connection->client == b->connection->client &&
+           a->connection->session == b->connection->session;
+}
+
+static bool
+is_first_in_session(const struct delivery *d)
+{
+    for (const struct delivery *other = d->message->deliveries; other != d; other = other->next)
+        if (is_of_same_session(d, other))
+            return false;
+    return true;
+}
+
+/* A delivery does not show which copy of a message it is, so each further copy explains one. */
+static void
+check_repeats(struct judge *j, const struct delivery *first)
+{
+    const struct delivery *last        = first;
+    uint32_t               unexplained = 0;
+    EACH_LINKED(delivery, d, first->next) {
+        if (!is_of_same_session(first, d))
+            continue;
+        if (!may_repeat(j, last, d) && ++unexplained == judge_copies_met(j, d->message))
+            judge_violate(j, RULE_delivered_once,
+                          "%s got %s with QoS %u from %c at %.3f, finished it at %.3f, and got it "
+                          "from %c at %.3f",
+                          d->connection->client->name, d->message->text, last->qos,
+                          LETTER(last->connection->broker), SECONDS(last->at),
+                          SECONDS(last->finished_at), LETTER(d->connection->broker),
+                          SECONDS(d->at));
+        last = d;
+    }
+}
+
+/* ---- order ---- */
+
+/* Returns the connection on which all attempts of the message were sent, or NULL. */
+static const struct connection *
+sole_connection(const struct message *m)
+{
+    EACH_LINKED(attempt, a, m->attempts)
+        if (a->connection != m->attempts->connection)
+            return NULL;
+    return m->attempts->connection;
+}
+
+/* The client got `late`, although it had got `overtaker`, which was published after it. */
+static void
+check_overtaking(struct judge *j, const struct delivery *late, const struct message *overtaker)
+{
+    const struct timeline   *t          = j->timeline;
+    const struct message    *m          = late->message;
+    const struct connection *connection = sole_connection(m);
+    bool                     is_held_up = false;
+    if (!connection || connection != sole_connection(overtaker)) {
+        EACH_LINKED(attempt, second, overtaker->attempts)
+            EACH_LINKED(attempt, first, m->attempts) {
+                /* Order is kept within a session, and a refused message has no place in it. */
+                if (first->connection->session != second->connection->session ||
+                    first->answer == ANSWER_REFUSED)
+                    return;
+                is_held_up |= timeline_spread(t, first->broker, first->sent_at, second->broker,
+                                              second->sent_at,
+                                              BOUND_publisher_moved_in_fault) == SPREAD_HELD_UP ||
+                              timeline_lasted(t, DISK_TROUBLES, 1u << first->broker, first->sent_at,
+                                              second->sent_at);
+            }
+    }
+    if (!judge_excuses(j, EXCEPTION_publisher_moved_in_fault, is_held_up) &&
+        !judge_excuses(j, EXCEPTION_removed_by_retention,
+                       j->history->has_retention && late->connection->previous))
+        judge_violate(j, RULE_delivered_in_order, "%s got %s of %s from %c at %.3f, after %s",
+                      late->connection->client->name, m->text, m->publisher->name,
+                      LETTER(late->connection->broker), SECONDS(late->at), overtaker->text);
+}
+
+static void
+check_deliveries(struct judge *j, const struct client *client)
+{
+    const struct history *h = j->history;
+    /* For each publisher and lane, the delivery of its newest message so far. */
+    struct newest {
+        const struct delivery *of_lane[LANES];
+    } *newest = mem_new(h->clients_count * sizeof *newest);
+    EACH_ROW(delivery, d, h, deliveries) {
+        const struct message *m = d->message;
+        if (d->connection->client != client || d->is_swallowed || !is_first_in_session(d))
+            continue;
+        check_repeats(j, d);
+        if (d->qos == 0 || !m->attempts->connection)
+            continue;
+        const struct delivery **top = &newest[m->publisher - h->clients].of_lane[m->lane];
+        if (*top && is_of_same_session(d, *top) && (*top)->message->number > m->number)
+            check_overtaking(j, d, (*top)->message);
+        else
+            *top = d;
+    }
+    mem_free(newest);
+}
+
+void
+judge_sessions(struct judge *j)
+{
+    EACH_ROW(connection, c, j->history, connections)
+        check_presence(j, c);
+    EACH_ROW(interest, i, j->history, interests)
+        check_misses_nothing(j, i);
+    EACH_ROW(client, c, j->history, clients)
+        if (c->role == ROLE_SUBSCRIBER)
+            check_deliveries(j, c);
+}

@@ -1,0 +1,141 @@
+/* The rules about shared subscriptions.  Each lane has at most one share, so all deliveries of a
+ * message to clients with ROLE_MEMBER belong to the same share. */
+#include "sim/whole/rules/judge.h"
+
+static bool
+is_to_member(const struct delivery *d)
+{
+    return d->connection->client->role == ROLE_MEMBER;
+}
+
+/* Returns a subscription to the lane's share that has lasted through the whole run, or NULL. */
+static const struct interest *
+find_anchor(const struct history *h, uint32_t lane)
+{
+    EACH_ROW(interest, i, h, interests) {
+        const struct client *client = i->connection->client;
+        if (client->role == ROLE_MEMBER && i->lane == lane && client->stays &&
+            i->granted_at <= h->prepared_at && i->ended_at == NEVER &&
+            i->connection->session == client->last->session)
+            return i;
+    }
+    return NULL;
+}
+
+/* Did a member that receives with QoS 2 lose its session after this time? */
+static bool
+has_lost_member(const struct history *h, uint32_t lane, int64_t after)
+{
+    EACH_ROW(interest, i, h, interests) {
+        if (i->connection->client->role != ROLE_MEMBER || i->lane != lane || i->qos < 2)
+            continue;
+        EACH_LINKED(connection, c, i->connection)
+            if (c->session != i->connection->session && c->accepted_at >= after &&
+                c->accepted_at != NEVER && !c->has_session)
+                return true;
+    }
+    return false;
+}
+
+static void
+check_is_delivered(struct judge *j, const struct message *m)
+{
+    const struct history  *h         = j->history;
+    const struct delivery *swallowed = NULL;
+    if (m->qos == 0 || !m->copies || m->attempts->sent_at < h->prepared_at)
+        return;
+    EACH_LINKED(delivery, d, m->deliveries) {
+        if (is_to_member(d) && !d->is_swallowed)
+            return;
+        swallowed = is_to_member(d) ? d : swallowed;
+    }
+    if (swallowed)
+        judge_violate(j, RULE_packet_id_is_free,
+                      "%s got %s from %c at %.3f with a packet id that it held",
+                      swallowed->connection->client->name, m->text,
+                      LETTER(swallowed->connection->broker), SECONDS(swallowed->at));
+    else if (find_anchor(h, m->lane) &&
+             !judge_excuses(j, EXCEPTION_removed_by_retention, h->has_retention) &&
+             !judge_excuses(j, EXCEPTION_lost_with_member_session,
+                            m->qos == 2 && has_lost_member(h, m->lane, m->attempts->sent_at)))
+        judge_violate(j, RULE_share_misses_nothing,
+                      "no member got %s with QoS %u, stored by %c at %.3f", m->text, m->qos,
+                      LETTER(m->copies->origin), SECONDS(m->copies->stored_at));
+}
+
+/* Returns the latest time at which the delivery may still have been in flight for a broker. */
+static int64_t
+in_flight_until(const struct judge *j, const struct delivery *d)
+{
+    int64_t settled_at = judge_settled_at(j, d);
+    if (settled_at != NEVER || d->qos < 2 || d->finished_at == NEVER)
+        return settled_at;
+    /* If PUBCOMP was lost, the next connection that lasts finishes the exchange. */
+    for (const struct connection *c = d->finished_on; (c = judge_next_accepted(c));)
+        if (c->ended_at > c->accepted_at + PROMPT_MS &&
+            !judge_was_disturbed(j, c, c->accepted_at, c->accepted_at + PROMPT_MS))
+            return c->accepted_at + PROMPT_MS;
+    return NEVER;
+}
+
+static bool
+may_repeat(struct judge *j, const struct delivery *first, const struct delivery *again)
+{
+    const struct timeline *t = j->timeline;
+    int64_t from = first->at - LATENCY_MS, until = earlier_of(in_flight_until(j, first), again->at);
+    /* The broker may notice the end of the connection before the client does. */
+    if (first->qos < 2 && judge_settled_at(j, first) == NEVER &&
+        (first->connection->ended_at <= again->at + LATENCY_MS ||
+         judge_was_disturbed(j, first->connection, first->at, again->at)))
+        return true;
+
+    /* With QoS 2, the exchange moves with the member's session. */
+    uint32_t brokers = 1u << first->connection->broker;
+    EACH_LINKED(connection, c, first->connection)
+        if (first->qos == 2 && c->opened_at <= until)
+            brokers |= 1u << c->broker;
+    if (judge_excuses(
+            j, EXCEPTION_share_repeats_after_crash,
+            timeline_began(t, CRASHES, brokers, from, until + BOUND_share_repeats_after_crash)))
+        return true;
+
+    /* Both sides may have taken the message for theirs long before a member had room for it. */
+    int64_t to = until + BOUND_share_repeats_while_apart;
+    from       = first->message->attempts->sent_at;
+    return judge_excuses(j, EXCEPTION_share_repeats_while_apart,
+                         timeline_were_apart(t, from - BOUND_share_repeats_while_apart, to) ||
+                             timeline_were_two_down(t, from, to) ||
+                             timeline_spread(t, first->connection->broker, until,
+                                             again->connection->broker, again->at,
+                                             BOUND_share_repeats_while_apart) == SPREAD_HELD_UP);
+}
+
+static void
+check_repeats(struct judge *j, const struct message *m)
+{
+    const struct delivery *last        = NULL;
+    uint32_t               unexplained = 0;
+    EACH_LINKED(delivery, d, m->deliveries) {
+        if (!is_to_member(d) || d->is_swallowed)
+            continue;
+        if (last && !may_repeat(j, last, d) && ++unexplained == judge_copies_met(j, m))
+            judge_violate(
+                j, RULE_share_delivers_once,
+                "%s got %s with QoS %u from %c at %.3f and finished it at %.3f; %s got it "
+                "from %c at %.3f",
+                last->connection->client->name, m->text, last->qos,
+                LETTER(last->connection->broker), SECONDS(last->at), SECONDS(last->finished_at),
+                d->connection->client->name, LETTER(d->connection->broker), SECONDS(d->at));
+        last = d;
+    }
+}
+
+void
+judge_shares(struct judge *j)
+{
+    EACH_ROW(message, m, j->history, messages)
+        if (m->kind == MESSAGE_DATA) {
+            check_is_delivered(j, m);
+            check_repeats(j, m);
+        }
+}

@@ -1,0 +1,163 @@
+/* The rules about wills.  Each connection of a device has a will with a text of its own. */
+#include "sim/whole/rules/judge.h"
+
+/* Returns the latest time at which a broker without a fault notices that the connection is lost. */
+static int64_t
+noticed_at(const struct connection *c)
+{
+    bool is_silent = c->ending == ENDING_VANISHED || c->ending == ENDING_LEFT_OPEN;
+    return c->ended_at + (is_silent ? c->keep_alive_ms * 3 / 2 : 0);
+}
+
+static bool
+was_never_saved(const struct judge *j, const struct connection *c)
+{
+    const struct timeline *t        = j->timeline;
+    int64_t                saved_at = c->accepted_at + BOUND_will_not_saved;
+    if (timeline_began(t, CRASHES, 1u << c->broker, c->opened_at, saved_at))
+        return true;
+    /* A disk that takes nothing saves neither the will nor its message. */
+    if (timeline_lasted(t, DISK_TROUBLES, 1u << c->broker, c->opened_at, saved_at) &&
+        timeline_began(t, CRASHES | STOPS, 1u << c->broker, c->opened_at, NEVER))
+        return true;
+    /* The will, or the message that the broker made of it, may have been on one disk only. */
+    return timeline_is_lost(t, c->broker, c->accepted_at, BOUND_will_not_saved);
+}
+
+static void
+check_is_sent(struct judge *j, const struct connection *c)
+{
+    const struct timeline *t   = j->timeline;
+    int64_t                due = noticed_at(c) + c->will_delay_ms;
+    if (c->ending == ENDING_NONE || c->ending == ENDING_DISCONNECT ||
+        due + PROMPT_MS > j->history->ended_at)
+        return;
+    /* A client that returns to its session within the delay discards the will. */
+    if (c->will_delay_ms > 0 && c->next && c->next->opened_at <= due + PROMPT_MS)
+        return;
+    const struct connection *next = judge_next_accepted(c);
+    int64_t                  back = next ? next->accepted_at : c->next ? c->next->ended_at : NEVER;
+    bool                     is_dropped =
+        c->next && (judge_was_disturbed(j, c, c->heard_at, earlier_of(back, due + PROMPT_MS)) ||
+                    timeline_were_apart(t, c->heard_at, earlier_of(back, due + PROMPT_MS)));
+    if (!judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
+        !judge_excuses(j, EXCEPTION_will_not_saved, was_never_saved(j, c)) &&
+        !judge_excuses(j, EXCEPTION_will_dropped_on_return, is_dropped))
+        judge_violate(j, RULE_will_is_sent,
+                      "%s was connected to %c from %.3f to %.3f; %s is in no log", c->client->name,
+                      LETTER(c->broker), SECONDS(c->accepted_at), SECONDS(c->ended_at),
+                      c->will->text);
+}
+
+static void
+check_is_prompt(struct judge *j, const struct connection *c, const struct copy *sent)
+{
+    const struct timeline *t   = j->timeline;
+    int64_t                due = noticed_at(c) + c->will_delay_ms + PROMPT_MS;
+    if (c->ending == ENDING_DISCONNECT || sent->stored_at <= due)
+        return;
+    int64_t wait_ms = BOUND_will_waits_for_cluster + c->will_delay_ms;
+    if (!judge_excuses(j, EXCEPTION_will_waits_for_cluster,
+                       !timeline_was_calm(t, c->ended_at, due) &&
+                           sent->stored_at <= timeline_quiet_at(t, c->ended_at, wait_ms)))
+        judge_violate(j, RULE_will_is_prompt, "%s left %c at %.3f, and %c sent %s at %.3f",
+                      c->client->name, LETTER(c->broker), SECONDS(c->ended_at),
+                      LETTER(sent->origin), c->will->text, SECONDS(sent->stored_at));
+}
+
+/* Could the will's sender not know what the client had told `broker` at `told_at`? */
+static bool
+had_not_heard(const struct judge *j, const struct copy *sent, const struct connection *c,
+              int64_t told_at)
+{
+    const struct timeline *t = j->timeline;
+    return judge_was_disturbed(j, c, told_at, told_at + LATENCY_MS) ||
+           timeline_began(t, CRASHES, 1u << c->broker, told_at,
+                          told_at + LATENCY_MS + BOUND_false_will) ||
+           timeline_spread(t, c->broker, told_at + LATENCY_MS, sent->origin, sent->stored_at,
+                           BOUND_false_will) == SPREAD_HELD_UP;
+}
+
+/* Returns why the will should not have been sent at that time, or NULL.  Sets *is_unaware if its
+ * sender could not know that. */
+static const char *
+find_objection(const struct judge *j, const struct connection *c, const struct copy *sent,
+               bool *is_unaware)
+{
+    const struct connection *next = judge_next_accepted(c);
+    int64_t                  at   = sent->stored_at;
+    *is_unaware                   = timeline_were_apart(j->timeline, at - PROMPT_MS, at);
+    if (c->ending == ENDING_DISCONNECT) {
+        *is_unaware |= had_not_heard(j, sent, c, c->ended_at);
+        /* The client's next CONNECT may overtake its DISCONNECT. */
+        return c->next && c->next->opened_at < c->ended_at + LATENCY_MS ? NULL
+                                                                        : "had sent DISCONNECT";
+    }
+    if (c->heard_at > at + LATENCY_MS)
+        return "was connected";
+    if (c->will_delay_ms == 0 || (next && !next->has_session))
+        return NULL;
+    if (at < c->heard_at + c->will_delay_ms - LATENCY_MS)
+        return "had a delay";
+    if (!next || next->accepted_at > at - LATENCY_MS)
+        return NULL;
+    *is_unaware |= had_not_heard(j, sent, next, next->accepted_at);
+    /* The will was due if the client returned only after the delay. */
+    return next->accepted_at < c->heard_at + c->will_delay_ms ? "had returned" : NULL;
+}
+
+static void
+check_is_not_early(struct judge *j, const struct connection *c, const struct copy *sent)
+{
+    bool        is_unaware;
+    const char *objection  = find_objection(j, c, sent, &is_unaware);
+    int64_t     at         = sent->stored_at;
+    bool        is_at_stop = sent->origin == c->broker &&
+                      timeline_lasted(j->timeline, STOPS, 1u << c->broker, at, at) &&
+                      (c->ending != ENDING_DISCONNECT || c->ended_at + LATENCY_MS > at);
+    if (objection && !judge_excuses(j, EXCEPTION_will_at_stop, is_at_stop) &&
+        !judge_excuses(j, EXCEPTION_false_will, is_unaware))
+        judge_violate(j, RULE_will_is_not_early,
+                      "%c sent %s at %.3f, although %s %s; it was at %c from %.3f to %.3f",
+                      LETTER(sent->origin), c->will->text, SECONDS(at), c->client->name, objection,
+                      LETTER(c->broker), SECONDS(c->accepted_at), SECONDS(c->ended_at));
+}
+
+static void
+check_is_sent_once(struct judge *j, const struct connection *c)
+{
+    for (const struct copy *first = c->will->copies; first->next; first = first->next) {
+        const struct copy *second = first->next;
+        /* After a false will, the connection still has its true one. */
+        bool was_false =
+            c->heard_at > first->stored_at + LATENCY_MS &&
+            timeline_were_apart(j->timeline, first->stored_at - PROMPT_MS, first->stored_at);
+        if (!judge_excuses(j, EXCEPTION_false_will, was_false) &&
+            !judge_excuses(j, EXCEPTION_will_sent_by_two,
+                           judge_was_unaware(j, first, second, BOUND_will_sent_by_two)))
+            judge_violate(j, RULE_will_is_sent_once,
+                          "%s of %s, which was at %c, was sent by %c at %.3f and by %c at %.3f",
+                          c->will->text, c->client->name, LETTER(c->broker), LETTER(first->origin),
+                          SECONDS(first->stored_at), LETTER(second->origin),
+                          SECONDS(second->stored_at));
+    }
+}
+
+void
+judge_wills(struct judge *j)
+{
+    EACH_ROW(connection, c, j->history, connections) {
+        if (!c->will || c->accepted_at == NEVER)
+            continue;
+        const struct copy *sent = c->will->copies;
+        if (!sent) {
+            check_is_sent(j, c);
+            continue;
+        }
+        check_is_sent_once(j, c);
+        if (judge_has_true_time(j, sent)) {
+            check_is_prompt(j, c, sent);
+            check_is_not_early(j, c, sent);
+        }
+    }
+}
