@@ -17,6 +17,7 @@
 #include "store/store.h"
 #include "store/wal/store_gather.h"
 #include "store/store_page.h"
+#include "store/topics/store_list.h"
 #include "store/topics/store_topics.h"
 
 #include <pthread.h>
@@ -180,6 +181,8 @@ struct store {
     uint32_t         retired_count;
     struct recovered recovered;
     struct buf       texts; /* of recovered */
+
+    struct topics_queue parts; /* of listings of topics */
 };
 
 /* ---- store_sql.c ---- */

@@ -24,18 +24,17 @@ embedded_topics_part(struct conn *c, const struct topics_ask *ask, uint64_t *num
         memcpy(part.text, ask->prefix.p, ask->prefix.n);
     if (ask->after.n > 0)
         memcpy(part.text + ask->prefix.n, ask->after.p, ask->after.n);
-    *number    = store_queue_part(&part);
+    *number    = store_queue_part(c->server->embedded->store, &part);
     enum err e = server_topics(c, *number);
     if (e != ERR_OK)
-        store_cancel_part();
+        store_cancel_part(c->server->embedded->store);
     return e;
 }
 
 void
 embedded_topics_found(struct conn *c, uint64_t number, struct topic_list *list)
 {
-    (void)c;
-    const struct topics_part *part = store_part(number);
+    const struct topics_part *part = store_part(c->server->embedded->store, number);
     list->err                      = part->err;
     list->next                     = part->at;
     list->places                   = part->places;

@@ -106,11 +106,11 @@ assert_topics(struct disk *d, const char *after, uint32_t at, uint32_t limit, co
     buf_init(&seen, 0);
     part.after_bytes = (uint32_t)strlen(after);
     memcpy(part.text, after, part.after_bytes);
-    uint64_t number = store_queue_part(&part);
+    uint64_t number = store_queue_part(d->s, &part);
     store_topics(d->s, see_topic, &seen);
     assert_true(str_eq(buf_str(&seen), str_of(want)));
-    assert_int_equal(store_part(number)->total, 3);
-    assert_int_equal(store_part(number)->at, next);
+    assert_int_equal(store_part(d->s, number)->total, 3);
+    assert_int_equal(store_part(d->s, number)->at, next);
     buf_fini(&seen);
 }
 

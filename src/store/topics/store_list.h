@@ -19,7 +19,7 @@
  *     `at` and with `after_bytes` 0.  A part may visit no topic although more follow.  With a
  *     `limit` of 0, a part visits nothing and does not get past the next matching topic.
  *
- * The process has one queue of parts.  It needs no lock, because two threads never use a part at
+ * Each store has one queue of parts.  It needs no lock, because two threads never use a part at
  * the same time: the store's thread uses it only while the job runs, and the caller only before and
  * after that.  Call the functions here only on the thread that submits the jobs. */
 #ifndef STORE_TOPICS_STORE_LIST_H
@@ -53,15 +53,23 @@ struct topics_part {
     enum err err;
 };
 
+struct topics_queue {
+    struct topics_part part[TOPICS_PARTS_MAX];
+    _Atomic uint64_t   queued; /* counted by the thread that submits the jobs */
+    uint64_t           taken;  /* counted by the store's thread */
+};
+
+struct store;
+
 /* Queues a copy of `part`, and returns its number for store_part().  The numbers start at 0.  The
  * function does not check for a full queue: the caller must keep at most TOPICS_PARTS_MAX parts
  * outstanding, or the oldest is overwritten. */
-uint64_t store_queue_part(const struct topics_part *part);
+uint64_t store_queue_part(struct store *s, const struct topics_part *part);
 /* Returns the part with a `number` from store_queue_part().  Call it only when the part's job is
  * done.  The part stays valid until TOPICS_PARTS_MAX later parts have been queued. */
-const struct topics_part *store_part(uint64_t number);
+const struct topics_part *store_part(const struct store *s, uint64_t number);
 /* Removes the part that was queued last.  Call it only if that part's job could not be submitted,
  * and before queuing another part; neither is checked.  The next part gets the same number. */
-void store_cancel_part(void);
+void store_cancel_part(struct store *s);
 
 #endif

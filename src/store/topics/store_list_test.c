@@ -24,9 +24,9 @@ part_is(struct disk *d, struct topics_part *part, const char *prefix, const char
         part->text[i] = (char)buf_str(&text).p[i];
     part->prefix_bytes = (uint32_t)str_of(prefix).n;
     part->after_bytes  = (uint32_t)str_of(after).n;
-    uint64_t number    = store_queue_part(part);
+    uint64_t number    = store_queue_part(d->s, part);
     store_topics(d->s, see, &seen);
-    *part = *store_part(number);
+    *part = *store_part(d->s, number);
     assert_true(str_eq(buf_str(&seen), str_of(names)));
     buf_fini(&seen);
     buf_fini(&text);
@@ -50,8 +50,8 @@ parts_make_the_whole(void **state)
     part_is(&d, &part, "", "", "a/3 a/4 a/5 a/6 ");
     assert_int_equal(part.at, part.total);
     part_is(&d, &part, "", "", "");
-    store_queue_part(&part);
-    store_cancel_part();
+    store_queue_part(d.s, &part);
+    store_cancel_part(d.s);
     struct buf all;
     buf_init(&all, 0);
     store_topics(d.s, see, &all); /* spoken for by nobody */

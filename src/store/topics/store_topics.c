@@ -225,31 +225,25 @@ messages_left(const struct topic *t)
 
 /* ---- the list, whole or in parts ---- */
 
-static struct {
-    struct topics_part part[TOPICS_PARTS_MAX];
-    _Atomic uint64_t   put;   /* by who gives the jobs */
-    uint64_t           taken; /* by the store's thread */
-} desk;
-
 uint64_t
-store_queue_part(const struct topics_part *part)
+store_queue_part(struct store *s, const struct topics_part *part)
 {
-    uint64_t number                      = desk.put;
-    desk.part[number % TOPICS_PARTS_MAX] = *part;
-    desk.put                             = number + 1;
+    uint64_t number                          = s->parts.queued;
+    s->parts.part[number % TOPICS_PARTS_MAX] = *part;
+    s->parts.queued                          = number + 1;
     return number;
 }
 
 void
-store_cancel_part(void)
+store_cancel_part(struct store *s)
 {
-    desk.put--;
+    s->parts.queued--;
 }
 
 const struct topics_part *
-store_part(uint64_t number)
+store_part(const struct store *s, uint64_t number)
 {
-    return &desk.part[number % TOPICS_PARTS_MAX];
+    return &s->parts.part[number % TOPICS_PARTS_MAX];
 }
 
 /* The list has no place for the topic of records.  NULL: nothing is there any more. */
@@ -291,8 +285,8 @@ visit_part(struct store *s, struct topics_part *part, store_topic_visitor *visit
 void
 store_topics(struct store *s, store_topic_visitor *visit, void *ctx)
 {
-    if (desk.taken < desk.put) {
-        visit_part(s, &desk.part[desk.taken++ % TOPICS_PARTS_MAX], visit, ctx);
+    if (s->parts.taken < s->parts.queued) {
+        visit_part(s, &s->parts.part[s->parts.taken++ % TOPICS_PARTS_MAX], visit, ctx);
         return;
     }
     for (uint32_t i = 0; i < s->topics.count; i++) {
