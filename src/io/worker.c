@@ -212,10 +212,16 @@ worker_start(const struct worker_config *config)
 enum err
 worker_give(struct worker *w, void *job)
 {
-    CHECK(job);
+    return worker_offer(w, job, w->config.jobs_max);
+}
+
+enum err
+worker_offer(struct worker *w, void *job, uint32_t waiting_max)
+{
+    CHECK(job && waiting_max <= w->config.jobs_max);
     enum err e = ERR_BUSY;
     pthread_mutex_lock(&w->lock);
-    if (w->waiting.count < w->config.jobs_max) {
+    if (w->waiting.count < waiting_max) {
         add(&w->waiting, &job, 1);
         atomic_store_explicit(&w->has_given, true, memory_order_relaxed);
         e = ERR_OK;

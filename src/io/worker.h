@@ -34,6 +34,9 @@ struct worker *worker_start(const struct worker_config *config);
 struct worker *worker_try_start(const struct worker_config *config);
 /* BUSY: the queue is full, the job stays the caller's. */
 MUST_USE enum err worker_give(struct worker *w, void *job);
+/* For a job that the caller can do without.  Returns BUSY if `waiting_max` jobs of any kind wait,
+ * so such jobs never take more than that many slots of the queue. */
+MUST_USE enum err worker_offer(struct worker *w, void *job, uint32_t waiting_max);
 /* Runs what was given, ends the thread, hands back what is finished, frees. */
 void worker_stop(struct worker *w);
 

@@ -91,6 +91,26 @@ test_jobs_group_and_come_back_in_order(void **state)
 }
 
 static void
+test_offered_jobs_leave_room_for_given_ones(void **state)
+{
+    /* Broken if background work can fill the reader's queue, so that the next read aborts. */
+    (void)state;
+    struct lab     lab;
+    struct worker *w     = start(&lab, 8);
+    int            count = 0;
+    pthread_mutex_lock(&lab.gate); /* the thread takes the waiting jobs once at most */
+    while (count < JOBS && worker_offer(w, &lab.job[count], 3) == ERR_OK)
+        count++;
+    assert_in_range(count, 3, 6);
+    for (int i = 0; i < 5; i++)
+        assert_int_equal(worker_give(w, &lab.job[count++]), ERR_OK);
+    pthread_mutex_unlock(&lab.gate);
+    worker_stop(w);
+    assert_int_equal(lab.done, count);
+    loop_free(lab.loop);
+}
+
+static void
 test_nobody_waits_for_a_later_job_that_is_slow(void **state)
 {
     /* Broken if publishes that are on disk are answered only when the broker has tidied up. */
@@ -215,6 +235,7 @@ main(void)
         cmocka_unit_test(test_nobody_waits_for_a_later_job_that_is_slow),
         cmocka_unit_test(test_jobs_do_not_wait_for_what_follows_them),
         cmocka_unit_test(test_full_queue_says_busy),
+        cmocka_unit_test(test_offered_jobs_leave_room_for_given_ones),
         cmocka_unit_test(test_stop_finishes_what_was_given),
         cmocka_unit_test(test_stop_in_a_long_turn),
     };

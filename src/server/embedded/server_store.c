@@ -9,8 +9,10 @@
 
 enum {
     STORE_JOBS_MAX = 1 << 16, /* core bounds what it hands out far below */
-    /* Core hands out no more, with one for a sweep; and those of give_reader(). */
-    READ_JOBS_MAX   = READS_MAX + TAKE_READS_MAX + 2 * LINKS_MAX + 4 + RETAINED_MSG_JOBS_MAX,
+    /* The most reads that core, a sweep and the fronts have under way.  A read must find room. */
+    READ_JOBS_MAX = READS_MAX + TAKE_READS_MAX + 2 * LINKS_MAX + 4 + RETAINED_MSG_JOBS_MAX,
+    /* The reader's other jobs have no limit of their own, so they get extra room in its queue. */
+    OTHER_JOBS_MAX  = 1024,
     STORE_LINGER_US = 30,
 };
 
@@ -123,12 +125,17 @@ run_reads(void *ctx, void *const *job, uint32_t count)
 
 /* ---- on the loop's thread ---- */
 
-static void
-give_reader(struct server *s, enum read_kind kind)
+/* Queues a job that is no read.  Returns false if too many jobs wait. */
+static bool
+offer_to_reader(struct server *s, enum read_kind kind, struct background_work *work)
 {
     struct read_job *j = mem_new(sizeof *j);
     j->kind            = kind;
-    CHECK(worker_give(s->read_worker, j) == ERR_OK);
+    j->work            = work;
+    if (worker_offer(s->read_worker, j, OTHER_JOBS_MAX) == ERR_OK)
+        return true;
+    mem_free(j);
+    return false;
 }
 
 static void
@@ -143,8 +150,7 @@ on_tend_done(struct server *s, struct tick_job *j)
         delivery_clear(&s->conns.out);
         loop_trim(s->loop);
         if (!s->embedded->heap_is_trimmed)
-            give_reader(s, READS_TRIM_HEAP);
-        s->embedded->heap_is_trimmed = true;
+            s->embedded->heap_is_trimmed = offer_to_reader(s, READS_TRIM_HEAP, NULL);
     }
     s->embedded->is_tidy =
         j->is_tidy && !is_read && s->counters.commits == s->embedded->commits_tended;
@@ -228,12 +234,8 @@ server_free_buf(struct server *s, struct buf *b)
 void
 server_start_background_work(struct server *s, struct background_work *w)
 {
-    struct read_job *j = mem_new(sizeof *j);
-    j->kind            = READS_WORK;
-    j->work            = w;
-    if (worker_give(s->read_worker, j) == ERR_OK)
+    if (offer_to_reader(s, READS_WORK, w))
         return;
-    mem_free(j); /* too much waits there: then it is done here */
     w->run(w);
     w->done(w);
 }
@@ -258,8 +260,7 @@ server_on_tend(void *ctx)
         s->embedded->reads_tended = s->counters.reads;
         s->embedded->reader_rests = false;
     } else if (!s->embedded->reader_rests) {
-        give_reader(s, READS_FREE_CACHE);
-        s->embedded->reader_rests = true;
+        s->embedded->reader_rests = offer_to_reader(s, READS_FREE_CACHE, NULL);
     }
 }
 
@@ -268,12 +269,13 @@ server_on_tend(void *ctx)
 void
 server_start_reader(struct server *s)
 {
-    s->read_worker = worker_start(&(struct worker_config){.loop     = s->loop,
-                                                          .name     = "reader",
-                                                          .jobs_max = READ_JOBS_MAX,
-                                                          .run      = run_reads,
-                                                          .done     = on_read_job_done,
-                                                          .ctx      = s});
+    s->read_worker =
+        worker_start(&(struct worker_config){.loop     = s->loop,
+                                             .name     = "reader",
+                                             .jobs_max = READ_JOBS_MAX + OTHER_JOBS_MAX,
+                                             .run      = run_reads,
+                                             .done     = on_read_job_done,
+                                             .ctx      = s});
 }
 
 void
