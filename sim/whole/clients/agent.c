@@ -157,9 +157,8 @@ on_packet(struct channel *ch, const struct packet *p)
     } else if (p->type == MQTT_CONNACK) {
         if (p->has_session && c->is_clean)
             agent_complain(a, p, "a clean start has no session");
-        history_accept(c, p->has_session, cast_now());
         world_timer_set(&a->watch, PING_MS);
-        agent_resume(a, p->has_session);
+        agent_resume(a, history_accept(c, p->has_session, cast_now()));
         if (a->on_accepted)
             a->on_accepted(a);
     } else {

@@ -5,16 +5,20 @@
 
 enum { DATA_IN_FLIGHT_MAX = 24 };
 
-void
-agent_complain(struct agent *a, const struct packet *p, const char *why)
+static void
+report_packet(struct agent *a, enum rule rule, const struct packet *p, const char *why)
 {
-    struct probe probe = {.rule     = RULE_packets_are_valid,
-                          .broker   = a->channel->broker,
-                          .began_at = cast_now(),
-                          .ended_at = cast_now()};
+    struct probe probe = {
+        .rule = rule, .broker = a->channel->broker, .began_at = cast_now(), .ended_at = cast_now()};
     snprintf(probe.failure, sizeof probe.failure, "%s got %.100s, but %s", a->client->name,
              packet_describe(p), why);
     history_add_probe(cast.history, &probe);
+}
+
+void
+agent_complain(struct agent *a, const struct packet *p, const char *why)
+{
+    report_packet(a, RULE_packets_are_valid, p, why);
 }
 
 static bool
@@ -266,7 +270,7 @@ on_publish(struct agent *a, const struct packet *p)
         agent_complain(a, p, "the subscription and the message give another QoS");
     if (p->qos > 0 && ++a->unanswered > a->receive_maximum && a->receive_maximum > 0 &&
         a->version == MQTT_5)
-        agent_complain(a, p, "that exceeds its Receive Maximum");
+        report_packet(a, RULE_receive_maximum_is_kept, p, "that exceeds its Receive Maximum");
 
     struct delivery *d = NULL;
     if (!held || held->delivery->message != m) {

@@ -107,7 +107,7 @@ finish(struct run *r, const char *seen, bool is_interrupted)
 {
     world_timer_stop(&r->timeout);
     channel_end(r->channel, line_close);
-    r->probe.ended_at       = cast_now();
+    r->probe.ended_at       = cast_now() + 1;
     r->probe.is_interrupted = is_interrupted;
     if (seen)
         snprintf(r->probe.failure, sizeof r->probe.failure,

@@ -14,12 +14,21 @@ check_is_accepted(struct judge *j, const struct connection *c)
                       c->reason == 0 ? " or no answer in time" : "");
 }
 
+/* Returns when the broker let go of a connection that the client had not closed.  A client does not
+ * notice that a machine has lost its power. */
+static int64_t
+closed_at(const struct judge *j, const struct connection *c)
+{
+    return earlier_of(c->closed_at,
+                      timeline_next(j->timeline, CRASHES, 1u << c->broker, c->opened_at));
+}
+
 static void
 check_is_closed(struct judge *j, const struct connection *old)
 {
     for (const struct connection *c = old; (c = judge_next_accepted(c));) {
         int64_t both_until =
-            earlier_of(earlier_of(old->closed_at, c->ended_at), j->history->ended_at);
+            earlier_of(earlier_of(closed_at(j, old), c->ended_at), j->history->ended_at);
         int64_t from = earlier_of(c->opened_at, old->accepted_at), due = c->accepted_at + PROMPT_MS;
         if (both_until <= due)
             continue;
@@ -44,7 +53,8 @@ has_older_rival(const struct judge *j, const struct connection *c)
             old->ending != ENDING_VANISHED && old->ending != ENDING_LEFT_OPEN &&
             !timeline_lasted(j->timeline, 1 << INCIDENT_CUT | 1 << INCIDENT_DELAY,
                              1u << old->client->site, old->ended_at, old->ended_at + LATENCY_MS);
-        if (old->broker != c->broker && !was_told && old->closed_at >= c->ended_at - LATENCY_MS &&
+        if (old->broker != c->broker && !was_told &&
+            closed_at(j, old) >= c->ended_at - LATENCY_MS &&
             timeline_were_apart(j->timeline, old->opened_at, c->accepted_at))
             return true;
     }
@@ -55,7 +65,8 @@ static void
 check_stays(struct judge *j, const struct connection *c)
 {
     /* A broker that was kept from reading may close the connection for its keep-alive. */
-    int64_t from = c->heard_at - LATENCY_MS;
+    int64_t from = later_of(
+        c->opened_at, earlier_of(c->heard_at, c->ended_at - earlier_of(c->keep_alive_ms, CALM_MS)));
     if (judge_was_disturbed(j, c, from, c->ended_at) ||
         judge_excuses(j, EXCEPTION_older_connection_wins, has_older_rival(j, c)))
         return;

@@ -70,13 +70,23 @@ history_add_connection(struct history *h, struct client *client, uint32_t broker
     return c;
 }
 
-void
+bool
 history_accept(struct connection *c, bool has_session, int64_t at)
 {
+    bool continues = has_session;
+    for (const struct connection *old = c->previous; old; old = old->previous) {
+        bool is_accepted = old->accepted_at != NEVER;
+        if (is_accepted ? !old->keeps_session
+                        : old->reason == 0 && (old->is_clean || !old->keeps_session))
+            continues = false;
+        if (is_accepted)
+            break;
+    }
     c->accepted_at = at;
     c->heard_at    = at;
     c->has_session = has_session;
-    c->session += !has_session;
+    c->session += !continues;
+    return continues;
 }
 
 struct interest *

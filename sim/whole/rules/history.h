@@ -63,7 +63,7 @@ struct connection {
     struct message    *will, *birth, *farewell;
 
     bool     has_session; /* Session Present */
-    uint32_t session;     /* counts the client's CONNACKs without Session Present */
+    uint32_t session;     /* counts the client's sessions; see history_accept() */
     uint8_t  reason;      /* of a CONNACK that refuses, or of the broker's DISCONNECT */
 
     int64_t     opened_at, accepted_at, heard_at; /* heard: the last packet from the broker */
@@ -277,8 +277,10 @@ void history_add_login(struct history *h, struct login row);
 void history_add_probe(struct history *h, const struct probe *row);
 void history_add_incident(struct history *h, const struct incident *row);
 
-/* Records a CONNACK that accepts the connection. */
-void history_accept(struct connection *c, bool has_session, int64_t at);
+/* Records a CONNACK that accepts the connection.  Returns whether the client can count on its
+ * earlier session: after a CONNECT that would end that session, one that is present may be a new
+ * one. */
+bool history_accept(struct connection *c, bool has_session, int64_t at);
 
 /* Returns the message that has this text, which may be padded with dots, or NULL. */
 struct message *history_find_message(const struct history *h, struct str text);

@@ -3,6 +3,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+enum { COPIES_MAX = 64 };
+
 const char *
 judge_rule_name(enum rule rule)
 {
@@ -134,6 +136,32 @@ judge_settled_at(const struct judge *j, const struct delivery *d)
         judge_was_disturbed(j, d->finished_on, d->finished_at, at))
         return NEVER;
     return at;
+}
+
+const struct delivery *
+judge_find_repeat(struct judge *j, const struct delivery *first,
+                  bool (*is_related)(const struct delivery *first, const struct delivery *other),
+                  bool (*may_repeat)(struct judge *j, const struct delivery *earlier,
+                                     const struct delivery *again),
+                  const struct delivery **previous)
+{
+    /* The latest delivery of each copy, the oldest first. */
+    const struct delivery *latest[COPIES_MAX] = {first};
+    uint32_t               count              = 1;
+    EACH_LINKED(delivery, d, first->next) {
+        if (!is_related(first, d))
+            continue;
+        uint32_t i = 0;
+        while (i < count && !may_repeat(j, latest[i], d))
+            i++;
+        *previous = latest[count - 1];
+        if (i == count && (count == COPIES_MAX || ++count > judge_copies_met(j, d->message)))
+            return d;
+        for (; i + 1 < count; i++)
+            latest[i] = latest[i + 1];
+        latest[i] = d;
+    }
+    return NULL;
 }
 
 bool

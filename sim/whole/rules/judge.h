@@ -96,6 +96,16 @@ bool judge_was_disturbed(const struct judge *j, const struct connection *c, int6
 /* Returns when the broker had certainly handled the client's last acknowledgement of the delivery,
  * or NEVER if that may have been lost with its connection. */
 int64_t judge_settled_at(const struct judge *j, const struct delivery *d);
+/* Looks among the deliveries that `is_related` to `first`, from that one on, for a repeat that
+ * nothing explains.  A delivery does not show which copy of its message it is, so each further copy
+ * explains one, and each delivery explains one later delivery for which `may_repeat` holds. Returns
+ * NULL, or the repeat and, in *previous, the delivery before it. */
+const struct delivery *
+judge_find_repeat(struct judge *j, const struct delivery *first,
+                  bool (*is_related)(const struct delivery *first, const struct delivery *other),
+                  bool (*may_repeat)(struct judge *j, const struct delivery *earlier,
+                                     const struct delivery *again),
+                  const struct delivery **previous);
 /* Did the client take its session to a broker that this subscription had not reached? */
 bool judge_left_interest_behind(const struct judge *j, const struct interest *i);
 

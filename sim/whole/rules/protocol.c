@@ -1,5 +1,5 @@
 /* The rules about single packets.  The clients try them with scripted exchanges, called probes, and
- * also record each packet that they cannot accept as a failed probe. */
+ * also record each packet that they cannot accept as a failed probe that takes no time. */
 #include "sim/whole/rules/judge.h"
 
 void
@@ -11,7 +11,7 @@ judge_protocol(struct judge *j)
         /* A fault may end an exchange, and a broker whose disk fails may drop one of its messages.
          */
         if (p->is_interrupted ? !timeline_was_calm(j->timeline, p->began_at, p->ended_at)
-                              : p->rule != RULE_packets_are_valid &&
+                              : p->ended_at > p->began_at &&
                                     timeline_was_disturbed(j->timeline, p->broker, SITE_OUTSIDE,
                                                            p->began_at, p->ended_at))
             continue;

@@ -97,8 +97,8 @@ check_copies(struct judge *j, const struct message *m)
     if (copies > 0 && sent == 0)
         judge_violate(j, RULE_stored_was_published, "%s was refused, but is stored", m->text);
     /* Other rules count the copies of messages that brokers publish themselves, or have a key. */
-    if (copies < 2 || m->kind == MESSAGE_BIRTH || m->kind == MESSAGE_KEYED ||
-        m->kind == MESSAGE_DELAYED || (m->qos < 2 && copies <= sent))
+    if (copies < 2 || m->kind == MESSAGE_BIRTH || m->kind == MESSAGE_FAREWELL ||
+        m->kind == MESSAGE_KEYED || m->kind == MESSAGE_DELAYED || (m->qos < 2 && copies <= sent))
         return;
     EACH_LINKED(attempt, again, m->attempts) {
         bool is_excused = false;

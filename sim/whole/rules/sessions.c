@@ -162,25 +162,18 @@ is_first_in_session(const struct delivery *d)
     return true;
 }
 
-/* A delivery does not show which copy of a message it is, so each further copy explains one. */
 static void
 check_repeats(struct judge *j, const struct delivery *first)
 {
-    const struct delivery *last        = first;
-    uint32_t               unexplained = 0;
-    EACH_LINKED(delivery, d, first->next) {
-        if (!is_of_same_session(first, d))
-            continue;
-        if (!may_repeat(j, last, d) && ++unexplained == judge_copies_met(j, d->message))
-            judge_violate(j, RULE_delivered_once,
-                          "%s got %s with QoS %u from %c at %.3f, finished it at %.3f, and got it "
-                          "from %c at %.3f",
-                          d->connection->client->name, d->message->text, last->qos,
-                          LETTER(last->connection->broker), SECONDS(last->at),
-                          SECONDS(last->finished_at), LETTER(d->connection->broker),
-                          SECONDS(d->at));
-        last = d;
-    }
+    const struct delivery *last,
+        *d = judge_find_repeat(j, first, is_of_same_session, may_repeat, &last);
+    if (d)
+        judge_violate(j, RULE_delivered_once,
+                      "%s got %s with QoS %u from %c at %.3f, finished it at %.3f, and got it "
+                      "from %c at %.3f",
+                      d->connection->client->name, d->message->text, last->qos,
+                      LETTER(last->connection->broker), SECONDS(last->at),
+                      SECONDS(last->finished_at), LETTER(d->connection->broker), SECONDS(d->at));
 }
 
 /* ---- order ---- */

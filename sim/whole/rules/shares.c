@@ -30,8 +30,7 @@ has_lost_member(const struct history *h, uint32_t lane, int64_t after)
         if (i->connection->client->role != ROLE_MEMBER || i->lane != lane || i->qos < 2)
             continue;
         EACH_LINKED(connection, c, i->connection)
-            if (c->session != i->connection->session && c->accepted_at >= after &&
-                c->accepted_at != NEVER && !c->has_session)
+            if (c->previous && c->session != c->previous->session && c->accepted_at >= after)
                 return true;
     }
     return false;
@@ -110,24 +109,29 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
                                              BOUND_share_repeats_while_apart) == SPREAD_HELD_UP);
 }
 
+static bool
+is_of_share(const struct delivery *first, const struct delivery *d)
+{
+    (void)first;
+    return is_to_member(d) && !d->is_swallowed;
+}
+
 static void
 check_repeats(struct judge *j, const struct message *m)
 {
-    const struct delivery *last        = NULL;
-    uint32_t               unexplained = 0;
-    EACH_LINKED(delivery, d, m->deliveries) {
-        if (!is_to_member(d) || d->is_swallowed)
-            continue;
-        if (last && !may_repeat(j, last, d) && ++unexplained == judge_copies_met(j, m))
-            judge_violate(
-                j, RULE_share_delivers_once,
-                "%s got %s with QoS %u from %c at %.3f and finished it at %.3f; %s got it "
-                "from %c at %.3f",
-                last->connection->client->name, m->text, last->qos,
-                LETTER(last->connection->broker), SECONDS(last->at), SECONDS(last->finished_at),
-                d->connection->client->name, LETTER(d->connection->broker), SECONDS(d->at));
-        last = d;
-    }
+    const struct delivery *first = m->deliveries, *last;
+    while (first && !is_of_share(NULL, first))
+        first = first->next;
+    const struct delivery *d =
+        first ? judge_find_repeat(j, first, is_of_share, may_repeat, &last) : NULL;
+    if (d)
+        judge_violate(j, RULE_share_delivers_once,
+                      "%s got %s with QoS %u from %c at %.3f and finished it at %.3f; %s got it "
+                      "from %c at %.3f",
+                      last->connection->client->name, m->text, last->qos,
+                      LETTER(last->connection->broker), SECONDS(last->at),
+                      SECONDS(last->finished_at), d->connection->client->name,
+                      LETTER(d->connection->broker), SECONDS(d->at));
 }
 
 void

@@ -116,6 +116,24 @@ next_start(const struct timeline *t, uint32_t broker, int64_t at)
     return at;
 }
 
+/* Returns when a cut between the same two brokers is over for TCP, whose timeouts go on doubling if
+ * the next cut begins before a retransmission has got through. */
+static int64_t
+cut_end(const struct timeline *t, const struct incident *cut)
+{
+    int64_t began = 0, end = -1;
+    for (const struct incident *i = t->history->incidents; i <= cut; i++) {
+        if (i->kind != INCIDENT_CUT ||
+            (1u << i->broker | 1u << i->other) != (1u << cut->broker | 1u << cut->other))
+            continue;
+        int64_t ended = time_of(i->ended_ms);
+        began         = time_of(i->began_ms) > end ? time_of(i->began_ms) : began;
+        ended += ended - began + APART_MS < RELINK_MS ? ended - began + APART_MS : RELINK_MS;
+        end = ended > end ? ended : end;
+    }
+    return end;
+}
+
 /* Returns when the effects of the incident are over. */
 static int64_t
 effects_end(const struct timeline *t, const struct incident *i)
@@ -124,8 +142,7 @@ effects_end(const struct timeline *t, const struct incident *i)
     if (ended == NEVER)
         return NEVER;
     if (i->kind == INCIDENT_CUT)
-        return ended +
-               (ended - began + APART_MS < RELINK_MS ? ended - began + APART_MS : RELINK_MS);
+        return cut_end(t, i);
     if (i->kind == INCIDENT_PAUSE)
         return ended + (ended - began < REDIAL_MS ? LATENCY_MS : REDIAL_MS);
     if (i->kind == INCIDENT_DELAY || i->kind == INCIDENT_SLOW_DISK)
@@ -201,14 +218,20 @@ timeline_free(struct timeline *t)
 
 /* ---- questions about incidents ---- */
 
+int64_t
+timeline_next(const struct timeline *t, uint32_t kinds, uint32_t brokers, int64_t from)
+{
+    EACH_ROW(incident, i, t->history, incidents)
+        if (is_kind(i, kinds) && brokers >> i->broker & 1 && time_of(i->began_ms) >= from)
+            return time_of(i->began_ms);
+    return NEVER;
+}
+
 bool
 timeline_began(const struct timeline *t, uint32_t kinds, uint32_t brokers, int64_t from, int64_t to)
 {
-    EACH_ROW(incident, i, t->history, incidents)
-        if (is_kind(i, kinds) && brokers >> i->broker & 1 && time_of(i->began_ms) >= from &&
-            time_of(i->began_ms) <= to)
-            return true;
-    return false;
+    int64_t at = timeline_next(t, kinds, brokers, from);
+    return at != NEVER && at <= to;
 }
 
 static bool

@@ -38,7 +38,9 @@ void             timeline_free(struct timeline *t);
 /* Did an incident of one of these kinds begin in the span, at one of these brokers? */
 bool timeline_began(const struct timeline *t, uint32_t kinds, uint32_t brokers, int64_t from,
                     int64_t to);
-/* The same for an incident that overlaps the span. */
+/* Returns when the first such incident from `from` on began, or NEVER. */
+int64_t timeline_next(const struct timeline *t, uint32_t kinds, uint32_t brokers, int64_t from);
+/* As timeline_began(), for an incident that overlaps the span. */
 bool timeline_lasted(const struct timeline *t, uint32_t kinds, uint32_t brokers, int64_t from,
                      int64_t to);
 
