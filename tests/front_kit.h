@@ -76,6 +76,9 @@ struct server {
     bool                     is_dead;
     bool                     is_full, is_slow; /* its own publishes are lost, or take for ever */
     struct own_publishes     own;
+    struct list              hooks;
+    bool                     has_caught_up; /* lab_turn() sets it, unless `lab.is_stale` is set */
+    enum stop_phase          stop_phase;
 };
 
 static struct {
@@ -87,7 +90,8 @@ static struct {
     struct client_replica spare; /* the last one, without what it points to */
     uint32_t              spares_sent;
     bool                  has_older;   /* brokers, which do not know records */
-    bool                  is_behind;   /* brokers have just started */
+    bool                  is_behind;   /* brokers still lack messages of their peers */
+    bool                  is_stale;    /* brokers that start now do not catch up yet */
     bool                  is_alone;    /* none has met another one yet */
     enum user_status      user_status; /* of every user */
 } lab;
@@ -377,6 +381,24 @@ server_readiness(const struct server *s)
 {
     (void)s;
     return (struct readiness){.kind = READINESS_READY, .has_caught_up = !lab.is_behind};
+}
+
+bool
+server_has_caught_up(const struct server *s)
+{
+    return s->has_caught_up;
+}
+
+enum stop_phase
+server_stop_phase(const struct server *s)
+{
+    return s->stop_phase;
+}
+
+void
+server_add_hook(struct server *s, struct lifecycle_hook *hook)
+{
+    list_push_back(&s->hooks, &hook->link);
 }
 
 struct server_totals

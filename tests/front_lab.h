@@ -62,9 +62,25 @@ lab_turn_conn(struct conn *c)
     buf_reset(&c->out);
 }
 
+#define LAB_HOOK(node) LIST_OF(node, struct lifecycle_hook, link)
+
+static void
+lab_catch_up(struct server *s)
+{
+    if (s->has_caught_up || s->is_dead || lab.is_stale)
+        return;
+    s->has_caught_up = true;
+    LIST_EACH(node, &s->hooks)
+    {
+        if (LAB_HOOK(node)->on_caught_up)
+            LAB_HOOK(node)->on_caught_up(LAB_HOOK(node)->ctx);
+    }
+}
+
 static void
 lab_turn(struct server *s)
 {
+    lab_catch_up(s);
     for (int round = 0; round < 20 && !s->is_dead; round++) {
         for (uint32_t i = 0; i < s->answers; i++)
             if (s->answer[i].conn)
@@ -144,6 +160,7 @@ lab_open(uint32_t brokers)
     lab.brokers   = brokers;
     lab.has_older = false;
     lab.is_behind = false;
+    lab.is_stale  = false;
     lab.is_alone  = false;
     for (uint32_t i = 0; i < brokers; i++) {
         struct server *s = lab.broker[i] = mem_new(sizeof *s);
@@ -156,8 +173,10 @@ lab_open(uint32_t brokers)
              .message_bytes = 1 << 20,
              .mqtt          = {1 << 20, 1 << 18, 1000, 1000, 100, 5000, 3600},
         };
+        list_init(&s->hooks);
         s->mqtt = mqtt_server_new(s);
         mqtt_server_finish_restore(s->mqtt);
+        lab_catch_up(s);
     }
 }
 
@@ -205,7 +224,10 @@ lab_restart(struct server *s)
     s->own           = (struct own_publishes){0};
     s->seq           = 0;
     s->facts.started = lab.now;
-    s->mqtt          = mqtt_server_new(s);
+    s->has_caught_up = false;
+    s->stop_phase    = STOP_NONE;
+    list_init(&s->hooks);
+    s->mqtt = mqtt_server_new(s);
     qsort(s->kept, s->kept_count, sizeof *s->kept, lab_by_key);
     for (uint32_t i = 0; i < s->kept_count; i++)
         mqtt_server_restore_state(s->mqtt, s->kept[i].key, s->kept[i].body);
@@ -218,6 +240,30 @@ lab_restart(struct server *s)
     server_read_records(s, STR(MQTT_WILLS), lab_recall_records, s);
     server_read_records(s, STR(MQTT_SHARES), lab_recall_records, s);
     mqtt_server_finish_restore(s->mqtt);
+    lab_catch_up(s);
+}
+
+/* Runs an orderly stop, up to the moment at which the broker would close its connections. */
+static UNUSED void
+lab_hand_over(struct server *s)
+{
+    s->stop_phase = STOP_FINISH;
+    lab_turn(s);
+    s->stop_phase = STOP_HAND_OVER;
+    mqtt_server_stop(s->mqtt);
+    bool is_done = false;
+    for (int round = 0; round < 100 && !is_done; round++) {
+        is_done = true;
+        LIST_EACH(node, &s->hooks)
+        {
+            if (LAB_HOOK(node)->hand_over && !LAB_HOOK(node)->hand_over(LAB_HOOK(node)->ctx))
+                is_done = false;
+        }
+        lab_turn(s);
+    }
+    s->stop_phase = STOP_REPLICATE;
+    lab_spread();
+    s->stop_phase = STOP_GOODBYE;
 }
 
 static void

@@ -32,13 +32,37 @@ have_all_announced(const struct gossip *g)
     return true;
 }
 
+static void
+check_records(struct broker *b, const struct roster_view *roster)
+{
+    const struct compare *c    = &b->compare;
+    struct records_view   view = {
+          .members    = roster_members(&b->roster) & ~(1u << ROSTER_SELF),
+          .linked     = roster->linked,
+          .able       = roster->able,
+          .all_tried  = roster->all_tried,
+          .stores     = c->state == COMPARE_STORING,
+          .disk_works = broker_disk_works(b),
+    };
+    for (uint32_t i = 0; i < LINKS_MAX; i++) {
+        if (b->link[i].state != LINK_UP)
+            continue;
+        if (c->at[i].was_compared || !c->at[i].is_up)
+            view.compared |= 1u << b->link[i].member;
+        else if (c->state != COMPARE_IDLE && c->link == i)
+            view.comparing = 1u << b->link[i].member;
+    }
+    ready_check_records(&b->ready, &view, b->now);
+}
+
 void
 readiness_tick(struct broker *b)
 {
     struct roster_view roster;
-    if (b->ready.is_ready)
+    if (b->ready.is_ready && b->ready.has_records)
         return;
     roster_view(&b->roster, b->now, &roster);
+    check_records(b, &roster);
     const struct ready_view view = {
         .journal       = &b->journal,
         .members       = roster_members(&b->roster) & ~(1u << ROSTER_SELF),
@@ -100,6 +124,12 @@ bool
 broker_has_caught_up(const struct broker *b)
 {
     return b->ready.is_ready;
+}
+
+bool
+broker_has_records(const struct broker *b)
+{
+    return b->ready.has_records && !b->newcomer.is_waiting;
 }
 
 /* ---- lost messages ---- */

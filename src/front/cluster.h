@@ -67,6 +67,17 @@ struct cluster_view {
 
 struct server;
 
+/* Returns true once the records of this broker (users, sessions, wills, shares, work groups) are no
+ * longer stale from the time when it was down.  Until then, the broker must not act on them.  It
+ * has caught up when it has compared and applied the records of a peer, or has given up on all
+ * peers; core/members/ready.h has the exact conditions and times.  A broker without peers, and one
+ * with the engine `jetstream`, has caught up before it serves its first client.
+ *
+ * The result is false while the broker restores its state, and never changes back from true.
+ * lifecycle.h reports the change.  The broker may still lack ordinary messages of its peers;
+ * server_readiness() tells when it has those, too. */
+bool server_has_caught_up(const struct server *s);
+
 /* Returns true if `text`, of the form "host:port", names a member of the cluster, which may be this
  * broker or an unreachable one.  The host is the member's name or its IP address; no DNS
  * lookup is made.  Returns false for a malformed text. */

@@ -29,6 +29,7 @@
 #include "front/feature.h"
 #include "front/limit_text.h"
 #include "front/large_body.h"
+#include "front/lifecycle.h"
 #include "front/mqtt_server.h"
 #include "front/publish.h"
 #include "front/shared_output.h"

@@ -19,6 +19,13 @@
 struct asker;
 struct config;
 
+/* How far the publishes have come that the engine has accepted so far. */
+enum publish_progress {
+    PUBLISHES_PENDING,    /* some are not answered yet */
+    PUBLISHES_STORED,     /* all are answered, but a linked peer has not confirmed all of them */
+    PUBLISHES_REPLICATED, /* no broker would gain anything if this one ran for longer */
+};
+
 struct engine {
     const char *name;
 
@@ -49,8 +56,10 @@ struct engine {
     /* Returns the time at which the embedded engine's core must get FACT_TIME, even if no input
      * arrives. An engine without core must return MONO_NEVER, and use its own timers. */
     struct mono (*deadline)(const struct server *s);
-    /* Begins an orderly stop. From then on, publish() accepts no message, and normally returns
-     * REFUSED. */
+    /* Returns what an orderly stop (front/lifecycle.h) still has to wait for. */
+    enum publish_progress (*progress)(const struct server *s);
+    /* Begins the last phase of an orderly stop. From then on, publish() accepts no message, and
+     * normally returns REFUSED. */
     void (*stop)(struct server *s);
     /* Returns whether the server may close its connections and exit after stop(), which requires
      * that every publish has been answered. The server waits at most STOP_MS for that. Before it

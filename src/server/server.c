@@ -228,8 +228,6 @@ deliver(struct server *s)
         threads_expect_burst(s->loop);
 }
 
-static void stop_if_drained(struct server *s);
-
 /* Publishes that are not stored are answered within a turn: who waited for that can go on. */
 static bool
 is_unfinished(const struct server *s)
@@ -274,6 +272,7 @@ on_turn(void *ctx)
         if (s->dirty && !is_put_off(s)) {
             s->dirty = false;
             s->engine->turn(s);
+            lifecycle_check_caught_up(s);
         }
         server_answer_asked(s);
         deliver(s);
@@ -282,60 +281,15 @@ on_turn(void *ctx)
             break;
     }
     bool is_late = !has_time(s, 0); /* to deliver all that is there */
+    lifecycle_continue_stop(s, is_late || s->is_put_off);
     if (is_unfinished(s) || is_late)
         loop_again(s->loop);
     push_cache_clear(&s->peers->cache);
-    if (life_is_ending(s->life) && !is_late)
-        stop_if_drained(s);
     loop_timer_set(s->loop, &s->deadline, s->engine->deadline(s));
     s->share = (struct turn_budget){.limit_us = SHARE_US}; /* of what is delivered meanwhile */
 }
 
-/* ---- the end ---- */
-
-static void
-on_stop_late(void *ctx)
-{
-    struct server *s = ctx;
-    tracef(TRACE_WARN,
-           "stopping with answers or bytes unsent: a client or a peer did not read them");
-    loop_stop(s->loop);
-}
-
-/* All answers are written when core is drained and no publish waits for copies; then every
- * conn is flushed and closed. */
-static void
-stop_if_drained(struct server *s)
-{
-    if (!s->engine->is_drained(s))
-        return;
-    if (s->counters.conns_open == 0)
-        loop_stop(s->loop);
-    uint32_t at = 0;
-    for (struct conn *c; (c = pool_next(&s->conns.pool, &at));)
-        conn_finish(c);
-}
-
-void
-server_begin_stop(struct server *s, enum life why)
-{
-    notify_supervisor(NOTICE_STOPPING);
-    mqtt_server_stop(s->mqtt);
-    life_enter(&s->life, why);
-    s->stop_began = server_now(s);
-    server_close_listeners(s);
-    loop_timer_set(s->loop, &s->stop, mono_after(server_now(s), STOP_MS));
-    s->engine->stop(s);
-}
-
-void
-server_stop(struct server *s)
-{
-    if (life_is_ending(s->life)) /* asked twice: at once */
-        loop_stop(s->loop);
-    else
-        server_begin_stop(s, LIFE_STOPPING);
-}
+/* ---- options ---- */
 
 static void
 trace_as(const struct config *c)
@@ -455,6 +409,8 @@ void
 server_run(struct server *s)
 {
     s->engine->discover(s, false);
+    s->engine->turn(s); /* in which a broker without peers finds that it has caught up */
+    lifecycle_check_caught_up(s);
     gate_review(s);
     server_notify_ready(s);
     loop_run(s->loop);
@@ -640,11 +596,11 @@ make(struct config *config)
     s->facts.version = str_of(config->version);
     s->facts.started = server_now(s);
     s->deadline      = (struct loop_timer){.fire = on_broker_deadline, .ctx = s};
-    s->stop          = (struct loop_timer){.fire = on_stop_late, .ctx = s};
-    s->embedded      = embedded_new(s);
-    s->peers         = peers_new(s);
-    s->mqtt          = mqtt_server_new(s);
-    s->access        = access_new(s);
+    lifecycle_init(s);
+    s->embedded = embedded_new(s);
+    s->peers    = peers_new(s);
+    s->mqtt     = mqtt_server_new(s);
+    s->access   = access_new(s);
     take_facts(s);
     server_store_options(s);
     connections_init(s);

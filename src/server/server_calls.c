@@ -102,6 +102,8 @@ server_publish(struct conn *c, const struct publish_args *args, uint64_t ref)
     uint32_t       came    = (uint32_t)loop_turns(s->loop)->woke_us;
     if (!topic_is_internal(args->topic) && !conn_may_publish(c, args->topic))
         return ERR_DENIED;
+    if (s->lifecycle.phase != STOP_NONE && !topic_is_internal(args->topic))
+        return ERR_REFUSED;
     const struct asker who = {pool_handle(c), ref, c->serial, is_long, came};
     enum err           e   = s->engine->publish(s, c, args, &who);
     if (e == ERR_OK) {
@@ -449,5 +451,10 @@ server_is_rebuilding(const struct server *s)
 struct readiness
 embedded_readiness(const struct server *s)
 {
-    return broker_readiness(s->embedded->broker, server_now(s));
+    struct readiness r = broker_readiness(s->embedded->broker, server_now(s));
+    if (life_is_ending(s->life)) /* core learns of a stop only in its last phase */
+        return (struct readiness){READINESS_STOPPING, 0, r.has_caught_up};
+    if (r.kind == READINESS_READY && !server_has_caught_up(s))
+        r.kind = READINESS_CATCHING_UP;
+    return r;
 }

@@ -12,9 +12,8 @@
 #include "server/dispatch/dispatch_state.h"
 #include "server/engine.h"
 #include "server/life.h"
+#include "server/lifecycle.h"
 #include "server/server.h"
-
-enum { STOP_MS = 5000 };
 
 struct server_counters {
     uint64_t conns_open, conns_accepted, conns_over_limit, out_of_files, conns_unknown_protocol;
@@ -58,8 +57,8 @@ struct server {
     char                   data_dir[4096];
 
     enum life         life;
-    struct mono       stop_began;
-    struct loop_timer deadline, stop, alive;
+    struct lifecycle  lifecycle;
+    struct loop_timer deadline, alive;
 
     /* The current turn. */
     struct wall        wall;       /* when the engine was told the time last */
@@ -71,10 +70,6 @@ struct server {
     uint32_t late_turns;   /* ... in so many turns, one after another */
     uint32_t hastened;     /* deliveries of this turn */
 };
-
-/* ---- server.c ---- */
-/* Stop taking clients, answer what is under way, then end.  `why`: STOPPING or FAILING. */
-void server_begin_stop(struct server *s, enum life why);
 
 /* ---- server_calls.c ---- */
 void server_wait_over(struct server *s, struct wait *w);

@@ -9,12 +9,14 @@
 void
 ready_init(struct ready *r, const struct ready_config *config, struct mono now)
 {
-    *r = (struct ready){.config   = *config,
-                        .looked   = now,
-                        .progress = now,
-                        .start    = now,
-                        .alone    = now,
-                        .gone     = MONO_NEVER};
+    *r = (struct ready){.config         = *config,
+                        .looked         = now,
+                        .progress       = now,
+                        .start          = now,
+                        .alone          = now,
+                        .gone           = MONO_NEVER,
+                        .records_stored = now,
+                        .records_due    = MONO_NEVER};
     vector_init(&r->missing);
 }
 
@@ -51,8 +53,8 @@ ready_on_dial_failed(struct ready *r, uint32_t slot, uint64_t took_ms)
 void
 ready_stalled(struct ready *r, struct mono now)
 {
-    r->alone = r->progress = r->looked = now;
-    r->gone                            = MONO_NEVER;
+    r->alone = r->progress = r->looked = r->records_stored = now;
+    r->gone                                                = MONO_NEVER;
 }
 
 /* Returns true if the broker need not wait for the message.  A stream that the journal does not
@@ -121,12 +123,12 @@ ready_on_heads(struct ready *r, const struct journal *j, const struct frame_head
 
 /* Returns how long the broker must be without a link before it concludes that it is alone. */
 static uint64_t
-patience_ms(const struct ready *r, const struct ready_view *v)
+patience_ms(const struct ready *r, uint32_t members)
 {
     bool is_sure = r->config.seeds == 0 && !r->is_nameless;
-    if (is_sure && v->members == 0)
+    if (is_sure && members == 0)
         return 0;
-    return is_sure && (v->members & ~r->refused) == 0 ? READY_REFUSED_MS : READY_ALONE_MS;
+    return is_sure && (members & ~r->refused) == 0 ? READY_REFUSED_MS : READY_ALONE_MS;
 }
 
 /* Removes marks from the end of the list only, so that a turn checks just one mark that is still
@@ -142,7 +144,7 @@ static bool
 is_alone(const struct ready *r, const struct ready_view *v, struct mono now)
 {
     return v->linked == 0 && !r->config.is_refill && r->missing.count == 0 &&
-           mono_reached(now, mono_after(r->alone, patience_ms(r, v)));
+           mono_reached(now, mono_after(r->alone, patience_ms(r, v->members)));
 }
 
 /* Returns true if no member has the announced messages that are still missing.  A write in progress
@@ -187,6 +189,12 @@ is_stuck(struct ready *r, const struct ready_view *v, struct mono now)
     return true;
 }
 
+static bool
+is_accepted_empty(const struct ready *r)
+{
+    return r->config.accept_empty && (!r->config.has_log || r->config.is_refill);
+}
+
 bool
 ready_turn(struct ready *r, const struct ready_view *v, struct mono now)
 {
@@ -195,8 +203,8 @@ ready_turn(struct ready *r, const struct ready_view *v, struct mono now)
     if (v->linked != 0)
         r->alone = now;
     drop_arrived_marks(r, v->journal);
-    bool is_accepted = r->config.accept_empty && (!r->config.has_log || r->config.is_refill);
-    if (!is_accepted && !is_alone(r, v, now) && !is_complete(r, v, now) && !is_stuck(r, v, now))
+    if (!is_accepted_empty(r) && !is_alone(r, v, now) && !is_complete(r, v, now) &&
+        !is_stuck(r, v, now))
         return false;
     r->is_ready      = true;
     r->may_fall_back = !r->config.has_log && !has_met_others(v->journal);
@@ -204,10 +212,42 @@ ready_turn(struct ready *r, const struct ready_view *v, struct mono now)
     return true;
 }
 
+void
+ready_check_records(struct ready *r, const struct records_view *v, struct mono now)
+{
+    if (r->has_records)
+        return;
+    if (v->linked != 0)
+        r->alone = now;
+    if (v->stores)
+        r->records_stored = now;
+    uint32_t begun = v->compared | v->comparing;
+    r->trusted     = (r->trusted & begun) | (v->able & ~begun);
+
+    bool is_all_compared =
+        v->linked != 0 && v->compared == v->linked && v->all_tried && r->config.seeds == 0;
+    uint64_t alone_ms = patience_ms(r, v->members);
+    r->records_due    = mono_min(mono_after(r->records_stored, READY_ALONE_MS),
+                                 mono_after(r->start, READY_STUCK_MS));
+    if (v->linked == 0)
+        r->records_due = mono_min(r->records_due, mono_after(r->alone, alone_ms));
+    r->has_records = (v->compared & r->trusted) != 0 || is_all_compared || !v->disk_works ||
+                     is_accepted_empty(r);
+    if (!r->has_records && mono_reached(now, r->records_due)) {
+        r->has_records = true;
+        if (v->linked != 0)
+            tracef(TRACE_WARN,
+                   "the records could not be compared with the linked brokers in time, "
+                   "so users and sessions may be outdated for now. Check those brokers");
+    }
+    if (r->has_records)
+        r->records_due = MONO_NEVER;
+}
+
 struct mono
 ready_deadline(const struct ready *r)
 {
     if (r->is_ready)
-        return MONO_NEVER;
-    return mono_after(r->looked, READY_LOOK_MS);
+        return r->records_due;
+    return mono_min(r->records_due, mono_after(r->looked, READY_LOOK_MS));
 }

@@ -25,7 +25,19 @@
  * A ready broker stays ready, with one exception.  If it started empty and became ready before any
  * peer had announced messages, and the first such announcement includes messages that are missing
  * here, it becomes not ready again.  This happens at most once, and not while `accept_empty` is
- * set. */
+ * set.
+ *
+ * Fetching all messages can take minutes, but the records (users, sessions, wills and so on) arrive
+ * in one comparison (gossip/compare.h).  So there is a second milestone, `has_records`, before
+ * which the broker acts on no record.  It is final, and is reached in the first of these cases:
+ *
+ * a. The broker has compared all records with a peer that was ready itself.
+ * b. It has compared them with every linked peer, and every member was dialled at least once.  This
+ *    is the case when several brokers start together, and one may be as stale as the other.
+ * c. It has been without a link for as long as case 2 requires.
+ * d. It has stored no part of a comparison for READY_ALONE_MS, or has run for READY_STUCK_MS.
+ * e. Its disk accepts no writes, so that it could not store newer records.
+ * f. Case 5 applies. */
 #ifndef CORE_MEMBERS_READY_H
 #define CORE_MEMBERS_READY_H
 
@@ -60,6 +72,17 @@ struct ready_view {
     bool                  stores;        /* data from peers is on its way to our disk */
 };
 
+/* The state of the broker, as ready_check_records() needs it.  The bit masks are of roster slots.
+ */
+struct records_view {
+    uint32_t members, linked, able; /* `able`: the members that say that they accept clients */
+    uint32_t compared;  /* linked members whose records were compared, or that keep no records */
+    uint32_t comparing; /* the member with which a comparison is under way */
+    bool     all_tried; /* every member was dialled once, or is linked */
+    bool     stores;    /* a part of a comparison is on its way to our disk */
+    bool     disk_works;
+};
+
 struct ready {
     struct ready_config config;
     bool                is_ready;
@@ -75,6 +98,11 @@ struct ready {
     struct mono start, alone;
     /* The time since which the condition of case 4 has held, or MONO_NEVER if it does not hold. */
     struct mono gone;
+
+    bool        has_records;
+    uint32_t    trusted;        /* the members that were able when their comparison began */
+    struct mono records_stored; /* the time from which case d measures its timeout */
+    struct mono records_due;    /* the time at which case c or d will apply, or MONO_NEVER */
 };
 
 /* Initialises *r in the state "not ready", and copies *config. */
@@ -103,7 +131,7 @@ void ready_on_dial_failed(struct ready *r, uint32_t slot, uint64_t took_ms);
  * messages. */
 void ready_on_heads(struct ready *r, const struct journal *j, const struct frame_heads *heads,
                     struct mono now);
-/* Restarts the timeouts of cases 2, 3 and 4.  Call it when the process resumes after it was
+/* Restarts the timeouts of cases 2, 3, 4, c and d.  Call it when the process resumes after it was
  * suspended, since no peer could link meanwhile. */
 void ready_stalled(struct ready *r, struct mono now);
 
@@ -111,9 +139,12 @@ void ready_stalled(struct ready *r, struct mono now);
  * ready in this call, and so false if it was ready before; r->is_ready has the state.  Case 3 logs
  * a warning. */
 bool ready_turn(struct ready *r, const struct ready_view *view, struct mono now);
-/* Returns the time by which ready_turn() must be called again, or MONO_NEVER if the broker is
- * ready.  The time may have passed already.  It advances in steps of READY_LOOK_MS, so an idle
- * broker may notice one of the timeouts above up to that much later. */
+/* Checks the cases a to f, and sets r->has_records.  Call it in each turn, before a comparison may
+ * begin.  Giving up on a linked peer logs a warning. */
+void ready_check_records(struct ready *r, const struct records_view *view, struct mono now);
+/* Returns the time by which ready_turn() and ready_check_records() must be called again, or
+ * MONO_NEVER if both milestones are reached.  The time may have passed already.  An idle broker may
+ * notice the timeout of case 2, 3 or 4 up to READY_LOOK_MS late. */
 struct mono ready_deadline(const struct ready *r);
 /* Returns the number of messages that ready_on_heads() has collected and that are not on disk here
  * yet, without the streams that case 1 leaves out.  The collection is emptied when the broker

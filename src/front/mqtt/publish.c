@@ -291,6 +291,10 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
                                    wrong == MQTT_PROTOCOL_ERROR
                                        ? "its topic alias is unknown on this connection"
                                        : "its topic alias is 0 or above the maximum");
+    /* A refusal would send the client to another broker before its earlier messages are there.  So
+     * a stopping broker ignores the packet, and the client resends it after the conn has closed. */
+    if (server_stop_phase(conn_server(c)) != STOP_NONE)
+        return ERR_OK;
     if (mqtt_queued_ack_count(m) >= ACKS_MAX)
         return ERR_BUSY;
     if (p->publish.qos == 2 && is_duplicate(m, p, topic)) {

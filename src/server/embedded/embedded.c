@@ -7,6 +7,7 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "core/log/journal.h"
+#include "core/members/roster.h"
 #include "core/types/vector.h"
 #include "io/lockdir.h"
 #include "server/dispatch/delays.h"
@@ -104,16 +105,31 @@ next_deadline(const struct server *s)
     return broker_deadline(s->embedded->broker);
 }
 
+static enum publish_progress
+find_progress(const struct server *s)
+{
+    const struct embedded *e      = s->embedded;
+    uint32_t               linked = roster_linked(broker_roster(e->broker)), copies;
+    struct copies_ask      ask = {.mark = e->last_stored, .wanted = 1 + __builtin_popcount(linked)};
+    if (!broker_is_drained(e->broker))
+        return PUBLISHES_PENDING;
+    return e->last_stored.stream == 0 || linked == 0 || broker_has_copies(e->broker, &ask, &copies)
+               ? PUBLISHES_REPLICATED
+               : PUBLISHES_STORED;
+}
+
 static void
 begin_stop(struct server *s)
 {
-    server_step(s, &(struct fact){.kind = FACT_STOP, .stop = {STOP_COPIES_MS}});
+    uint64_t took_ms = mono_since(server_now(s), s->lifecycle.stop_began);
+    uint32_t left_ms = took_ms < STOP_COPIES_MS ? STOP_COPIES_MS - (uint32_t)took_ms : 0;
+    server_step(s, &(struct fact){.kind = FACT_STOP, .stop = {left_ms}});
 }
 
 static bool
 is_drained(struct server *s)
 {
-    bool patient = mono_since(server_now(s), s->stop_began) < STOP_PATIENCE_MS;
+    bool patient = mono_since(server_now(s), s->lifecycle.stop_began) < STOP_PATIENCE_MS;
     if (!broker_is_drained(s->embedded->broker) || (s->embedded->copies_waiting > 0 && patient) ||
         (server_waits_for_others(s) && patient))
         return false;
@@ -227,6 +243,7 @@ const struct engine engine_embedded = {
     .options        = embedded_options,
     .turn           = run_turn,
     .deadline       = next_deadline,
+    .progress       = find_progress,
     .stop           = begin_stop,
     .is_drained     = is_drained,
     .stop_threads   = server_stop_workers,

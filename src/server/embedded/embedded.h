@@ -16,12 +16,9 @@
 
 enum {
     TEND_MS = 1000, /* the period of housekeeping */
-    /* After a stop has begun, publishes wait at most this long for their copies on peers. */
-    STOP_COPIES_MS = 2000,
     /* After a stop has begun, the server waits at most this long for two things: for the answers to
-     * those publishes and, if broker.db is broken, for a peer to have all of its messages.  This
-     * limit, STOP_COPIES_MS and STOP_MS (server_private.h), the limit of the whole stop, all count
-     * from the beginning of the stop. */
+     * publishes that wait for their copies and, if broker.db is broken, for a peer to have all of
+     * its messages.  front/lifecycle.h has the other limits of a stop. */
     STOP_PATIENCE_MS = 3000,
 };
 
@@ -47,6 +44,7 @@ struct embedded {
     struct askers askers;       /* publishes that are stored */
     struct askers live_askers;  /* publishes that are not stored; they have serials of their own */
     struct buf    live_answers; /* a struct effect for each answer that server_answer_live() owes */
+    struct mark   last_stored;  /* the newest message that was published here; 0: none yet */
     /* The number of publishes answered in this turn.  The connections that get the first 16 answers
      * are written to early, so that these publishers do not wait while the server sends messages to
      * thousands of subscribers. */

@@ -113,6 +113,8 @@ answer(struct server *s, const struct effect *e)
     if (!o.live && o.err == ERR_OK) /* what is stored together waits as long as its first */
         durations_add(&s->counters.publish,
                       (uint32_t)mono_us_now() - a->at[a->first & (a->cap - 1)].came_us, n);
+    if (!o.live && o.err == ERR_OK)
+        s->embedded->last_stored = (struct mark){o.mark.stream, o.mark.seq + n - 1};
     if (!o.live && o.err != ERR_OK)
         keys_fail(s->keys, e->answer.serial, n);
     o.lamport = e->answer.lamport;

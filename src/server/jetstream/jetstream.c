@@ -475,6 +475,12 @@ is_drained(struct server *s)
     return s->jetstream->publishes.used == 0;
 }
 
+static enum publish_progress
+find_progress(const struct server *s)
+{
+    return s->jetstream->publishes.used > 0 ? PUBLISHES_PENDING : PUBLISHES_REPLICATED;
+}
+
 static void
 stop_threads(struct server *s)
 {
@@ -672,6 +678,7 @@ const struct engine engine_jetstream = {
     .turn           = run_turn,
     .deadline       = get_deadline,
     .stop           = announce_stop,
+    .progress       = find_progress,
     .is_drained     = is_drained,
     .stop_threads   = stop_threads,
     .free           = free_engine,

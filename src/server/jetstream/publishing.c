@@ -444,7 +444,7 @@ publishing_start(struct server *s, struct conn *c, const struct publish_args *ar
 {
     struct jetstream *js = s->jetstream;
     struct log       *l  = &js->log[subject_stream(args->topic, js->streams)];
-    if (life_is_ending(s->life))
+    if (server_stop_phase(s) == STOP_GOODBYE || s->life == LIFE_CLOSED)
         return ERR_REFUSED;
     if (log_refuses_clients(l)) /* after BUSY, a will stays in its session for a retry */
         return c ? js_unavailable(js, l->why) : ERR_BUSY;

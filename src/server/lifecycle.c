@@ -1,0 +1,199 @@
+/* lifecycle.c - runs the hooks of front/lifecycle.h, and the phases of an orderly stop. */
+#include "server/lifecycle.h"
+
+#include "base/check.h"
+#include "base/trace.h"
+#include "io/notify.h"
+#include "server/core_access.h"
+#include "server/server_private.h"
+
+enum { STOP_POLL_MS = 10 };
+
+#define HOOK_OF(node) LIST_OF(node, struct lifecycle_hook, link)
+
+void
+server_add_hook(struct server *s, struct lifecycle_hook *hook)
+{
+    list_push_back(&s->lifecycle.hooks, &hook->link);
+}
+
+/* ---- the start ---- */
+
+bool
+server_has_caught_up(const struct server *s)
+{
+    return s->lifecycle.has_caught_up;
+}
+
+void
+lifecycle_check_caught_up(struct server *s)
+{
+    if (s->lifecycle.has_caught_up || life_is_ending(s->life) ||
+        (server_broker(s) && !broker_has_records(server_broker(s))))
+        return;
+    s->lifecycle.has_caught_up = true;
+    LIST_EACH(node, &s->lifecycle.hooks)
+    {
+        if (HOOK_OF(node)->on_caught_up)
+            HOOK_OF(node)->on_caught_up(HOOK_OF(node)->ctx);
+    }
+}
+
+/* ---- the stop ---- */
+
+enum stop_phase
+server_stop_phase(const struct server *s)
+{
+    return s->lifecycle.phase;
+}
+
+static bool
+are_hooks_idle(struct server *s)
+{
+    LIST_EACH(node, &s->lifecycle.hooks)
+    {
+        if (HOOK_OF(node)->is_idle && !HOOK_OF(node)->is_idle(HOOK_OF(node)->ctx))
+            return false;
+    }
+    return true;
+}
+
+/* Lets every module hand over.  Returns true if all of them are done. */
+static bool
+run_hand_over(struct server *s)
+{
+    bool is_done = true;
+    LIST_EACH(node, &s->lifecycle.hooks)
+    {
+        if (HOOK_OF(node)->hand_over && !HOOK_OF(node)->hand_over(HOOK_OF(node)->ctx))
+            is_done = false;
+    }
+    return is_done;
+}
+
+/* The phases follow each other in the order of the enum, and none is skipped. */
+static void
+enter_phase(struct server *s, enum stop_phase phase)
+{
+    struct lifecycle *l = &s->lifecycle;
+    CHECK(phase == l->phase + 1);
+    l->phase = phase;
+    switch (phase) {
+    case STOP_NONE:
+        break;
+    case STOP_FINISH:
+        l->phase_until = mono_after(l->stop_began, STOP_FINISH_MS);
+        break;
+    case STOP_HAND_OVER:
+        l->phase_until = mono_after(l->stop_began, STOP_HAND_OVER_MS);
+        mqtt_server_stop(s->mqtt);
+        break;
+    case STOP_REPLICATE:
+        l->phase_until = mono_after(l->stop_began, STOP_COPIES_MS);
+        if (mono_reached(mono_after(server_now(s), STOP_REPLICATE_MS), l->phase_until))
+            l->phase_until = mono_after(server_now(s), STOP_REPLICATE_MS);
+        break;
+    case STOP_GOODBYE:
+        s->engine->stop(s);
+        break;
+    }
+}
+
+/* Does the work of the current phase, which is not the last one.  Returns true if none is left. */
+static bool
+run_phase(struct server *s)
+{
+    if (s->lifecycle.phase == STOP_FINISH)
+        return s->engine->progress(s) != PUBLISHES_PENDING && are_hooks_idle(s);
+    if (s->lifecycle.phase == STOP_HAND_OVER)
+        return run_hand_over(s);
+    return s->engine->progress(s) == PUBLISHES_REPLICATED;
+}
+
+static void
+warn_of_timeout(const struct server *s)
+{
+    if (s->lifecycle.phase == STOP_HAND_OVER)
+        tracef(TRACE_WARN, "stopping before everything was handed over, because the log is too "
+                           "busy. Clients may get some messages again, and wills may be late");
+    else if (s->lifecycle.phase == STOP_REPLICATE && s->engine->progress(s) == PUBLISHES_STORED)
+        tracef(TRACE_INFO, "stopping although a linked broker has not confirmed the last messages. "
+                           "It gets them from another broker, or when this one returns");
+}
+
+static void
+close_conns(struct server *s)
+{
+    uint32_t at = 0;
+    if (s->counters.conns_open == 0)
+        loop_stop(s->loop);
+    for (struct conn *c; (c = pool_next(&s->conns.pool, &at));)
+        conn_finish(c);
+}
+
+void
+lifecycle_continue_stop(struct server *s, bool has_deliveries_left)
+{
+    struct lifecycle *l = &s->lifecycle;
+    if (l->phase == STOP_NONE)
+        return;
+    /* The engine needs a turn after stop(), in which it says goodbye to the peers. */
+    if (l->phase == STOP_GOODBYE && !has_deliveries_left && s->engine->is_drained(s))
+        close_conns(s);
+    while (l->phase != STOP_GOODBYE) {
+        if (!run_phase(s)) {
+            if (!mono_reached(server_now(s), l->phase_until))
+                break;
+            warn_of_timeout(s);
+        }
+        enter_phase(s, l->phase + 1);
+        loop_again(s->loop);
+    }
+}
+
+static void
+on_poll(void *ctx)
+{
+    struct server *s = ctx;
+    loop_touch(s->loop);
+    loop_timer_set(s->loop, &s->lifecycle.poll, mono_after(server_now(s), STOP_POLL_MS));
+}
+
+static void
+on_stop_late(void *ctx)
+{
+    struct server *s = ctx;
+    tracef(TRACE_WARN,
+           "stopping with answers or bytes unsent: a client or a peer did not read them");
+    loop_stop(s->loop);
+}
+
+void
+server_begin_stop(struct server *s, enum life why)
+{
+    struct lifecycle *l = &s->lifecycle;
+    notify_supervisor(NOTICE_STOPPING);
+    life_enter(&s->life, why);
+    l->stop_began = server_now(s);
+    enter_phase(s, STOP_FINISH);
+    server_close_listeners(s);
+    loop_timer_set(s->loop, &l->limit, mono_after(l->stop_began, STOP_MS));
+    on_poll(s);
+}
+
+void
+server_stop(struct server *s)
+{
+    if (life_is_ending(s->life)) /* a second request ends the process at once */
+        loop_stop(s->loop);
+    else
+        server_begin_stop(s, LIFE_STOPPING);
+}
+
+void
+lifecycle_init(struct server *s)
+{
+    list_init(&s->lifecycle.hooks);
+    s->lifecycle.poll  = (struct loop_timer){.fire = on_poll, .ctx = s};
+    s->lifecycle.limit = (struct loop_timer){.fire = on_stop_late, .ctx = s};
+}
