@@ -292,9 +292,9 @@ bool broker_all_know_runs(const struct broker *b, struct mono now); /* ... of CA
 bool broker_can_publish(const struct broker *b);                    /* else BUSY, FULL or REFUSED */
 bool broker_disk_works(const struct broker *b); /* and has room; else no publishes and no pulls */
 bool broker_is_drained(const struct broker *b); /* nothing of ours waits for the store */
+
 /* May clients be sent here?  See ready.h.  A full disk matters only beside an able member. */
 struct readiness broker_readiness(const struct broker *b, struct mono now);
 bool broker_has_caught_up(const struct broker *b); /* once, whatever became of its disk since */
-bool broker_has_records(const struct broker *b);   /* of its cluster: see ready.h and newcomer.h */
 
 #endif

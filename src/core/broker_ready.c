@@ -132,6 +132,12 @@ broker_has_records(const struct broker *b)
     return b->ready.has_records && !b->newcomer.is_waiting;
 }
 
+bool
+broker_is_refused_by_all(const struct broker *b)
+{
+    return b->ready.is_refused_by_all;
+}
+
 /* ---- lost messages ---- */
 
 /* A link across a network cut stays up until it has been silent for a long time.  So a member

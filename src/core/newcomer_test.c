@@ -1,6 +1,8 @@
 /* A broker that starts empty waits for the records of its cluster: what ends that wait. */
 #include "core/newcomer.h"
 
+#include "core/members/ready.h"
+
 #include "core/broker.h"
 #include "core/gossip/compare.h"
 #include "tests/broker_kit.h"
@@ -230,6 +232,32 @@ older_releases_can_be_joined(void **state)
     close_desk(&d);
 }
 
+/* Broken if a broker that has restarted trusts its records before it has compared them. */
+static void
+a_restarted_broker_waits_for_one_comparison(void **state)
+{
+    (void)state;
+    struct desk          d;
+    struct broker_config config = usual_config();
+    config.places               = 1;
+    open_desk_with(&d, &config);
+    name_broker(&d, FIRST, true);
+    turn(&d);
+    assert_false(broker_is_refused_by_all(d.b));
+    step(&d, &(struct fact){.kind = FACT_DIAL_FAILED, .link = {.addr = at_port(FIRST)}});
+    turn(&d);
+    assert_true(broker_is_refused_by_all(d.b));
+    link_peer(&d, 0, FIRST, CAN_RECORDS);
+    store_answers_all(&d, ERR_OK);
+    answer_question(&d, 0, &(struct record_set){0});
+    turn(&d);
+    assert_false(broker_has_records(d.b));
+    store_answers_all(&d, ERR_OK);
+    turn(&d);
+    assert_true(broker_has_records(d.b));
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -241,6 +269,7 @@ main(void)
         cmocka_unit_test(a_name_without_an_address_is_waited_for),
         cmocka_unit_test(a_broker_that_names_nobody_listens_for_callers),
         cmocka_unit_test(older_releases_can_be_joined),
+        cmocka_unit_test(a_restarted_broker_waits_for_one_comparison),
     };
     return cmocka_run_group_tests_name("newcomer", tests, NULL, NULL);
 }

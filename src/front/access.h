@@ -26,6 +26,8 @@ struct login {
     /* For HTTP, where every request repeats the credentials: the text that they were read from.
      * See conn_has_login_text(). */
     struct str text;
+    /* The request only reads the state of the broker, and must not wait for unreachable peers. */
+    bool is_for_monitoring;
 };
 
 /* Checks the credentials, and gives the connection the rights of their user.  A login without
@@ -35,16 +37,17 @@ struct login {
  *   OK           The connection has the new rights.
  *   REFUSED      The user is unknown or the secret is wrong.  The connection keeps its previous
  *                user, and the front must not serve the request as an anonymous one.
- *   BUSY         The check has to wait.  The front keeps the request and stops parsing; when the
- *                server calls resume(), the front calls this again with the same credentials.
+ *   BUSY         The check has to wait, for a slow hash or until the broker has caught up after its
+ *                start (cluster.h).  The front keeps the request and stops parsing; when the server
+ *                calls resume(), the front calls this again with the same credentials.
  *   UNAVAILABLE  The broker does not know its users yet.  ACCESS_NEWCOMER_TEXT tells the client. */
 MUST_USE enum err conn_login(struct conn *c, const struct login *l);
 #define ACCESS_NEWCOMER_TEXT                                                                       \
     "this broker started empty, and serves no clients until it has the users of its cluster: "     \
     "start the other brokers. For a first start without them, set accept-empty = yes"
 
-/* Returns true if the connection was opened while the broker did not know its users yet, and the
- * server has not decided on the connection's rights since. */
+/* Returns true if the connection was opened before the broker had caught up, and neither
+ * conn_login() nor conn_decide() has succeeded since. */
 bool conn_is_undecided(const struct conn *c);
 
 /* Gives an undecided connection the rights of an anonymous client.  A front whose clients need not
@@ -136,7 +139,8 @@ struct user_change {
  * records, so the front must expect *answers callbacks even after an error.
  *
  *   OK        All records were published.
- *   BUSY      Try again after resume(), as for server_publish().
+ *   BUSY      The log is busy, or the broker has not caught up yet.  Check the login again after
+ *             resume(), and then repeat the call.
  *   INVALID   The name or the object is not valid; *why is the reason.
  *   NOTFOUND  The user to change or remove does not exist.
  *   STALE     The user to add exists already.

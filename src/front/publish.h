@@ -59,7 +59,8 @@ enum { PUBLISH_KEY_BYTES_MAX = 255 };
  *
  *   OK           The server will call the front's answer(ref).
  *   BUSY         Keep the request, stop parsing, and try again after resume() (front.h).  This is
- *                also the result while an earlier publish with the same key is being stored.
+ *                also the result while an earlier publish with the same key is being stored, or
+ *                may be among the messages that a peer has announced.
  *   DENIED       The user may not publish to this topic.
  *   FULL         The disk is full (HTTP 507).
  *   REFUSED      The broker is shutting down.

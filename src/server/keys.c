@@ -27,7 +27,7 @@ enum {
 
 struct key_in_flight {
     struct key key;
-    uint64_t   serial;
+    uint64_t   serial; /* 0: the message is not from a client of this broker */
 };
 
 /* The argument of matches_known(). */
@@ -60,6 +60,12 @@ matches_in_flight(const void *value, const void *key)
 {
     const struct key_in_flight *u = value;
     return hash128_eq(u->key.name, ((const struct key *)key)->name);
+}
+
+static struct key_in_flight *
+find_in_flight(const struct keys *k, const struct key *key)
+{
+    return map_find(&k->in_flight, hash_of(key), matches_in_flight, key);
 }
 
 struct keys *
@@ -191,7 +197,7 @@ remember_key(struct keys *k, const struct key_row *row, struct wall now)
 enum err
 keys_find(struct keys *k, const struct key *key, struct wall now, struct key_row *row)
 {
-    const struct key_in_flight *u = map_find(&k->in_flight, hash_of(key), matches_in_flight, key);
+    const struct key_in_flight *u = find_in_flight(k, key);
     *row                          = (struct key_row){0};
     forget_old(k, now);
     if (u)
@@ -294,6 +300,48 @@ keys_encode_batch(struct keys *k, const struct batch *b, struct wall now)
     return notes;
 }
 
+static struct key
+key_of_row(const uint8_t *row)
+{
+    struct key key;
+    memcpy(key.name.b, row, sizeof key.name.b);
+    key.content = be_get(row + sizeof key.name.b, NUMBER_BYTES);
+    return key;
+}
+
+/* Returns the rows in a result of keys_encode_batch(), whose first change is the new entry. */
+static struct str
+rows_of(const struct local_state_list *list)
+{
+    struct str         rest = {list->at, list->bytes};
+    struct local_state entry;
+    CHECK(local_state_next(&rest, &entry));
+    return str_cut(entry.body, HEAD_BYTES, entry.body.n);
+}
+
+void
+keys_on_storing(struct keys *k, const struct local_state_list *list)
+{
+    struct str rows = rows_of(list);
+    for (size_t at = 0; at < rows.n; at += ROW_BYTES) {
+        struct key key = key_of_row(rows.p + at);
+        if (!find_in_flight(k, &key) && !find_known(k, &key))
+            keys_begin(k, &key, 0);
+    }
+}
+
+void
+keys_on_not_stored(struct keys *k, const struct local_state_list *list)
+{
+    struct str rows = rows_of(list);
+    for (size_t at = 0; at < rows.n; at += ROW_BYTES) {
+        struct key            key = key_of_row(rows.p + at);
+        struct key_in_flight *u   = find_in_flight(k, &key);
+        if (u && u->serial == 0)
+            end_in_flight(k, u);
+    }
+}
+
 static void
 load_rows(struct keys *k, uint64_t entry, struct str body, struct wall now)
 {
@@ -303,13 +351,11 @@ load_rows(struct keys *k, uint64_t entry, struct str body, struct wall now)
     row.mark.stream    = be_get(body.p + NUMBER_BYTES, NUMBER_BYTES);
     for (body = str_cut(body, HEAD_BYTES, body.n); body.n >= ROW_BYTES;
          body = str_cut(body, ROW_BYTES, body.n)) {
-        const uint8_t *at = body.p + sizeof row.key.name.b;
-        memcpy(row.key.name.b, body.p, sizeof row.key.name.b);
-        row.key.content = be_get(at, NUMBER_BYTES);
-        row.mark.seq    = be_get(at + NUMBER_BYTES, NUMBER_BYTES);
-        row.lamport     = be_get(at + 2 * NUMBER_BYTES, NUMBER_BYTES);
-        struct key_in_flight *u =
-            map_find(&k->in_flight, hash_of(&row.key), matches_in_flight, &row.key);
+        const uint8_t *at       = body.p + sizeof row.key.name.b;
+        row.key                 = key_of_row(body.p);
+        row.mark.seq            = be_get(at + NUMBER_BYTES, NUMBER_BYTES);
+        row.lamport             = be_get(at + 2 * NUMBER_BYTES, NUMBER_BYTES);
+        struct key_in_flight *u = find_in_flight(k, &row.key);
         if (u)
             end_in_flight(k, u);
         remember_key(k, &row, now);

@@ -4,13 +4,15 @@
  * with the same key, the broker answers with the id of the first message and stores nothing. A key
  * has two states:
  *
- *     in flight      from keys_begin() until the message is on disk or has failed
+ *     in flight      from keys_begin() or keys_on_storing() until the message is on disk or has
+ *                    failed
  *     remembered     once the message is on disk, until KEY_MS after its publish, as long as the
  *                    key is among the newest KEYS_MAX
  *
  * A hash of the key travels as the first header of its message, so a broker also learns the keys of
- * messages from other brokers, unless those arrive digest-only. If two brokers accept the same key
- * before either hears from the other, both messages are stored.
+ * messages from other brokers, unless those arrive digest-only. Before it accepts a new key, a
+ * broker fetches the messages that its peers have announced (embedded/key_wait.c). If two brokers
+ * accept the same key before either hears from the other, both messages are stored.
  *
  * To survive a restart, the keys of each batch are saved as one numbered entry of local state
  * (core/types/types_local_state.h), in the same transaction as the batch. When all keys of an entry
@@ -33,6 +35,7 @@
 enum {
     KEYS_MAX       = 500000, /* each takes about 100 bytes of memory */
     KEY_MS         = 86400000,
+    KEY_WAIT_MS    = 1000,                   /* the longest wait for announced messages */
     KEY_LINE_BYTES = sizeof KEY_HEADER + 32, /* length of the header line, with its newline */
 };
 
@@ -100,6 +103,11 @@ void keys_fail(struct keys *k, uint64_t serial, uint64_t count);
  * including those of other brokers. Call it only once for a batch, because each result uses up an
  * entry number. */
 struct local_state_list *keys_encode_batch(struct keys *k, const struct batch *b, struct wall now);
+/* Marks the new keys in `list`, a result of keys_encode_batch(), as in flight. A repetition then
+ * waits for a message from another broker, too, while that message is being written. */
+void keys_on_storing(struct keys *k, const struct local_state_list *list);
+/* Undoes keys_on_storing() after the write has failed. */
+void keys_on_not_stored(struct keys *k, const struct local_state_list *list);
 /* Remembers the keys in `list`, a result of keys_encode_batch(), and ends the in-flight state of
  * all of them. A key that is remembered already keeps its first message, and one older than KEY_MS
  * is not remembered. Call it when the list is on disk, but not if keys_encode_batch() returned NULL

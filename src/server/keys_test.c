@@ -224,6 +224,31 @@ the_oldest_make_room(void **state)
     keys_free(k);
 }
 
+/* Broken if a repetition is stored while the first message, from another broker, is being written,
+ * or if the failure of that write blocks the key or frees one of this broker's clients. */
+static void
+a_message_from_a_peer_counts_while_it_is_written(void **state)
+{
+    struct keys             *k     = keys_new();
+    const struct key         one   = key("a", "body");
+    struct local_state_list *notes = seal(k, &one, "body", 9, now);
+    struct key_row           row;
+    (void)state;
+    keys_on_storing(k, notes);
+    assert_int_equal(keys_find(k, &one, now, &row), ERR_BUSY);
+    keys_on_not_stored(k, notes);
+    assert_int_equal(keys_find(k, &one, now, &row), ERR_NOTFOUND);
+    keys_begin(k, &one, 5);
+    keys_on_storing(k, notes);
+    keys_on_not_stored(k, notes);
+    assert_int_equal(keys_find(k, &one, now, &row), ERR_BUSY);
+    keys_on_stored(k, notes, now);
+    keys_on_storing(k, notes);
+    assert_int_equal(keys_find(k, &one, now, &row), ERR_OK);
+    blob_drop(notes);
+    keys_free(k);
+}
+
 int
 main(void)
 {
@@ -234,6 +259,7 @@ main(void)
         cmocka_unit_test(what_is_no_key_is_left_alone),
         cmocka_unit_test(notes_bring_them_back),
         cmocka_unit_test(the_oldest_make_room),
+        cmocka_unit_test(a_message_from_a_peer_counts_while_it_is_written),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/trace.h"
+#include "core/members/ready.h"
 #include "io/notify.h"
 #include "server/core_access.h"
 #include "server/server_private.h"
@@ -23,6 +24,14 @@ bool
 server_has_caught_up(const struct server *s)
 {
     return s->lifecycle.has_caught_up;
+}
+
+bool
+lifecycle_expects_records_soon(const struct server *s)
+{
+    return !s->lifecycle.has_caught_up && server_broker(s) &&
+           !broker_is_refused_by_all(server_broker(s)) &&
+           mono_since(server_now(s), s->facts.started) < START_BRIEF_WAIT_MS;
 }
 
 void
@@ -71,6 +80,16 @@ run_hand_over(struct server *s)
     return is_done;
 }
 
+static void
+allow_time_to_replicate(struct server *s)
+{
+    struct lifecycle *l     = &s->lifecycle;
+    struct mono       from  = mono_min(server_now(s), mono_after(l->stop_began, STOP_HAND_OVER_MS));
+    struct mono       until = mono_after(from, STOP_REPLICATE_MS);
+    if (mono_reached(until, l->phase_until))
+        l->phase_until = until;
+}
+
 /* The phases follow each other in the order of the enum, and none is skipped. */
 static void
 enter_phase(struct server *s, enum stop_phase phase)
@@ -90,8 +109,7 @@ enter_phase(struct server *s, enum stop_phase phase)
         break;
     case STOP_REPLICATE:
         l->phase_until = mono_after(l->stop_began, STOP_COPIES_MS);
-        if (mono_reached(mono_after(server_now(s), STOP_REPLICATE_MS), l->phase_until))
-            l->phase_until = mono_after(server_now(s), STOP_REPLICATE_MS);
+        allow_time_to_replicate(s);
         break;
     case STOP_GOODBYE:
         s->engine->stop(s);
@@ -103,11 +121,15 @@ enter_phase(struct server *s, enum stop_phase phase)
 static bool
 run_phase(struct server *s)
 {
-    if (s->lifecycle.phase == STOP_FINISH)
-        return s->engine->progress(s) != PUBLISHES_PENDING && are_hooks_idle(s);
-    if (s->lifecycle.phase == STOP_HAND_OVER)
+    struct lifecycle *l = &s->lifecycle;
+    if (l->phase == STOP_HAND_OVER)
         return run_hand_over(s);
-    return s->engine->progress(s) == PUBLISHES_REPLICATED;
+    enum publish_progress progress = s->engine->progress(s);
+    if (l->phase == STOP_FINISH)
+        return progress != PUBLISHES_PENDING && are_hooks_idle(s);
+    if (progress == PUBLISHES_PENDING) /* a slow disk must not use up the time for the peers */
+        allow_time_to_replicate(s);
+    return progress == PUBLISHES_REPLICATED;
 }
 
 static void

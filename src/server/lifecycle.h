@@ -6,6 +6,8 @@
 #include "io/loop.h"
 #include "server/life.h"
 
+enum { START_BRIEF_WAIT_MS = 1000 };
+
 struct lifecycle {
     struct list       hooks;
     bool              has_caught_up;
@@ -18,6 +20,9 @@ struct lifecycle {
 
 /* Initialises s->lifecycle, which owns no memory.  Call it before any hook is added. */
 void lifecycle_init(struct server *s);
+/* Returns true if the broker has not caught up, has run for less than START_BRIEF_WAIT_MS, and a
+ * peer may be running.  Requests that must not wait for an unreachable peer wait only this long. */
+bool lifecycle_expects_records_soon(const struct server *s);
 /* Tells the hooks if the broker has just caught up.  Call it before the loop starts, and after each
  * turn of the engine. */
 void lifecycle_check_caught_up(struct server *s);

@@ -45,16 +45,20 @@ use_key(struct conn *c, struct publish_args *args, struct key *key)
     struct str     user = conn_is_anonymous(c) ? STR("") : conn_user(c);
     struct key_row row;
     struct buf    *headers = &s->keys->headers;
-    *key                   = key_of(user, args->key, args->topic, args->body);
-    enum err e             = keys_find(s->keys, key, server_wall(s), &row);
-    *args->first           = (struct outcome){.mark        = row.mark,
-                                              .lamport     = row.lamport,
-                                              .is_large    = args->body.n > BATCH_BODY_BYTES_MAX,
-                                              .is_repeated = true};
+    if (c->key_wait == KEY_WAIT_RUNNING)
+        return ERR_BUSY;
+    *key         = key_of(user, args->key, args->topic, args->body);
+    enum err e   = keys_find(s->keys, key, server_wall(s), &row);
+    *args->first = (struct outcome){.mark        = row.mark,
+                                    .lamport     = row.lamport,
+                                    .is_large    = args->body.n > BATCH_BODY_BYTES_MAX,
+                                    .is_repeated = true};
     if (e != ERR_NOTFOUND)
         return e == ERR_OK ? ERR_STALE : e;
     if (args->headers.n + KEY_LINE_BYTES > HEADERS_BYTES_MAX)
         return ERR_LIMIT;
+    if (key_wait_begin(c))
+        return ERR_BUSY;
     buf_reset(headers);
     key_write(headers, key);
     CHECK(buf_add(headers, args->headers) == ERR_OK);
@@ -108,7 +112,7 @@ server_publish(struct conn *c, const struct publish_args *args, uint64_t ref)
     enum err           e   = s->engine->publish(s, c, args, &who);
     if (e == ERR_OK) {
         s->counters.publishes++;
-    } else if (e == ERR_BUSY) {
+    } else if (e == ERR_BUSY && c->key_wait != KEY_WAIT_RUNNING) {
         s->counters.publishes_busy++;
         server_wait_busy(c);
     } else if (e == ERR_FULL) {
@@ -292,15 +296,16 @@ server_wait_over(struct server *s, struct wait *w)
 }
 
 enum err
-embedded_await(struct conn *c, const struct await_args *args, uint64_t ref)
+server_begin_await(struct conn *c, const struct await_args *args, uint64_t ref, bool is_for_key)
 {
     struct server *s = c->server;
     struct wait   *w = pool_take(&s->conns.waits);
     if (!w)
         return ERR_LIMIT;
-    w->conn   = c;
-    w->ref    = ref;
-    w->copies = args->kind == AWAIT_COPIES;
+    w->conn       = c;
+    w->ref        = ref;
+    w->is_for_key = is_for_key;
+    w->copies     = args->kind == AWAIT_COPIES;
     s->embedded->copies_waiting += w->copies;
     list_init(&w->in_conn);
     list_push_back(&c->waits, &w->in_conn);
@@ -326,6 +331,12 @@ embedded_await(struct conn *c, const struct await_args *args, uint64_t ref)
         w->await = a.id;
     }
     return a.err;
+}
+
+enum err
+embedded_await(struct conn *c, const struct await_args *args, uint64_t ref)
+{
+    return server_begin_await(c, args, ref, false);
 }
 
 /* ---- the rest ---- */

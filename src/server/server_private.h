@@ -72,7 +72,11 @@ struct server {
 };
 
 /* ---- server_calls.c ---- */
-void server_wait_over(struct server *s, struct wait *w);
+/* Implements server_await() for the embedded engine.  With `is_for_key`, the end of the wait is
+ * reported to key_wait_end() instead of the front. */
+MUST_USE enum err server_begin_await(struct conn *c, const struct await_args *args, uint64_t ref,
+                                     bool is_for_key);
+void              server_wait_over(struct server *s, struct wait *w);
 /* Each second: those that were parked for long enough end. */
 void                   server_unpark(struct server *s);
 struct server_counters server_counters(const struct server *s);

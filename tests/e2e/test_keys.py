@@ -4,7 +4,8 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import free_ports, wait_for
-from raw import Raw
+from peer import Peer
+from raw import Raw, request_bytes
 from test_live import ruled
 
 LINES = {"Content-Type": "application/x-ndjson"}
@@ -132,3 +133,26 @@ def test_keys_that_cannot_be(cluster):
     answer = put(b, "k", topic="live")
     assert answer.status == 400 and answer.json()["code"] == "not_stored" and "leave out the key" in answer.json()["detail"]
     assert put(b, "k" * 255).status == 201
+
+
+def test_a_broker_fetches_what_was_announced_before_it_accepts_a_key(cluster):
+    # Broken if a publish that is repeated at another broker were stored again, if a later publish of its connection overtook it, or if
+    # a message that never arrives held publishes back for good.
+    first_broker, broker = (cluster.add(port).start() for port in free_ports(2))
+    with Peer(first_broker).up() as listener:
+        first = put(first_broker, "order-1").json()
+        batch = listener.expect("PUSH")
+    with Peer(broker).up() as peer, Raw(broker) as client:
+        peer.say_heads({batch["stream"]: 1})
+        peer.settle()
+        client.send(request_bytes(broker, "POST", "/topics/t", "x", [("Idempotency-Key", "order-1")]) +
+                    request_bytes(broker, "POST", "/topics/t", "later"))
+        peer.expect("PULL")
+        peer.push(batch)
+        again = json.loads(client.answer()[2])
+        assert again["duplicate"] is True and again["id"] == first["id"]
+        assert client.answer()[0] == 201
+        peer.say_heads({batch["stream"]: 2})
+        peer.settle()
+        assert put(broker, "order-2", "new").status == 201
+    assert bodies(broker) == ["x", "later", "new"]

@@ -240,6 +240,7 @@ ready_check_records(struct ready *r, const struct records_view *v, struct mono n
                    "the records could not be compared with the linked brokers in time, "
                    "so users and sessions may be outdated for now. Check those brokers");
     }
+    r->is_refused_by_all = !r->has_records && v->linked == 0 && alone_ms == READY_REFUSED_MS;
     if (r->has_records)
         r->records_due = MONO_NEVER;
 }

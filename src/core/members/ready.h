@@ -99,8 +99,9 @@ struct ready {
     /* The time since which the condition of case 4 has held, or MONO_NEVER if it does not hold. */
     struct mono gone;
 
-    bool        has_records;
-    uint32_t    trusted;        /* the members that were able when their comparison began */
+    bool     has_records;
+    bool     is_refused_by_all; /* before `has_records`: no broker runs at any member's address */
+    uint32_t trusted;           /* the members that were able when their comparison began */
     struct mono records_stored; /* the time from which case d measures its timeout */
     struct mono records_due;    /* the time at which case c or d will apply, or MONO_NEVER */
 };
@@ -150,5 +151,13 @@ struct mono ready_deadline(const struct ready *r);
  * yet, without the streams that case 1 leaves out.  The collection is emptied when the broker
  * becomes ready, so the result is no measure of the lag of a ready broker. */
 uint64_t ready_missing(const struct ready *r, const struct journal *j);
+
+struct broker;
+
+/* Returns true if the broker has the records of its cluster: it has reached `has_records`, and is
+ * not a newcomer (core/newcomer.h). */
+bool broker_has_records(const struct broker *b);
+/* Returns true if the broker still waits for records, although every member refuses connections. */
+bool broker_is_refused_by_all(const struct broker *b);
 
 #endif

@@ -289,6 +289,77 @@ a_refill_is_never_ready_alone(void **state)
     close_desk(&d);
 }
 
+/* ---- records ---- */
+
+/* Returns the time after which the broker has its records, if `view` does not change. */
+static uint64_t
+ms_until_records(struct desk *d, const struct records_view *view)
+{
+    struct mono from = d->now;
+    for (ready_check_records(&d->r, view, d->now); !d->r.has_records;
+         ready_check_records(&d->r, view, d->now)) {
+        d->now = mono_min(d->r.records_due, mono_after(d->now, 500));
+        assert_true(ready_deadline(&d->r).ms <= d->r.records_due.ms);
+    }
+    assert_int_equal(d->r.records_due.ms, MONO_NEVER.ms);
+    return mono_since(d->now, from);
+}
+
+/* Broken if a broker believes a peer that is as stale as itself while a third one may know better,
+ * or if it waits for a third one although a ready peer has answered. */
+static void
+only_a_ready_peer_is_enough_by_itself(void **state)
+{
+    (void)state;
+    for (uint32_t able = 0; able <= ONE; able += ONE) {
+        struct desk         d;
+        struct records_view view = {
+            .members = ONE | TWO, .linked = ONE, .able = able, .disk_works = true};
+        open_desk(&d, (struct ready_config){.has_log = true});
+        ready_check_records(&d.r, &view, d.now);
+        view.able      = ONE; /* it is too late to become ready once the comparison has begun */
+        view.comparing = ONE;
+        ready_check_records(&d.r, &view, d.now);
+        assert_false(d.r.has_records);
+        view.comparing = 0;
+        view.compared  = ONE;
+        ready_check_records(&d.r, &view, d.now);
+        assert_int_equal(d.r.has_records, able != 0);
+        view.all_tried = true;
+        assert_int_equal(ms_until_records(&d, &view), 0);
+        close_desk(&d);
+    }
+}
+
+/* Broken if logins wait for longer than SECURITY.md says, or if the broker gives up earlier. */
+static void
+the_wait_for_records_is_bounded(void **state)
+{
+    static const struct {
+        struct records_view view;
+        bool                is_refused;
+        uint64_t            ms;
+    } cases[] = {
+        {{.disk_works = true}, false, 0},
+        {{.members = ONE}, false, 0},
+        {{.members = ONE, .disk_works = true}, true, READY_REFUSED_MS},
+        {{.members = ONE, .disk_works = true}, false, READY_ALONE_MS},
+        {{.members = ONE, .linked = ONE, .disk_works = true}, true, READY_ALONE_MS},
+        {{.members = ONE, .linked = ONE, .stores = true, .disk_works = true},
+         false,
+         READY_STUCK_MS},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct desk d;
+        open_desk(&d, (struct ready_config){.has_log = true});
+        if (cases[i].is_refused)
+            ready_on_dial_failed(&d.r, 1, 0);
+        assert_int_equal(ms_until_records(&d, &cases[i].view), cases[i].ms);
+        close_desk(&d);
+    }
+}
+
 int
 main(void)
 {
@@ -302,6 +373,8 @@ main(void)
         cmocka_unit_test(a_log_makes_ready_when_nothing_comes),
         cmocka_unit_test(an_empty_one_falls_back_once),
         cmocka_unit_test(a_refill_is_never_ready_alone),
+        cmocka_unit_test(only_a_ready_peer_is_enough_by_itself),
+        cmocka_unit_test(the_wait_for_records_is_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -70,7 +70,7 @@ read_token(struct str value, uint8_t room[LOGIN_TEXT_MAX], struct login *l)
  * An open broker serves such a request as one without a login: gateways and client libraries send
  * credentials that are meant for somebody else, such as Negotiate or AWS4-HMAC-SHA256. */
 static enum err
-log_in(struct conn *c, const struct http_request *r)
+log_in(struct conn *c, const struct http_request *r, enum http_need need)
 {
     uint8_t      room[LOGIN_TEXT_MAX];
     struct login l         = {0};
@@ -82,7 +82,8 @@ log_in(struct conn *c, const struct http_request *r)
         !is_there || (in_header ? read_header(l.text, room, &l) : read_token(l.text, room, &l));
     if (!is_readable)
         l = (struct login){0};
-    enum err e = conn_login(c, &l);
+    l.is_for_monitoring = need == HTTP_NEEDS_MONITOR;
+    enum err e          = conn_login(c, &l);
     explicit_bzero(room, sizeof room);
     return e == ERR_OK && !is_readable && !server_is_open(conn_server(c)) ? ERR_INVALID : e;
 }
@@ -124,7 +125,7 @@ http_admit(struct conn *c, const struct http_request *r, enum http_need need,
 {
     if (need == HTTP_NEEDS_NOTHING)
         return admit_feature(c, r, problem);
-    enum err e = log_in(c, r);
+    enum err e = log_in(c, r, need);
     if (e == ERR_INVALID)
         *problem = bad_header();
     if (e == ERR_REFUSED)

@@ -502,7 +502,7 @@ front_deadline(struct conn *c)
     struct json_conn *j = conn_state(c);
     if (j->take) {
         json_take_deadline(c, j);
-    } else if (conn_is_stranger(c)) {
+    } else if (conn_is_stranger(c) && !(j->paused && conn_is_undecided(c))) {
         json_reply_error(c, j, "no login came in time: send {\"type\":\"login\",...}", STR(""));
         conn_finish(c);
     }

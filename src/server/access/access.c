@@ -5,7 +5,10 @@
  * everything.
  *
  * A user is immutable, so a change replaces the whole `struct user`. A sweep then finds the
- * connections that still point to the old one and ends them, and their clients log in again. */
+ * connections that still point to the old one and ends them, and their clients log in again.
+ *
+ * Until the broker has caught up (front/cluster.h), its users may be stale, so logins wait. A
+ * waiting connection is not read, and holds only the input that has arrived already. */
 #include "server/access/access.h"
 
 #include "base/blob.h"
@@ -47,7 +50,7 @@ bool
 server_knows_users(const struct server *s)
 {
     const struct access *a = s->access;
-    return gate_state(s) != GATE_WAITING && !a->is_incomplete && a->users.nameless_count == 0;
+    return server_has_caught_up(s) && !a->is_incomplete && a->users.nameless_count == 0;
 }
 
 void
@@ -79,7 +82,7 @@ on_sweep(void *ctx)
         a->has_changed = false;
     for (uint32_t n = 0; n < USERS_SWEEP_CONNS && (c = pool_next(&s->conns.pool, &a->sweep_index));
          n++)
-        if (c->user == a->undecided) { /* nothing was served yet, so it may stay */
+        if (conn_is_undecided(c)) { /* nothing was served yet, so it may stay */
             access_set_anonymous(c);
         } else if (c->front && c->front->ousted && !conn_is_closing(c) && is_outdated(a, c)) {
             struct trace_about before = conn_about(c, 0);
@@ -261,33 +264,63 @@ defer_login(struct conn *c)
     return ERR_BUSY;
 }
 
+/* Returns true if the login has to wait, because the broker's users may be stale.
+ *
+ * With unreachable peers, that takes 10 s. Two kinds of requests wait only briefly, which is enough
+ * to hear from a peer that is running: those that monitor the broker, and those that an open broker
+ * serves without looking at any user. */
+static bool
+must_wait_for_users(const struct server *s, const struct login *l)
+{
+    bool names_user = (l->user.n > 0 || l->secret.n > 0) && access_has_users(s);
+    if (l->is_for_monitoring || (server_is_open(s) && !names_user))
+        return lifecycle_expects_records_soon(s);
+    return true;
+}
+
+/* Holds a login back while the broker has not caught up. Returns OK if it may be checked now. */
+static enum err
+hold_early_login(struct conn *c, const struct login *l)
+{
+    struct server *s = c->server;
+    if (l->user.n == 0 && secret_matches(str_of(s->access->local->hash), l->secret))
+        return ERR_OK; /* the secret of the local administrator is new at each start */
+    if (gate_state(s) == GATE_WAITING)
+        return defer_login(c);
+    if (!must_wait_for_users(s, l))
+        return ERR_OK;
+    login_wait(c, server_now(s));
+    return ERR_BUSY;
+}
+
 bool
 conn_is_undecided(const struct conn *c)
 {
-    return c->user == c->server->access->undecided;
+    return c->is_early;
 }
 
 enum err
 conn_decide(struct conn *c)
 {
-    if (conn_is_undecided(c))
+    if (!conn_is_undecided(c))
+        return ERR_OK;
+    enum err e = server_has_caught_up(c->server) ? ERR_OK : hold_early_login(c, &(struct login){0});
+    if (e == ERR_OK) {
+        c->is_early = false;
         access_set_anonymous(c);
-    return conn_is_undecided(c) ? defer_login(c) : ERR_OK;
+    }
+    return e;
 }
 
-enum err
-conn_login(struct conn *c, const struct login *l)
+static enum err
+check_login(struct conn *c, const struct login *l)
 {
-    struct access *a          = c->server->access;
-    c->login_hash             = 0;
+    struct access  *a         = c->server->access;
     struct str      anonymous = STR(USER_ANONYMOUS);
     bool            is_named  = l->user.n > 0 && !str_eq(l->user, anonymous);
     struct user    *u         = NULL;
     struct endpoint from;
     enum gate_state gate = gate_state(c->server);
-    if (gate == GATE_WAITING &&
-        (l->user.n > 0 || !secret_matches(str_of(a->local->hash), l->secret)))
-        return defer_login(c);
     if (l->secret.n == 0 && (u = find_by_certificate(c, l->user))) {
         set_user(c, u, l->client);
         return ERR_OK;
@@ -307,6 +340,21 @@ conn_login(struct conn *c, const struct login *l)
     return ERR_OK;
 }
 
+enum err
+conn_login(struct conn *c, const struct login *l)
+{
+    bool is_current = server_has_caught_up(c->server);
+    c->login_hash   = 0;
+    enum err e      = is_current ? ERR_OK : hold_early_login(c, l);
+    if (e == ERR_OK)
+        e = check_login(c, l);
+    if (e == ERR_OK)
+        c->is_early = false;
+    if (!is_current) /* the next request with these credentials may have to wait */
+        c->login_hash = 0;
+    return e;
+}
+
 struct str
 conn_user(const struct conn *c)
 {
@@ -324,8 +372,8 @@ conn_is_local(const struct conn *c)
 bool
 conn_is_anonymous(const struct conn *c)
 {
-    return !c->user || c->user == c->server->access->nobody || conn_is_undecided(c) ||
-           strcmp(c->user->name, USER_ANONYMOUS) == 0;
+    return !c->user || c->user == c->server->access->nobody ||
+           c->user == c->server->access->undecided || strcmp(c->user->name, USER_ANONYMOUS) == 0;
 }
 
 uint64_t

@@ -67,12 +67,13 @@ struct access {
     /* the cache of checked passwords; NULL until the first slow hash */
     struct verdict_set *verdicts;
     /* hash iterations that are queued for the hashing thread */
-    uint64_t          iterations_pending;
-    char              salt[SECRET_TEXT_BYTES];
-    struct list       waits; /* connections whose login is waiting */
-    struct loop_timer wake, sweep;
-    uint32_t          sweep_index; /* index of the next connection that the sweep checks */
-    bool              has_changed; /* users have changed since the current sweep began */
+    uint64_t              iterations_pending;
+    char                  salt[SECRET_TEXT_BYTES];
+    struct list           waits; /* connections whose login is waiting */
+    struct loop_timer     wake, sweep;
+    struct lifecycle_hook hook;
+    uint32_t              sweep_index; /* index of the next connection that the sweep checks */
+    bool                  has_changed; /* users have changed since the current sweep began */
 };
 
 /* ---- access.c ---- */
@@ -86,8 +87,8 @@ struct access {
  * changed. The JSON front then closes the connection, and so does the MQTT front if it has accepted
  * a CONNECT. The HTTP front ends a waiting read or a stream, and only logs an idle connection out.
  *
- * A connection that was made while the gate waited is not ousted. It gets the current rights of
- * anonymous clients. */
+ * An undecided connection (front/access.h) is not ousted. It gets the current rights of anonymous
+ * clients. */
 void access_recheck_conns(struct access *a);
 
 /* ---- user_load.c ---- */

@@ -214,6 +214,8 @@ logins_init(struct access *a)
     secret_make(a->salt, hash);
     list_init(&a->waits);
     a->wake = (struct loop_timer){.fire = on_wake, .ctx = a};
+    a->hook = (struct lifecycle_hook){.on_caught_up = on_wake, .ctx = a};
+    server_add_hook(a->server, &a->hook);
 }
 
 void

@@ -243,6 +243,11 @@ server_change_user(struct conn *c, const struct user_change *change, uint64_t re
     *why                    = user_name_problem(change->name);
     if (*why)
         return ERR_INVALID;
+    /* A newcomer admits only its local administrator, who may be setting up a new cluster. */
+    if (!server_has_caught_up(c->server) && gate_state(c->server) != GATE_WAITING) {
+        login_wait(c, server_now(c->server));
+        return ERR_BUSY;
+    }
     if (!broker_may_restrict(server_broker(c->server), server_now(c->server)))
         return ERR_REFUSED;
     if (change->remove && str_eq(change->name, STR(USER_ANONYMOUS)))

@@ -94,6 +94,7 @@ conn_on_accepted(void *server, struct sock *sock)
     }
     c->sock = sock;
     sock_set_ctx(sock, &conn_events, c);
+    c->is_early = !server_has_caught_up(s);
     access_set_anonymous(c);
     conn_deadline(c,
                   mono_after(server_now(s), conn_is_stranger(c) ? CLIENT_HEAD_MS : CONN_IDLE_MS));
@@ -303,6 +304,8 @@ static void
 feed(struct conn *c, struct str s)
 {
     c->server->counters.client_bytes_in += s.n;
+    if (c->key_wait == KEY_WAIT_OVER)
+        c->key_wait = KEY_WAIT_UNCHECKED;
     settle(c, c->front->bytes(c, s));
 }
 

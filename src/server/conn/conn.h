@@ -36,6 +36,13 @@ struct kept_answers {
     uint32_t            cap, first, count;
 };
 
+/* Whether publishes with a new key have to wait for announced messages (embedded/key_wait.c). */
+enum key_wait {
+    KEY_WAIT_UNCHECKED,
+    KEY_WAIT_RUNNING,
+    KEY_WAIT_OVER, /* for the input that has been read so far */
+};
+
 struct conn {
     struct server       *server;
     uint64_t             number; /* since the start, from 1 */
@@ -70,6 +77,8 @@ struct conn {
     struct loop_timer    login_deadline; /* runs while conn_needs_login() */
     bool                 is_logging_in;  /* the front has a login whose check is not finished */
     bool                 is_login_overdue;
+    bool    is_early; /* it was opened before the broker caught up, and has not been admitted yet */
+    uint8_t key_wait; /* an enum key_wait */
 };
 
 /* For listener_config. */

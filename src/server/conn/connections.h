@@ -51,10 +51,11 @@ struct sub {
  * Only the embedded engine has such waits. */
 struct wait {
     struct conn *conn;
-    struct list  in_conn; /* in conn->waits */
-    uint64_t     await;   /* core's handle for the wait */
-    uint64_t     ref;     /* the front's own reference */
-    bool         copies;  /* the request waits for copies, not for a cursor */
+    struct list  in_conn;    /* in conn->waits */
+    uint64_t     await;      /* core's handle for the wait */
+    uint64_t     ref;        /* the front's own reference */
+    bool         copies;     /* the request waits for copies, not for a cursor */
+    bool         is_for_key; /* the server itself waits, before a publish with a key */
 };
 
 struct connections {

@@ -79,6 +79,8 @@ server_persist(struct server *s, const struct commit *commit)
     j->commit.is_alone  = !server_has_others(s);
     if (commit->kind == COMMIT_BATCH)
         j->commit.commit.notes = keys_encode_batch(s->keys, commit->batch, s->wall);
+    if (commit->kind == COMMIT_BATCH && j->commit.commit.notes)
+        keys_on_storing(s->keys, j->commit.commit.notes);
     buf_init(&j->commit.records, 0);
     s->counters.commits++;
     s->embedded->is_tidy = false;
@@ -116,8 +118,13 @@ on_commit_done(struct server *s, struct commit_job *j)
         durations_add(&s->counters.commit, j->took_us, 1);
     }
     access_apply_updates(s, j->users);
-    if (j->commit.kind == COMMIT_BATCH && j->commit.notes && j->result.err == ERR_OK)
-        keys_on_stored(s->keys, j->commit.notes, s->wall);
+    if (j->commit.kind == COMMIT_BATCH && j->commit.notes) {
+        if (j->result.err == ERR_OK)
+            keys_on_stored(s->keys, j->commit.notes, s->wall);
+        else
+            keys_on_not_stored(s->keys, j->commit.notes);
+        s->answered = true; /* repetitions of these messages may go on */
+    }
     if (j->is_first) /* before the report: core seals the next batch only if the disk has room */
         server_looked(s, &j->disk);
     report_commit(s, j);

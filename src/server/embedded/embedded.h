@@ -103,6 +103,15 @@ void server_answer_live(struct server *s);
  * equals a->next.  The ring grows as needed; a zeroed ring is empty. */
 void askers_add(struct askers *a, uint64_t serial, struct asker who);
 
+/* ---- key_wait.c ---- */
+
+/* Call this before a publish whose key is not known.  Returns true if the publish has to wait for
+ * messages that peers have announced; the front's resume() follows when the wait is over.  Do not
+ * call it while the connection's `key_wait` is KEY_WAIT_RUNNING. */
+bool key_wait_begin(struct conn *c);
+/* Ends that wait, whether the messages have arrived or not. */
+void key_wait_end(struct conn *c);
+
 /* ---- the store's and the reader's threads ---- */
 
 /* Starts the store's thread and the reader's thread, the timer `tend`, and the first step of

@@ -152,10 +152,13 @@ awaited(struct server *s, const struct effect *e)
     struct wait *w = pool_find(&s->conns.waits, e->awaited.ref);
     if (!w)
         return;
-    struct conn *c   = w->conn;
-    uint64_t     ref = w->ref;
+    struct conn *c          = w->conn;
+    uint64_t     ref        = w->ref;
+    bool         is_for_key = w->is_for_key;
     server_wait_over(s, w);
-    if (!conn_is_closing(c))
+    if (is_for_key)
+        key_wait_end(c);
+    else if (!conn_is_closing(c))
         c->front->awaited(c, ref, e->awaited.reached, e->awaited.copies);
 }
 
