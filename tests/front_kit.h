@@ -389,6 +389,33 @@ server_has_caught_up(const struct server *s)
     return s->has_caught_up;
 }
 
+struct broker_counts
+server_broker_counts(const struct server *s)
+{
+    struct broker_counts n = {lab.brokers, 0};
+    (void)s;
+    for (uint32_t i = 0; i < lab.brokers; i++)
+        n.linked += !lab.broker[i]->is_dead;
+    return n;
+}
+
+bool
+server_stores(const struct server *s, struct str topic)
+{
+    (void)s;
+    (void)topic;
+    return true;
+}
+
+bool
+server_has_copies(const struct server *s, const struct outcome *of, int wanted, uint32_t *copies)
+{
+    (void)of;
+    (void)wanted;
+    *copies = server_broker_counts(s).linked;
+    return true;
+}
+
 enum stop_phase
 server_stop_phase(const struct server *s)
 {

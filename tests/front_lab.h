@@ -94,6 +94,7 @@ lab_turn(struct server *s)
             mqtt_server_on_saved(s->mqtt, ERR_OK);
         }
         lab_tell_records(s);
+        mqtt_server_turn(s->mqtt);
         for (uint32_t i = 0; i < LAB_TIMERS; i++) {
             struct loop_timer *t = s->timer[i];
             if (!t || !mono_reached(lab.now, t->at))
@@ -171,7 +172,7 @@ lab_open(uint32_t brokers)
              .host          = STR("lab"),
              .self          = {4, {127, 0, 0, 1}, (uint16_t)(3000 + i)},
              .message_bytes = 1 << 20,
-             .mqtt          = {1 << 20, 1 << 18, 1000, 1000, 100, 5000, 3600},
+             .mqtt          = {1 << 20, 1 << 18, 1000, 1000, 100, 5000, 3600, 0},
         };
         list_init(&s->hooks);
         s->mqtt = mqtt_server_new(s);

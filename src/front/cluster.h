@@ -78,6 +78,13 @@ struct server;
  * server_readiness() tells when it has those, too. */
 bool server_has_caught_up(const struct server *s);
 
+/* Both numbers include this broker.  With the engine `jetstream`, both are 1. */
+struct broker_counts {
+    uint32_t members, linked;
+};
+/* Returns the number of members, and how many of them have a direct link with this broker. */
+struct broker_counts server_broker_counts(const struct server *s);
+
 /* Returns true if `text`, of the form "host:port", names a member of the cluster, which may be this
  * broker or an unreachable one.  The host is the member's name or its IP address; no DNS
  * lookup is made.  Returns false for a malformed text. */

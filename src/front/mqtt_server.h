@@ -35,6 +35,10 @@ struct mqtt_limits {
 
     /* Expiry of a persistent session before MQTT 5.0, where the client cannot choose it. */
     uint32_t session_s;
+
+    /* The brokers that must have a message before it is acknowledged: a number above 1,
+     * COPIES_MAJORITY or COPIES_ALL.  0 if the outcome of the publish is enough. */
+    int copies;
 };
 
 /* Figures for the metrics.  The first three are current numbers, and the others count from the
@@ -186,6 +190,10 @@ void mqtt_server_on_replicated(struct mqtt_server *mqtt, uint64_t client, uint64
  * the publish.  `lamport` is the message's stamp.  The MQTT server remembers a digest, to recognize
  * the publish if its client moves here and repeats it.  Does nothing on a broker without peers. */
 void mqtt_server_on_qos2_stored(struct mqtt_server *mqtt, const struct msg *m, uint64_t lamport);
+
+/* Sends the acknowledgements whose messages have reached other brokers (front/mqtt/copies.h).  The
+ * server calls this in each turn, after the engine's turn. */
+void mqtt_server_turn(struct mqtt_server *mqtt);
 
 /* Does the periodic work for wills, shares, records, QoS 2 replicas and this broker's checkpoint.
  * The server calls this once a second.  Sessions expire by their own timers, not here. */

@@ -3,23 +3,9 @@
 #include "front/publish_options.h"
 
 #include "base/when.h"
+#include "core/types/types_copies.h"
 
 enum { TIMEOUT_MS_MAX = 600000 };
-
-static bool
-read_copies(struct str value, int *copies)
-{
-    uint64_t count;
-    if (str_eq(value, STR("majority")))
-        *copies = COPIES_MAJORITY;
-    else if (str_eq(value, STR("all")))
-        *copies = COPIES_ALL;
-    else if (str_to_u64(value, &count) && count >= 1 && count <= MEMBERS_MAX)
-        *copies = (int)count;
-    else
-        return false;
-    return true;
-}
 
 bool
 publish_options_read(struct publish_options *o, enum publish_member member, struct str value)
@@ -46,7 +32,7 @@ publish_options_read(struct publish_options *o, enum publish_member member, stru
         o->has_after = true;
         return true;
     case PUBLISH_ACKS:
-        return read_copies(value, &o->copies);
+        return copies_parse(value, &o->copies);
     case PUBLISH_TIMEOUT:
         if (!str_to_ms(value, &ms) || ms > TIMEOUT_MS_MAX)
             return false;

@@ -274,6 +274,7 @@ on_turn(void *ctx)
             s->engine->turn(s);
             lifecycle_check_caught_up(s);
         }
+        mqtt_server_turn(s->mqtt);
         server_answer_asked(s);
         deliver(s);
         server_answer_live(s);
@@ -336,6 +337,8 @@ take_facts(struct server *s)
                  .connect_ms    = c->mqtt_connect_time,
                  .session_s     = (uint32_t)(c->mqtt_session_time / 1000),
     };
+    if (c->mqtt_acks != 1 && s->engine == &engine_embedded) /* NATS has copies before it answers */
+        s->facts.mqtt.copies = c->mqtt_acks;
 }
 
 void

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "core/log/journal.h"
+#include "core/members/roster.h"
 #include "core/types/types_record.h"
 #include "core/types/vector.h"
 #include "front/access.h"
@@ -403,6 +404,16 @@ embedded_has_copies(const struct server *s, const struct outcome *of, int wanted
 {
     return broker_has_copies(s->embedded->broker,
                              &(struct copies_ask){of->mark, wanted, of->is_large}, copies);
+}
+
+struct broker_counts
+server_broker_counts(const struct server *s)
+{
+    if (!server_broker(s))
+        return (struct broker_counts){1, 1};
+    const struct roster *r = broker_roster(server_broker(s));
+    return (struct broker_counts){roster_count(r),
+                                  1 + (uint32_t)__builtin_popcount(roster_linked(r))};
 }
 
 struct server_counters

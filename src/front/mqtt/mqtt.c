@@ -396,6 +396,7 @@ front_close(struct conn *c)
     mqtt_filter_request_free(m);
     mem_free(m->resubscribe);
     mqtt_takeover_finish(m, NULL);
+    mqtt_copies_cancel(m);
     mem_free(m->acks);
     mem_free(m->resend.at);
     free_aliases(m->alias_in, MQTT_ALIASES_MAX);

@@ -31,6 +31,7 @@
 #include "codec/mqtt.h"
 #include "front/access.h"
 #include "front/front.h"
+#include "front/mqtt/copies.h"
 #include "front/mqtt/deliver.h"
 #include "front/mqtt/flight.h"
 #include "front/mqtt/headers.h"
@@ -240,6 +241,10 @@ struct queued_ack {
     /* The publish repeats one of an earlier conn, and waits for that outcome
      * (cluster/qos2_dedup.h). */
     bool is_repeated;
+
+    /* An enum ack_wait, and the `is_large` of the outcome (copies.h). */
+    uint8_t wait;
+    bool    is_large;
 };
 
 /* Progress in resending the messages that were in flight when the client reconnected; see
@@ -324,6 +329,9 @@ struct mqtt_conn {
     uint64_t           ack_first, ack_next;
     uint32_t           ack_cap;
 
+    /* NULL unless the first acknowledgement waits for other brokers (copies.h). */
+    struct copies_wait *copies_wait;
+
     /* Valid while is_resending is set. */
     struct resend resend;
 
@@ -360,6 +368,10 @@ struct mqtt_conn {
     /* The broker has refused a publish of this conn.  Later refusals are logged only at debug
      * level. */
     bool has_refused;
+
+    /* A publish has failed, and the conn is about to be closed so that the client resends it.  No
+     * later publish may be stored, or it would overtake that one. */
+    bool ignores_publishes;
 
     /* The resend is not complete, and `sub` also has the session's resend_filters. */
     bool is_resending;
@@ -400,6 +412,7 @@ struct mqtt_server {
     struct mqtt_dedup       dedup;
     struct mqtt_sys         sys;
     struct mqtt_denials     denials;
+    struct mqtt_copies      copies;
 };
 
 /* Returns the MQTT server of the conn's broker. */
@@ -581,8 +594,9 @@ uint8_t mqtt_topic_refusal(struct str topic);
 /* Handles a PUBLISH packet: passes the message to the server, and queues its acknowledgement, which
  * is sent once its own outcome and all earlier ones are known.  The conn must have a session.
  *
- *     OK      The packet is handled.  This includes a refused message, and a repeated one with
- *             QoS 2, which is acknowledged but not stored again.
+ *     OK      The packet is handled.  This includes a refused message, a repeated one with
+ *             QoS 2, which is acknowledged but not stored again, and one that is ignored because
+ *             the broker is stopping or is about to close the conn.
  *     BUSY    The server applies back-pressure, or 16384 acknowledgements are queued.  The caller
  *             leaves the packet in the input, and calls again from resume().
  *     PROTO   The topic alias is invalid, or a client of MQTT 5.0 has exceeded the broker's
@@ -596,8 +610,8 @@ void mqtt_pubrel(struct conn *c, struct mqtt_conn *m, uint16_t id);
 
 /* The answer() callback of struct front.  `ref` is the number of the publish's queued
  * acknowledgement.  Sends all acknowledgements that no longer wait for an earlier one.  Before MQTT
- * 5.0, an acknowledgement cannot report an error, so a failed publish with QoS 1 or 2 makes the
- * next resume() close the conn instead. */
+ * 5.0, an acknowledgement cannot report an error, so a failed publish with QoS 1 or 2 makes a
+ * later resume() close the conn instead. */
 void mqtt_on_publish_outcome(struct conn *c, uint64_t ref, const struct outcome *o);
 
 /* Appends an acknowledgement to the queue, and sends nothing.  It gets the number m->ack_next,

@@ -3,7 +3,8 @@
  * The broker sends PUBACK or PUBREC only when the message is on disk, and in the order of the
  * publishes.  The ring mqtt_conn.acks has an item for every publish, including refused ones and
  * those with QoS 0.  The item's number is the `ref` with which the server reports the outcome.  An
- * acknowledgement is sent once its own outcome and all earlier ones are known.
+ * acknowledgement is sent once its own outcome and all earlier ones are known, and with the option
+ * mqtt-acks, once other brokers have the message, too (copies.h).
  *
  * With QoS 2, the packet id awaits PUBREL from the moment of the PUBLISH.  A second PUBLISH with
  * that id is acknowledged but not stored (MQTT-4.3.3-10). */
@@ -12,6 +13,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "core/topics/filter.h"
+#include "core/types/types_record.h"
 
 #include <string.h>
 
@@ -71,22 +73,29 @@ mqtt_queue_ack(struct mqtt_conn *m, struct queued_ack ack)
     m->acks[m->ack_next++ % m->ack_cap] = ack;
 }
 
-/* Sends one acknowledgement.  Before MQTT 5.0, an acknowledgement cannot report an error.  A
- * forbidden publish is then acknowledged anyway, because the client would otherwise resend it for
- * ever.  A publish that the broker failed to store is not acknowledged, and the conn is closed. */
+/* Notes that the broker has failed to store the message.  Before MQTT 5.0, an acknowledgement
+ * cannot report that, so the conn is closed instead, and the client resends the message.  The same
+ * is done for a barrier (see queue_barrier()), which has no packet. */
+static void
+fail_ack(struct mqtt_conn *m, struct queued_ack *a, uint8_t reason)
+{
+    bool closes   = a->type == MQTT_WILL ? a->wait != ACK_WAITS_NOT : m->version < MQTT_5;
+    a->has_failed = true;
+    a->reason     = reason;
+    a->wait       = closes ? ACK_WAITS_TO_CLOSE : ACK_WAITS_NOT;
+    m->ignores_publishes |= closes;
+    /* The client will resend the message, which must then count as new. */
+    if (a->type == MQTT_PUBREC && m->session)
+        mqtt_set_awaiting_pubrel(m->session, a->id, false);
+}
+
+/* Sends one acknowledgement.  Before MQTT 5.0, a forbidden publish is acknowledged like any other,
+ * because the client would otherwise resend it for ever. */
 static void
 write_ack(struct conn *c, struct mqtt_conn *m, const struct queued_ack *a)
 {
-    /* The client will resend the message, which must then count as new. */
-    if (a->type == MQTT_PUBREC && a->has_failed && m->session)
-        mqtt_set_awaiting_pubrel(m->session, a->id, false);
     if (a->type == MQTT_WILL || m->fail_reason != 0 || !m->session)
         return;
-    if (a->has_failed && m->version < MQTT_5) {
-        m->fail_reason = a->reason;
-        conn_again(c);
-        return;
-    }
     bool is_over =
         a->type == MQTT_PUBACK || (a->reason >= MQTT_UNSPECIFIED && m->version == MQTT_5);
     m->incoming_in_flight -= is_over && m->incoming_in_flight > 0;
@@ -106,13 +115,47 @@ write_ack(struct conn *c, struct mqtt_conn *m, const struct queued_ack *a)
 static void
 flush_acks(struct conn *c, struct mqtt_conn *m)
 {
-    while (mqtt_queued_ack_count(m) > 0 && m->acks[m->ack_first % m->ack_cap].is_known)
-        write_ack(c, m, &m->acks[m->ack_first++ % m->ack_cap]);
-    if (mqtt_queued_ack_count(m) == 0 && m->ack_cap > ACKS_KEPT) {
+    while (mqtt_queued_ack_count(m) > 0) {
+        const struct queued_ack *a = &m->acks[m->ack_first % m->ack_cap];
+        if (!a->is_known)
+            return;
+        if (a->wait != ACK_WAITS_NOT && m->fail_reason == 0) {
+            mqtt_copies_wait(c, m);
+            return;
+        }
+        m->ack_first++;
+        write_ack(c, m, a);
+    }
+    if (m->ack_cap > ACKS_KEPT) {
         mem_free(m->acks);
         m->acks    = NULL;
         m->ack_cap = 0;
     }
+}
+
+/* Sends what can be sent, and resumes a conn that has waited for that. */
+static void
+flush_and_resume(struct conn *c, struct mqtt_conn *m)
+{
+    flush_acks(c, m);
+    if ((m->is_paused && mqtt_queued_ack_count(m) < ACKS_MAX / 2) ||
+        (conn_has_ended(c) && mqtt_queued_ack_count(m) == 0))
+        conn_again(c);
+}
+
+void
+mqtt_on_wait_over(struct conn *c, uint64_t ack_end, bool has_copies)
+{
+    struct mqtt_conn        *m     = conn_state(c);
+    const struct queued_ack *first = &m->acks[m->ack_first % m->ack_cap];
+    if (first->wait == ACK_WAITS_TO_CLOSE || !has_copies) {
+        m->fail_reason       = first->has_failed ? first->reason : MQTT_NOT_ACCEPTED;
+        m->ignores_publishes = true;
+        conn_again(c);
+    }
+    for (uint64_t i = m->ack_first; i < ack_end; i++)
+        m->acks[i % m->ack_cap].wait = ACK_WAITS_NOT;
+    flush_and_resume(c, m);
 }
 
 void
@@ -127,14 +170,12 @@ mqtt_on_publish_outcome(struct conn *c, uint64_t ref, const struct outcome *o)
     /* The QoS 2 replica is only useful to a broker that also has this stored message. */
     if (a->type == MQTT_PUBREC && m->session && o->mark.stream != 0)
         m->session->replica.after = o->mark;
-    if (o->err != ERR_OK) {
-        a->has_failed = true;
-        a->reason     = MQTT_UNSPECIFIED;
-    }
-    flush_acks(c, m);
-    if ((m->is_paused && mqtt_queued_ack_count(m) < ACKS_MAX / 2) ||
-        (conn_has_ended(c) && mqtt_queued_ack_count(m) == 0))
-        conn_again(c);
+    a->is_large = o->is_large;
+    if (o->err != ERR_OK)
+        fail_ack(m, a, MQTT_UNSPECIFIED);
+    else if (!o->live)
+        mqtt_server_of(c)->copies.newest = *o;
+    flush_and_resume(c, m);
 }
 
 void
@@ -145,9 +186,9 @@ mqtt_answer_repeated(struct conn *c, uint16_t id, enum err err)
         struct queued_ack *a = &m->acks[i % m->ack_cap];
         if (!a->is_repeated || a->is_known || a->id != id)
             continue;
-        a->is_known   = true;
-        a->has_failed = err != ERR_OK;
-        a->reason     = err != ERR_OK ? MQTT_UNSPECIFIED : MQTT_SUCCESS;
+        a->is_known = true;
+        if (err != ERR_OK)
+            fail_ack(m, a, MQTT_UNSPECIFIED);
     }
     if (conn_is_closing(c))
         return;
@@ -221,12 +262,11 @@ keep_birth(struct conn *c, struct mqtt_conn *m, const struct mqtt_meta *meta, st
     mqtt_will_keep_birth(m->session, buf_str(text), body);
 }
 
-/* Checks the message and passes it to the server.  Returns OK, BUSY or an error.  On an error,
- * *reason is the code for the acknowledgement, and *has_failed says whether the fault is the
- * broker's. */
+/* Checks the message and passes it to the server.  Returns OK, BUSY or an error.  After an error,
+ * *ack has the reason code, and says whether the fault is the broker's. */
 static enum err
 store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic,
-              uint8_t *reason, bool *has_failed)
+              struct queued_ack *ack)
 {
     struct buf            *text       = &mqtt_server_of(c)->text;
     bool                   records_id = p->publish.qos == 2 && m->session->expiry_s > 0;
@@ -237,18 +277,22 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
               .publisher  = records_id || m->session->has_no_local ? m->session->hash : 0,
               .properties = p->properties,
     };
-    *reason = mqtt_topic_refusal(topic);
-    if (*reason == 0 && !conn_may_publish(c, topic))
-        *reason = MQTT_NOT_AUTHORIZED;
-    *has_failed = false;
+    uint8_t reason = mqtt_topic_refusal(topic);
+    if (reason == 0 && !conn_may_publish(c, topic))
+        reason = MQTT_NOT_AUTHORIZED;
     buf_reset(text);
-    if (*reason == 0 && (p->publish.payload.n > server_facts(conn_server(c))->message_bytes ||
-                         headers_write(text, &meta) != ERR_OK))
-        *reason = MQTT_QUOTA_EXCEEDED;
-    if (*reason != 0) {
+    if (reason == 0 && (p->publish.payload.n > server_facts(conn_server(c))->message_bytes ||
+                        headers_write(text, &meta) != ERR_OK))
+        reason = MQTT_QUOTA_EXCEEDED;
+    if (reason != 0) {
         mqtt_server_of(c)->counts.refused_messages++;
-        log_refusal(m, topic, *reason);
+        log_refusal(m, topic, reason);
+        ack->reason = m->version == MQTT_5 ? reason : MQTT_SUCCESS;
         return ERR_REFUSED;
+    }
+    if (ack->wait == ACK_WAITS_FOR_COPIES && !mqtt_copies_are_possible(c)) {
+        fail_ack(m, ack, MQTT_NOT_ACCEPTED);
+        return ERR_UNAVAILABLE;
     }
     struct publish_args args     = {.topic   = topic,
                                     .headers = buf_str(text),
@@ -260,8 +304,10 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
         keep_birth(c, m, &meta, args.body);
     if (e == ERR_OK || e == ERR_BUSY)
         return e;
-    *has_failed = e != ERR_LIMIT;
-    *reason     = MQTT_QUOTA_EXCEEDED;
+    if (e == ERR_LIMIT)
+        ack->reason = m->version == MQTT_5 ? MQTT_QUOTA_EXCEEDED : MQTT_SUCCESS;
+    else
+        fail_ack(m, ack, MQTT_QUOTA_EXCEEDED);
     return e;
 }
 
@@ -279,6 +325,28 @@ is_duplicate(struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic)
     return true;
 }
 
+/* The first publish of a repeated message may have too few copies, and the broker no longer knows
+ * its id.  So it stores a barrier: an empty record, whose copies imply copies of all messages that
+ * this broker had before.  The barrier gets an item in the queue, ahead of the repeat's PUBREC.
+ * Returns OK or BUSY. */
+static enum err
+queue_barrier(struct conn *c, struct mqtt_conn *m)
+{
+    struct queued_ack         barrier = {.type = MQTT_WILL, .wait = ACK_WAITS_FOR_COPIES};
+    const struct publish_args args    = {
+           .topic = STR(RECORD_TOPIC), .headers = STR(RECORD_LINE "mqtt-acks\n"), .keep = true};
+    if (!server_may_promise(conn_server(c))) /* a release without records would deliver it */
+        return ERR_OK;
+    enum err e = mqtt_copies_are_possible(c) ? server_publish(c, &args, m->ack_next) : ERR_REFUSED;
+    if (e == ERR_BUSY)
+        return e;
+    barrier.is_known = e != ERR_OK;
+    if (e != ERR_OK)
+        fail_ack(m, &barrier, MQTT_NOT_ACCEPTED);
+    mqtt_queue_ack(m, barrier);
+    return ERR_OK;
+}
+
 enum err
 mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 {
@@ -293,11 +361,14 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
                                        : "its topic alias is 0 or above the maximum");
     /* A refusal would send the client to another broker before its earlier messages are there.  So
      * a stopping broker ignores the packet, and the client resends it after the conn has closed. */
-    if (server_stop_phase(conn_server(c)) != STOP_NONE)
+    if (server_stop_phase(conn_server(c)) != STOP_NONE || m->ignores_publishes)
         return ERR_OK;
     if (mqtt_queued_ack_count(m) >= ACKS_MAX)
         return ERR_BUSY;
+    bool wants_copies = p->publish.qos > 0 && mqtt_copies_are_wanted(c, topic, p->publish.retain);
     if (p->publish.qos == 2 && is_duplicate(m, p, topic)) {
+        if (wants_copies && queue_barrier(c, m) == ERR_BUSY)
+            return ERR_BUSY;
         /* If the original is not on disk yet, the acknowledgement waits for it. */
         ack.is_repeated = mqtt_dedup_is_pending(m->session, p->id);
         ack.is_known    = !ack.is_repeated;
@@ -308,18 +379,19 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (p->publish.qos > 0 && m->incoming_in_flight >= mqtt_limits_of(c)->in_flight &&
         m->version == MQTT_5)
         return mqtt_fail(c, m, MQTT_RECEIVE_MAXIMUM_EXCEEDED);
-    enum err e = store_publish(c, m, p, topic, &ack.reason, &ack.has_failed);
+    ack.wait   = wants_copies ? ACK_WAITS_FOR_COPIES : ACK_WAITS_NOT;
+    enum err e = store_publish(c, m, p, topic, &ack);
     if (e == ERR_BUSY)
         return e;
     m->incoming_in_flight += p->publish.qos > 0;
-    if (p->publish.qos == 2) {
+    if (p->publish.qos == 2 && !ack.has_failed) {
         mqtt_set_awaiting_pubrel(m->session, p->id, true);
         mqtt_save_on_qos2_publish(m->session);
     }
     if (e != ERR_OK) {
         ack.is_known = true;
-        if (m->version < MQTT_5 && !ack.has_failed)
-            ack.reason = MQTT_SUCCESS;
+        if (!ack.has_failed)
+            ack.wait = ACK_WAITS_NOT;
     }
     mqtt_queue_ack(m, ack);
     flush_acks(c, m);

@@ -34,6 +34,7 @@ mqtt_server_new(struct server *s)
     mqtt_memberships_init(mqtt);
     mqtt_replicas_init(mqtt);
     mqtt_dedup_init(mqtt);
+    mqtt_copies_init(mqtt);
     buf_init(&mqtt->text, 0);
     buf_init(&mqtt->own_properties, 0);
     buf_init(&mqtt->payload, 0);

@@ -674,6 +674,8 @@ is_same(const struct config *a, const struct config *b, const struct config_row 
         return memcmp(x, y, sizeof(config_FORMAT)) == 0;
     case FLAG:
         return memcmp(x, y, sizeof(config_FLAG)) == 0;
+    case COPIES:
+        return memcmp(x, y, sizeof(config_COPIES)) == 0;
     }
     return true;
 }
@@ -687,7 +689,7 @@ take_over(struct config *c, struct config *fresh, const struct config_row *r)
         [PORT] = sizeof(config_PORT),     [SIZE] = sizeof(config_SIZE),
         [LEVELS] = sizeof(config_LEVELS), [FORMAT] = sizeof(config_FORMAT),
         [TIME] = sizeof(config_TIME),     [FLAG] = sizeof(config_FLAG),
-        [COUNT] = sizeof(config_COUNT),
+        [COUNT] = sizeof(config_COUNT),   [COPIES] = sizeof(config_COPIES),
     };
     uint8_t kept[sizeof(uint64_t)];
     CHECK(bytes[r->kind] <= sizeof kept);

@@ -20,6 +20,7 @@ typedef enum trace_format   config_FORMAT;
 typedef uint64_t            config_TIME; /* milliseconds */
 typedef bool                config_FLAG;
 typedef uint64_t            config_COUNT;
+typedef int                 config_COPIES; /* a number, COPIES_MAJORITY or COPIES_ALL */
 
 /* Of a COUNT whose default is "auto". */
 #define CONFIG_AUTO UINT64_MAX

@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "core/types/types_copies.h"
 #include "io/resolve.h"
 #include "front/http/hosts.h"
 #include "front/http/origin.h"
@@ -188,6 +189,7 @@ parse_number(enum config_kind kind, const char *text, uint64_t *n)
     case LEVELS:
     case FORMAT:
     case FLAG:
+    case COPIES:
         break;
     }
     return false;
@@ -253,6 +255,12 @@ config_value_set(struct config *c, const struct config_row *r, bool append, cons
         return parse_format(text, value) ? NULL : "it must be text or json";
     case FLAG:
         return text_to_flag(str_of(text), value) ? NULL : "it must be yes or no";
+    case COPIES:
+        if (copies_parse(str_of(text), value))
+            return NULL;
+        snprintf(why->text, sizeof why->text, "it must be majority, all, or a number from 1 to %d",
+                 MEMBERS_MAX);
+        return why->text;
     }
     return "impossible";
 }

@@ -9,6 +9,7 @@
  *   TIME         0, or a number with a unit, such as 10s; stored in milliseconds
  *   FLAG         yes or no, or one of their synonyms (base/text.h)
  *   TEXT, LIST   a text without control characters; commas separate the items of a LIST
+ *   COPIES       a number of brokers, majority or all
  *   LEVELS       log levels, such as info,store=debug
  *   FORMAT       the format of log lines: text or json
  *

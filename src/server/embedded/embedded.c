@@ -7,7 +7,6 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "core/log/journal.h"
-#include "core/members/roster.h"
 #include "core/types/vector.h"
 #include "io/lockdir.h"
 #include "server/dispatch/delays.h"
@@ -109,11 +108,11 @@ static enum publish_progress
 find_progress(const struct server *s)
 {
     const struct embedded *e      = s->embedded;
-    uint32_t               linked = roster_linked(broker_roster(e->broker)), copies;
-    struct copies_ask      ask = {.mark = e->last_stored, .wanted = 1 + __builtin_popcount(linked)};
+    uint32_t               linked = server_broker_counts(s).linked, copies;
+    struct copies_ask      ask    = {.mark = e->last_stored, .wanted = (int)linked};
     if (!broker_is_drained(e->broker))
         return PUBLISHES_PENDING;
-    return e->last_stored.stream == 0 || linked == 0 || broker_has_copies(e->broker, &ask, &copies)
+    return e->last_stored.stream == 0 || linked == 1 || broker_has_copies(e->broker, &ask, &copies)
                ? PUBLISHES_REPLICATED
                : PUBLISHES_STORED;
 }

@@ -151,6 +151,11 @@ check_options(struct server *s, struct buf *problem)
                      c->topics.rule[i].store ? "keep = 1" : "store = no");
             return ERR_INVALID;
         }
+    if (c->mqtt_acks == COPIES_ALL || c->mqtt_acks > (int)c->nats_replicas / 2 + 1) {
+        buf_sayf(problem, "mqtt-acks: every publish waits for a majority of the servers" BUT
+                          "remove the option, or ask for no more than a majority");
+        return ERR_INVALID;
+    }
     enum err e = nats_link_check(problem);
     if (e == ERR_OK)
         e = check_servers(c, problem);
