@@ -253,7 +253,8 @@ void mqtt_put_ack(struct buf *out, uint8_t version, enum mqtt_type type, uint16_
 void mqtt_put_disconnect(struct buf *out, uint8_t version, uint8_t reason);
 
 /* Returns the CONNACK return code of MQTT 3.1.1 and 3.1 for a reason code.  A reason without an
- * equivalent becomes 3, "Server unavailable". */
+ * equivalent becomes 3, "Server unavailable", but the two that refuse a will for its topic or its
+ * size become 5, "Not authorized". */
 uint8_t mqtt_return_code(uint8_t reason);
 
 /* Returns the name of an error's reason code as a static string, for trace lines.  Only the common

@@ -299,7 +299,9 @@ static void
 read_will(struct reader *r, const struct mqtt_connect *c, uint8_t flags, struct mqtt_will *w)
 {
     *w = (struct mqtt_will){.qos = (flags >> 3) & 3, .retain = flags & CONNECT_RETAIN};
-    if (w->qos > 2 || (!c->has_will && (w->qos > 0 || w->retain)))
+    /* MQTT 3.1 ignores the will's QoS and retain flag if there is no will. */
+    bool has_stray_flags = !c->has_will && (w->qos > 0 || w->retain) && c->version != MQTT_3_1;
+    if (w->qos > 2 || has_stray_flags)
         set_error(r, MQTT_MALFORMED);
     if (!c->has_will)
         return;
@@ -321,11 +323,16 @@ flags_are_allowed(const struct mqtt_connect *c, uint8_t flags)
     return c->version == MQTT_3_1 || !(flags & CONNECT_RESERVED);
 }
 
+/* In MQTT 3.1, the packet may end before a user name or password that its flags announce. */
 static void
 read_login(struct reader *r, struct mqtt_connect *c)
 {
+    if (c->version == MQTT_3_1 && r->in.n == 0)
+        c->has_user = false;
     if (c->has_user)
         c->user = read_name(r);
+    if (c->version == MQTT_3_1 && r->in.n == 0)
+        c->has_password = false;
     if (c->has_password)
         c->password = read_binary(r);
 }
@@ -384,7 +391,7 @@ read_publish(struct reader *r, struct mqtt_packet *p, uint8_t flags, uint8_t ver
 {
     struct mqtt_publish *m = &p->publish;
     *m = (struct mqtt_publish){.qos = (flags >> 1) & 3, .dup = flags & 8, .retain = flags & 1};
-    if (m->qos > 2 || (m->qos == 0 && m->dup))
+    if (m->qos > 2 || (m->qos == 0 && m->dup && version != MQTT_3_1))
         set_error(r, MQTT_MALFORMED);
     m->topic = read_topic(r);
     if (m->qos > 0)
@@ -458,6 +465,8 @@ read_filters(struct reader *r, struct mqtt_packet *p, uint8_t version)
     if (version == MQTT_5)
         p->properties = read_properties(r, p->type);
     p->filters = r->in;
+    if (version == MQTT_3_1 && r->in.n == 0) /* later versions require at least one filter */
+        return;
     do {
         struct mqtt_filter f;
         read_filter(r, p->type == MQTT_SUBSCRIBE, &f);
@@ -484,7 +493,8 @@ mqtt_filter_next(const struct mqtt_packet *p, struct str *filters, struct mqtt_f
 /* ---- a packet ---- */
 
 /* Returns 0 if a client may send a packet of this type with these flags now, and otherwise the
- * reason code.  CONNECT must be the first packet, and must not come again. */
+ * reason code.  CONNECT must be the first packet, and must not come again.  MQTT 3.1 reserves no
+ * flags: its clients set DUP when they repeat a PUBREL, SUBSCRIBE or UNSUBSCRIBE. */
 static uint8_t
 header_problem(enum mqtt_type type, uint8_t flags, uint8_t version)
 {
@@ -492,8 +502,8 @@ header_problem(enum mqtt_type type, uint8_t flags, uint8_t version)
                                 IN(PUBCOMP) | IN(SUBSCRIBE) | IN(UNSUBSCRIBE) | IN(PINGREQ) |
                                 IN(DISCONNECT);
     const uint32_t flag_2 = IN(PUBREL) | IN(SUBSCRIBE) | IN(UNSUBSCRIBE);
-    bool           fits =
-        type == MQTT_PUBLISH || type == MQTT_CONNECT || flags == (flag_2 & (1u << type) ? 2 : 0);
+    bool           fits   = type == MQTT_PUBLISH || type == MQTT_CONNECT || version == MQTT_3_1 ||
+                flags == (flag_2 & (1u << type) ? 2 : 0);
     if (!fits && type != MQTT_DISCONNECT && type != MQTT_AUTH && type != MQTT_WILL)
         return MQTT_MALFORMED;
     if (!fits || !(of_clients & (1u << type)) || (type == MQTT_CONNECT) != (version == 0))

@@ -237,6 +237,8 @@ mqtt_return_code(uint8_t reason)
     case MQTT_BAD_LOGIN:
         return BAD_LOGIN;
     case MQTT_NOT_AUTHORIZED:
+    case MQTT_TOPIC_INVALID: /* this reason and the next refuse a will, so a retry is useless */
+    case MQTT_PACKET_TOO_LARGE:
         return NOT_AUTHORIZED;
     default:
         return UNAVAILABLE;

@@ -215,6 +215,15 @@ what_is_right_is_taken(void **state)
         {HEAD "02 000A 00 0000", 0}, /* the broker gives it an id */
         {HEAD "82 000A 00 0001 'p' 0004 C2A9C3A9", 0},
         {"11 ?? 0006 'MQIsdp' 03 02 000A 0001 'p'", 0}, /* the flags mean nothing there */
+        {"10 ?? 0006 'MQIsdp' 03 2A 000A 0001 'p'", 0}, /* the QoS and retain flag of no will */
+        {"10 ?? 0006 'MQIsdp' 03 C2 000A 0001 'p'", 0}, /* the flags of a missing login */
+        {"10 ?? 0006 'MQIsdp' 03 C2 000A 0001 'p' 0001 'u'", 0},
+        {"6A 02 0001", MQTT_3_1}, /* DUP */
+        {"8A ?? 0001 0001 'a' 02", MQTT_3_1},
+        {"AA ?? 0001 0001 'a'", MQTT_3_1},
+        {"38 ?? 0001 'a'", MQTT_3_1},
+        {"60 02 0001", MQTT_3_1},
+        {"82 02 0001", MQTT_3_1}, /* no filter */
     };
     for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
         struct mqtt_packet p;
@@ -238,7 +247,13 @@ static const struct {
     {HEAD "02 000A 00 0001 'p'", MQTT_5, MQTT_PROTOCOL_ERROR}, /* a second one */
     {"F0 00", MQTT_5, MQTT_PROTOCOL_ERROR},                    /* AUTH without a method */
     {"20 02 0000", MQTT_5, MQTT_PROTOCOL_ERROR},
-    {"C1 00", MQTT_5, MQTT_MALFORMED}, /* reserved flags */
+    {"6A 02 0001", MQTT_3_1_1, MQTT_MALFORMED}, /* only MQTT 3.1 allows these four */
+    {"8A ?? 0001 0001 'a' 02", MQTT_3_1_1, MQTT_MALFORMED},
+    {"10 ?? 0004 'MQTT' 04 0A 000A 0001 'p'", 0, MQTT_MALFORMED},
+    {"10 ?? 0004 'MQTT' 04 82 000A 0001 'p'", 0, MQTT_MALFORMED},
+    {"10 ?? 0006 'MQIsdp' 03 1A 000A 0001 'p'", 0, MQTT_MALFORMED},          /* QoS 3 */
+    {"10 ?? 0006 'MQIsdp' 03 82 000A 0001 'p' 0005 'u'", 0, MQTT_MALFORMED}, /* half a name */
+    {"C1 00", MQTT_5, MQTT_MALFORMED},                                       /* reserved flags */
     {"80 ?? 0001 00 0001 'a' 00", MQTT_5, MQTT_MALFORMED},
     {"C0 01 00", MQTT_5, MQTT_MALFORMED},
     {"30 FF FF FF FF 01", MQTT_5, MQTT_MALFORMED},      /* a length of five bytes */
@@ -508,6 +523,8 @@ reasons_have_return_codes(void **state)
                                       {MQTT_CLIENT_ID_INVALID, 2},
                                       {MQTT_SERVER_BUSY, 3},
                                       {0x86, 4},
+                                      {MQTT_PACKET_TOO_LARGE, 5},
+                                      {MQTT_TOPIC_INVALID, 5},
                                       {MQTT_NOT_AUTHORIZED, 5}};
     for (size_t i = 0; i < sizeof code / sizeof code[0]; i++)
         assert_int_equal(mqtt_return_code(code[i][0]), code[i][1]);
