@@ -67,16 +67,34 @@ def test_what_cannot_be_stored(limited, wrong, reason):
     assert len(broker.poll("#")[0]) == 1
 
 
+def connect_with_will(version, topic, body=b"", props=b""):
+    own, of_will = (b"\0", length(len(props)) + props) if version == 5 else (b"", b"")
+    return packet(0x10, text(b"MQTT") + bytes([version, 6, 0, 0]) + own + text(b"me") + of_will + text(topic) + text(body))
+
+
 def test_a_will_has_the_limits_of_other_messages(limited):
-    # Broken if a will could be longer than what the broker stores.
+    # Broken if a client relied on a will that the broker could never publish, or if its refusal ended another connection.
     broker = limited("--max-message", "1K")
-    for size in (1025, 1024):
-        with Wire(broker) as w:
-            w.send(packet(0x10, text(b"MQTT") + b"\4\6\0\0" + text(b"me") + text(b"will") + text(bytes(size))))
-            assert w.read() == (0x20, b"\0\0")
-    wait_for(lambda: broker.poll("will")[0], 5, "the will")
-    assert len(broker.poll("will")[0]) == 1
-    assert "the will of client 'me' cannot be stored" in broker.stderr()
+    refused = [(connect_with_will(5, b"will", bytes(1025)), 0x95, "the will has 1025 bytes"),
+               (connect_with_will(4, b"will", bytes(1026)), 5, "the will has 1026 bytes"),
+               (connect_with_will(5, b"will", props=b"\x26" + text(b"name") + text(b"x" * 12288)), 0x95, "the properties"),
+               (connect_with_will(5, b"x" * 513), 0x90, "the topic of the will"),
+               (connect_with_will(4, b"/" * 32), 5, "the topic of the will"),
+               (connect_with_will(5, b"$hearsay/records"), 0x87, "the topic of the will")]
+    with Wire(broker) as accepted:
+        accepted.send(connect_with_will(4, b"will", bytes(1024)))
+        assert accepted.read() == (0x20, b"\0\0")
+        for connect, reason, why in refused:
+            with Wire(broker) as w:
+                w.send(connect)
+                first, body = w.read()
+                assert (first, body[1], w.read()) == (0x20, reason, None)
+                assert reason == 5 or why.encode() in body
+                assert "client 'me' is refused: " + why in broker.stderr()
+        accepted.send(packet(0xC0))
+        assert accepted.read() == (0xD0, b"")
+    wait_for(lambda: broker.poll("#")[0], 5, "the will")
+    assert len(broker.poll("#")[0]) == 1
 
 
 def test_ten_thousand_filters_at_once(broker):

@@ -11,8 +11,10 @@
 
 #include "base/digits.h"
 #include "base/mem.h"
+#include "core/topics/filter.h"
 #include "front/mqtt/cluster/takeover.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum { CLIENT_ID_BYTES = 8 + DIGITS_HEX64 };
@@ -96,6 +98,8 @@ connect_refusal(const struct conn *c, const struct mqtt_connect *k)
     struct mqtt_property method;
     if (conn_lacks_tls(c))
         return MQTT_NOT_AUTHORIZED;
+    if (server_stop_phase(conn_server(c)) != STOP_NONE)
+        return MQTT_SERVER_UNAVAILABLE;
     if (mqtt_property_find(k->properties, MQTT_AUTH_METHOD, &method))
         return MQTT_BAD_AUTH_METHOD;
     if (k->client.n == 0 && (k->version == MQTT_3_1 || (k->version == MQTT_3_1_1 && !k->clean)))
@@ -158,23 +162,72 @@ refuse_for_engine(struct conn *c, const struct mqtt_connect *k)
     return true;
 }
 
-/* Returns a copy of the packet's will, or NULL if there is none or it could never be published. */
+/* Writes the headers of the will's message to mqtt_server.text.  Returns LIMIT if they are too
+ * long. */
+static enum err
+write_will_headers(struct mqtt_server *mqtt, const struct mqtt_will *w)
+{
+    const struct mqtt_meta meta = {.qos = w->qos, .retain = w->retain, .properties = w->properties};
+    buf_reset(&mqtt->text);
+    return headers_write(&mqtt->text, &meta);
+}
+
+/* A Mosquitto bridge has its will below $SYS/, where no client may publish.  The broker ignores
+ * such a will, because the bridge could otherwise not connect with its default settings. */
+static bool
+is_will_ignored(const struct mqtt_connect *k)
+{
+    return str_starts(k->will.topic, STR("$SYS/"));
+}
+
+/* Refuses the CONNECT and returns true if the broker could never publish its will. */
+static bool
+refuse_for_will(struct conn *c, const struct mqtt_connect *k)
+{
+    const struct server_facts *f      = server_facts(conn_server(c));
+    uint8_t                    reason = MQTT_PACKET_TOO_LARGE;
+    char                       why[300];
+    if (!k->has_will || is_will_ignored(k))
+        return false;
+    if (mqtt_topic_refusal(k->will.topic) != 0) {
+        reason = mqtt_topic_refusal(k->will.topic);
+        snprintf(why, sizeof why, "the topic of the will is not allowed (%s); choose another topic",
+                 client_topic_problem(k->will.topic));
+    } else if (k->will.payload.n > f->message_bytes) {
+        snprintf(why, sizeof why,
+                 "the will has %zu bytes, but this broker accepts at most %zu (max-message); "
+                 "shorten the will",
+                 k->will.payload.n, f->message_bytes);
+    } else if (write_will_headers(mqtt_server_of(c), &k->will) != ERR_OK) {
+        snprintf(why, sizeof why,
+                 "the properties of the will have %zu bytes, but a message can store only about "
+                 "12 KiB; shorten them",
+                 k->will.properties.n);
+    } else {
+        return false;
+    }
+    tracef(TRACE_INFO, "mqtt: client '%.*s' is refused: %s", STR_ARG(k->client), why);
+    refuse_with_text(c, k, reason, why);
+    return true;
+}
+
+/* Returns a copy of the packet's will, which refuse_for_will() has checked.  Returns NULL if there
+ * is no will, or if it is ignored. */
 static struct stored_will *
 copy_will(struct conn *c, const struct mqtt_connect *k)
 {
     struct mqtt_server     *mqtt = mqtt_server_of(c);
     const struct mqtt_will *w    = &k->will;
-    const struct mqtt_meta meta = {.qos = w->qos, .retain = w->retain, .properties = w->properties};
     if (!k->has_will)
         return NULL;
-    buf_reset(&mqtt->text);
-    if (mqtt_topic_refusal(w->topic) != 0 ||
-        w->payload.n > server_facts(conn_server(c))->message_bytes ||
-        headers_write(&mqtt->text, &meta) != ERR_OK) {
-        tracef(TRACE_INFO, "mqtt: the will of client '%.*s' cannot be stored, and is ignored",
+    if (is_will_ignored(k)) {
+        tracef(TRACE_INFO,
+               "mqtt: the will of client '%.*s' is ignored, because clients cannot publish below "
+               "$SYS/",
                STR_ARG(k->client));
         return NULL;
     }
+    CHECK(write_will_headers(mqtt, w) == ERR_OK);
     return mqtt_will_new(
         &(struct stored_will){.topic   = w->topic,
                               .headers = buf_str(&mqtt->text),
@@ -337,7 +390,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         return ERR_BUSY;
     if (reason != 0)
         mqtt_refuse_connect(c, k->version, reason);
-    if (reason != 0 || refuse_for_engine(c, k))
+    if (reason != 0 || refuse_for_engine(c, k) || refuse_for_will(c, k))
         return ERR_REFUSED;
     if (client.n == 0)
         client = make_client_id(mqtt, room);
