@@ -3,7 +3,11 @@
  * Packets are parsed where they lie in the input, and are handled one after another.  Bytes are
  * copied to mqtt_conn.in only if a packet is incomplete or has to wait.  A handler that cannot
  * finish now returns BUSY.  The packet then stays in the input, the conn stops reading, and
- * front_resume() later begins with the same packet. */
+ * front_resume() later begins with the same packet.
+ *
+ * A PUBLISH takes effect only when its message is stored, and the conn goes on reading meanwhile.
+ * A packet whose result depends on an earlier PUBLISH therefore waits for it: see
+ * overtakes_publish(). */
 #include "front/mqtt/mqtt.h"
 
 #include "base/check.h"
@@ -21,6 +25,8 @@ enum {
     SMALL_PER_CLOCK_READ = 4,
     /* Room in the input buffer for the bytes that one read brings after an incomplete packet. */
     READ_SLACK_BYTES = 1 << 20,
+    /* A PUBREL is compared with this many of the latest publishes; see is_pubrec_unsent(). */
+    PUBREL_LOOKBACK = 16,
 };
 
 /* ---- packets ---- */
@@ -57,11 +63,51 @@ handle_disconnect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet 
     return ERR_REFUSED; /* closes the conn */
 }
 
+/* Returns true if the broker has yet to send PUBREC for this packet id.  A client that does not
+ * wait for PUBREC sends PUBREL right after its PUBLISH, so the search covers only the latest
+ * publishes, and costs other clients next to nothing. */
+static bool
+is_pubrec_unsent(const struct mqtt_conn *m, uint16_t id)
+{
+    for (uint64_t i = m->ack_next; i > m->ack_first && m->ack_next - i < PUBREL_LOOKBACK; i--) {
+        const struct queued_ack *a = &m->acks[(i - 1) % m->ack_cap];
+        if (a->id == id && a->type == MQTT_PUBREC)
+            return true;
+    }
+    return false;
+}
+
+static bool
+has_unstored_publish(const struct mqtt_conn *m)
+{
+    for (uint64_t i = m->ack_next; i > m->ack_first; i--)
+        if (!m->acks[(i - 1) % m->ack_cap].is_known)
+            return true;
+    return false;
+}
+
+/* Returns true if the packet has to wait for an earlier publish of its connection; the outcome of
+ * that publish resumes the conn.  Otherwise, for example, a new subscription would get a retained
+ * message that the client has just removed, or PUBCOMP would confirm a message that is not stored.
+ *
+ * Three kinds of packets need not wait.  Acknowledgements concern other messages.  PINGREQ must be
+ * answered even if the disk is slow.  DISCONNECT does not stop the publishes, and a will follows
+ * them in the log. */
+static bool
+overtakes_publish(const struct mqtt_conn *m, const struct mqtt_packet *p)
+{
+    if (p->type == MQTT_SUBSCRIBE || p->type == MQTT_UNSUBSCRIBE)
+        return has_unstored_publish(m);
+    return p->type == MQTT_PUBREL && is_pubrec_unsent(m, p->id);
+}
+
 /* Handles one packet.  BUSY means that the packet must stay in the input and be handled again.  Any
  * other error closes the conn. */
 static enum err
 handle_packet(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 {
+    if (p->type != MQTT_PUBLISH && overtakes_publish(m, p))
+        return ERR_BUSY;
     switch (p->type) {
     case MQTT_CONNECT:
         return mqtt_connect(c, m, p);
@@ -291,6 +337,9 @@ front_resume(struct conn *c)
         /* Restart the keep-alive, because the client's packets may have been waiting unread. */
         m->last_input_at = server_now(conn_server(c));
         conn_unpause(c);
+        /* If a packet has waited for a publish, the subscriptions get that message first. */
+        if (m->session)
+            mqtt_deliver(c, m);
         enum err e = handle_buffered(c, m);
         if (e != ERR_OK)
             return e;
