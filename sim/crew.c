@@ -277,7 +277,7 @@ start(uint32_t i)
     n->stream      = 0;
     n->is_reading  = false;
     n->token       = (struct token){.epoch = n->token.epoch}; /* as on its disk */
-    n->groups      = groups_new(&n->addr, n->nonce, n->writer, node_has, n);
+    n->groups      = groups_new(&n->addr, n->nonce << 48, n->writer, node_has, n);
     if (n->nonce % 2 == 0)
         n->groups->few_leases = 0; /* it says what has changed, however little it has */
     /* The newest record of each key is what a disk has. */

@@ -16,7 +16,8 @@ struct office {
     struct groups *at[OFFICE_BROKERS_MAX];
     struct addr    addr[OFFICE_BROKERS_MAX];
     struct mono    now;
-    bool           has_older, is_full;
+    bool           has_older, is_full, is_token_doubtful;
+    bool           is_passive[OFFICE_BROKERS_MAX];
     uint64_t       published, read, records, record_bytes;
     struct mark    given[OFFICE_GIVEN_MAX]; /* the caller empties it */
     uint32_t       gives;
@@ -94,12 +95,14 @@ office_write(struct office *o, uint32_t broker)
 static inline bool
 office_turn(struct office *o, uint32_t broker)
 {
-    const struct groups_view view = {.now       = o->now,
-                                     .token     = {1, o->addr[0], 6},
-                                     .count     = o->brokers,
-                                     .at        = o->addr,
-                                     .is_full   = o->is_full,
-                                     .has_older = o->has_older};
+    const struct groups_view view = {.now               = o->now,
+                                     .token             = {1, o->addr[0], 6},
+                                     .count             = o->brokers,
+                                     .at                = o->addr,
+                                     .is_full           = o->is_full,
+                                     .is_passive        = o->is_passive[broker],
+                                     .is_token_doubtful = o->is_token_doubtful,
+                                     .has_older         = o->has_older};
     struct group_action      act;
     bool                     any = false;
     groups_turn(o->at[broker], &view);

@@ -39,6 +39,16 @@ bool server_may_limit_workers(const struct server *s);
     "a broker of an older release is reachable, which knows no work groups: 'hearsay status' "     \
     "names it; upgrade it first"
 
+/* Tells a front whether to handle a request for the group `name` now.  A broker that has just
+ * started may not have heard of a group yet, and would wrongly refuse the request or make the group
+ * a second time.  So the result is false until the broker has caught up, unless it knows the group.
+ * Pass an empty name for any request but a take: the others must always wait, because they act on
+ * the group's records.  A take that need not wait here gets no message before that time either.
+ *
+ * False has the meaning of BUSY (front.h).  The front keeps the request, and the server calls its
+ * resume() when the front should try again. */
+bool server_group_is_known(struct conn *c, struct str name);
+
 /* Returns the owner id of the connection's user.  Each group that the connection creates is
  * recorded with this id, and counts towards that user's limit of groups
  * (core/groups/groups_owner.h).  Returns 0 for an administrator and on an open broker; only

@@ -427,6 +427,28 @@ def test_a_command_may_take_longer_than_a_short_lease(broker, tmp_path):
     assert worker.end() == 1
 
 
+def test_a_running_command_outlasts_a_restart(broker, tmp_path):
+    # Broken if a restart gave a message to a second worker while the first one's command was running,
+    # or if `hearsay work` gave up a result because the broker was down for a moment.
+    out, go = tmp_path / "out", tmp_path / "go"
+    os.mkfifo(go)
+    make(broker)
+    worker = Client("work", "--port", str(broker.port), "--group", "g", "--jobs", "2", "--", "sh", "-c",
+                    f'echo started >> {out}; read -r _ < {go}; echo ended >> {out}')
+    broker.publish("t/a", "x")
+    harness.wait_for(out.exists, what="the command")
+    broker.restart()
+    assert take(broker, wait=1) == []
+    assert broker.stop() == 0
+    go.write_text("\n")
+    harness.wait_for(lambda: "ended" in out.read_text(), what="the end of the command")
+    broker.start()
+    harness.wait_for(lambda: show(broker).get("backlog") == 0, what="an empty group")
+    assert out.read_text() == "started\nended\n"
+    worker.signal(15)
+    assert worker.end() == 0
+
+
 def test_only_topics_of_the_group_are_sent_back_to_it(broker):
     # Broken if workers got topics that their group does not have, such as those of an older one of its name.
     make(broker)

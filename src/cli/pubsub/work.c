@@ -3,7 +3,7 @@
  * Each of the --jobs workers is a process with its own connection.  A worker takes one message,
  * runs the command, and reports the result: "done" for exit code 0, "later" for 75, and "fail"
  * otherwise.  While the command runs, the worker extends the message's lease over the same
- * connection.  If that connection closes, the broker gives the message to another worker.
+ * connection.  If that connection breaks, the broker gives the message to another worker.
  *
  * SIGTERM, SIGINT and SIGHUP are blocked while a command runs, so a worker finishes its message
  * before it exits. */
@@ -34,6 +34,7 @@ enum {
     FIRST_EXTEND_MS     = 30,    /* delay of the first extension; fast commands need none */
     ANSWER_MS           = 45000, /* must exceed the 30 s for which a take waits */
     RETRY_S             = 1,
+    REPORT_RETRIES      = 10, /* of a result, while no broker answers */
     FORM_BYTES          = 4096,
     GROUP_BYTES         = 128,
     DEAD_GROUP_STEM_MAX = 59, /* longest group name to which ".dead" can be added */
@@ -169,6 +170,21 @@ wait_and_extend(const struct worker *w, pid_t pid, const char *form, int *status
     }
 }
 
+/* Reports a result, and tries again while the broker is restarting.  A broker that stops in good
+ * order hands its leases over, so the result still counts afterwards, and at any other broker. */
+static bool
+report_result(const struct worker *w, const char *verb, const char *form)
+{
+    struct str answer;
+    for (int retries = 0;; retries++) {
+        enum hearsay_status s = post_to_group(w, verb, form, &answer);
+        if (s == HEARSAY_OK || retries == REPORT_RETRIES ||
+            (s == HEARSAY_REFUSED && hearsay_http_status(w->h) != 503))
+            return s == HEARSAY_OK;
+        sleep(RETRY_S);
+    }
+}
+
 /* Runs the command for one message, and reports the result.  After a lost connection, another
  * worker may hold the message.  "later" and "fail" therefore name the attempt, so that they cannot
  * affect that worker's lease, whereas "done" counts for any attempt. */
@@ -194,7 +210,7 @@ process_message(const struct worker *w, const struct hearsay_message *m, const c
     const char *verb    = status == 0 ? "/done" : is_late ? "/later" : "/fail";
     if (status != 0 && !is_late && !options_flag(w->options, "quiet"))
         print_line("%s has failed (attempt %s): %s", id, attempt, why);
-    if (post_to_group(w, verb, status == 0 ? done : form, &answer) != HEARSAY_OK)
+    if (!report_result(w, verb, status == 0 ? done : form))
         print_line("%s comes again: %s", id, hearsay_text(w->h));
 }
 

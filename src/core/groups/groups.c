@@ -341,10 +341,10 @@ put_ended(const struct group *g, struct buf *b)
 static void
 send_report(struct groups *gs)
 {
-    size_t               at             = 0;
-    uint64_t             room           = gs->is_full ? 0 : GROUP_LEASES_MAX - gs->leased;
-    struct group_action *act            = groups_add_action(gs, GROUP_SEND);
-    struct buf          *b              = &act->text;
+    size_t               at   = 0;
+    uint64_t             room = gs->is_full || gs->is_passive ? 0 : GROUP_LEASES_MAX - gs->leased;
+    struct group_action *act  = groups_add_action(gs, GROUP_SEND);
+    struct buf          *b    = &act->text;
     bool                 is_full_report = gs->owes_full_report || gs->leased <= gs->few_leases ||
                           mono_since(gs->now, gs->reported_at) >= GROUP_REPORT_MS;
     act->to      = gs->token.addr;
@@ -377,6 +377,7 @@ send_report(struct groups *gs)
     }
 }
 
+/* The subtraction wraps around for a number that is too low. */
 static void
 on_grant(struct groups *gs, struct str text)
 {
@@ -385,12 +386,12 @@ on_grant(struct groups *gs, struct str text)
         !group_parse_number(&text, &number) || !group_parse_number(&text, &restarts) ||
         epoch != gs->token.epoch || nonce != gs->token.nonce)
         return;
-    if (number != gs->received + 1 && (restarts == 0 || number <= gs->received))
+    uint64_t missed = number - (gs->received + 1);
+    if (missed > (restarts != 0 ? GROUP_MISSED_GRANTS_MAX : 0))
         return;
-    gs->owes_full_report =
-        gs->owes_full_report || number != gs->received + 1; /* after lost grants */
-    gs->received = number;
-    gs->has_news = true;
+    gs->owes_full_report = gs->owes_full_report || missed > 0;
+    gs->received         = number;
+    gs->has_news         = true;
     leases_on_grant(gs, text);
 }
 
@@ -456,9 +457,13 @@ waits_for_snapshot(const struct groups *gs)
 void
 groups_turn(struct groups *gs, const struct groups_view *view)
 {
-    gs->now       = view->now;
-    gs->is_full   = view->is_full;
-    gs->has_older = view->has_older;
+    if (view->is_passive != gs->is_passive) /* the workers of every group want another number */
+        gs->has_news = gs->owes_full_report = true;
+    gs->now               = view->now;
+    gs->is_full           = view->is_full;
+    gs->is_passive        = view->is_passive;
+    gs->has_older         = view->has_older;
+    gs->is_token_doubtful = view->is_token_doubtful;
     if (gs->items.used == 0) /* give the memory back after a busy time */
         pool_fini(&gs->items);
     dispatcher_on_view(gs, view);

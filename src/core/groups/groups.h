@@ -8,9 +8,9 @@
  * Handing out.  The cluster's coordinator acts as the dispatcher.  Each broker reports to the
  * dispatcher how many messages its workers want and which messages they hold, and the dispatcher
  * answers with grants.  The broker leases each granted message to a worker, which then settles the
- * message as done or failed.  Only that broker knows the lease; leases are never on disk.  When a
- * broker no longer reports a message that it was granted, the dispatcher may grant the message
- * again.
+ * message as done or failed.  Only that broker knows the lease, unless it stops in good order and
+ * hands the lease over (groups_handover.h).  When a broker no longer reports a message that it was
+ * granted, the dispatcher may grant the message again.
  *
  * But the message may be done already, and the record that says so may still be on its way to the
  * dispatcher.  So each report names the records that its sender has applied; the report "depends
@@ -88,10 +88,14 @@ struct groups *groups_new(const struct addr *self, uint64_t nonce, uint64_t writ
 /* Frees all groups, leases and waits, and discards the queued actions.  It writes no record, so
  * results that are not written yet are lost.  `gs` may be NULL. */
 void groups_free(struct groups *gs);
-/* Applies a record whose key begins with GROUP_RECORDS.  Call it for each stored record at startup,
- * and then for each new one when it is on disk, including this broker's own.  Malformed records and
- * those of an earlier group with the same name are ignored. */
+/* Applies a record whose key begins with GROUP_RECORDS.  Call it for each new record when it is
+ * on disk, including this broker's own.  Malformed records and those of an earlier group with the
+ * same name are ignored. */
 void groups_on_record(struct groups *gs, const struct record *r, struct mono now);
+/* Does the same at startup for a stored record that was published `age_ms` ago.  The delays in the
+ * record are shortened by that time, so that a restart does not begin them anew. */
+void groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms,
+                           struct mono now);
 /* Returns the WRITER part of a key that begins with GROUP_RECORDS, or 0 if the key is not that of a
  * snapshot or delta. */
 uint64_t groups_writer_of_key(struct str key);
@@ -190,6 +194,12 @@ struct groups_view {
     /* The disk is full or failing, so this broker asks for no messages: it could not record the
      * results. */
     bool is_full;
+    /* This broker's workers must get no new messages, because it has just started or is stopping.
+     * The broker asks for none, and returns those that are still granted to it. */
+    bool is_passive;
+    /* `token` may name this broker although another one has succeeded it, for example because the
+     * token dates from before a restart.  The broker then does not act as the coordinator. */
+    bool is_token_doubtful;
     /* A broker of an older release is reachable.  Such a broker reads only the first message of a
      * run (a range of consecutive messages) in a delta, so no runs may be written. */
     bool has_older;
@@ -213,9 +223,9 @@ void groups_require_record(struct groups *gs, struct mark m);
 /* Returns true if the coordinator is waiting for a full report from this broker.  If no group
  * exists, only a turn with `is_asked` sends the report. */
 bool groups_is_report_owed(const struct groups *gs);
-/* Returns true if this broker is the coordinator (the "leader" in the name), has a report from
- * every reachable broker, and has all records that those reports depend on.  It may then act for
- * the whole cluster. */
+/* Returns true if this broker is the coordinator (the "leader" in the name) beyond doubt, has a
+ * report from every reachable broker, and has all records that those reports depend on.  It may
+ * then act for the whole cluster. */
 bool groups_is_informed_leader(const struct groups *gs);
 
 /* ---- actions for the caller to carry out ---- */
@@ -284,11 +294,12 @@ struct group_ending {
  * the result.
  *
  * While the lease lasts, the message can be settled again.  A second call with GROUP_FAILED is
- * ignored.  One with GROUP_BACK ends the lease at once, but the queued result is still written.
- * Any other second call replaces the result.
+ * ignored.  So is one with GROUP_BACK, unless the message is waiting for its dead letter.  Any
+ * other second call replaces the result.
  *
  * Returns OK, STALE if the message was already done, or NOTFOUND if no worker of this broker holds
- * it.  The function does not check which worker is answering: see group_is_taken_over(). */
+ * it.  The function does not check which worker is answering: see group_is_taken_over().  Like
+ * group_extend(), it also accepts a lease that was handed over (groups_handover.h). */
 MUST_USE enum err group_settle(struct group *g, struct mark m, const struct group_ending *how,
                                struct mono now);
 /* Makes the lease of `m` expire `ms` after `now`, even if that is sooner than before; 0 means the
@@ -301,10 +312,15 @@ MUST_USE enum err group_extend(struct group *g, struct mark m, uint64_t ms, stru
  * - `worker` is not 0, and a different worker holds the message in its second or a later
  *   attempt. */
 bool group_is_taken_over(const struct group *g, struct mark m, uint64_t attempt, uint64_t worker);
-/* Settles as GROUP_BACK every message that was leased to the worker at or after `since`.  Use it
- * when those messages never reached the worker.  Their leases end at once, and no attempt is
- * counted.  The function removes neither the results that are already queued for group_write(), nor
- * the GROUP_GIVE actions that the caller has not fetched yet. */
+/* These two tell whether a GROUP_GIVE or GROUP_DEAD_LETTER action still applies.  Ask them after
+ * reading the message from the log, because its lease may have ended in the meantime.  The first
+ * returns true if the worker holds `m` in this attempt, and the lease is not settled. */
+bool group_is_leased_to(const struct group *g, struct mark m, uint64_t worker, uint64_t attempt);
+bool group_needs_dead_letter(const struct group *g, struct mark m);
+/* Settles as GROUP_BACK every unsettled message that was leased to the worker at or after `since`.
+ * Use it when those messages never reached the worker.  Their leases end at once, and no attempt is
+ * counted.  The function does not remove the GROUP_GIVE actions that the caller has not fetched
+ * yet. */
 void group_take_back(struct group *g, uint64_t worker, struct mono since);
 /* Handles a worker that has disconnected: ends its waits in all existing groups, and counts a
  * failed attempt for each message that it held and had not settled.  A wait in a group that has

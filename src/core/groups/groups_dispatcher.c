@@ -10,7 +10,12 @@
  * Reports and grants cross on the network, so the grants to each member are numbered, and a report
  * names the last grant that its sender received.  For example, if a report confirms grant 7 and
  * does not list a message of grant 8, that message is still on its way and stays held.  If it does
- * not list a message of grant 7, the member has released that message. */
+ * not list a message of grant 7, the member has released that message.
+ *
+ * A grant is sent to an address, so it may reach a new process although it answers a report of the
+ * previous one.  The dispatcher cancels such grants when it hears of the new process, which must
+ * therefore not accept them.  So each process starts counting at a random number, and the
+ * dispatcher continues from the number in the first report of that process. */
 #include "core/groups/groups_part.h"
 
 #include "core/log/batch.h"
@@ -38,12 +43,16 @@ dispatcher_set_state(struct group *g, struct group_item *it, enum group_item_sta
 static void
 update_item_state(struct group *g, struct group_item *it)
 {
-    enum group_item_state to = ITEM_NONE;
-    if (!it->done)
-        to = it->holders != 0                            ? ITEM_HELD
-             : !ordering_allows(g, it)                   ? ITEM_BLOCKED
-             : mono_reached(g->all->now, it->not_before) ? ITEM_READY
-                                                         : ITEM_DELAYED;
+    const struct mono     now = g->all->now;
+    enum group_item_state to  = ITEM_READY;
+    if (it->holders != 0)
+        to = ITEM_HELD;
+    else if (it->done)
+        to = ITEM_NONE;
+    else if (!ordering_allows(g, it))
+        to = ITEM_BLOCKED;
+    else if (!mono_reached(now, it->not_before) || !mono_reached(now, it->handed_over_until))
+        to = ITEM_DELAYED;
     if (to != it->state)
         dispatcher_set_state(g, it, to);
 }
@@ -69,11 +78,17 @@ add_holder(struct group *g, struct group_item *it, uint32_t member)
     dispatcher_update_state(g, it);
 }
 
+/* May free the item. */
 static void
 remove_holder(struct group *g, struct group_item *it, uint32_t member)
 {
     it->holders &= ~(1u << member);
-    dispatcher_update_state(g, it);
+    if (it->member == member) /* the next member in this slot numbers its grants differently */
+        it->serial = 0;
+    if (it->done)
+        group_item_retire(g, it);
+    else
+        dispatcher_update_state(g, it);
 }
 
 /* ---- members ---- */
@@ -163,7 +178,7 @@ dispatcher_on_view(struct groups *gs, const struct groups_view *view)
     gs->leads          = leads;
     if (is_new) {
         gs->token    = *t;
-        gs->received = 0;
+        gs->received = gs->nonce >> 16; /* leaves room to count */
         gs->has_news = gs->owes_full_report = true;
         begin_term(gs);
     }
@@ -200,7 +215,7 @@ has_all_reports(const struct groups *gs)
 bool
 groups_is_informed_leader(const struct groups *gs)
 {
-    return gs->leads && has_all_reports(gs);
+    return gs->leads && !gs->is_token_doubtful && has_all_reports(gs);
 }
 
 /* ---- reports ----
@@ -266,10 +281,13 @@ apply_all_leases(struct groups *gs, struct group *g, uint32_t member, struct str
     g->round++;
     for (; count > 0 && group_parse_mark(text, &m); count--) {
         bool has_ended = !g->exists && g->lamport > 0; /* 0: its definition has not arrived yet */
-        if (has_ended || group_is_done(g, m))
+        bool is_done   = group_is_done(g, m);
+        if (has_ended || (is_done && g->options.ordered_by == 0))
             continue;
         struct group_item *it = group_item_add(g, m);
-        it->round             = g->round;
+        g->open -= is_done && !it->done; /* the item was dropped when the message was done */
+        it->done  = is_done;
+        it->round = g->round;
         add_holder(g, it, member);
     }
     LIST_EACH(in, &g->state[ITEM_HELD].items)
@@ -326,7 +344,8 @@ read_report(struct groups *gs, uint32_t member, struct str text)
         return false;
     if (!is_whole || (!is_full_report && (!s->has_reported || instance != s->nonce)))
         return true; /* skip this report; a full one will follow */
-    if (instance != s->nonce) {
+    /* An older release counts from 0, and may have accepted a grant to its previous process. */
+    if (instance != s->nonce || received > s->sent) {
         forget_grants(gs, member);
         s->nonce = instance;
         s->sent  = received;
@@ -536,7 +555,7 @@ dispatcher_tick(struct groups *gs)
     for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++)
         if (!is_free(&gs->member[i]))
             tick_member(gs, i);
-    if (!has_all_reports(gs))
+    if (!groups_is_informed_leader(gs))
         return;
     for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++)
         if (!is_free(&gs->member[i]) && !gs->member[i].is_reachable &&

@@ -169,18 +169,26 @@ set_lease_deadline(struct group *g, struct group_item *it, struct mono until)
 }
 
 static void
-begin_lease(struct group *g, struct group_item *it, struct group_worker *by, uint64_t failed)
+begin_lease(struct group *g, struct group_item *it, struct group_worker *by, struct mono until)
+{
+    by->uses++;
+    it->worker            = by->id;
+    it->by                = by;
+    it->since             = g->all->now;
+    it->attempt           = it->attempts + 1;
+    it->handed_over_until = (struct mono){0};
+    it->is_handed_over    = false;
+    set_lease_deadline(g, it, until);
+    list_push_back(&g->leases, &it->lease);
+    g->all->leased++;
+}
+
+static void
+give_message(struct group *g, struct group_item *it, struct group_worker *by, uint64_t failed)
 {
     if (failed > it->attempts)
         it->attempts = failed;
-    by->uses++;
-    it->worker  = by->id;
-    it->by      = by;
-    it->since   = g->all->now;
-    it->attempt = it->attempts + 1;
-    set_lease_deadline(g, it, mono_after(g->all->now, g->options.lease_ms));
-    list_push_back(&g->leases, &it->lease);
-    g->all->leased++;
+    begin_lease(g, it, by, mono_after(g->all->now, g->options.lease_ms));
     struct group_action *act = groups_add_action(g->all, GROUP_GIVE);
     act->group               = g->id;
     act->worker              = by->id;
@@ -201,7 +209,7 @@ lease_to_next_waiter(struct group *g, struct mark m, uint64_t failed, uint32_t *
     bool               is_done = it ? it->done : vector_has(&g->seen, m);
     if (!it && is_done)
         g->is_doubted = true;
-    if (list_is_empty(&g->waiters) || is_done) {
+    if (list_is_empty(&g->waiters) || is_done || g->all->is_passive) {
         queue_ended_report(g, m);
         return;
     }
@@ -209,7 +217,7 @@ lease_to_next_waiter(struct group *g, struct mark m, uint64_t failed, uint32_t *
     it                     = it ? it : group_item_add(g, m);
     if (is_leased(it))
         return;
-    begin_lease(g, it, w->by, failed);
+    give_message(g, it, w->by, failed);
     if (++*given < w->want)
         return;
     group_cancel_wait(g, w->worker);
@@ -233,6 +241,31 @@ leases_on_grant(struct groups *gs, struct str text)
     }
 }
 
+/* ---- leases that a stopping broker has handed over: see groups_handover.h ---- */
+
+static bool
+may_adopt(const struct group *g, const struct group_item *it, struct mono now)
+{
+    return g->exists && !it->done && !is_leased(it) && !mono_reached(now, it->handed_over_until);
+}
+
+/* Returns the item of `m` if this broker has its lease, and otherwise NULL.  A lease that was
+ * handed over becomes this broker's, since its worker has turned to this broker. */
+static struct group_item *
+find_or_adopt_lease(struct group *g, struct mark m, struct mono now)
+{
+    struct group_item *it = group_item(g, m);
+    g->all->now           = now;
+    if (it && may_adopt(g, it, now)) {
+        struct group_worker *unknown = worker_keep(g->all, 0);
+        begin_lease(g, it, unknown, it->handed_over_until);
+        worker_drop(g->all, unknown);
+        /* The dispatcher has not granted this lease, and learns of it only from a full report. */
+        g->all->has_news = g->all->owes_full_report = true;
+    }
+    return it && is_leased(it) ? it : NULL;
+}
+
 /* ---- how leases end ---- */
 
 /* The last attempt has failed.  The message counts as done only after the caller has published it
@@ -253,6 +286,20 @@ is_last_attempt(const struct group *g, const struct group_item *it)
     return it->how.end == GROUP_FAILED && it->attempt >= g->options.attempts;
 }
 
+bool
+group_needs_dead_letter(const struct group *g, struct mark m)
+{
+    const struct group_item *it = group_item(g, m);
+    return it && it->is_ending && !it->done && is_last_attempt(g, it);
+}
+
+bool
+group_is_leased_to(const struct group *g, struct mark m, uint64_t worker, uint64_t attempt)
+{
+    const struct group_item *it = group_item(g, m);
+    return it && is_leased(it) && !it->is_ending && it->worker == worker && it->attempt == attempt;
+}
+
 /* Queues the result for the next delta, or requests a dead letter.  If the result is not on disk
  * after GROUP_STORE_TIMEOUT_MS, leases_tick() calls this function again. */
 static void
@@ -271,12 +318,15 @@ queue_ending(struct group *g, struct group_item *it)
 enum err
 group_settle(struct group *g, struct mark m, const struct group_ending *how, struct mono now)
 {
-    struct group_item *it = group_item(g, m);
-    g->all->now           = now;
-    if (!it || !is_leased(it))
+    struct group_item *it = find_or_adopt_lease(g, m, now);
+    if (!it)
         return group_is_done(g, m) ? ERR_STALE : ERR_NOTFOUND;
+    /* The dispatcher must not see the message as free before it can learn the result. */
+    if (how->end == GROUP_BACK && it->is_ending && !it->done && !is_last_attempt(g, it))
+        return ERR_OK;
     if (it->done || how->end == GROUP_BACK) {
         bool was_done = it->done;
+        list_remove(&it->end);
         lease_end(g, it);
         group_item_drop_if_done(g, it);
         return was_done ? ERR_STALE : ERR_OK;
@@ -295,9 +345,10 @@ group_settle(struct group *g, struct mark m, const struct group_ending *how, str
 enum err
 group_extend(struct group *g, struct mark m, uint64_t ms, struct mono now)
 {
-    struct group_item *it = group_item(g, m);
-    if (!it || !is_leased(it) || it->is_ending)
+    struct group_item *it = find_or_adopt_lease(g, m, now);
+    if (!it || it->is_ending)
         return group_is_done(g, m) ? ERR_STALE : ERR_NOTFOUND;
+    it->is_handed_over = false; /* a stopping broker has to write the new deadline */
     set_lease_deadline(g, it, mono_after(now, ms > 0 ? ms : g->options.lease_ms));
     return ERR_OK;
 }
@@ -306,9 +357,11 @@ bool
 group_is_taken_over(const struct group *g, struct mark m, uint64_t attempt, uint64_t worker)
 {
     const struct group_item *it = group_item(g, m);
+    if (it && may_adopt(g, it, g->all->now))
+        return attempt != 0 && attempt != it->attempts + 1;
     return it && is_leased(it) && !it->done &&
            ((attempt != 0 && attempt != it->attempt) ||
-            (worker != 0 && worker != it->worker && it->attempt > 1));
+            (worker != 0 && it->worker != 0 && worker != it->worker && it->attempt > 1));
 }
 
 static void
@@ -327,7 +380,7 @@ group_take_back(struct group *g, uint64_t worker, struct mono since)
     LIST_EACH(in, &g->leases)
     {
         const struct group_item *it = LIST_OF(in, struct group_item, lease);
-        if (it->worker == worker && mono_reached(it->since, since))
+        if (it->worker == worker && !it->is_ending && mono_reached(it->since, since))
             (void)!group_settle(g, it->mark, &back, g->all->now);
     }
 }

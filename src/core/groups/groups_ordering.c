@@ -7,6 +7,11 @@
  * message with that key.  Both tests are needed: after a change of coordinator or a network cut, a
  * worker may hold a message that is not the first.
  *
+ * A worker may also hold a message that is done.  For example, a broker stores a result and crashes
+ * before its peers have it, the message is handed out again, and then the broker returns.  Such a
+ * repeat keeps its place in its key until the worker has settled it.  If the dispatcher no longer
+ * knows the key, the whole group waits for that worker.
+ *
  * The dispatcher learns the key of a message when it reads the message from the log, and its
  * successor learns the key from the snapshot (groups_table.c).  The messages of a key are listed in
  * the order in which their keys became known.  The messages of each stream are read in order. */

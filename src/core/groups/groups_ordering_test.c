@@ -193,6 +193,7 @@ one_of_each_kind_goes_at_a_time(void **state)
     assert_int_equal(next(), 4);
     settle(3, &done);
     settle(4, &done);
+    run(0);
     assert_int_equal(group()->order_keys.count, 0);
 }
 
@@ -258,6 +259,69 @@ a_successor_keeps_the_order(void **state)
     assert_int_equal(group_item(group(), (struct mark){8, 8})->state, ITEM_BLOCKED);
 }
 
+/* Applies a record in which another broker has finished a message. */
+static void
+finish_elsewhere(uint64_t seq)
+{
+    struct paper *p = begin_paper();
+    buf_sayf(&p->headers, RECORD_LINE GROUP_RECORDS "%016llx/5/%llx\n",
+             (unsigned long long)group_id(group()), (unsigned long long)seq);
+    buf_sayf(&p->body, "0 8 %llu 1 0 0 ", (unsigned long long)seq);
+    finish_paper(p);
+}
+
+/* Broken if a broker that returned with the result of a message let the next one with that key go
+ * to a second worker, while the first worker was still busy with a repeat of the finished one. */
+static void
+a_repeat_holds_up_its_key(void **state)
+{
+    (void)state;
+    define(1);
+    run(0);
+    read_message(1, "a");
+    read_message(2, "a");
+    read_message(3, "b");
+    assert_int_equal(next(), 1);
+    finish_elsewhere(1);
+    assert_int_equal(next(), 3);
+    assert_int_equal(next(), 0);
+    assert_int_equal(group_settle(group(), (struct mark){8, 1}, &done, o->now), ERR_STALE);
+    assert_int_equal(next(), 2);
+}
+
+/* Broken if a new coordinator ignored a worker that holds a finished message, whose key it cannot
+ * know any more, or if it kept that message for ever. */
+static void
+a_successor_waits_for_a_repeat(void **state)
+{
+    const struct mark first = {8, 1};
+    struct buf        text;
+    (void)state;
+    define(1);
+    run(0);
+    read_message(1, "a");
+    read_message(2, "a");
+    finish_elsewhere(1);
+    o->now.ms += GROUP_SNAPSHOT_MS;
+    write_all();
+    succeed();
+    assert_null(group_item(group(), first));
+    o->members = 2;
+    run(0);
+    buf_init(&text, 0);
+    for (int holds = 1; holds >= 0; holds--) {
+        buf_reset(&text);
+        buf_sayf(&text, "r %llu 5 300 0 0 %llu 0 0 0 %s", (unsigned long long)o->epoch,
+                 (unsigned long long)group_id(group()), holds ? "1 8 1 " : "0 ");
+        groups_on_frame(o->groups, &near[1], buf_str(&text), o->now);
+        assert_int_equal(next(), holds ? 0 : 2);
+        assert_true(group_is_done(group(), first));
+        assert_int_equal(group()->open, 1);
+    }
+    assert_null(group_item(group(), first));
+    buf_fini(&text);
+}
+
 /* Broken if messages whose order was not written down were never given to anybody. */
 static void
 what_has_no_order_goes_alone(void **state)
@@ -317,7 +381,8 @@ main(void)
     const struct CMUnitTest tests[] = {
         TEST(one_of_each_kind_goes_at_a_time), TEST(so_far_it_looks_ahead),
         TEST(a_successor_keeps_the_order),     TEST(what_has_no_order_goes_alone),
-        TEST(without_order_all_come_again),
+        TEST(without_order_all_come_again),    TEST(a_repeat_holds_up_its_key),
+        TEST(a_successor_waits_for_a_repeat),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,6 +10,7 @@
  *   groups_table.c       which messages are done, and the records that say so
  *   groups_ordering.c    which messages must wait for others in an ordered group
  *   groups_lease.c       the waits and leases of this broker's workers
+ *   groups_handover.c    the leases of a broker that stops in good order
  *   groups_dispatcher.c  the dispatcher, which runs on the coordinator
  *   groups_workers.c     the table of workers, and their names
  *   groups_owner.c       the user who created each group */
@@ -46,13 +47,15 @@ enum {
     GROUP_ACTIONS_KEPT = 512,
     GROUP_UNREAD_BYTES = 4 << 20, /* limit of one member's reports that wait for records */
     GROUP_RETRY_MS_MAX = 3600000, /* limit of the doubling delay between attempts */
+    /* A grant whose number is further ahead than this was meant for another process. */
+    GROUP_MISSED_GRANTS_MAX = 1 << 24,
 };
 
 /* The state of a message on the dispatcher:
  *   NONE     the message is done, or this broker is not the dispatcher
  *   READY    it can be granted
  *   DELAYED  it waits for the time of its next attempt
- *   HELD     it was granted to a broker
+ *   HELD     it was granted to a broker; in an ordered group, it may also be done already
  *   BLOCKED  another message with the same ordering key must be finished first */
 enum group_item_state {
     ITEM_NONE,
@@ -70,12 +73,15 @@ struct group_order_key {
     uint64_t    held; /* number of its items in ITEM_HELD */
 };
 
-/* A message that is open, or that is done but not yet covered by the group's `seen`. */
+/* A message that is open, or that is done but still held or not yet covered by the group's
+ * `seen`. */
 struct group_item {
     struct mark mark;
     struct list all; /* in group.item */
     bool        done;
     uint64_t    attempts; /* failed attempts so far */
+    /* The deadline of a lease that a stopping broker has handed over; 0: there is none. */
+    struct mono handed_over_until;
     /* Equals group.round if the report or snapshot being parsed lists this message. */
     uint64_t round;
 
@@ -95,12 +101,15 @@ struct group_item {
     /* Used on the broker whose worker holds the message. */
     struct list          lease; /* in group.leases while the message is leased */
     uint64_t             worker;
-    struct group_worker *by;           /* NULL: the message is not leased */
-    uint64_t             attempt;      /* number of the current attempt, from 1 */
-    struct mono          since, until; /* start and expiry of the lease */
-    bool                 is_ending;    /* settled, but the result is not on disk yet */
+    struct group_worker *by;             /* NULL: the message is not leased */
+    uint64_t             attempt;        /* number of the current attempt, from 1 */
+    struct mono          since, until;   /* start and expiry of the lease */
+    bool                 is_ending;      /* settled, but the result is not on disk yet */
+    bool                 is_handed_over; /* this process has queued the lease for a record */
 
-    struct list         end; /* in group.ends until the result is written */
+    /* In group.ends until the result is written.  An item that is there without `is_ending` is a
+     * lease to be handed over, and how.delay_ms is its remaining time. */
+    struct list         end;
     struct group_ending how;
 };
 
@@ -245,12 +254,14 @@ struct groups {
     struct vector heads; /* covers the records that this broker's reports depend on */
 
     /* The workers of this broker. */
-    uint64_t    received; /* number of the last grant received under `token` */
+    /* The number of the last grant received under `token`; at first, a random number. */
+    uint64_t    received;
     uint32_t    leased;
-    struct mono lease_ends;         /* no lease expires before this time */
-    bool        is_full, has_older; /* copied from struct groups_view in each turn */
-    bool        has_news;           /* a report is due */
-    struct mono reported_at;        /* time of the last full report */
+    struct mono lease_ends; /* no lease expires before this time */
+    /* These four are copied from struct groups_view in each turn. */
+    bool        is_full, is_passive, has_older, is_token_doubtful;
+    bool        has_news;    /* a report is due */
+    struct mono reported_at; /* time of the last full report */
     bool        owes_full_report;
     uint32_t    few_leases; /* GROUP_FEW_LEASES, except in tests */
     struct map  workers;
@@ -323,9 +334,12 @@ struct group_item *group_item(const struct group *g, struct mark m);
  * It does not look at `seen`, so test group_is_done() first, or a finished message becomes open
  * again. */
 struct group_item *group_item_add(struct group *g, struct mark m);
-/* Frees the item if it is no longer needed: it is done, covered by `seen`, not leased, and has no
- * result waiting to be written. */
+/* Frees the item if it is no longer needed: it is done, covered by `seen`, neither held nor leased,
+ * and has no result waiting to be written. */
 void group_item_drop_if_done(struct group *g, struct group_item *it);
+/* Call it when a member has stopped holding a message that is done.  After the last holder, the
+ * next message with the same ordering key may be handed out, and the item may be freed. */
+void group_item_retire(struct group *g, struct group_item *it);
 /* Ends all leases of the group, frees its items with their unwritten results, empties `seen`, and
  * sets `ref` and `unread_backlog` to 0.  The definition and the waits stay. */
 void group_clear(struct group *g);
@@ -341,7 +355,7 @@ bool group_has_unsnapshotted_runs(const struct group *g);
  * does not check.  Snapshots store the id, so it has to be the same on all brokers and in all
  * releases. */
 uint64_t ordering_key_of_topic(struct str topic, uint64_t levels);
-/* Returns the first open message with this key, or NULL if there is none. */
+/* Returns the first message with this key that is open or held, or NULL if there is none. */
 struct group_item *ordering_first(const struct group_order_key *order_key);
 /* Returns true if the item may be handed out without waiting for another message: the group is not
  * ordered, or the item is the first of its key and no other item of that key is held.  In an
@@ -376,9 +390,9 @@ void leases_on_group_ended(struct group *g);
  * changed. */
 void leases_requeue_at_limit(struct group *g);
 /* Leases the messages of a grant to waiting workers, queues a GROUP_GIVE action for each, and ends
- * the waits of those workers.  If a message is done or no worker waits, the next report returns the
- * message to the dispatcher.  `text` is the grant without its header: "(ID COUNT (STREAM SEQ
- * ATTEMPTS)...)... ". */
+ * the waits of those workers.  If a message is done, no worker waits or the broker is passive, the
+ * next report returns the message to the dispatcher.  `text` is the grant without its header: "(ID
+ * COUNT (STREAM SEQ ATTEMPTS)...)... ". */
 void leases_on_grant(struct groups *gs, struct str text);
 
 /* ---- groups_workers.c ---- */

@@ -12,7 +12,7 @@
  * two regions of keys, and switches to the other region with each snapshot. */
 #include "core/groups/groups_part.h"
 
-enum { DONE = 1, OPEN = 0 };
+enum { OPEN = 0, DONE = 1, HANDED_OVER = 3 };
 
 /* ---- text ---- */
 
@@ -182,9 +182,25 @@ drop_item(struct group *g, struct group_item *it)
 void
 group_item_drop_if_done(struct group *g, struct group_item *it)
 {
-    if (it->done && it->lease.next == &it->lease && it->end.next == &it->end &&
+    if (it->done && it->holders == 0 && !it->by && it->end.next == &it->end &&
         vector_has(&g->seen, it->mark))
         drop_item(g, it);
+}
+
+static void
+unblock_order_key(struct group *g, struct group_item *it)
+{
+    if (it->holders != 0)
+        return;
+    dispatcher_set_state(g, it, ITEM_NONE);
+    ordering_remove(g, it);
+}
+
+void
+group_item_retire(struct group *g, struct group_item *it)
+{
+    unblock_order_key(g, it);
+    group_item_drop_if_done(g, it);
 }
 
 bool
@@ -216,14 +232,16 @@ finish_item(struct group *g, struct group_item *it)
     it->done = true;
     g->open--;
     g->changes++;
-    dispatcher_update_state(g, it);
-    ordering_remove(g, it);
+    if (g->options.ordered_by == 0) /* only the order depends on who still holds the message */
+        it->holders = 0;
+    unblock_order_key(g, it);
 }
 
 /* ---- applying snapshots and deltas ---- */
 
-/* One message in a record: "STREAM SEQ STATE ATTEMPTS ".  STATE is DONE, OPEN, or the ordering key
- * of an open message. */
+/* One message in a record: "STREAM SEQ STATE ATTEMPTS ".  STATE is DONE or OPEN.  In a snapshot, it
+ * may also be the ordering key of an open message.  In a delta, it may also be HANDED_OVER, which
+ * older releases take for OPEN. */
 struct item_entry {
     struct mark mark;
     uint64_t    state, attempts;
@@ -299,6 +317,12 @@ apply_snapshot(struct group *g, struct str body)
     vector_fini(&seen);
 }
 
+static bool
+ends_done(const struct group_item *it)
+{
+    return it->how.end == GROUP_DONE || it->how.end == GROUP_GONE;
+}
+
 static void
 apply_delta_entry(struct group *g, const struct item_entry *s, uint64_t delay, bool is_own)
 {
@@ -308,26 +332,31 @@ apply_delta_entry(struct group *g, const struct item_entry *s, uint64_t delay, b
         return;
     if (s->state == DONE) {
         finish_item(g, it);
-    } else if (it->attempts == s->attempts && it->not_before.ms < earliest.ms) {
-        it->not_before = earliest;
-        g->changes++;
+    } else if (it->attempts == s->attempts) {
+        it->handed_over_until = s->state == HANDED_OVER ? earliest : (struct mono){0};
+        if (s->state != HANDED_OVER && it->not_before.ms < earliest.ms) {
+            it->not_before = earliest;
+            g->changes++;
+        }
         dispatcher_update_state(g, it);
     }
-    if (is_own)
+    /* A late "done" may have followed this entry, and be on its way to the disk. */
+    if (is_own && (s->state == DONE || (s->state == OPEN && !ends_done(it))))
         lease_on_recorded(g, it);
     group_item_drop_if_done(g, it);
 }
 
 /* A delta has the form "(STREAM SEQ STATE ATTEMPTS NUMBER)... ".  For an open message, NUMBER is
- * the delay before its next attempt, in ms.  For a message that is done, NUMBER says how many of
- * the following messages of its stream are done as well; together they are a run. */
+ * the delay before its next attempt, or the rest of a lease that is handed over, in ms.  For a
+ * message that is done, NUMBER says how many of the following messages of its stream are done as
+ * well; together they are a run. */
 static void
-apply_delta(struct group *g, struct str body, bool is_own)
+apply_delta(struct group *g, struct str body, bool is_own, uint64_t age_ms)
 {
     struct item_entry s;
     uint64_t          number, room = 2 * (uint64_t)GROUP_LEASES_MAX; /* more than any broker has */
     while (parse_entry(&body, &s) && group_parse_number(&body, &number)) {
-        apply_delta_entry(g, &s, number, is_own);
+        apply_delta_entry(g, &s, number > age_ms ? number - age_ms : 0, is_own);
         if (s.state != DONE || number == 0 || number > room)
             continue;
         g->has_runs = true;
@@ -458,7 +487,7 @@ groups_ended_id(struct groups *gs, const struct record *r)
 }
 
 void
-groups_on_record(struct groups *gs, const struct record *r, struct mono now)
+groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms, struct mono now)
 {
     uint64_t   part[3], generation;
     int        parts;
@@ -482,7 +511,13 @@ groups_on_record(struct groups *gs, const struct record *r, struct mono now)
     else if (parts == 2)
         apply_snapshot(g, body);
     else
-        apply_delta(g, body, is_own);
+        apply_delta(g, body, is_own, age_ms);
+}
+
+void
+groups_on_record(struct groups *gs, const struct record *r, struct mono now)
+{
+    groups_restore_record(gs, r, 0, now);
 }
 
 /* ---- writing snapshots and deltas ---- */
@@ -539,12 +574,6 @@ retry_delay_ms(const struct group *g, const struct group_item *it)
     return ms < GROUP_RETRY_MS_MAX ? ms : GROUP_RETRY_MS_MAX;
 }
 
-static bool
-ends_done(const struct group_item *it)
-{
-    return it->how.end == GROUP_DONE || it->how.end == GROUP_GONE;
-}
-
 /* Returns true if the next item in group.ends continues a run: it is done, and is the next message
  * of the same stream. */
 static bool
@@ -563,9 +592,10 @@ write_delta(const struct group *g, struct buf *body)
 {
     struct group_stream_cache cache = {0};
     for (struct list *at = g->ends.next; at != &g->ends; at = at->next) {
-        const struct group_item *it   = LIST_OF(at, struct group_item, end);
-        uint64_t                 more = 0;
-        put_entry(body, &cache, it, ends_done(it) ? DONE : OPEN,
+        const struct group_item *it    = LIST_OF(at, struct group_item, end);
+        uint64_t                 more  = 0;
+        uint64_t                 state = ends_done(it) ? DONE : it->is_ending ? OPEN : HANDED_OVER;
+        put_entry(body, &cache, it, state,
                   it->how.end == GROUP_FAILED ? it->attempt : it->attempts);
         for (; ends_done(it) && run_continues(g, at); more++)
             at = at->next;

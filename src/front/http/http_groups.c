@@ -125,6 +125,15 @@ reply_group_call(struct conn *c, struct http_conn *h)
     buf_fini(&body);
 }
 
+/* Keeps the request, which is handled again when the server resumes the connection. */
+static enum err
+retry_later(struct http_conn *h)
+{
+    http_group_close(h);
+    h->busy = false;
+    return ERR_BUSY;
+}
+
 /* ---- showing groups ---- */
 
 static void
@@ -148,6 +157,8 @@ http_groups(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     bool        any = false;
     struct buf *out = &h->text;
     (void)ask;
+    if (!server_group_is_known(c, STR("")))
+        return retry_later(h);
     buf_reset(out);
     render(out, STR("{\"groups\":["));
     for (const struct group *g; (g = groups_next(server_groups(conn_server(c)), &at));) {
@@ -166,6 +177,8 @@ http_groups(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 enum err
 http_group(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
+    if (!server_group_is_known(c, STR("")))
+        return retry_later(h);
     struct group_refusal refusal;
     const struct group  *g = group_request_find(c, ask->param, &refusal);
     if (!g)
@@ -193,11 +206,8 @@ reply_failure(struct conn *c, struct http_conn *h, enum err e)
 static enum err
 wait_for_disk(struct conn *c, struct http_conn *h, enum err e)
 {
-    if (e == ERR_BUSY) {
-        http_group_close(h);
-        h->busy = false;
-        return e;
-    }
+    if (e == ERR_BUSY)
+        return retry_later(h);
     if (e == ERR_NOTFOUND)
         reply_group_call(c, h);
     else if (e != ERR_OK)
@@ -236,6 +246,8 @@ define_group(struct conn *c, struct http_conn *h, const struct group_request *as
 enum err
 http_group_remove(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
+    if (!server_group_is_known(c, STR("")))
+        return retry_later(h);
     struct group_refusal refusal;
     const struct group  *g = group_request_find(c, ask->param, &refusal);
     if (!g)
@@ -334,7 +346,7 @@ settle_messages(struct conn *c, struct http_conn *h, const struct group_request 
     struct group_refusal refusal;
     struct group_settled s;
     if (!server_group_has_room(c))
-        return wait_for_disk(c, h, ERR_BUSY);
+        return retry_later(h);
     if (!group_request_settle(c, g, verb, a, &s, &refusal))
         return reply_refusal(c, h, &refusal);
     struct http_group *call = begin_group_call(h);
@@ -372,6 +384,8 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
                            "a % in a parameter must be followed by two hex digits");
         return ERR_OK;
     }
+    if (!server_group_is_known(c, str_eq(verb, STR("take")) ? a.name : STR("")))
+        return retry_later(h);
     if (end == ask->param.n)
         return define_group(c, h, &a);
     struct group *g = group_request_find(c, a.name, &refusal);

@@ -415,6 +415,8 @@ json_group_call(struct conn *c, struct json_conn *j, const struct json_request *
         json_reply_error(c, j, why, r->ref);
         return ERR_OK;
     }
+    if (!server_group_is_known(c, str_eq(r->group_call, STR("take")) ? request.name : STR("")))
+        return ERR_BUSY;
     if (str_eq(r->group_call, STR("group")))
         return is_definition(&request) ? define_group(c, j, &request, r->ref)
                                        : show_group(c, j, &request, r->ref);

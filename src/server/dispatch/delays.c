@@ -7,13 +7,15 @@
  *
  *     WAITING --> DUE --> READING --> PUBLISHED --> DELETING --> freed
  *
- * Three rules keep a change of coordinator from publishing a message twice:
+ * Four rules keep a change of coordinator from publishing a message twice:
  *  - A new coordinator begins only when it has the newest records of all reachable brokers
  *    (groups_is_informed_leader()).
  *  - A broker that has just published a delayed message sends the new coordinator no report until
  *    that message is on disk.
- *  - A restarted broker that was the coordinator believes that it still is. It therefore waits
- *    until it has caught up, and by then it has heard of any successor.
+ *  - A broker that was the coordinator before a restart or a stall publishes nothing until it has
+ *    had the chance to hear of a successor (dispatch.c, stall.h).
+ *  - A stopping broker publishes no further messages, and stays until its peers have the deletions
+ *    of the earlier ones (dispatch_stop.c).
  *
  * A message is published only if its sender may still publish to the topic when it is due. */
 #include "server/dispatch/delays.h"
@@ -31,6 +33,7 @@
 #include "server/keys.h"
 #include "server/access/access.h"
 #include "server/dispatch/dispatch.h"
+#include "server/dispatch/stall.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -46,10 +49,6 @@ enum {
     /* If a deletion was answered, but delays_on_record() has not seen it this long after it was
      * sent, the deletion was not stored. */
     STORED_TIMEOUT_MS = 10000,
-    /* after such a gap between two turns, there may be a new coordinator */
-    STALL_MS = 2000,
-    /* publishing then pauses this long, until the broker has heard of it */
-    STALL_PAUSE_MS = 2000,
     /* retry interval for a message whose sender may be an unreadable user */
     UNDECIDED_MS    = 1000,
     KEY_BYTES       = sizeof DELAY_RECORDS + 16,
@@ -73,15 +72,15 @@ struct delay {
 };
 
 struct delays {
-    struct server *server;
-    struct map     by_id;
-    struct delay **heap; /* the WAITING delays; a min-heap by due time */
-    size_t         heap_count, cap;
-    uint64_t       bytes; /* total size of all records */
-    struct list    due;
-    uint32_t       publishing_count; /* delays in PUBLISHED or DELETING */
-    bool           may_publish, is_reading;
-    struct mono    turn_at, paused_until;
+    struct server     *server;
+    struct map         by_id;
+    struct delay     **heap; /* the WAITING delays; a min-heap by due time */
+    size_t             heap_count, cap;
+    uint64_t           bytes; /* total size of all records */
+    struct list        due;
+    uint32_t           publishing_count; /* delays in PUBLISHED or DELETING */
+    bool               may_publish, is_reading;
+    struct stall_watch stall;
 };
 
 /* ---- the heap of waiting delays ---- */
@@ -207,7 +206,7 @@ delays_on_record(struct server *s, const struct record *r)
     if (d || r->body.n == 0 || !read_message(r->body, &due_ms, &args))
         return;
     if (all->by_id.count == 0) /* no turns run without delays, so this gap is no stall */
-        all->turn_at = server_now(s);
+        all->stall.turn_at = server_now(s);
     d         = mem_new(sizeof *d);
     d->id     = id;
     d->due_ms = due_ms;
@@ -436,19 +435,13 @@ publish_delayed(struct delays *all, struct delay *d, const struct record *r)
     return true;
 }
 
-static bool
-has_stalled(const struct delays *all)
-{
-    return mono_since(server_now(all->server), all->turn_at) >= STALL_MS;
-}
-
 static void
 on_read(void *ctx, const struct record_set *records)
 {
     struct delays *all = ctx;
     uint64_t       id;
     bool has_progress = false; /* if false, as on a failing disk, the next try waits for the tick */
-    bool leads        = all->may_publish && !has_stalled(all);
+    bool leads        = all->may_publish && !stall_is_recent(&all->stall, server_now(all->server));
     all->is_reading   = false;
     for (uint32_t i = 0; records && leads && i < records->rows; i++) {
         struct delay *d = read_id(records->row[i].key, &id) ? find_delay(all, id) : NULL;
@@ -501,10 +494,8 @@ delays_turn(struct server *s, bool may_publish)
 {
     struct delays *all = s->dispatch.delays;
     int64_t        now = server_wall(s).ms;
-    if (has_stalled(all))
-        all->paused_until = mono_after(server_now(s), STALL_PAUSE_MS);
-    all->turn_at     = server_now(s);
-    all->may_publish = may_publish && mono_reached(all->turn_at, all->paused_until);
+    stall_on_turn(&all->stall, server_now(s));
+    all->may_publish = may_publish && !stall_is_recent(&all->stall, server_now(s));
     while (all->heap_count > 0 && (all->heap[0]->is_gone || all->heap[0]->due_ms <= now)) {
         struct delay *d = heap_pop(all);
         if (d->is_gone) {

@@ -40,7 +40,7 @@ bool delays_are_pending(const struct server *s);
 bool delays_are_publishing(const struct server *s);
 /* Finds the messages that have become due, and starts to publish them if `may_publish` is true.
  * dispatch_turn() calls this function. It passes true only if this broker is the coordinator, has
- * caught up since its start, and has all deletions that the reachable brokers have stored
+ * caught up, is not stopping, and has all deletions that the reachable brokers have stored
  * (groups_is_informed_leader()). It thus knows which messages earlier coordinators have published.
  *
  * The call only starts to read up to 100 records; the messages are published when the read is done.

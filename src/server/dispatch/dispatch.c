@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "core/log/batch.h"
 #include "core/members/bully.h"
+#include "core/members/roster.h"
 #include "core/topics/filter.h"
 #include "core/groups/groups_owner.h"
 #include "core/log/journal.h"
@@ -93,10 +94,18 @@ on_record_loaded(void *ctx, const struct record *r)
     if (str_eq(r->origin, broker_origin(server_broker(own->server))) &&
         groups_writer_of_key(r->key) != 0)
         own->writer = groups_writer_of_key(r->key);
-    groups_on_record(server_groups(own->server), r, server_now(own->server));
+    int64_t age_ms = server_wall(own->server).ms - r->wall.ms;
+    groups_restore_record(server_groups(own->server), r, age_ms > 0 ? (uint64_t)age_ms : 0,
+                          server_now(own->server));
     groups_read_owner(server_groups(own->server), r);
     if (groups_writer_of_key(r->key) != 0)
         leftovers_on_record(&own->server->dispatch.groups->leftovers, r);
+}
+
+static void
+on_caught_up(void *ctx)
+{
+    dispatch_wake(ctx);
 }
 
 void
@@ -107,6 +116,12 @@ dispatch_open(struct server *s, uint64_t nonce)
     s->dispatch.groups    = h;
     h->groups             = groups_new(&s->facts.self, nonce, entropy_u64() | 1, has_mark, s);
     h->tick               = (struct loop_timer){.fire = on_tick, .ctx = s};
+    h->hook               = (struct lifecycle_hook){.ctx          = s,
+                                                    .on_caught_up = on_caught_up,
+                                                    .is_idle      = dispatch_is_idle,
+                                                    .hand_over    = dispatch_hand_over};
+    h->is_unused          = true;
+    server_add_hook(s, &h->hook);
     pool_init(&h->readers, sizeof(struct reader), READERS_MAX);
     list_init(&h->all);
     list_init(&h->awake);
@@ -436,6 +451,20 @@ end_stale_readers(struct server *s)
     }
 }
 
+/* The token that core has accepted may be that of this broker's previous process, or a successor
+ * may have been elected while this process stood still.  A broker without peers has no successor,
+ * and so need not wait for the election that follows its start. */
+static bool
+is_token_doubtful(const struct server *s)
+{
+    const struct broker *b = server_broker(s);
+    if (!server_has_caught_up(s))
+        return true;
+    return roster_members(broker_roster(b)) != 1u << ROSTER_SELF &&
+           (!bully_is_leading(broker_bully(b)) ||
+            stall_is_recent(&s->dispatch.groups->stall, server_now(s)));
+}
+
 void
 dispatch_turn(struct server *s)
 {
@@ -451,24 +480,33 @@ dispatch_turn(struct server *s)
     h->has_work = false;
     workers_turn(s);
     bool is_asked = delays_are_pending(s) || groups_is_report_owed(h->groups);
-    if (groups_count(h->groups) == 0 && list_is_empty(&h->all) && !is_asked) {
+    if (h->is_unused) /* no turns were due, so the gap is no stall */
+        h->stall.turn_at = server_now(s);
+    stall_on_turn(&h->stall, server_now(s));
+    h->is_unused = groups_count(h->groups) == 0 && list_is_empty(&h->all) && !is_asked;
+    if (h->is_unused) {
         run_actions(s); /* tells the workers that waited for the last group */
         return;
     }
     if (h->tick.slot == 0)
         loop_timer_set(s->loop, &h->tick, mono_after(server_now(s), TICK_MS));
-    const struct groups_view v = {.is_asked   = is_asked,
-                                  .holds_back = delays_are_publishing(s),
-                                  .now        = server_now(s),
-                                  .token      = bully_token(broker_bully(server_broker(s))),
-                                  .count      = dispatch_reachable_brokers(s, members),
-                                  .at         = members,
+    bool is_passive            = !server_has_caught_up(s) || server_stop_phase(s) != STOP_NONE;
+    const struct groups_view v = {.is_asked          = is_asked,
+                                  .is_passive        = is_passive,
+                                  .is_token_doubtful = is_token_doubtful(s),
+                                  .holds_back        = delays_are_publishing(s),
+                                  .now               = server_now(s),
+                                  .token             = bully_token(broker_bully(server_broker(s))),
+                                  .count             = dispatch_reachable_brokers(s, members),
+                                  .at                = members,
                                   .has_older =
                                       !broker_all_know_runs(server_broker(s), server_now(s)),
                                   .is_full = !broker_disk_works(server_broker(s))};
     if (!server_may_group(s))
         return;
     end_stale_readers(s);
+    if (server_stop_phase(s) == STOP_REPLICATE) /* workers may still extend their leases */
+        dispatch_hand_over(s);
     int round = 0;
     for (bool any = true; any && round < ROUNDS_MAX; round += any) {
         size_t at = 0;
@@ -484,5 +522,6 @@ dispatch_turn(struct server *s)
     }
     run_readers(s, true); /* the backlog is counted last: workers come first */
     h->has_work = h->has_work || round == ROUNDS_MAX;
-    delays_turn(s, groups_is_informed_leader(h->groups) && broker_has_caught_up(server_broker(s)));
+    delays_turn(s, groups_is_informed_leader(h->groups) && !is_passive &&
+                       broker_has_caught_up(server_broker(s)));
 }

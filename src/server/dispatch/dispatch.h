@@ -58,10 +58,10 @@ void dispatch_on_frame(struct server *s, const struct effect *e);
 /* Publishes the message `e` as a dead letter to $dead/GROUP/TOPIC, or to $dead/GROUP if that topic
  * would be too long or too deep. `e` must be a message with its topic and body, not a gap.
  *
- * The dead letter has the original headers, except for retain and expiry. Four more headers give
- * the original topic and id, `reason`, and `attempt`, the number of attempts. `reason` is copied as
- * it is, so it must be short and contain no newline. If all headers together would exceed
- * HEADERS_BYTES_MAX, the dead letter has only those four.
+ * The dead letter has the original headers, except for retain, expiry and those that identify the
+ * original publish. Four more headers give the original topic and id, `reason`, and `attempt`, the
+ * number of attempts. `reason` is copied as it is, so it must be short and contain no newline. If
+ * all headers together would exceed HEADERS_BYTES_MAX, the dead letter has only those four.
  *
  * Returns the result of server_publish_own(): OK if the dead letter is accepted, though not yet on
  * disk, and otherwise BUSY, FULL, REFUSED or LIMIT. The function does not settle the message. The

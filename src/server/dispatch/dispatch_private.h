@@ -17,6 +17,7 @@
 #include "server/dispatch/recent.h"
 #include "server/dispatch/dispatch.h"
 #include "server/dispatch/leftovers.h"
+#include "server/dispatch/stall.h"
 #include "server/dispatch/workers.h"
 
 enum reader_kind { READER_DISPATCH, READER_BACKLOG, READER_GRANT, READER_DEAD_LETTER };
@@ -48,11 +49,14 @@ struct reader {
 };
 
 struct dispatch {
-    struct groups    *groups;
-    struct pool       readers;
-    struct list       all, awake; /* all readers; the readers that may have entries to pull */
-    struct loop_timer tick;
-    bool              has_work;
+    struct groups        *groups;
+    struct pool           readers;
+    struct list           all, awake; /* all readers; the readers that may have entries to pull */
+    struct loop_timer     tick;
+    struct lifecycle_hook hook;
+    struct stall_watch    stall;
+    bool                  has_work;
+    bool is_unused; /* the last turn found neither groups nor delayed messages, and set no timer */
     /* dispatch_turn() skipped its last turn, so that core could first seal the workers' settlements
      * and start to write them to disk. It never skips two turns in a row. */
     bool                  has_yielded;
@@ -88,6 +92,12 @@ bool reader_pull(struct server *s, struct reader *r, struct entry *e);
  * message's original topic. If `e` is such a message for the group `g`, this function shortens
  * e->topic to TOPIC. It leaves other entries unchanged. */
 void reader_restore_topic(const struct group *g, struct entry *e);
+
+/* ---- dispatch_stop.c ---- */
+
+/* These are the hooks `is_idle` and `hand_over` of front/lifecycle.h; `server` is the server. */
+bool dispatch_is_idle(void *server);
+bool dispatch_hand_over(void *server);
 
 /* ---- pending_takes.c ---- */
 

@@ -21,6 +21,15 @@ server_may_limit_workers(const struct server *s)
     return broker_all_know_runs(server_broker(s), server_now(s));
 }
 
+bool
+server_group_is_known(struct conn *c, struct str name)
+{
+    bool is_known = server_has_caught_up(c->server) || groups_find(server_groups(c->server), name);
+    if (!is_known)
+        server_wait_busy(c);
+    return is_known;
+}
+
 void
 dispatch_on_record(struct server *s, const struct record *r)
 {

@@ -51,6 +51,15 @@ settle_message(struct server *s, const struct reader *r, struct mark m, enum gro
     s->dispatch.groups->has_work = true;
 }
 
+/* Returns whether the lease for which the reader fetches the message still exists. While the reader
+ * waited for the log, that lease may have expired, and another worker may have got the message. */
+static bool
+has_lease(const struct group *g, const struct reader *r, const struct granted_msg *w)
+{
+    return r->kind == READER_GRANT ? group_is_leased_to(g, w->mark, r->worker, w->attempt)
+                                   : group_needs_dead_letter(g, w->mark);
+}
+
 /* Returns the connection's take for the group, or NULL. If `group` is 0, returns its first take,
  * for fronts that have only one. `c` may be NULL. */
 static struct pending_take *
@@ -113,8 +122,9 @@ void
 grant_give_back(struct server *s, struct reader *r)
 {
     struct pending_take *take = take_of_reader(s, r);
+    const struct group  *g    = groups_by_id(server_groups(s), r->group);
     for (uint32_t i = 0; i < r->count; i++) {
-        if (!r->wanted[i].is_found)
+        if (!r->wanted[i].is_found && has_lease(g, r, &r->wanted[i]))
             settle_message(s, r, r->wanted[i].mark, GROUP_BACK);
         r->wanted[i].is_found = true;
     }
@@ -126,14 +136,18 @@ grant_give_back(struct server *s, struct reader *r)
 static void
 deliver_message(struct server *s, struct reader *r, struct granted_msg *w, const struct entry *e)
 {
-    struct pending_take *take = take_of_reader(s, r);
-    w->is_found               = true;
+    struct pending_take *take      = take_of_reader(s, r);
+    struct group        *g         = groups_by_id(server_groups(s), r->group);
+    bool                 is_leased = has_lease(g, r, w);
+    w->is_found                    = true;
     r->left--;
-    if (entry_is_gone(e, s->wall)) {
-        settle_message(s, r, w->mark, GROUP_GONE);
+    if (!is_leased || group_is_done(g, w->mark) || entry_is_gone(e, s->wall)) {
+        if (is_leased) /* if the message is done, this only ends the lease */
+            settle_message(s, r, w->mark, GROUP_GONE);
         if (take && take->left == 1 && !take->has_delivered) { /* wait for another message */
             take->left = 0;
-            group_wait(groups_by_id(server_groups(s), r->group), r->worker, take->want);
+            group_wait(g, r->worker, take->want);
+            s->dispatch.groups->has_work = true;
             if (sock_is_hung_up(take->conn->sock))
                 dispatch_suspend_worker(take->conn);
             return;
@@ -155,6 +169,8 @@ move_to_dead_letters(struct server *s, const struct reader *r, const struct gran
                      const struct entry *e)
 {
     const struct group *g = groups_by_id(server_groups(s), r->group);
+    if (!has_lease(g, r, w))
+        return;
     if (entry_is_gone(e, s->wall)) {
         settle_message(s, r, w->mark, GROUP_GONE);
         return;
@@ -419,7 +435,9 @@ dispatch_on_conn_closed(struct conn *c)
     while (c->shift) {
         struct pending_take *take = c->shift;
         unlink_take(take);
-        if (take->is_buffered)
+        /* The worker may still settle the messages of its previous take on another connection, and
+         * it may have got them in the millisecond in which this take began. */
+        if (take->is_buffered && (take->has_delivered || c->works))
             group_take_back(groups_by_id(server_groups(s), take->group), pool_handle(c),
                             take->since);
         mem_free(take);

@@ -1,0 +1,59 @@
+/* Tests the headers of dead letters, without a server. */
+#include "core/groups/groups_part.h"
+#include "server/dispatch/dispatch.h"
+
+#include "tests/unit.h"
+
+#define REASON_HEADERS                                                                             \
+    "meta-dead-topic: t\nmeta-dead-id: 0000000000000007-1\nmeta-dead-reason: why\n"                \
+    "meta-dead-attempts: 3\n"
+
+static const char *expected;
+
+enum err
+server_publish_own(struct server *s, const struct publish_args *args)
+{
+    (void)s;
+    assert_true(str_eq(args->topic, STR("$dead/g/t")));
+    assert_true(str_eq(args->headers, str_of(expected)));
+    return ERR_OK;
+}
+
+static void
+expect_headers(const char *of_message, const char *of_dead_letter)
+{
+    static const struct group g = {.name = "g"};
+    const struct entry e = {.mark = {7, 1}, .topic = STR("t"), .headers = str_of(of_message)};
+    expected             = of_dead_letter;
+    assert_int_equal(dispatch_publish_dead_letter(NULL, &g, &e, "why", 3), ERR_OK);
+}
+
+/* Broken if a broker that knows only the dead letter refused the publisher's retry, because the
+ * idempotency key seemed to belong to a message with another topic. */
+static void
+a_dead_letter_has_no_idempotency_key(void **state)
+{
+    (void)state;
+    expect_headers("once: 0123456789abcdef0123456789abcdef\nmeta-a: b\nretain: 1\n",
+                   "meta-a: b\n" REASON_HEADERS);
+}
+
+/* Broken if a restarted broker took a dead letter for an unfinished QoS 2 publish, and so dropped
+ * the client's next message with that packet id; or if the letter lost its QoS or properties. */
+static void
+a_dead_letter_has_no_packet_id(void **state)
+{
+    (void)state;
+    expect_headers("mqtt: 2i0001p0123456789abcdef\n", "mqtt: 2\n" REASON_HEADERS);
+    expect_headers("mqtt: 1p0123456789abcdefw0123456789abcdef JgABYQABYg==\nmeta-a: b\n",
+                   "mqtt: 1 JgABYQABYg==\nmeta-a: b\n" REASON_HEADERS);
+    expect_headers("mqtt: 0\n", "mqtt: 0\n" REASON_HEADERS);
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_dead_letter_has_no_idempotency_key),
+                                       cmocka_unit_test(a_dead_letter_has_no_packet_id)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
