@@ -23,6 +23,7 @@ embedded_new(struct server *s)
     e->tend            = (struct loop_timer){.fire = server_on_tend, .ctx = s};
     e->retain          = (struct loop_timer){.fire = server_on_retain, .ctx = s};
     buf_init(&e->live_answers, 0);
+    vector_init(&e->keys_given_up);
     return e;
 }
 
@@ -34,6 +35,7 @@ embedded_free(struct embedded *e)
     mem_free(e->askers.at);
     mem_free(e->live_askers.at);
     buf_fini(&e->live_answers);
+    vector_fini(&e->keys_given_up);
     blob_drop(e->topic_rules);
     mem_free(e);
 }

@@ -55,6 +55,9 @@ struct embedded {
      * copies on peers, which delay a stop. */
     uint32_t topics_waiting, latest_waiting, standing_waiting, copies_waiting;
 
+    /* The announced heads that were missing at the last timeout in key_wait.c. */
+    struct vector keys_given_up;
+
     struct loop_timer tend; /* fires each TEND_MS */
     /* the server's counts of commits and of reads when `tend` fired last */
     uint64_t commits_tended, reads_tended;
@@ -110,7 +113,7 @@ void askers_add(struct askers *a, uint64_t serial, struct asker who);
  * call it while the connection's `key_wait` is KEY_WAIT_RUNNING. */
 bool key_wait_begin(struct conn *c);
 /* Ends that wait, whether the messages have arrived or not. */
-void key_wait_end(struct conn *c);
+void key_wait_end(struct conn *c, bool has_arrived);
 
 /* ---- the store's and the reader's threads ---- */
 

@@ -8,7 +8,8 @@
  * keys of a batch count from the moment at which the batch goes to the store (keys_on_storing()).
  * One wait also serves all requests that the connection has sent before it, so a client that
  * pipelines its publishes waits once for each read from its socket.  After a timeout, nobody waits
- * for the same messages again (core/missed.h).
+ * for a stream until the messages that were missing then have arrived.  A broker that lags by a
+ * minute thus delays publishes once a minute, and not each of them.
  *
  * The front keeps the request in its input, so no later publish of the connection overtakes it. */
 #include "server/embedded/embedded.h"
@@ -17,14 +18,15 @@
 #include "core/types/vector.h"
 #include "server/keys.h"
 
-/* Sets *lacking to the announced heads of the streams in which this broker lacks messages. */
+/* Adds to *lacking the announced heads of the streams in which this broker lacks messages.  Leaves
+ * out the streams that have not reached their mark in `given_up`. */
 static void
-find_lacking(const struct gossip *g, struct vector *lacking)
+find_lacking(const struct server *s, const struct vector *given_up, struct vector *lacking)
 {
-    LIST_EACH(node, &g->lacking)
+    LIST_EACH(node, &broker_gossip(server_broker(s))->lacking)
     {
         const struct stream *st = LIST_OF(node, struct stream, lacking);
-        if (stream_shown(st) <= st->held)
+        if (stream_shown(st) <= st->held || st->held < vector_seq(given_up, st->id))
             continue;
         enum err e = vector_raise(lacking, (struct mark){st->id, stream_shown(st)});
         (void)e; /* a vector has room for all streams of the journal */
@@ -41,7 +43,7 @@ key_wait_begin(struct conn *c)
                               .deadline = mono_after(server_now(s), KEY_WAIT_MS)};
     vector_init(&args.vector);
     if (broker_disk_works(server_broker(s))) /* otherwise the publish is refused anyway */
-        find_lacking(broker_gossip(server_broker(s)), &args.vector);
+        find_lacking(s, &s->embedded->keys_given_up, &args.vector);
     c->key_wait = KEY_WAIT_RUNNING; /* key_wait_end() may be called within the next call */
     if (args.vector.count == 0 || server_begin_await(c, &args, 0, true) != ERR_OK)
         c->key_wait = KEY_WAIT_OVER;
@@ -50,8 +52,12 @@ key_wait_begin(struct conn *c)
 }
 
 void
-key_wait_end(struct conn *c)
+key_wait_end(struct conn *c, bool has_arrived)
 {
+    if (!has_arrived) {
+        vector_reset(&c->server->embedded->keys_given_up);
+        find_lacking(c->server, &(struct vector){0}, &c->server->embedded->keys_given_up);
+    }
     c->key_wait = KEY_WAIT_OVER;
     conn_again(c);
 }

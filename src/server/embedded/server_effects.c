@@ -157,7 +157,7 @@ awaited(struct server *s, const struct effect *e)
     bool         is_for_key = w->is_for_key;
     server_wait_over(s, w);
     if (is_for_key)
-        key_wait_end(c);
+        key_wait_end(c, e->awaited.reached);
     else if (!conn_is_closing(c))
         c->front->awaited(c, ref, e->awaited.reached, e->awaited.copies);
 }
