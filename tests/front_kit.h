@@ -442,6 +442,50 @@ server_limit_text(const struct conn *c, enum server_limit limit)
     return "a limit";
 }
 
+/* ---- shared subscriptions ---- */
+
+void
+server_cluster(const struct server *s, struct cluster_view *view)
+{
+    *view = (struct cluster_view){.member_count = lab.brokers};
+    for (uint32_t i = 0; i < lab.brokers; i++)
+        view->member[i] = (struct cluster_member){.addr      = lab.broker[i]->facts.self,
+                                                  .host      = STR("lab"),
+                                                  .nonce     = server_nonce(lab.broker[i]),
+                                                  .self      = lab.broker[i] == s,
+                                                  .reachable = !lab.broker[i]->is_dead,
+                                                  .shares    = !lab.has_older};
+}
+
+/* The frame arrives at once.  Its receiver acts on it in its next turn. */
+void
+server_send_share_frame(struct server *s, const struct addr *to, struct str text)
+{
+    struct server *peer = lab.broker[to->port - 3000];
+    if (!s->is_dead && !peer->is_dead)
+        mqtt_server_on_share_frame(peer->mqtt, &s->facts.self, text);
+}
+
+/* There are no live messages to keep, so the old subscription simply ends. */
+uint64_t
+server_park(struct conn *c, struct sub *u)
+{
+    server_unsubscribe(c, u);
+    return 0;
+}
+
+bool
+server_has(const struct server *s, struct mark m)
+{
+    return vector_has(&s->has, m);
+}
+
+void
+server_drop_retired(const struct server *s, struct vector *cursor, uint64_t stamp)
+{
+    (void)s, (void)cursor, (void)stamp;
+}
+
 /* ---- what is asked of others: nobody answers, but for the test ---- */
 
 enum err

@@ -39,7 +39,7 @@ lab_tell_records(struct server *s)
         if (!topic_is_internal(e->topic) || record_of(e->headers, &r.key) != RECORD_PUT)
             continue;
         if (str_starts(r.key, STR(MQTT_SHARES)))
-            mqtt_server_on_share_record(s->mqtt, &r, e->lsn);
+            mqtt_server_on_share_record(s->mqtt, &r);
         else if (str_starts(r.key, STR(MQTT_WILLS)))
             mqtt_server_on_will_record(s->mqtt, &r, e->headers);
     }
@@ -126,7 +126,7 @@ lab_pass(const struct server *from, struct server *to)
 static void
 lab_spread(void)
 {
-    for (int round = 0; round < 3; round++)
+    for (int round = 0; round < 6; round++)
         for (uint32_t i = 0; i < lab.brokers; i++) {
             struct server *s = lab.broker[i];
             for (uint32_t k = 0; k < lab.brokers && !s->is_dead; k++)
@@ -190,7 +190,7 @@ lab_recall_records(void *ctx, const struct record_set *set)
         const struct record *r      = &set->row[i];
         bool                 is_own = str_eq(r->origin, str_of(s->origin));
         if (str_starts(r->key, STR(MQTT_SHARES)))
-            mqtt_server_on_share_record(s->mqtt, r, 0);
+            mqtt_server_on_share_record(s->mqtt, r);
         else if (!str_starts(r->key, STR(MQTT_WILLS)))
             mqtt_server_restore_record(s->mqtt, r, is_own);
         else if (is_own)

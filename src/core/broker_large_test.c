@@ -23,6 +23,9 @@ member_takes_long(const struct desk *d, uint16_t port)
     const struct addr a    = at_port(port);
     int               slot = roster_find(broker_roster(d->b), &a);
     assert_true(slot >= 0);
+    /* The members of these tests have both capabilities or neither. */
+    assert_int_equal(broker_knows_shares(d->b, (uint8_t)slot),
+                     broker_takes_long(d->b, (uint8_t)slot));
     return broker_takes_long(d->b, (uint8_t)slot);
 }
 

@@ -92,6 +92,12 @@ broker_knows_records(const struct broker *b, uint8_t slot)
 }
 
 bool
+broker_knows_shares(const struct broker *b, uint8_t slot)
+{
+    return member_can(b, slot, CAN_SHARE);
+}
+
+bool
 broker_takes_long(const struct broker *b, uint8_t slot)
 {
     return member_can(b, slot, CAN_PART | CAN_LONG);

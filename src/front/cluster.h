@@ -36,8 +36,9 @@ struct cluster_member {
      * member without this flag is reachable.  Both this flag and `large` are assumed to be true
      * until the member's current process has had a link with this broker. */
     bool     records;
-    bool     large; /* the member accepts messages above 1 MiB, and not only their digests */
-    uint32_t links; /* bit i is set if this member and cluster_view.member[i] hear each other */
+    bool     large;  /* the member accepts messages above 1 MiB, and not only their digests */
+    bool     shares; /* the member divides shared subscriptions by claims; assumed like `records` */
+    uint32_t links;  /* bit i is set if this member and cluster_view.member[i] hear each other */
     /* Number of messages that this broker has on disk and the member is not known to have.  It is 0
      * for this broker, and CLUSTER_UNKNOWN for a member that is not linked. */
     uint64_t lag;

@@ -17,6 +17,7 @@
 #include "base/err.h"
 #include "base/str.h"
 
+struct addr;
 struct server;
 struct mqtt_server;
 struct local_state_list;
@@ -172,10 +173,20 @@ void mqtt_server_on_will_record(struct mqtt_server *mqtt, const struct record *r
 /* The key prefix of the records of shared subscriptions (front/mqtt/share/membership_records.h). */
 #define MQTT_SHARES "mqtt-share/"
 
-/* Reports a record of a shared subscription, both at startup and when a new one is stored.  `lsn`
- * is the position of a new record in the log, and 0 at startup.  Deletions and malformed records
- * are ignored. */
-void mqtt_server_on_share_record(struct mqtt_server *mqtt, const struct record *r, uint64_t lsn);
+/* Reports a record of a shared subscription, both at startup and when a new one is stored.
+ * Malformed records are ignored. */
+void mqtt_server_on_share_record(struct mqtt_server *mqtt, const struct record *r);
+
+/* The text of each frame about a shared subscription begins with this prefix. */
+#define MQTT_SHARE_FRAME "$ "
+
+/* Sends a copy of `text`, of at most GROUP_FRAME_BYTES_MAX bytes, to another broker.  The frame may
+ * be lost.  Frames and handovers that take the same route arrive in order. */
+void server_send_share_frame(struct server *s, const struct addr *to, struct str text);
+
+/* Reports such a frame.  Malformed frames are ignored.  The function sends and publishes nothing,
+ * so the server may call it while it carries out core's effects. */
+void mqtt_server_on_share_frame(struct mqtt_server *mqtt, const struct addr *from, struct str text);
 
 /* Reports that another broker now holds a QoS 2 replica, so that the client's output need no longer
  * wait for it.  `client` is the hash of the client id.  `serial` is the number with which the

@@ -480,7 +480,7 @@ recall_will(void *ctx, const struct record *r)
 static void
 recall_share(void *ctx, const struct record *r)
 {
-    mqtt_server_on_share_record(((struct server *)ctx)->mqtt, r, 0);
+    mqtt_server_on_share_record(((struct server *)ctx)->mqtt, r);
 }
 
 static void

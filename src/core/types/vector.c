@@ -171,3 +171,16 @@ vector_covers(const struct vector *v, const struct vector *other)
     }
     return true;
 }
+
+void
+vector_lower(struct vector *v, const struct vector *other)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < v->count; i++) {
+        struct mark m   = v->at[i];
+        uint64_t    seq = vector_seq(other, m.stream);
+        if (seq > 0)
+            v->at[kept++] = (struct mark){m.stream, seq < m.seq ? seq : m.seq};
+    }
+    v->count = kept;
+}

@@ -19,6 +19,8 @@ MUST_USE enum err vector_raise(struct vector *v, struct mark m);
 MUST_USE enum err vector_set(struct vector *v, struct mark m);
 MUST_USE enum err vector_merge(struct vector *v, const struct vector *other);
 MUST_USE enum err vector_copy(struct vector *v, const struct vector *from);
+/* v[stream] = min(v[stream], other[stream]); a stream that `other` lacks is removed. */
+void vector_lower(struct vector *v, const struct vector *other);
 /* v >= other in every stream. */
 bool vector_covers(const struct vector *v, const struct vector *other);
 bool vector_has(const struct vector *v, struct mark m);

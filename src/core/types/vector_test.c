@@ -171,13 +171,25 @@ answers_at_its_limit(void **state)
     vector_fini(&copy);
 }
 
+/* Broken if a lowered vector covered a message that one of the two vectors lacks. */
+static void
+lowering_keeps_what_both_cover(void **state)
+{
+    (void)state;
+    struct mark   ours[] = {{1, 5}, {2, 5}, {3, 5}}, theirs[] = {{1, 9}, {3, 2}, {4, 7}};
+    struct vector v = {ours, 3, 3};
+    vector_lower(&v, &(struct vector){theirs, 3, 3});
+    assert_int_equal(v.count, 2);
+    assert_int_equal(vector_seq(&v, 1), 5);
+    assert_int_equal(vector_seq(&v, 3), 2);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest test[] = {
-        cmocka_unit_test(agrees_with_an_array),
-        cmocka_unit_test(merge_is_raising_one_by_one),
-        cmocka_unit_test(merge_is_a_semilattice),
+        cmocka_unit_test(agrees_with_an_array),   cmocka_unit_test(merge_is_raising_one_by_one),
+        cmocka_unit_test(merge_is_a_semilattice), cmocka_unit_test(lowering_keeps_what_both_cover),
         cmocka_unit_test(answers_at_its_limit),
     };
     return cmocka_run_group_tests_name("vector", test, NULL, NULL);

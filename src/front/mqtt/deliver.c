@@ -317,7 +317,7 @@ send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
     return !meta.expires;
 }
 
-void
+const struct flight *
 mqtt_send_shared(struct conn *c, const struct entry *e, const struct subscription *subscription,
                  uint32_t share)
 {
@@ -328,11 +328,13 @@ mqtt_send_shared(struct conn *c, const struct entry *e, const struct subscriptio
     subscription_match_one(subscription, &mqtt->match);
     s.qos = lower_qos(&meta, subscription->qos);
     if (mqtt_will_is_false(mqtt, &meta))
-        return;
-    if (is_unexpired(mqtt->server, e, &meta, &s.expiry_s))
-        send_new(c, conn_state(c), &s);
-    else
+        return NULL;
+    if (!is_unexpired(mqtt->server, e, &meta, &s.expiry_s)) {
         mqtt->counts.expired++;
+        return NULL;
+    }
+    struct mqtt_conn *m = conn_state(c);
+    return send_new(c, m, &s) && s.qos > 0 ? flight_find(&m->session->flights, s.id) : NULL;
 }
 
 enum err
@@ -502,6 +504,7 @@ mqtt_on_ack(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (p->type == MQTT_PUBREC && p->reason < MQTT_UNSPECIFIED) {
         if (flight && !flight->has_pubrec) {
             flight->has_pubrec = true;
+            mqtt_share_acknowledged(m->session, flight);
             /* This must be on disk before PUBREL is sent.  After PUBREL, the client would take a
              * resent message for a new one. */
             mqtt_save_now(m->session);
@@ -513,7 +516,8 @@ mqtt_on_ack(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (!flight)
         return;
     mqtt_save_later(m->session);
-    mqtt_share_acknowledged(m->session, flight->share);
+    if (!flight->has_pubrec)
+        mqtt_share_acknowledged(m->session, flight);
     bool is_work = flight->group != 0;
     if (is_work)
         mqtt_work_acknowledged(c, flight, p->reason);

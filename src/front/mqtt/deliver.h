@@ -26,6 +26,7 @@
 #include "codec/mqtt.h"
 #include "front/front.h"
 
+struct flight;
 struct mqtt_conn;
 struct subscription;
 
@@ -69,10 +70,10 @@ void mqtt_send_history(struct conn *c, struct mqtt_conn *m, const struct entry *
 void mqtt_send_sys(struct conn *c, struct str topic, struct str value, bool is_retained);
 
 /* Sends a message of a share to the member whose conn is `c`.  `subscription` is the member's
- * subscription to the share.  `share` is the share's number, which the flight remembers.  The
- * caller is not told if the message is dropped. */
-void mqtt_send_shared(struct conn *c, const struct entry *e,
-                      const struct subscription *subscription, uint32_t share);
+ * subscription to the share.  `share` is the share's number, which the flight remembers.  Returns
+ * that flight, or NULL if the message was sent with QoS 0 or dropped. */
+const struct flight *mqtt_send_shared(struct conn *c, const struct entry *e,
+                                      const struct subscription *subscription, uint32_t share);
 
 /* Sends a message of a work group, with QoS 1 unless the subscription has QoS 0.  `group` is the
  * group's id.  `attempt` counts the deliveries of the message; a client of MQTT 5.0 receives it as

@@ -245,6 +245,7 @@ mqtt_session_run_timers(struct mqtt_session *s)
         s->ends_at = mqtt_restored_session_end(s); /* the wall clock may have changed */
     if (mono_reached(now, s->ends_at)) {
         server_mqtt(s->server)->sys.traffic.sessions_expired += s->expiry_s > 0 && !s->is_lent;
+        mqtt_shares_on_session_end(s);
         end_session(s);
         return false;
     }

@@ -129,7 +129,7 @@ on_commit_done(struct server *s, struct commit_job *j)
         server_looked(s, &j->disk);
     report_commit(s, j);
     if (j->result.err == ERR_OK && s->life != LIFE_CLOSED)
-        server_dispatch_records(s, &j->commit, buf_str(&j->records), j->result.lsn_first);
+        server_dispatch_records(s, &j->commit, buf_str(&j->records));
     buf_fini(&j->records);
     if (j->has_retention_step)
         on_retain_carried(s, j->retained);

@@ -210,7 +210,10 @@ carry_out(struct server *s, const struct effect *e)
         mqtt_server_on_replicated(s->mqtt, e->spared.key, e->spared.serial);
         return;
     case EFFECT_GROUP:
-        dispatch_on_frame(s, e);
+        if (str_starts(e->group.text, STR(MQTT_SHARE_FRAME)))
+            mqtt_server_on_share_frame(s->mqtt, &e->group.route.from, e->group.text);
+        else
+            dispatch_on_frame(s, e);
         return;
     }
     CHECK(!"server: an effect of no kind");

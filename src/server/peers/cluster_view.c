@@ -58,6 +58,7 @@ member_of(const struct server *s, uint8_t slot)
         .coordinator = is_coordinator,
         .records     = broker_knows_records(server_broker(s), slot),
         .large       = broker_takes_long(server_broker(s), slot),
+        .shares      = broker_knows_shares(server_broker(s), slot),
         .lag         = CLUSTER_UNKNOWN,
         .heard_ms    = heard_ms(m, now),
     };

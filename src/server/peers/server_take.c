@@ -196,10 +196,10 @@ records_find_watched(const struct commit *c, bool is_alone, struct buf *indexes)
 }
 
 static void
-dispatch_record(struct server *s, const struct record *r, struct str headers, uint64_t lsn)
+dispatch_record(struct server *s, const struct record *r, struct str headers)
 {
     if (str_starts(r->key, STR(MQTT_SHARES)))
-        mqtt_server_on_share_record(s->mqtt, r, lsn);
+        mqtt_server_on_share_record(s->mqtt, r);
     else if (str_starts(r->key, STR(MQTT_WILLS)))
         mqtt_server_on_will_record(s->mqtt, r, headers);
     else if (str_starts(r->key, STR(GROUP_RECORDS)))
@@ -209,7 +209,7 @@ dispatch_record(struct server *s, const struct record *r, struct str headers, ui
 }
 
 void
-server_dispatch_records(struct server *s, const struct commit *c, struct str indexes, uint64_t lsn)
+server_dispatch_records(struct server *s, const struct commit *c, struct str indexes)
 {
     const struct batch  *b = c->batch;
     const struct stream *st =
@@ -227,10 +227,10 @@ server_dispatch_records(struct server *s, const struct commit *c, struct str ind
         r.lamport = b->lamport_first + i;
         r.body    = b->msg[i].body;
         r.origin  = st ? st->origin : STR("");
-        dispatch_record(s, &r, b->msg[i].headers, lsn + i);
+        dispatch_record(s, &r, b->msg[i].headers);
     }
     for (uint32_t i = 0; c->kind == COMMIT_RECORDS && i < c->records->rows; i++)
-        dispatch_record(s, &c->records->row[i], STR(""), lsn);
+        dispatch_record(s, &c->records->row[i], STR(""));
 }
 
 struct records_job {

@@ -39,11 +39,9 @@ void server_answer_asked(struct server *s);
 void records_find_watched(const struct commit *c, bool is_alone, struct buf *indexes);
 /* Passes the watched messages of the commit `c` to their modules, in order, once the commit is on
  * disk.  `indexes` holds the bytes that records_find_watched() appended for the same commit, and
- * `lsn` is the position of the commit's first message.  A commit of kind COMMIT_RECORDS holds
- * records copied from a peer and has no indexes; each of its records of a watched kind is passed
- * on, with `lsn` as its position. */
-void server_dispatch_records(struct server *s, const struct commit *c, struct str indexes,
-                             uint64_t lsn);
+ * A commit of kind COMMIT_RECORDS holds records copied from a peer and has no indexes; each of its
+ * records of a watched kind is passed on. */
+void server_dispatch_records(struct server *s, const struct commit *c, struct str indexes);
 /* Tells core that the connection has ended.  If its take is still running, core cancels the take.
  * Otherwise core removes the client from its list of connected clients, which it announces to a
  * peer whenever a link opens.  The server calls this function for every connection that closes.  It

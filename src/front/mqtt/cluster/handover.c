@@ -122,6 +122,7 @@ pack_with_position(struct mqtt_server *mqtt, const struct mqtt_session *s,
 static void
 quit_shares(struct mqtt_session *s)
 {
+    mqtt_shares_announce_flights(s);
     for (uint32_t i = 0; i < s->shared.count; i++)
         mqtt_share_quit(s, s->shared.at[i]->filter);
     server_mqtt(s->server)->counts.filters -= s->shared.count;

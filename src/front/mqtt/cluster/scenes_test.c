@@ -322,6 +322,7 @@ a_group_goes_on_elsewhere(void **state)
     publish(a, "t/a", "0");
     subscribe(c, SHARE);
     publish(a, "t/a", "1");
+    lab_spread();
     gets(c, "1");
     publish(a, "t/a", "2");
     assert_int_equal(lab_next(c, &first).n, 8); /* not acknowledged */
@@ -364,6 +365,7 @@ a_group_begins_at_once(void **state)
     assert_int_equal(first, 0x90);
     lab_next(c, &first);
     assert_int_equal(first, 0x40);
+    lab_spread();
     gets(c, "1");
     publish(lab.broker[1], "t/a", "2");
     lab_spread();

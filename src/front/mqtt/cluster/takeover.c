@@ -20,7 +20,6 @@
 #include "codec/json.h"
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
-#include "front/mqtt/share/membership.h"
 #include "front/render.h"
 
 #include <string.h>
@@ -228,7 +227,7 @@ rewind_to_other_session(struct mqtt_session *s, const struct record *other)
     vector_init(&seen);
     if (s->resumes_by_vector && json_parse(other->body, &m, &why) == ERR_OK &&
         !has_expired(s->server, other, &m) && find_position(s->server, other, &m, &seen, &stamp)) {
-        membership_lower_vector(&s->seen, &seen, false);
+        vector_lower(&s->seen, &seen);
         s->seen_stamp = stamp < s->seen_stamp ? stamp : s->seen_stamp;
     }
     vector_fini(&seen);

@@ -153,7 +153,7 @@ mqtt_server_restore_state(void *home, struct str key, struct str body)
     if (kind == SAVED_SHARE)
         mqtt_share_restore(mqtt, name, body);
     if (kind == SAVED_MEMBERSHIP)
-        mqtt_membership_restore(mqtt, name, body);
+        mqtt_save_drop_membership(mqtt, name);
     if (kind == SAVED_SEARCH_LSN)
         mqtt->saver.received_lsn = mqtt_field_get(&body);
     if (kind == SAVED_DELETION)
@@ -259,8 +259,7 @@ mqtt_server_finish_restore(struct mqtt_server *mqtt)
     size_t at = 0;
     for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
         start_session_timers(s);
-    mqtt_shares_drop_empty(mqtt);
-    mqtt_memberships_sample(mqtt);
+    mqtt_shares_finish_restore(mqtt);
     mqtt_records_reconcile(mqtt);
     mqtt->wills.start_stamp = server_stamp(mqtt->server);
     if (mqtt->sessions.count > 0)

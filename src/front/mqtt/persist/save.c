@@ -368,11 +368,10 @@ mqtt_save_drop_share(struct mqtt_server *mqtt, struct str name)
 }
 
 void
-mqtt_save_membership(struct mqtt_server *mqtt, struct str share, struct str body)
+mqtt_save_drop_membership(struct mqtt_server *mqtt, struct str share)
 {
-    add_row(mqtt, body.n > 0 ? LOCAL_STATE_PUT : LOCAL_STATE_DROP,
-            make_key(&mqtt->saver, SAVED_MEMBERSHIP, share, STR("")), body);
-    set_timer(mqtt, server_now(mqtt->server)); /* at once: no broker announces this change again */
+    add_row(mqtt, LOCAL_STATE_DROP, make_key(&mqtt->saver, SAVED_MEMBERSHIP, share, STR("")),
+            STR(""));
 }
 
 void
@@ -458,6 +457,7 @@ gather_batch(struct mqtt_server *mqtt)
     struct mqtt_saver *n = &mqtt->saver;
     bool     is_later    = n->is_stopping || mono_reached(server_now(mqtt->server), n->later_at);
     uint32_t left        = n->is_stopping ? UINT32_MAX : NOW_MAX;
+    save_shares(mqtt); /* a share's row may never be older than the rows of its members */
     LIST_EACH(at, &n->now)
     {
         struct mqtt_session *s = LIST_OF(at, struct mqtt_session, save_link);
@@ -485,7 +485,6 @@ gather_batch(struct mqtt_server *mqtt)
         list_remove(at);
         save_session(mqtt, LIST_OF(at, struct mqtt_session, save_link));
     }
-    save_shares(mqtt);
     if (!is_later)
         return;
     advance_search_lsn(mqtt);

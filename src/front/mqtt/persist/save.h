@@ -56,7 +56,7 @@ enum {
     SAVED_WILL       = 'w', /* client id: its will */
     SAVED_SHARE      = 'g', /* $share/NAME/FILTER: the share's position */
     SAVED_SEEN       = 'v', /* client id: its position as a vector, after a takeover */
-    SAVED_MEMBERSHIP = 't', /* $share/NAME/FILTER: the membership changes of all brokers */
+    SAVED_MEMBERSHIP = 't', /* $share/NAME/FILTER: only older releases write and read it */
     SAVED_SEARCH_LSN = 'q', /* no name: where the scan for QoS 2 publishes begins */
     SAVED_DELETION   = 'o', /* the `line` of mqtt_save_deletion(): nothing; the body is empty */
 };
@@ -162,9 +162,8 @@ void mqtt_save_drop_session(struct mqtt_session *s);
 /* Schedules the row of a share that has ended to be deleted soon.  `name` is
  * "$share/NAME/FILTER". */
 void mqtt_save_drop_share(struct mqtt_server *mqtt, struct str name);
-/* Schedules `body`, the encoded membership of the share "$share/NAME/FILTER" in `share`, to be
- * written at once.  An empty body deletes the row. */
-void mqtt_save_membership(struct mqtt_server *mqtt, struct str share, struct str body);
+/* Schedules the deletion of the row SAVED_MEMBERSHIP of the share "$share/NAME/FILTER". */
+void mqtt_save_drop_membership(struct mqtt_server *mqtt, struct str share);
 /* Remembers on the local disk that a replicated record has to be deleted
  * (front/mqtt/cluster/records.h), so that a restart does not lose the deletion.  The broker deletes
  * a record by publishing a message with a header such as "record: KEY" or "record-ends: KEY".

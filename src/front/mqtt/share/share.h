@@ -1,21 +1,23 @@
 /* share.h - shared subscriptions: clients that subscribe to the same "$share/NAME/FILTER" divide
  * its messages among themselves (MQTT 5.0, section 4.8.2).
  *
- * Such a subscription is called a share here, and its sessions are its members.  A share has a
- * single position in the log, so no message is lost while all members are disconnected.  The share
- * reads the log and gives each message to the next member that has room, round robin.
+ * Such a subscription is called a share here, and its sessions are its members.  The position in
+ * the log belongs to the share, so no message is lost while all members are disconnected.  The
+ * share reads the log and gives each message to the next member that has room, round robin.
  *
- * The server ties each reader of the log to a connection.  So the share's reader belongs to the
- * connection of one member, the owner.  When that connection ends or has no room, another member
- * becomes the owner.
+ * The invariant: a message is finished only when a member has acknowledged it, or has got it with
+ * QoS 0.  Until then, one broker is responsible for it, and that responsibility moves only together
+ * with the knowledge of what is finished.  The files of this folder divide the work as follows:
  *
- * When a member's connection ends, the QoS of each unacknowledged message decides.  A message with
- * QoS 0 is finished.  One with QoS 2 waits for that member to reconnect (MQTT-4.8.2-4).  One with
- * QoS 1 is "returned" and goes to another member.  For example, if the share has read up to lsn 20
- * and the messages 12 and 15 are returned, it goes back to 12, sends only 12 and 15, and then
- * continues normally at 20.
+ *     progress.h            which messages are finished, and which are in flight
+ *     claims.h              which broker delivers which messages, with an example; read this first
+ *     custody.h             what becomes of the messages in flight when members and brokers leave
+ *     life.h                where in the log a share begins
+ *     peers.h               for which brokers a share waits
+ *     membership_records.h  when a share ends, and clusters with brokers of older releases
+ *     workers.h             shares whose messages come from a work group
  *
- * In a cluster, each broker delivers a part of the messages: see membership_records.h.
+ * In a cluster, every broker has a struct mqtt_share for every share, even without local members.
  *
  * A parameter `name` is the full text "$share/NAME/FILTER", except in mqtt_share_split().  When a
  * function is called with a parameter `member`, a share must exist for every subscription in
@@ -26,11 +28,27 @@
 
 #include "base/list.h"
 #include "front/front.h"
+#include "front/mqtt/share/claims.h"
+#include "front/mqtt/share/life.h"
+#include "front/mqtt/share/membership_records.h"
+#include "front/mqtt/share/progress.h"
 
 struct mqtt_server;
 struct mqtt_session;
-struct mqtt_membership;
+struct flight;
 struct subscription;
+
+/* The state of reader.c. */
+struct share_reader {
+    struct conn *owner; /* the member's connection that owns `sub` */
+    struct sub  *sub;   /* NULL: the log is not being read */
+    /* The slots for which the reader has handled every message before its position, and the
+     * messages that it has handled since it was opened. */
+    uint64_t      slots;
+    struct vector read;
+    uint64_t      lsn;         /* without `sub`: where reading resumes; 0: unknown */
+    bool          must_rewind; /* messages to be sent may lie before the reader's position */
+};
 
 struct mqtt_share {
     struct server *server;
@@ -40,23 +58,24 @@ struct mqtt_share {
     uint32_t              number; /* identifies the share in struct flight */
     struct mqtt_session **member;
     /* The length and capacity of `member`, and the index of the member whose turn is next. */
-    uint32_t     count, cap, next;
-    struct conn *owner_conn; /* the connection that owns `sub`; NULL: none */
-    struct sub  *sub;
-    /* Without `sub`: where reading resumes; 0: at the end of the log. */
-    uint64_t lsn;
-    /* The sorted lsns of the returned messages.  `until` is the position that the share had reached
-     * before it went back for them, which is 20 in the example above.  While the share reads the
-     * log before `until` again, it sends only the returned messages. */
-    uint64_t *returned;
-    uint32_t  returned_count, returned_cap, returned_next;
-    uint64_t  until;
-    /* The members at all brokers; NULL: not tracked, as with one broker. */
-    struct mqtt_membership *membership;
-    struct list             save_link; /* in the list of shares to be saved (persist/save.h) */
-    bool                    is_saved;
-    /* A work group supplies the messages (workers.h), so the share has no position, owner or
-     * membership. */
+    uint32_t count, cap, next;
+
+    struct share_life     life;
+    struct share_progress progress;
+    struct claims         claims;
+    struct share_reader   reader;
+    struct share_records  records;
+
+    struct list step_link; /* in mqtt_memberships.steps, while a step is scheduled for `step_at` */
+    struct mono step_at;
+    uint32_t    idle_ticks; /* seconds since any broker had a session in the share */
+    struct list save_link;  /* in the list of shares to be saved (persist/save.h) */
+    bool        is_saved;
+    bool        has_persistent_member; /* a local member outlives, or outlived, its connection */
+    bool        must_repeat;           /* the next step repeats the status for silent peers */
+    bool        is_handed_over;        /* the broker is stopping, and has given up its messages */
+    /* A work group supplies the messages of the local members (workers.h), so this broker claims no
+     * slots. */
     bool is_work;
 };
 
@@ -70,22 +89,20 @@ void mqtt_shares_free(struct mqtt_server *mqtt);
 /* Adds the session, whose connection is `c`, to the share `name`, and creates the share if
  * necessary.  `name` must be valid, and is copied; the session must not be a member yet.  A new
  * share begins at the end of the log.  The caller adds the subscription to member->shared, before
- * or after the call, and then calls mqtt_shares_deliver().  Returns OK, or LIMIT if the share is
- * new and `c` has reached its limit of subscriptions; neither the member nor the share is then
- * added. */
+ * or after the call, and then calls mqtt_shares_deliver().  Returns OK, or LIMIT if the session
+ * would be the only local member and `c` has reached its limit of subscriptions; the member is then
+ * not added. */
 MUST_USE enum err mqtt_share_join(struct conn *c, struct mqtt_session *member, struct str name);
 /* Removes `member` from the share `name`, of which it must be a member, and delivers to the
- * remaining members.  If no member remains, the function frees the share and deletes its saved row.
+ * remaining members.  On a lone broker, the share ends with its last member.
  * If the session stays connected, remove the subscription from member->shared first. */
 void mqtt_share_quit(struct mqtt_session *member, struct str name);
 /* Does a work group supply the messages of the member's share `name`?  The share must exist. */
 bool mqtt_share_is_work(const struct mqtt_session *member, struct str name);
-/* Checks each share that gets its messages from a work group; call it once a second.  If the group
- * still exists, the function asks it for more messages for the share's members.  If the group has
- * been removed, the share becomes an ordinary share, which begins at the end of the log. */
-void mqtt_shares_tick(struct mqtt_server *mqtt);
-/* Updates the membership of the session's shares after its client has connected; member->conn must
- * be set already.  The caller uses mqtt_shares_deliver() once the client can take messages. */
+/* Call this when the session's client has connected, before its flights are sent again;
+ * member->conn must be set already.  The function finds the flights of shares among those that have
+ * come from another broker.  The caller uses mqtt_shares_deliver() once the client can take
+ * messages. */
 void mqtt_shares_on_connect(struct mqtt_session *member);
 /* Call this when the member's connection `c` has ended; member->conn must be NULL already.  The
  * member's unacknowledged QoS 1 messages leave member->flights and are returned to their shares.
@@ -94,39 +111,26 @@ void mqtt_shares_on_connect(struct mqtt_session *member);
  * itself. */
 void mqtt_shares_on_disconnect(struct conn *c, struct mqtt_session *member);
 /* Delivers the waiting messages of a share.  Call it when the server reports that `sub` may have
- * new messages.  `sub` must be a reader that a share has opened, for new messages or for a backlog
- * scan. */
+ * new messages.  `sub` must be a reader that a share has opened. */
 void mqtt_share_deliver(struct sub *sub);
 /* Delivers the waiting messages of all shares of `member`, to any of their members.  Call it when
  * this member can take messages again.  For a share with a work group, it only asks the group for
  * messages for this member. */
 void mqtt_shares_deliver(const struct mqtt_session *member);
-/* Schedules the share with this number to be saved, because the member has acknowledged one of its
- * messages.  The function does nothing in four cases: `number` is 0, which stands for no share; the
- * client has unsubscribed; the session's expiry interval is 0; or the share has a work group. */
-void mqtt_share_acknowledged(struct mqtt_session *member, uint32_t number);
+/* Reports that the member has sent PUBACK or PUBREC for the flight `f`, which finishes the message.
+ * It does nothing if `f` is not a share's, or if it was reported before. */
+void mqtt_share_acknowledged(struct mqtt_session *member, const struct flight *f);
+/* Call this just before a session ends for good, by expiry or Clean Start.  Its QoS 2 messages then
+ * go to no other member (MQTT-4.8.2-5).  The messages of a session that is freed without this call
+ * are sent again. */
+void mqtt_shares_on_session_end(struct mqtt_session *member);
+/* Tells the peers at once which messages of shares are in flight to `member`.  Call it before the
+ * session is handed over, so that the new broker recognises these flights. */
+void mqtt_shares_announce_flights(struct mqtt_session *member);
 /* Returns the member's subscription to the share with this number, or NULL if the client has
  * unsubscribed.  The pointer is valid until that subscription is removed. */
 const struct subscription *mqtt_share_subscription(const struct mqtt_session *member,
                                                    uint32_t                   number);
-
-/* ---- for membership_records.c ---- */
-
-/* Returns the first lsn that the share has never read.  Going back for returned messages does not
- * lower the result.  The result is 0 if the share has no position yet, as when it has no reader and
- * s->lsn is 0.  For a share with a work group, the result has no meaning. */
-uint64_t mqtt_share_new_lsn(const struct mqtt_share *s);
-/* Returns the lsn of the first message that is unread, returned, or unacknowledged with QoS 1.
- * This broker has finished its part of all earlier messages, except for those with QoS 2, which
- * cannot go to another member anyway.  Backlog scans are not taken into account.  The result is 0
- * if the share has no position yet. */
-uint64_t mqtt_share_unfinished_lsn(const struct mqtt_share *s);
-/* Moves the share to the end of the log and forgets its returned messages, because other brokers
- * take over its backlog.  It closes the share's readers, including that of a backlog scan, and
- * schedules the share to be saved.  The next delivery chooses a new owner. */
-void mqtt_share_skip_to_end(struct mqtt_share *s);
-/* Delivers the share's waiting messages, for example after a backlog scan was added. */
-void mqtt_share_resume(struct mqtt_share *s);
 
 /* ---- across restarts ---- */
 
@@ -138,21 +142,19 @@ uint32_t mqtt_share_index(const struct mqtt_session *member, uint32_t number);
  * Returns 0 for index 0, and a number that no share has for an index beyond the last.  In those two
  * cases *filter is unchanged; otherwise its text is valid as long as the share. */
 uint32_t mqtt_share_at_index(const struct mqtt_session *member, uint32_t index, struct str *filter);
-/* Appends the body of the share's saved row to `b`, which must have no limit.  The body holds the
- * share's position and the messages to be sent again: those that were returned, and those with QoS
- * 1 that a member has not acknowledged. */
-void mqtt_share_encode(const struct mqtt_share *s, struct buf *b);
-/* Creates the share `name`, without members, from `row`, a body that mqtt_share_encode() wrote.
- * The broker does this at its start, before it restores the sessions.  The function keeps no
- * pointer to `name` or `row`.  It does nothing if the share exists, or if `name` does not begin
- * with "$share/". */
+/* Appends the body of the share's saved row to `b`, which must have no limit. */
+void mqtt_share_encode(struct mqtt_share *s, struct buf *b);
+/* Creates the share `name`, without members, from `row`, a body that mqtt_share_encode() or an
+ * older release wrote.  The broker does this at its start, before it restores the sessions.  The
+ * function keeps no pointer to `name` or `row`.  It does nothing if the share exists, or if `name`
+ * does not begin with "$share/". */
 void mqtt_share_restore(struct mqtt_server *mqtt, struct str name, struct str row);
 /* Adds a restored session, which has no connection, to the share `name`.  If that share was not
  * restored, it is created at the end of the log.  The caller adds the subscription to
  * member->shared. */
 void mqtt_share_rejoin(struct mqtt_session *member, struct str name);
-/* Frees the restored shares that got no member, and deletes their saved rows.  Call it when all
- * sessions are restored. */
-void mqtt_shares_drop_empty(struct mqtt_server *mqtt);
+/* Call this when all sessions are restored, and their flights have the numbers of their shares.  On
+ * a lone broker, it ends the shares that got no member. */
+void mqtt_shares_finish_restore(struct mqtt_server *mqtt);
 
 #endif

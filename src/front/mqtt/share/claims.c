@@ -1,0 +1,381 @@
+#include "front/mqtt/share/claims.h"
+
+#include "core/types/types_frame.h"
+#include "core/types/vector.h"
+#include "front/mqtt/mqtt.h"
+#include "front/mqtt/share/custody.h"
+#include "front/mqtt/share/share_private.h"
+#include "front/render.h"
+
+enum frame_type { TYPE_STATUS = 1, TYPE_GOODBYE };
+enum status_flag {
+    STATUS_ASKS    = 1, /* the sender wants an answer */
+    STATUS_PARTIAL = 2, /* further frames have the progress of the other slots */
+};
+
+static struct share_peers *
+peers_of(const struct mqtt_share *s)
+{
+    return &server_mqtt(s->server)->memberships.peers;
+}
+
+/* Returns the newest status of the current process of a peer.  It is empty if there is none. */
+static struct peer_claim
+status_of(const struct mqtt_share *s, uint32_t peer)
+{
+    uint64_t nonce = peers_of(s)->at[peer].nonce;
+    return s->claims.peer[peer].nonce == nonce ? s->claims.peer[peer]
+                                               : (struct peer_claim){.nonce = nonce};
+}
+
+/* Returns the claim of a peer, which is empty unless the peer is present. */
+static struct claim
+claim_of(const struct mqtt_share *s, uint32_t peer)
+{
+    return share_peer_is_present(&peers_of(s)->at[peer]) ? status_of(s, peer).claim
+                                                         : (struct claim){0};
+}
+
+/* ---- questions and answers ---- */
+
+static void
+next_serial(struct mqtt_share *s)
+{
+    s->claims.own.serial = ++server_mqtt(s->server)->memberships.last_serial;
+    s->claims.has_news   = false;
+}
+
+uint64_t
+claims_ask(struct mqtt_share *s)
+{
+    next_serial(s);
+    share_schedule_step(s, 0);
+    return s->claims.own.serial;
+}
+
+bool
+claims_is_answered(const struct mqtt_share *s, uint64_t serial)
+{
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+        if (share_peer_is_present(&peers_of(s)->at[i]) && status_of(s, i).answered < serial)
+            return false;
+    return server_has_caught_up(s->server);
+}
+
+uint32_t
+claims_unanswered(const struct mqtt_share *s)
+{
+    uint32_t peers = 0;
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+        if (share_peer_can_answer(&peers_of(s)->at[i]) &&
+            status_of(s, i).answered < s->claims.own.serial)
+            peers |= 1u << i;
+    return peers;
+}
+
+bool
+claims_has_remote_sessions(const struct mqtt_share *s)
+{
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+        if (claim_of(s, i).sessions > 0)
+            return true;
+    return false;
+}
+
+void
+claims_on_progress(struct mqtt_share *s)
+{
+    if (s->claims.has_news)
+        return;
+    /* All shares use the same beat, so that their frames and disk writes go together. */
+    struct mono now    = server_now(s->server);
+    uint64_t    ms     = server_stop_phase(s->server) != STOP_NONE
+                             ? 0
+                             : CLAIMS_PROGRESS_MS - now.ms % CLAIMS_PROGRESS_MS;
+    s->claims.has_news = true;
+    s->claims.news_at  = mono_after(now, ms);
+    share_schedule_step(s, ms);
+}
+
+/* ---- this broker's claim ---- */
+
+/* A member whose user has lost the right to read gets no messages, so it does not count. */
+static uint32_t
+count_members(const struct mqtt_share *s)
+{
+    uint32_t n = 0;
+    if (s->is_work || server_stop_phase(s->server) != STOP_NONE)
+        return 0;
+    for (uint32_t i = 0; i < s->count; i++)
+        n += s->member[i]->conn && conn_may_read_all(s->member[i]->conn, s->filter);
+    return n;
+}
+
+/* Returns this broker's part of the slots.  The brokers with members get consecutive ranges, in the
+ * order of their ids.  Each gets one slot, and the other slots are divided in proportion to the
+ * members. */
+static uint64_t
+choose_slots(const struct mqtt_share *s, uint32_t members)
+{
+    uint64_t own_id  = share_own_id(s->server);
+    uint64_t brokers = 1, brokers_before = 0, total = members, members_before = 0;
+    if (members == 0)
+        return 0;
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        uint32_t theirs    = claim_of(s, i).members;
+        bool     is_before = peers_of(s)->at[i].id < own_id;
+        brokers += theirs > 0;
+        total += theirs;
+        brokers_before += is_before && theirs > 0;
+        members_before += is_before ? theirs : 0;
+    }
+    uint64_t divided = PROGRESS_SLOTS - brokers;
+    uint64_t first   = brokers_before + divided * members_before / total;
+    uint64_t last    = brokers_before + divided * (members_before + members) / total;
+    return PROGRESS_ALL_SLOTS << first & PROGRESS_ALL_SLOTS >> (PROGRESS_SLOTS - 1 - last);
+}
+
+static void
+activate_free_slots(struct mqtt_share *s)
+{
+    struct claims *c    = &s->claims;
+    uint64_t       free = c->own.slots & ~c->active;
+    if (free == 0 || s->life.state == SHARE_UNKNOWN || !claims_is_answered(s, c->claim_serial))
+        return;
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+        free &= ~claim_of(s, i).slots;
+    if (free == 0)
+        return;
+    mqtt_membership_apply_older(s);
+    if (s->life.state == SHARE_PROPOSED) {
+        s->life.state = SHARE_ESTABLISHED;
+        share_on_progress(s);
+        claims_ask(s);
+    }
+    c->active |= free;
+    share_on_returned(s, free);
+}
+
+void
+claims_update(struct mqtt_share *s)
+{
+    struct claims *c        = &s->claims;
+    uint32_t       members  = count_members(s);
+    uint32_t       sessions = s->is_work ? 0 : s->count;
+    share_peers_refresh(server_mqtt(s->server));
+    uint64_t slots = choose_slots(s, members);
+    if (c->active & ~slots) {
+        share_update_progress(s);
+        c->active &= slots;
+        s->reader.slots &= slots;
+    }
+    if (slots != c->own.slots || members != c->own.members || sessions != c->own.sessions) {
+        bool claims_more = slots & ~c->own.slots;
+        c->own           = (struct claim){claims_ask(s), slots, members, sessions};
+        if (claims_more)
+            c->claim_serial = c->own.serial;
+    }
+    activate_free_slots(s);
+}
+
+/* ---- sending ---- */
+
+static void
+begin_frame(struct mqtt_server *mqtt, enum frame_type type)
+{
+    struct buf *b = &mqtt->memberships.frame;
+    buf_reset(b);
+    render(b, STR(MQTT_SHARE_FRAME));
+    mqtt_field_put(b, type);
+    mqtt_field_put(b, server_nonce(mqtt->server));
+}
+
+/* Sends a status with the progress of `slots`.  Returns false if that is too long for a frame. */
+static bool
+send_status(struct mqtt_share *s, uint32_t peer, uint64_t slots, uint32_t flags)
+{
+    struct mqtt_server *mqtt = server_mqtt(s->server);
+    struct buf         *b    = &mqtt->memberships.frame;
+    begin_frame(mqtt, TYPE_STATUS);
+    mqtt_field_put_text(b, s->name);
+    mqtt_field_put(b, flags);
+    mqtt_field_put(b, s->claims.own.serial);
+    mqtt_field_put(b, s->claims.own.slots);
+    mqtt_field_put(b, s->claims.own.members);
+    mqtt_field_put(b, s->claims.own.sessions);
+    mqtt_field_put(b, peers_of(s)->at[peer].nonce);
+    mqtt_field_put(b, status_of(s, peer).claim.serial);
+    share_life_encode(&s->life, b);
+    share_progress_encode(&s->progress, slots, b);
+    if (b->n > GROUP_FRAME_BYTES_MAX)
+        return false;
+    server_send_share_frame(s->server, &peers_of(s)->at[peer].addr, buf_str(b));
+    return true;
+}
+
+void
+claims_send(struct mqtt_share *s, bool repeats)
+{
+    struct claims *c   = &s->claims;
+    struct mono    now = server_now(s->server);
+    if (c->has_news && mono_reached(now, c->news_at))
+        next_serial(s);
+    else if (c->has_news)
+        share_schedule_step(s, mono_since(c->news_at, now));
+    /* Before it has caught up, the broker does not know whether a restored share still exists. */
+    uint32_t unanswered = server_has_caught_up(s->server) ? claims_unanswered(s) : 0;
+    uint32_t due        = repeats || c->sent_serial != c->own.serial ? unanswered : 0;
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        if (status_of(s, i).awaits_answer)
+            due |= 1u << i;
+        c->peer[i].awaits_answer = false;
+    }
+    if (server_has_caught_up(s->server))
+        c->sent_serial = c->own.serial;
+    if (due != 0)
+        share_update_progress(s);
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        uint32_t flags = unanswered >> i & 1 ? STATUS_ASKS : 0;
+        if (!(due >> i & 1) || send_status(s, i, PROGRESS_ALL_SLOTS, flags))
+            continue;
+        for (uint32_t slot = 0; slot < PROGRESS_SLOTS; slot++)
+            if (!send_status(s, i, UINT64_C(1) << slot,
+                             slot < PROGRESS_SLOTS - 1 ? STATUS_PARTIAL : flags))
+                break;
+    }
+}
+
+void
+claims_flush(struct mqtt_share *s)
+{
+    if (s->claims.has_news)
+        next_serial(s);
+    claims_send(s, false);
+}
+
+void
+claims_say_goodbye(struct mqtt_server *mqtt, uint32_t except)
+{
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        struct share_peer *p = &mqtt->memberships.peers.at[i];
+        if (except >> i & 1 || p->has_our_goodbye || !share_peer_can_answer(p))
+            continue;
+        begin_frame(mqtt, TYPE_GOODBYE);
+        server_send_share_frame(mqtt->server, &p->addr, buf_str(&mqtt->memberships.frame));
+        p->has_our_goodbye = true;
+    }
+}
+
+/* ---- receiving ---- */
+
+struct status {
+    struct str            name;
+    uint64_t              flags;
+    struct claim          claim;
+    uint64_t              answered_nonce, answered;
+    struct share_life     life;
+    struct share_progress progress;
+};
+
+/* `st->progress` must be newly initialised. */
+static bool
+decode_status(struct status *st, struct str text)
+{
+    st->name           = mqtt_field_get_text(&text);
+    st->flags          = mqtt_field_get(&text);
+    st->claim.serial   = mqtt_field_get(&text);
+    st->claim.slots    = mqtt_field_get(&text);
+    st->claim.members  = (uint32_t)mqtt_field_get(&text);
+    st->claim.sessions = (uint32_t)mqtt_field_get(&text);
+    st->answered_nonce = mqtt_field_get(&text);
+    st->answered       = mqtt_field_get(&text);
+    return share_life_decode(&st->life, &text) && share_progress_decode(&st->progress, text);
+}
+
+/* Discards this broker's progress in favour of another life, and claims its slots anew. */
+static void
+replace_life(struct mqtt_share *s, const struct share_life *life)
+{
+    share_progress_fini(&s->progress);
+    share_progress_init(&s->progress);
+    s->life          = *life;
+    s->claims.active = s->reader.slots = 0;
+    s->claims.claim_serial             = claims_ask(s);
+}
+
+/* Returns true if this broker's life or progress has changed. */
+static bool
+learn_progress(struct mqtt_share *s, const struct status *st)
+{
+    uint64_t      returned = 0;
+    struct vector floor;
+    share_update_progress(s);
+    switch (
+        share_life_judge(&s->life, s->claims.own.sessions > 0, &st->life, st->claim.sessions > 0)) {
+    case SHARE_LIFE_KEEP:
+        return false;
+    case SHARE_LIFE_COMBINE:
+        if (share_life_is_older(&st->life, &s->life))
+            s->life = st->life;
+        vector_init(&floor);
+        share_progress_floor(&st->progress, PROGRESS_ALL_SLOTS, true, &floor);
+        share_progress_lower(&s->progress, &floor);
+        vector_fini(&floor);
+        return true;
+    case SHARE_LIFE_REPLACE:
+        replace_life(s, &st->life);
+        share_progress_merge(&s->progress, &st->progress, &returned);
+        return true;
+    case SHARE_LIFE_MERGE:
+        break;
+    }
+    bool has_changed = share_progress_merge(&s->progress, &st->progress, &returned);
+    share_on_returned(s, returned);
+    return has_changed;
+}
+
+static void
+apply_status(struct mqtt_share *s, uint32_t peer, const struct status *st)
+{
+    struct peer_claim *known = &s->claims.peer[peer];
+    /* Each broker obeys the limit by its own knowledge, so together they may exceed it, but not by
+     * so much. */
+    if (s->progress.by_mark.count > 2 * MEMBERS_MAX * CUSTODY_HELD_MAX)
+        return;
+    if (learn_progress(s, st))
+        mqtt_save_share(server_mqtt(s->server), s);
+    if (st->flags & STATUS_PARTIAL)
+        return;
+    *known = status_of(s, peer);
+    if (st->claim.serial >= known->claim.serial) /* a relayed frame can be overtaken */
+        known->claim = st->claim;
+    if (st->answered_nonce == server_nonce(s->server) && st->answered > known->answered)
+        known->answered = st->answered;
+    known->awaits_answer |= st->flags & STATUS_ASKS;
+    share_schedule_step(s, 0);
+}
+
+void
+mqtt_server_on_share_frame(struct mqtt_server *mqtt, const struct addr *from, struct str text)
+{
+    text                    = str_cut(text, STR(MQTT_SHARE_FRAME).n, text.n);
+    uint64_t           type = mqtt_field_get(&text);
+    struct share_peer *peer = share_peers_find_sender(mqtt, from, mqtt_field_get(&text));
+    struct status      st;
+    size_t             at = 0;
+    if (!peer)
+        return;
+    peer->unanswered_ticks = 0;
+    if (type == TYPE_GOODBYE) {
+        peer->has_left = true;
+        for (struct mqtt_share *s; (s = map_next(&mqtt->shares, &at));)
+            share_schedule_step(s, 0);
+    }
+    if (type != TYPE_STATUS)
+        return;
+    share_progress_init(&st.progress);
+    struct mqtt_share *s = decode_status(&st, text) ? share_find_or_make(mqtt, st.name) : NULL;
+    if (s)
+        apply_status(s, (uint32_t)(peer - mqtt->memberships.peers.at), &st);
+    share_progress_fini(&st.progress);
+}

@@ -1,0 +1,126 @@
+#include "front/mqtt/share/peers.h"
+
+#include "base/hash.h"
+#include "front/mqtt/mqtt.h"
+#include "front/render.h"
+
+#include <string.h>
+
+static bool
+has_addr(const struct share_peer *p, const struct addr *a)
+{
+    return p->addr.family == a->family && p->addr.port == a->port &&
+           memcmp(p->addr.ip, a->ip, sizeof a->ip) == 0;
+}
+
+uint64_t
+share_own_id(const struct server *s)
+{
+    return hash64(server_origin(s));
+}
+
+const struct share_peer *
+share_peers_find(const struct share_peers *all, uint64_t id)
+{
+    for (const struct share_peer *p = all->at; p < all->at + MEMBERS_MAX; p++)
+        if (p->id == id)
+            return p;
+    return NULL;
+}
+
+/* Returns the id of a member, and remembers its origin for mqtt_origin(). */
+static uint64_t
+remember_member(struct mqtt_server *mqtt, const struct cluster_member *m)
+{
+    struct buf origin;
+    buf_init(&origin, 0);
+    render(&origin, m->host);
+    render(&origin, STR(":"));
+    render_u64(&origin, m->addr.port);
+    uint64_t id = mqtt_remember_origin(mqtt, buf_str(&origin));
+    buf_fini(&origin);
+    return id;
+}
+
+static void
+read_roster(struct mqtt_server *mqtt)
+{
+    struct share_peers *all  = &mqtt->memberships.peers;
+    struct cluster_view view = {0};
+    uint32_t            used = 0, added = 0; /* bits for the entries, and for the view's members */
+    if (server_has_others(mqtt->server))
+        server_cluster(mqtt->server, &view);
+    /* The first pass finds the members that have an entry, so that the second can reuse the
+     * others. */
+    for (int pass = 0; pass < 2; pass++)
+        for (uint32_t i = 0; i < view.member_count; i++) {
+            const struct cluster_member *m = &view.member[i];
+            uint32_t                     k = 0;
+            while (k < MEMBERS_MAX &&
+                   (used >> k & 1 || (pass == 0 && !has_addr(&all->at[k], &m->addr))))
+                k++;
+            if (m->self || added >> i & 1 || k == MEMBERS_MAX)
+                continue;
+            struct share_peer *p = &all->at[k];
+            if (pass == 1 || p->nonce != m->nonce)
+                *p = (struct share_peer){.nonce = m->nonce, .addr = m->addr};
+            p->id           = remember_member(mqtt, m);
+            p->is_reachable = m->reachable;
+            p->knows_shares = m->shares;
+            p->is_lost =
+                !m->reachable &&
+                server_is_lost(mqtt->server, str_of(mqtt_origin(mqtt, p->id)), SHARE_PEER_LOST_MS);
+            used |= 1u << k;
+            added |= 1u << i;
+        }
+    for (uint32_t k = 0; k < MEMBERS_MAX; k++)
+        if (!(used >> k & 1))
+            all->at[k] = (struct share_peer){0};
+    all->refreshed_at = server_now(mqtt->server);
+}
+
+void
+share_peers_refresh(struct mqtt_server *mqtt)
+{
+    if (mqtt->memberships.peers.refreshed_at.ms != server_now(mqtt->server).ms)
+        read_roster(mqtt);
+}
+
+static struct share_peer *
+find_process(struct share_peers *all, const struct addr *addr, uint64_t nonce)
+{
+    for (struct share_peer *p = all->at; p < all->at + MEMBERS_MAX; p++)
+        if (p->id != 0 && p->nonce == nonce && has_addr(p, addr))
+            return p;
+    return NULL;
+}
+
+struct share_peer *
+share_peers_find_sender(struct mqtt_server *mqtt, const struct addr *from, uint64_t nonce)
+{
+    const struct share_peer *known = find_process(&mqtt->memberships.peers, from, nonce);
+    if (!known || known->is_lost)
+        read_roster(mqtt);
+    return find_process(&mqtt->memberships.peers, from, nonce);
+}
+
+bool
+share_peer_can_answer(const struct share_peer *p)
+{
+    return p->id != 0 && p->knows_shares && !p->is_lost && !p->has_left;
+}
+
+bool
+share_peer_is_present(const struct share_peer *p)
+{
+    return share_peer_can_answer(p) && p->unanswered_ticks < SHARE_PEER_SILENT_TICKS;
+}
+
+bool
+share_peers_are_in_reach(const struct share_peers *all)
+{
+    for (const struct share_peer *p = all->at; p < all->at + MEMBERS_MAX; p++)
+        if (p->id != 0 && !p->is_reachable && !p->has_left)
+            return false;
+    return true;
+}

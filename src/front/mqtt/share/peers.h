@@ -1,0 +1,53 @@
+/* peers.h - the other brokers, as the shared subscriptions of this broker see them.
+ *
+ * Before a broker takes over messages of a share, it asks its peers (claims.h).  It waits only for
+ * the peers that are "present".  A peer is not present if:
+ *
+ * - it has been unreachable for SHARE_PEER_LOST_MS;
+ * - it has said goodbye, which a broker does when it has handed over all its shares at a stop;
+ * - its release does not know these frames; or
+ * - it seems reachable, but has not answered for SHARE_PEER_SILENT_TICKS seconds.
+ *
+ * A broker's "id" is the hash of its origin, so the id survives a restart.  Its nonce does not. */
+#ifndef FRONT_MQTT_SHARE_PEERS_H
+#define FRONT_MQTT_SHARE_PEERS_H
+
+#include "front/front.h"
+
+struct mqtt_server;
+
+enum { SHARE_PEER_LOST_MS = 5000, SHARE_PEER_SILENT_TICKS = 10 };
+
+struct share_peer {
+    uint64_t    id; /* 0: the entry is unused */
+    uint64_t    nonce;
+    struct addr addr;
+    bool        is_reachable, is_lost, knows_shares;
+    bool        has_left;         /* it has said goodbye */
+    bool        has_our_goodbye;  /* this broker has said goodbye to it */
+    uint32_t    unanswered_ticks; /* seconds for which a question has waited for any frame of it */
+};
+
+/* An entry keeps its index for as long as its broker is a member of the cluster. */
+struct share_peers {
+    struct share_peer at[MEMBERS_MAX];
+    struct mono       refreshed_at;
+};
+
+/* Returns this broker's id. */
+uint64_t share_own_id(const struct server *s);
+/* Updates the table from the cluster's roster, unless that was done in the same millisecond. */
+void share_peers_refresh(struct mqtt_server *mqtt);
+/* Returns the peer with this id, or NULL if the cluster has no such member. */
+const struct share_peer *share_peers_find(const struct share_peers *all, uint64_t id);
+/* Returns the sender of a frame, or NULL if the frame is not from the current process of a
+ * member. */
+struct share_peer *share_peers_find_sender(struct mqtt_server *mqtt, const struct addr *from,
+                                           uint64_t nonce);
+/* Is it worth sending questions to this peer? */
+bool share_peer_can_answer(const struct share_peer *p);
+bool share_peer_is_present(const struct share_peer *p);
+/* Is each peer reachable, or has it said goodbye? */
+bool share_peers_are_in_reach(const struct share_peers *all);
+
+#endif
