@@ -338,8 +338,8 @@ static void
 apply_status(struct mqtt_share *s, uint32_t peer, const struct status *st)
 {
     struct peer_claim *known = &s->claims.peer[peer];
-    /* Each broker obeys the limit by its own knowledge, so together they may exceed it, but not by
-     * so much. */
+    /* Each broker checks CUSTODY_HELD_MAX against its own progress, so the brokers together can
+     * exceed that limit.  Only a faulty peer can make the list as long as this. */
     if (s->progress.by_mark.count > 2 * MEMBERS_MAX * CUSTODY_HELD_MAX)
         return;
     if (learn_progress(s, st))

@@ -49,7 +49,7 @@ struct mqtt_share;
 
 enum { CLAIMS_PROGRESS_MS = 500 };
 
-/* What a broker says of its own part in a share. */
+/* The part of a status that describes the sender. */
 struct claim {
     /* It rises whenever the broker has news or a question, and is never used twice in a process. */
     uint64_t serial;

@@ -37,7 +37,7 @@ struct share_life {
     bool may_be_successor;
 };
 
-/* What a broker does with its own life and progress when it hears those of a peer. */
+/* How a broker treats the life and the progress in a peer's status. */
 enum share_life_verdict {
     SHARE_LIFE_MERGE,   /* the life is the same: merge the progresses */
     SHARE_LIFE_COMBINE, /* both are proposals: begin at the earlier position */

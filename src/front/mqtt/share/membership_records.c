@@ -94,8 +94,8 @@ by_relevance(const void *a, const void *b)
 /* Overwrites `floor` with the messages that all brokers have finished, according to their records.
  * Returns false if that says nothing new, because no record of an older release counts.
  *
- * A broker that has left does not count once its heirs have finished what it left.  Those are the
- * brokers that still have members or left later, and their vectors then cover its record. */
+ * A broker that has left does not count once other brokers have finished its backlog.  Those are
+ * the brokers that still have members or left later, and their vectors then cover its record. */
 static bool
 find_older_floor(struct mqtt_share *s, struct vector *floor)
 {

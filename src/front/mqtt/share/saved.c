@@ -1,8 +1,9 @@
 /* saved.c - keeps shared subscriptions across a restart, as rows of local state (persist/save.h).
  *
- * The row of a share consists of varints: two zeros, the life (life.h) and the progress
- * (progress.h).  Older releases wrote the lsn up to which the share had been read, which is never
- * 0, then the number of messages to be sent again, and their lsns. */
+ * The row of a share consists of varints.  It begins as in older releases: an lsn up to which the
+ * share has been read, the number of earlier messages to be sent again, and their lsns.  Those
+ * releases ignore the rest, which is the life (life.h) and the progress (progress.h).  This release
+ * uses the beginning only if there is no rest. */
 #include "core/types/vector.h"
 #include "front/mqtt/mqtt.h"
 #include "front/mqtt/share/custody.h"
@@ -36,11 +37,32 @@ mqtt_share_at_index(const struct mqtt_session *member, uint32_t index, struct st
 
 /* ---- the row of a share ---- */
 
+/* Advances s->saved_lsn to the first unfinished message, if its lsn is known.  An older release
+ * then loses no message when an operator goes back to it. */
+static void
+advance_saved_lsn(struct mqtt_share *s)
+{
+    const struct share_reader   *r = &s->reader;
+    const struct share_progress *p = &s->progress;
+    if (!r->sub || r->slots != PROGRESS_ALL_SLOTS || r->must_rewind ||
+        p->by_mark.count > p->held_count + p->done_count)
+        return;
+    s->saved_lsn = sub_lsn(r->sub);
+    for (uint32_t i = 0; i < s->count && p->held_count > 0; i++) {
+        const struct flights *all = &s->member[i]->flights;
+        for (const struct flight *f = all->at; all->count > 0 && f < all->at + all->cap; f++)
+            if (f->id != 0 && f->share == s->number && !f->wants_pubrec && f->lsn != 0 &&
+                f->lsn < s->saved_lsn)
+                s->saved_lsn = f->lsn;
+    }
+}
+
 void
 mqtt_share_encode(struct mqtt_share *s, struct buf *b)
 {
     share_update_progress(s);
-    mqtt_field_put(b, 0);
+    advance_saved_lsn(s);
+    mqtt_field_put(b, s->saved_lsn);
     mqtt_field_put(b, 0);
     share_life_encode(&s->life, b);
     share_progress_encode(&s->progress, PROGRESS_ALL_SLOTS, b);
@@ -65,10 +87,11 @@ restore_older_row(struct mqtt_share *s, uint64_t until, uint64_t returned_count,
     struct vector before, after;
     vector_init(&before);
     vector_init(&after);
-    read_vector(s->server, until, &before);
+    read_vector(s->server, until > 0 ? until : UINT64_MAX, &before);
     share_propose(s, &before);
     for (; returned_count > 0 && row.n > 0; returned_count--) {
         uint64_t lsn = mqtt_field_get(&row);
+        s->saved_lsn = lsn < s->saved_lsn ? lsn : s->saved_lsn;
         read_vector(s->server, lsn, &before);
         read_vector(s->server, lsn + 1, &after);
         for (uint32_t i = 0; i < after.count; i++) {
@@ -91,7 +114,8 @@ mqtt_share_restore(struct mqtt_server *mqtt, struct str name, struct str row)
     s->records.knows_local  = true;
     uint64_t until          = mqtt_field_get(&row);
     uint64_t returned_count = mqtt_field_get(&row);
-    if (until > 0) {
+    s->saved_lsn            = until;
+    if (returned_count > 0 || row.n == 0) {
         restore_older_row(s, until, returned_count, row);
     } else if (!share_life_decode(&s->life, &row) || !share_progress_decode(&s->progress, row)) {
         tracef(TRACE_WARN,

@@ -73,6 +73,7 @@ make_share(struct mqtt_server *mqtt, struct str name)
     s->hash   = hash64(name);
     s->number = ++mqtt->last_share_number;
     CHECK(mqtt_share_split(s->name, &group, &s->filter));
+    s->saved_lsn = server_lsn(s->server);
     share_progress_init(&s->progress);
     vector_init(&s->reader.read);
     list_init(&s->save_link);

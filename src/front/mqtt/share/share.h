@@ -70,6 +70,7 @@ struct mqtt_share {
     struct mono step_at;
     uint32_t    idle_ticks; /* seconds since any broker had a session in the share */
     struct list save_link;  /* in the list of shares to be saved (persist/save.h) */
+    uint64_t    saved_lsn;  /* the position in the saved row, for older releases */
     bool        is_saved;
     bool        has_persistent_member; /* a local member outlives, or outlived, its connection */
     bool        must_repeat;           /* the next step repeats the status for silent peers */
