@@ -135,23 +135,29 @@ choose_slots(const struct mqtt_share *s, uint32_t members)
     return PROGRESS_ALL_SLOTS << first & PROGRESS_ALL_SLOTS >> (PROGRESS_SLOTS - 1 - last);
 }
 
+/* A member need not be connected for this.  A proposal would give way to any established life, even
+ * to a later one, and so could lose the first messages of the share. */
+static void
+establish_life(struct mqtt_share *s)
+{
+    if (s->life.state != SHARE_PROPOSED || s->claims.own.sessions == 0 ||
+        !claims_is_answered(s, s->claims.claim_serial))
+        return;
+    mqtt_membership_apply_older(s);
+    s->life.state = SHARE_ESTABLISHED;
+    share_on_progress(s);
+    claims_ask(s);
+}
+
 static void
 activate_free_slots(struct mqtt_share *s)
 {
     struct claims *c    = &s->claims;
     uint64_t       free = c->own.slots & ~c->active;
-    if (free == 0 || s->life.state == SHARE_UNKNOWN || !claims_is_answered(s, c->claim_serial))
+    if (free == 0 || s->life.state != SHARE_ESTABLISHED || !claims_is_answered(s, c->claim_serial))
         return;
     for (uint32_t i = 0; i < MEMBERS_MAX; i++)
         free &= ~claim_of(s, i).slots;
-    if (free == 0)
-        return;
-    mqtt_membership_apply_older(s);
-    if (s->life.state == SHARE_PROPOSED) {
-        s->life.state = SHARE_ESTABLISHED;
-        share_on_progress(s);
-        claims_ask(s);
-    }
     c->active |= free;
     share_on_returned(s, free);
 }
@@ -175,6 +181,7 @@ claims_update(struct mqtt_share *s)
         if (claims_more)
             c->claim_serial = c->own.serial;
     }
+    establish_life(s);
     activate_free_slots(s);
 }
 
@@ -292,17 +299,6 @@ decode_status(struct status *st, struct str text)
     return share_life_decode(&st->life, &text) && share_progress_decode(&st->progress, text);
 }
 
-/* Discards this broker's progress in favour of another life, and claims its slots anew. */
-static void
-replace_life(struct mqtt_share *s, const struct share_life *life)
-{
-    share_progress_fini(&s->progress);
-    share_progress_init(&s->progress);
-    s->life          = *life;
-    s->claims.active = s->reader.slots = 0;
-    s->claims.claim_serial             = claims_ask(s);
-}
-
 /* Returns true if this broker's life or progress has changed. */
 static bool
 learn_progress(struct mqtt_share *s, const struct status *st)
@@ -323,7 +319,8 @@ learn_progress(struct mqtt_share *s, const struct status *st)
         vector_fini(&floor);
         return true;
     case SHARE_LIFE_REPLACE:
-        replace_life(s, &st->life);
+        share_replace_life(s, &st->life);
+        s->claims.claim_serial = claims_ask(s);
         share_progress_merge(&s->progress, &st->progress, &returned);
         return true;
     case SHARE_LIFE_MERGE:

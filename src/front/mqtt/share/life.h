@@ -5,8 +5,9 @@
  * with a backlog.  Merging the two progresses would then lose that backlog.  So each progress
  * belongs to one "life" of the share, and only progresses of the same life are merged.
  *
- * A new life is first "proposed".  It is "established" when a broker activates its first slot
- * (claims.h), at which time all present peers have said what they know.  When two lives meet:
+ * A new life is first "proposed".  A broker with a member makes it "established" when all present
+ * peers have answered its status (claims.h).  Only then are messages delivered.  When two lives
+ * meet:
  *
  * - Two proposals become one, which begins at the earlier position.
  * - An established life replaces a proposal.

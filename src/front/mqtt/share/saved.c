@@ -122,9 +122,7 @@ mqtt_share_restore(struct mqtt_server *mqtt, struct str name, struct str row)
                "mqtt: the saved position of %.*s is damaged. Unless another broker knows the "
                "position, the shared subscription continues with new messages",
                STR_ARG(name));
-        s->life = (struct share_life){0};
-        share_progress_fini(&s->progress);
-        share_progress_init(&s->progress);
+        share_replace_life(s, &(struct share_life){.state = SHARE_UNKNOWN});
     }
 }
 
@@ -140,6 +138,6 @@ mqtt_shares_finish_restore(struct mqtt_server *mqtt)
         }
         custody_restore(s);
         if (s->life.state != SHARE_UNKNOWN)
-            claims_ask(s);
+            s->claims.claim_serial = claims_ask(s);
     }
 }

@@ -170,6 +170,15 @@ share_propose(struct mqtt_share *s, const struct vector *start)
     share_on_progress(s);
 }
 
+void
+share_replace_life(struct mqtt_share *s, const struct share_life *life)
+{
+    share_progress_fini(&s->progress);
+    share_progress_init(&s->progress);
+    s->life          = *life;
+    s->claims.active = s->reader.slots = 0;
+}
+
 /* ---- members ---- */
 
 static void

@@ -16,6 +16,8 @@ struct mqtt_share *share_find_or_make(struct mqtt_server *mqtt, struct str name)
 void share_end(struct mqtt_share *s);
 /* Proposes a life (life.h) that begins after the messages of `start`.  The share must have none. */
 void share_propose(struct mqtt_share *s, const struct vector *start);
+/* Gives the share another life, with an empty progress and no active slot. */
+void share_replace_life(struct mqtt_share *s, const struct share_life *life);
 /* Reports that this broker has changed the share's progress, so that it is saved and announced. */
 void share_on_progress(struct mqtt_share *s);
 /* Marks a message as finished, and calls share_on_progress() if it was not finished before. */

@@ -101,18 +101,27 @@ check_work_group(struct mqtt_share *s)
 }
 
 /* Ends a share that has had no session at any broker for SHARE_FORGET_TICKS seconds.  Returns true
- * if it did. */
+ * if the share was freed. */
 static bool
 forget_if_idle(struct mqtt_share *s)
 {
-    bool is_idle = s->count == 0 && server_has_caught_up(s->server) &&
+    bool is_idle = (s->count == 0 || s->is_work) && server_has_caught_up(s->server) &&
                    !claims_has_remote_sessions(s) && !mqtt_membership_has_sessions(s);
     s->idle_ticks = is_idle ? s->idle_ticks + 1 : 0;
     if (s->idle_ticks < SHARE_FORGET_TICKS)
         return false;
     mqtt_membership_delete(s);
-    share_end(s);
-    return true;
+    if (s->count == 0) {
+        share_end(s);
+        return true;
+    }
+    /* Only the workers of a group remain.  They must not find a backlog if the group is removed. */
+    if (s->life.state != SHARE_UNKNOWN) {
+        share_replace_life(s, &(struct share_life){.state = SHARE_UNKNOWN});
+        mqtt_save_share(server_mqtt(s->server), s);
+    }
+    s->idle_ticks = 0;
+    return false;
 }
 
 void
