@@ -341,6 +341,12 @@ server_has_others(const struct server *s)
     return lab.brokers > 1 && !lab.is_alone;
 }
 
+uint32_t
+server_member_rank(const struct server *s)
+{
+    return s->facts.self.port - 3000u;
+}
+
 /* The first that lives. */
 bool
 server_leads(const struct server *s)
@@ -661,6 +667,7 @@ server_timer(struct server *s, struct loop_timer *t, struct mono at)
 #define UNUSED __attribute__((unused))
 LAB_ALWAYS(conn_has_room, true, UNUSED const struct conn *c)
 LAB_ALWAYS(conn_has_ended, false, UNUSED const struct conn *c)
+LAB_ALWAYS(conn_is_hung_up, false, UNUSED const struct conn *c)
 LAB_ALWAYS(conn_is_late, false, UNUSED struct conn *c)
 LAB_ALWAYS(conn_is_anonymous, true, UNUSED const struct conn *c)
 LAB_ALWAYS(conn_has_right, false, UNUSED const struct conn *c, UNUSED enum right right)

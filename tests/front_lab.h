@@ -234,9 +234,12 @@ lab_restart(struct server *s)
         mqtt_server_restore_state(s->mqtt, s->kept[i].key, s->kept[i].body);
     struct str text;
     uint64_t   from = mqtt_server_scan_from(s->mqtt, &text);
-    for (uint64_t i = from; from > 0 && i <= s->count; i++)
-        if (memmem(s->log[i - 1]->entry.headers.p, s->log[i - 1]->entry.headers.n, text.p, text.n))
-            mqtt_server_restore_publish(s->mqtt, i, s->log[i - 1]->entry.headers);
+    for (uint64_t i = from; from > 0 && i <= s->count; i++) {
+        const struct entry *e = &s->log[i - 1]->entry;
+        const struct msg    m = {.topic = e->topic, .headers = e->headers, .body = e->body};
+        if (memmem(e->headers.p, e->headers.n, text.p, text.n))
+            mqtt_server_restore_publish(s->mqtt, i, &m, e->lamport);
+    }
     server_read_records(s, STR(MQTT_RECORDS), lab_recall_records, s);
     server_read_records(s, STR(MQTT_WILLS), lab_recall_records, s);
     server_read_records(s, STR(MQTT_SHARES), lab_recall_records, s);

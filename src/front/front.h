@@ -159,6 +159,8 @@ void conn_close(struct conn *c);
 bool conn_is_closing(const struct conn *c);
 /* Has end() been called? */
 bool conn_has_ended(const struct conn *c);
+/* Has the client closed its half of the connection, even if end() is still to be called? */
+bool conn_is_hung_up(const struct conn *c);
 
 /* ---- subscribe ---- */
 

@@ -115,13 +115,16 @@ uint64_t mqtt_server_scan_from(const struct mqtt_server *mqtt, struct str *text)
  * session that the message's packet id awaits PUBREL.  It does nothing if the publisher has no
  * session, or if the session was saved after the message at `lsn`, and so knows the state of that
  * id already. */
-void mqtt_server_restore_publish(void *mqtt, uint64_t lsn, struct str headers);
+void mqtt_server_restore_publish(void *mqtt, uint64_t lsn, const struct msg *m, uint64_t lamport);
 
 /* The key prefix of the records of sessions and their subscriptions. */
 #define MQTT_RECORDS "mqtt/"
 
-/* Called for each record whose key begins with MQTT_RECORDS, in key order.  `is_own` says whether
- * this broker wrote the record. */
+/* The length of "mqtt/CLIENT/ID".  The keys of a session's subscriptions are longer. */
+enum { MQTT_SESSION_KEY_BYTES = 38 };
+
+/* Called for each record whose key begins with MQTT_RECORDS, in key order, including those that
+ * have ended.  `is_own` says whether this broker wrote the record. */
 void mqtt_server_restore_record(struct mqtt_server *mqtt, const struct record *r, bool is_own);
 
 /* The key prefix of the records of wills. */
@@ -143,6 +146,10 @@ void mqtt_server_finish_restore(struct mqtt_server *mqtt);
 /* Called at shutdown, before the store closes.  Passes all unsaved changes to server_save_state(),
  * and does not wait for the result.  Later changes are not saved. */
 void mqtt_server_save_all(struct mqtt_server *mqtt);
+
+/* Reports that the record of a session was written or has ended, so that the MQTT server notices a
+ * stale copy of that session (front/mqtt/cluster/rival.h). */
+void mqtt_server_on_session_record(struct mqtt_server *mqtt, const struct record *r);
 
 /* Reports that a will's record was written or deleted, so that the MQTT server can recognise and
  * repair false wills (front/mqtt/cluster/wills.h).  The server calls this for each such record that

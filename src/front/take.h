@@ -34,7 +34,8 @@ struct take_args {
     bool               is_here;  /* the client has another connection here, so no broker is asked */
     struct client_user user;
 };
-/* Asks the other brokers for the session of the client on `c`.  Call it once for a connection.
+/* Asks the other brokers for the session of the client on `c`.  A second call for a
+ * connection must have `is_here`, and announces the client again with a new stamp.
  * Whatever the result, it sets *stamp to the Lamport time of the connection.  Returns:
  *
  *   OK        the brokers are being asked; a call of mqtt_taken() follows, unless `c` closes first
@@ -101,8 +102,9 @@ struct handover_reply {
  *   HANDOVER_DENIED   refusal: the session belongs to another user
  *
  * It returns BUSY if the log cannot take the client's will or records now.  The connection may be
- * closed already; ignore *reply, and repeat the call soon.  The function publishes, so it must not
- * be called while core's effects are being carried out. */
+ * closed already; ignore *reply, and repeat the call soon.  It returns MORE, and does nothing, for
+ * a restored session until the broker has caught up; repeat the call then.  The function publishes,
+ * so it must not be called while core's effects are being carried out. */
 MUST_USE enum err mqtt_server_hand_over(struct mqtt_server *h, const struct handover_request *d,
                                         struct handover_reply *reply);
 
@@ -144,6 +146,9 @@ struct str server_origin(const struct server *s);
 uint64_t server_nonce(const struct server *s);
 /* Does the cluster have other brokers, reachable or not, that could take over clients? */
 bool server_has_others(const struct server *s);
+/* Returns the number of members, reachable or not, whose address is lower than this broker's.
+ * Brokers that know the same members have different ranks, which are below MEMBERS_MAX. */
+uint32_t server_member_rank(const struct server *s);
 /* Fills `seen`, an initialised and empty vector, with the vector of the messages before `lsn`, and
  * returns true.  Returns false if `lsn` is 0, lies beyond server_lsn(), or lies before the
  * journal's tail, the part of the log that is in memory.  There is one exception: while the broker

@@ -461,10 +461,14 @@ take_data_dir(struct server *s, struct buf *problem)
 }
 
 static void
-recall_record(void *ctx, const struct record *r)
+recall_record(void *ctx, const struct record *r, bool is_damaged)
 {
     struct server *s = ctx;
-    mqtt_server_restore_record(s->mqtt, r, str_eq(r->origin, broker_origin(s->embedded->broker)));
+    if (is_damaged)
+        tracef(TRACE_WARN, "store: the record %.*s is damaged. Check the disk", STR_ARG(r->key));
+    else if (r->ended || r->body.n > 0)
+        mqtt_server_restore_record(s->mqtt, r,
+                                   str_eq(r->origin, broker_origin(s->embedded->broker)));
 }
 
 static void
@@ -503,7 +507,7 @@ recall_sessions(struct server *s)
     if (e == ERR_OK && search.lsn > 0)
         e = store_find_headers(s->embedded->store, &search, mqtt_server_restore_publish, s->mqtt);
     if (e == ERR_OK)
-        e = store_promises_each(s->embedded->store, STR(MQTT_RECORDS), recall_record, s);
+        e = store_promises_audit(s->embedded->store, STR(MQTT_RECORDS), recall_record, s);
     if (e == ERR_OK)
         e = store_promises_each(s->embedded->store, STR(MQTT_WILLS), recall_will, s);
     if (e == ERR_OK)

@@ -142,7 +142,7 @@ struct header_search {
     uint64_t   lsn;
     struct str text, origin;
 };
-typedef void      store_header_visitor(void *ctx, uint64_t lsn, struct str headers);
+typedef void store_header_visitor(void *ctx, uint64_t lsn, const struct msg *m, uint64_t lamport);
 MUST_USE enum err store_find_headers(struct store *s, const struct header_search *search,
                                      store_header_visitor *visit, void *ctx);
 

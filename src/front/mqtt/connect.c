@@ -340,7 +340,7 @@ find_session(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, 
 {
     enum err e = check_owner_here(c, m, k->client);
     if (e == ERR_OK)
-        e = mqtt_takeover_run(c, m, k->client, is_clean);
+        e = mqtt_takeover_run(c, m, k, is_clean);
     if (e == ERR_OK || e == ERR_BUSY)
         return e;
     if (e == ERR_DENIED)
@@ -425,7 +425,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (!is_present && !s->connected_in_partition)
         s->dedup_stamp = s->stamp;
     count_client(mqtt);
-    m->incoming_in_flight = s->awaiting_pubrel_count;
+    m->incoming_in_flight = m->is_in_doubt ? 0 : s->awaiting_pubrel_count;
     m->last_input_at      = server_now(mqtt->server);
     conn_deadline(c, m->keep_alive_ms > 0 ? mono_after(m->last_input_at, m->keep_alive_ms)
                                           : MONO_NEVER);

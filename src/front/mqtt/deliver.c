@@ -11,7 +11,7 @@
  *
  * A flight that the client acknowledges in the meantime is skipped.  For a flight that has its
  * PUBREC, the broker sends PUBREL in its turn instead of the message.  A flight whose message is no
- * longer in the log ends. */
+ * longer in the log is given up (flight_give_up()). */
 #include "front/mqtt/deliver.h"
 
 #include "base/check.h"
@@ -173,12 +173,14 @@ mqtt_begin_resend(struct mqtt_conn *m)
     m->resend.last                         = 0;
     m->is_resending                        = true;
     for (uint32_t i = 0; i < m->resend.count; i++) {
-        const struct flight *f = &m->resend.at[i];
+        const struct flight *f                        = &m->resend.at[i];
+        flight_find(&s->flights, f->id)->is_inherited = true;
         if (f->has_pubrec)
             continue;
         first          = f->lsn < first ? f->lsn : first;
         m->resend.last = f->lsn;
     }
+    mqtt_packet_ids_release(s);
     /* Flights of history lie far back in the log.  Rewinding skips the stretch between them and
      * `until`, which the history reader will read anyway. */
     m->resend.rewinds = m->resend.last > 0 &&
@@ -187,8 +189,15 @@ mqtt_begin_resend(struct mqtt_conn *m)
     return is_behind ? first : m->resend.until;
 }
 
+static void
+resend_pubrel(struct conn *c, struct mqtt_conn *m, uint16_t id)
+{
+    mqtt_put_ack(conn_out(c), m->version, MQTT_PUBREL, id, MQTT_SUCCESS);
+    m->has_extra_pubrel = true;
+}
+
 /* Advances the resend to the first flight whose message is at or after `lsn`.  On the way, it sends
- * PUBREL for flights that have their PUBREC, and ends flights whose messages are gone from the log.
+ * PUBREL for flights that have their PUBREC, and gives up flights whose messages are gone.
  * After the last flight, it frees the list and rewinds if necessary. */
 static void
 advance_resend(struct conn *c, struct mqtt_conn *m, uint64_t lsn)
@@ -197,14 +206,13 @@ advance_resend(struct conn *c, struct mqtt_conn *m, uint64_t lsn)
     for (; a->at && a->next < a->count; a->next++) {
         const struct flight *next   = &a->at[a->next];
         struct flight       *flight = flight_find(&m->session->flights, next->id);
-        if (!flight)
+        /* A PUBREC on this connection has been answered, so the message must not follow it. */
+        if (!flight || flight->has_pubrec != next->has_pubrec)
             continue;
         if (!next->has_pubrec && next->lsn >= lsn)
             return;
-        if (next->has_pubrec)
-            mqtt_put_ack(conn_out(c), m->version, MQTT_PUBREL, next->id, MQTT_SUCCESS);
-        else
-            flight_end(&m->session->flights, flight);
+        if (flight_give_up(&m->session->flights, flight))
+            resend_pubrel(c, m, next->id);
     }
     bool rewinds = a->rewinds && m->sub;
     mem_free(a->at);
@@ -247,8 +255,8 @@ resend_message(struct conn *c, struct mqtt_conn *m, struct sending *s, struct mq
             subscription_match_one(mqtt_share_subscription(m->session, flight->share), match);
         if (write_publish(c, m, s))
             m->quota--;
-        else
-            flight_end(&m->session->flights, flight);
+        else if (flight_give_up(&m->session->flights, flight))
+            resend_pubrel(c, m, flight->id);
     }
 }
 
@@ -283,6 +291,8 @@ send_new(struct conn *c, struct mqtt_conn *m, struct sending *s)
         m->quota--;
     else if (flight)
         flight_end(f, flight);
+    if (2 * f->count >= f->id_count && f->id_first > 1)
+        mqtt_packet_ids_release(m->session);
     return is_sent;
 }
 
@@ -410,7 +420,7 @@ bool
 mqtt_may_send(const struct conn *c, const struct mqtt_conn *m)
 {
     return m->quota > 0 && m->held.n < MQTT_HELD_BYTES && !m->held_large.blob &&
-           m->session->flights.count < mqtt_flights_max(c);
+           m->session->flights.count < mqtt_flights_max(c) && flights_have_id(&m->session->flights);
 }
 
 bool
@@ -495,37 +505,72 @@ mqtt_deliver(struct conn *c, struct mqtt_conn *m)
 
 /* ---- acknowledgements of the client ---- */
 
-void
-mqtt_on_ack(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
+/* Is this the kind of acknowledgement that the flight waits for?  PUBREC may be repeated. */
+static bool
+fits_flight(const struct flight *flight, enum mqtt_type type)
 {
-    struct flights *f        = &m->session->flights;
-    struct flight  *flight   = flight_find(f, p->id);
-    bool            was_full = !mqtt_may_send(c, m);
-    if (p->type == MQTT_PUBREC && p->reason < MQTT_UNSPECIFIED) {
-        if (flight && !flight->has_pubrec) {
-            flight->has_pubrec = true;
-            mqtt_share_acknowledged(m->session, flight);
-            /* This must be on disk before PUBREL is sent.  After PUBREL, the client would take a
-             * resent message for a new one. */
-            mqtt_save_now(m->session);
-            mqtt_replica_mark_outdated(m->session);
-        }
-        mqtt_put_ack(conn_out(c), m->version, MQTT_PUBREL, p->id, MQTT_SUCCESS);
+    if (!flight->wants_pubrec)
+        return type == MQTT_PUBACK;
+    return type == MQTT_PUBREC || (type == MQTT_PUBCOMP && flight->has_pubrec);
+}
+
+static void
+on_pubrec(struct conn *c, struct mqtt_conn *m, struct flight *flight, uint16_t id)
+{
+    if (!flight || flight->has_pubrec) {
+        resend_pubrel(c, m, id);
         return;
     }
-    if (!flight)
-        return;
+    flight->has_pubrec = true;
+    mqtt_share_acknowledged(m->session, flight);
+    /* This must be on disk before PUBREL is sent.  After PUBREL, the client would take a resent
+     * message for a new one. */
+    mqtt_save_now(m->session);
+    mqtt_replica_mark_outdated(m->session);
+    mqtt_put_ack(conn_out(c), m->version, MQTT_PUBREL, id, MQTT_SUCCESS);
+}
+
+/* Returns true if the flight belonged to a work group. */
+static bool
+finish_flight(struct conn *c, struct mqtt_conn *m, struct flight *flight, uint8_t reason)
+{
+    bool is_work = flight->group != 0;
     mqtt_save_later(m->session);
     if (!flight->has_pubrec)
         mqtt_share_acknowledged(m->session, flight);
-    bool is_work = flight->group != 0;
     if (is_work)
-        mqtt_work_acknowledged(c, flight, p->reason);
-    flight_end(f, flight);
+        mqtt_work_acknowledged(c, flight, reason);
+    flight_end(&m->session->flights, flight);
     mqtt_history_finish_if_acked(m->session);
     m->quota += m->quota < m->quota_max;
-    if (!was_full && !is_work)
-        return;
-    mqtt_deliver(c, m);
-    mqtt_shares_deliver(m->session);
+    return is_work;
+}
+
+enum err
+mqtt_on_ack(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
+{
+    struct flight *flight   = flight_find(&m->session->flights, p->id);
+    bool           was_full = !mqtt_may_send(c, m);
+    bool           has_room;
+    if (flight && !fits_flight(flight, p->type)) {
+        /* An inherited flight may come from a copy of the session that lags behind the client. */
+        if (flight->is_inherited || (p->type == MQTT_PUBCOMP && m->has_extra_pubrel))
+            return ERR_OK;
+        return mqtt_fail_with_text(
+            c, m, MQTT_PROTOCOL_ERROR,
+            "its acknowledgement is of the wrong kind for the message with this packet id");
+    }
+    if (p->type == MQTT_PUBREC && p->reason < MQTT_UNSPECIFIED) {
+        on_pubrec(c, m, flight, p->id);
+        return ERR_OK;
+    }
+    if (flight)
+        has_room = finish_flight(c, m, flight, p->reason) || was_full;
+    else
+        has_room = p->type == MQTT_PUBCOMP && mqtt_packet_ids_on_pubcomp(m->session, p->id);
+    if (has_room) {
+        mqtt_deliver(c, m);
+        mqtt_shares_deliver(m->session);
+    }
+    return ERR_OK;
 }

@@ -45,7 +45,7 @@ void mqtt_deliver(struct conn *c, struct mqtt_conn *m);
  * in the socket is not checked, but all of these must hold:
  *
  *     - The client's Receive Maximum allows another unacknowledged message.
- *     - The session has fewer flights than mqtt_flights_max().
+ *     - The session has fewer flights than mqtt_flights_max(), and a free packet id.
  *     - The held output (persist/save.h) is less than 256 KiB, and includes no large payload. */
 bool mqtt_may_send(const struct conn *c, const struct mqtt_conn *m);
 
@@ -90,8 +90,11 @@ MUST_USE enum err mqtt_send_work(struct conn *c, const struct entry *e,
  * without an error is answered with PUBREL, even for an unknown packet id, and its flight stays.  A
  * PUBACK, a PUBCOMP, or a PUBREC with an error ends the flight that has the same packet id, and is
  * ignored if no flight has that id.  If the end of the flight opens the window, the function sends
- * further messages before it returns. */
-void mqtt_on_ack(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p);
+ * further messages before it returns.
+ *
+ * Returns OK, or the result of mqtt_fail() if the acknowledgement is of the wrong kind for its
+ * flight.  The flight then stays. */
+MUST_USE enum err mqtt_on_ack(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p);
 
 /* Prepares the resend; mqtt_deliver() carries it out.  Call this once, when the conn has just been
  * attached to its session, even if there are no flights.  Returns the lsn from which the caller

@@ -31,7 +31,7 @@ void
 flights_free(struct flights *f)
 {
     mem_free(f->at);
-    *f = (struct flights){.id_last = f->id_last};
+    *f = (struct flights){.id_last = f->id_last, .id_first = f->id_first, .id_count = f->id_count};
 }
 
 struct flight *
@@ -50,12 +50,14 @@ flight_put(struct flights *f, uint16_t id, uint64_t lsn, bool wants_pubrec)
 struct flight *
 flight_add(struct flights *f, uint64_t lsn, bool wants_pubrec)
 {
-    CHECK(f->count < FLIGHTS_MAX);
-    if (SLOTS_PER_FLIGHT * f->count >= f->cap)
+    uint16_t first = f->id_first > 0 ? f->id_first : 1;
+    uint16_t last  = f->id_first > 0 ? (uint16_t)(first + f->id_count - 1) : UINT16_MAX;
+    CHECK(f->count < FLIGHTS_MAX && flights_have_id(f));
+    while (SLOTS_PER_FLIGHT * f->count >= f->cap)
         grow_table(f);
     do {
-        f->id_last++;
-    } while (f->id_last == 0 || slot_of(f, f->id_last)->id != 0);
+        f->id_last = f->id_last >= first && f->id_last < last ? f->id_last + 1 : first;
+    } while (slot_of(f, f->id_last)->id != 0);
     return flight_put(f, f->id_last, lsn, wants_pubrec);
 }
 
@@ -72,6 +74,16 @@ flight_end(struct flights *f, struct flight *flight)
     flight->id = 0;
     f->count--;
     f->history_count -= flight->is_history;
+}
+
+bool
+flight_give_up(struct flights *f, struct flight *flight)
+{
+    if (flight->wants_pubrec)
+        flight->has_pubrec = true;
+    else
+        flight_end(f, flight);
+    return flight->wants_pubrec;
 }
 
 static int

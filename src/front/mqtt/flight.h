@@ -8,6 +8,7 @@
  * The table's size is a power of two, and the low bits of a packet id are its slot, so a lookup
  * needs no search.  A new flight gets the next id whose slot is free.  For example, with 8 slots
  * and id 3 still in flight, id 10 is followed by id 12.  After 65535, the ids start again at 1.
+ * In a cluster, new ids come from a smaller window (cluster/packet_ids.h).
  *
  * A zeroed struct flights is an empty table.  Adding a flight may move the others, so pointers to
  * flights are valid only until then. */
@@ -22,18 +23,22 @@
 /* A client with this many flights receives no more messages until it acknowledges some. */
 enum { FLIGHTS_MAX = 4096 };
 
+/* The `share` of a flight that a share at another broker has sent.  No share has this number. */
+#define MQTT_SHARE_ELSEWHERE UINT32_MAX
+
 struct flight {
-    uint64_t    lsn;     /* position in the log; 0 if the message cannot be resent */
-    struct mark mark;    /* the message's id in the cluster; stream 0 if unknown after a restart */
-    uint64_t    order;   /* rises in the order of sending */
-    uint32_t    share;   /* number of the share that delivered the message, or 0 */
-    uint32_t    attempt; /* delivery attempt, as the work group counts */
-    uint64_t    group;   /* id of the work group that delivered the message, or 0 */
-    uint16_t    id;      /* packet id; 0 if the slot is free */
+    uint64_t    lsn;          /* position in the log; 0 if the message cannot be resent */
+    struct mark mark;         /* the message's id in the cluster; stream 0 if unknown */
+    uint64_t    order;        /* rises in the order of sending */
+    uint32_t    share;        /* number of the share that delivered the message, or 0 */
+    uint32_t    attempt;      /* delivery attempt, as the work group counts */
+    uint64_t    group;        /* id of the work group that delivered the message, or 0 */
+    uint16_t    id;           /* packet id; 0 if the slot is free */
     bool        has_pubrec;   /* PUBREC has arrived, so only PUBREL is resent, not the message */
     bool        wants_pubrec; /* sent with QoS 2 */
     bool        is_retained;  /* sent as a retained message for a new subscription */
     bool        is_history;   /* sent as history; this flag is not saved across a restart */
+    bool        is_inherited; /* first sent on an earlier connection */
 };
 
 struct flights {
@@ -42,17 +47,28 @@ struct flights {
     uint32_t       history_count; /* flights with is_history */
     uint64_t       sent;          /* `order` of the newest flight */
     uint16_t       id_last;       /* the packet id that flight_add() chose last */
+    /* The window of consecutive ids from which flight_add() chooses.  If id_first is 0, it chooses
+     * from all ids. */
+    uint16_t id_first, id_count;
 };
 
 /* Removes all flights and frees the slots, but not the struct itself.  The table is then empty and
- * stays usable.  Every field is zero except id_last, so the packet ids continue where they
- * stopped. */
+ * stays usable.  Every field is zero except id_last and the window, so the packet ids continue
+ * where they stopped. */
 void flights_free(struct flights *f);
+
+/* Returns true if the window is certain to have an id for one more flight. */
+static inline bool
+flights_have_id(const struct flights *f)
+{
+    return f->id_first == 0 || f->count < f->id_count;
+}
 
 /* Adds a flight with a new packet id (MQTT-2.2.1-4), and returns it.  `wants_pubrec` is true for
  * QoS 2.  Besides the two arguments, the flight has its `id` and `order`; its other fields are
  * zero, for the caller to set.  A caller that sets is_history must also increment f->history_count.
- * A CHECK fails if the table already holds FLIGHTS_MAX flights. */
+ * A CHECK fails if the table already holds FLIGHTS_MAX flights, or if flights_have_id() is
+ * false. */
 struct flight *flight_add(struct flights *f, uint64_t lsn, bool wants_pubrec);
 
 /* Like flight_add(), but with a given packet id, as when a session is restored.  The id must not be
@@ -66,6 +82,11 @@ struct flight *flight_find(const struct flights *f, uint16_t id);
  * from flights_sorted(), and must not be used afterwards.  The other flights do not move, so a loop
  * over the slots may call this. */
 void flight_end(struct flights *f, struct flight *flight);
+
+/* Gives up a flight whose message cannot be sent again.  A flight with QoS 1 ends.  One with QoS 2
+ * stays, as if PUBREC had arrived, because the client may hold its packet id until it gets PUBREL.
+ * Returns true if the flight stays. */
+bool flight_give_up(struct flights *f, struct flight *flight);
 
 /* Returns an array with copies of all f->count flights, sorted by lsn and then by the order of
  * sending.  The caller frees it with mem_free().  Returns NULL if the table is empty. */

@@ -116,8 +116,7 @@ handle_packet(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     case MQTT_PUBACK:
     case MQTT_PUBREC:
     case MQTT_PUBCOMP:
-        mqtt_on_ack(c, m, p);
-        return ERR_OK;
+        return mqtt_on_ack(c, m, p);
     case MQTT_PUBREL:
         mqtt_pubrel(c, m, p->id);
         return ERR_OK;
@@ -211,7 +210,8 @@ handle_packets(struct conn *c, struct mqtt_conn *m, struct str in, size_t *taken
             return e;
         if (e != ERR_OK)
             return refuse_packet(c, m, &p);
-        bool is_large = p.type == MQTT_PUBLISH && p.publish.payload.n > BATCH_BODY_BYTES_MAX &&
+        m->is_connect_last = !m->session && used == rest.n;
+        bool is_large      = p.type == MQTT_PUBLISH && p.publish.payload.n > BATCH_BODY_BYTES_MAX &&
                         in.p == buf_str(&m->in).p;
         e = is_large ? handle_large_publish(c, m, &p, str_cut(rest, used, rest.n))
                      : handle_packet(c, m, &p);
@@ -229,13 +229,16 @@ handle_packets(struct conn *c, struct mqtt_conn *m, struct str in, size_t *taken
     }
 }
 
-/* Converts a result of handle_packets() to one for the server, and pauses the conn on BUSY. */
+/* Converts a result of handle_packets() to one for the server, and pauses the conn on BUSY.  While
+ * only a CONNECT waits, the socket is still read, so that the broker notices if the client gives
+ * up. */
 static enum err
 pause_if_busy(struct conn *c, struct mqtt_conn *m, enum err e)
 {
     if (e == ERR_BUSY && !m->is_paused) {
         m->is_paused = true;
-        conn_pause(c);
+        if (m->session || !m->is_connect_last)
+            conn_pause(c);
     }
     return e == ERR_MORE || e == ERR_BUSY ? ERR_OK : e;
 }
@@ -283,6 +286,8 @@ mqtt_receive(struct conn *c, struct str s)
     struct mqtt_conn *m = conn_state(c);
     m->last_input_at    = server_now(conn_server(c));
     size_t missing      = mqtt_missing_bytes(c);
+    if (m->is_paused)
+        conn_pause(c);
     /* Complete the buffered packet first, so that the bytes after it need not be copied. */
     if (missing > 0 && missing < s.n) {
         CHECK(buf_add(&m->in, str_cut(s, 0, missing)) == ERR_OK);

@@ -39,7 +39,10 @@
 #include "front/mqtt/owner.h"
 #include "front/mqtt/history.h"
 #include "front/mqtt/cluster/checkpoint.h"
+#include "front/mqtt/cluster/packet_ids.h"
 #include "front/mqtt/cluster/records.h"
+#include "front/mqtt/cluster/restart.h"
+#include "front/mqtt/cluster/rival.h"
 #include "front/mqtt/retained.h"
 #include "front/mqtt/share/share.h"
 #include "front/mqtt/cluster/qos2_replica.h"
@@ -110,6 +113,13 @@ struct mqtt_session {
     /* A subscription has, or had, the No Local option, so the client's publishes must be marked
      * with their publisher. */
     bool has_no_local;
+
+    /* An enum rival: another broker has continued or ended the session (cluster/rival.h). */
+    uint8_t rival;
+
+    /* Another broker may have a different state of the session.  With `is_first_fork`, no broker
+     * had used its own range of packet ids for the session before (cluster/packet_ids.h). */
+    bool is_forked, is_first_fork;
 
     /* While the client is offline: the first lsn that was not sent to it. */
     uint64_t lsn;
@@ -205,6 +215,12 @@ struct mqtt_session {
     /* Another broker has taken the session over.  This copy remains for a while, in case that
      * broker dies. */
     bool is_lent;
+
+    /* The session has been at more than one broker, so its record has its stamp. */
+    bool has_moved;
+
+    /* This broker is stopping, and has written the session's last record (cluster/restart.h). */
+    bool is_handed_over;
 
     /* Used at startup: the saved session had not yet received all of its retained messages. */
     bool resends_retained;
@@ -343,6 +359,9 @@ struct mqtt_conn {
     /* When the client last sent bytes. */
     struct mono last_input_at;
 
+    /* When a record arrived which says that another broker has the session (cluster/rival.h). */
+    struct mono rival_at;
+
     /* Longest silence of the client before the broker disconnects it; 0 for no limit. */
     uint32_t keep_alive_ms;
 
@@ -375,6 +394,18 @@ struct mqtt_conn {
 
     /* The resend is not complete, and `sub` also has the session's resend_filters. */
     bool is_resending;
+
+    /* The waiting CONNECT is the last packet that the client has sent. */
+    bool is_connect_last;
+
+    /* The client may have finished QoS 2 publishes at another broker without this broker's
+     * knowledge (cluster/qos2_dedup.h). */
+    bool is_in_doubt;
+
+    /* The broker has sent a PUBREL whose PUBCOMP may arrive when the packet id is in use again. */
+    bool has_extra_pubrel;
+
+    struct id_release release;
 
     /* Whether the conn can use the cache of encoded output. */
     struct cache_eligibility cache;
@@ -410,6 +441,7 @@ struct mqtt_server {
     struct mqtt_memberships memberships;
     struct mqtt_replicas    replicas;
     struct mqtt_dedup       dedup;
+    struct mqtt_restart     restart;
     struct mqtt_sys         sys;
     struct mqtt_denials     denials;
     struct mqtt_copies      copies;
@@ -545,9 +577,19 @@ void mqtt_session_update_seen(struct mqtt_session *s);
 /* ---- persist/restore.c ---- */
 
 /* Returns when a session that was restored at startup expires: expiry_s after left_at, by the wall
- * clock as it is now.  Returns the current time if that has passed, and MONO_NEVER if the session
- * never expires. */
+ * clock as it is now.  Returns the current time if that has passed.  Returns MONO_NEVER if the
+ * session never expires, and until the broker has caught up, because the client may have moved. */
 struct mono mqtt_restored_session_end(const struct mqtt_session *s);
+
+/* Sets the timer of a restored session whose expiry has waited until the broker has caught up.
+ * Does nothing for any other session. */
+void mqtt_restored_session_on_caught_up(struct mqtt_session *s);
+
+/* ---- cluster/handover.c ---- */
+
+/* Turns the session of an offline client into a lent copy, which ends after `keep_ms`, but not
+ * before the next turn.  The copy has no subscriptions, and leaves the session's records alone. */
+void mqtt_session_lend(struct mqtt_session *s, uint32_t keep_ms);
 
 /* ---- cluster/takeover.c ---- */
 

@@ -311,20 +311,6 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
     return e;
 }
 
-/* Returns true if this QoS 2 publish repeats one that this broker or another has already accepted.
- * In the second case, the packet id awaits PUBREL here from now on. */
-static bool
-is_duplicate(struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic)
-{
-    if (mqtt_is_awaiting_pubrel(m->session, p->id))
-        return true;
-    if (!p->publish.dup || !mqtt_dedup_is_duplicate(m->session, p->id, topic, p->publish.payload))
-        return false;
-    mqtt_set_awaiting_pubrel(m->session, p->id, true);
-    m->incoming_in_flight++;
-    return true;
-}
-
 /* The first publish of a repeated message may have too few copies, and the broker no longer knows
  * its id.  So it stores a barrier: an empty record, whose copies imply copies of all messages that
  * this broker had before.  The barrier gets an item in the queue, ahead of the repeat's PUBREC.
@@ -366,7 +352,7 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (mqtt_queued_ack_count(m) >= ACKS_MAX)
         return ERR_BUSY;
     bool wants_copies = p->publish.qos > 0 && mqtt_copies_are_wanted(c, topic, p->publish.retain);
-    if (p->publish.qos == 2 && is_duplicate(m, p, topic)) {
+    if (p->publish.qos == 2 && mqtt_dedup_is_repeat(m, p, topic)) {
         if (wants_copies && queue_barrier(c, m) == ERR_BUSY)
             return ERR_BUSY;
         /* If the original is not on disk yet, the acknowledgement waits for it. */

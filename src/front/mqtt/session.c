@@ -30,6 +30,7 @@ mqtt_server_new(struct server *s)
     mqtt_sys_init(mqtt);
     mqtt_records_init(mqtt);
     mqtt_checkpoint_init(mqtt);
+    mqtt_restart_init(mqtt);
     mqtt_wills_init(mqtt);
     mqtt_memberships_init(mqtt);
     mqtt_replicas_init(mqtt);
@@ -259,13 +260,13 @@ on_due(void *ctx)
     mqtt_session_run_timers(ctx);
 }
 
-/* Ends the flights that have no position in the log, because their messages cannot be resent. */
+/* Gives up the flights that have no position in the log, because they cannot be resent. */
 static void
 drop_live_flights(struct flights *f)
 {
     for (uint32_t i = 0; i < f->cap; i++)
         if (f->at[i].id != 0 && f->at[i].lsn == 0 && !f->at[i].has_pubrec)
-            flight_end(f, &f->at[i]);
+            flight_give_up(f, &f->at[i]);
     if (f->count == 0)
         flights_free(f);
 }
@@ -293,6 +294,8 @@ mqtt_session_detach(struct conn *c, struct mqtt_conn *m, bool sends_will)
     if (!s)
         return;
     mqtt_session_update_seen(s);
+    mqtt_rival_on_disconnect(s);
+    mqtt_position_pin(s); /* while the subscription can still tell the position */
     s->lsn = m->resubscribe ? mqtt_resubscribe_lsn(m)
              : m->sub       ? sub_lsn(m->sub)
                             : server_lsn(conn_server(c));

@@ -234,6 +234,8 @@ apply_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
             subscription->is_record_stale = true;
             mqtt_save_subscription(m->session, subscription);
             mqtt_records_update(m->session);
+            if (subscription->qos == 2)
+                mqtt_packet_ids_on_qos2(m->session);
         }
         a->code[a->code_count++] = subscription ? subscription->qos : refusal;
     }

@@ -525,6 +525,12 @@ conn_has_ended(const struct conn *c)
     return c->ended;
 }
 
+bool
+conn_is_hung_up(const struct conn *c)
+{
+    return c->ended || sock_is_hung_up(c->sock);
+}
+
 /* ---- for the fronts ---- */
 
 struct trace_about

@@ -30,6 +30,7 @@ embedded_take(struct conn *c, const struct take_args *args, uint64_t *stamp)
         .take = {args->key, pool_handle(c), args->records, args->is_clean, args->is_here,
                  args->user},
     };
+    server_take_drop(c);
     struct fact_answer a = server_step(c->server, &fact);
     *stamp               = a.stamp;
     c->take              = a.id;
@@ -82,9 +83,11 @@ server_answer_asked(struct server *s)
         struct handover_reply   reply = {0};
         memcpy(&q, buf_str(&s->peers->asked).p, sizeof q);
         buf_consume(&s->peers->asked, sizeof q);
-        if (mqtt_server_hand_over(s->mqtt, &q.request, &reply) == ERR_BUSY) {
+        enum err e = mqtt_server_hand_over(s->mqtt, &q.request, &reply);
+        if (e != ERR_OK) {
             CHECK(buf_add(&s->peers->asked, (struct str){(const uint8_t *)&q, sizeof q}) == ERR_OK);
-            loop_again(s->loop);
+            if (e == ERR_BUSY)
+                loop_again(s->loop);
             continue;
         }
         const struct fact fact = {.kind = FACT_GIVE,
@@ -111,6 +114,18 @@ bool
 embedded_has_others(const struct server *s)
 {
     return roster_count(broker_roster(server_broker(s))) > 1;
+}
+
+uint32_t
+server_member_rank(const struct server *s)
+{
+    const struct roster *roster = broker_roster(server_broker(s));
+    uint32_t             rank   = 0;
+    for (uint8_t slot = ROSTER_SELF + 1; slot < MEMBERS_MAX; slot++) {
+        const struct roster_member *m = roster_member(roster, slot);
+        rank += m && addr_cmp(&m->addr, &s->facts.self) < 0;
+    }
+    return rank;
 }
 
 /* Reads the vector before `lsn` from the disk, blocking.  That is possible only during the start,
@@ -179,8 +194,11 @@ is_qos2_publish(const struct msg *m)
 static bool
 is_watched_record(const struct msg *m)
 {
-    struct str key;
-    return topic_is_internal(m->topic) && record_of(m->headers, &key) == RECORD_PUT &&
+    struct str       key;
+    enum record_kind kind = topic_is_internal(m->topic) ? record_of(m->headers, &key) : RECORD_NONE;
+    if (kind != RECORD_NONE && str_starts(key, STR(MQTT_RECORDS)))
+        return key.n == MQTT_SESSION_KEY_BYTES;
+    return kind == RECORD_PUT &&
            (str_starts(key, STR(MQTT_WILLS)) || str_starts(key, STR(MQTT_SHARES)) ||
             str_starts(key, STR(GROUP_RECORDS)) || str_starts(key, STR(DELAY_RECORDS)));
 }
@@ -200,6 +218,8 @@ dispatch_record(struct server *s, const struct record *r, struct str headers)
 {
     if (str_starts(r->key, STR(MQTT_SHARES)))
         mqtt_server_on_share_record(s->mqtt, r);
+    else if (str_starts(r->key, STR(MQTT_RECORDS)))
+        mqtt_server_on_session_record(s->mqtt, r);
     else if (str_starts(r->key, STR(MQTT_WILLS)))
         mqtt_server_on_will_record(s->mqtt, r, headers);
     else if (str_starts(r->key, STR(GROUP_RECORDS)))
@@ -222,7 +242,7 @@ server_dispatch_records(struct server *s, const struct commit *c, struct str ind
             mqtt_server_on_qos2_stored(s->mqtt, &b->msg[i], b->lamport_first + i);
             continue;
         }
-        record_of(b->msg[i].headers, &r.key);
+        r.ended   = record_of(b->msg[i].headers, &r.key) == RECORD_ENDS;
         r.mark    = (struct mark){b->stream, b->first + i};
         r.lamport = b->lamport_first + i;
         r.body    = b->msg[i].body;

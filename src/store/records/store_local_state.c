@@ -75,7 +75,8 @@ store_notes(struct store *s, store_note_visitor *visit, void *ctx)
 }
 
 static const char with_text[] =
-    "SELECT m.lsn, m.headers FROM messages m JOIN streams s ON s.stream = m.stream"
+    "SELECT m.lsn, m.lamport, t.name, m.headers, m.body FROM messages m"
+    " JOIN streams s ON s.stream = m.stream LEFT JOIN topics t ON t.id = m.topic"
     " WHERE m.lsn >= ?1 AND instr(m.headers, ?2) > 0 AND s.origin = ?3 ORDER BY m.lsn";
 
 enum err
@@ -88,8 +89,11 @@ store_find_headers(struct store *s, const struct header_search *search, store_he
         sql_bind_u64(q, 1, search->lsn);
         sql_bind_text(q, 2, search->text);
         sql_bind_text(q, 3, search->origin);
-        while (sql_next(s->db, q, &e))
-            visit(ctx, sql_u64(q, 0), sql_bytes(q, 1));
+        while (sql_next(s->db, q, &e)) {
+            const struct msg m = {
+                .topic = sql_bytes(q, 2), .headers = sql_bytes(q, 3), .body = sql_bytes(q, 4)};
+            visit(ctx, sql_u64(q, 0), &m, sql_u64(q, 1));
+        }
     }
     sqlite3_finalize(q);
     return e;

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "codec/cursor.h"
 #include "core/types/vector.h"
+#include "front/cluster.h"
 #include "front/mqtt/mqtt.h"
 
 #include <string.h>
@@ -23,7 +24,8 @@ enum {
 static bool
 has_record(const struct mqtt_session *s)
 {
-    return s->expiry_s > 0 && !s->is_lent && s->subscriptions.count + s->shared.count > 0;
+    return s->expiry_s > 0 && !s->is_lent &&
+           (s->subscriptions.count + s->shared.count > 0 || server_has_others(s->server));
 }
 
 static uint64_t
@@ -32,12 +34,13 @@ min_u64(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-/* Is this a stored message that the client has not acknowledged?  Messages of shares do not count,
- * because a share has a position of its own. */
+/* Is this a stored message whose handshake is unfinished?  PUBREC is not enough, because many
+ * clients pass a message on only when they get PUBREL.  Messages of shares do not count, because a
+ * share has a position of its own. */
 static bool
 is_unacknowledged(const struct flight *f)
 {
-    return f->id != 0 && f->lsn != 0 && !f->has_pubrec && f->share == 0;
+    return f->id != 0 && f->lsn != 0 && f->share == 0;
 }
 
 /* Returns the lsn of the first message that the client has not received or not acknowledged.
@@ -49,7 +52,9 @@ resume_lsn(const struct mqtt_session *s)
     uint64_t                lsn = s->lsn;
     if (s->resumes_by_vector)
         return 0;
-    if (m)
+    if (m && m->resubscribe)
+        lsn = mqtt_resubscribe_lsn(m);
+    else if (m)
         lsn = m->sub ? sub_lsn(m->sub) : server_lsn(s->server);
     if (m && (lsn < m->resend.until || m->resend.rewinds))
         lsn = m->resend.until;
@@ -77,8 +82,9 @@ lower_stream(struct vector *v, uint64_t stream, uint64_t seq)
 }
 
 /* Lowers `seen` to before the unacknowledged messages, so that another broker sends them again;
- * only this broker knows that they are in flight.  History messages count only with
- * `is_history`. */
+ * only this broker knows that they are in flight.  With `is_history`, the position is that in the
+ * history: its messages count too, but no message that has its PUBREC.  Retained messages do not
+ * count, because they may lie anywhere in the log. */
 static void
 leave_out_flights(const struct mqtt_session *s, struct vector *seen, bool is_history)
 {
@@ -86,7 +92,7 @@ leave_out_flights(const struct mqtt_session *s, struct vector *seen, bool is_his
     uint64_t      first = UINT64_MAX, stamp;
     for (uint32_t i = 0; s->flights.count > 0 && i < s->flights.cap; i++) {
         const struct flight *f = &s->flights.at[i];
-        if (!is_unacknowledged(f) || (f->is_history && !is_history))
+        if (!is_unacknowledged(f) || f->is_retained || (is_history ? f->has_pubrec : f->is_history))
             continue;
         if (f->mark.stream != 0)
             lower_stream(seen, f->mark.stream, f->mark.seq - 1);
@@ -122,18 +128,67 @@ mqtt_position_history_cursor(const struct mqtt_session *s, struct vector *seen, 
     write_cursor(s->server, out, seen, seen->count == before ? stamp : 0);
 }
 
+/* Returns the conn of the session if its subscription can tell the client's position as a vector,
+ * which it can even where that part of the log is no longer in memory.  Otherwise returns NULL. */
+static const struct mqtt_conn *
+conn_with_cursor(const struct mqtt_session *s)
+{
+    const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
+    return m && m->sub && !m->resend.at && !m->resubscribe ? m : NULL;
+}
+
 static void
 write_position(const struct mqtt_session *s, uint64_t lsn, struct buf *out)
 {
-    uint64_t      stamp;
-    struct vector v;
+    uint64_t                stamp;
+    struct vector           v;
+    const struct mqtt_conn *m = conn_with_cursor(s);
     vector_init(&v);
     buf_reset(out);
-    if (s->resumes_by_vector)
+    if (s->resumes_by_vector) {
         write_seen(s, out);
-    else if (server_vector_at(s->server, lsn, &v, &stamp))
+    } else if (server_vector_at(s->server, lsn, &v, &stamp)) {
         write_cursor(s->server, out, &v, stamp);
+    } else if (m && server_cursor(s->conn, m->sub, &v, &stamp)) {
+        leave_out_flights(s, &v, false);
+        write_cursor(s->server, out, &v, stamp);
+    }
     vector_fini(&v);
+}
+
+/* Advances the record's cursor past the messages in flight.  Each of them was sent after all
+ * earlier messages of its stream. */
+static bool
+find_sent_by_cursor(const struct mqtt_session *s, struct vector *seen, uint64_t *stamp)
+{
+    const char *why;
+    uint32_t    tag = cursor_cluster_tag(server_facts(s->server)->cluster);
+    if (!s->position.cursor ||
+        cursor_decode(str_of(s->position.cursor), tag, seen, stamp, &why) != ERR_OK)
+        return false;
+    for (uint32_t i = 0; s->flights.count > 0 && i < s->flights.cap; i++) {
+        const struct flight *f = &s->flights.at[i];
+        if (is_unacknowledged(f) && !f->is_retained && f->mark.stream != 0 &&
+            vector_raise(seen, f->mark) != ERR_OK)
+            return false;
+    }
+    return true;
+}
+
+bool
+mqtt_position_sent(struct mqtt_session *s, struct vector *seen, uint64_t *stamp)
+{
+    const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
+    mqtt_session_update_seen(s);
+    *stamp = s->seen_stamp;
+    if (s->resumes_by_vector)
+        return vector_copy(seen, &s->seen) == ERR_OK;
+    if (conn_with_cursor(s))
+        return server_cursor(s->conn, m->sub, seen, stamp);
+    uint64_t lsn = !m                               ? s->lsn
+                   : m->resend.at || m->resubscribe ? m->resend.until
+                                                    : server_lsn(s->server);
+    return server_vector_at(s->server, lsn, seen, stamp) || find_sent_by_cursor(s, seen, stamp);
 }
 
 struct str
@@ -146,19 +201,27 @@ mqtt_position_since(const struct mqtt_session *s)
     return buf_str(&p->since);
 }
 
-/* Encodes the session's position for its record.  If that part of the log is no longer in memory,
- * the last checkpoint is used instead, which lies before the position. */
+static void
+set_cursor(struct mqtt_session *s, struct str text)
+{
+    mem_free(s->position.cursor);
+    s->position.cursor = mem_new(text.n + 1);
+    if (text.n > 0)
+        memcpy(s->position.cursor, text.p, text.n);
+}
+
+/* Encodes the session's position for its record.  If that is impossible, an earlier position
+ * serves. The checkpoint is one only if the session has followed it so far. */
 static void
 make_cursor(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
     struct buf         *out  = &mqtt->text;
     write_position(s, s->position.lsn, out);
-    struct str text = out->n > 0 ? buf_str(out) : buf_str(&mqtt->checkpoint.cursor);
-    mem_free(s->position.cursor);
-    s->position.cursor = mem_new(text.n + 1);
-    if (text.n > 0)
-        memcpy(s->position.cursor, text.p, text.n);
+    if (out->n > 0)
+        set_cursor(s, buf_str(out));
+    else if (!s->position.cursor)
+        set_cursor(s, buf_str(&mqtt->checkpoint.cursor));
 }
 
 /* ---- states ---- */
@@ -181,7 +244,8 @@ pin_at(struct mqtt_session *s, uint64_t lsn)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
     enter(s, POSITION_DUE);
-    s->position.lsn = lsn;
+    s->position.lsn           = lsn;
+    s->position.has_old_stamp = false;
     make_cursor(s);
     if (list_is_empty(&s->position.in))
         list_push_back(&mqtt->checkpoint.due, &s->position.in);
@@ -192,11 +256,11 @@ pin_at(struct mqtt_session *s, uint64_t lsn)
 void
 mqtt_position_pin(struct mqtt_session *s)
 {
-    uint64_t lsn = resume_lsn(s);
-    if (!has_record(s) ||
-        (s->position.state != POSITION_FOLLOWS && lsn > 0 && lsn == s->position.lsn))
-        return;
-    pin_at(s, lsn);
+    uint64_t lsn    = resume_lsn(s);
+    bool is_current = s->position.state != POSITION_FOLLOWS && lsn > 0 && lsn == s->position.lsn &&
+                      !s->position.has_old_stamp;
+    if (has_record(s) && !is_current)
+        pin_at(s, lsn);
 }
 
 void
@@ -213,8 +277,6 @@ mqtt_position_on_written(struct mqtt_session *s)
         return;
     enter(s, POSITION_WRITTEN);
     s->position.record_end_lsn = 0;
-    mem_free(s->position.cursor);
-    s->position.cursor = NULL;
 }
 
 void
@@ -225,13 +287,23 @@ mqtt_position_on_lost(struct mqtt_session *s)
 }
 
 void
-mqtt_position_restore(struct mqtt_session *s, bool has_cursor)
+mqtt_position_restore(struct mqtt_session *s, const char *cursor)
 {
-    s->position = (struct mqtt_position){.state = has_cursor ? POSITION_PINNED : POSITION_FOLLOWS,
-                                         .lsn   = has_cursor ? s->lsn : 0};
+    s->position = (struct mqtt_position){.state = cursor ? POSITION_PINNED : POSITION_FOLLOWS,
+                                         .lsn   = cursor ? s->lsn : 0};
     list_init(&s->position.in);
-    if (!has_cursor)
+    if (cursor)
+        set_cursor(s, str_of(cursor));
+    else
         mqtt_position_pin(s);
+}
+
+void
+mqtt_position_abandon(struct mqtt_session *s)
+{
+    list_remove(&s->position.in);
+    if (s->position.state != POSITION_FOLLOWS)
+        s->position.state = POSITION_PINNED;
 }
 
 void
@@ -261,11 +333,15 @@ check_connected(struct mqtt_session *s, uint64_t limit)
     bool     follows = s->position.state == POSITION_FOLLOWS,
          stays       = s->position.state == POSITION_PINNED;
     bool is_new      = stays && lsn > s->position.lsn && is_renewed_now(p, s);
-    if (stays && lsn >= p->announced && lsn >= old && lsn > 0) {
+    if (stays && lsn >= p->announced && lsn >= old && lsn > 0 && !s->is_handed_over) {
         enter(s, POSITION_FOLLOWS);
+        mem_free(s->position.cursor);
+        s->position.cursor = NULL;
         mqtt_records_mark_outdated(s);
     } else if (is_new || (follows && lsn < old)) {
         pin_at(s, lsn);
+    } else if (follows && !s->has_record) { /* it connected while the cluster had no other broker */
+        mqtt_records_update(s);
     }
     return s->position.state == POSITION_FOLLOWS ? min_u64(limit, lsn) : limit;
 }
@@ -279,7 +355,7 @@ check_due(struct mqtt_server *mqtt, uint64_t limit)
     LIST_EACH(at, &mqtt->checkpoint.due)
     {
         struct mqtt_session *s = LIST_OF(at, struct mqtt_session, position.in);
-        if (s->position.state == POSITION_DUE && s->has_record)
+        if (s->position.state == POSITION_DUE && !s->is_lent)
             mqtt_records_mark_outdated(s); /* it was pinned while the cluster had no other broker */
         if (s->position.state == POSITION_WRITTEN && s->position.record_end_lsn == 0 &&
             stored >= s->record_publish_count)
@@ -317,9 +393,18 @@ announce_checkpoint(struct mqtt_server *mqtt, uint64_t lsn)
 void
 mqtt_checkpoint_begin(struct mqtt_server *mqtt)
 {
-    if (mqtt->checkpoint.announced == 0 && list_is_empty(&mqtt->checkpoint.due) &&
-        server_has_others(mqtt->server))
-        announce_checkpoint(mqtt, server_lsn(mqtt->server));
+    struct mqtt_checkpoint *p     = &mqtt->checkpoint;
+    uint64_t                limit = server_lsn(mqtt->server);
+    size_t                  at    = 0;
+    if (p->has_begun || p->announced > 0 || !list_is_empty(&p->due) ||
+        !server_has_others(mqtt->server))
+        return;
+    p->has_begun = true;
+    /* Clients that connected while the broker was alone may lag. */
+    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
+        if (s->conn && has_record(s) && s->position.state == POSITION_FOLLOWS)
+            limit = min_u64(limit, resume_lsn(s));
+    announce_checkpoint(mqtt, limit);
 }
 
 enum { PREFETCH_COUNT = 32 };
@@ -337,6 +422,7 @@ prefetch_sessions(const struct mqtt_server *mqtt, size_t *at,
         __builtin_prefetch(&s[count]->conn);
         __builtin_prefetch(&s[count]->flights);
         __builtin_prefetch(&s[count]->lsn);
+        __builtin_prefetch(&s[count]->replica);
         __builtin_prefetch(&s[count++]->position);
     }
     for (uint32_t i = 0; i < count; i++)
@@ -365,15 +451,21 @@ mqtt_server_tick(struct mqtt_server *mqtt)
     mqtt_records_tick(mqtt);
     if (server_has_others(mqtt->server)) {
         struct mqtt_session *some[PREFETCH_COUNT];
+        bool                 has_caught_up = server_has_caught_up(mqtt->server);
         for (uint32_t count; (count = prefetch_sessions(mqtt, &at, some)) > 0;) {
             for (uint32_t i = 0; i < count; i++) {
                 struct mqtt_session *s = some[i];
-                if (!s->conn || !has_record(s))
+                mqtt_rival_settle(s);
+                if (s->is_lent || s->expiry_s == 0)
+                    continue;
+                if (has_caught_up)
+                    mqtt_replica_tick(s);
+                if (!s->conn)
                     continue;
                 limit = check_connected(s, limit);
                 if (is_renewed_now(p, s))
                     mqtt_history_save_progress(s);
-                mqtt_replica_tick(s);
+                mqtt_packet_ids_tick(s);
                 is_needed = true;
             }
         }

@@ -29,7 +29,7 @@
  *                         is called
  *
  * The invariant: if a session needs a record, the checkpoint passes its position only in state
- * PINNED (but see mqtt_checkpoint_begin()).  The invariant also holds after another broker has
+ * PINNED.  The invariant also holds after another broker has
  * taken the session over.  A third broker may not have received the new broker's record, and would
  * then resume the session from this broker's record and checkpoint.
  *
@@ -39,11 +39,12 @@
  * the time of writing, for brokers that started later and have received no checkpoint from that
  * process.
  *
- * Here a session "needs a record" if it has a subscription and an expiry interval above 0, and is
- * not a lent copy.  Each second, mqtt_server_tick() pins the sessions that lag, makes the
- * transitions to PINNED and FOLLOWS, and announces the checkpoint if it has advanced and a session
- * depends on it.  While the cluster has no other broker, as always with the engine `jetstream`, the
- * tick does none of this, and pinning moves a session to DUE without scheduling its record. */
+ * Here a session "needs a record" if it has an expiry interval above 0, and is not a lent copy.
+ * A broker without peers writes records only for sessions with a subscription.  Each second,
+ * mqtt_server_tick() pins the sessions that lag, makes the transitions to PINNED and FOLLOWS, and
+ * announces the checkpoint if it has advanced and a session depends on it.  While the cluster has
+ * no other broker, as always with the engine `jetstream`, the tick does none of this, and pinning
+ * moves a session to DUE without scheduling its record. */
 #ifndef FRONT_MQTT_CLUSTER_CHECKPOINT_H
 #define FRONT_MQTT_CLUSTER_CHECKPOINT_H
 
@@ -61,13 +62,15 @@ enum { POSITION_LAG_TICKS = 10 };
 /* The state of one session's position, as the other brokers know it. */
 struct mqtt_position {
     enum position_state state;
+    /* The client has connected since the session was last pinned, so the record's stamp is old. */
+    bool has_old_stamp;
     /* The lsn at which the session was last pinned, or 0 if the session was pinned at a vector.  It
      * is unused in FOLLOWS. */
     uint64_t lsn;
     /* In WRITTEN, the record lies before this lsn.  It is 0 until a tick finds the record on
      * disk. */
     uint64_t    record_end_lsn;
-    char       *cursor; /* DUE: the encoded cursor for the record; owned */
+    char       *cursor; /* the encoded cursor of the record, owned; NULL in FOLLOWS */
     struct list in;     /* DUE and WRITTEN: link in mqtt_checkpoint.due */
 };
 /* The checkpoint of this broker. */
@@ -78,8 +81,9 @@ struct mqtt_checkpoint {
     uint64_t    head_ring[POSITION_LAG_TICKS]; /* server_lsn() at each of the last ticks */
     /* Number of calls of mqtt_server_tick() so far. */
     uint32_t   ticks;
-    struct buf cursor; /* the last checkpoint as a cursor; empty if none, or if too long */
-    struct buf since;  /* the result of mqtt_position_since() while `cursor` is empty */
+    bool       has_begun; /* mqtt_checkpoint_begin() has tried to announce a checkpoint */
+    struct buf cursor;    /* the last checkpoint as a cursor; empty if none, or if too long */
+    struct buf since;     /* the result of mqtt_position_since() while `cursor` is empty */
 };
 
 /* Initialises mqtt->checkpoint, which must be zeroed. */
@@ -88,16 +92,15 @@ void mqtt_checkpoint_init(struct mqtt_server *mqtt);
  * sessions. */
 void mqtt_checkpoint_fini(struct mqtt_server *mqtt);
 
-/* Announces the end of the log as this process's first checkpoint, without checking whether a
- * following session lags behind it.  Call it when a session is about to get a record.  It does
- * nothing if a checkpoint was announced before, if any session is in DUE or WRITTEN, or if the
- * cluster has no other broker. */
+/* Announces this process's first checkpoint, without waiting for the next tick.  Call it when a
+ * session is about to get a record.  It does nothing if a checkpoint was announced before, if any
+ * session is in DUE or WRITTEN, or if the cluster has no other broker. */
 void mqtt_checkpoint_begin(struct mqtt_server *mqtt);
 /* Starts to pin the session: moves it to DUE, with a cursor before the first message that its
  * client has not received or not acknowledged, and schedules its record.  If that position cannot
- * be converted to a cursor (see above), the last checkpoint serves as the cursor.  If there is no
- * usable checkpoint either, the cursor is empty, and other brokers cannot rebuild the session from
- * that record.
+ * be converted to a cursor (see above), the session keeps its former cursor, or gets the last
+ * checkpoint if it has followed so far.  If there is neither, the cursor is empty, and other
+ * brokers cannot rebuild the session from that record.
  *
  * Call the function when the client disconnects, after a takeover, and for a restored session whose
  * client was connected until the restart.  It does nothing if the session needs no record, or has a
@@ -108,18 +111,24 @@ void mqtt_position_pin(struct mqtt_session *s);
  * saved sessions without an owner, and such a session gets one when its client connects
  * (front/mqtt/owner.h).  It does nothing if the session needs no record. */
 void mqtt_position_rewrite(struct mqtt_session *s);
-/* Reports that the session's record was published, which moves DUE to WRITTEN and frees
- * position.cursor.  It does nothing in the other states. */
+/* Reports that the session's record was published, which moves DUE to WRITTEN.  It does
+ * nothing in the other states. */
 void mqtt_position_on_written(struct mqtt_session *s);
 /* Reports that the session's record may have been lost on a full disk.  A session in WRITTEN goes
  * back to DUE, with a cursor at its current position.  It does nothing in the other states. */
 void mqtt_position_on_lost(struct mqtt_session *s);
 /* Overwrites the position of a restored session whose client had disconnected before the restart.
- * The session must not be in DUE or WRITTEN; no CHECK enforces that.  `has_cursor` says whether the
- * session's replicated record, as the store had it at the start, has a cursor.  If so, the session
- * becomes PINNED at s->lsn, even if it resumes by vector, and no record is scheduled.  Otherwise
- * the function resets the session to FOLLOWS and calls mqtt_position_pin(). */
-void mqtt_position_restore(struct mqtt_session *s, bool has_cursor);
+ * The session must not be in DUE or WRITTEN; no CHECK enforces that.  `cursor` is that of the
+ * session's replicated record, as the store had it at the start, or NULL.  With a cursor, which is
+ * copied, the session becomes PINNED at s->lsn, even if it resumes by vector, and no record is
+ * scheduled.  Otherwise the function resets the session to FOLLOWS and calls mqtt_position_pin().
+ */
+void mqtt_position_restore(struct mqtt_session *s, const char *cursor);
+/* Lets the checkpoint pass a session whose record another broker has replaced. */
+void mqtt_position_abandon(struct mqtt_session *s);
+/* Fills `seen`, an initialised and empty vector, with the position after everything that was sent
+ * to the client, acknowledged or not.  Returns false if that cannot be determined now. */
+MUST_USE bool mqtt_position_sent(struct mqtt_session *s, struct vector *seen, uint64_t *stamp);
 /* Returns the value of "since" for the record of a following session: the last checkpoint as a
  * cursor, or the session's own position if there is no checkpoint or it is too long for a cursor.
  * The text is empty if the session's position cannot be converted to a cursor either.  It is valid

@@ -11,21 +11,9 @@
 #include "front/mqtt/mqtt.h"
 
 #include "base/mem.h"
-#include "base/varint.h"
+#include "front/cluster.h"
 
 /* ---- the body of a handover ---- */
-
-/* Room for the last two fields: the stamp and the owner. */
-enum { TAIL_BYTES_MAX = 2 * VARINT_BYTES_MAX + OWNER_BYTES_MAX };
-
-static void
-put_received(struct buf *b, const struct mqtt_session *s)
-{
-    mqtt_field_put(b, s->awaiting_pubrel_count);
-    for (uint32_t id = 0; s->awaiting_pubrel && id <= UINT16_MAX; id++)
-        if (mqtt_is_awaiting_pubrel(s, (uint16_t)id))
-            mqtt_field_put(b, id);
-}
 
 /* Writes the messages in flight, and returns their count.  sent[i] gets the lsn and mark of the
  * i-th, or zeros if the client has sent PUBREC and the message itself is no longer needed. */
@@ -38,7 +26,8 @@ put_flights(struct buf *b, const struct mqtt_session *s, struct located *sent)
         mqtt_field_put(b, f[i].id);
         mqtt_field_put(b, (f[i].has_pubrec ? FLIGHT_RECEIVED : 0u) |
                               (f[i].wants_pubrec ? FLIGHT_WANTS_PUBREC : 0u) |
-                              (f[i].is_retained ? FLIGHT_RETAINED : 0u));
+                              (f[i].is_retained ? FLIGHT_RETAINED : 0u) |
+                              (f[i].share != 0 ? FLIGHT_SHARED : 0u));
         sent[i] = f[i].has_pubrec ? (struct located){0} : (struct located){f[i].lsn, f[i].mark};
     }
     mem_free(f);
@@ -57,18 +46,27 @@ put_filter_list(struct buf *b, const struct subscriptions *w, bool wants_retaine
             mqtt_field_put_text(b, w->at[i]->filter);
 }
 
-/* Writes two lists of filters: those needed to send the messages in flight again, and those whose
- * retained messages are still to be sent.  If the lists are too long for a GIVE, the first is left
- * empty, which gives up the messages in flight of filters that the client has unsubscribed.  The
- * second, unless it is empty, is then replaced by one empty filter, which stands for all
- * subscriptions. */
 static void
-put_filters(struct buf *b, const struct mqtt_session *s)
+put_last_fields(struct buf *b, struct mqtt_session *s)
+{
+    mqtt_field_put(b, server_stamp(s->server));
+    mqtt_field_put_text(b, mqtt_owner_name(&s->owner));
+    mqtt_dedup_put_digests(b, s);
+}
+
+/* Writes the rest of the body, which begins with two lists of filters: those needed to send the
+ * messages in flight again, and those whose retained messages are still to be sent.  If the lists
+ * are too long for a GIVE, the first is left empty, which gives up the messages in flight of
+ * filters that the client has unsubscribed.  The second, unless it is empty, is then replaced by
+ * one empty filter, which stands for all subscriptions. */
+static void
+put_filters(struct buf *b, struct mqtt_session *s)
 {
     size_t before = b->n;
     put_filter_list(b, &s->resend_filters, false);
     put_filter_list(b, &s->subscriptions, true);
-    if (b->n + TAIL_BYTES_MAX <= HANDOVER_BODY_BYTES_MAX)
+    put_last_fields(b, s);
+    if (b->n <= HANDOVER_BODY_BYTES_MAX)
         return;
     b->n = before;
     mqtt_field_put(b, 0);
@@ -76,14 +74,15 @@ put_filters(struct buf *b, const struct mqtt_session *s)
     mqtt_field_put(b, wants_retained ? 1 : 0);
     if (wants_retained)
         mqtt_field_put_text(b, STR(""));
+    put_last_fields(b, s);
 }
 
 void
-mqtt_session_pack(struct mqtt_server *mqtt, const struct mqtt_session *s,
-                  struct handover_reply *reply)
+mqtt_session_pack(struct mqtt_server *mqtt, struct mqtt_session *s, struct handover_reply *reply)
 {
     static struct located sent[FLIGHTS_MAX];
-    struct buf           *b = &mqtt->payload;
+    struct buf           *b          = &mqtt->payload;
+    bool                  has_record = s->has_record || s->has_outdated_record || s->is_lent;
     buf_reset(b);
     mqtt_field_put(b, HANDOVER_FORMAT);
     mqtt_field_put_text(b, s->client);
@@ -91,19 +90,17 @@ mqtt_session_pack(struct mqtt_server *mqtt, const struct mqtt_session *s,
     mqtt_field_put(b, s->expiry_s);
     mqtt_field_put(b, s->flights.id_last);
     mqtt_field_put(b, (s->has_no_local ? SESSION_NO_LOCAL : 0u) |
-                          (s->has_record ? SESSION_HAS_RECORD : 0u));
-    put_received(b, s);
+                          (has_record ? SESSION_HAS_RECORD : 0u) |
+                          (s->is_forked ? SESSION_FORKED : 0u));
+    mqtt_dedup_put_ids(b, s);
     reply->what.sent_count = put_flights(b, s, sent);
     reply->what.sent       = sent;
     put_filters(b, s);
-    mqtt_field_put(b, server_stamp(mqtt->server));
-    mqtt_field_put_text(b, mqtt_owner_name(&s->owner));
     reply->what.body = buf_str(b);
 }
 
 static void
-pack_with_position(struct mqtt_server *mqtt, const struct mqtt_session *s,
-                   struct handover_reply *reply)
+pack_with_position(struct mqtt_server *mqtt, struct mqtt_session *s, struct handover_reply *reply)
 {
     mqtt_session_pack(mqtt, s, reply);
     reply->lsn = s->lsn > 0 ? s->lsn : server_lsn(mqtt->server);
@@ -130,16 +127,24 @@ quit_shares(struct mqtt_session *s)
 }
 
 static void
-keep_as_lent(struct mqtt_session *s)
+keep_as_lent(struct mqtt_session *s, uint32_t keep_ms)
 {
     server_mqtt(s->server)->counts.filters -= s->subscriptions.count;
     subscriptions_free(&s->subscriptions);
     mqtt_records_disown(s);
     s->is_lent     = true;
     s->is_restored = false;
-    s->ends_at     = mono_after(server_now(s->server), LENT_MS);
+    s->ends_at     = mono_after(server_now(s->server), keep_ms);
     server_timer(s->server, &s->timer, s->ends_at);
     mqtt_save_later(s);
+}
+
+void
+mqtt_session_lend(struct mqtt_session *s, uint32_t keep_ms)
+{
+    s->is_lent = true; /* tells the shares that the flights do not travel */
+    quit_shares(s);
+    keep_as_lent(s, keep_ms);
 }
 
 /* Sends or drops the will of a client that is no longer connected here.  Returns BUSY if the log
@@ -218,6 +223,7 @@ hand_over_session(struct mqtt_server *mqtt, struct mqtt_session *s,
     }
     if (!s)
         return give_nothing(mqtt, d, reply);
+    mqtt_rival_settle(s);
     bool is_over = d->is_clean || s->expiry_s == 0;
     if (send_or_drop_will(s, d, is_over) == ERR_BUSY || !mqtt_records_flush_session(s))
         return ERR_BUSY;
@@ -231,7 +237,7 @@ hand_over_session(struct mqtt_server *mqtt, struct mqtt_session *s,
     reply->what.kind  = s->is_lent ? HANDOVER_LENT : HANDOVER_SESSION;
     reply->what.stamp = s->stamp;
     if (!s->is_lent)
-        keep_as_lent(s);
+        keep_as_lent(s, LENT_MS);
     return ERR_OK;
 }
 
@@ -243,6 +249,10 @@ mqtt_server_hand_over(struct mqtt_server *mqtt, const struct handover_request *d
     *reply                 = (struct handover_reply){.what = {.kind = HANDOVER_NOTHING}};
     if (!s)
         return give_nothing(mqtt, d, reply);
+    if (s->is_restored && !server_has_caught_up(mqtt->server))
+        return ERR_MORE;
+    if (!s->conn)
+        mqtt_rival_settle(s);
     enum owner_verdict verdict = mqtt_owner_verdict(s, d->user);
     if (verdict == OWNER_DENY) {
         deny_handover(s, reply);

@@ -614,11 +614,11 @@ what_a_full_disk_lost_is_written_again(void **state)
     lab_send(c, STR("\x82\6\0\1\0\1t\1"));
     lab_close(c);
     lab_turn(a);
-    assert_int_equal(a->count, 1);
+    assert_int_equal(a->count, 2); /* the first record of the session, and the message */
     a->is_full = false;
     lab_wait(2);
-    assert_int_equal(a->count, 3); /* the session, and its filter */
-    assert_int_equal(place_at(a, 1), 1);
+    assert_int_equal(a->count, 4); /* the session, and its filter */
+    assert_int_equal(place_at(a, 1), 2);
     c = lab_dial(a);
     lab_send(c, CONNECT_ME);
     a->is_full = true;
@@ -701,7 +701,7 @@ history_goes_on_where_it_was(void **state)
 {
     static const struct {
         uint32_t acked, seconds, left;
-    } row[] = {{2, 31, 4}, {2, 1, 6}, {5, 1, 2}, {6, 1, 0}};
+    } row[] = {{2, 31, 4}, {2, 1, 6}, {5, 1, 1}, {6, 1, 0}};
     (void)state;
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
         uint8_t ack[] = {0x40, 2, 0, 0};

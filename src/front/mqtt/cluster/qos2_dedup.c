@@ -4,8 +4,12 @@
 #include "base/mem.h"
 #include "front/mqtt/mqtt.h"
 
-/* Of a larger payload, only these first bytes and the length are compared. */
-enum { PAYLOAD_BYTES = 64 << 10 };
+enum {
+    PAYLOAD_BYTES  = 64 << 10, /* of a larger payload, only these and the length are compared */
+    DIGESTS_MAX    = 4096,     /* in one row or handover */
+    EVICTION_TRIES = 8,
+    BITS           = 8,
+};
 
 /* ---- repeats at the same broker ---- */
 
@@ -77,15 +81,6 @@ mqtt_dedup_is_pending(const struct mqtt_session *s, uint16_t id)
     return false;
 }
 
-void
-mqtt_dedup_hide_pending(struct mqtt_session *s, bool on)
-{
-    LIST_EACH(at, &s->unanswered)
-    {
-        mqtt_set_awaiting_pubrel(s, LIST_OF(at, struct pending_publish, in)->id, !on);
-    }
-}
-
 /* Forgets the pending publishes with this identifier, which the client may now reuse. */
 static void
 forget_pending_id(const struct mqtt_session *s, uint16_t id)
@@ -127,10 +122,11 @@ mqtt_server_on_late_answer(struct mqtt_server *mqtt, uint64_t ref, enum err err)
 /* ---- repeats at another broker ---- */
 
 struct stored_publish {
-    uint64_t    client, lamport, digest;
+    uint64_t client, lamport, digest;
+    /* The stamp of the connection on which this broker accepted the publish; 0 if it did not. */
+    uint64_t    conn_stamp;
     struct list in;
     uint16_t    id;
-    bool        is_unreleased; /* see mqtt_dedup_mark_unreleased() */
 };
 
 static uint64_t
@@ -171,6 +167,45 @@ forget_stored(struct mqtt_server *mqtt, struct stored_publish *p)
     pool_give(&mqtt->dedup.pool, p);
 }
 
+/* Returns the session at this broker that waits for PUBREL with this identifier, or NULL. */
+static struct mqtt_session *
+find_awaiting(const struct mqtt_server *mqtt, uint64_t client, uint16_t id)
+{
+    struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, client);
+    return s && mqtt_is_awaiting_pubrel(s, id) ? s : NULL;
+}
+
+/* Forgets the oldest publish, but prefers to keep those that a local session still waits for. */
+static void
+evict_stored(struct mqtt_server *mqtt)
+{
+    for (int tries = 1;; tries++) {
+        struct stored_publish *p = LIST_OF(mqtt->dedup.oldest.next, struct stored_publish, in);
+        if (tries == EVICTION_TRIES || !find_awaiting(mqtt, p->client, p->id)) {
+            forget_stored(mqtt, p);
+            return;
+        }
+        list_remove(&p->in);
+        list_push_back(&mqtt->dedup.oldest, &p->in);
+    }
+}
+
+static void
+remember_stored(struct mqtt_server *mqtt, struct stored_publish what)
+{
+    struct stored_publish *p = find_stored(mqtt, what.client, what.id);
+    if (p)
+        forget_stored(mqtt, p);
+    if (!(p = pool_take(&mqtt->dedup.pool))) {
+        evict_stored(mqtt);
+        p = pool_take(&mqtt->dedup.pool);
+    }
+    *p = what;
+    list_init(&p->in);
+    list_push_back(&mqtt->dedup.oldest, &p->in);
+    map_add(&mqtt->dedup.by_id, hash_of(p->client, p->id), p);
+}
+
 void
 mqtt_server_on_qos2_stored(struct mqtt_server *mqtt, const struct msg *m, uint64_t lamport)
 {
@@ -180,39 +215,51 @@ mqtt_server_on_qos2_stored(struct mqtt_server *mqtt, const struct msg *m, uint64
     headers_read(m->headers, &mqtt->text, &meta);
     if (meta.qos != 2 || meta.id == 0)
         return;
-    struct stored_publish *p = find_stored(mqtt, meta.publisher, meta.id);
-    if (p && p->lamport > lamport)
+    const struct stored_publish *old          = find_stored(mqtt, meta.publisher, meta.id);
+    const struct mqtt_session   *s            = find_awaiting(mqtt, meta.publisher, meta.id);
+    bool                         is_connected = s && s->conn;
+    /* After a network cut, an earlier publish may arrive late, and with a higher stamp. */
+    if (old && (old->lamport > lamport || (is_connected && old->conn_stamp == s->stamp)))
         return;
-    if (p)
-        forget_stored(mqtt, p);
-    if (!(p = pool_take(&mqtt->dedup.pool))) {
-        forget_stored(mqtt, LIST_OF(mqtt->dedup.oldest.next, struct stored_publish, in));
-        p = pool_take(&mqtt->dedup.pool);
-    }
-    p->client  = meta.publisher;
-    p->id      = meta.id;
-    p->lamport = lamport;
-    p->digest  = digest_of(m->topic, m->body);
-    list_init(&p->in);
-    list_push_back(&mqtt->dedup.oldest, &p->in);
-    map_add(&mqtt->dedup.by_id, hash_of(p->client, p->id), p);
+    remember_stored(mqtt, (struct stored_publish){.client     = meta.publisher,
+                                                  .lamport    = lamport,
+                                                  .digest     = digest_of(m->topic, m->body),
+                                                  .conn_stamp = is_connected && !old ? s->stamp : 0,
+                                                  .id         = meta.id});
 }
 
-void
-mqtt_dedup_mark_unreleased(struct mqtt_session *s, uint16_t id)
+/* The identifier of `p` waits for PUBREL.  Has the client released it at another broker, and now
+ * uses it for a new message? */
+static bool
+is_reused_id(const struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic,
+             const struct stored_publish *first)
 {
-    struct stored_publish *p = find_stored(server_mqtt(s->server), s->hash, id);
-    if (p)
-        p->is_unreleased = true;
+    if (!first || (first->conn_stamp != 0 && first->conn_stamp == m->session->stamp))
+        return false;
+    /* A repeat must have the DUP flag (MQTT-3.3.1-1), but some clients leave it out. */
+    return (!p->publish.dup && m->is_in_doubt) ||
+           first->digest != digest_of(topic, p->publish.payload);
 }
 
 bool
-mqtt_dedup_is_duplicate(const struct mqtt_session *s, uint16_t id, struct str topic,
-                        struct str payload)
+mqtt_dedup_is_repeat(struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic)
 {
-    const struct stored_publish *p = find_stored(server_mqtt(s->server), s->hash, id);
-    return p && (p->is_unreleased || p->lamport > s->dedup_stamp) &&
-           p->digest == digest_of(topic, payload);
+    struct mqtt_session         *s     = m->session;
+    const struct stored_publish *first = find_stored(server_mqtt(s->server), s->hash, p->id);
+    if (mqtt_is_awaiting_pubrel(s, p->id)) {
+        if (!is_reused_id(m, p, topic, first))
+            return true;
+        mqtt_set_awaiting_pubrel(s, p->id, false);
+        m->incoming_in_flight -= m->incoming_in_flight > 0;
+    } else if (first && p->publish.dup && first->lamport > s->dedup_stamp &&
+               first->digest == digest_of(topic, p->publish.payload)) {
+        mqtt_set_awaiting_pubrel(s, p->id, true);
+        m->incoming_in_flight++;
+        return true;
+    }
+    if (first)
+        mqtt_dedup_release(s, p->id);
+    return false;
 }
 
 bool
@@ -220,12 +267,108 @@ mqtt_dedup_release(const struct mqtt_session *s, uint16_t id)
 {
     struct mqtt_server    *mqtt          = server_mqtt(s->server);
     struct stored_publish *p             = find_stored(mqtt, s->hash, id);
-    bool                   is_unreleased = p && (p->is_unreleased || p->lamport > s->dedup_stamp);
+    bool                   is_unreleased = p && p->lamport > s->dedup_stamp;
     forget_pending_id(s, id);
     if (p)
         forget_stored(mqtt, p);
     return is_unreleased;
 }
+
+/* ---- identifiers in rows and handovers ---- */
+
+/* Returns the lowest identifier above `id` that waits for PUBREL, or 0 if there is none. */
+static uint16_t
+next_awaiting(const struct mqtt_session *s, uint16_t id)
+{
+    for (uint32_t next = id + 1u; s->awaiting_pubrel_count > 0 && next <= UINT16_MAX; next++) {
+        if (s->awaiting_pubrel[next / BITS] == 0)
+            next |= BITS - 1;
+        else if (mqtt_is_awaiting_pubrel(s, (uint16_t)next))
+            return (uint16_t)next;
+    }
+    return 0;
+}
+
+/* Hides or shows the identifiers of the publishes whose outcome is unknown.  A publish that waits
+ * for its copies is on the local disk already; it is left alone unless `hides_stored` is set. */
+static void
+hide_unanswered(struct mqtt_session *s, bool on, bool hides_stored)
+{
+    const struct mqtt_server *mqtt = server_mqtt(s->server);
+    const struct mqtt_conn   *m    = s->conn ? conn_state(s->conn) : NULL;
+    LIST_EACH(at, &s->unanswered)
+    {
+        uint16_t id = LIST_OF(at, struct pending_publish, in)->id;
+        if (hides_stored || !find_stored(mqtt, s->hash, id))
+            mqtt_set_awaiting_pubrel(s, id, !on);
+    }
+    for (uint64_t i = m ? m->ack_first : 0; m && i < m->ack_next; i++) {
+        const struct queued_ack *a = &m->acks[i % m->ack_cap];
+        if (a->type == MQTT_PUBREC && !a->is_known &&
+            (hides_stored || !find_stored(mqtt, s->hash, a->id)))
+            mqtt_set_awaiting_pubrel(s, a->id, !on);
+    }
+}
+
+void
+mqtt_dedup_hide_unstored(struct mqtt_session *s, bool on)
+{
+    hide_unanswered(s, on, false);
+}
+
+void
+mqtt_dedup_put_ids(struct buf *b, const struct mqtt_session *s)
+{
+    uint16_t id = 0;
+    mqtt_field_put(b, s->awaiting_pubrel_count);
+    for (uint32_t i = 0; i < s->awaiting_pubrel_count; i++)
+        mqtt_field_put(b, id = next_awaiting(s, id));
+}
+
+void
+mqtt_dedup_put_digests(struct buf *b, struct mqtt_session *s)
+{
+    const struct mqtt_server *mqtt = server_mqtt(s->server);
+    uint16_t                  id   = 0;
+    if (mqtt->dedup.by_id.count > 0) {
+        hide_unanswered(s, true, true);
+        for (uint32_t i = 0; i < s->awaiting_pubrel_count && i < DIGESTS_MAX; i++) {
+            const struct stored_publish *p = find_stored(mqtt, s->hash, id = next_awaiting(s, id));
+            if (!p)
+                continue;
+            mqtt_field_put(b, id);
+            mqtt_field_put(b, p->digest);
+        }
+        hide_unanswered(s, false, true);
+    }
+    mqtt_field_put(b, 0);
+}
+
+void
+mqtt_dedup_get_digests(struct mqtt_session *s, struct str *from, bool is_stored)
+{
+    struct mqtt_server *mqtt = server_mqtt(s->server);
+    for (uint16_t id; (id = (uint16_t)mqtt_field_get(from)) != 0;) {
+        uint64_t                     digest = mqtt_field_get(from);
+        const struct stored_publish *known  = find_stored(mqtt, s->hash, id);
+        /* A publish that is newer than the copy of the session has reused the identifier. */
+        bool is_reused = known && known->lamport > s->dedup_stamp;
+        if (is_stored && !is_reused && mqtt_is_awaiting_pubrel(s, id))
+            remember_stored(
+                mqtt, (struct stored_publish){
+                          .client = s->hash, .lamport = s->stamp, .digest = digest, .id = id});
+    }
+}
+
+void
+mqtt_dedup_free_unknown_ids(struct mqtt_session *s)
+{
+    for (uint16_t id = 0; (id = next_awaiting(s, id)) != 0;)
+        if (!find_stored(server_mqtt(s->server), s->hash, id))
+            mqtt_set_awaiting_pubrel(s, id, false);
+}
+
+/* ---- setup ---- */
 
 void
 mqtt_dedup_init(struct mqtt_server *mqtt)

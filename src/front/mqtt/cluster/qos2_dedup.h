@@ -2,7 +2,7 @@
  *
  * A client that gets no PUBREC sends its PUBLISH again on its next connection, and the message must
  * not be delivered twice (MQTT-4.3.3-10).  Normally the session's set of identifiers that wait for
- * PUBREL detects the repeat.  This module covers two cases in which that set is not enough.
+ * PUBREL detects the repeat.  This module covers three cases in which that set is not enough.
  *
  * The client reconnects to the same broker while the first publish is still "pending", that is, on
  * its way to the disk.  The repeat gets its PUBREC only when the first publish is stored.  If
@@ -17,10 +17,16 @@
  * its client, identifier, topic and payload match, and the broker knows of no PUBREL for the first
  * one.  In doubt the message is stored: a duplicate is better than a loss.
  *
+ * The client returns to a broker whose copy of the session is stale.  An identifier that waits for
+ * PUBREL there may have been released at another broker, and may now belong to a new message.  So
+ * in a cluster, an identifier from an earlier connection marks only a message with the same digest
+ * as a duplicate.  The digests travel with the session, and are saved with it.
+ *
  * A parameter named `id` is an MQTT packet identifier. */
 #ifndef FRONT_MQTT_CLUSTER_QOS2_DEDUP_H
 #define FRONT_MQTT_CLUSTER_QOS2_DEDUP_H
 
+#include "base/buf.h"
 #include "base/err.h"
 #include "base/list.h"
 #include "base/map.h"
@@ -29,6 +35,7 @@
 
 struct conn;
 struct mqtt_conn;
+struct mqtt_packet;
 struct mqtt_server;
 struct mqtt_session;
 
@@ -64,11 +71,10 @@ uint64_t mqtt_dedup_first_ref(struct mqtt_server *mqtt);
 void mqtt_dedup_keep_pending(struct mqtt_session *s, const struct mqtt_conn *m);
 /* Is a publish with this identifier, from an earlier connection, still on its way to the disk? */
 bool mqtt_dedup_is_pending(const struct mqtt_session *s, uint16_t id);
-/* If `on` is true, removes the identifiers of the pending publishes from the session's set of
- * identifiers that wait for PUBREL.  If `on` is false, adds them to that set.  Call it with true
- * before encoding the session's main row, which must list only messages that are on disk, and with
- * false right afterwards. */
-void mqtt_dedup_hide_pending(struct mqtt_session *s, bool on);
+/* If `on` is true, removes the identifiers of publishes that are not on disk yet from the session's
+ * set of identifiers that wait for PUBREL.  If `on` is false, adds them to that set.  Call it with
+ * true before encoding the session's main row, and with false right afterwards. */
+void mqtt_dedup_hide_unstored(struct mqtt_session *s, bool on);
 /* Frees the session's pending publishes; call it before the session is freed.  The messages
  * themselves are still stored, but their answers are ignored. */
 void mqtt_dedup_forget_pending(struct mqtt_session *s);
@@ -78,29 +84,33 @@ void mqtt_dedup_forget_pending(struct mqtt_session *s);
  * closing.  The function is in publish.c. */
 void mqtt_answer_repeated(struct conn *c, uint16_t id, enum err err);
 
-/* Records that a copy of the session from another broker lists this identifier as waiting for
- * PUBREL.  mqtt_dedup_is_duplicate() then assumes that the remembered publish with that identifier
- * still waits for PUBREL, whatever its stamp is.  The function does nothing if this broker
- * remembers no such publish. */
-void mqtt_dedup_mark_unreleased(struct mqtt_session *s, uint16_t id);
-/* Is this publish a repeat of a stored publish that still waits for PUBREL?  Call it only for a
- * publish with the DUP flag.  The client, `id`, topic and payload must match those of a remembered
- * publish; of the payload, only the length and a hash of the first 64 KiB are compared.
+/* Returns true if the QoS 2 publish `p`, whose topic is `topic`, repeats one that this broker or
+ * another has accepted.  Its identifier then waits for PUBREL here.  Returns false for a new
+ * message, and forgets any earlier publish with its identifier.  Of a payload, only the length and
+ * a hash of the first 64 KiB are compared.
  *
- * A match is not enough, because after PUBREL the client may send an equal message with the same
- * identifier.  The session's own set of identifiers already accounts for the client's publishes up
- * to the Lamport time s->dedup_stamp, which the handling of CONNECT or of a takeover sets.  So
- * the remembered publish counts as waiting for PUBREL only if its stamp is above that time, or if
- * mqtt_dedup_mark_unreleased() has marked it.
- *
- * The function changes nothing: after true, the caller adds `id` to the identifiers that wait for
- * PUBREL. */
-bool mqtt_dedup_is_duplicate(const struct mqtt_session *s, uint16_t id, struct str topic,
-                             struct str payload);
+ * If the identifier does not wait for PUBREL, an equal stored message is not enough, because after
+ * PUBREL the client may send an equal message with the same identifier.  The session's own set of
+ * identifiers already accounts for the client's publishes up to the Lamport time s->dedup_stamp.
+ * So the stored message counts only if its stamp is above that time. */
+bool mqtt_dedup_is_repeat(struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic);
 /* Handles PUBREL: forgets the client's pending and stored publishes with this identifier, which the
  * client may now reuse (MQTT-4.3.3-12).  Returns true if a stored publish was waiting for this
- * PUBREL, by the rule of mqtt_dedup_is_duplicate().  The caller itself removes `id` from the
+ * PUBREL, by the rule of mqtt_dedup_is_repeat().  The caller itself removes `id` from the
  * session's identifiers that wait for PUBREL. */
 bool mqtt_dedup_release(const struct mqtt_session *s, uint16_t id);
+
+/* Appends the number of identifiers that wait for PUBREL, and then the identifiers, as fields of a
+ * row or a handover (front/mqtt/persist/save.h). */
+void mqtt_dedup_put_ids(struct buf *b, const struct mqtt_session *s);
+/* Appends up to 4096 of those identifiers with the digests of their messages, and then a zero.  It
+ * leaves out the publishes whose outcome is not known yet. */
+void mqtt_dedup_put_digests(struct buf *b, struct mqtt_session *s);
+/* Reads what mqtt_dedup_put_digests() wrote, and advances *from past it.  The digests are
+ * remembered only with `is_stored`, which says that their messages are safe. */
+void mqtt_dedup_get_digests(struct mqtt_session *s, struct str *from, bool is_stored);
+/* For a session that came from a copy: frees each identifier whose message this broker does not
+ * know, so that the message is stored if the client sends it again. */
+void mqtt_dedup_free_unknown_ids(struct mqtt_session *s);
 
 #endif

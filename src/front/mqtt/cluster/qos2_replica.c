@@ -5,26 +5,7 @@
 
 /* ---- building a replica ---- */
 
-/* Finds the position after everything that was written to the client.  Returns false if it cannot
- * be determined now. */
-static bool
-find_seen(struct mqtt_session *s, struct vector *seen, uint64_t *stamp)
-{
-    const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
-    mqtt_session_update_seen(s);
-    *stamp = s->seen_stamp;
-    if (s->resumes_by_vector)
-        return vector_copy(seen, &s->seen) == ERR_OK;
-    if (!m || m->resubscribe)
-        return false;
-    if (m->sub && !m->resend.at)
-        return server_cursor(s->conn, m->sub, seen, stamp);
-    return server_vector_at(s->server, m->resend.at ? m->resend.until : server_lsn(s->server), seen,
-                            stamp);
-}
-
-/* Does each message in flight have its mark?  After a restart, a message has only its lsn until it
- * is sent again. */
+/* Does each message in flight have its mark?  The row of an older release has only its lsn. */
 static bool
 has_marks(const struct flights *f)
 {
@@ -44,7 +25,7 @@ send_replica(struct mqtt_session *s)
     struct handover_reply reply   = {0};
     struct vector         seen;
     vector_init(&seen);
-    if (has_marks(&s->flights) && find_seen(s, &seen, &reply.what.seen_stamp)) {
+    if (has_marks(&s->flights) && mqtt_position_sent(s, &seen, &reply.what.seen_stamp)) {
         const struct client_replica spare = {s->hash, ++mqtt->replicas.serial, &reply.what};
         mqtt_session_pack(mqtt, s, &reply);
         reply.what.kind       = HANDOVER_LENT;
@@ -118,7 +99,7 @@ void
 mqtt_replica_tick(struct mqtt_session *s)
 {
     struct mqtt_replicas *all = &server_mqtt(s->server)->replicas;
-    if (!s->replica.is_used || all->left == 0 || s->flights.count + s->awaiting_pubrel_count == 0)
+    if (!s->replica.is_used || all->left == 0)
         return;
     bool is_new  = s->replica.link_ups != server_link_ups(s->server);
     bool is_free = s->replica.serial == 0 && !all->is_silent;
@@ -126,6 +107,20 @@ mqtt_replica_tick(struct mqtt_session *s)
         return;
     all->left--;
     send_replica(s);
+}
+
+void
+mqtt_replica_on_arrival(struct mqtt_session *s)
+{
+    if (s->flights.count + s->awaiting_pubrel_count > 0)
+        s->replica.is_used = s->replica.is_sent = true;
+}
+
+bool
+mqtt_replica_send_last(struct mqtt_session *s)
+{
+    return (s->flights.count + s->awaiting_pubrel_count > 0 || s->replica.is_sent) &&
+           send_replica(s);
 }
 
 void
@@ -142,6 +137,8 @@ mqtt_server_on_replicated(struct mqtt_server *mqtt, uint64_t client, uint64_t se
 {
     struct mqtt_session *s = client != 0 ? mqtt_session_find_by_hash(mqtt, client) : NULL;
     mqtt->replicas.is_silent &= client == 0;
+    if (serial > mqtt->replicas.acked_serial)
+        mqtt->replicas.acked_serial = serial;
     if (s && serial != 0 && s->replica.serial == serial)
         mqtt_save_on_replica_done(s);
     if (client != 0)

@@ -42,7 +42,8 @@ struct mqtt_replica {
 };
 /* The state that the replicas of all sessions share. */
 struct mqtt_replicas {
-    uint64_t serial; /* numbers the replicas; a peer's acknowledgement repeats the number */
+    uint64_t serial;       /* numbers the replicas; a peer's acknowledgement repeats the number */
+    uint64_t acked_serial; /* the highest serial that a peer has acknowledged */
     /* Number of replicas that mqtt_replica_tick() may still send in this second. */
     uint32_t left;
     /* While is_silent: when the last replica was sent to probe the peers. */
@@ -59,7 +60,7 @@ struct mqtt_replicas {
  *
  * The body and the list are in scratch memory that any other call into the MQTT front may
  * overwrite, so send or copy them at once.  The function is in handover.c. */
-void mqtt_session_pack(struct mqtt_server *mqtt, const struct mqtt_session *s,
+void mqtt_session_pack(struct mqtt_server *mqtt, struct mqtt_session *s,
                        struct handover_reply *reply);
 
 void mqtt_replicas_init(struct mqtt_server *mqtt);
@@ -70,10 +71,16 @@ void mqtt_replica_mark_outdated(struct mqtt_session *s);
  * client must wait until mqtt_save_on_replica_done() is called.  While the peers are silent, the
  * broker sends only one replica in REPLICA_WAIT_MS, as a probe. */
 void mqtt_replica_send(struct mqtt_session *s);
-/* Call this each second for a connected session.  If it has unfinished handshakes, and its replica
- * is outdated or a new peer has linked, the function sends a replica for which the client does not
- * wait. */
+/* Call this each second for each session that is not lent, connected or not.  If its replica is
+ * outdated or a new peer has linked, the function sends one for which the client does not wait. */
 void mqtt_replica_tick(struct mqtt_session *s);
+/* Call this when a session has been restored or has come from another broker.  If it has unfinished
+ * handshakes, the peers may have a replica of it, which this broker maintains from now on. */
+void mqtt_replica_on_arrival(struct mqtt_session *s);
+/* For a broker that stops: sends a replica if the session has unfinished handshakes with QoS 1 or
+ * 2, or if the peers have an older replica.  Returns true if one was sent, with the serial
+ * mqtt_replicas.serial. */
+bool mqtt_replica_send_last(struct mqtt_session *s);
 /* Tells the peers to delete the replica of a session that ends.  It does nothing for the lent copy
  * of a session that another broker has taken over, because that broker now maintains the
  * replica. */

@@ -154,8 +154,8 @@ a_publish_comes_once_more_elsewhere(void **state)
     struct server *a = lab.broker[0], *b = lab.broker[1];
     lab_send(dial(a), PUBLISH_7);
     lab_spread();
-    uint32_t     count = b->count;
     struct conn *c     = dial(b);
+    uint32_t     count = b->count;
     lab_send(c, PUBLISH_7_OTHER);
     assert_int_equal(first_of_next(c), 0x50);
     assert_int_equal(b->count, ++count);
@@ -171,9 +171,9 @@ a_publish_comes_once_more_elsewhere(void **state)
         a = lab.broker[0], b = lab.broker[1];
         lab_send(dial(a), PUBLISH_7);
         lab_spread();
-        count      = b->count;
         a->is_dead = is_dead; /* else it would have said that the message is not over */
         c          = dial(b);
+        count      = b->count;
         lab_send(c, PUBLISH_7_AGAIN);
         assert_int_equal(first_of_next(c), 0x50);
         lab_send(c, PUBREL_7);

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "codec/json.h"
 #include "core/types/types_record.h"
+#include "front/cluster.h"
 #include "front/mqtt/mqtt.h"
 #include "front/render.h"
 
@@ -56,6 +57,44 @@ write_line(struct buf *out, struct str name, const struct mqtt_session *s, struc
     render(out, STR("\n"));
 }
 
+/* Returns the local session of the client whose hash is in the key, or NULL. */
+static struct mqtt_session *
+find_client(const struct mqtt_server *mqtt, struct str key)
+{
+    uint64_t client = 0;
+    for (size_t i = STR(MQTT_RECORDS).n; i < key.n && key.p[i] != '/'; i++)
+        client = client << 4 | (uint64_t)(digits_hex_value(key.p[i]) & 15);
+    return mqtt_session_find_by_hash(mqtt, client);
+}
+
+static bool
+is_key_of(struct str key, const struct mqtt_session *s, struct str filter)
+{
+    char own[KEY_BYTES];
+    return str_eq(key, (struct str){(const uint8_t *)own, write_key(own, s, filter)});
+}
+
+struct mqtt_session *
+mqtt_records_find_session(const struct mqtt_server *mqtt, struct str key)
+{
+    struct mqtt_session *s = find_client(mqtt, key);
+    return s && is_key_of(key, s, STR("")) ? s : NULL;
+}
+
+bool
+mqtt_record_parse(const struct record *r, struct session_record *out)
+{
+    struct json_members m;
+    const char         *why;
+    *out = (struct session_record){0};
+    if (json_parse(r->body, &m, &why) != ERR_OK)
+        return false;
+    const struct json_value *stamp  = json_member(&m, STR("stamp"));
+    const struct json_value *forked = json_member(&m, STR("forked"));
+    return (!stamp || json_u64(stamp, &out->stamp)) &&
+           (!forked || json_bool(forked, &out->is_forked));
+}
+
 /* ---- writing ---- */
 
 static void
@@ -79,7 +118,8 @@ mqtt_records_publish(struct mqtt_server *mqtt, struct str headers, struct str bo
 {
     const struct publish_args args = {
         .topic = STR(RECORD_TOPIC), .headers = headers, .body = body, .keep = true};
-    return server_publish_own(mqtt->server, &args) == ERR_OK;
+    mqtt->records.last_err = server_publish_own(mqtt->server, &args);
+    return mqtt->records.last_err == ERR_OK;
 }
 
 /* Saves the last line of `deletions`, which begins at `from`, as a local row.  The start cannot
@@ -140,6 +180,12 @@ publish_session(struct mqtt_server *mqtt, struct mqtt_session *s)
         render(body, STR(",\"user\":"));
         render_text(body, mqtt_owner_name(&s->owner));
     }
+    if (s->has_moved) {
+        render(body, STR(",\"stamp\":"));
+        render_u64(body, s->stamp);
+    }
+    if (s->is_forked)
+        render(body, STR(",\"forked\":true"));
     if (s->position.cursor) {
         render(body, STR(",\"cursor\":\""));
         render(body, str_of(s->position.cursor));
@@ -227,19 +273,33 @@ refill_budget(struct mqtt_server *mqtt)
     return &p->budget;
 }
 
+static bool
+may_publish(const struct mqtt_server *mqtt)
+{
+    return server_may_promise(mqtt->server) && server_has_caught_up(mqtt->server);
+}
+
+/* Returns false if records are left. */
+static bool
+publish_due(struct mqtt_server *mqtt, uint32_t *budget)
+{
+    while (!list_is_empty(&mqtt->records.due)) {
+        struct mqtt_session *s = LIST_OF(mqtt->records.due.next, struct mqtt_session, record_link);
+        if (!publish_pending(mqtt, s, budget))
+            return false;
+        list_remove(&s->record_link);
+    }
+    return true;
+}
+
 static void
 on_due(void *ctx)
 {
     struct mqtt_server *mqtt   = ctx;
     uint32_t           *budget = refill_budget(mqtt);
-    bool done = server_may_promise(mqtt->server) && publish_deletions(mqtt, budget) &&
-                mqtt_wills_write(mqtt, budget) && mqtt_memberships_write(mqtt);
-    while (done && !list_is_empty(&mqtt->records.due)) {
-        struct mqtt_session *s = LIST_OF(mqtt->records.due.next, struct mqtt_session, record_link);
-        done                   = publish_pending(mqtt, s, budget);
-        if (done)
-            list_remove(&s->record_link);
-    }
+    bool                done   = may_publish(mqtt) && publish_deletions(mqtt, budget) &&
+                mqtt_wills_write(mqtt, budget) && mqtt_memberships_write(mqtt) &&
+                publish_due(mqtt, budget);
     if (!done)
         set_timer(mqtt, *budget == 0 ? PACE_MS : RETRY_MS);
 }
@@ -327,6 +387,32 @@ mqtt_records_disown(struct mqtt_session *s)
     s->has_outdated_record = false;
 }
 
+static void
+forget_subscription_records(struct mqtt_session *s)
+{
+    for (uint32_t i = 0; i < s->subscriptions.count; i++)
+        s->subscriptions.at[i]->has_record = false;
+    for (uint32_t i = 0; i < s->shared.count; i++)
+        s->shared.at[i]->has_record = false;
+}
+
+void
+mqtt_records_start_over(struct mqtt_session *s)
+{
+    mqtt_records_disown(s);
+    forget_subscription_records(s);
+}
+
+bool
+mqtt_records_has_deleted(const struct mqtt_server *mqtt, struct str key)
+{
+    const struct str all[] = {buf_str(&mqtt->records.deletions), buf_str(&mqtt->records.published)};
+    for (int i = 0; i < 2; i++)
+        if (all[i].n > 0 && memmem(all[i].p, all[i].n, key.p, key.n))
+            return true;
+    return false;
+}
+
 bool
 mqtt_records_flush_deletions(struct mqtt_server *mqtt)
 {
@@ -346,14 +432,22 @@ mqtt_records_flush_session(struct mqtt_session *s)
     return true;
 }
 
+bool
+mqtt_records_flush_all(struct mqtt_server *mqtt)
+{
+    uint32_t budget = UINT32_MAX;
+    return !may_publish(mqtt) || (publish_deletions(mqtt, &budget) && publish_due(mqtt, &budget)) ||
+           mqtt->records.last_err != ERR_BUSY;
+}
+
 void
 mqtt_records_expedite(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt   = server_mqtt(s->server);
     uint32_t            budget = AT_ONCE;
     if (!list_is_empty(&s->record_link) && s->subscriptions.count + s->shared.count < AT_ONCE &&
-        server_has_others(mqtt->server) && server_may_promise(mqtt->server) &&
-        publish_deletions(mqtt, &budget) && publish_pending(mqtt, s, &budget))
+        server_has_others(mqtt->server) && may_publish(mqtt) && publish_deletions(mqtt, &budget) &&
+        publish_pending(mqtt, s, &budget))
         list_remove(&s->record_link);
 }
 
@@ -392,23 +486,41 @@ is_key(const void *value, const void *key)
     return memcmp(value, k->p, k->n) == 0 && ((const char *)value)[k->n] == '\0';
 }
 
-static bool
-has_cursor(struct str body)
+/* Returns the cursor in the record of a session, or an empty text. */
+static struct str
+cursor_of(struct str body)
 {
-    struct json_members m;
-    const char         *why;
-    return json_parse(body, &m, &why) == ERR_OK && json_member(&m, STR("cursor"));
+    struct json_members      m;
+    const char              *why;
+    const struct json_value *cursor =
+        json_parse(body, &m, &why) == ERR_OK ? json_member(&m, STR("cursor")) : NULL;
+    return cursor ? cursor->raw : STR("");
+}
+
+/* Notes what a record that was stored before the start says about a restored session.  A foreign
+ * record without a stamp says nothing, because this broker may have written it under an earlier
+ * address. */
+static void
+note_stored_rival(struct mqtt_server *mqtt, const struct record *r, bool is_own)
+{
+    struct mqtt_session  *s = mqtt_records_find_session(mqtt, r->key);
+    struct session_record theirs;
+    if (s && (r->ended || (!is_own && mqtt_record_parse(r, &theirs) && theirs.stamp > 0)))
+        mqtt_rival_note(s, r);
 }
 
 /* Collects the keys of this broker's records in `found`. A session's record comes before those of
- * its subscriptions, and decides which broker they belong to.  A byte after the key's terminating
- * zero says whether the record has a cursor. */
+ * its subscriptions, and decides which broker they belong to.  The record's cursor follows the
+ * key's terminating zero. */
 void
 mqtt_server_restore_record(struct mqtt_server *mqtt, const struct record *r, bool is_own)
 {
     struct str  key         = r->key;
     struct buf *foreign_key = &mqtt->records.foreign_key;
     struct str  session     = str_cut(key, 0, SESSION_BYTES);
+    note_stored_rival(mqtt, r, is_own);
+    if (r->ended)
+        return;
     if (key.n == session.n) {
         buf_reset(foreign_key);
         CHECK(is_own || buf_add(foreign_key, key) == ERR_OK);
@@ -416,59 +528,51 @@ mqtt_server_restore_record(struct mqtt_server *mqtt, const struct record *r, boo
     if (str_eq(buf_str(foreign_key), session) ||
         (!is_own && !map_find(&mqtt->records.found, hash64(session), is_key, &session)))
         return;
-    char *copy = mem_new(key.n + 2);
-    if (key.n > 0)
-        memcpy(copy, key.p, key.n);
-    if (key.n == session.n && has_cursor(r->body))
-        copy[key.n + 1] = 1;
+    struct str cursor = key.n == session.n ? cursor_of(r->body) : STR("");
+    uint8_t   *copy = mem_new(key.n + cursor.n + 2), *to = copy;
+    str_copy(&to, key);
+    to++;
+    str_copy(&to, cursor);
     map_add(&mqtt->records.found, hash64(key), copy);
 }
 
-/* Removes the record of the session, or of one of its filters, from `found`. Returns whether it was
- * there, and sets *is_pinned if it has a cursor. */
-static bool
-take_found(struct mqtt_server *mqtt, const struct mqtt_session *s, struct str filter,
-           bool *is_pinned)
+/* Looks for the record of the session, or of one of its filters, in `found`.  Returns NULL if it is
+ * not there, and otherwise its cursor, which may be empty. */
+static const char *
+find_own_record(const struct mqtt_server *mqtt, const struct mqtt_session *s, struct str filter)
 {
-    char       key[KEY_BYTES];
-    struct str text = {(const uint8_t *)key, write_key(key, s, filter)};
-    char      *copy = map_find(&mqtt->records.found, hash64(text), is_key, &text);
-    if (copy)
-        map_remove(&mqtt->records.found, hash64(text), copy);
-    *is_pinned = copy && copy[text.n + 1];
-    mem_free(copy);
-    return copy;
+    char        key[KEY_BYTES];
+    struct str  text = {(const uint8_t *)key, write_key(key, s, filter)};
+    const char *copy = map_find(&mqtt->records.found, hash64(text), is_key, &text);
+    return copy ? copy + text.n + 1 : NULL;
 }
 
 static void
 reconcile_subscriptions(struct mqtt_server *mqtt, struct mqtt_session *s,
                         const struct subscriptions *all)
 {
-    bool is_pinned;
     for (uint32_t i = 0; i < all->count; i++) {
-        all->at[i]->has_record = take_found(mqtt, s, all->at[i]->filter, &is_pinned);
+        all->at[i]->has_record = find_own_record(mqtt, s, all->at[i]->filter);
         if (!all->at[i]->has_record)
             mqtt_records_update(s);
     }
 }
 
-/* Does this line delete a subscription that the client has made again since? */
+/* Does this line delete a subscription that the client has made again since, or may have made again
+ * at another broker? */
 static bool
 is_wanted_again(const struct mqtt_server *mqtt, struct str line)
 {
-    struct str key    = str_cut(line, STR(RECORD_LINE).n, line.n);
-    uint64_t   client = 0;
-    char       own[KEY_BYTES];
-    if (!str_starts(line, STR(RECORD_LINE)))
+    struct str key = str_cut(line, STR(RECORD_LINE).n, line.n);
+    if (!str_starts(line, STR(RECORD_LINE MQTT_RECORDS)))
         return false;
-    for (size_t i = STR(MQTT_RECORDS).n; i < key.n && key.p[i] != '/'; i++)
-        client = client << 4 | (uint64_t)(digits_hex_value(key.p[i]) & 15);
-    const struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, client);
-    for (int k = 0; s && k < 2; k++) {
+    const struct mqtt_session *s = find_client(mqtt, key);
+    if (!s || s->is_lent)
+        return true;
+    for (int k = 0; k < 2; k++) {
         const struct subscriptions *all = k == 0 ? &s->subscriptions : &s->shared;
         for (uint32_t i = 0; i < all->count; i++)
-            if (str_eq(key,
-                       (struct str){(const uint8_t *)own, write_key(own, s, all->at[i]->filter)}))
+            if (is_key_of(key, s, all->at[i]->filter))
                 return true;
     }
     return false;
@@ -507,10 +611,7 @@ republish_lost(struct mqtt_server *mqtt)
     for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
         if (s->is_lent || s->record_publish_count <= p->answered_at_tick)
             continue;
-        for (uint32_t i = 0; i < s->subscriptions.count; i++)
-            s->subscriptions.at[i]->has_record = false;
-        for (uint32_t i = 0; i < s->shared.count; i++)
-            s->shared.at[i]->has_record = false;
+        forget_subscription_records(s);
         mqtt_position_on_lost(s);
         mqtt_records_mark_outdated(s);
     }
@@ -540,14 +641,14 @@ void
 mqtt_records_reconcile(struct mqtt_server *mqtt)
 {
     size_t at = 0;
-    bool   is_pinned;
     cancel_stale_deletions(mqtt);
     for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
         if (s->is_lent)
             continue;
-        s->has_record = take_found(mqtt, s, STR(""), &is_pinned);
+        const char *cursor = find_own_record(mqtt, s, STR(""));
+        s->has_record      = cursor;
         if (s->position.state == POSITION_PINNED)
-            mqtt_position_restore(s, is_pinned);
+            mqtt_position_restore(s, cursor && cursor[0] != '\0' ? cursor : NULL);
         reconcile_subscriptions(mqtt, s, &s->subscriptions);
         reconcile_subscriptions(mqtt, s, &s->shared);
     }
@@ -556,8 +657,13 @@ mqtt_records_reconcile(struct mqtt_server *mqtt)
         mem_free(key);
     map_fini(&mqtt->records.found);
     map_init(&mqtt->records.found);
-    if (mqtt->records.deletions.n > 0)
-        set_timer(mqtt, 0);
+}
+
+void
+mqtt_records_on_caught_up(struct mqtt_server *mqtt)
+{
+    cancel_stale_deletions(mqtt);
+    set_timer(mqtt, 0);
 }
 
 /* ---- setup ---- */

@@ -2,12 +2,13 @@
  * broker dies.
  *
  * A record is a key and a value that all brokers replicate (core/types/types_record.h).  A session
- * with subscriptions and an expiry interval above 0 has one record, and one more for each
- * subscription:
+ * with an expiry interval above 0 has one record, and one more for each subscription:
  *
  *     mqtt/CLIENT/ID           {"client":"plant-7","expiry":3600,"user":"plant"}, and either
  *                              "cursor", or "by" and "since": see checkpoint.h
  *     mqtt/CLIENT/ID/FILTER    {"filter":"plant/+/set","qos":1}
+ *
+ * A session that has moved also has a "stamp" (rival.h), and perhaps "forked" (packet_ids.h).
  *
  * CLIENT and FILTER are hashes of the client id and the filter.  ID is random for each session, so
  * that two sessions of one client, on both sides of a network partition, do not end each other.
@@ -20,7 +21,8 @@
  * do not.
  *
  * The timer postpones all of this while a broker is reachable whose release is too old to know
- * records (it lacks CAN_RECORDS), because that broker would treat them as ordinary messages.
+ * records (it lacks CAN_RECORDS), because that broker would treat them as ordinary messages.  It
+ * also postpones it after a start, until the broker has caught up (restart.h).
  *
  * A deletion is published as a message without a body, whose header line names the key.  The
  * deletion of a session or subscription is also saved locally until it is safely in the log, so
@@ -60,6 +62,7 @@ struct mqtt_records {
     struct buf        foreign_key;
     struct loop_timer timer;
     struct mono       refill_at; /* time at which `budget` is refilled */
+    enum err          last_err;  /* result of the last attempt to publish a record */
     uint32_t          budget;    /* number of records that may be written until then */
     /* The value of server_own_publishes().answered (front/take.h) at the last tick.  If a publish
      * with a higher number is lost, the next tick schedules records again. */
@@ -69,6 +72,12 @@ struct mqtt_records {
     struct mono end_is_recent_until[RECENT_ENDS];
     /* Ids of recently deleted wills and sessions, as a hash table. */
     uint64_t ended_id[RECENT_ENDS];
+};
+
+/* The members of a session's record that decide between copies of the session. */
+struct session_record {
+    uint64_t stamp; /* 0 if the record has none */
+    bool     is_forked;
 };
 
 /* Initialises mqtt->records, which must be zeroed. */
@@ -96,6 +105,15 @@ void mqtt_records_end_session(struct mqtt_session *s);
  * mqtt_records_end_session() leaves its records alone.  Call it when another broker, or another
  * session here, continues the records. */
 void mqtt_records_disown(struct mqtt_session *s);
+/* Forgets all published records of the session, so that they are written again under its current
+ * id when the session is next scheduled. */
+void mqtt_records_start_over(struct mqtt_session *s);
+/* Reads the record of a session into *out.  Returns false if the record is malformed or deleted. */
+MUST_USE bool mqtt_record_parse(const struct record *r, struct session_record *out);
+/* Returns the local session, which may be a lent copy, whose record has this key; or NULL. */
+struct mqtt_session *mqtt_records_find_session(const struct mqtt_server *mqtt, struct str key);
+/* Has this broker deleted the subscription record with this key in the last 10 s or so? */
+bool mqtt_records_has_deleted(const struct mqtt_server *mqtt, struct str key);
 /* Sets the timer to fire in the next turn of the loop; repeated calls are harmless.  The timer then
  * publishes the scheduled deletions and the records of wills, shares and sessions, in this order.
  * If it has to stop early, it sets itself again: for 10 ms later at the rate limit, and for 1 s
@@ -132,6 +150,10 @@ bool mqtt_records_has_recent_deletion(const struct mqtt_server *mqtt, uint64_t c
  * rate limit and of older releases.  Call it before a handover.  Returns false if the log did not
  * take all of them; the rest stay scheduled, and the caller tries again soon. */
 bool mqtt_records_flush_session(struct mqtt_session *s);
+/* For a broker that stops: publishes all scheduled deletions and records of sessions at once.
+ * Returns false if the log is busy, and the caller is to try again.  Returns true when all is
+ * published, and also if the disk is full or records are postponed. */
+bool mqtt_records_flush_all(struct mqtt_server *mqtt);
 /* Publishes the scheduled deletions and then the session's scheduled records at once, ahead of
  * those of other sessions.  Call it before sending SUBACK.  Otherwise, when thousands of clients
  * subscribe at once, the other brokers would learn of the subscription seconds after the client.
@@ -147,15 +169,17 @@ void mqtt_records_expedite(struct mqtt_session *s);
 void mqtt_records_delete_session(struct mqtt_server *mqtt, struct str key);
 
 /* During the start: queues a deletion that was saved locally and may not have been published.
- * `line` is its header line without the newline, and is copied.  mqtt_records_reconcile() schedules
- * the queue. */
+ * `line` is its header line without the newline, and is copied.  mqtt_records_on_caught_up()
+ * schedules the queue. */
 void mqtt_records_restore_deletion(struct mqtt_server *mqtt, struct str line);
 /* Call this once during the start, when all sessions are restored and mqtt_server_restore_record()
- * has seen all records.  It schedules the records that are missing and the restored deletions,
- * except those of subscriptions that exist again.  It pins disconnected sessions whose records have
- * no cursor.  A record without a session is left alone, because it may be all that remains of a
- * session after the loss of a disk. */
+ * has seen all records.  It schedules the records that are missing, and pins disconnected sessions
+ * whose records have no cursor.  A record without a session is left alone, because it may be all
+ * that remains of a session after the loss of a disk. */
 void mqtt_records_reconcile(struct mqtt_server *mqtt);
+/* Starts to publish what was postponed since the start.  It first cancels the restored deletions of
+ * subscriptions that exist again, or whose session has moved to another broker. */
+void mqtt_records_on_caught_up(struct mqtt_server *mqtt);
 /* mqtt_server_tick() calls this each second.  If publishes were lost since the last call, because
  * the disk was full or failed, the function schedules two things again: the deletions in
  * `published`, and all records of each session that had a record not yet on disk at the last call.

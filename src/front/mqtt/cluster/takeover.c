@@ -5,8 +5,8 @@
  *   1. a handover, if there is no local session or the handover is more recent: the session
  *      itself, or else a lent copy or a QoS 2 replica, which may be out of date;
  *   2. the local session, unless it was lent to another broker;
- *   3. the session's records, with the dead broker's checkpoint as the position;
- *   4. the local copy that was lent.
+ *   3. the local copy that was lent, if its record still exists;
+ *   4. the session's records, with the dead broker's checkpoint as the position.
  *
  * A handover contains no subscriptions.  They come from the records of all sessions of this client
  * that have not ended, because each side of a network partition may have created one. */
@@ -20,6 +20,7 @@
 #include "codec/json.h"
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
+#include "front/cluster.h"
 #include "front/render.h"
 
 #include <string.h>
@@ -31,7 +32,11 @@ enum {
 };
 
 struct mqtt_takeover {
-    bool         is_answered, is_stale, is_owner_checked, is_unpacked;
+    struct conn *conn;
+    struct list  in; /* link in mqtt_restart.waiting */
+    bool         is_asked, is_answered, is_stale, is_owner_checked, is_unpacked;
+    bool         is_here;  /* the client had another connection here, so no broker was asked */
+    bool         forks;    /* the session that is resumed may not have its latest state */
     bool         replaces; /* another broker had a session of another user, which ends */
     struct taken taken;    /* holds a reference to its session and to its records */
 };
@@ -55,7 +60,8 @@ ask_other_brokers(struct conn *c, struct mqtt_conn *m, struct str client, bool i
         render(&mqtt->text, STR("/\n"));
     }
     args.records             = buf_str(&mqtt->text);
-    m->takeover              = mem_new(sizeof *m->takeover);
+    m->takeover->is_asked    = true;
+    m->takeover->is_here     = args.is_here;
     m->takeover->is_answered = server_take(c, &args, &m->takeover->taken.stamp) != ERR_OK;
 }
 
@@ -74,18 +80,49 @@ mqtt_taken(struct conn *c, enum err err, const struct taken *taken)
     conn_again(c);
 }
 
+/* Has every other broker said what it has of the client? */
+static bool
+have_all_answered(const struct server *s, const struct mqtt_takeover *a)
+{
+    return !a->taken.is_alone && !server_is_lost(s, STR(""), 0);
+}
+
+static void
+finish_accepted(struct mqtt_conn *m, struct mqtt_session *s, const struct mqtt_takeover *a)
+{
+    bool is_complete = have_all_answered(s->server, a);
+    bool was_forked  = s->is_forked;
+    /* A new session is a fork as well, if an unreachable broker may have an older one. */
+    bool is_new = s->stamp == 0;
+    s->stamp    = a->taken.stamp;
+    if (s->rival != RIVAL_ENDED) /* this connection is the latest, whatever the records said */
+        s->rival = s->rival != RIVAL_NONE ? RIVAL_OLDER : RIVAL_NONE;
+    m->rival_at               = server_now(s->server);
+    s->position.has_old_stamp = s->has_moved;
+    s->replica.link_ups       = 0; /* the replicas at the peers have the old stamp */
+    mqtt_will_on_connect(s, a->taken.is_alone);
+    if (!server_has_others(s->server))
+        return;
+    mqtt_packet_ids_on_connect(s, a->forks || (is_new && !is_complete));
+    m->is_in_doubt = s->is_forked || a->is_here || !is_complete;
+    if (s->is_forked != was_forked)
+        mqtt_records_mark_outdated(s);
+    else if (!s->has_record)
+        mqtt_records_update(s);
+}
+
 void
 mqtt_takeover_finish(struct mqtt_conn *m, struct mqtt_session *s)
 {
     struct mqtt_takeover *a = m->takeover;
-    if (!a)
+    if (!a) {
+        if (s) /* the broker has just made up the client id */
+            mqtt_packet_ids_on_connect(s, false);
         return;
-    if (s) {
-        s->stamp = a->taken.stamp;
-        /* The brokers that were asked have dropped their replicas: send a new one. */
-        s->replica.link_ups = 0;
-        mqtt_will_on_connect(s, a->taken.is_alone);
     }
+    if (s)
+        finish_accepted(m, s, a);
+    list_remove(&a->in);
     blob_drop((void *)(uintptr_t)a->taken.session);
     blob_drop((void *)(uintptr_t)a->taken.records);
     mem_free(a);
@@ -243,55 +280,62 @@ add_subscriptions(struct conn *c, struct mqtt_session *s, const struct record_se
         const struct record *r = &records->row[i];
         if (!str_starts(r->key, STR(MQTT_RECORDS)))
             continue; /* the record of a will */
-        struct str of     = str_cut(r->key, CLIENT_BYTES, SESSION_BYTES);
-        bool       is_own = str_eq(of, (struct str){(const uint8_t *)id, DIGITS_HEX64});
-        if (r->key.n > SESSION_BYTES)
+        struct str            of     = str_cut(r->key, CLIENT_BYTES, SESSION_BYTES);
+        bool                  is_own = str_eq(of, (struct str){(const uint8_t *)id, DIGITS_HEX64});
+        struct session_record theirs;
+        if (r->key.n > SESSION_BYTES) {
             add_subscription(c, s, r, is_own);
-        if (r->key.n > SESSION_BYTES || is_own)
+            continue;
+        }
+        s->is_forked |= mqtt_record_parse(r, &theirs) && theirs.is_forked;
+        if (is_own)
             continue;
         rewind_to_other_session(s, r);
         mqtt_records_delete_session(mqtt_server_of(c), r->key);
     }
+    s->has_moved = true;
     mqtt_records_mark_outdated(s); /* the session's record names the broker that has it */
 }
 
 /* ---- the session ---- */
 
-/* Reads the identifiers that wait for PUBREL.  Without `is_sure`, the handover is a copy, and the
- * client may have reused an identifier since; qos2_dedup.h then compares the messages. */
+/* Reads the messages in flight.  It gives up a message that has not reached this broker, which will
+ * be delivered as a new one.  A QoS 1 message of a share goes back to its share. */
 static void
-unpack_received(struct mqtt_session *s, struct str *body, bool is_sure)
-{
-    for (uint64_t left = mqtt_field_get(body); left > 0 && body->n > 0; left--) {
-        uint16_t id = (uint16_t)mqtt_field_get(body);
-        if (is_sure)
-            mqtt_set_awaiting_pubrel(s, id, true);
-        else
-            mqtt_dedup_mark_unreleased(s, id);
-    }
-}
-
-/* Reads the messages in flight.  It skips a message that has not reached this broker, which will be
- * delivered as a new one, and a message within `done`, which the client has acknowledged. */
-static void
-unpack_flights(struct mqtt_session *s, struct str *body, const struct handover *handover,
-               const struct vector *done)
+unpack_flights(struct mqtt_session *s, struct str *body, const struct handover *handover)
 {
     uint64_t count = mqtt_field_get(body);
     for (uint32_t i = 0; i < count && i < handover->sent_count && body->n > 0; i++) {
-        uint16_t id         = (uint16_t)mqtt_field_get(body);
-        uint64_t flags      = mqtt_field_get(body);
-        bool     has_pubrec = flags & FLIGHT_RECEIVED;
-        bool     is_over =
-            !has_pubrec && (handover->sent[i].lsn == 0 || vector_has(done, handover->sent[i].mark));
-        if (id == 0 || is_over || s->flights.count >= FLIGHTS_MAX || flight_find(&s->flights, id))
+        uint16_t id          = (uint16_t)mqtt_field_get(body);
+        uint64_t flags       = mqtt_field_get(body);
+        bool     is_returned = flags & FLIGHT_SHARED && !(flags & FLIGHT_WANTS_PUBREC);
+        if (id == 0 || is_returned || s->flights.count >= FLIGHTS_MAX ||
+            flight_find(&s->flights, id))
             continue;
-        struct flight *f =
-            flight_put(&s->flights, id, handover->sent[i].lsn, flags & FLIGHT_WANTS_PUBREC);
-        f->mark        = handover->sent[i].mark;
-        f->has_pubrec  = has_pubrec;
-        f->is_retained = flags & FLIGHT_RETAINED;
-        s->replica.is_used |= f->wants_pubrec;
+        struct flight *f = flight_put(&s->flights, id, handover->sent[i].lsn,
+                                      flags & (FLIGHT_WANTS_PUBREC | FLIGHT_RECEIVED));
+        f->mark          = handover->sent[i].mark;
+        f->has_pubrec    = flags & FLIGHT_RECEIVED;
+        f->is_retained   = flags & FLIGHT_RETAINED;
+        f->share         = flags & FLIGHT_SHARED ? MQTT_SHARE_ELSEWHERE : 0;
+        if (f->lsn == 0)
+            flight_give_up(&s->flights, f);
+    }
+}
+
+/* Keeps the filters of the session's shares, by which the messages in flight of those shares are
+ * found in the log. */
+static void
+add_share_filters(struct mqtt_session *s)
+{
+    bool has_shared = false;
+    for (uint32_t i = 0; i < s->flights.cap; i++)
+        has_shared |= s->flights.at[i].id != 0 && s->flights.at[i].share != 0;
+    for (uint32_t i = 0; has_shared && i < s->shared.count; i++) {
+        struct str name, filter;
+        if (mqtt_share_split(s->shared.at[i]->filter, &name, &filter) &&
+            !subscriptions_find(&s->resend_filters, filter))
+            subscriptions_add(&s->resend_filters, filter);
     }
 }
 
@@ -332,36 +376,77 @@ newest_session(const struct record_set *records)
     return newest;
 }
 
-/* Finds the position before which the client has acknowledged everything, according to the newest
- * session record.  It may be ahead of a lent copy or a replica.  `done` is empty if it is
- * unknown. */
-static void
-find_acknowledged(const struct server *s, const struct record_set *records, struct vector *done,
-                  uint64_t *stamp)
+static const struct record *
+find_session_record(const struct record_set *records, uint64_t id)
 {
-    const struct record *r = newest_session(records);
-    struct json_members  m;
-    const char          *why;
-    if (!r || json_parse(r->body, &m, &why) != ERR_OK || !find_position(s, r, &m, done, stamp))
-        vector_reset(done);
-}
-
-/* May the handover be used?  A copy may not if its session had a record and that record is gone,
- * because the session has then ended. */
-static bool
-is_alive(const struct handover *handover, const struct record_set *records)
-{
-    struct str body = handover->body;
-    mqtt_field_get(&body);
-    mqtt_field_get_text(&body);
-    uint64_t id = mqtt_field_get(&body);
-    mqtt_field_get(&body);
-    mqtt_field_get(&body);
-    bool has_record = mqtt_field_get(&body) & SESSION_HAS_RECORD;
     for (uint32_t i = 0; records && i < records->rows; i++)
         if (is_session(&records->row[i]) && session_id_of(records->row[i].key) == id)
-            return true;
-    return handover->kind == HANDOVER_SESSION || !has_record;
+            return &records->row[i];
+    return NULL;
+}
+
+/* A copy of a session may lag behind the client.  Advances the copy `s`, which resumes by vector,
+ * to the position in the session's record, before which the client has acknowledged everything.
+ * That position says nothing about messages of shares. */
+static void
+advance_copy(struct mqtt_session *s, const struct record_set *records)
+{
+    const struct record *r = find_session_record(records, s->id);
+    struct json_members  m;
+    struct vector        done;
+    uint64_t             stamp;
+    const char          *why;
+    vector_init(&done);
+    if (r && json_parse(r->body, &m, &why) == ERR_OK &&
+        find_position(s->server, r, &m, &done, &stamp)) {
+        for (uint32_t i = 0; i < s->flights.cap; i++) {
+            struct flight *f = &s->flights.at[i];
+            if (f->id != 0 && !f->has_pubrec && f->share == 0 && f->mark.stream != 0 &&
+                vector_has(&done, f->mark))
+                flight_end(&s->flights, f);
+        }
+        s->seen_stamp = stamp > s->seen_stamp ? stamp : s->seen_stamp;
+        if (vector_merge(&s->seen, &done) != ERR_OK)
+            tracef(TRACE_DEBUG, "mqtt: client '%.*s' may get messages again", STR_ARG(s->client));
+    }
+    vector_fini(&done);
+}
+
+/* Returns the record of the session in a handover, or NULL.  Sets *flags to the session's flags. */
+static const struct record *
+find_handover_record(const struct taken *taken, uint64_t *flags)
+{
+    struct str body = taken->session->body;
+    mqtt_field_get(&body);      /* format */
+    mqtt_field_get_text(&body); /* client */
+    uint64_t id = mqtt_field_get(&body);
+    mqtt_field_get(&body); /* expiry */
+    mqtt_field_get(&body); /* last packet identifier */
+    *flags = mqtt_field_get(&body);
+    return find_session_record(taken->records, id);
+}
+
+/* May the handover be used?  A copy may not if its session had a record and that record is gone or
+ * has expired, because the session has then ended. */
+static bool
+is_alive(const struct server *s, const struct taken *taken)
+{
+    uint64_t             flags;
+    const struct record *r = find_handover_record(taken, &flags);
+    return taken->session->kind == HANDOVER_SESSION ||
+           (r ? !mqtt_record_has_expired(s, r) : !(flags & SESSION_HAS_RECORD));
+}
+
+/* Is the handover the session's latest state?  Its broker may not know yet of a later connection.
+ */
+static bool
+is_latest(const struct taken *taken)
+{
+    uint64_t              flags;
+    struct session_record theirs;
+    const struct record  *r = find_handover_record(taken, &flags);
+    return taken->session->kind == HANDOVER_SESSION &&
+           !(r && mqtt_record_parse(r, &theirs) && theirs.stamp > taken->session->stamp);
 }
 
 /* Skips a list whose entries consist of `per_entry` numbers each. */
@@ -380,7 +465,7 @@ skip_texts(struct str *body)
         mqtt_field_get_text(body);
 }
 
-/* The owner is the last field of the body, where an older release does not look. */
+/* The owner is near the end of the body, where an older release does not look. */
 struct str
 mqtt_handover_owner(const struct handover *handover)
 {
@@ -397,90 +482,133 @@ mqtt_handover_owner(const struct handover *handover)
     return mqtt_field_get_text(&body);
 }
 
-/* Creates the session from a handover.  Returns NULL if the limit of sessions is reached, or if the
+/* Reads the fields after the filters.  A copy lists identifiers whose messages may have died with
+ * their broker, so they count only if this broker has those messages. */
+static void
+unpack_last_fields(struct mqtt_session *s, struct str *body, const struct taken *taken,
+                   bool is_sure)
+{
+    struct mark after = taken->session->after;
+    s->dedup_stamp    = mqtt_field_get(body);
+    mqtt_field_get_text(body); /* the owner */
+    mqtt_dedup_get_digests(
+        s, body, is_sure || after.stream == 0 || vector_has(server_vector(s->server), after));
+    if (is_sure)
+        s->dedup_stamp = taken->stamp;
+    else
+        mqtt_dedup_free_unknown_ids(s);
+}
+
+/* Completes a session that has come to this broker. */
+static void
+settle_in(struct mqtt_session *s, const struct taken *taken)
+{
+    s->stamp   = taken->stamp;
+    s->lsn     = server_lsn(s->server);
+    s->ends_at = s->will_at = MONO_NEVER;
+    add_share_filters(s);
+    mqtt_replica_on_arrival(s);
+    mqtt_position_rewrite(s);
+    mqtt_save_now(s);
+}
+
+/* Creates the session from a handover.  Does nothing if the limit of sessions is reached, or if the
  * handover has an unknown format or is for another client id with the same hash. */
-static struct mqtt_session *
-unpack_session(struct conn *c, struct str client, const struct taken *taken)
+static void
+unpack_session(struct conn *c, struct str client, const struct taken *taken, bool is_sure)
 {
     const struct handover *handover = taken->session;
-    bool                   is_sure  = handover->kind == HANDOVER_SESSION;
     struct str             body     = handover->body;
-    struct vector          done;
-    uint64_t               done_stamp = 0;
     if (mqtt_field_get(&body) != HANDOVER_FORMAT || !str_eq(mqtt_field_get_text(&body), client))
-        return NULL;
+        return;
     struct mqtt_session *s = mqtt_session_new(mqtt_server_of(c), client);
     if (!s)
-        return NULL;
-    s->id            = mqtt_field_get(&body);
-    s->expiry_s      = (uint32_t)mqtt_field_get(&body);
-    uint16_t id_last = (uint16_t)mqtt_field_get(&body);
-    s->has_no_local  = mqtt_field_get(&body) & SESSION_NO_LOCAL;
-    vector_init(&done);
-    if (!is_sure)
-        find_acknowledged(s->server, taken->records, &done, &done_stamp);
-    unpack_received(s, &body, is_sure);
-    unpack_flights(s, &body, handover, &done);
-    s->flights.id_last = id_last;
+        return;
+    s->id              = mqtt_field_get(&body);
+    s->stamp           = handover->stamp;
+    s->expiry_s        = (uint32_t)mqtt_field_get(&body);
+    s->flights.id_last = (uint16_t)mqtt_field_get(&body);
+    uint64_t flags     = mqtt_field_get(&body);
+    s->has_no_local    = flags & SESSION_NO_LOCAL;
+    s->is_forked       = flags & SESSION_FORKED;
+    for (uint64_t left = mqtt_field_get(&body); left > 0 && body.n > 0; left--) {
+        uint16_t id = (uint16_t)mqtt_field_get(&body);
+        if (id != 0)
+            mqtt_set_awaiting_pubrel(s, id, true);
+    }
+    unpack_flights(s, &body, handover);
     unpack_finishing(s, &body);
     s->lsn               = server_lsn(s->server);
-    s->seen_stamp        = handover->seen_stamp > done_stamp ? handover->seen_stamp : done_stamp;
+    s->seen_stamp        = handover->seen_stamp;
     s->resumes_by_vector = true;
     for (uint32_t i = 0; i < handover->seen_count; i++)
         if (vector_raise(&s->seen, handover->seen[i]) != ERR_OK)
             break; /* LIMIT: the client may get messages of the remaining streams again */
-    if (vector_merge(&s->seen, &done) != ERR_OK)
-        tracef(TRACE_DEBUG, "mqtt: client '%.*s' may get messages again", STR_ARG(client));
-    vector_fini(&done);
-    s->ends_at = s->will_at = MONO_NEVER;
+    if (!is_sure)
+        advance_copy(s, taken->records);
     add_subscriptions(c, s, taken->records);
     unpack_wanted_retained(s, &body);
-    uint64_t known = mqtt_field_get(&body);
-    s->dedup_stamp = is_sure ? taken->stamp : known;
-    mqtt_position_pin(s);
-    mqtt_save_now(s);
-    return s;
+    unpack_last_fields(s, &body, taken, is_sure);
+    settle_in(s, taken);
 }
 
-/* Creates the session from its records alone, replacing `own` if that is not NULL.  Returns false
- * if there is no session record, or it has expired, or the position is unknown. */
+/* Continues the lent copy `own`, because the broker that took the session is gone.  Returns false
+ * if the session has ended, or if the position of the copy is unknown. */
 static bool
-rebuild_from_records(struct conn *c, struct str client, const struct record_set *records,
-                     struct mqtt_session *own)
+revive_lent(struct conn *c, struct mqtt_session *own, const struct taken *taken)
 {
-    struct mqtt_server  *mqtt = mqtt_server_of(c);
-    const struct record *r    = newest_session(records);
-    struct json_members  m;
+    const struct record *r = find_session_record(taken->records, own->id);
     struct vector        seen;
-    uint64_t             stamp;
-    const char          *why;
+    vector_init(&seen);
+    if (!r || mqtt_record_has_expired(own->server, r) ||
+        !mqtt_position_sent(own, &seen, &own->seen_stamp)) {
+        vector_fini(&seen);
+        return false;
+    }
+    vector_fini(&own->seen);
+    own->seen              = seen;
+    own->resumes_by_vector = true;
+    own->is_lent           = false;
+    own->is_first_fork     = false;
+    advance_copy(own, taken->records);
+    add_subscriptions(c, own, taken->records);
+    settle_in(own, taken);
+    return true;
+}
+
+/* Creates the session from its records alone.  Does nothing if there is no session record, or it
+ * has expired, or the position is unknown, or the limit of sessions is reached. */
+static void
+rebuild_from_records(struct conn *c, struct str client, const struct taken *taken)
+{
+    struct mqtt_server      *mqtt    = mqtt_server_of(c);
+    const struct record_set *records = taken->records;
+    const struct record     *r       = newest_session(records);
+    struct json_members      m;
+    struct vector            seen;
+    uint64_t                 stamp;
+    const char              *why;
     vector_init(&seen);
     if (!r || json_parse(r->body, &m, &why) != ERR_OK || has_expired(mqtt->server, r, &m) ||
         !find_position(mqtt->server, r, &m, &seen, &stamp)) {
         vector_fini(&seen);
-        return false;
+        return;
     }
-    if (own)
-        mqtt_session_forget(own);
     struct mqtt_session *s = mqtt_session_new(mqtt, client);
     if (!s) {
         vector_fini(&seen);
-        return true; /* too many sessions: CONNECT will be refused */
+        return;
     }
     s->id                = session_id_of(r->key);
     s->expiry_s          = number_of(&m, STR("expiry"));
     s->seen              = seen;
     s->seen_stamp        = stamp;
     s->resumes_by_vector = true;
-    s->lsn               = server_lsn(mqtt->server);
-    s->ends_at = s->will_at = MONO_NEVER;
-    /* The client may still hold identifiers of the dead broker; a random start makes a collision
-     * unlikely. */
+    /* The client may still hold identifiers of a broker of an older release; a random start makes a
+     * collision unlikely. */
     s->flights.id_last = (uint16_t)mqtt_random(mqtt);
     add_subscriptions(c, s, records);
-    mqtt_position_pin(s);
-    mqtt_save_now(s);
-    return true;
+    settle_in(s, taken);
 }
 
 static bool
@@ -503,8 +631,17 @@ end_other_sessions(struct mqtt_server *mqtt, const struct mqtt_session *own,
     }
 }
 
-/* The local session continues.  Merges into it any session that the client got on the other side of
- * a network partition. */
+/* Has the client made this subscription at another broker, without the knowledge of `own`? */
+static bool
+is_missing_subscription(const struct mqtt_session *own, const struct record *r)
+{
+    return str_starts(r->key, STR(MQTT_RECORDS)) && r->key.n > SESSION_BYTES &&
+           !str_eq(r->origin, server_origin(own->server)) &&
+           !mqtt_records_has_deleted(server_mqtt(own->server), r->key);
+}
+
+/* The local session continues.  Merges into it any session or subscription that the client got on
+ * the other side of a network partition. */
 static void
 merge_other_sessions(struct conn *c, struct mqtt_session *own, const struct record_set *records)
 {
@@ -512,6 +649,9 @@ merge_other_sessions(struct conn *c, struct mqtt_session *own, const struct reco
     bool     has_others = false;
     for (uint32_t i = 0; records && i < records->rows; i++)
         has_others |= is_session(&records->row[i]) && session_id_of(records->row[i].key) != own->id;
+    for (uint32_t i = 0; own->has_moved && !has_others && records && i < records->rows; i++)
+        if (is_missing_subscription(own, &records->row[i]))
+            add_subscription(c, own, &records->row[i], true);
     if (!has_others)
         return;
     if (!own->resumes_by_vector)
@@ -521,25 +661,36 @@ merge_other_sessions(struct conn *c, struct mqtt_session *own, const struct reco
     mqtt_save_now(own);
 }
 
+/* Sets a->forks unless the session is certain to have its latest state. */
 static void
-adopt_session(struct conn *c, struct str client, const struct taken *taken)
+adopt_session(struct conn *c, struct str client, struct mqtt_takeover *a)
 {
-    struct mqtt_server  *mqtt = mqtt_server_of(c);
-    struct mqtt_session *own  = mqtt_session_find(mqtt, client);
+    struct mqtt_server  *mqtt        = mqtt_server_of(c);
+    const struct taken  *taken       = &a->taken;
+    struct mqtt_session *own         = mqtt_session_find(mqtt, client);
+    bool                 is_complete = have_all_answered(mqtt->server, a);
     if (own && own->conn) /* the client has made another connection to this broker meanwhile */
         return;
-    if (is_better(taken->session, own) && is_alive(taken->session, taken->records)) {
+    if (is_better(taken->session, own) && is_alive(mqtt->server, taken)) {
+        bool is_sure = is_latest(taken);
+        a->forks     = !is_sure || !is_complete;
         if (own)
             mqtt_session_forget(own);
-        unpack_session(c, client, taken);
+        unpack_session(c, client, taken, is_sure);
         return;
     }
-    if (own && !own->is_lent)
+    if (own && !own->is_lent) {
+        /* A crash may have lost the row which says that the session was handed over. */
+        a->forks = own->is_restored && !is_complete;
         merge_other_sessions(c, own, taken->records);
-    if ((own && !own->is_lent) || rebuild_from_records(c, client, taken->records, own) || !own)
         return;
-    own->is_lent = false; /* the broker that took the session is gone, and left no usable record */
-    add_subscriptions(c, own, taken->records);
+    }
+    if (!own || !revive_lent(c, own, taken)) {
+        if (own)
+            mqtt_session_forget(own);
+        rebuild_from_records(c, client, taken);
+    }
+    a->forks = mqtt_session_find(mqtt, client);
 }
 
 /* Checks, once, whether this user may have the sessions that other brokers have, or had when they
@@ -553,30 +704,94 @@ check_owner_elsewhere(struct conn *c, struct mqtt_takeover *a, struct str client
     enum owner_verdict verdict = mqtt_owner_judge_takeover(
         c, mqtt_session_find(mqtt_server_of(c), client), &a->taken, &owner);
     a->is_owner_checked = true;
-    a->replaces         = verdict == OWNER_REPLACE;
+    a->replaces |= verdict == OWNER_REPLACE;
     if (verdict != OWNER_DENY)
         return ERR_OK;
     mqtt_owner_log_denial(c, client, &owner);
     return ERR_DENIED;
 }
 
-enum err
-mqtt_takeover_run(struct conn *c, struct mqtt_conn *m, struct str client, bool *is_clean)
+/* ---- CONNECT ---- */
+
+/* Has the client hung up without waiting for CONNACK?  It may have given up on this broker long
+ * ago, and be connected to another one.  A client that has sent further packets is served, because
+ * it may merely not care about the answers. */
+static bool
+is_abandoned(const struct conn *c, const struct mqtt_conn *m)
 {
-    struct mqtt_server *mqtt = mqtt_server_of(c);
-    if (!m->takeover)
-        ask_other_brokers(c, m, client, *is_clean);
+    return m->is_connect_last && conn_is_hung_up(c) && server_has_others(conn_server(c));
+}
+
+/* Would this CONNECT leave no trace?  A health check sends such a packet, and may close its half of
+ * the connection before it reads CONNACK. */
+static bool
+is_traceless(const struct mqtt_server *mqtt, const struct mqtt_connect *k)
+{
+    struct mqtt_property expiry;
+    return k->clean && !k->has_will && !mqtt_session_find(mqtt, k->client) &&
+           !mqtt_property_find(k->properties, MQTT_SESSION_EXPIRY, &expiry);
+}
+
+/* Asks the other brokers if that is possible and necessary.  Returns OK, BUSY or STALE. */
+static enum err
+begin_takeover(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k)
+{
+    struct mqtt_server   *mqtt = mqtt_server_of(c);
+    struct mqtt_takeover *a    = m->takeover;
+    list_remove(&a->in);
+    if (is_abandoned(c, m)) {
+        a->is_asked = a->is_answered = true;
+        return is_traceless(mqtt, k) ? ERR_OK : ERR_STALE;
+    }
+    if (!k->clean && !server_has_caught_up(mqtt->server)) {
+        list_push_back(&mqtt->restart.waiting, &a->in);
+        return ERR_BUSY;
+    }
+    struct mqtt_session *own = mqtt_session_find(mqtt, k->client);
+    if (own)
+        mqtt_rival_settle(own);
+    /* The client has left its old connection here, and has ended the session elsewhere. */
+    a->replaces = own && own->conn && own->rival == RIVAL_ENDED;
+    ask_other_brokers(c, m, k->client, k->clean);
+    return ERR_OK;
+}
+
+void
+mqtt_takeover_resume_waiting(struct mqtt_server *mqtt)
+{
+    LIST_EACH(at, &mqtt->restart.waiting)
+    {
+        list_remove(at);
+        conn_again(LIST_OF(at, struct mqtt_takeover, in)->conn);
+    }
+}
+
+enum err
+mqtt_takeover_run(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, bool *is_clean)
+{
+    struct mqtt_server *mqtt   = mqtt_server_of(c);
+    struct str          client = k->client;
+    if (!m->takeover) {
+        m->takeover       = mem_new(sizeof *m->takeover);
+        m->takeover->conn = c;
+        list_init(&m->takeover->in);
+    }
     struct mqtt_takeover *a = m->takeover;
+    enum err              e = a->is_asked ? ERR_OK : begin_takeover(c, m, k);
+    if (e != ERR_OK)
+        return e;
     if (!a->is_answered)
         return ERR_BUSY;
     if (a->is_stale)
         return ERR_STALE;
+    struct mqtt_session *own = mqtt_session_find(mqtt, client);
+    if (own && !a->is_unpacked) /* records may have arrived during the wait */
+        mqtt_rival_settle(own);
     if (check_owner_elsewhere(c, a, client) != ERR_OK)
         return ERR_DENIED;
     *is_clean |= a->replaces;
     if (a->is_unpacked)
         return ERR_OK;
-    struct mqtt_session *own = mqtt_session_find(mqtt, client);
     if (own && own->is_lent && mqtt_owner_verdict(own, mqtt_caller_of(c)) != OWNER_RESUME)
         mqtt_session_forget(own);
     if (mqtt_wills_resolve_old(mqtt, a->taken.records, *is_clean) == ERR_BUSY) {
@@ -586,7 +801,7 @@ mqtt_takeover_run(struct conn *c, struct mqtt_conn *m, struct str client, bool *
     if (*is_clean)
         end_other_sessions(mqtt, mqtt_session_find(mqtt, client), a->taken.records);
     else
-        adopt_session(c, client, &a->taken);
+        adopt_session(c, client, a);
     a->is_unpacked = true;
     return ERR_OK;
 }

@@ -4,7 +4,7 @@
  * while the other brokers are asked (core/takeover/takeover.h).  This broker uses their best answer
  * if that is more recent than its own session, or if it has none.  If no answer is usable, and this
  * broker has no session or only a lent copy, it builds the session from the replicated records
- * (records.h).  Records never replace a local session that was not lent, even if they are newer.
+ * (records.h).  A local session that the records show to be stale has become a lent copy (rival.h).
  * CONNECT then continues as if the client had always used this broker.  handover.c is the answering
  * side. */
 #ifndef FRONT_MQTT_CLUSTER_TAKEOVER_H
@@ -12,7 +12,7 @@
 
 #include "front/mqtt/mqtt.h"
 
-/* Starts or continues the takeover for a CONNECT with the client id `client`, which is not empty.
+/* Starts or continues the takeover for the CONNECT `k`, whose client id is not empty.
  * `m` is the state of `c`, and the user has logged in.  *is_clean is the packet's Clean Start flag.
  *
  * The session may belong to another user.  The table in front/mqtt/owner.h then decides whether the
@@ -22,10 +22,12 @@
  *
  *   OK      finished; a further call returns OK and sets *is_clean again, but does nothing more
  *   BUSY    not finished: leave the CONNECT unconsumed, and call again when the conn is resumed
- *   STALE   another connection with this client id, here or at another broker, wins
+ *   STALE   another connection with this client id, here or at another broker, wins; or the
+ *           client has abandoned this CONNECT, and may be connected elsewhere by now
  *   DENIED  another broker has, or had when it died, a session that this user may neither resume
  *           nor replace; the function logs the denial, at a limited rate
  *
+ * After a start, a CONNECT without Clean Start first waits until the broker has caught up.
  * The wait for the other brokers lasts at most 3.5 s, plus the time to read the records
  * (server_take()).  Back-pressure on the publishing of wills can prolong BUSY.  The caller refuses
  * the connection with MQTT_SERVER_BUSY after STALE, and with MQTT_NOT_AUTHORIZED after DENIED.
@@ -41,16 +43,18 @@
  * too old for takeovers; TAKES_MAX takeovers are running; or the engine is `jetstream`.  If the
  * other brokers are merely unreachable, CONNECT still waits while the records are read.  Whatever
  * the result, mqtt_takeover_finish() must follow. */
-MUST_USE enum err mqtt_takeover_run(struct conn *c, struct mqtt_conn *m, struct str client,
-                                    bool *is_clean);
+MUST_USE enum err mqtt_takeover_run(struct conn *c, struct mqtt_conn *m,
+                                    const struct mqtt_connect *k, bool *is_clean);
+/* Resumes the connections whose CONNECT has waited until the broker has caught up. */
+void mqtt_takeover_resume_waiting(struct mqtt_server *mqtt);
 /* Frees the state that mqtt_takeover_run() keeps in `m`.  Call it with the client's session `s`
  * when the CONNECT is accepted, and with NULL when the connection closes.  The function does
  * nothing if mqtt_takeover_run() was never called, or if the state has been freed already.
  *
  * Given a session, the function sets s->stamp to the Lamport time of this connection, which decides
  * between competing connections of the client.  It also records when the client connected and
- * whether that was during a network partition (wills.h), and arranges for the session's QoS 2
- * replica to be sent again.
+ * whether that was during a network partition (wills.h), chooses its packet ids
+ * (packet_ids.h), and arranges for the session's record and QoS 2 replica to be sent.
  *
  * The function does not cancel a takeover that is still waiting for answers, so never pass NULL
  * while the connection is open.  The server cancels the takeover when the connection closes

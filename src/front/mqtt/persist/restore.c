@@ -9,6 +9,7 @@
 #include "front/mqtt/mqtt.h"
 
 #include "core/types/vector.h"
+#include "front/cluster.h"
 
 enum {
     RETURN_MS = 10000, /* least time to reconnect for a client that was connected */
@@ -41,10 +42,22 @@ restore_flights(struct mqtt_session *s, struct str *row)
         if (id == 0 || s->flights.count >= FLIGHTS_MAX || flight_find(&s->flights, id))
             continue;
         struct flight *f = flight_put(&s->flights, id, lsn, flags & FLIGHT_WANTS_PUBREC);
-        f->has_pubrec    = flags & FLIGHT_RECEIVED;
+        f->has_pubrec    = flags & FLIGHT_RECEIVED || lsn == 0; /* see flight_give_up() */
         f->is_retained   = flags & FLIGHT_RETAINED;
         /* Still the share's index; see resolve_flight_shares(). */
         f->share = (uint32_t)(flags / FLIGHT_FLAGS);
+    }
+}
+
+static void
+restore_flight_marks(struct mqtt_session *s, struct str *row)
+{
+    for (uint16_t id; (id = (uint16_t)mqtt_field_get(row)) != 0;) {
+        struct flight *f    = flight_find(&s->flights, id);
+        struct mark    mark = {mqtt_field_get(row), 0};
+        mark.seq            = mqtt_field_get(row);
+        if (f && mark.seq > 0)
+            f->mark = mark;
     }
 }
 
@@ -64,6 +77,8 @@ restore_session(struct mqtt_session *s, struct str row)
     s->has_no_local     = flags & SESSION_NO_LOCAL;
     s->resends_retained = flags & SESSION_RESENDS_RETAINED;
     s->is_lent          = flags & SESSION_LENT;
+    s->is_forked        = flags & SESSION_FORKED;
+    s->has_moved        = flags & SESSION_MOVED;
     for (uint64_t left = mqtt_field_get(&row); left > 0 && row.n > 0; left--)
         mqtt_set_awaiting_pubrel(s, (uint16_t)mqtt_field_get(&row), true);
     restore_flights(s, &row);
@@ -76,6 +91,9 @@ restore_session(struct mqtt_session *s, struct str row)
     /* Needed to recognise another broker's copy of the session as older. */
     s->stamp = mqtt_field_get(&row);
     s->owner = mqtt_owner_of(mqtt_field_get_text(&row)); /* missing in rows of older releases */
+    mqtt_dedup_get_digests(s, &row, true);
+    restore_flight_marks(s, &row);
+    mqtt_replica_on_arrival(s);
 }
 
 static void
@@ -183,14 +201,17 @@ mqtt_server_scan_from(const struct mqtt_server *mqtt, struct str *text)
 }
 
 void
-mqtt_server_restore_publish(void *home, uint64_t lsn, struct str headers)
+mqtt_server_restore_publish(void *home, uint64_t lsn, const struct msg *m, uint64_t lamport)
 {
     struct mqtt_server *mqtt = home;
     struct mqtt_meta    meta;
-    headers_read(headers, &mqtt->text, &meta);
+    headers_read(m->headers, &mqtt->text, &meta);
     struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, meta.publisher);
-    if (s && meta.qos == 2 && meta.id != 0 && lsn >= s->pubrel_scan_lsn)
-        mqtt_set_awaiting_pubrel(s, meta.id, true);
+    if (!s || meta.qos != 2 || meta.id == 0 || lsn < s->pubrel_scan_lsn)
+        return;
+    mqtt_set_awaiting_pubrel(s, meta.id, true);
+    mqtt_replica_on_arrival(s);
+    mqtt_server_on_qos2_stored(mqtt, m, lamport);
 }
 
 /* ---- after everything was read ---- */
@@ -220,10 +241,25 @@ after_disconnect(const struct mqtt_session *s, uint32_t seconds)
     return mono_after(server_now(s->server), left > 0 ? (uint64_t)left : 0);
 }
 
+static struct mono
+expiry_time(const struct mqtt_session *s)
+{
+    return s->expiry_s == MQTT_NEVER_ENDS ? MONO_NEVER : after_disconnect(s, s->expiry_s);
+}
+
 struct mono
 mqtt_restored_session_end(const struct mqtt_session *s)
 {
-    return s->expiry_s == MQTT_NEVER_ENDS ? MONO_NEVER : after_disconnect(s, s->expiry_s);
+    return server_has_caught_up(s->server) ? expiry_time(s) : MONO_NEVER;
+}
+
+void
+mqtt_restored_session_on_caught_up(struct mqtt_session *s)
+{
+    if (!s->is_restored || s->ends_at.ms != MONO_NEVER.ms || s->expiry_s == MQTT_NEVER_ENDS)
+        return;
+    s->ends_at = expiry_time(s);
+    server_timer(s->server, &s->timer, server_now(s->server));
 }
 
 static void
@@ -240,13 +276,15 @@ start_session_timers(struct mqtt_session *s)
         s->position = (struct mqtt_position){.state = POSITION_PINNED, .lsn = s->lsn};
         list_init(&s->position.in);
     }
-    s->ends_at = mqtt_restored_session_end(s);
+    s->ends_at = expiry_time(s);
     if (s->expiry_s > CLOCK_GRACE_MS / MS_PER_S && mono_reached(now, s->ends_at))
         s->ends_at = mono_after(now, CLOCK_GRACE_MS);
     if (was_connected && s->ends_at.ms < mono_after(now, RETURN_MS).ms)
         s->ends_at = mono_after(now, RETURN_MS);
-    if (s->is_lent)
-        s->ends_at = mono_after(now, LENT_MS);
+    if (s->is_lent) { /* the expiry of the session does not apply to its copy */
+        s->ends_at     = mono_after(now, LENT_MS);
+        s->is_restored = false;
+    }
     s->will_at = s->will ? after_disconnect(s, s->will->delay_s) : MONO_NEVER;
     if (was_connected && s->will_at.ms < mono_after(now, RETURN_MS).ms)
         s->will_at = mono_after(now, RETURN_MS);

@@ -25,7 +25,6 @@ enum {
     LATER_MAX       = 128,     /* most sessions from the list `later` in a batch */
     NEXT_BYTES_MAX  = 1 << 20, /* with more bytes queued, the batch is written at once */
     RECEIVED_IDLE_S = 60, /* after so long without a QoS 2 publish, the next start skips the scan */
-    BITS            = 8,
 };
 
 /* ---- keys and fields ---- */
@@ -156,45 +155,23 @@ resume_lsn(const struct mqtt_session *s)
 }
 
 /* Writes the identifiers that wait for PUBREL, but only those whose messages are on disk.  If a
- * crash lost one of the other messages, the client's retry must not count as a duplicate.  The bits
- * of those are cleared while the list is written, and set again afterwards. */
+ * crash lost one of the other messages, the client's retry must not count as a duplicate. */
 static void
 put_received(struct buf *b, struct mqtt_session *s)
 {
-    const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
-    mqtt_dedup_hide_pending(s, true);
-    uint32_t count = s->awaiting_pubrel_count;
-    for (uint64_t i = m ? m->ack_first : 0; m && i < m->ack_next; i++) {
-        const struct queued_ack *a = &m->acks[i % m->ack_cap];
-        if (a->type == MQTT_PUBREC && !a->is_known && mqtt_is_awaiting_pubrel(s, a->id)) {
-            s->awaiting_pubrel[a->id / BITS] ^= (uint8_t)(1u << a->id % BITS);
-            count--;
-        }
-    }
-    mqtt_field_put(b, count);
-    for (uint32_t id = 0; count > 0 && id <= UINT16_MAX; id++) {
-        if (id % BITS == 0 && s->awaiting_pubrel[id / BITS] == 0)
-            id += BITS - 1;
-        else if (mqtt_is_awaiting_pubrel(s, (uint16_t)id)) {
-            mqtt_field_put(b, id);
-            count--;
-        }
-    }
-    mqtt_dedup_hide_pending(s, false);
-    for (uint64_t i = m ? m->ack_first : 0; m && i < m->ack_next; i++) {
-        const struct queued_ack *a = &m->acks[i % m->ack_cap];
-        if (a->type == MQTT_PUBREC && !a->is_known && s->awaiting_pubrel)
-            s->awaiting_pubrel[a->id / BITS] |= (uint8_t)(1u << a->id % BITS);
-    }
+    mqtt_dedup_hide_unstored(s, true);
+    mqtt_dedup_put_ids(b, s);
+    mqtt_dedup_hide_unstored(s, false);
 }
 
-/* Does this message in flight belong in the session's row?  A message that is not stored cannot be
- * sent again.  A QoS 1 message of a share is in the share's row, because it goes to another member
- * if the client does not come back. */
+/* Does this message in flight belong in the session's row?  With QoS 2 it always does, because the
+ * client may hold its packet id.  A QoS 1 message that is not stored cannot be sent again.  One of
+ * a share is in the share's row, because it goes to another member if the client does not return.
+ */
 static bool
 is_flight_saved(const struct flight *f)
 {
-    return (f->lsn != 0 || f->has_pubrec) && (f->share == 0 || f->wants_pubrec);
+    return f->wants_pubrec || (f->lsn != 0 && f->share == 0);
 }
 
 static void
@@ -216,6 +193,23 @@ put_flights(struct buf *b, const struct mqtt_session *s)
                               (f[i].is_retained ? FLIGHT_RETAINED : 0));
     }
     mem_free(f);
+}
+
+/* Writes the packet id and the mark of each saved flight.  A replica needs the marks, so a broker
+ * without peers leaves them out. */
+static void
+put_flight_marks(struct buf *b, const struct mqtt_session *s)
+{
+    const struct flights *all = &s->flights;
+    for (uint32_t i = 0; all->count > 0 && i < all->cap && server_has_others(s->server); i++) {
+        const struct flight *f = &all->at[i];
+        if (f->id == 0 || !is_flight_saved(f))
+            continue;
+        mqtt_field_put(b, f->id);
+        mqtt_field_put(b, f->mark.stream);
+        mqtt_field_put(b, f->mark.seq);
+    }
+    mqtt_field_put(b, 0);
 }
 
 /* Saves the vector of a session that resumes by its vector, and deletes that row once the lsn in
@@ -257,7 +251,8 @@ save_session(struct mqtt_server *mqtt, struct mqtt_session *s)
     mqtt_field_put(b, s->flights.id_last);
     mqtt_field_put(b, (s->has_no_local ? SESSION_NO_LOCAL : 0u) |
                           (s->subscriptions.retained_count > 0 ? SESSION_RESENDS_RETAINED : 0u) |
-                          (s->is_lent ? SESSION_LENT : 0u));
+                          (s->is_lent ? SESSION_LENT : 0u) | (s->is_forked ? SESSION_FORKED : 0u) |
+                          (s->has_moved ? SESSION_MOVED : 0u));
     put_received(b, s);
     put_flights(b, s);
     mqtt_field_put(b, s->resend_filters.count);
@@ -265,6 +260,8 @@ save_session(struct mqtt_server *mqtt, struct mqtt_session *s)
         mqtt_field_put_text(b, s->resend_filters.at[i]->filter);
     mqtt_field_put(b, s->stamp);
     mqtt_field_put_text(b, mqtt_owner_name(&s->owner));
+    mqtt_dedup_put_digests(b, s);
+    put_flight_marks(b, s);
     local_state_add(&mqtt->saver.next,
                     &(struct local_state){LOCAL_STATE_PUT,
                                           make_key(&mqtt->saver, SAVED_SESSION, s->client, STR("")),
@@ -426,13 +423,14 @@ mqtt_save_on_qos2_publish(struct mqtt_session *s)
 }
 
 /* When all sessions are saved, their rows have the identifiers of all earlier publishes, so the
- * scan can begin at the end of the log.  After RECEIVED_IDLE_S without QoS 2, no scan is needed. */
+ * scan can begin at the end of the log.  A session may have stayed in `now`, because it still waits
+ * for its previous replica.  After RECEIVED_IDLE_S without QoS 2, no scan is needed. */
 static void
 advance_search_lsn(struct mqtt_server *mqtt)
 {
     struct mqtt_saver *n    = &mqtt->saver;
     struct mono        idle = mono_after(n->received_at, RECEIVED_IDLE_S * UINT64_C(1000));
-    if (n->received_lsn > 0 && list_is_empty(&n->later))
+    if (n->received_lsn > 0 && list_is_empty(&n->later) && list_is_empty(&n->now))
         save_search_lsn(
             mqtt, mono_reached(server_now(mqtt->server), idle) ? 0 : server_lsn(mqtt->server));
 }

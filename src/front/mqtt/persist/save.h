@@ -67,6 +67,8 @@ enum {
     SESSION_RESENDS_RETAINED = 2,
     SESSION_LENT             = 4,
     SESSION_HAS_RECORD       = 8, /* only in a handover: the session has a record */
+    SESSION_FORKED           = 16,
+    SESSION_MOVED            = 32,
 };
 
 /* The last field in the row of a will.  Older releases do not write this field, and they leave the
@@ -89,6 +91,7 @@ enum {
     FLIGHT_WANTS_PUBREC = 2,
     FLIGHT_RETAINED     = 4,
     FLIGHT_FLAGS        = 8,
+    FLIGHT_SHARED       = 8, /* only in a handover, which has no index of the share */
 };
 
 /* For handing a session over to another broker.  A handover uses the fields and flags of rows. */
