@@ -36,6 +36,8 @@ lab_tell_records(struct server *s)
             mqtt_server_on_qos2_stored(
                 s->mqtt, &(struct msg){.topic = e->topic, .headers = e->headers, .body = e->body},
                 e->lamport);
+        if (str_starts(e->headers, STR(MQTT_STATE_LINE)) && e->mark.stream != s->stream)
+            mqtt_server_on_state_message(s->mqtt, e->topic, e->headers);
         if (!topic_is_internal(e->topic) || record_of(e->headers, &r.key) != RECORD_PUT)
             continue;
         if (str_starts(r.key, STR(MQTT_SHARES)))
@@ -254,8 +256,7 @@ lab_hand_over(struct server *s)
     s->stop_phase = STOP_FINISH;
     lab_turn(s);
     s->stop_phase = STOP_HAND_OVER;
-    mqtt_server_stop(s->mqtt);
-    bool is_done = false;
+    bool is_done  = false;
     for (int round = 0; round < 100 && !is_done; round++) {
         is_done = true;
         LIST_EACH(node, &s->hooks)

@@ -131,9 +131,9 @@ void mqtt_server_restore_record(struct mqtt_server *mqtt, const struct record *r
 #define MQTT_WILLS "mqtt-will/"
 
 /* Called with the key of each will record that this broker wrote.  If no restored session has that
- * will, this schedules the record's deletion.  In the same pass, the server gives the will records
- * of other brokers to mqtt_server_on_will_record().  Afterwards it gives the records of shares to
- * mqtt_server_on_share_record(). */
+ * will, the broker later resolves it from the record.  In the same pass, the server gives the
+ * records of other brokers to mqtt_server_on_will_record().  Afterwards it gives the records of
+ * shares to mqtt_server_on_share_record(). */
 void mqtt_server_restore_will_record(struct mqtt_server *mqtt, struct str key);
 
 /* Called last and always, even if reading the disk failed or the engine restores nothing.  Starts
@@ -151,22 +151,13 @@ void mqtt_server_save_all(struct mqtt_server *mqtt);
  * stale copy of that session (front/mqtt/cluster/rival.h). */
 void mqtt_server_on_session_record(struct mqtt_server *mqtt, const struct record *r);
 
-/* Reports that a will's record was written or deleted, so that the MQTT server can recognise and
- * repair false wills (front/mqtt/cluster/wills.h).  The server calls this for each such record that
- * it stores, including this broker's own, and at startup for the records of other brokers.
- * `headers` are those of the message that carried the record.  They are empty if there is no such
- * message: at startup, and for a record that a peer has sent as a row of its table.
- *
- * If `r` has a body and another broker wrote it, the function remembers the will's key and that
- * broker.  It does not parse the body, and does not validate the key.
- *
- * An empty body means that the record was deleted.  A remembered will is then forgotten after 60 s.
- * If the client has a session at this broker, the function also does the following:
- * - If the session still has this will and the client is connected, the will was false.  The
- *   function publishes the client's birth again, and schedules the record to be written again.
- * - If the session still has this will and the client is offline, the function discards the will.
- * - If the client has connected here with a new will during a network partition, and another broker
- *   has deleted the old record with WILL_SENT_LINE, the function publishes the birth again. */
+/* Reports that a will's record was written or, if its body is empty, deleted.  The MQTT server thus
+ * learns of later connections of its clients, and of wills that other brokers have resolved
+ * (front/mqtt/cluster/wills.h).  The server calls this for each such record that it stores,
+ * including this broker's own, and at startup for the records of other brokers.  `headers` are
+ * those of the message that carried the record.  They are empty if there is no such message: at
+ * startup, and for a record that a peer has sent as a row of its table.  The function publishes
+ * nothing. */
 void mqtt_server_on_will_record(struct mqtt_server *mqtt, const struct record *r,
                                 struct str headers);
 
@@ -174,8 +165,16 @@ void mqtt_server_on_will_record(struct mqtt_server *mqtt, const struct record *r
  * counts as sent, and has no second line otherwise.  A will that counts as sent has usually been
  * published, but not always.  A broker adds the line whenever it tries to publish a will from its
  * record, even if the will's user has lost the right to publish.  It also adds the line just to
- * make the client's new broker publish the birth again (mqtt_will_is_ahead()). */
+ * make the client's new broker publish the birth again (mqtt_will_on_late_takeover()). */
 #define WILL_SENT_LINE "sent: 1\n"
+
+/* In a cluster, the headers of each birth and will begin with this text. */
+#define MQTT_STATE_LINE "mqtt-state: "
+
+/* Reports that such a message is on disk, unless this process has published it.  The MQTT server
+ * compares it with the state that it has published itself (front/mqtt/cluster/last_state.h).  The
+ * function publishes nothing. */
+void mqtt_server_on_state_message(struct mqtt_server *mqtt, struct str topic, struct str headers);
 
 /* The key prefix of the records of shared subscriptions (front/mqtt/share/membership_records.h). */
 #define MQTT_SHARES "mqtt-share/"
@@ -216,11 +215,6 @@ void mqtt_server_turn(struct mqtt_server *mqtt);
 /* Does the periodic work for wills, shares, records, QoS 2 replicas and this broker's checkpoint.
  * The server calls this once a second.  Sessions expire by their own timers, not here. */
 void mqtt_server_tick(struct mqtt_server *mqtt);
-
-/* Called when the broker begins to stop, while the log still accepts publishes.  Publishes the
- * wills of all sessions, connected or not, without waiting for their delays.  If the log is busy,
- * the function gives up and leaves the remaining wills unsent.  It closes no conn. */
-void mqtt_server_stop(struct mqtt_server *mqtt);
 
 /* Returns the current counters. */
 struct mqtt_counts mqtt_server_counts(const struct mqtt_server *mqtt);

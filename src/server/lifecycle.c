@@ -105,7 +105,6 @@ enter_phase(struct server *s, enum stop_phase phase)
         break;
     case STOP_HAND_OVER:
         l->phase_until = mono_after(l->stop_began, STOP_HAND_OVER_MS);
-        mqtt_server_stop(s->mqtt);
         break;
     case STOP_REPLICATE:
         l->phase_until = mono_after(l->stop_began, STOP_COPIES_MS);

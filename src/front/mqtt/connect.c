@@ -258,24 +258,19 @@ close_old_connection(struct mqtt_session *s, bool is_clean)
 static enum err
 send_will_first(struct conn *c, struct mqtt_conn *m, struct mqtt_session *s)
 {
-    const struct stored_will *w    = s->will;
-    const struct login        who  = {.user = w->user, .client = s->client};
-    struct publish_args       args = {
-              .topic = w->topic, .headers = w->headers, .body = w->body, .keep = true};
-    if (!str_eq(w->user, conn_user(c)) || !server_may_publish_as(s->server, &who, w->topic)) {
+    if (!str_eq(s->will->user, conn_user(c)) || !mqtt_session_may_send_will(s)) {
         if (mqtt_session_send_will(s))
             return ERR_OK;
         conn_again(c);
         return ERR_BUSY;
     }
-    enum err e = server_publish(c, &args, m->ack_next);
+    const struct publish_args args = mqtt_last_state_will_args(mqtt_server_of(c), s->hash, s->will);
+    enum err                  e    = server_publish(c, &args, m->ack_next);
     if (e == ERR_BUSY)
         return e;
-    if (e == ERR_OK) {
+    if (e == ERR_OK)
         mqtt_queue_ack(m, (struct queued_ack){.type = MQTT_WILL});
-        mqtt_save_drop_will(s, true);
-    }
-    mqtt_session_drop_will(s);
+    mqtt_session_on_will_sent(s, e);
     return ERR_OK;
 }
 
@@ -433,9 +428,10 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         mqtt_session_detach(c, m, false);
         return ERR_REFUSED;
     }
+    mqtt_last_state_on_connect(s);
     if (s->will) {
-        mqtt_save_will(s);
         mqtt_will_replicate(s);
+        mqtt_save_will(s);
     }
     mqtt_save_later(s);
     /* The session now ends with this conn, so a restart must not restore it. */

@@ -397,7 +397,7 @@ mqtt_send_retained(struct conn *c, struct mqtt_conn *m, const struct entry *e,
     struct sending      s     = {.entry = e, .meta = &meta, .match = &match, .is_retained = true};
     headers_read(e->headers, &mqtt->text, &meta);
     s.qos = lower_qos(&meta, subscription->qos);
-    if (is_unexpired(mqtt->server, e, &meta, &s.expiry_s) && !mqtt_will_is_false(mqtt, &meta))
+    if (is_unexpired(mqtt->server, e, &meta, &s.expiry_s))
         send_new(c, m, &s);
 }
 
@@ -411,8 +411,7 @@ mqtt_send_history(struct conn *c, struct mqtt_conn *m, const struct entry *e)
     subscriptions_match_history(&m->session->subscriptions, e->topic, e->lsn,
                                 meta.publisher == m->session->hash, &mqtt->match);
     s.qos = lower_qos(&meta, mqtt->match.qos);
-    if (mqtt->match.is_matched && is_unexpired(mqtt->server, e, &meta, &s.expiry_s) &&
-        !mqtt_will_is_false(mqtt, &meta))
+    if (mqtt->match.is_matched && is_unexpired(mqtt->server, e, &meta, &s.expiry_s))
         send_new(c, m, &s);
 }
 

@@ -59,6 +59,8 @@ handle_disconnect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet 
             return mqtt_fail(c, m, MQTT_PROTOCOL_ERROR);
         m->session->expiry_s = expiry.number;
     }
+    if (p->reason == MQTT_SUCCESS)
+        mqtt_last_state_on_disconnect(m->session);
     mqtt_session_detach(c, m, p->reason != MQTT_SUCCESS);
     return ERR_REFUSED; /* closes the conn */
 }

@@ -39,6 +39,7 @@
 #include "front/mqtt/owner.h"
 #include "front/mqtt/history.h"
 #include "front/mqtt/cluster/checkpoint.h"
+#include "front/mqtt/cluster/last_state.h"
 #include "front/mqtt/cluster/packet_ids.h"
 #include "front/mqtt/cluster/records.h"
 #include "front/mqtt/cluster/restart.h"
@@ -69,6 +70,16 @@ struct stored_will {
     /* `user` is the user in whose name the broker publishes the will. */
     struct str topic, headers, body, user;
     uint32_t   delay_s; /* Will Delay Interval */
+
+    /* The other members serve cluster/last_state.h and cluster/wills.h. */
+    bool        is_restored;  /* the will was read from the disk at startup */
+    bool        is_outranked; /* since outranked_at, a later connection of the client is known */
+    bool        needs_repair; /* the birth and the will's record are to be published again */
+    bool        was_sent_falsely; /* ... because another broker has published this will */
+    struct mono outranked_at;
+    uint64_t    rank;     /* the rank of the connection's births; 0 on a broker without peers */
+    uint64_t birth_stamp; /* a lower bound of the last birth's Lamport time; 0 before the first */
+    uint64_t record_publish_count; /* the number of the record in struct own_publishes */
 };
 
 struct mqtt_session {
@@ -133,9 +144,10 @@ struct mqtt_session {
     uint64_t stamp;
 
     /* The will, and the "birth": the client's last message to the will's topic, such as "online".
-     * The broker publishes the birth again if the will was sent by mistake (cluster/wills.h).
-     * Either may be NULL. */
-    struct stored_will *will, *birth;
+     * The broker publishes the birth again if an outdated state follows it
+     * (cluster/last_state.h).  Either may be NULL. */
+    struct stored_will  *will;
+    struct stored_birth *birth;
 
     /* While the client is offline: when the will is due and when the session expires, and the timer
      * for both. */
@@ -227,15 +239,6 @@ struct mqtt_session {
 
     /* The client connected while some broker was unreachable (cluster/wills.c). */
     bool connected_in_partition;
-
-    /* Publishing the birth again has failed, and must be retried. */
-    bool owes_birth;
-
-    /* A lower bound of the birth's Lamport time; 0 if the client has published none. */
-    uint64_t birth_stamp;
-
-    /* When the client last connected. */
-    struct mono connected_at;
 
     /* The user to whom the session belongs. */
     struct mqtt_owner owner;
@@ -438,6 +441,7 @@ struct mqtt_server {
     struct mqtt_records     records;
     struct mqtt_checkpoint  checkpoint;
     struct mqtt_wills       wills;
+    struct mqtt_last_states last_states;
     struct mqtt_memberships memberships;
     struct mqtt_replicas    replicas;
     struct mqtt_dedup       dedup;
@@ -550,14 +554,26 @@ bool mqtt_session_run_timers(struct mqtt_session *s);
  * will and of the will's record.  The session need not have a will. */
 void mqtt_session_drop_will(struct mqtt_session *s);
 
+/* Like mqtt_session_drop_will(), for a will that another broker has probably resolved.  If that
+ * turns out to be wrong, and no later connection of the client is known, this broker still
+ * publishes the will later: a restored will from its record, and any other as a last state. */
+void mqtt_session_abandon_will(struct mqtt_session *s);
+
 /* Publishes the session's will, which must not be NULL, calls mqtt_session_drop_will(), and returns
- * true.  The client may be connected or offline.  If the will's user may no longer publish to the
- * topic, or the publish fails at once, the will is lost with a warning, and the result is true as
- * well.  Returns false only if the log is busy: the will stays, and the caller must retry.
+ * true.  The client may be connected or offline.  Returns false only if the log is busy: the will
+ * stays, and the caller must retry.  The function does not wait for the disk; if the disk refuses
+ * the will, the broker publishes it later (cluster/last_state.h).
  *
- * The function does not wait for the disk.  If the write fails later, the session is not told, and
- * does not publish the will again. */
+ * In three cases the result is true although nothing is published.  The will is lost with a warning
+ * if its user may no longer publish to the topic.  It is dropped if a later connection of the
+ * client is known.  It is abandoned if it was restored and the broker has not caught up yet. */
 bool mqtt_session_send_will(struct mqtt_session *s);
+
+/* Returns true if mqtt_session_send_will() would publish the session's will. */
+bool mqtt_session_may_send_will(const struct mqtt_session *s);
+
+/* Call this after publishing the session's will with any result but BUSY.  Frees the will. */
+void mqtt_session_on_will_sent(struct mqtt_session *s, enum err err);
 
 /* Returns a copy of a will and its strings in one allocation, which the caller frees with
  * mem_free(). */

@@ -248,20 +248,6 @@ log_refusal(struct mqtt_conn *m, struct str topic, uint8_t reason)
     m->has_refused = true;
 }
 
-/* Keeps the message as the session's birth, which the broker may publish again.  The packet id is
- * removed, because by then the client may have reused it. */
-static void
-keep_birth(struct conn *c, struct mqtt_conn *m, const struct mqtt_meta *meta, struct str body)
-{
-    struct buf      *text  = &mqtt_server_of(c)->text;
-    struct mqtt_meta again = *meta;
-    again.id               = 0;
-    buf_reset(text);
-    if (m->large_in || headers_write(text, &again) != ERR_OK) /* too large to keep */
-        buf_reset(text);
-    mqtt_will_keep_birth(m->session, buf_str(text), body);
-}
-
 /* Checks the message and passes it to the server.  Returns OK, BUSY or an error.  After an error,
  * *ack has the reason code, and says whether the fault is the broker's. */
 static enum err
@@ -299,9 +285,8 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
                                     .body    = p->publish.payload,
                                     .memory  = m->large_in};
     bool                is_birth = m->session->will && str_eq(topic, m->session->will->topic);
-    enum err            e        = server_publish(c, &args, m->ack_next);
-    if (e == ERR_OK && is_birth)
-        keep_birth(c, m, &meta, args.body);
+    enum err            e        = is_birth ? mqtt_birth_publish(c, &args, &meta, m->ack_next)
+                                            : server_publish(c, &args, m->ack_next);
     if (e == ERR_OK || e == ERR_BUSY)
         return e;
     if (e == ERR_LIMIT)

@@ -13,7 +13,10 @@
 
 #include <string.h>
 
-enum { RETRY_MS = 20 };
+enum {
+    RETRY_MS    = 20,  /* the wait of a will for a busy log */
+    CATCH_UP_MS = 250, /* the wait of a will for a broker that has just started */
+};
 
 static void on_due(void *ctx);
 
@@ -32,6 +35,7 @@ mqtt_server_new(struct server *s)
     mqtt_checkpoint_init(mqtt);
     mqtt_restart_init(mqtt);
     mqtt_wills_init(mqtt);
+    mqtt_last_states_init(mqtt);
     mqtt_memberships_init(mqtt);
     mqtt_replicas_init(mqtt);
     mqtt_dedup_init(mqtt);
@@ -76,7 +80,7 @@ mqtt_server_free(struct mqtt_server *mqtt)
     mqtt_saver_fini(mqtt);
     mqtt_records_fini(mqtt);
     mqtt_memberships_fini(mqtt);
-    mqtt_wills_fini(mqtt);
+    mqtt_last_states_fini(mqtt);
     mqtt_checkpoint_fini(mqtt);
     mqtt_dedup_fini(mqtt);
     buf_fini(&mqtt->text);
@@ -177,37 +181,58 @@ mqtt_session_drop_will(struct mqtt_session *s)
     s->birth = NULL;
 }
 
-bool
-mqtt_session_send_will(struct mqtt_session *s)
+void
+mqtt_session_abandon_will(struct mqtt_session *s)
 {
-    struct publish_args args = {
-        .topic = s->will->topic, .headers = s->will->headers, .body = s->will->body, .keep = true};
-    const struct login who = {.user = s->will->user, .client = s->client};
-    enum err           e   = ERR_DENIED; /* the user may have lost the right */
-    if (server_may_publish_as(s->server, &who, args.topic))
-        e = server_publish_own(s->server, &args);
-    if (e == ERR_BUSY)
-        return false;
-    if (e == ERR_OK) {
-        mqtt_will_delete_record(s, true);
-        mqtt_save_drop_will(s, true);
-    } else {
-        tracef(TRACE_WARN, "the will of MQTT client '%.*s' is lost: %s", STR_ARG(s->client),
-               err_text(e));
+    if (s->will && s->will->is_restored) {
+        server_mqtt(s->server)->wills.has_orphans |= s->has_will_record;
+        s->has_will_record = false;
+    } else if (s->will) {
+        mqtt_last_state_hold_will(s);
     }
     mqtt_session_drop_will(s);
-    return true;
+}
+
+static bool
+may_be_stale(const struct mqtt_session *s)
+{
+    return s->will->is_restored && !server_has_caught_up(s->server);
+}
+
+bool
+mqtt_session_may_send_will(const struct mqtt_session *s)
+{
+    const struct login who = {.user = s->will->user, .client = s->client};
+    return !may_be_stale(s) && !s->will->is_outranked &&
+           server_may_publish_as(s->server, &who, s->will->topic);
 }
 
 void
-mqtt_server_stop(struct mqtt_server *mqtt)
+mqtt_session_on_will_sent(struct mqtt_session *s, enum err err)
 {
-    size_t at = 0;
-    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
-        if (s->will && !mqtt_session_send_will(s))
-            return; /* the log is busy, so the other wills stay unsent */
-    /* Delete the wills' records now, or another broker would publish the wills again. */
-    mqtt_records_flush_deletions(mqtt);
+    mqtt_last_state_on_will(server_mqtt(s->server), s->client, s->will, err);
+    mqtt_will_delete_record(s, err == ERR_OK);
+    mqtt_save_drop_will(s, err == ERR_OK);
+    mqtt_session_drop_will(s);
+}
+
+bool
+mqtt_session_send_will(struct mqtt_session *s)
+{
+    if (may_be_stale(s)) {
+        mqtt_session_abandon_will(s);
+        return true;
+    }
+    if (s->will->is_outranked) {
+        mqtt_session_drop_will(s);
+        return true;
+    }
+    const struct publish_args args =
+        mqtt_last_state_will_args(server_mqtt(s->server), s->hash, s->will);
+    enum err e = mqtt_session_may_send_will(s) ? server_publish_own(s->server, &args) : ERR_DENIED;
+    if (e != ERR_BUSY)
+        mqtt_session_on_will_sent(s, e);
+    return e != ERR_BUSY;
 }
 
 static void
@@ -237,10 +262,13 @@ bool
 mqtt_session_run_timers(struct mqtt_session *s)
 {
     struct mono now = server_now(s->server);
-    if (s->will && mono_reached(now, mono_min(s->will_at, s->ends_at)) &&
-        !mqtt_session_send_will(s)) {
-        server_timer(s->server, &s->timer, mono_after(now, RETRY_MS));
-        return true;
+    if (s->will && mono_reached(now, mono_min(s->will_at, s->ends_at))) {
+        bool is_current = mqtt_wills_are_current(server_mqtt(s->server));
+        if (!is_current || !mqtt_session_send_will(s)) {
+            server_timer(s->server, &s->timer,
+                         mono_after(now, is_current ? RETRY_MS : CATCH_UP_MS));
+            return true;
+        }
     }
     if (s->is_restored && mono_reached(now, s->ends_at))
         s->ends_at = mqtt_restored_session_end(s); /* the wall clock may have changed */
@@ -323,7 +351,7 @@ mqtt_session_detach(struct conn *c, struct mqtt_conn *m, bool sends_will)
         s->awaiting_pubrel = NULL;
     }
     mqtt_save_later(s);
-    if (!sends_will)
+    if (!sends_will || (s->will && s->will->is_outranked))
         mqtt_session_drop_will(s);
     struct mono from = s->will ? mqtt_wills_earliest_send(server_mqtt(s->server)) : now;
     s->will_at       = s->will ? mono_after(now, s->will->delay_s * UINT64_C(1000)) : MONO_NEVER;

@@ -192,6 +192,12 @@ is_qos2_publish(const struct msg *m)
 }
 
 static bool
+is_state_message(const struct msg *m)
+{
+    return str_starts(m->headers, STR(MQTT_STATE_LINE));
+}
+
+static bool
 is_watched_record(const struct msg *m)
 {
     struct str       key;
@@ -208,7 +214,7 @@ records_find_watched(const struct commit *c, bool is_alone, struct buf *indexes)
 {
     for (uint32_t i = 0; c->kind == COMMIT_BATCH && i < c->batch->count; i++) {
         const struct msg *m = &c->batch->msg[i];
-        if (is_watched_record(m) || (!is_alone && is_qos2_publish(m)))
+        if (is_watched_record(m) || (!is_alone && (is_qos2_publish(m) || is_state_message(m))))
             CHECK(buf_add(indexes, (struct str){(const uint8_t *)&i, sizeof i}) == ERR_OK);
     }
 }
@@ -239,7 +245,10 @@ server_dispatch_records(struct server *s, const struct commit *c, struct str ind
         struct record r = {0};
         memcpy(&i, indexes.p + at, sizeof i);
         if (!topic_is_internal(b->msg[i].topic)) {
-            mqtt_server_on_qos2_stored(s->mqtt, &b->msg[i], b->lamport_first + i);
+            if (is_qos2_publish(&b->msg[i]))
+                mqtt_server_on_qos2_stored(s->mqtt, &b->msg[i], b->lamport_first + i);
+            if (is_state_message(&b->msg[i]) && !(st && st->live))
+                mqtt_server_on_state_message(s->mqtt, b->msg[i].topic, b->msg[i].headers);
             continue;
         }
         r.ended   = record_of(b->msg[i].headers, &r.key) == RECORD_ENDS;

@@ -213,10 +213,8 @@ hand_over_session(struct mqtt_server *mqtt, struct mqtt_session *s,
         return ERR_OK;
     }
     reply->has_published = true;
-    if (s->will && d->is_late && mqtt_will_is_ahead(s, d->stamp))
-        /* Mark the will as sent, so that the new broker publishes the client's birth message
-         * again. */
-        mqtt_will_delete_record(s, true);
+    if (s->will && d->is_late)
+        mqtt_will_on_late_takeover(s, d->stamp);
     if (s->conn) {
         close_old_conn(s, d);
         s = mqtt_session_find_by_hash(mqtt, d->key);

@@ -387,7 +387,7 @@ lose_will(struct server *s)
     snprintf(header, sizeof header, RECORD_LINE MQTT_WILLS "%.*s/%.*s\n", DIGITS_HEX64, hex[0],
              DIGITS_HEX64, hex[1]);
     lab_publish(s, STR(RECORD_TOPIC), str_of(header), STR(""));
-    lab_wait(1);
+    lab_wait(2);
     assert_true(s->stamp > stamp + 1);
 }
 

@@ -335,8 +335,14 @@ mqtt_records_drop_subscription(struct mqtt_session *s, struct str filter)
 void
 mqtt_records_remember_deletion(const struct mqtt_session *s, uint64_t id)
 {
-    struct mqtt_records *p                        = &server_mqtt(s->server)->records;
-    p->end_is_recent_until[s->hash % RECENT_ENDS] = mono_after(server_now(s->server), RECENT_MS);
+    mqtt_records_remember_deletion_of(server_mqtt(s->server), s->hash, id);
+}
+
+void
+mqtt_records_remember_deletion_of(struct mqtt_server *mqtt, uint64_t client, uint64_t id)
+{
+    struct mqtt_records *p                       = &mqtt->records;
+    p->end_is_recent_until[client % RECENT_ENDS] = mono_after(server_now(mqtt->server), RECENT_MS);
     /* Halved, because the id of a will is always odd. */
     p->ended_id[id / 2 % RECENT_ENDS] = id;
 }

@@ -90,7 +90,7 @@ yield_session(struct mqtt_session *s)
     tracef(TRACE_DEBUG, "mqtt: another broker has %s the session of client '%.*s'",
            has_ended ? "ended" : "continued", STR_ARG(s->client));
     s->rival = RIVAL_NONE;
-    mqtt_session_drop_will(s);
+    mqtt_session_abandon_will(s);
     mqtt_position_abandon(s);
     mqtt_session_lend(s, has_ended ? 0 : LENT_MS);
 }

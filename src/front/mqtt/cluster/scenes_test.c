@@ -526,7 +526,8 @@ no_work_is_lost(void **state)
 
 /* ---- wills ---- */
 
-/* Broken if a device that was connected all the time was shown as offline on its side of a cut. */
+/* Broken if a device that was connected all the time was shown as offline at its own broker, or
+ * stayed offline at another one. */
 static void
 a_wrong_will_is_kept_from_clients(void **state)
 {
@@ -551,10 +552,10 @@ a_wrong_will_is_kept_from_clients(void **state)
     a->is_dead = near->is_dead = false;
     assert_true(str_eq(b->log[b->count - 2]->entry.body, STR("offline")));
     lab_spread();
+    lab_wait(5); /* without ticks, a broker believes that it has stalled, and waits for 3 s */
     gets(watcher, "online");
-    lab_spread();
-    gets(other, "online");
-    assert_true(str_eq(a->log[a->count - 2]->entry.body, STR("online")));
+    gets(other, "offlineonline");
+    assert_true(str_eq(a->log[a->count - 1]->entry.body, STR("online")));
     lab_shut();
 }
 
@@ -625,7 +626,7 @@ a_senseless_will_is_not_sent(void **state)
     char                     key[64];
     lab_open(3);
     for (int i = 0; i < 3; i++) {
-        snprintf(key, sizeof key, RECORD_LINE MQTT_WILLS "000000000000000%d/0000000000000001\n", i);
+        snprintf(key, sizeof key, RECORD_LINE MQTT_WILLS "0000000000000001/00000000000000%d1\n", i);
         int n = snprintf(body, sizeof body, "{\"client\":\"x\",\"topic\":\"will\",\"headers\":\"");
         if (headers[i])
             n += snprintf(body + n, 40, "%s", headers[i]);

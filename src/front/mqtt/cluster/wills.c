@@ -9,21 +9,24 @@
 #include "front/mqtt/mqtt.h"
 #include "front/render.h"
 
-#include <string.h>
-
 enum {
-    LOST_MS         = 10000, /* a broker that is unreachable for so long counts as dead */
-    AT_ONCE         = 50,    /* most wills sent in a second: thousands of devices may be gone */
-    SCAN_INTERVAL_S = 10,    /* seconds between two scans that find nothing to send */
-    STALL_MS        = 2500,  /* so long without a tick means that this process has stalled */
-    STALLED_MS      = 3000,  /* after a stall, the time to hear from the other brokers */
-    VERIFY_S        = 30,    /* after a partition, check for so long, every VERIFY_TICKS seconds */
-    VERIFY_TICKS    = 5,
-    BIRTH_BYTES     = 4096,
-    KNOWN_MAX       = 1 << 20, /* most known wills; a false will beyond these is delivered */
-    /* A known will is kept so long after its deletion, for lagging subscribers. */
-    KNOWN_MS = 60000,
+    LOST_MS    = 10000, /* a broker that is unreachable for so long counts as dead */
+    AT_ONCE    = 50,    /* most wills sent in a second: thousands of devices may be gone */
+    STALL_MS   = 2500,  /* so long without a tick means that this process has stalled */
+    STALLED_MS = 3000,  /* after a stall, the time to hear from the other brokers */
+    /* Seconds between two scans that find nothing to send, while a broker is lost. */
+    SCAN_INTERVAL_S = 10,
+    /* After the cluster has changed, the records are scanned for so long, every VERIFY_TICKS
+     * seconds. */
+    VERIFY_S     = 30,
+    VERIFY_TICKS = 5,
+    MS_PER_S     = 1000,
+    /* A scan resolves nothing while more deletions than this wait for the log. */
+    DELETIONS_BYTES_MAX = 64 << 10,
 };
+
+/* The body of a record begins with this text and the rank, so the rank is found without parsing. */
+#define RANK_MEMBER "{\"rank\":\""
 
 /* ---- records ---- */
 
@@ -44,18 +47,31 @@ write_member(struct buf *out, const char *name, struct str text)
     render_text(out, text);
 }
 
+uint64_t
+mqtt_read_id(struct str text)
+{
+    uint64_t id = 0;
+    for (size_t i = 0; i < DIGITS_HEX64 && i < text.n; i++)
+        id = id << 4 | (uint64_t)(digits_hex_value(text.p[i]) & 15);
+    return id;
+}
+
 /* Returns the ID in the key of a will's record, and sets *client to the client's hash. */
 static uint64_t
 read_key(struct str key, uint64_t *client)
 {
-    uint64_t part[2] = {0};
-    for (size_t i = STR(MQTT_WILLS).n, k = 0; i < key.n; i++)
-        if (key.p[i] == '/')
-            k = 1;
-        else
-            part[k] = part[k] << 4 | (uint64_t)(digits_hex_value(key.p[i]) & 15);
-    *client = part[0];
-    return part[1];
+    struct str ids = str_cut(key, STR(MQTT_WILLS).n, key.n);
+    *client        = mqtt_read_id(ids);
+    return mqtt_read_id(str_cut(ids, DIGITS_HEX64 + 1, ids.n));
+}
+
+/* Returns 0 for a record of an older release, which has no rank. */
+static uint64_t
+read_rank(const struct record *r)
+{
+    return str_starts(r->body, STR(RANK_MEMBER))
+               ? mqtt_read_id(str_cut(r->body, STR(RANK_MEMBER).n, r->body.n))
+               : 0;
 }
 
 /* Returns the local session whose current will has the record with this key, or NULL. */
@@ -71,12 +87,16 @@ find_session_of_will(const struct mqtt_server *mqtt, struct str key)
 static bool
 publish_will_record(struct mqtt_server *mqtt, struct mqtt_session *s)
 {
-    struct buf               *line = &mqtt->text, *body = &mqtt->payload;
-    const struct stored_will *w = s->will;
+    struct buf         *line = &mqtt->text, *body = &mqtt->payload;
+    struct stored_will *w = s->will;
     buf_reset(line);
     buf_reset(body);
     write_line(line, s);
-    write_member(body, "{\"client\":", s->client);
+    render(body, STR(RANK_MEMBER));
+    mqtt_render_id(body, w->rank);
+    render(body, STR("\",\"by\":\""));
+    render_u64(body, server_nonce(mqtt->server));
+    write_member(body, "\",\"client\":", s->client);
     write_member(body, ",\"topic\":", w->topic);
     render(body, STR(",\"delay\":"));
     render_u64(body, w->delay_s);
@@ -85,7 +105,12 @@ publish_will_record(struct mqtt_server *mqtt, struct mqtt_session *s)
     render(body, STR(",\"body\":\""));
     CHECK(base64_encode(body, w->body) == ERR_OK);
     render(body, STR("\"}"));
-    return mqtt_records_publish(mqtt, buf_str(line), buf_str(body));
+    if (!mqtt_records_publish(mqtt, buf_str(line), buf_str(body)))
+        return false;
+    list_remove(&s->will_link);
+    s->has_will_record      = true;
+    w->record_publish_count = server_own_publishes(mqtt->server).taken;
+    return true;
 }
 
 void
@@ -96,8 +121,19 @@ mqtt_will_replicate(struct mqtt_session *s)
         return;
     if (s->will_id == 0)
         s->will_id = mqtt_random(mqtt) | 1;
-    list_push_back(&mqtt->wills.due, &s->will_link);
+    if (s->will->rank == 0)
+        s->will->rank = mqtt_rank_next(mqtt);
+    if (list_is_empty(&s->will_link))
+        list_push_back(&mqtt->wills.due, &s->will_link);
     mqtt_records_schedule(mqtt);
+}
+
+bool
+mqtt_will_flush_record(struct mqtt_session *s)
+{
+    if (list_is_empty(&s->will_link))
+        return s->has_will_record;
+    return server_may_promise(s->server) && publish_will_record(server_mqtt(s->server), s);
 }
 
 void
@@ -125,21 +161,19 @@ mqtt_wills_write(struct mqtt_server *mqtt, uint32_t *left)
         if (*left == 0 || !publish_will_record(mqtt, s))
             return false;
         (*left)--;
-        list_remove(at);
-        s->has_will_record = true;
     }
     return true;
 }
 
+/* The row of an older release does not name the will's record, so its session takes the first. */
 void
 mqtt_server_restore_will_record(struct mqtt_server *mqtt, struct str key)
 {
     uint64_t             client, id = read_key(key, &client);
-    struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, client);
-    if (!s || !s->will || s->will_id != 0) {
-        mqtt_records_delete(mqtt, key);
+    struct mqtt_session *s    = mqtt_session_find_by_hash(mqtt, client);
+    mqtt->wills.is_unverified = true;
+    if (!s || !s->will || (s->will_id != 0 && s->will_id != id))
         return;
-    }
     s->will_id         = id;
     s->has_will_record = true;
 }
@@ -156,84 +190,40 @@ mqtt_wills_earliest_send(struct mqtt_server *mqtt)
     return w->not_before;
 }
 
-/* ---- false wills ---- */
-
-void
-mqtt_will_keep_birth(struct mqtt_session *s, struct str headers, struct str body)
+/* A newcomer does not know the users yet, so it would take every will for forbidden. */
+static bool
+has_records(const struct mqtt_server *mqtt)
 {
-    const struct stored_will birth = {.headers = headers, .body = body};
-    mem_free(s->birth);
-    s->birth       = headers.n + body.n <= BIRTH_BYTES ? mqtt_will_new(&birth) : NULL;
-    s->birth_stamp = server_stamp(s->server) + 1;
+    return server_has_caught_up(mqtt->server) &&
+           server_readiness(mqtt->server).kind != READINESS_NEWCOMER;
 }
 
 bool
-mqtt_will_is_ahead(const struct mqtt_session *s, uint64_t stamp)
+mqtt_wills_are_current(const struct mqtt_server *mqtt)
 {
-    const struct mqtt_server *mqtt = server_mqtt(s->server);
-    return (s->birth_stamp > 0 ? s->birth_stamp : mqtt->wills.start_stamp) > stamp;
+    return has_records(mqtt) && !mqtt->wills.is_unverified;
 }
 
-static bool
-has_client(const void *will, const void *client)
+/* ---- takeovers and false wills ---- */
+
+void
+mqtt_will_on_connect(struct mqtt_session *s, bool is_alone)
 {
-    return ((const struct known_will *)will)->client == *(const uint64_t *)client;
+    s->connected_in_partition = is_alone || server_is_lost(s->server, STR(""), 0);
 }
 
-static struct known_will *
-find_known(const struct mqtt_server *mqtt, uint64_t client)
+/* A broker of an older release reads no ranks.  It publishes its client's birth again only if an
+ * earlier will is deleted as sent.  It has to do so if the birth here may have a higher Lamport
+ * time than the new connection, because that birth would stay the retained message.  A birth from
+ * before the restart has at most the time `start_stamp`. */
+void
+mqtt_will_on_late_takeover(struct mqtt_session *s, uint64_t stamp)
 {
-    return map_find(&mqtt->wills.known, client, has_client, &client);
-}
-
-static void
-forget_known(struct mqtt_server *mqtt, struct known_will *w)
-{
-    map_remove(&mqtt->wills.known, w->client, w);
-    list_remove(&w->ending);
-    mem_free(w);
-}
-
-/* Remembers the will of a client that has connected to another broker. */
-static void
-remember_will(struct mqtt_server *mqtt, const struct record *r)
-{
-    uint64_t           client, id = read_key(r->key, &client);
-    struct known_will *w = find_known(mqtt, client);
-    if (r->origin.n == 0 || (!w && mqtt->wills.known.count >= KNOWN_MAX))
-        return;
-    if (!w) {
-        w         = mem_new(sizeof *w);
-        w->client = client;
-        list_init(&w->ending);
-        map_add(&mqtt->wills.known, client, w);
-    }
-    list_remove(&w->ending);
-    w->id     = id;
-    w->origin = mqtt_remember_origin(mqtt, r->origin);
-}
-
-static void
-end_known(struct mqtt_server *mqtt, struct str key)
-{
-    uint64_t           client, id = read_key(key, &client);
-    struct known_will *w = find_known(mqtt, client);
-    if (!w || w->id != id || !list_is_empty(&w->ending))
-        return;
-    w->ends = mono_after(server_now(mqtt->server), KNOWN_MS);
-    list_push_back(&mqtt->wills.ending, &w->ending);
-}
-
-static void
-forget_ended(struct mqtt_server *mqtt)
-{
-    LIST_EACH(at, &mqtt->wills.ending)
-    {
-        struct known_will *w = LIST_OF(at, struct known_will, ending);
-        if (!mono_reached(server_now(mqtt->server), w->ends))
-            return;
-        forget_known(mqtt, w);
-    }
+    uint64_t birth_stamp =
+        s->will->birth_stamp > 0 ? s->will->birth_stamp : server_mqtt(s->server)->wills.start_stamp;
+    mqtt_last_state_hold_will(s);
+    if (birth_stamp > stamp)
+        mqtt_will_delete_record(s, true);
 }
 
 bool
@@ -242,144 +232,43 @@ mqtt_will_is_false(const struct mqtt_server *mqtt, const struct mqtt_meta *meta)
     if (meta->will == 0)
         return false;
     const struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, meta->publisher);
-    const struct known_will   *w = find_known(mqtt, meta->publisher);
-    return (s && s->conn && s->will_id == meta->will) ||
-           (w && w->id == meta->will &&
-            !server_is_lost(mqtt->server, str_of(mqtt_origin(mqtt, w->origin)), 0));
+    return s && s->conn && s->will_id == meta->will;
 }
 
-/* Publishes the client's birth message again, if there is one.  Returns false if the log cannot
- * take it now. */
-static bool
-publish_birth(struct mqtt_server *mqtt, struct mqtt_session *s)
-{
-    const struct stored_will *b = s->birth;
-    if (!b)
-        return true;
-    const struct publish_args args = {
-        .topic = s->will->topic, .headers = b->headers, .body = b->body, .keep = true};
-    /* The client may in fact have moved long ago; mqtt_will_is_ahead() must then see this
-     * publish. */
-    s->birth_stamp = server_stamp(mqtt->server) + 1;
-    return server_publish_own(mqtt->server, &args) == ERR_OK;
-}
-
-/* Another broker has sent the will of a connected client: restores its birth message and its
- * record. */
+/* Another broker has deleted the record of the session's will, and may have published the will. */
 static void
-undo_false_will(struct mqtt_server *mqtt, struct mqtt_session *s)
+on_record_gone(struct mqtt_session *s, bool is_sent)
 {
-    if (publish_birth(mqtt, s))
-        mqtt_will_replicate(s);
-    else
-        mqtt->wills.verify_s = VERIFY_S; /* retry at the next scan */
-}
-
-/* A client may move to the other side of a network partition.  Its former broker then sends the
- * will of the old connection, which arrives here when the partition heals, after what the client
- * has published since. */
-void
-mqtt_will_on_connect(struct mqtt_session *s, bool is_alone)
-{
-    s->connected_at           = server_now(s->server);
-    s->connected_in_partition = is_alone || server_is_lost(s->server, STR(""), 0);
-}
-
-/* It takes seconds to notice that a broker is unreachable, so clients that connected just before
- * may have connected during the partition too. */
-static void
-mark_recent_connects(struct mqtt_server *mqtt)
-{
-    size_t at = 0;
-    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
-        s->connected_in_partition |=
-            s->conn && mono_since(server_now(mqtt->server), s->connected_at) < LOST_MS;
-}
-
-/* Another broker has deleted the will with this key as sent, either because it sent the will or
- * because of mqtt_will_is_ahead().  If the client has a newer connection here, which began during a
- * partition, publishes its birth message again. */
-static void
-correct_old_will(struct mqtt_server *mqtt, struct str key)
-{
-    uint64_t             client, id = read_key(key, &client);
-    struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, client);
-    if (!s || !s->conn || !s->will || s->will_id == id || !s->connected_in_partition)
-        return;
-    s->owes_birth = !publish_birth(mqtt, s);
-    if (s->owes_birth)
-        mqtt->wills.verify_s = VERIFY_S; /* retry at the next scan */
-}
-
-void
-mqtt_server_on_will_record(struct mqtt_server *mqtt, const struct record *r, struct str headers)
-{
-    bool is_sent =
-        str_eq(str_cut(headers, str_index(headers, '\n') + 1, headers.n), STR(WILL_SENT_LINE));
-    struct mqtt_session *s = find_session_of_will(mqtt, r->key);
-    if (r->body.n > 0 && !str_eq(r->origin, server_origin(mqtt->server)))
-        remember_will(mqtt, r);
-    if (r->body.n > 0)
-        return;
-    end_known(mqtt, r->key);
-    if (!s && is_sent && !str_eq(r->origin, server_origin(mqtt->server)))
-        correct_old_will(mqtt, r->key);
-    if (!s || !list_is_empty(&s->will_link))
-        return;
     s->has_will_record = false;
     if (s->conn)
-        undo_false_will(mqtt, s);
+        mqtt_birth_repair(s, is_sent);
     else
         mqtt_session_drop_will(s);
 }
 
-/* Receives all will records.  If that of a connected client is missing, another broker has sent
- * it. */
 static void
-on_verify_scan(void *ctx, const struct record_set *records)
+on_deletion(struct mqtt_server *mqtt, const struct record *r, bool is_sent)
 {
-    struct mqtt_server *mqtt = ctx;
-    struct buf         *line = &mqtt->payload;
-    size_t              at   = 0;
-    mqtt->wills.is_scanning  = false;
-    for (struct mqtt_session *s; records && (s = map_next(&mqtt->sessions, &at));) {
-        if (s->owes_birth && s->conn && s->will)
-            s->owes_birth = !publish_birth(mqtt, s);
-        if (!s->conn || !s->will || s->will_id == 0 || !list_is_empty(&s->will_link))
-            continue;
-        buf_reset(line);
-        write_line(line, s);
-        struct str key = str_cut(buf_str(line), STR(RECORD_LINE).n, line->n - 1);
-        if (!record_set_find(records, key))
-            undo_false_will(mqtt, s);
+    uint64_t             client, id = read_key(r->key, &client);
+    struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, client);
+    if (s && s->will && s->will_id == id) {
+        on_record_gone(s, is_sent);
+    } else if (!str_eq(r->origin, server_origin(mqtt->server))) {
+        mqtt_last_state_on_will_resolved(mqtt, client, id);
+        /* The will of an earlier connection has no rank if an older release has published it. */
+        if (is_sent && s && s->conn && s->birth)
+            mqtt_birth_repair(s, false);
     }
 }
 
-/* Called each second.  Returns true if the will records are to be checked now, because a broker has
- * recently come back that may have taken this broker for dead. */
-static bool
-is_verify_due(struct mqtt_server *mqtt)
-{
-    struct mqtt_wills *w               = &mqtt->wills;
-    bool               is_lost         = server_is_lost(mqtt->server, STR(""), LOST_MS);
-    bool               has_unreachable = server_is_lost(mqtt->server, STR(""), 0);
-    if (has_unreachable && !w->had_unreachable)
-        mark_recent_connects(mqtt);
-    w->had_unreachable = has_unreachable;
-    if (w->had_lost && !is_lost)
-        w->verify_s = VERIFY_S;
-    w->had_lost = is_lost;
-    w->verify_s -= w->verify_s > 0;
-    return w->verify_s > 0 && w->verify_s % VERIFY_TICKS == 0;
-}
-
-/* ---- the wills of dead brokers ---- */
+/* ---- reading records ---- */
 
 /* The contents of a will's record.  The caller of read_will() frees `room`, which holds the
  * texts. */
 struct parsed_will {
     struct stored_will will;
     struct str         client;
+    uint64_t           nonce; /* of the process that wrote the record; 0 if unknown */
     uint8_t           *room;
 };
 
@@ -407,14 +296,58 @@ read_will(const struct record *r, struct parsed_will *f)
         return false;
     const struct json_value *body = json_member(&m, STR("body"));
     const struct json_value *wait = json_member(&m, STR("delay"));
-    f->client                     = take_text(&m, STR("client"), &room);
-    f->will.topic                 = take_text(&m, STR("topic"), &room);
-    f->will.user                  = take_text(&m, STR("user"), &room);
-    f->will.headers               = take_text(&m, STR("headers"), &room);
-    f->will.delay_s               = wait && json_u64(wait, &delay) ? (uint32_t)delay : 0;
+    const struct json_value *by   = json_member(&m, STR("by"));
+    if (!by || !str_to_u64(by->raw, &f->nonce))
+        f->nonce = 0;
+    f->will.rank    = read_rank(r) & ~UINT64_C(1);
+    f->client       = take_text(&m, STR("client"), &room);
+    f->will.topic   = take_text(&m, STR("topic"), &room);
+    f->will.user    = take_text(&m, STR("user"), &room);
+    f->will.headers = take_text(&m, STR("headers"), &room);
+    f->will.delay_s = wait && json_u64(wait, &delay) ? (uint32_t)delay : 0;
     return mqtt_topic_refusal(f->will.topic) == 0 && f->will.headers.n <= HEADERS_BYTES_MAX &&
            headers_are_text(f->will.headers) && body &&
            base64_decode(body->raw, room, &f->will.body) == ERR_OK;
+}
+
+void
+mqtt_server_on_will_record(struct mqtt_server *mqtt, const struct record *r, struct str headers)
+{
+    struct str second_line = str_cut(headers, str_index(headers, '\n') + 1, headers.n);
+    bool       is_own      = str_eq(r->origin, server_origin(mqtt->server));
+    uint64_t   client;
+    if (r->body.n == 0) {
+        on_deletion(mqtt, r, str_eq(second_line, STR(WILL_SENT_LINE)));
+        return;
+    }
+    read_key(r->key, &client);
+    mqtt_rank_observe(mqtt, read_rank(r));
+    if (is_own ? find_session_of_will(mqtt, r->key) != NULL
+               : !mqtt_last_state_is_known(mqtt, client))
+        return;
+    struct parsed_will f = {0};
+    if (read_will(r, &f) && f.nonce != server_nonce(mqtt->server)) {
+        if (is_own) { /* a peer has returned a record that this broker lost with its disk */
+            mqtt->wills.has_orphans = true;
+            mqtt->wills.verify_s    = VERIFY_S;
+        } else {
+            mqtt_last_state_on_connection(mqtt, client, f.will.topic, f.will.rank);
+        }
+    }
+    mem_free(f.room);
+}
+
+/* ---- the wills of dead brokers ---- */
+
+/* Schedules the deletion of a record that no session here holds. */
+static void
+delete_record(struct mqtt_server *mqtt, const struct record *r, bool is_sent)
+{
+    uint64_t client, id = read_key(r->key, &client);
+    mqtt_records_delete(mqtt, r->key);
+    if (is_sent)
+        render(&mqtt->records.deletions, STR(WILL_SENT_LINE));
+    mqtt_records_remember_deletion_of(mqtt, client, id);
 }
 
 /* Publishes the will, if its user still may, and deletes its record.  Returns false if the log
@@ -422,19 +355,20 @@ read_will(const struct record *r, struct parsed_will *f)
 static bool
 send_from_record(struct mqtt_server *mqtt, const struct record *r, const struct parsed_will *f)
 {
-    uint64_t client, id = read_key(r->key, &client);
+    uint64_t           client, id = read_key(r->key, &client);
+    struct stored_will will = f->will;
+    const struct login who  = {.user = will.user, .client = f->client};
     buf_reset(&mqtt->text);
-    headers_write_will(&mqtt->text, f->will.headers, client, id);
-    const struct publish_args args = {.topic   = f->will.topic,
-                                      .headers = buf_str(&mqtt->text),
-                                      .body    = f->will.body,
-                                      .keep    = true};
-    const struct login        who  = {.user = f->will.user, .client = f->client};
-    if (server_may_publish_as(mqtt->server, &who, args.topic) &&
-        server_publish_own(mqtt->server, &args) == ERR_BUSY)
-        return false;
-    mqtt_records_delete(mqtt, r->key);
-    render(&mqtt->records.deletions, STR(WILL_SENT_LINE));
+    headers_write_will(&mqtt->text, will.headers, client, id);
+    will.headers = buf_str(&mqtt->text);
+    if (server_may_publish_as(mqtt->server, &who, will.topic)) {
+        const struct publish_args args = mqtt_last_state_will_args(mqtt, client, &will);
+        enum err                  e    = server_publish_own(mqtt->server, &args);
+        if (e == ERR_BUSY)
+            return false;
+        mqtt_last_state_on_will(mqtt, f->client, &will, e);
+    }
+    delete_record(mqtt, r, true);
     return true;
 }
 
@@ -444,113 +378,254 @@ is_will(const struct record *r)
     return str_starts(r->key, STR(MQTT_WILLS));
 }
 
+/* Returns true if a session here holds the record's will, or has just sent or discarded it. */
+static bool
+is_handled_here(const struct mqtt_server *mqtt, const struct record *r)
+{
+    return find_session_of_will(mqtt, r->key) || mqtt_records_is_being_deleted(mqtt, r->key);
+}
+
+/* Like read_will(), but also returns false if this process has written the record.  Its session
+ * has then dealt with the will, and only the deletion is missing. */
+static bool
+read_unresolved_will(const struct mqtt_server *mqtt, const struct record *r, struct parsed_will *f)
+{
+    return read_will(r, f) && f->nonce != server_nonce(mqtt->server);
+}
+
 enum err
 mqtt_wills_resolve_old(struct mqtt_server *mqtt, const struct record_set *records, bool is_clean)
 {
+    if (!has_records(mqtt))
+        return ERR_OK;
     for (uint32_t i = 0; records && i < records->rows; i++) {
-        const struct record *r    = &records->row[i];
-        struct parsed_will   f    = {0};
-        bool                 done = true;
-        if (!is_will(r) ||
-            find_session_of_will(mqtt, r->key)) /* a local session handles this will */
+        const struct record *r       = &records->row[i];
+        struct parsed_will   f       = {0};
+        bool                 is_done = true;
+        if (!is_will(r) || is_handled_here(mqtt, r))
             continue;
-        if (mqtt_records_is_being_deleted(mqtt, r->key))
-            continue;
-        if (read_will(r, &f) && (is_clean || f.will.delay_s == 0))
-            done = send_from_record(mqtt, r, &f);
+        if (read_unresolved_will(mqtt, r, &f) && (is_clean || f.will.delay_s == 0))
+            is_done = send_from_record(mqtt, r, &f);
         else
-            mqtt_records_delete(mqtt, r->key);
+            delete_record(mqtt, r, false);
         mem_free(f.room);
-        if (!done)
-            return ERR_BUSY; /* the retry may send the earlier wills of this loop again */
+        if (!is_done)
+            return ERR_BUSY;
     }
     return ERR_OK;
 }
 
-/* Has the will's client connected to this broker meanwhile? */
+/* Returns true if the client of the record `index` has connected again since.  The records are
+ * sorted by key, so those of one client are adjacent. */
 static bool
-is_back(const struct mqtt_server *mqtt, const struct record *r)
+is_superseded(const struct mqtt_server *mqtt, const struct record_set *records, uint32_t index)
 {
-    uint64_t client;
+    const struct record *r    = &records->row[index];
+    uint64_t             rank = read_rank(r), client;
+    struct str           head = str_cut(r->key, 0, STR(MQTT_WILLS).n + DIGITS_HEX64);
     read_key(r->key, &client);
     const struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, client);
-    return s && s->conn;
+    if ((s && s->conn) || mqtt_last_state_is_over(mqtt, client, rank))
+        return true;
+    while (index > 0 && str_starts(records->row[index - 1].key, head))
+        index--;
+    for (; rank != 0 && index < records->rows && str_starts(records->row[index].key, head); index++)
+        if (read_rank(&records->row[index]) > rank)
+            return true;
+    return false;
 }
 
-/* Has the will's broker been unreachable for LOST_MS plus the will's delay? */
+/* Returns true if the will's broker has been gone for LOST_MS plus the will's delay.  An earlier
+ * process of this broker counts as gone since this process started. */
 static bool
-is_due(const struct mqtt_server *mqtt, const struct record *r, const struct parsed_will *f)
+is_due(struct mqtt_server *mqtt, const struct record *r, uint32_t delay_s)
 {
-    return server_is_lost(mqtt->server, r->origin, LOST_MS + f->will.delay_s * UINT64_C(1000));
+    uint64_t wait_ms = LOST_MS + delay_s * (uint64_t)MS_PER_S;
+    if (!str_eq(r->origin, server_origin(mqtt->server)))
+        return server_is_lost(mqtt->server, r->origin, wait_ms);
+    uint64_t up_ms = mono_since(server_now(mqtt->server), server_facts(mqtt->server)->started);
+    if (up_ms >= wait_ms)
+        return true;
+    uint64_t left_s = (wait_ms - up_ms) / MS_PER_S + 1;
+    if (left_s < mqtt->wills.scan_wait_s)
+        mqtt->wills.scan_wait_s = (uint32_t)left_s;
+    mqtt->wills.has_orphans = true;
+    return false;
 }
 
-/* On the coordinator: receives all will records, and sends those of dead brokers that are due. */
+/* Sends the wills that are due: those that an earlier process of this broker has left without a
+ * saved session and, on the coordinator, those of dead brokers. */
 static void
-on_lost_scan(void *ctx, const struct record_set *records)
+send_due_wills(struct mqtt_server *mqtt, const struct record_set *records)
 {
-    struct mqtt_server *mqtt = ctx;
-    uint32_t            sent = 0;
-    mqtt->wills.is_scanning  = false;
-    for (uint32_t i = 0; records && i < records->rows && sent < AT_ONCE; i++) {
-        const struct record *r = &records->row[i];
-        struct parsed_will   f = {0};
-        if (server_is_lost(mqtt->server, r->origin, LOST_MS) && read_will(r, &f) &&
-            is_due(mqtt, r, &f)) {
-            if (is_back(mqtt, r))
-                mqtt_records_delete(mqtt, r->key);
+    bool     leads = server_leads(mqtt->server);
+    uint32_t left  = AT_ONCE;
+    for (uint32_t i = 0; i < records->rows && left > 0; i++) {
+        const struct record *r      = &records->row[i];
+        bool                 is_own = str_eq(r->origin, server_origin(mqtt->server));
+        struct parsed_will   f      = {0};
+        if (is_own ? find_session_of_will(mqtt, r->key) != NULL
+                   : !leads || !server_is_lost(mqtt->server, r->origin, LOST_MS))
+            continue;
+        bool is_resolved = !read_unresolved_will(mqtt, r, &f) || is_handled_here(mqtt, r);
+        if (is_resolved || is_due(mqtt, r, f.will.delay_s)) {
+            left--;
+            if (is_resolved || is_superseded(mqtt, records, i))
+                delete_record(mqtt, r, false);
             else if (!send_from_record(mqtt, r, &f))
-                i = records->rows;
-            sent++;
+                left = 0;
         }
         mem_free(f.room);
     }
-    mqtt->wills.scan_wait_s = sent > 0 ? 1 : SCAN_INTERVAL_S;
+    mqtt->wills.has_orphans |= left == 0;
+    if (left < AT_ONCE)
+        mqtt->wills.scan_wait_s = 1;
 }
+
+/* A comparison of records deletes a row without an event, and a full disk loses it.  So this looks
+ * for the local wills whose records are missing. */
+static void
+find_missing_records(struct mqtt_server *mqtt, const struct record_set *records)
+{
+    struct buf *line = &mqtt->payload;
+    size_t      at   = 0;
+    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
+        if (!s->will || !s->has_will_record || !list_is_empty(&s->will_link) ||
+            s->will->record_publish_count > mqtt->wills.answered_at_scan)
+            continue;
+        buf_reset(line);
+        write_line(line, s);
+        if (record_set_find(records, str_cut(buf_str(line), STR(RECORD_LINE).n, line->n - 1)))
+            continue;
+        uint64_t count = s->will->record_publish_count;
+        if (count > 0 && count <= server_own_publishes(mqtt->server).lost && !s->conn)
+            mqtt_will_replicate(s);
+        else
+            on_record_gone(s, false);
+    }
+}
+
+static void
+on_scan(void *ctx, const struct record_set *records)
+{
+    struct mqtt_server *mqtt = ctx;
+    struct mqtt_wills  *w    = &mqtt->wills;
+    w->is_scanning           = false;
+    w->is_unverified         = false;
+    w->scan_wait_s           = w->verify_s > 0 ? VERIFY_TICKS : SCAN_INTERVAL_S;
+    if (!records)
+        return;
+    find_missing_records(mqtt, records);
+    /* After a stall, the other brokers only seem to be lost.  While the log takes no deletions,
+     * each scan would schedule the same ones again. */
+    if (!mono_reached(server_now(mqtt->server), mqtt_wills_earliest_send(mqtt)) ||
+        !has_records(mqtt) || server_stop_phase(mqtt->server) != STOP_NONE ||
+        mqtt->records.deletions.n > DELETIONS_BYTES_MAX) {
+        w->has_orphans = true;
+        w->scan_wait_s = 1;
+        return;
+    }
+    w->has_orphans = false;
+    send_due_wills(mqtt, records);
+}
+
+static void
+start_scan(struct mqtt_server *mqtt)
+{
+    mqtt->wills.is_scanning      = true;
+    mqtt->wills.answered_at_scan = server_own_publishes(mqtt->server).answered;
+    server_read_records(mqtt->server, STR(MQTT_WILLS), on_scan, mqtt);
+}
+
+/* ---- ticks, the start and the stop ---- */
 
 /* The cluster has got a second broker, which could send wills, so all wills need records now. */
 static void
 replicate_all(struct mqtt_server *mqtt)
 {
     size_t at = 0;
-    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
-        if (s->conn && s->will && s->will_id == 0)
-            mqtt_will_replicate(s);
+    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
+        if (!s->conn || !s->will || s->will_id != 0)
+            continue;
+        mqtt_will_replicate(s);
+        mqtt_save_will(s);
+    }
+}
+
+/* Notes the changes after which records may be missing, or may have lost their broker: a lost
+ * broker has returned or was forgotten, this broker has become the coordinator, or the disk has
+ * lost a publish. */
+static void
+watch_cluster(struct mqtt_server *mqtt)
+{
+    struct mqtt_wills *w               = &mqtt->wills;
+    bool               has_lost        = server_is_lost(mqtt->server, STR(""), LOST_MS);
+    bool               has_unreachable = server_is_lost(mqtt->server, STR(""), 0);
+    bool               leads           = server_leads(mqtt->server) && (w->had_others || w->led);
+    uint64_t           lost_publish    = server_own_publishes(mqtt->server).lost;
+    w->verify_s -= w->verify_s > 0;
+    w->scan_wait_s -= w->scan_wait_s > 0;
+    if ((w->had_unreachable && !has_unreachable) || (leads && !w->led) ||
+        lost_publish != w->lost_publish)
+        w->verify_s = VERIFY_S;
+    if (has_lost != w->had_lost || leads != w->led)
+        w->scan_wait_s = 0;
+    w->had_lost        = has_lost;
+    w->had_unreachable = has_unreachable;
+    w->led             = leads;
+    w->lost_publish    = lost_publish;
 }
 
 void
 mqtt_wills_tick(struct mqtt_server *mqtt)
 {
     struct mqtt_wills *w          = &mqtt->wills;
-    bool               verifies   = is_verify_due(mqtt);
     bool               has_others = server_has_others(mqtt->server);
     mqtt_wills_earliest_send(mqtt);
-    forget_ended(mqtt);
+    mqtt_last_states_tick(mqtt);
     if (has_others && !w->had_others)
         replicate_all(mqtt);
     w->had_others = has_others;
-    w->scan_wait_s -= w->scan_wait_s > 0;
-    if (w->is_scanning)
-        return;
-    bool is_due    = w->scan_wait_s == 0 && w->had_lost && server_leads(mqtt->server);
-    w->is_scanning = verifies || is_due;
-    if (w->is_scanning)
-        server_read_records(mqtt->server, STR(MQTT_WILLS), verifies ? on_verify_scan : on_lost_scan,
-                            mqtt);
+    watch_cluster(mqtt);
+    bool is_wanted = w->verify_s > 0 || w->has_orphans || (w->had_lost && w->led);
+    if (is_wanted && w->scan_wait_s == 0 && !w->is_scanning && has_records(mqtt))
+        start_scan(mqtt);
+}
+
+static void
+on_caught_up(void *ctx)
+{
+    struct mqtt_server *mqtt = ctx;
+    if (mqtt->wills.is_unverified && !mqtt->wills.is_scanning)
+        start_scan(mqtt);
+}
+
+/* A stopping broker publishes all wills, without waiting for their delays.  It also deletes their
+ * records, or another broker would publish the wills again.  If it has not caught up yet, the wills
+ * stay on its disk and in their records. */
+static bool
+send_all_wills(void *ctx)
+{
+    struct mqtt_server *mqtt = ctx;
+    size_t              at   = 0;
+    if (!mqtt_wills_are_current(mqtt))
+        return true;
+    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
+        if (s->will && !mqtt_session_send_will(s))
+            return false;
+    if (mqtt_records_flush_deletions(mqtt))
+        return true;
+    /* If the log refuses although it has nothing to do, the disk is full, and waiting is useless.
+     */
+    const struct own_publishes own = server_own_publishes(mqtt->server);
+    return own.answered == own.taken;
 }
 
 void
 mqtt_wills_init(struct mqtt_server *mqtt)
 {
     list_init(&mqtt->wills.due);
-    list_init(&mqtt->wills.ending);
-    map_init(&mqtt->wills.known);
-}
-
-void
-mqtt_wills_fini(struct mqtt_server *mqtt)
-{
-    size_t at = 0;
-    for (struct known_will *w; (w = map_next(&mqtt->wills.known, &at));)
-        mem_free(w);
-    map_fini(&mqtt->wills.known);
+    mqtt->wills.hook = (struct lifecycle_hook){
+        .ctx = mqtt, .on_caught_up = on_caught_up, .hand_over = send_all_wills};
+    server_add_hook(mqtt->server, &mqtt->wills.hook);
 }

@@ -128,7 +128,7 @@ static void
 restore_will(struct mqtt_session *s, struct str row)
 {
     uint32_t           delay_s = (uint32_t)mqtt_field_get(&row);
-    struct stored_will will    = {.delay_s = delay_s};
+    struct stored_will will    = {.delay_s = delay_s, .is_restored = true};
     will.topic                 = mqtt_field_get_text(&row);
     will.headers               = mqtt_field_get_text(&row);
     will.body                  = mqtt_field_get_text(&row);
@@ -141,7 +141,10 @@ restore_will(struct mqtt_session *s, struct str row)
             mqtt_session_forget(s);
         return;
     }
-    s->will = mqtt_will_new(&will);
+    will.rank  = mqtt_field_get(&row); /* these two are missing in rows of older releases */
+    s->will_id = mqtt_field_get(&row);
+    s->will    = mqtt_will_new(&will);
+    mqtt_rank_observe(server_mqtt(s->server), will.rank);
     if (!s->is_saved) /* a session with expiry 0 has no main row; only its will is left */
         s->owner = mqtt_owner_of(will.user);
 }
@@ -168,6 +171,8 @@ mqtt_server_restore_state(void *home, struct str key, struct str body)
     struct str          rest = str_cut(key, 1, key.n);
     size_t              end  = str_index(rest, '\0');
     struct str          name = str_cut(rest, 0, end), filter = str_cut(rest, end + 1, rest.n);
+    if (kind == SAVED_LAST_STATE)
+        mqtt_last_state_restore(mqtt, name, body);
     if (kind == SAVED_SHARE)
         mqtt_share_restore(mqtt, name, body);
     if (kind == SAVED_MEMBERSHIP)

@@ -331,6 +331,8 @@ mqtt_save_will(struct mqtt_session *s)
     mqtt_field_put_text(b, w->body);
     mqtt_field_put_text(b, w->user);
     mqtt_field_put(b, SAVED_WILL_IS_CURRENT);
+    mqtt_field_put(b, w->rank);
+    mqtt_field_put(b, s->will_id);
     add_row(mqtt, LOCAL_STATE_PUT, make_key(&mqtt->saver, SAVED_WILL, s->client, STR("")),
             buf_str(b));
     s->has_saved_will = true;
@@ -347,6 +349,13 @@ mqtt_save_drop_will(struct mqtt_session *s, bool is_sent)
             STR(""));
     if (!is_sent)
         set_timer(mqtt, server_now(mqtt->server));
+}
+
+void
+mqtt_save_last_state(struct mqtt_server *mqtt, struct str client, struct str row)
+{
+    add_row(mqtt, row.n > 0 ? LOCAL_STATE_PUT : LOCAL_STATE_DROP,
+            make_key(&mqtt->saver, SAVED_LAST_STATE, client, STR("")), row);
 }
 
 void

@@ -54,6 +54,7 @@ enum {
 enum {
     SAVED_SESSION    = 'm', /* client id: a session, or one of its subscriptions */
     SAVED_WILL       = 'w', /* client id: its will */
+    SAVED_LAST_STATE = 'l', /* client id: its last birth or will, after the connection ended */
     SAVED_SHARE      = 'g', /* $share/NAME/FILTER: the share's position */
     SAVED_SEEN       = 'v', /* client id: its position as a vector, after a takeover */
     SAVED_MEMBERSHIP = 't', /* $share/NAME/FILTER: only older releases write and read it */
@@ -71,8 +72,8 @@ enum {
     SESSION_MOVED            = 32,
 };
 
-/* The last field in the row of a will.  Older releases do not write this field, and they leave the
- * row behind when they send or discard the will. */
+/* The field after the user in a will's row.  Older releases do not write this field, and they leave
+ * the row behind when they send or discard the will. */
 enum { SAVED_WILL_IS_CURRENT = 1 };
 
 /* Flags in the row of a subscription.  The lowest two bits are its QoS. */
@@ -154,6 +155,9 @@ void mqtt_save_will(struct mqtt_session *s);
  * (MQTT-3.1.2-10).  The row of a will that was sent is only deleted soon, so that the message
  * reaches the disk first. */
 void mqtt_save_drop_will(struct mqtt_session *s, bool is_sent);
+/* Schedules the row of a client's last state (front/mqtt/cluster/last_state.h) to be written soon,
+ * or to be deleted if `row` is empty.  Both strings are copied. */
+void mqtt_save_last_state(struct mqtt_server *mqtt, struct str client, struct str row);
 /* Cancels the session's scheduled main row.  If the session was saved before, its rows are deleted
  * at once, except for that of its will.  Call it before the session is freed, or when its expiry
  * interval has become 0.  No client waits, unless the caller adds mqtt_save_await_commit().

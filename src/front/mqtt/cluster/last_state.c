@@ -1,0 +1,656 @@
+/* last_state.c - ranks state messages, and publishes the true one again.  See last_state.h.
+ *
+ * A rank has two parts.  The bits above RANK_LOW_BITS identify the connection.  The low bits count
+ * within it: 0 for the births, 1 for the will, 2 for the births after a false will, and so on.
+ *
+ * A repair waits for REPAIR_MS.  A broker that catches up after a partition stores many state
+ * messages of a client in a row, and a later one often shows that no repair is needed. */
+#include "front/mqtt/cluster/last_state.h"
+
+#include "base/digits.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "core/types/types_retained.h"
+#include "front/mqtt/mqtt.h"
+#include "front/render.h"
+
+enum {
+    RANK_LOW_BITS   = 12,
+    RANK_MS_BITS    = 20, /* a rank is the wall clock in milliseconds, shifted by this many bits */
+    RANK_LINE_BYTES = sizeof MQTT_STATE_LINE + 2 * DIGITS_HEX64 + 1,
+    BIRTH_BYTES_MAX = 4096,
+    REPAIR_MS       = 500,
+    REPAIRS_AT_ONCE = 2000,
+    /* The time that another broker gets to show that it has the client's latest connection. */
+    HOLD_MS = 5000,
+    /* A last state is kept until all brokers have been reachable for this long. */
+    KEEP_MS        = 60000,
+    KEPT_BYTES_MAX = 32 << 20,
+};
+
+/* Higher ranks come from absurd clocks.  They are ignored, so that no rank overflows. */
+#define RANK_MAX (UINT64_C(1) << 62)
+
+/* Rows on disk hold these values. */
+enum repair {
+    REPAIR_NONE = 0,
+    /* The will is due at `due_at`, unless the client's own broker publishes a state first. */
+    REPAIR_HELD = 1,
+    REPAIR_DUE  = 2,
+};
+
+/* The last state message of a connection that has ended. */
+struct last_state {
+    uint64_t            hash;    /* of the client id */
+    struct str          client;  /* in the same allocation */
+    struct stored_will *message; /* a will or a birth; its `rank` is that of the message itself */
+    uint64_t            will_id; /* of a will that is held; otherwise 0 */
+    /* The message's number in struct own_publishes until it is on disk; otherwise 0. */
+    uint64_t    publish_count;
+    enum repair repair;
+    bool        is_saved;
+    struct mono due_at, kept_since;
+    struct list in_all, in_active;
+};
+
+static void
+schedule_repairs(struct mqtt_server *mqtt)
+{
+    struct loop_timer *timer = &mqtt->last_states.timer;
+    if (timer->slot == 0)
+        server_timer(mqtt->server, timer, mono_after(server_now(mqtt->server), REPAIR_MS));
+}
+
+/* ---- ranks ---- */
+
+void
+mqtt_rank_observe(struct mqtt_server *mqtt, uint64_t rank)
+{
+    if (rank > mqtt->last_states.clock && rank < RANK_MAX)
+        mqtt->last_states.clock = rank;
+}
+
+static uint64_t
+connection_of(uint64_t rank)
+{
+    return rank >> RANK_LOW_BITS;
+}
+
+static bool
+is_will_rank(uint64_t rank)
+{
+    return rank & 1;
+}
+
+uint64_t
+mqtt_rank_next(struct mqtt_server *mqtt)
+{
+    uint64_t wall_ms = (uint64_t)server_wall(mqtt->server).ms;
+    uint64_t rank    = (connection_of(mqtt->last_states.clock) + 1) << RANK_LOW_BITS;
+    if (wall_ms < RANK_MAX >> RANK_MS_BITS && wall_ms << RANK_MS_BITS > rank)
+        rank = wall_ms << RANK_MS_BITS;
+    mqtt->last_states.clock = rank;
+    return rank;
+}
+
+/* Returns a copy of the headers, preceded by the line with the rank.  The line is left out if the
+ * rank is 0, as on a broker without peers, or if the headers have no room for it. */
+static struct str
+add_rank(struct mqtt_server *mqtt, struct str headers, uint64_t client, uint64_t rank)
+{
+    struct buf *out = &mqtt->last_states.headers;
+    buf_reset(out);
+    if (rank != 0 && headers.n + RANK_LINE_BYTES <= HEADERS_BYTES_MAX) {
+        render(out, STR(MQTT_STATE_LINE));
+        mqtt_render_id(out, client);
+        render(out, STR(" "));
+        mqtt_render_id(out, rank);
+        render(out, STR("\n"));
+    }
+    render(out, headers);
+    return buf_str(out);
+}
+
+/* Returns the arguments for publishing `message` with its own rank. */
+static struct publish_args
+args_of(struct mqtt_server *mqtt, uint64_t client, const struct stored_will *message)
+{
+    return (struct publish_args){.topic   = message->topic,
+                                 .headers = add_rank(mqtt, message->headers, client, message->rank),
+                                 .body    = message->body,
+                                 .keep    = true};
+}
+
+/* Returns the will as a message.  The `rank` of a session's will is that of its births. */
+static struct stored_will
+will_message(const struct stored_will *will)
+{
+    struct stored_will message = *will;
+    message.rank += message.rank != 0;
+    return message;
+}
+
+static struct stored_will
+birth_message(const struct mqtt_session *s)
+{
+    struct stored_will message = *s->will;
+    message.headers            = s->birth->headers;
+    message.body               = s->birth->body;
+    return message;
+}
+
+/* ---- the table of last states ---- */
+
+static bool
+has_hash(const void *state, const void *hash)
+{
+    return ((const struct last_state *)state)->hash == *(const uint64_t *)hash;
+}
+
+static struct last_state *
+find_state(const struct mqtt_server *mqtt, uint64_t client)
+{
+    return map_find(&mqtt->last_states.by_client, client, has_hash, &client);
+}
+
+static size_t
+bytes_of(const struct last_state *state)
+{
+    const struct stored_will *m = state->message;
+    return sizeof *state + sizeof *m + state->client.n + m->topic.n + m->headers.n + m->body.n +
+           m->user.n;
+}
+
+static void
+forget_state(struct mqtt_server *mqtt, struct last_state *state)
+{
+    if (state->is_saved)
+        mqtt_save_last_state(mqtt, state->client, STR(""));
+    mqtt->last_states.bytes -= bytes_of(state);
+    map_remove(&mqtt->last_states.by_client, state->hash, state);
+    list_remove(&state->in_all);
+    list_remove(&state->in_active);
+    mem_free(state->message);
+    mem_free(state);
+}
+
+/* Makes a copy of `message` the client's last state, in place of any other. */
+static struct last_state *
+add_state(struct mqtt_server *mqtt, struct str client, const struct stored_will *message)
+{
+    struct mqtt_last_states *table = &mqtt->last_states;
+    struct last_state       *old   = find_state(mqtt, hash64(client));
+    if (old)
+        forget_state(mqtt, old);
+    while (!list_is_empty(&table->all) &&
+           (table->bytes > KEPT_BYTES_MAX ||
+            table->by_client.count >= server_facts(mqtt->server)->mqtt.clients))
+        forget_state(mqtt, LIST_OF(table->all.next, struct last_state, in_all));
+    struct last_state *state = mem_new(sizeof *state + client.n);
+    uint8_t           *text  = (uint8_t *)(state + 1);
+    state->hash              = hash64(client);
+    state->client            = str_copy(&text, client);
+    state->message           = mqtt_will_new(message);
+    state->kept_since        = server_now(mqtt->server);
+    list_init(&state->in_active);
+    list_push_back(&table->all, &state->in_all);
+    map_add(&table->by_client, state->hash, state);
+    table->bytes += bytes_of(state);
+    return state;
+}
+
+static void
+save_state(struct mqtt_server *mqtt, struct last_state *state)
+{
+    const struct stored_will *m = state->message;
+    struct buf                row;
+    buf_init(&row, 0);
+    mqtt_field_put(&row, m->rank);
+    mqtt_field_put(&row, state->repair);
+    mqtt_field_put(&row, state->will_id);
+    mqtt_field_put_text(&row, m->topic);
+    mqtt_field_put_text(&row, m->headers);
+    mqtt_field_put_text(&row, m->body);
+    mqtt_field_put_text(&row, m->user);
+    mqtt_save_last_state(mqtt, state->client, buf_str(&row));
+    buf_fini(&row);
+    state->is_saved = true;
+}
+
+static void
+activate_state(struct mqtt_server *mqtt, struct last_state *state)
+{
+    if (list_is_empty(&state->in_active))
+        list_push_back(&mqtt->last_states.active, &state->in_active);
+    schedule_repairs(mqtt);
+}
+
+static void
+set_repair(struct mqtt_server *mqtt, struct last_state *state, enum repair repair)
+{
+    state->repair = repair;
+    state->due_at = mono_after(server_now(mqtt->server), repair == REPAIR_HELD ? HOLD_MS : 0);
+    if (repair != REPAIR_NONE)
+        activate_state(mqtt, state);
+    /* Without a rank, no other broker can contradict the message, so only a debt needs a row. */
+    if (state->message->rank != 0 || repair != REPAIR_NONE || state->is_saved)
+        save_state(mqtt, state);
+}
+
+void
+mqtt_last_state_restore(struct mqtt_server *mqtt, struct str client, struct str row)
+{
+    struct stored_will m       = {.rank = mqtt_field_get(&row)};
+    uint64_t           repair  = mqtt_field_get(&row);
+    uint64_t           will_id = mqtt_field_get(&row);
+    m.topic                    = mqtt_field_get_text(&row);
+    m.headers                  = mqtt_field_get_text(&row);
+    m.body                     = mqtt_field_get_text(&row);
+    m.user                     = mqtt_field_get_text(&row);
+    if (mqtt_topic_refusal(m.topic) != 0 || m.headers.n > HEADERS_BYTES_MAX) {
+        mqtt_save_last_state(mqtt, client, STR("")); /* the row is damaged */
+        return;
+    }
+    struct last_state *state = add_state(mqtt, client, &m);
+    state->is_saved          = true;
+    state->will_id           = will_id;
+    mqtt_rank_observe(mqtt, m.rank);
+    if (repair != REPAIR_NONE)
+        set_repair(mqtt, state, repair == REPAIR_HELD ? REPAIR_HELD : REPAIR_DUE);
+}
+
+void
+mqtt_last_states_tick(struct mqtt_server *mqtt)
+{
+    struct mqtt_last_states *table = &mqtt->last_states;
+    struct mono              now   = server_now(mqtt->server);
+    if (server_is_lost(mqtt->server, STR(""), 0) || !server_readiness(mqtt->server).has_caught_up ||
+        !mono_reached(now, mqtt->wills.not_before))
+        table->incomplete_at = now;
+    if (mono_since(now, table->incomplete_at) < KEEP_MS)
+        return;
+    LIST_EACH(at, &table->all)
+    {
+        struct last_state *state = LIST_OF(at, struct last_state, in_all);
+        if (mono_since(now, state->kept_since) < KEEP_MS)
+            return;
+        if (list_is_empty(&state->in_active))
+            forget_state(mqtt, state);
+    }
+}
+
+/* ---- a client of this broker ---- */
+
+void
+mqtt_last_state_on_connect(struct mqtt_session *s)
+{
+    struct mqtt_server *mqtt  = server_mqtt(s->server);
+    struct last_state  *state = find_state(mqtt, s->hash);
+    if (state)
+        forget_state(mqtt, state);
+}
+
+/* The packet id is left out of the copy, because the client may have reused it by the time the
+ * broker publishes the birth again. */
+static void
+keep_birth(struct mqtt_server *mqtt, struct mqtt_session *s, struct mqtt_meta meta, struct str body)
+{
+    s->will->birth_stamp = server_stamp(s->server) + 1;
+    /* Only a retained message can take the place of a false will that is retained. */
+    if (!meta.retain && s->birth && headers_have_retain(s->birth->headers) &&
+        headers_have_retain(s->will->headers))
+        return;
+    mem_free(s->birth);
+    s->birth = NULL;
+    meta.id  = 0;
+    buf_reset(&mqtt->text);
+    if (headers_write(&mqtt->text, &meta) != ERR_OK || mqtt->text.n + body.n > BIRTH_BYTES_MAX)
+        return;
+    s->birth          = mem_new(sizeof *s->birth + mqtt->text.n + body.n);
+    uint8_t *text     = (uint8_t *)(s->birth + 1);
+    s->birth->headers = str_copy(&text, buf_str(&mqtt->text));
+    s->birth->body    = str_copy(&text, body);
+}
+
+enum err
+mqtt_birth_publish(struct conn *c, const struct publish_args *args, const struct mqtt_meta *meta,
+                   uint64_t ref)
+{
+    struct mqtt_server  *mqtt   = mqtt_server_of(c);
+    struct mqtt_session *s      = ((struct mqtt_conn *)conn_state(c))->session;
+    struct publish_args  ranked = *args;
+    ranked.headers              = add_rank(mqtt, args->headers, s->hash, s->will->rank);
+    /* A crash between the first birth and the will's record or row would leave "online" for ever.
+     */
+    if (s->will->birth_stamp == 0 && !mqtt_will_flush_record(s) &&
+        !server_facts(s->server)->engine.lacks[FEATURE_SESSIONS])
+        mqtt_save_await_commit(s);
+    enum err e = server_publish(c, &ranked, ref);
+    if (e == ERR_OK)
+        keep_birth(mqtt, s, *meta, args->body);
+    return e;
+}
+
+static void
+activate_sessions(struct mqtt_server *mqtt)
+{
+    mqtt->last_states.has_active_sessions = true;
+    schedule_repairs(mqtt);
+}
+
+void
+mqtt_birth_repair(struct mqtt_session *s, bool was_will_sent)
+{
+    s->will->needs_repair = true;
+    s->will->was_sent_falsely |= was_will_sent;
+    activate_sessions(server_mqtt(s->server));
+}
+
+void
+mqtt_last_state_on_disconnect(struct mqtt_session *s)
+{
+    struct mqtt_server *mqtt = server_mqtt(s->server);
+    if (!s->will || !s->birth || s->will->rank == 0 || s->will->is_outranked)
+        return;
+    const struct stored_will birth = birth_message(s);
+    set_repair(mqtt, add_state(mqtt, s->client, &birth),
+               s->will->needs_repair ? REPAIR_DUE : REPAIR_NONE);
+}
+
+void
+mqtt_last_state_hold_will(struct mqtt_session *s)
+{
+    struct mqtt_server *mqtt = server_mqtt(s->server);
+    if (s->will->rank == 0 || s->will->is_outranked || !s->has_will_record)
+        return;
+    if (s->will->delay_s > 0 &&
+        !s->birth) /* no state is at stake, and the client is back in time */
+        return;
+    const struct stored_will will  = will_message(s->will);
+    struct last_state       *state = add_state(mqtt, s->client, &will);
+    state->will_id                 = s->will_id;
+    set_repair(mqtt, state, REPAIR_HELD);
+}
+
+/* ---- wills ---- */
+
+struct publish_args
+mqtt_last_state_will_args(struct mqtt_server *mqtt, uint64_t client, const struct stored_will *will)
+{
+    const struct stored_will message = will_message(will);
+    return args_of(mqtt, client, &message);
+}
+
+static void
+on_published(struct mqtt_server *mqtt, struct last_state *state)
+{
+    state->will_id       = 0;
+    state->publish_count = server_own_publishes(mqtt->server).taken;
+    set_repair(mqtt, state, REPAIR_NONE);
+    activate_state(mqtt, state);
+}
+
+void
+mqtt_last_state_on_will(struct mqtt_server *mqtt, struct str client, const struct stored_will *will,
+                        enum err err)
+{
+    if (err != ERR_OK && err != ERR_FULL && err != ERR_REFUSED) {
+        tracef(TRACE_WARN, "the will of MQTT client '%.*s' is lost: %s", STR_ARG(client),
+               err_text(err));
+        return;
+    }
+    const struct stored_will message = will_message(will);
+    struct last_state       *state   = find_state(mqtt, hash64(client));
+    mqtt_rank_observe(mqtt, message.rank);
+    if (state && message.rank != 0 && state->message->rank > message.rank &&
+        str_eq(state->message->topic, message.topic)) {
+        set_repair(mqtt, state, REPAIR_DUE);
+        return;
+    }
+    state = add_state(mqtt, client, &message);
+    if (err == ERR_OK)
+        on_published(mqtt, state);
+    else
+        set_repair(mqtt, state, REPAIR_DUE);
+}
+
+bool
+mqtt_last_state_is_over(const struct mqtt_server *mqtt, uint64_t client, uint64_t rank)
+{
+    const struct last_state   *state = find_state(mqtt, client);
+    const struct mqtt_session *s     = mqtt_session_find_by_hash(mqtt, client);
+    return rank != 0 && ((state && connection_of(state->message->rank) >= connection_of(rank)) ||
+                         (s && s->will && s->will->rank > rank));
+}
+
+/* ---- news from other brokers ---- */
+
+static void
+compare_with_session(struct mqtt_session *s, uint64_t rank)
+{
+    struct stored_will *will = s->will;
+    if (connection_of(rank) <= connection_of(will->rank)) {
+        bool is_own_will = connection_of(rank) == connection_of(will->rank) && is_will_rank(rank);
+        if (is_own_will && rank > will->rank)
+            will->rank = rank + 1;
+        if (s->conn) /* otherwise the will follows soon, or the client returns */
+            mqtt_birth_repair(s, is_own_will);
+    } else if (!s->conn) {
+        mqtt_session_drop_will(s);
+    } else {
+        will->is_outranked = true;
+        will->outranked_at = server_now(s->server);
+        activate_sessions(server_mqtt(s->server));
+    }
+}
+
+static void
+compare_with_state(struct mqtt_server *mqtt, struct last_state *state, uint64_t rank)
+{
+    uint64_t own                = state->message->rank;
+    bool     is_same_connection = connection_of(rank) == connection_of(own);
+    if (is_same_connection && !is_will_rank(own)) { /* the client has sent DISCONNECT here */
+        state->message->rank = rank > own ? (rank | 1) + 1 : own;
+        set_repair(mqtt, state, REPAIR_DUE);
+    } else if (rank > own) {
+        forget_state(mqtt, state);
+    } else if (!is_same_connection) {
+        if (state->will_id == 0) /* a will that is held has its time already */
+            set_repair(mqtt, state, REPAIR_DUE);
+    } else if (state->repair != REPAIR_DUE) {
+        /* This broker has published the will for the client's broker, which now sends a birth or
+         * the will too.  After a birth, the client may turn out to be still connected there. */
+        set_repair(mqtt, state, rank == own ? REPAIR_NONE : REPAIR_HELD);
+    }
+}
+
+/* Returns the client's session if it has a ranked will on this topic, and otherwise NULL. */
+static struct mqtt_session *
+find_session_on_topic(const struct mqtt_server *mqtt, uint64_t client, struct str topic)
+{
+    struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, client);
+    return s && s->will && s->will->rank != 0 && str_eq(s->will->topic, topic) ? s : NULL;
+}
+
+static struct last_state *
+find_state_on_topic(const struct mqtt_server *mqtt, uint64_t client, struct str topic)
+{
+    struct last_state *state = find_state(mqtt, client);
+    return state && str_eq(state->message->topic, topic) ? state : NULL;
+}
+
+void
+mqtt_server_on_state_message(struct mqtt_server *mqtt, struct str topic, struct str headers)
+{
+    struct str line   = str_cut(headers, STR(MQTT_STATE_LINE).n, headers.n);
+    uint64_t   client = mqtt_read_id(line);
+    uint64_t   rank   = mqtt_read_id(str_cut(line, DIGITS_HEX64 + 1, line.n));
+    if (rank == 0 || rank >= RANK_MAX)
+        return;
+    mqtt_rank_observe(mqtt, rank);
+    struct mqtt_session *s     = find_session_on_topic(mqtt, client, topic);
+    struct last_state   *state = find_state_on_topic(mqtt, client, topic);
+    if (s)
+        compare_with_session(s, rank);
+    if (state)
+        compare_with_state(mqtt, state, rank);
+}
+
+bool
+mqtt_last_state_is_known(const struct mqtt_server *mqtt, uint64_t client)
+{
+    const struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, client);
+    return (s && s->will) || find_state(mqtt, client);
+}
+
+void
+mqtt_last_state_on_connection(struct mqtt_server *mqtt, uint64_t client, struct str topic,
+                              uint64_t rank)
+{
+    struct mqtt_session *s     = find_session_on_topic(mqtt, client, topic);
+    struct last_state   *state = find_state_on_topic(mqtt, client, topic);
+    if (s && connection_of(rank) > connection_of(s->will->rank))
+        compare_with_session(s, rank);
+    if (state && (rank == 0 || rank > state->message->rank))
+        forget_state(mqtt, state);
+}
+
+void
+mqtt_last_state_on_will_resolved(struct mqtt_server *mqtt, uint64_t client, uint64_t will_id)
+{
+    struct last_state *state = find_state(mqtt, client);
+    if (state && state->will_id == will_id)
+        forget_state(mqtt, state);
+}
+
+/* ---- repairs ---- */
+
+/* Returns false if the message has to be published later.  A message that its user may no longer
+ * publish counts as done. */
+static bool
+publish_again(struct mqtt_server *mqtt, struct str client, const struct stored_will *message)
+{
+    const struct login        who  = {.user = message->user, .client = client};
+    const struct publish_args args = args_of(mqtt, hash64(client), message);
+    if (!server_may_publish_as(mqtt->server, &who, message->topic))
+        return true;
+    enum err e = server_publish_own(mqtt->server, &args);
+    return e == ERR_OK || e == ERR_LIMIT;
+}
+
+/* Returns false if the log cannot take the messages now. */
+static bool
+repair_session(struct mqtt_server *mqtt, struct mqtt_session *s)
+{
+    struct stored_will *will = s->will;
+    mqtt_will_replicate(s); /* the record may be gone, or have an earlier rank */
+    mqtt_will_flush_record(s);
+    if (will->was_sent_falsely && headers_have_retain(will->headers) &&
+        !(s->birth && headers_have_retain(s->birth->headers))) {
+        struct stored_will removal = *will;
+        removal.headers            = STR(RETAIN_HEADER);
+        removal.body               = STR("");
+        if (!publish_again(mqtt, s->client, &removal))
+            return false;
+    }
+    will->was_sent_falsely = false;
+    if (s->birth) {
+        const struct stored_will birth = birth_message(s);
+        if (!publish_again(mqtt, s->client, &birth))
+            return false;
+        will->birth_stamp = server_stamp(mqtt->server) + 1;
+    }
+    will->needs_repair = false;
+    mqtt_save_will(s);
+    return true;
+}
+
+/* Returns true if some connected client still needs attention afterwards. */
+static bool
+repair_sessions(struct mqtt_server *mqtt, uint32_t *budget)
+{
+    size_t at       = 0;
+    bool   has_more = false;
+    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
+        struct stored_will *will = s->will;
+        if (!s->conn || !will)
+            continue;
+        const struct mqtt_conn *m = conn_state(s->conn);
+        if (will->is_outranked && m->last_input_at.ms > will->outranked_at.ms) {
+            will->is_outranked = false;
+            will->needs_repair = true;
+            will->rank         = mqtt_rank_next(mqtt);
+        }
+        if (will->needs_repair && !will->is_outranked && *budget > 0)
+            *budget = repair_session(mqtt, s) ? *budget - 1 : 0;
+        has_more |= will->needs_repair || will->is_outranked;
+    }
+    return has_more;
+}
+
+static void
+repair_states(struct mqtt_server *mqtt, uint32_t *budget)
+{
+    const struct own_publishes own = server_own_publishes(mqtt->server);
+    LIST_EACH(at, &mqtt->last_states.active)
+    {
+        struct last_state *state = LIST_OF(at, struct last_state, in_active);
+        if (state->publish_count > own.answered)
+            continue;
+        if (state->publish_count != 0 && own.lost >= state->publish_count)
+            set_repair(mqtt, state, REPAIR_DUE);
+        state->publish_count = 0;
+        if (state->repair == REPAIR_NONE && state->message->rank == 0) {
+            forget_state(mqtt, state);
+        } else if (state->repair == REPAIR_NONE) {
+            list_remove(at);
+        } else if (*budget > 0 && mono_reached(server_now(mqtt->server), state->due_at)) {
+            bool is_done = publish_again(mqtt, state->client, state->message);
+            *budget      = is_done ? *budget - 1 : 0;
+            if (is_done)
+                on_published(mqtt, state);
+        }
+    }
+}
+
+static void
+on_due(void *ctx)
+{
+    struct mqtt_server      *mqtt   = ctx;
+    struct mqtt_last_states *table  = &mqtt->last_states;
+    uint32_t                 budget = REPAIRS_AT_ONCE;
+    if (mqtt_wills_are_current(mqtt) &&
+        mono_reached(server_now(mqtt->server), mqtt_wills_earliest_send(mqtt))) {
+        repair_states(mqtt, &budget);
+        if (table->has_active_sessions)
+            table->has_active_sessions = repair_sessions(mqtt, &budget);
+    }
+    if (table->has_active_sessions || !list_is_empty(&table->active))
+        schedule_repairs(mqtt);
+}
+
+/* ---- setup ---- */
+
+void
+mqtt_last_states_init(struct mqtt_server *mqtt)
+{
+    struct mqtt_last_states *table = &mqtt->last_states;
+    map_init(&table->by_client);
+    list_init(&table->all);
+    list_init(&table->active);
+    buf_init(&table->headers, 0);
+    table->timer = (struct loop_timer){.fire = on_due, .ctx = mqtt};
+}
+
+void
+mqtt_last_states_fini(struct mqtt_server *mqtt)
+{
+    LIST_EACH(at, &mqtt->last_states.all)
+    {
+        struct last_state *state = LIST_OF(at, struct last_state, in_all);
+        mem_free(state->message);
+        mem_free(state);
+    }
+    map_fini(&mqtt->last_states.by_client);
+    buf_fini(&mqtt->last_states.headers);
+}
