@@ -203,8 +203,12 @@ static void
 roam(void *agent)
 {
     struct agent *a = agent;
-    if (a->way == WAY_ROAMING && a->client->stays)
-        agent_move(a);
+    if (a->way != WAY_ROAMING || !a->client->stays || !agent_is_connected(a))
+        return;
+    agent_move(a);
+    /* Whole faults come and go while a client is away for seconds. */
+    if (world_chance(25))
+        world_timer_set(&a->dial, cast_between(2000, 12000));
 }
 
 static void
@@ -283,7 +287,8 @@ agent_new(const char *kind, enum role role)
     }
     if (a->way == WAY_HOMING)
         cast_repeat(2, 6, return_home, a);
-    if (plan_has(cast.plan, FAULT_slow_reader) && role == ROLE_SUBSCRIBER && world_chance(40)) {
+    if (plan_has(cast.plan, FAULT_slow_reader) &&
+        (role == ROLE_SUBSCRIBER || role == ROLE_MEMBER) && world_chance(40)) {
         a->client->is_slow_reader = true;
         cast_repeat(6000, 15000, stall, a);
     }
