@@ -4,7 +4,7 @@
 #include "core/gossip/gossip.h"
 #include "core/types/vector.h"
 
-struct missed {
+struct miss {
     uint64_t stream, seq;
     uint64_t head, shown; /* when the wait ended: on disk here, and at some linked member */
     uint64_t lost;        /* up to here nobody had it; 0: that is not known */
@@ -14,7 +14,7 @@ void
 misses_init(struct misses *all, uint64_t seed)
 {
     all->seed = seed;
-    pool_init(&all->pool, sizeof(struct missed), MISSED_MAX);
+    pool_init(&all->pool, sizeof(struct miss), MISSED_MAX);
     map_init(&all->by_stream);
 }
 
@@ -35,7 +35,7 @@ misses_forget(struct misses *all)
 static bool
 is_of(const void *value, const void *stream)
 {
-    return ((const struct missed *)value)->stream == *(const uint64_t *)stream;
+    return ((const struct miss *)value)->stream == *(const uint64_t *)stream;
 }
 
 static uint64_t
@@ -45,19 +45,19 @@ hash_of(const struct misses *all, uint64_t stream)
     return hash64((struct str){(const uint8_t *)key, sizeof key});
 }
 
-static struct missed *
+static struct miss *
 find(const struct misses *all, uint64_t stream)
 {
     return map_find(&all->by_stream, hash_of(all, stream), is_of, &stream);
 }
 
-static struct missed *
+static struct miss *
 add(struct misses *all, uint64_t stream)
 {
     if (all->pool.used == MISSED_MAX)
         misses_forget(all);
-    struct missed *it = pool_take(&all->pool);
-    it->stream        = stream;
+    struct miss *it = pool_take(&all->pool);
+    it->stream      = stream;
     map_add(&all->by_stream, hash_of(all, stream), it);
     return it;
 }
@@ -72,7 +72,7 @@ shown(const struct journal *j, uint64_t stream)
 void
 misses_note(struct misses *all, const struct journal *j, struct mark m)
 {
-    struct missed *it = find(all, m.stream);
+    struct miss *it = find(all, m.stream);
     if (!it)
         it = add(all, m.stream);
     it->seq   = m.seq;
@@ -84,21 +84,21 @@ void
 misses_note_lost(struct misses *all, const struct journal *j, struct mark m)
 {
     misses_note(all, j, m);
-    struct missed *it = find(all, m.stream);
-    it->lost          = m.seq > it->lost ? m.seq : it->lost;
+    struct miss *it = find(all, m.stream);
+    it->lost        = m.seq > it->lost ? m.seq : it->lost;
 }
 
 bool
 misses_is_lost(const struct misses *all, const struct journal *j, struct mark m)
 {
-    const struct missed *it = find(all, m.stream);
+    const struct miss *it = find(all, m.stream);
     return it && m.seq <= it->lost && shown(j, m.stream) < m.seq;
 }
 
 bool
 misses_has(const struct misses *all, const struct journal *j, struct mark m)
 {
-    const struct missed *it = find(all, m.stream);
+    const struct miss *it = find(all, m.stream);
     if (!it)
         return false;
     bool was_shown = m.seq <= it->seq && m.seq <= it->shown;

@@ -178,8 +178,10 @@ compare_on_records(struct compare *c, const struct intake *in, uint32_t link,
         return;
     }
     if (!c->first) {
-        c->first =
-            record_set_copy(&(struct record_set){.seen = answer->seen, .seens = answer->seens});
+        c->first       = record_set_copy(&(struct record_set){.seen  = answer->seen,
+                                                              .seens = answer->seens,
+                                                              .run   = answer->run,
+                                                              .runs  = answer->runs});
         c->first_flags = answer->flags;
     }
     c->differs |= answer->spans > 0;

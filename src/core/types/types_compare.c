@@ -30,7 +30,12 @@ bool
 record_set_has_seen(const struct record_set *s, struct mark m)
 {
     uint32_t at = marks_place(s->seen, s->seens, m.stream);
-    return at < s->seens && s->seen[at].stream == m.stream && s->seen[at].seq >= m.seq;
+    if (at < s->seens && s->seen[at].stream == m.stream && s->seen[at].seq >= m.seq)
+        return true;
+    for (uint32_t i = 0; i < s->runs && s->run[i].stream <= m.stream; i++)
+        if (s->run[i].stream == m.stream && s->run[i].first <= m.seq && m.seq <= s->run[i].last)
+            return true;
+    return false;
 }
 
 const struct record *
@@ -68,7 +73,7 @@ bytes_of(const struct record_set *s)
         bytes += sizeof *s->span + s->span[i].after.n + s->span[i].upto.n;
     for (uint32_t i = 0; i < s->rows; i++)
         bytes += sizeof *s->row + s->row[i].key.n + s->row[i].origin.n + s->row[i].body.n;
-    return bytes + s->seens * sizeof *s->seen;
+    return bytes + s->seens * sizeof *s->seen + s->runs * sizeof *s->run;
 }
 
 struct record_set *
@@ -79,7 +84,8 @@ record_set_copy(const struct record_set *s)
     struct record_span *span = (struct record_span *)(void *)(sum + s->sums);
     struct record      *row  = (struct record *)(void *)(span + s->spans);
     struct mark        *seen = (struct mark *)(void *)(row + s->rows);
-    uint8_t            *at   = (uint8_t *)(seen + s->seens);
+    struct missed      *run  = (struct missed *)(void *)(seen + s->seens);
+    uint8_t            *at   = (uint8_t *)(run + s->runs);
     *to                      = *s;
     to->after                = str_copy(&at, s->after);
     to->upto                 = str_copy(&at, s->upto);
@@ -96,6 +102,9 @@ record_set_copy(const struct record_set *s)
     }
     if (s->seens > 0)
         memcpy(seen, s->seen, s->seens * sizeof *seen);
+    if (s->runs > 0)
+        memcpy(run, s->run, s->runs * sizeof *run);
+    to->run  = run;
     to->sum  = sum;
     to->span = span;
     to->row  = row;
@@ -170,7 +179,7 @@ bool
 record_set_is_valid(const struct record_set *s)
 {
     return keys_are_valid(s) && sums_are_valid(s) && spans_are_valid(s) && rows_are_valid(s) &&
-           s->seens <= RECORD_MARKS_MAX;
+           s->seens <= RECORD_MARKS_MAX && s->runs <= RECORD_RUNS_MAX;
 }
 
 /* ---- building questions and answers ---- */

@@ -8,6 +8,10 @@
  * of deleted keys are neither summed nor sent.  Rows of keys that have ended (types_record.h) are
  * summed and sent, since they stay for good.
  *
+ * A vector ends at the first message that the rows do not reflect.  If that message is lost at
+ * every broker, no vector ever passes it.  So the answer also lists the `runs` of messages that its
+ * rows reflect above such holes.  In the rules below, `seen` includes these runs.
+ *
  * The asking broker applies these rules to each span, in this order:
  * 1. It drops a row of its own if the answer lacks that row although `seen` covers the row's
  *    message.  The peer saw that message, and then a later one that deleted or replaced it.
@@ -21,6 +25,7 @@
 #define CORE_TYPES_TYPES_COMPARE_H
 
 #include "base/arena.h"
+#include "core/types/types_missed.h"
 #include "core/types/types_record.h"
 
 enum {
@@ -29,6 +34,7 @@ enum {
     RECORD_ROWS_MAX  = 1024,      /* most rows in one answer */
     RECORD_SET_BYTES = 256 << 10, /* an answer ends after the row that reaches this size */
     RECORD_MARKS_MAX = 32768,     /* most marks in `seen`; further streams count as not seen */
+    RECORD_RUNS_MAX  = 1024,      /* most runs in one answer; further ones count as not seen */
     RECORD_ROW_BYTES = 64,        /* approximate size of a row without its strings */
 };
 
@@ -65,11 +71,13 @@ struct record_set {
     /* Covers the messages that the rows reflect, and is sorted by stream.  An answer without spans
      * may leave it empty, unless it is the first answer of a comparison. */
     const struct mark *seen;
-    uint32_t           sums, spans, rows, seens; /* lengths of the four arrays */
-    uint8_t            flags; /* in an answer: RECORDS_WAITING, RECORDS_LOOKING */
+    /* Further ranges that the rows reflect, sorted by stream and seq.  They come with `seen`. */
+    const struct missed *run;
+    uint32_t             sums, spans, rows, seens, runs; /* lengths of the five arrays */
+    uint8_t              flags; /* in an answer: RECORDS_WAITING, RECORDS_LOOKING */
     /* True in one extra set, which the asking broker passes to its own store when all keys have
-     * been compared.  That set holds only the `seen` of the first answer, and tells the store that
-     * its rows now reflect those messages.  The field is unrelated to keys that have ended. */
+     * been compared.  That set holds only `seen` and `run` of the first answer, and tells the store
+     * that its rows now reflect those messages.  The field is unrelated to keys that have ended. */
     bool ends;
 };
 
@@ -77,12 +85,12 @@ struct record_set {
 struct record_set *record_set_copy(const struct record_set *s);
 /* Checks a set from a peer.  Returns true if its counts are within the limits above, its keys are
  * valid and ascending, and every row lies in a span and has a body unless its key has ended.  It
- * does not check the marks in `seen`. */
+ * does not check the marks in `seen`, or the runs. */
 bool record_set_is_valid(const struct record_set *s);
 
 /* Returns true if the key lies in the span. */
 bool record_span_has(const struct record_span *s, struct str key);
-/* Returns true if the set's vector `seen` covers message `m`. */
+/* Returns true if the set's vector `seen`, or one of its runs, covers message `m`. */
 bool record_set_has_seen(const struct record_set *s, struct mark m);
 /* Returns the set's row with this key, borrowed from the set, or NULL if it has none. */
 const struct record *record_set_find(const struct record_set *s, struct str key);

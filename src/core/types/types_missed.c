@@ -107,6 +107,33 @@ missed_adopt_peer_rows(struct missed_set *s, struct mark upto, uint64_t head)
     return true;
 }
 
+bool
+missed_remove(struct missed_set *s, const struct missed *m)
+{
+    uint32_t i = lower_bound(s, m->stream, m->first);
+    if (i > 0 && is_range_of(s, i - 1, m->stream) && s->at[i - 1].first > 0 &&
+        s->at[i - 1].last >= m->first)
+        i--;
+    if (!is_range_of(s, i, m->stream) || s->at[i].first > m->last)
+        return false;
+    if (s->at[i].first < m->first) { /* the front of this range stays, and perhaps its end */
+        const struct missed end = {m->stream, m->last + 1, s->at[i].last};
+        if (end.first <= end.last && s->count >= MISSED_RANGES_MAX)
+            return true;
+        s->at[i++].last = m->first - 1;
+        if (end.first <= end.last)
+            replace_ranges(s, i, 0, &end);
+    }
+    uint32_t next = i;
+    while (is_range_of(s, next, m->stream) && s->at[next].last <= m->last)
+        next++;
+    if (is_range_of(s, next, m->stream) && s->at[next].first <= m->last)
+        s->at[next].first = m->last + 1;
+    memmove(&s->at[i], &s->at[next], (s->count - next) * sizeof *s->at);
+    s->count -= next - i;
+    return true;
+}
+
 uint64_t
 missed_upto(const struct missed_set *s, uint64_t stream, uint64_t head)
 {

@@ -56,6 +56,12 @@ bool missed_add(struct missed_set *s, uint64_t stream, uint64_t first, uint64_t 
  * nothing if upto.seq is not above missed_upto(). */
 bool missed_adopt_peer_rows(struct missed_set *s, struct mark upto, uint64_t head);
 
+/* Notes that the rows now reflect the messages of *m, where 1 <= m->first <= m->last: they came
+ * with a peer's rows, or the text of a digest was fetched.  Returns true if some of them were
+ * missed. A set with MISSED_RANGES_MAX ranges does not split one, which then stays missed as a
+ * whole. */
+bool missed_remove(struct missed_set *s, const struct missed *m);
+
 /* Returns the highest seq up to which the rows reflect every message of the stream.  The result may
  * be above `head`, and is 0 if the first message is not reflected. */
 uint64_t missed_upto(const struct missed_set *s, uint64_t stream, uint64_t head);

@@ -56,6 +56,15 @@ it_knows_what_was_seen(void **state)
                     m.told[stream] = upto;
                 for (uint64_t seq = 1; seq <= upto; seq++)
                     m.seen[stream][seq] = true;
+            } else if (*head > 0 && prng_below(&r, 3) == 0) { /* a run of a peer's rows */
+                struct missed run     = {stream, 1 + prng_below(&r, *head), 0};
+                bool          is_news = false;
+                run.last              = run.first + prng_below(&r, 8);
+                for (uint64_t seq = run.first; seq <= run.last && seq <= *head; seq++) {
+                    is_news |= !m.seen[stream][seq];
+                    m.seen[stream][seq] = true;
+                }
+                assert_int_equal(missed_remove(&s, &run), is_news);
             } else if (last <= SEQS) { /* the log goes on, perhaps with a gap */
                 bool is_gap = prng_below(&r, 2);
                 if (is_gap)
@@ -100,6 +109,9 @@ their_number_is_limited(void **state)
         missed_append(&s, &(struct missed){7, 2 * i, 2 * i});
     assert_true(
         missed_add(&s, 7, 4 * (uint64_t)MISSED_RANGES_MAX, 4 * (uint64_t)MISSED_RANGES_MAX));
+    assert_int_equal(s.count, MISSED_RANGES_MAX);
+    const uint64_t inside = 3 * (uint64_t)MISSED_RANGES_MAX;
+    assert_true(missed_remove(&s, &(struct missed){7, inside, inside}));
     assert_int_equal(s.count, MISSED_RANGES_MAX);
     missed_fini(&s);
 }

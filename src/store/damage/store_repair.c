@@ -347,8 +347,11 @@ write_message(struct repair *r, sqlite3_stmt *q, uint32_t i)
         e = count_fetched(r->s, topic, &entry);
     if (e != ERR_OK || !topic)
         return e;
-    if (topic->is_internal) /* what was read once is not read again */
-        return was.topic == 0 ? record_table_apply_msg(r->s, r->b, i, entry.lsn) : ERR_OK;
+    /* A record is applied once: not if it was readable before, or came with the rows of a peer. */
+    const struct missed it = {entry.mark.stream, entry.mark.seq, entry.mark.seq};
+    bool is_new = was.is_bare ? record_coverage_remove_missed(r->s, &it) : was.topic == 0;
+    if (topic->is_internal)
+        return is_new ? record_table_apply_msg(r->s, r->b, i, entry.lsn) : ERR_OK;
     e = raise_newest(r, topic, &entry);
     return e == ERR_OK && was.is_bare && m->headers.n > 0
                ? retained_msgs_put(r->s, topic, r->b, i, entry.lsn)

@@ -244,17 +244,23 @@ store_mem_time(struct store_mem *m, const struct clocks *c)
 static void
 count_topics(struct store_mem *m, struct batch *b, uint64_t lsn, const struct batch *old)
 {
-    for (uint32_t i = 0; i < b->count; i++)
+    for (uint32_t i = 0; i < b->count; i++) {
+        const struct missed it = {b->stream, b->first + i, b->first + i};
         if (b->msg[i].flags & MSG_DIGEST_ONLY) {
-            mem_records_miss(m, b->stream, b->first + i, b->first + i);
-        } else if (str_eq(b->msg[i].topic, STR(RECORD_TOPIC))) {
-            if (!old || old->msg[i].flags & MSG_DIGEST_ONLY)
-                mem_record_take(m, b, i, lsn + i);
-        } else {
+            if (!old)
+                mem_records_miss(m, it.stream, it.first, it.last);
+            continue;
+        }
+        bool is_new =
+            !old || (old->msg[i].flags & MSG_DIGEST_ONLY && missed_remove(&m->missed, &it));
+        if (!str_eq(b->msg[i].topic, STR(RECORD_TOPIC))) {
             mem_topic_count(mem_topic_of(m, b->msg[i].topic, b), b->lamport_first + i,
                             (struct mark){b->stream, b->first + i});
             mem_stand(m, b, i, true);
+        } else if (is_new) {
+            mem_record_take(m, b, i, lsn + i);
         }
+    }
 }
 
 static void

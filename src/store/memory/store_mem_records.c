@@ -126,6 +126,8 @@ mem_records_apply(struct store_mem *m, const struct record_set *set)
 {
     for (uint32_t i = 0; set->ends && i < set->seens; i++)
         missed_adopt_peer_rows(&m->missed, set->seen[i], head_of(m, set->seen[i].stream));
+    for (uint32_t i = 0; set->ends && i < set->runs; i++)
+        missed_remove(&m->missed, &set->run[i]);
     for (uint32_t i = m->record_count; i-- > 0;) {
         const struct record *own   = row_at(m, i);
         bool                 is_in = false;
@@ -157,6 +159,22 @@ next_row(void *ctx, struct record *r)
     return false;
 }
 
+/* Lists the messages between each missed range and the next one, or the stream's head. */
+static void
+list_runs(const struct store_mem *m, struct record_set *set, struct arena *arena)
+{
+    const struct missed_set *all = &m->missed;
+    struct missed           *run = arena_take(arena, (all->count + 1) * sizeof *run);
+    for (uint32_t i = 0; i < all->count && set->runs < RECORD_RUNS_MAX; i++) {
+        const struct missed *hole    = &all->at[i];
+        bool                 is_last = i + 1 == all->count || hole[1].stream != hole->stream;
+        uint64_t             last    = is_last ? head_of(m, hole->stream) : hole[1].first - 1;
+        if (hole->first > 0 && last > hole->last)
+            run[set->runs++] = (struct missed){hole->stream, hole->last + 1, last};
+    }
+    set->run = run;
+}
+
 struct record_set *
 mem_records_read(const struct store_mem *m, const struct read *read)
 {
@@ -182,7 +200,8 @@ mem_records_read(const struct store_mem *m, const struct read *read)
         seen[set.seens] = (struct mark){next, missed_upto(all, next, head_of(m, next))};
         set.seens += seen[set.seens].seq > 0;
     }
-    set.seen               = seen;
+    set.seen = seen;
+    list_runs(m, &set, &arena);
     struct record_set *out = record_set_copy(&set);
     arena_fini(&arena);
     return out;

@@ -20,6 +20,12 @@ static const char seen[] =
     " WHERE stream = s.stream AND first = 0), 0))) FROM streams s"
     " UNION ALL SELECT stream, last FROM promised WHERE first = 0"
     " AND stream NOT IN (SELECT stream FROM streams) LIMIT ?1";
+/* Selects the messages between each missed range and the next one, or the stream's head. */
+static const char runs[] =
+    "SELECT p.stream, p.last + 1, ifnull((SELECT min(first) - 1 FROM promised"
+    " WHERE stream = p.stream AND first > p.first), s.head) AS upto"
+    " FROM promised p JOIN streams s ON s.stream = p.stream"
+    " WHERE p.first > 0 AND upto > p.last ORDER BY p.stream, p.first LIMIT ?1";
 
 struct cursor {
     struct store_reader *r;
@@ -69,13 +75,32 @@ read_seen(struct store_reader *r, struct record_set *set, struct arena *arena)
 }
 
 static enum err
+read_runs(struct store_reader *r, struct record_set *set, struct arena *arena)
+{
+    struct missed *run = arena_take(arena, RECORD_RUNS_MAX * sizeof *run);
+    sqlite3_stmt  *q   = NULL;
+    enum err       e   = sql_prepare(r->db, runs, &q);
+    if (e != ERR_OK)
+        return e;
+    sql_bind_u64(q, 1, RECORD_RUNS_MAX);
+    while (sql_next(r->db, q, &e))
+        run[set->runs++] = (struct missed){sql_u64(q, 0), sql_u64(q, 1), sql_u64(q, 2)};
+    sqlite3_finalize(q);
+    set->run = run;
+    return e;
+}
+
+static enum err
 build_answer(struct cursor *c, const struct record_set *ask, struct record_set **out)
 {
     struct arena arena;
     arena_init(&arena);
-    struct record_set set = record_set_answer(ask, next_row, c, &arena);
-    if (c->err == ERR_OK && (set.spans > 0 || ask->after.n == 0))
+    struct record_set set        = record_set_answer(ask, next_row, c, &arena);
+    bool              needs_seen = set.spans > 0 || ask->after.n == 0;
+    if (c->err == ERR_OK && needs_seen)
         c->err = read_seen(c->r, &set, &arena);
+    if (c->err == ERR_OK && needs_seen)
+        c->err = read_runs(c->r, &set, &arena);
     *out = record_set_copy(&set);
     arena_fini(&arena);
     return c->err;

@@ -50,8 +50,10 @@ compare(struct disk *asks, struct disk *answers)
         rows += answer->rows;
         from.after = answer->upto;
         if (!seen)
-            seen =
-                record_set_copy(&(struct record_set){.seen = answer->seen, .seens = answer->seens});
+            seen = record_set_copy(&(struct record_set){.seen  = answer->seen,
+                                                        .seens = answer->seens,
+                                                        .run   = answer->run,
+                                                        .runs  = answer->runs});
         blob_drop(last);
         blob_drop(ask);
     } while (answer->upto.n > 0);
@@ -123,6 +125,35 @@ what_was_deleted_stays_so(void **state)
     disk_close(&c);
 }
 
+/* Broken when a deleted record stays at one broker for ever, because an earlier message of its
+ * stream is lost at all brokers. */
+static void
+a_lost_message_hides_no_deletion(void **state)
+{
+    struct disk   a, b, c;
+    struct writer w = kit_writer(5), other = kit_writer(9);
+    disk_open(&a, *state != NULL);
+    disk_open(&b, *state != NULL);
+    disk_open(&c, *state != NULL);
+    struct writer all = w;
+    put_both(&a, &b, kit_gap(&w, 1, NULL, 0));
+    put_both(&a, &b, record(&w, 10, "record: x", "old"));
+    struct writer gap = other;
+    disk_put(&a, record(&other, 11, "record: x", ""), 1000);
+    disk_put(&b, kit_gap(&gap, 1, NULL, 0), 1000);
+    /* c has gaps for everything.  It learns of the deletion from a, and must not take x from b. */
+    disk_put(&c, kit_gap(&all, 2, NULL, 0), 1000);
+    compare(&c, &a);
+    disk_restart(&c);
+    compare(&c, &b);
+    assert_records(&c, "", "");
+    compare(&b, &a);
+    assert_records(&b, "", "");
+    disk_close(&a);
+    disk_close(&b);
+    disk_close(&c);
+}
+
 /* Without it a comparison of many records ends early, or sends those that both have. */
 static void
 many_are_compared_in_parts(void **state)
@@ -183,9 +214,8 @@ main(void)
 #test " (memory)", test, NULL, NULL, &memory                                               \
     }
     const struct CMUnitTest test[] = {
-        ON_BOTH(what_lay_in_a_gap_comes),
-        ON_BOTH(what_was_deleted_stays_so),
-        ON_BOTH(many_are_compared_in_parts),
+        ON_BOTH(what_lay_in_a_gap_comes),          ON_BOTH(what_was_deleted_stays_so),
+        ON_BOTH(a_lost_message_hides_no_deletion), ON_BOTH(many_are_compared_in_parts),
         cmocka_unit_test(a_damaged_row_is_mended),
     };
     kit_quiet();

@@ -33,6 +33,15 @@ record_coverage_add_missed(struct store *s, uint64_t stream, uint64_t first, uin
 }
 
 bool
+record_coverage_remove_missed(struct store *s, const struct missed *m)
+{
+    if (!missed_remove(&s->promises->missed, m))
+        return false;
+    mark_stream_dirty(s->promises, m->stream);
+    return true;
+}
+
+bool
 record_coverage_has(const struct store *s, struct mark m)
 {
     return missed_is_from_peer(&s->promises->missed, m);
@@ -111,6 +120,8 @@ adopt_coverage(struct store *s, const struct record_set *set)
             missed_adopt_peer_rows(&s->promises->missed, m, head_of(s, m.stream)))
             mark_stream_dirty(s->promises, m.stream);
     }
+    for (uint32_t i = 0; i < set->runs; i++)
+        record_coverage_remove_missed(s, &set->run[i]);
 }
 
 static const char rows_of[] =

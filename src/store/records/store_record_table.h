@@ -108,6 +108,8 @@ enum err record_coverage_load(struct store *s);
  * between them count as missed too.  The function changes only memory; record_coverage_write()
  * stores the change. */
 void record_coverage_add_missed(struct store *s, uint64_t stream, uint64_t first, uint64_t last);
+/* Marks the messages of *m as reflected, in memory, and returns true if some were missed. */
+bool record_coverage_remove_missed(struct store *s, const struct missed *m);
 /* Returns true if rows that were merged from a peer reflect the message, which then must not be
  * applied.  Despite its name, the function checks only that part of the coverage: it returns false
  * for a message that the rows reflect only because the store applied it from its own log. */
@@ -121,7 +123,7 @@ enum err record_coverage_write(struct store *s);
  * It may overwrite s->scratch.
  *
  * If set->ends is true, the comparison is complete, and the function adds the messages in set->seen
- * to the coverage.  The caller saves that with record_table_save_if_changed(). */
+ * and set->run to the coverage.  The caller saves that with record_table_save_if_changed(). */
 enum err record_table_merge(struct store *s, const struct record_set *set);
 
 #endif
