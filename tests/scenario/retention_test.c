@@ -339,6 +339,28 @@ a_spare_gets_what_is_kept(void **state)
     story_ends(s, "spare_gets_kept");
 }
 
+/* A broker that returns after a long time would skip its messages without a gap, for a client whose
+ * cursor has a later stamp. */
+static void
+a_stream_that_nobody_had_is_not_skipped_in_silence(void **state)
+{
+    (void)state;
+    struct sim *s   = cluster(2, minute);
+    uint32_t    sub = sim_subscribe(s, 0, "#", FROM_LATEST);
+    sim_cut(s, 0, 1);
+    publish_some(s, 1, "t", 'b', 2);
+    sim_crash(s, 1);
+    sim_run(s, minute.retire_ms + 10000);
+    publish_some(s, 0, "t", 'a', 9);
+    sim_start(s, 1);
+    sim_move(s, sub, 1);
+    sim_run(s, 1000);
+    assert_int_equal(sim_gone(s, sub), 2);
+    sim_heal_all(s);
+    story_settle(s, 20000);
+    story_ends(s, "overdue_stream");
+}
+
 int
 main(void)
 {
@@ -353,6 +375,7 @@ main(void)
         cmocka_unit_test(what_did_not_fit_comes_after_a_restart),
         cmocka_unit_test(a_spare_gets_what_is_kept),
         cmocka_unit_test(a_joiner_that_is_killed_asks_again),
+        cmocka_unit_test(a_stream_that_nobody_had_is_not_skipped_in_silence),
     };
     story_quiet();
     return cmocka_run_group_tests_name("retention", test, NULL, NULL);

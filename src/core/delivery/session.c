@@ -167,24 +167,23 @@ highest(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-/* A peer retired it, and so may have the broker that the client came from. */
-static bool
-is_over(const struct session *s, const struct stream *st)
-{
-    return st->over_at > 0 && st->over_stamp <= s->stamp;
-}
-
-/* A broker that the client came from may have retired what we have not yet. */
+/* The cursor may lack a stream because the client's last broker has retired it, although this one
+ * has not yet.  If a peer has said so, the stream counts as read.  If only its age suggests so, the
+ * client may as well never have met it: a gap neither repeats its messages nor hides them. */
 static void
-skip_half_retired(struct session *s, const struct journal *j)
+pass_streams_retired_elsewhere(struct session *s, const struct journal *j)
 {
     for (uint32_t i = 0; j->retire_ms > 0 && i < j->durable.count; i++) {
-        const struct stream *st = journal_find(j, j->durable.at[i].stream);
-        if (st->durable_stamp > s->stamp || seen_seq(&s->seen, st->id) > 0 ||
-            (!journal_may_be_retired(j, st) && !is_over(s, st)))
+        struct mark          head = j->durable.at[i];
+        const struct stream *st   = journal_find(j, head.stream);
+        enum err             e    = ERR_OK;
+        if (st->durable_stamp > s->stamp || seen_seq(&s->seen, st->id) > 0)
             continue;
-        enum err e = seen_raise(&s->seen, (struct mark){st->id, st->durable});
-        (void)e; /* LIMIT: it is told of a gap that is none to it */
+        if (st->over_at > 0 && st->over_stamp <= s->stamp)
+            e = seen_raise(&s->seen, head);
+        else if (journal_may_be_retired(j, st))
+            e = vector_raise(&s->gone, head);
+        (void)e; /* LIMIT: the client reads the stream like any other */
     }
 }
 
@@ -254,7 +253,7 @@ session_start_at(struct sessions *all, struct session *s, const struct journal *
         return e;
     s->stamp = stamp;
     journal_drop_retired(j, &s->seen.more, s->stamp);
-    skip_half_retired(s, j);
+    pass_streams_retired_elsewhere(s, j);
     bool lacks_retired = next_retired(s, j, &(uint32_t){0});
     if (vector_covers(&s->seen.more, &j->durable) && !lacks_retired) {
         enter_head(s, j);
@@ -477,8 +476,10 @@ pull_retired(struct session *s, const struct journal *j, struct entry *entry)
     while (s->gone.count > 0) {
         struct mark           m     = s->gone.at[--s->gone.count];
         const struct retired *r     = journal_retired(j, m.stream);
+        const struct stream  *st    = journal_find(j, m.stream);
         uint64_t              stamp = r ? r->stamp : s->stamp;
-        *entry = (struct entry){.mark = {m.stream, 1}, .gap_to = m.seq, .lamport = stamp};
+        *entry        = (struct entry){.mark = {m.stream, 1}, .gap_to = m.seq, .lamport = stamp};
+        entry->origin = st ? st->origin : (struct str){0};
         entry->gap_expired = r && r->head == m.seq ? r->expired : 0;
         if (take_gap(s, entry, stamp))
             return true;

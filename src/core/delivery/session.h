@@ -134,7 +134,7 @@ struct session {
     uint64_t           lsn;   /* BEHIND: next to scan; 0: not known yet */
     uint64_t           until; /* BEHIND, READING: not from there on, for now; 0: no limit */
     uint32_t      retired_at; /* in journal.retired: next to look at; SESSION_NAMED_ALL: none */
-    struct vector gone;       /* retired while it lagged: their heads, yet to be named */
+    struct vector gone;       /* heads of retired or overdue streams, yet to be named */
     bool          by_time;    /* by `since`: the place is not known yet */
     struct wall   since;
     struct page  *page;

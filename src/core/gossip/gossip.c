@@ -453,8 +453,9 @@ tell(struct gossip *g, struct journal *j, struct out *out, struct mono now,
             l->heads_full    = true;
             l->heads_full_at = mono_after(now, HEADS_IDLE_MS);
         }
-        bool is_due = l->heads_full || l->heads_now || (soon && l->told < j->changes) ||
-                      has_own_news(g, l, own);
+        bool has_news = l->told < j->changes || retired_has_news(l, j);
+        bool is_due =
+            l->heads_full || l->heads_now || (soon && has_news) || has_own_news(g, l, own);
         if (!is_due || l->heads_held)
             continue;
         bool is_long = can_be_late(l, j);

@@ -583,9 +583,8 @@ journal_deps(struct journal *j, bool all, struct mark *deps, uint32_t deps_max)
 bool
 journal_may_be_retired(const struct journal *j, const struct stream *s)
 {
-    uint64_t ms = s->floor == s->durable ? j->retire_ms / 2 : j->retire_ms;
-    return j->retire_ms > 0 && !s->live && s->durable > 0 &&
-           j->passed.ms - s->came.ms >= (int64_t)ms;
+    return j->retire_ms > 0 && !s->live && s->durable > s->floor &&
+           j->passed.ms - s->came.ms >= (int64_t)j->retire_ms;
 }
 
 enum err

@@ -146,9 +146,8 @@ stream_is_closed(const struct stream *s)
 
 /* ---- retention ---- */
 
-/* Fully expired, and quiet for half of what it takes to be retired: other brokers, whose clocks
- * differ, may have retired it already.  So may they when it is quiet for all of that, and some of
- * it is here because we were off meanwhile. */
+/* Returns true if messages of the stream are still here, although it has been quiet for so long
+ * that other brokers may have removed them and retired it.  That happens after a long time off. */
 bool journal_may_be_retired(const struct journal *j, const struct stream *s);
 /* A peer retired it.  Unknown here: it is remembered as retired.  Else no more of it is taken, and
  * what is here goes in its time.  True: that is news. */

@@ -150,8 +150,8 @@ only_time_that_passed_counts(void **state)
     close_lab(&l);
 }
 
-/* Broken when a client that came from a broker which retired a stream before us is told of a
- * gap that is none. */
+/* Broken when a client that came from a broker which retired a stream before us gets its messages
+ * again, or messages are withheld that no broker can have retired. */
 static void
 what_may_be_retired_elsewhere(void **state)
 {
@@ -160,9 +160,10 @@ what_may_be_retired_elsewhere(void **state)
     open_lab(&l, true);
     struct stream *s = journal_find(&l.j, S);
     s->came          = (struct wall){5000};
-    l.j.passed       = (struct wall){5000 + 499};
+    s->floor--; /* we were off: others took it long ago */
+    l.j.passed = (struct wall){5000 + 999};
     assert_false(journal_may_be_retired(&l.j, s));
-    l.j.passed.ms++; /* half of the time: clocks and patience differ */
+    l.j.passed.ms++;
     assert_true(journal_may_be_retired(&l.j, s));
     s->live = true;
     assert_false(journal_may_be_retired(&l.j, s));
@@ -170,12 +171,6 @@ what_may_be_retired_elsewhere(void **state)
     l.j.retire_ms = 0;
     assert_false(journal_may_be_retired(&l.j, s));
     l.j.retire_ms = 1000;
-    s->floor--; /* we were off: others took it long ago */
-    assert_false(journal_may_be_retired(&l.j, s));
-    l.j.passed.ms += 499;
-    assert_false(journal_may_be_retired(&l.j, s));
-    l.j.passed.ms++;
-    assert_true(journal_may_be_retired(&l.j, s));
     s->floor = s->durable = 0;
     assert_false(journal_may_be_retired(&l.j, s));
     close_lab(&l);
