@@ -390,6 +390,18 @@ is_fetching(const struct sim *s)
     return false;
 }
 
+/* Other commits may be under way in an idle cluster, such as that of a comparison of records. */
+static bool
+is_storing_messages(const struct sim *s)
+{
+    for (uint32_t i = 0; i < s->config.brokers; i++)
+        for (uint32_t k = 0; k < s->node[i].waiting_count; k++)
+            if (s->node[i].waiting[k].kind == COMMIT_BATCH ||
+                s->node[i].waiting[k].kind == COMMIT_GAPS)
+                return true;
+    return false;
+}
+
 void
 oracle_quiet(struct sim *s)
 {
@@ -407,7 +419,7 @@ oracle_quiet(struct sim *s)
     sim_must(
         s, is_led_by_one(s) && s->frames[FRAME_COORDINATOR] + s->frames[FRAME_ELECTION] == elected,
         "L4: the coordinator is not stable", 0);
-    sim_must(s, sim_is_level(s), "L1: level no more", 0);
+    sim_must(s, sim_vectors_are_equal(s) && !is_storing_messages(s), "L1: level no more", 0);
     moved   = moves(s) - moved;
     retired = retirements(s) - retired;
     for (int kind = 0; kind < FRAME_KIND_END; kind++) {

@@ -59,6 +59,21 @@ removes(const struct record *r, const struct batch *b, uint32_t i)
            (lamport > r->lamport || (lamport == r->lamport && b->stream > r->mark.stream));
 }
 
+/* A peer gets a record before it is on its origin's disk.  So if that disk is slow, the transaction
+ * that stores the record may also store rows of the peer in which it is deleted already. */
+static bool
+is_deleted_at_a_peer(const struct sim *s, uint32_t i, const struct record *r)
+{
+    for (uint32_t k = 0; k < s->stream_count; k++)
+        for (uint32_t n = 0; n < s->stream[k].count; n++) {
+            const struct sim_batch *it = &s->stream[k].batch[n];
+            for (uint32_t at = 0; !(it->had >> i & 1) && at < it->batch->count; at++)
+                if (removes(r, it->batch, at))
+                    return true;
+        }
+    return false;
+}
+
 void
 oracle_record_answered(struct sim *s, uint32_t i, const struct sim_publish *p)
 {
@@ -70,6 +85,8 @@ oracle_record_answered(struct sim *s, uint32_t i, const struct sim_publish *p)
     bool     has     = r && (r->ended || r->lamport >= lamport);
     for (size_t n = 0; n < key.n && !has; n++) /* or a level above has ended */
         has = key.p[n] == '/' && (r = find(s, i, str_cut(key, 0, n))) && r->ended;
+    const struct record own = {.key = key, .mark = p->mark, .lamport = lamport};
+    has                     = has || is_deleted_at_a_peer(s, i, &own);
     sim_must_where(s, kind != RECORD_NONE, has, "S23: answered, and it is not among the records",
                    i);
 }

@@ -629,19 +629,26 @@ covers(const struct sim *s, uint32_t i, uint32_t j)
 }
 
 bool
-sim_is_level(struct sim *s)
+sim_vectors_are_equal(const struct sim *s)
 {
     int before = -1;
     for (uint32_t i = 0; i < s->config.brokers; i++) {
         if (!s->node[i].broker)
             continue;
-        if (s->node[i].waiting_count > 0)
-            return false;
         if (before >= 0 && (!covers(s, (uint32_t)before, i) || !covers(s, i, (uint32_t)before)))
             return false;
         before = (int)i;
     }
     return true;
+}
+
+bool
+sim_is_level(struct sim *s)
+{
+    for (uint32_t i = 0; i < s->config.brokers; i++)
+        if (s->node[i].waiting_count > 0)
+            return false;
+    return sim_vectors_are_equal(s);
 }
 
 int

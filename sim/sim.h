@@ -190,7 +190,9 @@ const struct sim_checks *sim_checks(const struct sim *s);
 bool                 sim_is_up(const struct sim *s, uint32_t i);
 bool                 sim_is_paused(const struct sim *s, uint32_t i);
 const struct broker *sim_broker(const struct sim *s, uint32_t i);
-/* Everybody who is up has the same vector, and nothing is on its way. */
+/* All brokers that are up have the same vector. */
+bool sim_vectors_are_equal(const struct sim *s);
+/* The same, and no commit is under way. */
 bool sim_is_level(struct sim *s);
 /* All that are up accept one coordinator, which is up. */
 bool sim_has_coordinator(struct sim *s);
