@@ -477,7 +477,7 @@ tell_gap(struct sim *s, struct sim_sub *sub, const struct entry *entry)
     uint64_t                count = entry->gap_to - entry->mark.seq + 1;
     const struct sim_batch *it    = past_find(s, entry->mark);
     sub->gone += count;
-    sub->later += it && batch_is_long(it->batch);
+    sub->later += it && batch_is_long(it->batch) && !topic_is_internal(it->batch->msg->topic);
     if (!s->config.terse)
         sim_tell(s, "%s says that %llu of %.*s are gone", s->node[sub->node].host,
                  (unsigned long long)count, STR_ARG(entry->origin));

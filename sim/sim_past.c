@@ -597,19 +597,32 @@ check_message(struct sim *s, const struct sim_sub *sub, const struct entry *e)
                  sub->node);
 }
 
+/* Returns true if the batch is as old as a stream is when it retires.  Retention is then due to
+ * remove it, and other brokers may have dropped its stream from cursors.  The margin is for the
+ * wall clocks of brokers, which may be wrong. */
+static bool
+is_overdue(const struct sim *s, uint32_t i, const struct batch *b)
+{
+    int64_t retire_ms = (int64_t)s->node[i].retention.retire_ms;
+    return retire_ms > 0 && (int64_t)s->now_ms - b->wall.ms >= retire_ms - retire_ms / 4;
+}
+
 /* S12: who is told that something is gone here is told the truth. */
 static void
 check_gap(struct sim *s, const struct sim_sub *sub, const struct entry *e)
 {
     const struct batch *b;
     uint64_t            lsn;
-    sim_must(s, e->gap_to >= e->mark.seq, "S12: a gap that ends before it begins", sub->node);
-    for (uint32_t k = 0; !s->damaged && (b = store_mem_batch(s->node[sub->node].disk, k, &lsn));
-         k++)
-        sim_must(s,
-                 b->stream != e->mark.stream || batch_is_gap(b) || b->first > e->gap_to ||
-                     batch_last(b) < e->mark.seq || is_damaged(b),
-                 "S12: told to be gone, and it is there", sub->node);
+    uint32_t            i = sub->node;
+    sim_must(s, e->gap_to >= e->mark.seq, "S12: a gap that ends before it begins", i);
+    for (uint32_t k = 0; !s->damaged && (b = store_mem_batch(s->node[i].disk, k, &lsn)); k++) {
+        bool is_in_gap = b->stream == e->mark.stream && !batch_is_gap(b) && b->first <= e->gap_to &&
+                         batch_last(b) >= e->mark.seq;
+        sim_must(s, !is_in_gap || is_damaged(b) || is_overdue(s, i, b),
+                 "S12: told to be gone, and it is there", i);
+        if (is_in_gap && is_damaged(b) && !is_overdue(s, i, b))
+            reach_text(s, i, b);
+    }
 }
 
 /* A cursor does not say that a stream was read which is retired somewhere; who has not retired

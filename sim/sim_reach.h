@@ -15,5 +15,8 @@ bool reach_any(const struct sim *s, uint32_t i, uint64_t since_ms);
 void reach_waived(struct sim *s, uint32_t i, struct mark m);
 /* S12: i takes a gap.  Is anybody linked who has some of it, and had told so? */
 void reach_gone(struct sim *s, uint32_t i, const struct batch *gap);
+/* S12: broker i tells a subscriber that a message is gone, of which it has the digest.  Could a
+ * linked member have supplied the text? */
+void reach_text(struct sim *s, uint32_t i, const struct batch *digest);
 
 #endif

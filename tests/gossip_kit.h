@@ -134,6 +134,7 @@ static inline void
 commit(struct desk *d)
 {
     struct pending p = commits_take(&d->c, d->commit_next++);
+    blob_drop(p.whole);
     if (p.commit.kind == COMMIT_BATCH) {
         uint64_t lsn = d->j.lsn + 1;
         journal_persist(&d->j, p.batch, lsn, p.commit.late);

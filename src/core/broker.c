@@ -293,7 +293,9 @@ static void
 batch_persisted(struct broker *b, const struct pending *p, uint64_t lsn)
 {
     journal_persist(&b->journal, p->batch, lsn, p->commit.late);
-    sessions_wake(&b->sessions, &b->journal, p->batch, lsn);
+    if (p->whole)
+        tail_mend(&b->journal.tail, p->whole);
+    sessions_wake(&b->sessions, &b->journal, p->whole ? p->whole : p->batch, lsn);
     if (p->own) {
         if (!p->pushed)
             gossip_push(&b->gossip, &b->out, p->batch);
@@ -373,6 +375,7 @@ on_persisted(struct broker *b, const struct fact *f)
     if (!broker_disk_works(b) && b->commits.own == 0)
         refuse_queue(b);
     blob_drop(p.batch);
+    blob_drop(p.whole);
     gap_list_drop(p.gaps);
     return ERR_OK;
 }
@@ -390,26 +393,6 @@ on_await_drop(struct broker *b, const struct fact *f)
 {
     awaits_drop(&b->awaits, f->await_drop);
     return ERR_OK;
-}
-
-/* Where the first entry is that is told as a gap and may be mended yet; 0: none is. */
-static uint64_t
-first_hoped_for(struct broker *b, const struct intake *in, const struct page *p)
-{
-    for (uint32_t i = 0; p && p->damage_count > 0 && i < p->count; i++) {
-        const struct entry *e = &p->entry[i];
-        for (uint32_t k = 0; e->gap_to > 0 && e->lsn > 0 && k < p->damage_count; k++) {
-            const struct damage *d = &p->damage[k];
-            if (d->stream != e->mark.stream || d->last < e->mark.seq || e->gap_to < d->first)
-                continue;
-            struct mono end = repair_hope(in, d);
-            if (mono_reached(b->now, end))
-                continue;
-            b->mended_at = mono_min(b->mended_at, end);
-            return e->lsn;
-        }
-    }
-    return 0;
 }
 
 static enum err
@@ -431,18 +414,7 @@ on_page(struct broker *b, const struct fact *f)
         gossip_on_page(&b->gossip, f->page.reader, f->page.page, b->now);
         return ERR_OK;
     }
-    uint64_t until = first_hoped_for(b, &in, f->page.page);
-    if (f->page.reader == SWEEP_READER) {
-        sweep_on_page(&b->sessions, f->page.page);
-        return ERR_OK;
-    }
-    if (until > 0) {
-        sessions_cut(&b->sessions, f->page.reader, f->page.page, until);
-        return ERR_OK;
-    }
-    sessions_page(&b->sessions, f->page.reader, f->page.page);
-    if (!f->page.page)
-        b->retry_at = mono_min(b->retry_at, mono_after(b->now, RETRY_READ_MS));
+    deliver_page(b, f->page.reader, f->page.page);
     return ERR_OK;
 }
 
@@ -570,11 +542,7 @@ on_turn(struct broker *b, const struct fact *f)
     side.all_linked = cluster_is_linked(b);
     gossip_turn(&in, &side);
     compare_turn(&b->compare, &in);
-    if (b->gossip.repairs.news || mono_reached(b->now, b->mended_at)) {
-        b->gossip.repairs.news = false;
-        b->mended_at           = MONO_NEVER;
-        sessions_mended(&b->sessions);
-    }
+    deliver_repaired(b);
     awaits_check(&b->awaits, &view, &b->out, b->now);
     takeover_tick(b);
     sessions_tidy(&b->sessions);
@@ -592,6 +560,7 @@ on_idle(struct broker *b, const struct fact *f)
     queue_trim(&b->own.queue);
     queue_trim(&b->live);
     shelf_tidy(&b->sessions.shelf);
+    sessions_lend(&b->sessions, &(struct tail_item){0});
     return ERR_OK;
 }
 

@@ -165,6 +165,68 @@ broker_sessions(const struct broker *b)
     return b->sessions.pool.used;
 }
 
+/* ---- pages from disk ---- */
+
+/* Returns true if subscribers should wait for the damaged message at `lsn`. */
+static bool
+is_worth_waiting(struct broker *b, const struct damage *d, uint64_t lsn)
+{
+    const struct intake in          = broker_intake(b);
+    bool                is_borrowed = b->sessions.borrowed.lsn == lsn;
+    struct mono end = is_borrowed ? mono_after(b->now, REPAIR_WAIT_MS) : repair_hope(&in, d);
+    if (mono_reached(b->now, end))
+        return false;
+    b->mended_at = mono_min(b->mended_at, end);
+    return true;
+}
+
+/* Returns the lsn of the first message that the page reports as a gap although it may still be
+ * repaired, or 0.  One entry may stand for several such messages. */
+static uint64_t
+first_hoped_for(struct broker *b, const struct page *p)
+{
+    for (uint32_t i = 0; p && p->damage_count > 0 && i < p->count; i++) {
+        const struct entry *e = &p->entry[i];
+        for (uint32_t k = 0; e->gap_to > 0 && e->lsn > 0 && k < p->damage_count; k++) {
+            const struct damage *d = &p->damage[k];
+            if (d->stream != e->mark.stream || d->last < e->mark.seq || e->gap_to < d->first)
+                continue;
+            uint64_t lsn = d->is_bare && d->lsn > e->lsn ? d->lsn : e->lsn;
+            if (is_worth_waiting(b, d, lsn))
+                return lsn;
+        }
+    }
+    return 0;
+}
+
+void
+deliver_page(struct broker *b, uint64_t reader, struct page *page)
+{
+    uint64_t until = first_hoped_for(b, page);
+    if (reader == SWEEP_READER) {
+        sweep_on_page(&b->sessions, page);
+    } else if (until > 0) {
+        sessions_cut(&b->sessions, reader, page, until);
+    } else {
+        sessions_page(&b->sessions, reader, page);
+        if (!page)
+            b->retry_at = mono_min(b->retry_at, mono_after(b->now, RETRY_READ_MS));
+    }
+}
+
+void
+deliver_repaired(struct broker *b)
+{
+    struct repairs *repairs = &b->gossip.repairs;
+    if (!repairs->news && !mono_reached(b->now, b->mended_at))
+        return;
+    repairs->news = false;
+    b->mended_at  = MONO_NEVER;
+    if (repairs->borrowed.batch)
+        sessions_lend(&b->sessions, &repairs->borrowed);
+    sessions_mended(&b->sessions);
+}
+
 void
 deliver_read(struct broker *b)
 {

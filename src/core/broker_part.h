@@ -145,7 +145,11 @@ struct intake broker_intake(struct broker *b);
 /* ---- broker_deliver.c ---- */
 
 /* What sessions want to read from disk. */
-void     deliver_read(struct broker *b);
+void deliver_read(struct broker *b);
+/* Takes over the page that was read for a session or for the sweep; NULL: the read failed. */
+void deliver_page(struct broker *b, uint64_t reader, struct page *page);
+/* Wakes the sessions that wait for a repair, if one has ended or their time is up. */
+void     deliver_repaired(struct broker *b);
 enum err broker_subscribe(struct broker *b, const struct fact *f);
 enum err broker_unsubscribe(struct broker *b, const struct fact *f);
 

@@ -6,6 +6,7 @@
 #include "core/types/page.h"
 #include "core/types/types_marks.h"
 #include "core/types/types_record.h"
+#include "core/types/types_replaced.h"
 #include "core/types/vector.h"
 
 #include <string.h>
@@ -72,6 +73,7 @@ sessions_fini(struct sessions *all)
     subs_hits_fini(&all->hits);
     subs_fini(&all->subs);
     drop_below(all);
+    blob_drop(all->borrowed.batch);
     pool_fini(&all->pool);
 }
 
@@ -487,24 +489,32 @@ pull_retired(struct session *s, const struct journal *j, struct entry *entry)
     return false;
 }
 
-/* How many messages from that one on have nothing but their digests left. */
+/* Counts the messages from index `i` on that newer ones have replaced. */
 static uint64_t
-digests_alone(const struct batch *b, uint64_t i)
+count_replaced(const struct batch *b, uint64_t i)
 {
     uint64_t n = 0;
-    while (i + n < b->count && b->msg[i + n].flags & MSG_DIGEST_ONLY)
+    while (i + n < b->count && b->msg[i + n].flags & MSG_REPLACED)
         n++;
     return n;
 }
 
-/* A gap in memory, or messages of which only the digests are left. */
+/* Returns true if the message at `lsn` is a digest whose text a peer may have.  The session reads
+ * it from disk, so that the broker decides in one place whether to wait for the text. */
+static bool
+lacks_text(const struct tail_item *t, uint64_t lsn)
+{
+    return !batch_is_gap(t->batch) && t->batch->msg[lsn - t->lsn].flags == MSG_DIGEST_ONLY;
+}
+
+/* A gap in memory, or messages that were replaced. */
 static bool
 pull_tail_gap(struct session *s, const struct journal *j, const struct tail_item *t,
               struct entry *entry)
 {
     const struct batch *b    = t->batch;
     uint64_t            i    = s->lsn - t->lsn;
-    uint64_t            n    = batch_is_gap(b) ? 1 : digests_alone(b, i);
+    uint64_t            n    = batch_is_gap(b) ? 1 : count_replaced(b, i);
     uint64_t            last = batch_is_gap(b) ? b->gap_last : b->first + i + n - 1;
     *entry                   = (struct entry){.lsn         = s->lsn,
                                               .mark        = {b->stream, b->first + i},
@@ -523,7 +533,7 @@ pull_tail(struct session *s, const struct journal *j, const struct tail_item *t,
           struct entry *entry)
 {
     const struct batch *b = t->batch;
-    while (s->lsn < t->lsn + batch_lsns(b)) {
+    while (s->lsn < t->lsn + batch_lsns(b) && !lacks_text(t, s->lsn)) {
         uint32_t          i = (uint32_t)(s->lsn - t->lsn);
         const struct msg *m = batch_is_gap(b) ? NULL : &b->msg[i];
         if (!m || m->flags & MSG_DIGEST_ONLY) {
@@ -602,10 +612,14 @@ pull_log(struct sessions *all, struct session *s, const struct journal *j, struc
             enter_head(s, j);
             return ERR_MORE;
         }
+        const struct tail_item *t = s->lsn > 0 ? tail_at(&j->tail, s->lsn) : NULL;
+        if (s->lsn == all->borrowed.lsn && s->lsn >= j->lsn_first) {
+            t        = &all->borrowed;
+            s->until = s->missed = 0; /* and a sweep would not find the text */
+        }
         if (waits_for_repair(s))
             return ERR_MORE;
-        const struct tail_item *t = s->lsn > 0 ? tail_at(&j->tail, s->lsn) : NULL;
-        if (!t) {
+        if (!t || lacks_text(t, s->lsn)) {
             if (list_is_empty(&s->wants_disk))
                 list_push_back(&all->wants_disk, &s->wants_disk);
             return ERR_BUSY;
@@ -714,31 +728,6 @@ session_take_page(struct sessions *all, struct session *s, struct page *page)
         s->lsn     = page->lsn_first;
     }
     session_make_ready(all, s);
-}
-
-void
-sessions_cut(struct sessions *all, uint64_t session, struct page *page, uint64_t lsn)
-{
-    struct session *s = sessions_find(all, session);
-    CHECK(all->reads > 0);
-    all->reads--;
-    page_drop(page);
-    if (!s)
-        return;
-    session_enter(s, SESSION_BEHIND);
-    s->until = lsn;
-    session_make_ready(all, s);
-}
-
-void
-sessions_mended(struct sessions *all)
-{
-    struct session *s;
-    for (uint32_t at = 0; (s = pool_next(&all->pool, &at));) {
-        if (s->until > 0 && s->state == SESSION_BEHIND)
-            session_make_ready(all, s);
-        s->until = 0;
-    }
 }
 
 void

@@ -107,6 +107,10 @@ void sessions_cut(struct sessions *all, uint64_t session, struct page *page, uin
 /* What was waited for is mended, or never will be. */
 void sessions_mended(struct sessions *all);
 
+/* The log has only the digest of this large message.  Sessions that reach its lsn get it from
+ * memory, until the next call.  Takes over the reference and clears *item, which may be empty. */
+void sessions_lend(struct sessions *all, struct tail_item *item);
+
 /* Sessions whose read failed try again. */
 void sessions_retry(struct sessions *all);
 
@@ -158,6 +162,7 @@ struct sessions {
     uint64_t          deliveries;
     struct mark_list *below;     /* what lies below an lsn, for all that are woken there ... */
     uint64_t          below_lsn; /* ... which is this one; 0: none */
+    struct tail_item  borrowed;  /* see sessions_lend(); lsn 0: none */
     struct shelf      shelf;
     uint64_t          live_deliveries;
     uint32_t          live_runs; /* of all sessions */

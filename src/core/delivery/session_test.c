@@ -1,6 +1,7 @@
 #include "core/delivery/session.h"
 
 #include "core/types/vector.h"
+#include "core/types/types_replaced.h"
 #include "tests/session_kit.h"
 
 /* ---- starting ---- */
@@ -65,10 +66,8 @@ digests_are_a_gap(void **state)
 {
     (void)state;
     struct desk        d;
-    const struct msg   msg[4] = {{.flags = MSG_DIGEST_ONLY},
-                                 {.flags = MSG_DIGEST_ONLY},
-                                 {.topic = {(const uint8_t *)"t", 1}},
-                                 {.flags = MSG_DIGEST_ONLY}};
+    const struct msg   gone   = {.flags = MSG_DIGEST_ONLY | MSG_REPLACED};
+    const struct msg   msg[4] = {gone, gone, {.topic = {(const uint8_t *)"t", 1}}, gone};
     struct batch_parts parts  = {
          .stream = 7, .first = 1, .lamport_first = 1, .origin = STR("h:1"), .msg = msg, .count = 1};
     open_desk(&d, 1 << 20);
@@ -422,6 +421,28 @@ who_stalls_does_not_hold_pages(void **state)
     assert_int_equal(blob_bytes_used(), 0);
 }
 
+/* Broken when a subscriber that follows the log is told that a message is gone while the broker is
+ * fetching it: only a page from disk makes the broker wait for the text. */
+static void
+a_digest_in_memory_is_read_from_disk(void **state)
+{
+    (void)state;
+    struct desk              d;
+    struct entry             e;
+    struct read              read;
+    const struct msg         msg[2] = {{.topic = STR("t")}, {.flags = MSG_DIGEST_ONLY}};
+    const struct batch_parts parts  = {
+         .stream = 7, .first = 1, .lamport_first = 1, .origin = STR("h:1"), .msg = msg, .count = 2};
+    open_desk(&d, 1 << 20);
+    struct session *s = subscribe_at(&d, "#", &nothing);
+    store(&d, batch_make(&parts));
+    assert_next(&d, s, 7, 1);
+    assert_int_equal(session_pull(&d.all, s, &d.j, &e), ERR_BUSY);
+    assert_ptr_equal(sessions_next_read(&d.all, &d.j, &read), s);
+    assert_int_equal(read.lsn, 2);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -440,6 +461,7 @@ main(void)
         cmocka_unit_test(sessions_and_filters_are_limited),
         cmocka_unit_test(reads_under_way_are_limited),
         cmocka_unit_test(who_stalls_does_not_hold_pages),
+        cmocka_unit_test(a_digest_in_memory_is_read_from_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

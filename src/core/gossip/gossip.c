@@ -50,6 +50,7 @@ gossip_fini(struct gossip *g)
     pool_fini(&g->held_back);
     pool_fini(&g->offers);
     mem_free(g->left_out.at);
+    blob_drop(g->repairs.borrowed.batch);
 }
 
 static void

@@ -117,8 +117,8 @@ void gossip_on_page(struct gossip *g, uint64_t reader, struct page *page, struct
 /* What a page, for whomever it was read, names as damaged; before its reader gets it. */
 void gossip_damaged(const struct intake *in, const struct page *page);
 
-/* A subscriber has come to this damage.  Until when it is hoped that it is mended: some linked
- * member may have it, or it is on its way.  Long ago: it is not. */
+/* A subscriber has reached this damage.  Returns until when it should wait for the repair, as
+ * gossip_repair.h describes; a time in the past means that it gets a gap now. */
 struct mono repair_hope(const struct intake *in, const struct damage *d);
 
 /* A peer's batch or message, or gaps, are durable, or (`failed`) were dropped by the store. */

@@ -10,6 +10,10 @@
  * list of repairs at once.  Digests that an earlier process stored, or that did not fit into that
  * list, are found by scanning the log.
  *
+ * Subscribers need not wait for room on the disk.  A message that does not fit stays among the
+ * newest batches in memory, and a subscriber that comes later makes the broker borrow it from a
+ * peer: see gossip_repair.h.
+ *
  * Until the content is here, no peer may count this disk as a copy of the message.  `stream.bare`
  * is the highest seq that may be affected, and HEADS announces it as a gap:
  *
@@ -72,15 +76,14 @@ bare_too_large(const struct gossip *g, const struct batch *b)
     return batch_is_long(b) && b->msg->body.n >= g->too_large ? b->msg->body.n : 0;
 }
 
-/* Replaces the arrived batch with its digest-only form.  The peer gets back the credit for the
- * whole batch, as if all of it had been stored. */
+/* Returns the digest-only form of the arrived batch.  The peer gets back the credit for the whole
+ * batch, as if all of it had been stored. */
 static struct batch *
 strip_large_body(const struct intake *in, const struct arrival *it)
 {
     struct batch *bare = batch_without_long(it->batch);
     if (it->pulled)
         in->g->link[it->link].credit_due += batch_cost(it->batch) - batch_cost(bare);
-    blob_drop(it->batch);
     return bare;
 }
 
@@ -93,7 +96,7 @@ bare_arrival(const struct intake *in, const struct arrival *it)
     uint32_t       but       = too_large > 0 ? 0 : UINT32_C(1) << in->g->link[it->link].member;
     if (too_large > 0)
         b = strip_large_body(in, it);
-    const struct damage d = {b->stream, b->first, batch_last(b), b->chain, 0, true};
+    const struct damage d = {b->stream, b->first, batch_last(b), b->chain, 0, true, false};
     if (batch_is_whole(b))
         return b;
     s->bare = batch_last(b);
@@ -154,7 +157,7 @@ bare_on_page(struct gossip *g, const struct page *page, struct mono now)
     all->is_looking = g->repairs.reading = false;
     for (uint32_t i = 0; page && i < page->count; i++) {
         const struct entry *e = &page->entry[i];
-        const struct damage d = {e->mark.stream, e->mark.seq, e->mark.seq, {{0}}, 0, true};
+        const struct damage d = {e->mark.stream, e->mark.seq, e->mark.seq, {{0}}, 0, true, false};
         log_fetching_once(all);
         if (repair_note_bare(g, &d, 0, 0, now))
             continue;

@@ -278,7 +278,7 @@ what_nobody_has_gives_way(void **state)
 static uint64_t
 read_by_subscriber(struct log *l, uint64_t seq)
 {
-    const struct damage d = {STREAM, seq, seq, l->b[seq]->chain, seq, true};
+    const struct damage d = {STREAM, seq, seq, l->b[seq]->chain, seq, true, false};
     const struct page   p = {.damage = &d, .damage_count = 1};
     gossip_damaged(IN(&l->d), &p);
     return repair_hope(IN(&l->d), &d).ms;
@@ -386,7 +386,7 @@ damage_has_room_beside_what_nobody_has(void **state)
     pass(&l, 0, 5000);
     for (uint64_t seq = 1; seq <= MANY; seq++)
         assert_true(read_by_subscriber(&l, seq) <= l.d.now.ms);
-    const struct damage d = {9, 1, 1, b->chain, 0, false};
+    const struct damage d = {9, 1, 1, b->chain, 0, false, false};
     const struct page   p = {.damage = &d, .damage_count = 1};
     gossip_damaged(IN(&l.d), &p);
     turn(&l.d);
@@ -575,7 +575,7 @@ an_upgrade_is_no_damage(void **state)
             b = digest_of(l.b[next], MSG_REPLACED);
         }
         if (next == HURT) { /* a page says that there is more than a digest */
-            const struct damage d = {STREAM, next, next, {{0}}, next, false};
+            const struct damage d = {STREAM, next, next, {{0}}, next, false, false};
             const struct page   p = {.damage = &d, .damage_count = 1};
             gossip_damaged(IN(&l.d), &p);
         }
@@ -680,7 +680,7 @@ what_is_bare_again_is_fetched_again(void **state)
         gossip_look_for_bare(&l.d.g, &l.d.j, 1);
         pass(&l, 0, 3000);
         assert_int_equal(l.fetched, times);
-        const struct damage d = {STREAM, 1, 1, {{0}}, 0, true};
+        const struct damage d = {STREAM, 1, 1, {{0}}, 0, true, false};
         gossip_look_for_bare(&l.d.g, &l.d.j, 1);
         assert_true(repair_note_bare(&l.d.g, &d, 0, 0, l.d.g.repairs.at[0].at));
         pass(&l, 0, 3000);
@@ -711,6 +711,59 @@ what_was_not_stored_is_forgotten(void **state)
     log_close(&l);
 }
 
+/* Broken when each digest costs a timeout for each member that has removed the message, while
+ * subscribers wait. */
+static void
+a_gap_is_an_answer(void **state)
+{
+    const struct frame_gap gap = {
+        .stream = STREAM, .from = 1, .to = 1, .chain = {{1}}, .stamp = 1, .origin = STR("a:1")};
+    const struct frame_latest latest = {
+        .mark = {STREAM, 1}, .lamport = 1, .msg = {.topic = STR("t"), .body = STR("x")}};
+    struct log l;
+    (void)state;
+    log_open(&l);
+    left(&l, 1, true);
+    for (uint32_t link = 0; link < 3; link++) {
+        link_that_can(&l, link, CAPABILITIES);
+        get_heads(&l.d, link, HEADS_FULL, STREAM, 1);
+    }
+    assert_true(read_by_subscriber(&l, 1) > l.d.now.ms);
+    assert_int_equal(next_pulled(&l, 0), 1);
+    assert_int_equal(gossip_on_gap(IN(&l.d), 1, &gap), ERR_OK); /* this member was not asked */
+    assert_int_equal(next_pulled(&l, 1), 0);
+    assert_int_equal(gossip_on_gap(IN(&l.d), 0, &gap), ERR_OK);
+    assert_int_equal(next_pulled(&l, 1), 1);
+    assert_int_equal(gossip_on_latest(IN(&l.d), 1, &latest), ERR_OK);
+    assert_int_equal(next_pulled(&l, 2), 1);
+    assert_int_equal(gossip_on_gap(IN(&l.d), 2, &gap), ERR_OK);
+    assert_int_equal(read_by_subscriber(&l, 1), 0);
+    log_close(&l);
+}
+
+/* Broken when retries for messages that no member supplies keep the broker from asking for the
+ * others. */
+static void
+retries_come_last(void **state)
+{
+    enum { DIGESTS = 8 };
+    struct log l;
+    (void)state;
+    log_open(&l);
+    link_that_can(&l, 0, CAPABILITIES);
+    get_heads(&l.d, 0, HEADS_FULL, STREAM, DIGESTS);
+    for (uint64_t seq = 1; seq <= DIGESTS; seq++) {
+        left(&l, seq, true);
+        read_by_subscriber(&l, seq);
+    }
+    gossip_judge_lack(&l.d.g, journal_find(&l.d.j, STREAM), l.d.now);
+    for (uint64_t seq = 1; seq <= DIGESTS; seq++) {
+        assert_int_equal(next_pulled(&l, 0), seq);
+        wait_ms(&l.d, REPAIR_WAIT_MS); /* the member does not answer */
+    }
+    log_close(&l);
+}
+
 int
 main(void)
 {
@@ -733,6 +786,8 @@ main(void)
         cmocka_unit_test(a_page_that_cannot_be_read),
         cmocka_unit_test(what_is_bare_again_is_fetched_again),
         cmocka_unit_test(what_was_not_stored_is_forgotten),
+        cmocka_unit_test(a_gap_is_an_answer),
+        cmocka_unit_test(retries_come_last),
     };
     trace_set_sink(trace_drop, NULL);
     return cmocka_run_group_tests_name("bare", test, NULL, NULL);

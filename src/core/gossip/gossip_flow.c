@@ -183,6 +183,7 @@ store(const struct intake *in, const struct arrival *it, bool late)
     commits_add(in->c, in->out,
                 &(struct pending){.commit  = {.kind = COMMIT_BATCH, .late = late},
                                   .batch   = b,
+                                  .whole   = b != it->batch ? it->batch : NULL,
                                   .pulled  = it->pulled,
                                   .link    = it->link,
                                   .link_id = l->id});

@@ -400,6 +400,7 @@ gossip_on_latest(const struct intake *in, uint32_t link, const struct frame_late
     }
     if (g->pulling && g->pull_link == link)
         g->pull_progress = in->now;
+    repair_on_gone(g, link, (struct mark){latest->mark.stream, 1}, latest->mark.seq, in->now);
     g->latest_until = mono_after(in->now, OFFER_QUIET_MS);
     /* Its credit bounds how many of them are on their way; who ignores it loses its gaps
      * too, and is pulled from again. */

@@ -171,6 +171,10 @@ bool repair_is_hopeful(const struct gossip *g, const struct journal *j, const st
 void repair_on_page(struct gossip *g, struct mono now);
 /* True: it mends something, and its reference was taken over. */
 bool repair_take(const struct intake *in, const struct arrival *it);
+/* The peer has sent a GAP for these messages, or a LATEST that precedes such a GAP.  If it was
+ * asked for one of them, that is its answer, and the next member is asked without a timeout. */
+void repair_on_gone(struct gossip *g, uint32_t link, struct mark from, uint64_t to,
+                    struct mono now);
 /* Part of a batch that begins with `first` came. */
 void repair_on_bytes(struct gossip *g, uint32_t link, struct mark first, struct mono now);
 /* But for what was replaced: nobody has to have that. */
@@ -195,7 +199,8 @@ void repair_persisted(struct gossip *g, const struct pending *p, bool failed, st
 
 /* Bytes of its text, for which the disk has no room; 0: it has. */
 size_t bare_too_large(const struct gossip *g, const struct batch *b);
-/* It goes to the store, perhaps without some message: what of it goes there, in its place. */
+/* Returns the batch that goes to the store: the arrived one, or a new one with only its digest. The
+ * caller keeps its reference to the arrived batch. */
 struct batch *bare_arrival(const struct intake *in, const struct arrival *it);
 void          bare_link_up(struct gossip *g, struct mono now);
 void          bare_on_page(struct gossip *g, const struct page *page, struct mono now);

@@ -181,11 +181,17 @@ repair_note_bare(struct gossip *g, const struct damage *d, uint32_t but, size_t 
     return true;
 }
 
-/* Else it would come, and be dropped. */
 static bool
 has_room_for(const struct gossip *g, const struct repair *r)
 {
     return r->too_large < g->too_large;
+}
+
+/* A text is worth fetching if it can be stored, or if a subscriber waits for it. */
+static bool
+is_wanted(const struct gossip *g, const struct repair *r)
+{
+    return r->state == REPAIR_WANTED && (has_room_for(g, r) || r->is_read);
 }
 
 void
@@ -220,7 +226,7 @@ repair_is_over(const struct repairs *all)
 bool
 repair_is_noted(const struct repairs *all, const struct batch *b)
 {
-    const struct damage  d = {b->stream, b->first, batch_last(b), {{0}}, 0, false};
+    const struct damage  d = {b->stream, b->first, batch_last(b), {{0}}, 0, false, false};
     const struct repair *r = find((struct repairs *)(uintptr_t)all, &d);
     return r && r->state != REPAIR_MENDED;
 }
@@ -241,11 +247,14 @@ repair_upto(const struct repairs *all, uint64_t stream)
 void
 repair_link_up(struct gossip *g, uint32_t member, struct mono now)
 {
+    g->repairs.gave_up = false;
     for (uint32_t i = 0; i < g->repairs.count; i++) {
         struct repair *r = &g->repairs.at[i];
         r->in_vain &= ~(UINT32_C(1) << member);
         r->wait_ms  = REPAIR_WAIT_MS;
         r->hopeless = false;
+        if (!has_room_for(g, r) && mono_since(now, r->since) > g->causal_wait_ms)
+            r->is_read = false; /* its subscribers have gone on; the next one waits anew */
         if (r->state == REPAIR_WANTED)
             r->at = mono_min(r->at, mono_after(now, REPAIR_WAIT_MS));
     }
@@ -307,28 +316,52 @@ repair_is_hopeful(const struct gossip *g, const struct journal *j, const struct 
     return !(r && r->hopeless) && holder_of(g, j, r ? r : &fresh, &link);
 }
 
+/* The first subscriber has reached a digest.  A text that the disk has no room for was not asked
+ * for so far, so nothing is known yet about the members that have it. */
+static void
+begin_reading(const struct gossip *g, struct repair *r, struct mono now)
+{
+    r->is_read = true;
+    r->since   = now;
+    if (r->state != REPAIR_WANTED || has_room_for(g, r))
+        return;
+    r->hopeless = false;
+    r->wait_ms  = REPAIR_WAIT_MS;
+    r->at       = now;
+}
+
 struct mono
 repair_hope(const struct intake *in, const struct damage *d)
 {
+    struct gossip      *g     = in->g;
     const struct mono   none  = {0};
     const struct repair fresh = {.what = *d};
-    struct repair      *r     = find(&in->g->repairs, d);
+    struct repair      *r     = find(&g->repairs, d);
     uint32_t            link;
-    if (!r && holder_of(in->g, in->j, &fresh, &link))
-        r = note(in->g, d, true, in->now);
-    if (!r || (r->hopeless && !comes_later(in->g, in->j, r)))
+    if (!r && holder_of(g, in->j, &fresh, &link))
+        r = note(g, d, true, in->now);
+    if (!r)
         return none;
-    struct mono end = mono_after(is_in_background(r) ? in->now : r->since, in->g->causal_wait_ms);
     if (r->state == REPAIR_MENDED) /* the page was read meanwhile */
-        return mono_min(end, mono_after(r->at, REPAIR_WAIT_MS));
-    bool is_coming = r->state == REPAIR_ASKED || r->state == REPAIR_STORING;
-    if (!is_coming && !holder_of(in->g, in->j, r, &link))
-        return none;
-    if (is_in_background(r)) {
-        r->is_read = true;
-        r->since   = in->now;
+        return mono_after(r->at, REPAIR_WAIT_MS);
+    if (r->is_bare && d->is_bare) {
+        r->what.lsn     = d->lsn;
+        r->what.is_late = d->is_late;
     }
-    return end;
+    bool has_source =
+        r->state == REPAIR_ASKED || r->state == REPAIR_STORING || holder_of(g, in->j, r, &link);
+    bool is_delayed = comes_later(g, in->j, r) || (r->is_bare && !has_room_for(g, r));
+    if (!is_delayed && (r->hopeless || !has_source))
+        return none;
+    if (is_in_background(r))
+        begin_reading(g, r, in->now);
+    struct mono end = mono_after(r->since, g->causal_wait_ms);
+    if (has_source && !r->hopeless)
+        return end;
+    /* A subscriber that comes long after the timeout has not waited in vain. */
+    g->repairs.gave_up |=
+        mono_reached(in->now, end) && !mono_reached(in->now, mono_after(end, REPAIR_WAIT_MS));
+    return g->repairs.gave_up ? none : end;
 }
 
 /* All that we hold, but for what is wanted and what follows it in its stream. */
@@ -408,14 +441,25 @@ repair_on_bytes(struct gossip *g, uint32_t link, struct mark first, struct mono 
 }
 
 static void
-ask_anew(struct gossip *g, struct mono now)
+ask_anew(struct gossip *g, bool was_in_vain, struct mono now)
 {
     struct repair            *r = &g->repairs.at[g->repairs.asked];
     const struct gossip_link *l = &g->link[g->repairs.link];
-    if (l->up && mono_reached(now, r->at))
+    if (l->up && was_in_vain)
         r->in_vain |= UINT32_C(1) << l->member;
     want(r, now);
     answered(g);
+}
+
+void
+repair_on_gone(struct gossip *g, uint32_t link, struct mark from, uint64_t to, struct mono now)
+{
+    const struct repairs *all = &g->repairs;
+    if (all->asked == REPAIRS_MAX || all->link != link)
+        return;
+    const struct damage *d = &all->at[all->asked].what;
+    if (from.stream == d->stream && from.seq <= d->first && d->first <= to)
+        ask_anew(g, true, now);
 }
 
 /* The batch itself, with what else the store says of it; one after the other. */
@@ -453,15 +497,29 @@ may_ask(const struct repairs *all)
     return all->asked == REPAIRS_MAX;
 }
 
+/* A repair for which all members were asked in vain comes last.  Otherwise its retries, each of
+ * which may take a timeout for each member, could keep the other repairs waiting for minutes. */
+static bool
+goes_before(const struct repair *a, const struct repair *b)
+{
+    if (a->hopeless != b->hopeless)
+        return b->hopeless;
+    return !is_in_background(a) && is_in_background(b);
+}
+
 static void
-ask_next(struct gossip *g, struct journal *j, struct out *out, bool in_background, struct mono now)
+ask_next(struct gossip *g, struct journal *j, struct out *out, struct mono now)
 {
     struct repairs *all = &g->repairs;
-    for (uint32_t i = 0; i < all->count && may_ask(all); i++) {
-        const struct repair *r = &all->at[i];
-        if (r->state == REPAIR_WANTED && is_in_background(r) == in_background &&
-            has_room_for(g, r) && mono_reached(now, r->at))
-            ask_for(g, j, out, i, now);
+    while (may_ask(all)) {
+        uint32_t next = REPAIRS_MAX;
+        for (uint32_t i = 0; i < all->count; i++)
+            if (is_wanted(g, &all->at[i]) && mono_reached(now, all->at[i].at) &&
+                (next == REPAIRS_MAX || goes_before(&all->at[i], &all->at[next])))
+                next = i;
+        if (next == REPAIRS_MAX)
+            return;
+        ask_for(g, j, out, next, now);
     }
 }
 
@@ -472,7 +530,7 @@ repair_turn(struct gossip *g, struct journal *j, struct out *out, struct mono no
     if (g->disk_works)
         read_next(g, j, out);
     if (all->asked < REPAIRS_MAX && !is_awaited(g, &all->at[all->asked], now))
-        ask_anew(g, now);
+        ask_anew(g, mono_reached(now, all->at[all->asked].at), now);
     if (g->pulling || !g->disk_works)
         return;
     for (uint32_t i = 0; i < all->count && all->asked == REPAIRS_MAX; i++) {
@@ -481,8 +539,7 @@ repair_turn(struct gossip *g, struct journal *j, struct out *out, struct mono no
         if (!busy && is_gone(j, &r->what))
             forget(all, i--);
     }
-    ask_next(g, j, out, false, now);
-    ask_next(g, j, out, true, now);
+    ask_next(g, j, out, now);
 }
 
 struct mono
@@ -499,7 +556,7 @@ repair_deadline(const struct gossip *g)
     if (!may_ask(&g->repairs)) /* a turn follows when it is on disk */
         return at;
     for (uint32_t i = 0; i < g->repairs.count; i++)
-        if (g->repairs.at[i].state == REPAIR_WANTED && has_room_for(g, &g->repairs.at[i]))
+        if (is_wanted(g, &g->repairs.at[i]))
             at = mono_min(at, g->repairs.at[i].at);
     return at;
 }
@@ -569,6 +626,23 @@ repair_on_page(struct gossip *g, struct mono now)
             want(&g->repairs.at[i], now);
 }
 
+/* The text has come, and the disk has no room for it.  Subscribers that wait get it from memory. */
+static void
+borrow(const struct intake *in, struct repair *r, struct batch *b)
+{
+    struct repairs *all = &in->g->repairs;
+    want(r, in->now);
+    put_off(all, r, in->now);
+    r->too_large = bare_too_large(in->g, b);
+    if (r->is_read && r->what.lsn > 0) {
+        blob_drop(all->borrowed.batch);
+        all->borrowed = (struct tail_item){r->what.lsn, b, r->what.is_late};
+    } else {
+        blob_drop(b);
+    }
+    r->is_read = false;
+}
+
 bool
 repair_take(const struct intake *in, const struct arrival *it)
 {
@@ -579,12 +653,9 @@ repair_take(const struct intake *in, const struct arrival *it)
     uint32_t other;
     if (r->state == REPAIR_ASKED)
         answered(in->g);
-    size_t too_large = bare_too_large(in->g, it->batch);
-    if (too_large > 0) {
-        want(r, in->now);
-        put_off(&in->g->repairs, r, in->now);
-        r->too_large = too_large;
-        blob_drop(it->batch);
+    in->g->repairs.gave_up &= !batch_is_whole(it->batch);
+    if (bare_too_large(in->g, it->batch) > 0) {
+        borrow(in, r, it->batch);
         return true;
     }
     r->in_vain |= UINT32_C(1) << in->g->link[it->link].member;

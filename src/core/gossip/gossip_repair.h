@@ -11,6 +11,15 @@
  *             READING -> STORING: it was told by our own store
  *             ASKED, STORING -> WANTED: that member did not answer, or had no more of it
  *
+ * A subscriber that reaches such a message waits while a linked member that may have it has not
+ * been asked yet, but no longer than `causal-wait`.  It also waits for a message that is known to
+ * exist and cannot be fetched now, because a peer sends it later, or because the disk had no room
+ * and no peer shows it.  After one such wait has timed out, subscribers skip these waits until a
+ * text arrives or a member offers more, so that a hundred messages cost one wait.
+ *
+ * If the disk has no room for the text, the broker fetches it only for a subscriber that waits, and
+ * delivers it from memory: the batch is "borrowed".
+ *
  * A batch that was mended and is found damaged again says that the file itself is broken:
  * `futile`. */
 #ifndef CORE_GOSSIP_GOSSIP_REPAIR_H
@@ -52,16 +61,18 @@ struct repair {
 };
 
 struct repairs {
-    struct repair at[REPAIRS_MAX];
-    uint32_t      count;
-    uint32_t      asked;    /* index of the one that is, or REPAIRS_MAX */
-    uint32_t      link;     /* ... and where */
-    struct mono   begin_by; /* ... its answer, however busy that link is */
-    bool          reading;  /* a page of ours is on its way */
-    bool          futile;
-    bool          news;          /* one ended, or may have: for who waits for it */
-    bool          fewer;         /* one is no more: see gossip_digest_only.c */
-    uint64_t      found, mended; /* batches */
+    struct repair    at[REPAIRS_MAX];
+    uint32_t         count;
+    uint32_t         asked;    /* index of the one that is, or REPAIRS_MAX */
+    uint32_t         link;     /* ... and where */
+    struct mono      begin_by; /* ... its answer, however busy that link is */
+    bool             reading;  /* a page of ours is on its way */
+    bool             futile;
+    bool             news;          /* one ended, or may have: for who waits for it */
+    bool             fewer;         /* one is no more: see gossip_digest_only.c */
+    uint64_t         found, mended; /* batches */
+    bool             gave_up;  /* a subscriber has waited in vain for a text that cannot come now */
+    struct tail_item borrowed; /* one reference, until the broker passes it to its sessions */
 };
 
 #endif

@@ -61,7 +61,7 @@ static void
 find_damage(struct log *l, uint32_t i)
 {
     const struct batch *b = l->b[i];
-    const struct damage d = {b->stream, b->first, batch_last(b), b->chain, 0, false};
+    const struct damage d = {b->stream, b->first, batch_last(b), b->chain, 0, false, false};
     const struct page   p = {.damage = &d, .damage_count = 1};
     gossip_damaged(IN(&l->d), &p);
 }
@@ -288,7 +288,7 @@ what_is_noted_is_bounded(void **state)
     (void)state;
     log_open(&l, 1);
     for (uint64_t i = 0; i < 10 * REPAIRS_MAX; i++) {
-        const struct damage d = {100 + i, 1, 1, {{0}}, 0, false};
+        const struct damage d = {100 + i, 1, 1, {{0}}, 0, false, false};
         const struct page   p = {.damage = &d, .damage_count = 1};
         gossip_damaged(IN(&l.d), &p);
     }
@@ -352,7 +352,7 @@ nothing_is_sent_from_behind_a_hole(void **state)
     for (int readable = 0; readable < 2; readable++) {
         log_open(&l, 1);
         tail_trim(&l.d.j.tail, 0);
-        const struct damage d = {7, 3, 4, l.b[1]->chain, 0, false};
+        const struct damage d = {7, 3, 4, l.b[1]->chain, 0, false, false};
         gossip_on_pull(&l.d.g, 0, &(struct frame_pull){.credit = CREDIT_BYTES});
         turn(&l.d);
         uint64_t reader = read_asked(&l.d)->read.reader;
@@ -424,7 +424,7 @@ a_gap_goes_out_when_nobody_has_it(void **state)
             link_up(&l.d, 1);
         }
         tail_trim(&l.d.j.tail, 0);
-        const struct damage d = {7, 3, 4, l.b[1]->chain, 0, false};
+        const struct damage d = {7, 3, 4, l.b[1]->chain, 0, false, false};
         serve_gap(&l, &d);
         assert_int_equal(count_sent(&l.d, 0, FRAME_PUSH), has_it ? 1 : 4);
         assert_int_equal(count_sent(&l.d, 0, FRAME_GAP), !has_it);
@@ -450,7 +450,7 @@ what_the_store_tells_mends_it(void **state)
     (void)state;
     for (int proved = 0; proved < 2; proved++) {
         log_open(&l, 1);
-        const struct damage d    = {7, 3, 4, l.b[1]->chain, 3, false};
+        const struct damage d    = {7, 3, 4, l.b[1]->chain, 3, false, false};
         const struct page   seen = {.damage = &d, .damage_count = 1}; /* by who reads messages */
         gossip_damaged(IN(&l.d), &seen);
         turn(&l.d);

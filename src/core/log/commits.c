@@ -23,6 +23,7 @@ commits_fini(struct commits *c)
 {
     for (uint32_t i = 0; i < c->count; i++) {
         blob_drop(at(c, i)->batch);
+        blob_drop(at(c, i)->whole);
         gap_list_drop(at(c, i)->gaps);
     }
     mem_free(c->ring);
@@ -31,7 +32,7 @@ commits_fini(struct commits *c)
 static size_t
 bytes_of(const struct pending *p)
 {
-    size_t bytes = p->batch ? batch_bytes(p->batch) : 0;
+    size_t bytes = (p->batch ? batch_bytes(p->batch) : 0) + (p->whole ? batch_bytes(p->whole) : 0);
     for (uint32_t i = 0; p->gaps && i < p->gaps->count; i++)
         bytes += batch_bytes(p->gaps->at[i]);
     return bytes;

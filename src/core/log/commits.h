@@ -7,9 +7,10 @@
 enum { COMMITS_BYTES_MAX = 32 << 20 }; /* then batches of peers are dropped, pulled later */
 
 struct pending {
-    struct commit    commit;  /* the references in it are the store's; ours are the next two */
+    struct commit    commit;  /* the references in it are the store's; ours are the next three */
     struct batch    *batch;   /* one reference */
     struct gap_list *gaps;    /* likewise */
+    struct batch    *whole;   /* likewise: `batch` with the text that the disk has no room for */
     bool             own;     /* published here */
     bool             pushed;  /* own: was sent to peers beside the commit */
     bool             pulled;  /* a peer's: it used up credit */
@@ -29,10 +30,10 @@ struct commits {
 
 void commits_init(struct commits *c);
 void commits_fini(struct commits *c);
-/* Numbers it and adds EFFECT_PERSIST.  Takes over one reference of p->batch and p->gaps;
- * the effect carries another. */
+/* Numbers it and adds EFFECT_PERSIST.  Takes over one reference of p->batch, p->gaps and
+ * p->whole; the effect carries another of the first two. */
 void commits_add(struct commits *c, struct out *out, const struct pending *p);
-/* The oldest is answered; its references of the batch and the gaps go to the caller. */
+/* The oldest is answered; its references go to the caller. */
 struct pending commits_take(struct commits *c, uint64_t id);
 
 #endif

@@ -218,6 +218,7 @@ struct damage {
     struct hash128 chain;   /* zero: not known either */
     uint64_t       lsn;     /* of its first message; 0: not known, or not stored yet */
     bool           is_bare; /* only digests came of what is missing: the disk is not at fault */
+    bool           is_late; /* with is_bare: the batch was stored before one of its causes */
 };
 
 /* The answer; a blob that owns all it points to, but for the batches, which it keeps:

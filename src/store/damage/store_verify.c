@@ -146,7 +146,7 @@ verify_hole(struct store_reader *r, struct mark at, struct damage *hole)
     uint64_t         first = 0;
     enum err         e     = read_batch_row(r, at, &row);
     if (e == ERR_OK && row.last >= at.seq) { /* there it is, but not where its messages are */
-        *hole = (struct damage){row.stream, row.first, row.last, row.chain, row.lsn, false};
+        *hole = (struct damage){row.stream, row.first, row.last, row.chain, row.lsn, false, false};
         return ERR_OK;
     }
     if (e == ERR_OK) {

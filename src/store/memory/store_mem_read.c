@@ -118,8 +118,14 @@ static void
 note_damage(const struct kept_batch *k, struct page_maker *page)
 {
     const struct batch *b = k->batch;
-    page_damage(page,
-                &(struct damage){b->stream, b->first, batch_last(b), b->chain, 0, !k->is_hurt});
+    struct damage       d = {
+              .stream = b->stream, .first = b->first, .last = batch_last(b), .chain = b->chain};
+    if (!k->is_hurt) {
+        d.lsn     = k->lsn;
+        d.is_bare = true;
+        d.is_late = k->late;
+    }
+    page_damage(page, &d);
 }
 
 static void

@@ -90,6 +90,7 @@ struct claim {
     struct mark mark; /* of a message; stream 0: it says that it is a gap */
     bool        is, has_flag, has_topic;
     bool        is_bare; /* it is in its place, and no more of it than its digest ever came */
+    bool        is_late;
 };
 
 static struct claim
@@ -114,7 +115,8 @@ is_gap(const struct batch_row *row, const struct claim *said)
 static struct damage
 damage_of(const struct batch_row *row, bool is_bare)
 {
-    return (struct damage){row->stream, row->first, row->last, row->chain, row->lsn, is_bare};
+    return (struct damage){row->stream, row->first, row->last, row->chain,
+                           row->lsn,    is_bare,    false};
 }
 
 /* What lies there is not what was stored, or is not there: a gap of one. */
@@ -133,10 +135,11 @@ take_damaged(struct scan *s, uint64_t lsn, struct claim claim)
     if (err == ERR_OK && said.stream != 0 && !row->is_gap)
         err = verify_claim(r, lsn, said);
     if (err == ERR_OK) {
-        damage    = damage_of(row, claim.is_bare);
-        e.mark    = row_mark(row, lsn);
-        e.gap_to  = e.mark.seq;
-        e.lamport = row_lamport(row, lsn);
+        damage         = damage_of(row, claim.is_bare);
+        damage.is_late = claim.is_bare && claim.is_late;
+        e.mark         = row_mark(row, lsn);
+        e.gap_to       = e.mark.seq;
+        e.lamport      = row_lamport(row, lsn);
         if (row->is_gap)
             err = verify_gap_end(r, row, &damage.last);
         if (row->is_gap && err == ERR_OK)
@@ -213,6 +216,7 @@ take_row(struct scan *s, sqlite3_stmt *q, bool named)
         struct claim claim = claim_of(q);
         claim.is_bare =
             err == ERR_OK && !claim.has_topic && sqlite3_column_type(q, 8) == SQLITE_NULL;
+        claim.is_late = e.late;
         return take_damaged(s, e.lsn, claim);
     }
     if (err != ERR_OK)
