@@ -116,10 +116,15 @@ same_records(struct sim *s)
     return true;
 }
 
+/* Returns true if the broker that wrote the batch had read message `m`.  Its deps alone do not say
+ * so, since they also cover messages of which that broker had only a gap or a digest. */
 static bool
-knew(const struct sim_batch *it, struct mark m)
+knew(const struct sim *s, const struct sim_stream *st, const struct sim_batch *it, struct mark m)
 {
-    return it->batch->stream == m.stream ? it->batch->first > m.seq : vector_has(&it->past, m);
+    uint32_t writer = (uint32_t)(st->owner & 0xff) - 1;
+    if (st->id == m.stream)
+        return it->batch->first > m.seq;
+    return vector_has(&it->past, m) && (st->owner == 0 || past_find(s, m)->read >> writer & 1);
 }
 
 /* What died with all of its disks is left out: nobody may know of it.  Where retention takes what
@@ -131,7 +136,8 @@ was_deleted(struct sim *s, uint32_t i, const struct record *r, bool retains)
         const struct sim_stream *st = &s->stream[k];
         for (uint32_t n = 0; n < st->count; n++) {
             const struct batch *b = st->batch[n].batch;
-            bool counts = st->batch[n].had != 0 && (!retains || knew(&st->batch[n], r->mark));
+            bool                counts =
+                st->batch[n].had != 0 && (!retains || knew(s, st, &st->batch[n], r->mark));
             for (uint32_t at = 0; at < b->count && counts; at++) {
                 if (!removes(r, b, at))
                     continue;

@@ -154,11 +154,11 @@ struct sim_sub {
 
 /* A batch that ever reached a disk. */
 struct sim_batch {
-    struct batch *batch;  /* one reference */
-    struct vector past;   /* deps of all of its stream up to here: its whole past */
-    uint32_t      had;    /* the disks that had it, and were not lost, a bit each */
-    uint64_t      number; /* of the last look at a disk that had it */
-    uint64_t      held_ms[SIM_BROKERS_MAX]; /* since when it, or a gap in its place, is there */
+    struct batch *batch; /* one reference */
+    struct vector past;  /* deps of all of its stream up to here: its whole past */
+    uint32_t had, read;  /* a bit for each disk that had it and was not lost; that got it whole */
+    uint64_t number;     /* of the last look at a disk that had it */
+    uint64_t held_ms[SIM_BROKERS_MAX]; /* since when it, or a gap in its place, is there */
 };
 
 /* What a disk holds of a stream, as the oracle knows it. */

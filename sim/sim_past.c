@@ -303,6 +303,7 @@ stored(struct sim *s, uint32_t i, struct batch *b, const struct commit *c)
         check_owner(s, i, st);
         check_past(s, i, it, c);
         it->had |= UINT32_C(1) << i;
+        it->read |= (uint32_t)!is_damaged(b) << i;
     }
     append(s, i, st, b);
     s->node[i].lsn += batch_lsns(b);
