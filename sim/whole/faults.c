@@ -361,6 +361,14 @@ inject_reset(uint32_t broker, uint32_t other)
     return true;
 }
 
+static bool
+inject_bad_frame(uint32_t broker, uint32_t other)
+{
+    if (other != NOBODY)
+        net_damage(broker, other);
+    return other != NOBODY;
+}
+
 static void
 end_delay(uint32_t from, uint32_t to)
 {
@@ -638,6 +646,10 @@ faults_prepare(const struct plan *plan)
         os_machine(i)->has_slow_cpu = has(FAULT_slow_cpu) && draw(0, 2) > 0;
         if (has(FAULT_retention))
             machine_set_option(i, "retention", retentions[draw(0, 2)]);
+    }
+    if (has(FAULT_threads)) {
+        machine_set_option(ALL_BROKERS, "threads", "2");
+        machine_set_option(ALL_BROKERS, "threads-always", "yes");
     }
 }
 

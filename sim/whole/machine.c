@@ -81,8 +81,6 @@ set_default_options(uint32_t broker)
     machine_set_option(broker, "join", bytes > 0 ? others : NULL);
     machine_set_option(broker, "cluster-key", world_config()->has_cluster_key ? KEY_FILE : NULL);
     machine_set_option(broker, "trace", verdict_log_levels());
-    /* The default depends on the cores of the real machine. */
-    machine_set_option(broker, "threads", "0");
 }
 
 /* ---- the broker's process ---- */

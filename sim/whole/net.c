@@ -42,6 +42,7 @@ net_heal_all(void)
         for (uint32_t b = 0; b <= SITE_OUTSIDE; b++) {
             net_heal(a, b);
             net_delay(a, b, 0);
+            tcp_route(a, b)->damages_next = false;
         }
 }
 
@@ -59,4 +60,10 @@ net_reset(uint32_t a, uint32_t b)
 {
     incident_begin(INCIDENT_RESET, a, b, 0);
     tcp_reset_between(a, b);
+}
+
+void
+net_damage(uint32_t from, uint32_t to)
+{
+    tcp_route(from, to)->damages_next = true;
 }

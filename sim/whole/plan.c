@@ -2,7 +2,16 @@
 
 #include "base/prng.h"
 
-enum family { STOPS = 1, KILLS = 2, CUTS = 4, DELAYS = 8, DISKS = 16, PLACES = 32, CLIENTS = 64 };
+enum family {
+    STOPS   = 1 << 0,
+    KILLS   = 1 << 1,
+    CUTS    = 1 << 2,
+    DELAYS  = 1 << 3,
+    DISKS   = 1 << 4,
+    PLACES  = 1 << 5,
+    CLIENTS = 1 << 6,
+    THREADS = 1 << 7,
+};
 
 static const struct {
     const char *name;
@@ -12,7 +21,7 @@ static const struct {
 #include "sim/whole/faults.def"
 };
 
-/* The percentages add up to 100.  Each profile also has the family CLIENTS. */
+/* The percentages add up to 100.  Each profile also has the family CLIENTS, and sometimes THREADS. */
 static const struct profile {
     const char *name;
     uint32_t    percent, families;
@@ -81,5 +90,7 @@ plan_draw(uint64_t seed)
     plan.faults                = draw_classes(&r, profile->families | CLIENTS);
     if (prng_below(&r, 4) != 0) /* most promises about sessions need clients that move */
         plan.faults |= UINT64_C(1) << FAULT_move;
+    if (prng_below(&r, 8) == 0)
+        plan.faults |= draw_classes(&r, THREADS);
     return plan;
 }

@@ -199,13 +199,16 @@ void net_cut(uint32_t from, uint32_t to);
 void net_heal(uint32_t from, uint32_t to);
 /* Cuts the brokers of the set, which has a bit for each, from all others in both directions. */
 void net_isolate(uint32_t brokers);
-/* Ends all cuts and delays. */
+/* Ends all cuts and delays, and calls off net_damage(). */
 void net_heal_all(void);
 /* Adds latency in one direction; 0 ends that. */
 void net_delay(uint32_t from, uint32_t to, uint32_t ms);
 /* Resets the connections between two brokers, or, if `b` is SITE_OUTSIDE, between a broker and all
  * its clients.  Bytes in flight are lost. */
 void net_reset(uint32_t a, uint32_t b);
+/* Flips the last bit of what one broker next sends to another.  The receiver has to notice that and
+ * drop the link, so it is recorded as a reset when it happens. */
+void net_damage(uint32_t from, uint32_t to);
 
 /* ---- the record of the faults ---- */
 

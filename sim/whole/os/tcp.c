@@ -524,6 +524,20 @@ take_ack(struct tcp *t, const struct packet *p)
     transmit(t);
 }
 
+/* Waits for the last byte that the peer has written, which ends a frame.  A flip in the length of a
+ * frame would instead stall the link for a time that the checker cannot know. */
+static void
+damage_if_due(struct tcp *t)
+{
+    struct route *r = &routes[t->peer->site][t->site];
+    if (!r->damages_next || !t->machine || !t->peer->machine ||
+        t->received != t->peer->acked + t->peer->out.n)
+        return;
+    r->damages_next = false;
+    t->in.p[t->in.start + t->in.n - 1] ^= 1;
+    incident_begin(INCIDENT_RESET, t->site, t->peer->site, 0);
+}
+
 /* Returns the events for the owner. */
 static uint32_t
 take_data(struct tcp *t, const struct packet *p)
@@ -534,6 +548,7 @@ take_data(struct tcp *t, const struct packet *p)
                                    (size_t)(t->received - p->position), p->count);
         CHECK(buf_add(&t->in, fresh) == ERR_OK);
         t->received += fresh.n;
+        damage_if_due(t);
         events = EPOLLIN;
     } else if (p->is_last && p->position == t->received) {
         t->has_ended = true;

@@ -64,7 +64,7 @@ struct tcp {
 void tcp_open_network(void);
 /* Sets what happens to packets from one site to another. */
 struct route {
-    bool     is_cut;
+    bool     is_cut, damages_next;
     uint32_t latency_us, delay_ms;
 };
 struct route *tcp_route(uint32_t from, uint32_t to);

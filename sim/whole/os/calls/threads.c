@@ -5,6 +5,7 @@
 #include "sim/whole/os/calls/calls.h"
 
 #include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 
 struct lock {
@@ -68,6 +69,16 @@ pthread_setname_np(pthread_t id, const char *name)
 int
 pthread_sigmask(int how, const sigset_t *set, sigset_t *old)
 {
+    return 0;
+}
+
+/* Each machine has four cores. */
+int
+sched_getaffinity(pid_t pid, size_t bytes, cpu_set_t *cores)
+{
+    CPU_ZERO(cores);
+    for (size_t i = 0; i < 4; i++)
+        CPU_SET(i, cores);
     return 0;
 }
 
