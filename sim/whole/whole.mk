@@ -37,9 +37,14 @@ sim-whole: $(BUILD)/whole-simulator
 scenarios: $(WHOLE_TESTS)
 	tools/run-tests $^
 
+mutants: mutants-whole
+mutants-whole:
+	sim/whole/mutants/run
+
 # tools/tidy checks that no real call is left in these archives.
 tidy: $(WHOLE_RENAMED)
 
-.PHONY: sim-whole scenarios
+.PHONY: sim-whole scenarios mutants-whole
 #: make sim-whole SEEDS=100 whole brokers and their clients under random faults; SEED=, WITHOUT= and ONLY= as for sim
 #: make scenarios           the scripted scenarios with whole brokers (make test has them too)
+#: make mutants-whole       undoes one fix at a time; a scenario or a seed has to notice (part of make mutants)
