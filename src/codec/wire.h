@@ -35,6 +35,7 @@ struct wire_scratch {
     struct record_sum  sum[RECORD_SUMS_MAX];
     struct record_span span[RECORD_SUMS_MAX];
     struct record      record[RECORD_ROWS_MAX];
+    struct missed      run[RECORD_RUNS_MAX];
     struct located     located[HANDOVER_SENT_MAX];
 };
 

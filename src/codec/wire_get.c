@@ -587,6 +587,26 @@ get_record(struct wire_in *in, struct record *r)
     r->ended = n == 0;
 }
 
+/* Older releases end the frame before these runs. */
+static void
+get_record_runs(struct wire_in *in, struct record_set *r)
+{
+    struct missed *run = in->s->run;
+    r->run             = run;
+    r->runs            = in->p < in->end ? (uint32_t)get(in, 2) : 0;
+    expect(in, r->runs <= RECORD_RUNS_MAX, "too many runs");
+    for (uint32_t i = 0; i < r->runs && !in->problem; i++) {
+        run[i].stream = get_stream(in);
+        run[i].first  = get_varint(in);
+        run[i].last   = get_varint(in);
+        expect(in, run[i].first > 0 && run[i].first <= run[i].last, "seq out of range");
+        expect(in,
+               i == 0 || run[i - 1].stream < run[i].stream ||
+                   (run[i - 1].stream == run[i].stream && run[i - 1].last < run[i].first),
+               "runs not sorted");
+    }
+}
+
 void
 wire_get_records(struct wire_in *in, struct frame *f)
 {
@@ -611,6 +631,7 @@ wire_get_records(struct wire_in *in, struct frame *f)
     r->seen  = in->s->mark;
     /* The flags may be missing.  Core ignores those that it does not know. */
     r->flags = in->p < in->end ? (uint8_t)get(in, 1) : 0;
+    get_record_runs(in, r);
 }
 
 static struct frame_route

@@ -374,7 +374,7 @@ void
 wire_put_records(struct wire_out *o, const struct frame *f)
 {
     const struct record_set *r = &f->records;
-    if (r->spans > RECORD_SUMS_MAX || r->rows > RECORD_ROWS_MAX)
+    if (r->spans > RECORD_SUMS_MAX || r->rows > RECORD_ROWS_MAX || r->runs > RECORD_RUNS_MAX)
         o->err = ERR_INVALID;
     put_key(o, r->after);
     put_key(o, r->upto);
@@ -396,8 +396,15 @@ wire_put_records(struct wire_out *o, const struct frame *f)
         put_bytes(o, row->body);
     }
     put_marks_up_to(o, r->seen, r->seens, RECORD_MARKS_MAX);
-    if (r->flags != 0)
+    if (r->flags != 0 || r->runs > 0)
         put(o, r->flags, 1);
+    if (r->runs > 0)
+        put(o, r->runs, 2);
+    for (uint32_t i = 0; i < r->runs && o->err == ERR_OK; i++) {
+        put(o, r->run[i].stream, 8);
+        put_varint(o, r->run[i].first);
+        put_varint(o, r->run[i].last);
+    }
 }
 
 static void

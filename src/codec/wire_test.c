@@ -604,6 +604,32 @@ lengths_are_judged_at_once(void **state)
     }
 }
 
+/* Broken when the runs of an answer do not reach the peer, or a peer's wrong runs are believed. */
+static void
+records_carry_runs(void **state)
+{
+    (void)state;
+    static const struct {
+        struct missed run[2];
+        enum err      err;
+    } row[] = {{{{7, 2, 300}, {7, 302, 302}}, ERR_OK}, {{{7, 2, 3}, {8, 1, 1}}, ERR_OK},
+               {{{7, 2, 3}, {7, 3, 4}}, ERR_PROTO},    {{{8, 2, 3}, {7, 5, 6}}, ERR_PROTO},
+               {{{7, 0, 3}, {8, 1, 1}}, ERR_PROTO},    {{{7, 3, 2}, {8, 1, 1}}, ERR_PROTO}};
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        struct frame f = {.kind = FRAME_RECORDS, .records = {.run = row[i].run, .runs = 2}};
+        struct buf   out;
+        size_t       used;
+        buf_init(&out, 0);
+        assert_int_equal(wire_encode(&out, &f), ERR_OK);
+        assert_int_equal(wire_decode(buf_str(&out), &scratch, &f, &used), row[i].err);
+        if (row[i].err == ERR_OK) {
+            assert_int_equal(f.records.runs, 2);
+            assert_memory_equal(f.records.run, row[i].run, sizeof row[i].run);
+        }
+        buf_fini(&out);
+    }
+}
+
 int
 main(void)
 {
@@ -621,6 +647,7 @@ main(void)
         cmocka_unit_test(a_take_names_its_user),
         cmocka_unit_test(unknown_fields_are_skipped),
         cmocka_unit_test(lengths_are_judged_at_once),
+        cmocka_unit_test(records_carry_runs),
     };
     wire_scratch_init(&scratch);
     int failed = cmocka_run_group_tests_name("wire", test, NULL, NULL);
