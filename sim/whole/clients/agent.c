@@ -52,9 +52,10 @@ finish_connection(struct agent *a, enum ending ending)
     world_timer_stop(&a->answer);
     if (a->way != WAY_STICKY)
         a->broker = cast_other_broker(a->broker);
-    /* An agent that is refused waits longer, since each CONNECT costs the broker some work. */
-    bool was_refused = c && c->accepted_at == NEVER;
-    world_timer_set(&a->dial, was_refused ? 100 + a->retry_ms : cast_between(0, a->retry_ms) + 1);
+    /* An agent that is turned away waits longer, since each CONNECT costs the broker some work. */
+    bool was_refused = c && (c->accepted_at == NEVER ||
+                             (ending == ENDING_BY_BROKER && cast_now() < c->accepted_at + 100));
+    world_timer_set(&a->dial, was_refused ? 300 + a->retry_ms : cast_between(0, a->retry_ms) + 1);
     if (!c)
         return;
     c->ended_at = cast_now();

@@ -258,7 +258,8 @@ begin_job(struct agent *a, struct delivery *d, const struct packet *p)
 static void
 on_publish(struct agent *a, const struct packet *p)
 {
-    struct message            *m    = history_find_message(cast.history, p->payload);
+    struct message            *m = p->payload.n > 0 ? history_find_message(cast.history, p->payload)
+                                                    : history_find_blank(cast.history, p->topic);
     const struct incoming     *held = p->qos == 2 ? find_held(a, p->id) : NULL;
     const struct agent_filter *f =
         !m ? NULL : &a->filters[a->client->role == ROLE_WORKER ? 0 : m->lane];
@@ -266,7 +267,7 @@ on_publish(struct agent *a, const struct packet *p)
         agent_complain(a, p, "nobody has published that, or the client has never asked for it");
         return;
     }
-    if (p->qos != (f->qos < m->qos ? f->qos : m->qos))
+    if (m->kind != MESSAGE_BLANK && p->qos != (f->qos < m->qos ? f->qos : m->qos))
         agent_complain(a, p, "the subscription and the message give another QoS");
     if (p->qos > 0 && ++a->unanswered > a->receive_maximum && a->receive_maximum > 0 &&
         a->version == MQTT_5)

@@ -57,7 +57,9 @@ add_device(void *unused)
     (void)unused;
     if (device_count++ >= DEVICES_MAX)
         return;
-    struct agent *a  = agent_new("lamp", ROLE_DEVICE);
+    struct agent *a = agent_new("lamp", ROLE_DEVICE);
+    a->client->blank =
+        history_add_message(cast.history, MESSAGE_BLANK, a->client, LANE_OF_STATES, 1);
     a->has_will      = true;
     a->keeps_session = world_chance(50);
     a->is_clean      = !a->keeps_session;

@@ -39,11 +39,12 @@ struct file {
 static void
 note_message(void *ctx, const struct str *columns)
 {
-    const struct file *file           = ctx;
-    struct message_id  id             = history_parse_id(columns[0]);
-    struct str         topic          = columns[1];
-    struct message    *m              = history_find_message(cast.history, columns[2]);
-    struct copy       *copy           = find_copy(id);
+    const struct file *file  = ctx;
+    struct message_id  id    = history_parse_id(columns[0]);
+    struct str         topic = columns[1];
+    struct message    *m     = columns[2].n > 0 ? history_find_message(cast.history, columns[2])
+                                                : history_find_blank(cast.history, topic);
+    struct copy       *copy  = find_copy(id);
     bool               is_dead_letter = str_starts(topic, STR("$dead/"));
     for (uint32_t level = 0; level < 2 && is_dead_letter; level++)
         topic = str_cut(topic, str_index(topic, '/') + 1, topic.n);

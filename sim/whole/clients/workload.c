@@ -104,6 +104,13 @@ prepare(struct caller *caller)
     uint32_t chosen = choose_troupes(cast.plan);
     machine_set_option(ALL_BROKERS, "max-message", "16K");
     machine_set_option(ALL_BROKERS, "mqtt-session-time", "36500d");
+    if (cast.plan->world.brokers > 1 && world_chance(15)) {
+        world_trace("the run has mqtt-acks = majority");
+        machine_set_option(ALL_BROKERS, "mqtt-acks", "majority");
+        /* After `forget`, the majority may be that of one member less. */
+        cast.mqtt_disks = (cast.plan->world.brokers - plan_has(cast.plan, FAULT_forget)) / 2 + 1;
+        cast.history->has_mqtt_acks = true;
+    }
     for (uint32_t broker = 0; broker < cast.plan->world.brokers; broker++)
         machine_start(broker);
     note_first_starts(NULL);

@@ -1,6 +1,8 @@
 /* The rules about MQTT connections: which are accepted, and which are closed. */
 #include "sim/whole/rules/judge.h"
 
+#include "codec/mqtt.h"
+
 static void
 check_is_accepted(struct judge *j, const struct connection *c)
 {
@@ -61,13 +63,24 @@ has_older_rival(const struct judge *j, const struct connection *c)
     return false;
 }
 
+/* With mqtt-acks, a broker closes the connection of a publish for which it gets too few copies. */
+static bool
+lacked_copies(const struct judge *j, const struct connection *c)
+{
+    EACH_ROW(attempt, a, j->history, attempts)
+        if (j->history->has_mqtt_acks && a->connection == c && a->message->qos > 0 &&
+            a->answer == ANSWER_NONE && !timeline_was_calm(j->timeline, a->sent_at, c->ended_at))
+            return c->reason == 0 || c->reason == MQTT_NOT_ACCEPTED;
+    return false;
+}
+
 static void
 check_stays(struct judge *j, const struct connection *c)
 {
     /* A broker that was kept from reading may close the connection for its keep-alive. */
     int64_t from = later_of(
         c->opened_at, earlier_of(c->heard_at, c->ended_at - earlier_of(c->keep_alive_ms, CALM_MS)));
-    if (judge_was_disturbed(j, c, from, c->ended_at) ||
+    if (judge_was_disturbed(j, c, from, c->ended_at) || lacked_copies(j, c) ||
         judge_excuses(j, EXCEPTION_older_connection_wins, has_older_rival(j, c)))
         return;
     judge_violate(j, RULE_connection_stays,

@@ -104,7 +104,7 @@ name_message(struct message *m)
     static const char *const words[] = {
         [MESSAGE_DATA] = "data",       [MESSAGE_KEYED] = "keyed",      [MESSAGE_DELAYED] = "later",
         [MESSAGE_JOB] = "job",         [MESSAGE_ORDERED_JOB] = "step", [MESSAGE_BIRTH] = "online",
-        [MESSAGE_FAREWELL] = "asleep", [MESSAGE_WILL] = "offline"};
+        [MESSAGE_FAREWELL] = "asleep", [MESSAGE_WILL] = "offline",     [MESSAGE_BLANK] = "blank"};
     /* With the check digits, a flipped bit cannot turn one message's text into another's. */
     unsigned check = (unsigned)(prng_next(&(struct prng){m->number}) & 0xFFF);
     snprintf(m->text, sizeof m->text, "%s-%u-%03x", words[m->kind], m->number, check);
@@ -140,6 +140,15 @@ history_find_message(const struct history *h, struct str text)
         return NULL;
     struct message *m = &h->messages[number - 1];
     return str_eq(text, str_of(m->text)) ? m : NULL;
+}
+
+struct message *
+history_find_blank(const struct history *h, struct str topic)
+{
+    EACH_ROW(client, c, h, clients)
+        if (c->blank && str_eq(topic, str_of(c->blank->topic)))
+            return c->blank;
+    return NULL;
 }
 
 struct message_id

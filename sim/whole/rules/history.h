@@ -41,6 +41,7 @@ struct client {
     bool stays, is_served;
     /* Of ROLE_DEVICE: the retained state in each broker's file at the end, or NULL. */
     struct message *state_at[WORLD_BROKERS_MAX];
+    struct message *blank;
 };
 
 enum ending {
@@ -90,6 +91,7 @@ enum message_kind {
     MESSAGE_BIRTH,
     MESSAGE_FAREWELL, /* a device's last state before DISCONNECT */
     MESSAGE_WILL,
+    MESSAGE_BLANK, /* the empty message with which a broker removes a false will */
 };
 
 /* Each message has a text of its own, which tells its number wherever it turns up. */
@@ -236,7 +238,7 @@ struct history {
     int64_t started_at[WORLD_BROKERS_MAX]; /* first start of each broker */
     int64_t prepared_at;                   /* all brokers have the users, groups and shares */
     int64_t ended_at;
-    bool    has_recovered, has_retention;
+    bool    has_recovered, has_retention, has_mqtt_acks;
     /* The settings of both work groups, and the sum of their backlogs at all brokers in the end. */
     int64_t  lease_ms, retry_ms;
     uint32_t attempts_max, backlog;
@@ -284,6 +286,8 @@ bool history_accept(struct connection *c, bool has_session, int64_t at);
 
 /* Returns the message that has this text, which may be padded with dots, or NULL. */
 struct message *history_find_message(const struct history *h, struct str text);
+/* Returns the MESSAGE_BLANK of the device with this topic, or NULL. */
+struct message *history_find_blank(const struct history *h, struct str topic);
 /* Reads an id such as "5f0c6a1b2d3e4f50-4". */
 struct message_id history_parse_id(struct str text);
 

@@ -405,6 +405,16 @@ will_comes_twice(void)
 }
 
 static void
+will_follows_old_birth(void)
+{
+    struct connection *c = move_at(add_device(), T + 100);
+    c->will              = history_add_message(h, MESSAGE_WILL, c->client, LANE_OF_STATES, 1);
+    send_will(c->previous, A, T + 101);
+    send_will(end_at(c, ENDING_DROPPED, T + 5000), B, T + 5001);
+    send_will(c, B, T + 21000);
+}
+
+static void
 states_differ(void)
 {
     add_device()->client->state_at[B] = NULL;
@@ -624,6 +634,7 @@ static const struct damage damages[] = {
     EXCUSED(will_is_false, will_is_not_early, cut, false_will),
     EXCUSED(will_ignores_delay, will_is_not_early, stop, will_at_stop),
     EXCUSED(will_comes_twice, will_is_sent_once, crash, will_sent_by_two),
+    EXCUSED(will_follows_old_birth, will_is_sent_once, cut, will_repairs_state),
     FORBIDDEN(states_differ, states_are_equal),
     NOT_EXCUSED(dead_device_is_online, state_is_true, cut),
     NOT_EXCUSED(state_is_hidden, newcomer_sees_state, crash),

@@ -151,7 +151,7 @@ judge_publishes(struct judge *j)
         check_order(j, a);
     }
     EACH_ROW(message, m, j->history, messages)
-        if (m->kind != MESSAGE_WILL) {
+        if (m->kind != MESSAGE_WILL && m->kind != MESSAGE_BLANK) {
             check_is_stored(j, m);
             check_copies(j, m);
         }

@@ -6,7 +6,7 @@
 static bool
 are_alike(const struct message *a, const struct message *b)
 {
-    return a && b ? a->kind == b->kind : a == b;
+    return (a ? a->kind : MESSAGE_BLANK) == (b ? b->kind : MESSAGE_BLANK);
 }
 
 static const char *

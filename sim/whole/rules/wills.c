@@ -123,6 +123,29 @@ check_is_not_early(struct judge *j, const struct connection *c, const struct cop
                       LETTER(c->broker), SECONDS(c->accepted_at), SECONDS(c->ended_at));
 }
 
+/* Had a fault kept another state of the device from the sender of `second` until after `first`? */
+static bool
+repairs_state(const struct judge *j, const struct copy *first, const struct copy *second)
+{
+    const struct timeline *t = j->timeline;
+    if (!judge_has_true_time(j, first) || !judge_has_true_time(j, second))
+        return judge_was_unaware(j, first, second, 0);
+    EACH_ROW(copy, other, j->history, copies) {
+        if (!other->message || other->message == first->message ||
+            other->message->publisher != first->message->publisher)
+            continue;
+        int64_t from = earlier_of(other->stored_at, first->stored_at);
+        if (other->stored_at <= second->stored_at &&
+            !timeline_was_calm(t, from, second->stored_at) &&
+            second->stored_at <= timeline_quiet_at(t, other->stored_at, BOUND_will_repairs_state) &&
+            (other->stored_at >= first->stored_at ||
+             timeline_spread(t, other->origin, other->stored_at, second->origin, first->stored_at,
+                             PROMPT_MS) == SPREAD_HELD_UP))
+            return true;
+    }
+    return false;
+}
+
 static void
 check_is_sent_once(struct judge *j, const struct connection *c)
 {
@@ -133,6 +156,7 @@ check_is_sent_once(struct judge *j, const struct connection *c)
             c->heard_at > first->stored_at + LATENCY_MS &&
             timeline_were_apart(j->timeline, first->stored_at - PROMPT_MS, first->stored_at);
         if (!judge_excuses(j, EXCEPTION_false_will, was_false) &&
+            !judge_excuses(j, EXCEPTION_will_repairs_state, repairs_state(j, first, second)) &&
             !judge_excuses(j, EXCEPTION_will_sent_by_two,
                            judge_was_unaware(j, first, second, BOUND_will_sent_by_two)))
             judge_violate(j, RULE_will_is_sent_once,
