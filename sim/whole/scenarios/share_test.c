@@ -1,0 +1,424 @@
+/* Shared subscriptions while their members and brokers come and go. */
+#include "sim/whole/scenarios/kit.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { MEMBERS_MAX_HERE = 600, NUMBERS_MAX = 70000 };
+
+/* Every message has its number as the payload.  These are the members and messages so far. */
+static struct actor *members[MEMBERS_MAX_HERE];
+static uint32_t      member_count, published;
+
+static struct actor *
+joins(uint32_t broker, uint32_t expiry_s, int qos, bool is_acknowledging)
+{
+    struct actor *a = connects(broker, "client=member%u expiry=%u", member_count, expiry_s);
+    subscribes(a, "filter=$share/g/jobs qos=%d", qos);
+    acknowledges(a, is_acknowledging);
+    return members[member_count++] = a;
+}
+
+static void
+publish_jobs(struct actor *source, uint32_t count, uint64_t pause_ms)
+{
+    for (; count > 0; count--) {
+        publishes(source, "topic=jobs payload=%u qos=2", published++);
+        world_run_for(pause_ms);
+    }
+}
+
+/* Expects that the members have taken each message from `first` on at least once, and those outside
+ * the range from `repeats_from` to `repeats_to` - 1 exactly once. */
+static void
+expect_jobs(uint32_t first, uint32_t repeats_from, uint32_t repeats_to)
+{
+    static uint32_t times[NUMBERS_MAX];
+    memset(times, 0, sizeof times);
+    for (uint32_t i = 0; i < member_count; i++)
+        for (char *at = (char *)(uintptr_t)payloads(members[i]); *at != '\0';)
+            times[strtoul(at, &at, 10)]++;
+    for (uint32_t n = 0; n < published; n++) {
+        bool may_repeat = n >= repeats_from && n < repeats_to;
+        if (n < first ? times[n] > 0 : times[n] == 0 || (times[n] > 1 && !may_repeat))
+            kit_fail("the members took message %u of %u %u times", n, published, times[n]);
+    }
+}
+
+static void
+expect_each_job_once(void)
+{
+    world_run_for(15000);
+    expect_jobs(0, 0, 0);
+}
+
+/* ---- without faults ---- */
+
+/* Two brokers would deliver the same messages while the news of a member is on its way. */
+SCENARIO(a_member_joins_at_another_broker)
+{
+    start_cluster(2);
+    struct actor *source = connects(B, "client=source");
+    joins(A, 0, 2, true);
+    publish_jobs(source, 20, 5);
+    net_delay(B, A, 100);
+    joins(B, 0, 2, true);
+    publish_jobs(source, 80, 5);
+    expect_each_job_once();
+    expect_that(strlen(payloads(members[1])) > 60);
+}
+
+/* Brokers that create a share at the same time would each deliver or skip its first messages. */
+SCENARIO(two_brokers_create_a_share_at_once)
+{
+    start_cluster(2);
+    struct actor *source    = connects(B, "client=source");
+    members[member_count++] = connects(A, "client=early");
+    members[member_count++] = connects(B, "client=late");
+    machine_step_clock(B, -60000);
+    net_delay(A, B, 300);
+    for (uint32_t i = 0; i < member_count; i++) {
+        subscribes(members[i], "filter=$share/g/jobs qos=2");
+        acknowledges(members[i], true);
+        publish_jobs(source, 10, 5);
+    }
+    expect_each_job_once();
+}
+
+/* A message that a member acknowledges at its next broker would go to another member, too. */
+SCENARIO(a_member_roams_with_messages_in_flight)
+{
+    start_cluster(3);
+    struct actor *source = connects(C, "client=source");
+    struct actor *roamer = joins(A, 3600, 2, false);
+    joins(C, 3600, 2, true);
+    for (uint32_t move = 1; move <= 6; move++) {
+        acknowledges(roamer, false);
+        publish_jobs(source, 10, 1);
+        reconnects(roamer, move % 2, "present=1");
+        acknowledges(roamer, true);
+        world_run_for(30);
+    }
+    expect_each_job_once();
+}
+
+/* A member that has unsubscribed would lose its last messages when it moves, or share them. */
+SCENARIO(a_former_member_roams_with_messages_in_flight)
+{
+    start_cluster(2);
+    struct actor *former = joins(A, 3600, 2, false);
+    publish_jobs(connects(A, "client=source"), 1, 10);
+    receives(former, "PUBLISH payload=0");
+    joins(B, 3600, 2, true);
+    sends(former, "UNSUBSCRIBE filter=$share/g/jobs");
+    receives(former, "UNSUBACK");
+    reconnects(former, B, "present=1");
+    receives(former, "PUBLISH payload=0 dup=1");
+    sends(former, "PUBREC");
+    world_run_for(15000);
+    expect_text(payloads(members[1]), "");
+}
+
+/* A QoS 2 message would go to a second member after the session of the first has ended
+ * (MQTT-4.8.2-5). */
+SCENARIO(a_qos_2_message_ends_with_its_session)
+{
+    start_cluster(2);
+    struct actor *source = connects(A, "client=source");
+    struct actor *leaver = joins(A, 2, 2, false);
+    publish_jobs(source, 1, 10);
+    receives(leaver, "PUBLISH payload=0");
+    resets(leaver);
+    joins(B, 0, 2, true);
+    publish_jobs(source, 5, 10);
+    world_run_for(15000);
+    expect_jobs(1, 0, 0);
+}
+
+/* A busy share would fill the log with records, or an idle one would wear out the disk. */
+SCENARIO(progress_costs_no_records_and_no_idle_writes)
+{
+    static const char records[] = "SELECT max(lamport) FROM records WHERE key LIKE 'mqtt-share/%%'";
+    start_cluster(2);
+    joins(A, 0, 1, true);
+    joins(B, 0, 1, true);
+    world_run_for(2000);
+    const char *newest = query(A, records);
+    publish_jobs(connects(A, "client=source"), 60, 500);
+    expect_each_job_once();
+    expect_text(query(A, records), newest);
+
+    world_run_for(90000);
+    machine_kill_at(A, KILL_BEFORE_SYNC, 3, false);
+    world_run_for(20000);
+    expect_that(machine_state(A) == MACHINE_RUNNING);
+}
+
+/* Live messages would be lost while a new share waits for its peers, or go to two members. */
+SCENARIO(live_messages_are_divided_too)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "[topic \"jobs\"]\nstore", "no");
+    start_cluster(2);
+    struct actor *source = connects(A, "client=source");
+    net_delay(B, A, 100);
+    joins(A, 0, 1, true);
+    publish_jobs(source, 10, 1);
+    world_run_for(1000);
+    joins(B, 0, 1, true);
+    world_run_for(1000);
+    publish_jobs(source, 40, 1);
+    expect_each_job_once();
+    expect_that(strlen(payloads(members[1])) > 20);
+}
+
+/* ---- orderly stops ---- */
+
+/* A rolling restart would repeat what members had finished just before. */
+SCENARIO(a_rolling_restart_repeats_nothing)
+{
+    start_cluster(3);
+    struct actor *source = connects(C, "client=source");
+    for (uint32_t broker = A; broker <= C; broker++)
+        joins(broker, 3600, 2, true);
+    for (uint32_t broker = A; broker <= C; broker++) {
+        uint32_t next = (broker + 1) % 3;
+        reconnects(source, next, "");
+        publish_jobs(source, 30, 3);
+        machine_stop(broker);
+        publish_jobs(source, 30, 3);
+        expect_within(PATIENCE_MS, machine_state(broker) == MACHINE_DOWN);
+        /* The other brokers take over at once, and do not wait until the broker counts as lost. */
+        world_run_for(1000);
+        expect_jobs(0, 0, 0);
+        start_broker(broker);
+        reconnects(members[broker], broker, "present=1");
+        await_cluster();
+    }
+    expect_each_job_once();
+}
+
+/* The messages in flight to a member that is away would be lost or repeated when its broker
+ * stops. */
+SCENARIO(messages_wait_for_a_member_whose_broker_has_stopped)
+{
+    start_cluster(2);
+    struct actor *away = joins(B, 3600, 2, false), *other = joins(A, 3600, 2, true);
+    publish_jobs(connects(A, "client=source"), 20, 10);
+    resets(away);
+    world_run_for(1000);
+    stop_broker(B);
+    forgets_payloads(away);
+    size_t before = strlen(payloads(other));
+    world_run_for(70000);
+    expect_number(strlen(payloads(other)), before);
+
+    reconnects(away, A, "present=1");
+    acknowledges(away, true);
+    expect_each_job_once();
+    start_broker(B);
+    reconnects(away, B, "present=1");
+    expect_each_job_once();
+}
+
+/* A stop would lose the QoS 2 messages of a member whose session ends with its connection. */
+SCENARIO(a_stop_returns_the_messages_of_a_passing_member)
+{
+    start_cluster(2);
+    joins(B, 0, 2, false);
+    joins(A, 0, 2, true);
+    publish_jobs(connects(A, "client=source"), 20, 10);
+    stop_broker(B);
+    expect_each_job_once();
+}
+
+/* ---- crashes, cuts and lost disks ---- */
+
+/* A crash would repeat more than the last second, in some shares or in all. */
+SCENARIO(a_crash_repeats_one_second_of_each_share)
+{
+    enum { SHARES = 12, ROUNDS = 47, PAUSE_MS = 100 };
+    start_cluster(2);
+    struct actor *source = connects(B, "client=source");
+    for (uint32_t broker = A; broker <= B; broker++) {
+        struct actor *a = members[member_count++] = connects(broker, "client=at%u", broker);
+        for (uint32_t i = 0; i < SHARES; i++)
+            subscribes(a, "filter=$share/g/jobs/%u qos=1", i);
+        acknowledges(a, true);
+    }
+    for (uint32_t round = 0; round < ROUNDS; round++) {
+        for (uint32_t i = 0; i < SHARES; i++)
+            sends(source, "PUBLISH topic=jobs/%u payload=%u qos=1", i, published++);
+        world_run_for(PAUSE_MS);
+    }
+    machine_cut_power(A);
+    world_run_for(15000);
+    expect_jobs(0, published - SHARES * 1000 / PAUSE_MS, published);
+}
+
+/* A broker that restarts would deliver from its old position before it has heard its peer. */
+SCENARIO(a_restarted_broker_asks_before_it_delivers)
+{
+    start_cluster(3);
+    struct actor *source = connects(C, "client=source");
+    struct actor *first  = joins(A, 3600, 2, true);
+    joins(B, 3600, 2, true);
+    publish_jobs(source, 20, 10);
+    world_run_for(2000);
+    machine_kill(A);
+    world_run_for(8000);
+
+    /* A soon hears C, but its link to B, which has the newest progress, is slow. */
+    net_delay(B, A, 400);
+    net_delay(B, C, 400);
+    start_broker(A);
+    publish_jobs(source, 20, 1);
+    reconnects(first, A, "present=1");
+    publish_jobs(source, 20, 50);
+    expect_each_job_once();
+}
+
+/* QoS 2 messages would be lost if their member continued without them behind a short cut. */
+SCENARIO(a_member_arrives_without_its_messages_in_flight)
+{
+    start_cluster(2);
+    struct actor *source = connects(A, "client=source");
+    struct actor *member = joins(A, 3600, 2, true);
+    world_run_for(2000);
+    net_isolate(1u << A);
+    line_hold(line_of(member), false, true);
+    publish_jobs(source, 5, 1);
+    reconnects(member, B, "present=1");
+    net_heal_all();
+    expect_each_job_once();
+}
+
+/* The messages in flight at a broker would be lost with its disk. */
+SCENARIO(messages_in_flight_survive_a_lost_disk)
+{
+    start_cluster(2);
+    struct actor *gone = joins(A, 3600, 2, false);
+    joins(B, 3600, 2, true);
+    publish_jobs(connects(B, "client=source"), 20, 50);
+    vanishes(gone);
+    world_run_for(1000);
+    machine_cut_power(A);
+    disk_erase(A);
+    start_broker(A);
+    expect_each_job_once();
+}
+
+/* Messages would wait for ever for a member and a broker that are both gone. */
+SCENARIO(messages_of_a_dead_broker_wait_for_one_minute)
+{
+    start_cluster(2);
+    joins(A, 3600, 2, false);
+    struct actor *other = joins(B, 3600, 2, true);
+    publish_jobs(connects(B, "client=source"), 20, 50);
+    world_run_for(1000);
+    machine_cut_power(A);
+    size_t before = strlen(payloads(other));
+    world_run_for(55000);
+    expect_number(strlen(payloads(other)), before);
+    expect_each_job_once();
+}
+
+/* If both sides of a cut create a share, the later one would discard the earlier messages. */
+SCENARIO(the_earlier_side_of_a_cut_decides_where_a_share_begins)
+{
+    start_cluster(2);
+    net_isolate(1u << A);
+    world_run_for(8000);
+    disconnects(joins(A, 3600, 1, true));
+    publish_jobs(connects(B, "client=source"), 10, 100);
+    joins(B, 0, 1, true);
+    world_run_for(1000);
+    net_heal_all();
+    world_run_for(15000);
+    expect_each_job_once();
+}
+
+/* A broker that has lost its disk would begin the share anew, and so discard its backlog. */
+SCENARIO(a_backlog_survives_the_replacement_of_all_disks_in_turn)
+{
+    start_cluster(2);
+    disconnects(joins(A, 3600, 1, true));
+    publish_jobs(connects(B, "client=source"), 10, 10);
+    for (uint32_t broker = A; broker <= B; broker++) {
+        world_run_for(2000);
+        machine_kill(broker);
+        disk_erase(broker);
+        start_broker(broker);
+        await_cluster();
+    }
+    world_run_for(70000);
+    joins(B, 0, 1, true);
+    expect_each_job_once();
+}
+
+/* A broker that was away would bring back a share that has ended, and repeat all since then. */
+SCENARIO(a_share_that_has_ended_stays_ended)
+{
+    start_cluster(3);
+    struct actor *source = connects(A, "client=source");
+    disconnects(joins(A, 0, 1, true));
+    world_run_for(1000);
+    machine_kill(C);
+    publish_jobs(source, 5, 10);
+    world_run_for(65000);
+    joins(B, 0, 1, true);
+    publish_jobs(source, 5, 10);
+    start_broker(C);
+    world_run_for(15000);
+    expect_jobs(5, 0, 0);
+}
+
+/* A lone broker would repeat QoS 2 messages after kill -9 if a commit had the rows of many members,
+ * but not that of their share. */
+SCENARIO(a_share_is_saved_with_a_crowd_of_members)
+{
+    start_cluster(1);
+    struct actor *source = connects(A, "client=source");
+    while (member_count < MEMBERS_MAX_HERE)
+        joins(A, 3600, 2, true);
+    world_run_for(1000);
+    disk_set_slow(A, 50, 0);
+    while (published < MEMBERS_MAX_HERE)
+        sends(source, "PUBLISH topic=jobs payload=%u qos=2", published++);
+    expect_within(1000, payloads(members[0])[0] != '\0');
+    machine_cut_power(A);
+    disk_set_slow(A, 0, 0);
+    start_broker(A);
+    for (uint32_t i = member_count; i > 0; i--)
+        reconnects(members[i - 1], A, "present=1");
+    expect_each_job_once();
+}
+
+/* A progress that is too long for one frame would never reach the peers, or would have no limit. */
+SCENARIO(a_share_holds_65536_messages_in_flight)
+{
+    enum { LIMIT = 65536, WINDOW = 4096, BEYOND = 10 };
+    start_cluster(2);
+    struct actor *source = connects(A, "client=source");
+    while (member_count <= LIMIT / WINDOW)
+        line_hold(line_of(joins(A, 0, 1, true)), true, false);
+    for (; published < LIMIT + BEYOND; published++) {
+        sends(source, "PUBLISH topic=jobs payload=%u qos=1 id=%u", published,
+              1 + published % WINDOW);
+        for (uint32_t i = 0; i < WINDOW && (published + 1) % WINDOW == 0; i++)
+            receives(source, "PUBACK reason=0");
+    }
+    world_run_for(5000);
+    published = LIMIT;
+    expect_jobs(0, 0, 0);
+
+    struct actor *other = joins(B, 0, 1, true);
+    world_run_for(3000);
+    expect_text(payloads(other), "");
+    published = LIMIT + BEYOND;
+    for (uint32_t i = 0; i < member_count; i++)
+        line_hold(line_of(members[i]), false, false);
+    expect_each_job_once();
+}
+
+SCENARIOS_MAIN
