@@ -716,6 +716,12 @@ wire_get_place(struct wire_in *in, struct frame *f)
     f->place.stamp  = get_stamp(in);
     f->place.count  = get_marks(in);
     f->place.seen   = in->s->mark;
+    f->place.nonce  = 0;
+    f->place.after  = (struct mark){0};
+    if (left(in) < 16) /* the sender has left out both */
+        return;
+    f->place.nonce = get(in, 8);
+    f->place.after = get_mark(in);
 }
 
 void

@@ -481,6 +481,10 @@ wire_put_place(struct wire_out *o, const struct frame *f)
     put_text(o, f->place.origin, 1, WIRE_ORIGIN_BYTES_MAX);
     put(o, f->place.stamp, 8);
     put_marks(o, f->place.seen, f->place.count);
+    if (f->place.nonce == 0 && f->place.after.stream == 0)
+        return;
+    put(o, f->place.nonce, 8);
+    put_mark(o, f->place.after);
 }
 
 void

@@ -319,8 +319,8 @@ random_frame(enum frame_kind kind)
         f.group = (struct frame_group){random_route(), words(TEXT_BYTES)};
         break;
     case FRAME_PLACE:
-        f.place = (struct frame_place){words(WIRE_ORIGIN_BYTES_MAX), number(STAMP_MAX), mark,
-                                       random_marks()};
+        f.place = (struct frame_place){
+            words(WIRE_ORIGIN_BYTES_MAX), number(STAMP_MAX), mark, random_marks(), {0}, 0};
         break;
     }
     return f;

@@ -189,7 +189,7 @@ sample_takeover(struct frame *f)
     static const struct located sent[] = {{.mark = {INT64_MAX, 300}}, {0}};
     const struct frame_route    route  = {addr4, addr6, 1};
     if (f->kind == FRAME_PLACE)
-        f->place = (struct frame_place){STR("localhost:3000"), 41, seen, 2};
+        f->place = (struct frame_place){STR("localhost:3000"), 41, seen, 2, {0}, 0};
     if (f->kind == FRAME_GROUP)
         f->group = (struct frame_group){route, STR("r 1 2 ")};
     if (f->kind == FRAME_TAKE)
@@ -530,6 +530,24 @@ a_gap_says_how_many_had_expired(void **state)
     buf_fini(&out);
 }
 
+/* Broken when a checkpoint that is passed on is taken for the sender's own. */
+static void
+a_place_names_its_process(void **state)
+{
+    (void)state;
+    struct frame f = sample(FRAME_PLACE), got;
+    struct buf   out;
+    size_t       used;
+    f.place.nonce = 7;
+    f.place.after = (struct mark){9, 3};
+    buf_init(&out, 0);
+    assert_int_equal(wire_encode(&out, &f), ERR_OK);
+    assert_int_equal(out.n, strlen(golden[FRAME_PLACE]) / 2 + 17);
+    assert_int_equal(wire_decode(buf_str(&out), &scratch, &got, &used), ERR_OK);
+    assert_true(got.place.nonce == 7 && got.place.after.stream == 9 && got.place.after.seq == 3);
+    buf_fini(&out);
+}
+
 /* Broken when the broker that has a session takes the caller for another user than it is. */
 static void
 a_take_names_its_user(void **state)
@@ -644,6 +662,7 @@ main(void)
         cmocka_unit_test(every_flipped_bit_is_found),
         cmocka_unit_test(unknown_kinds_are_skipped),
         cmocka_unit_test(a_gap_says_how_many_had_expired),
+        cmocka_unit_test(a_place_names_its_process),
         cmocka_unit_test(a_take_names_its_user),
         cmocka_unit_test(unknown_fields_are_skipped),
         cmocka_unit_test(lengths_are_judged_at_once),

@@ -33,19 +33,50 @@ vector_of(const struct client_checkpoint *p)
     return (struct vector){(struct mark *)(uintptr_t)p->seen, p->count, p->count};
 }
 
-/* ---- this broker's checkpoint ---- */
+/* Does this disk have the messages before the checkpoint, and the records of the slower clients? */
+static bool
+is_usable(const struct broker *b, const struct client_checkpoint *p)
+{
+    const struct vector v = vector_of(p);
+    return vector_covers(&b->journal.durable, &v) &&
+           (p->after.stream == 0 || vector_has(&b->journal.durable, p->after));
+}
+
+/* ---- sending checkpoints ---- */
+
+static void promote_checkpoint(struct broker *b, struct peer_checkpoints *t);
 
 static void
-send_own_checkpoint(struct broker *b, uint32_t link)
+send_checkpoint(struct broker *b, uint32_t link, struct client_checkpoint *p)
 {
-    struct client_checkpoint *p = b->takeover.own_checkpoint;
     if (!p || b->link[link].state != LINK_UP || !(b->link[link].capabilities & CAN_TAKE))
         return;
     blob_keep(p); /* the effect points into the checkpoint */
     out_drop(&b->out, p);
     out_send(
         &b->out, link,
-        &(struct frame){.kind = FRAME_PLACE, .place = {origin_of(p), p->stamp, p->seen, p->count}});
+        &(struct frame){.kind  = FRAME_PLACE,
+                        .place = {origin_of(p), p->stamp, p->seen, p->count, p->after, p->nonce}});
+}
+
+/* Sends the usable checkpoints of the processes with which this broker has no link.  They are
+ * control frames, so they may take only a part of the link's queue. */
+static void
+pass_on_checkpoints(struct broker *b, uint32_t link)
+{
+    enum { MARKS_MAX = 65536 };
+    struct takeover *t     = &b->takeover;
+    uint32_t         marks = 0;
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+        promote_checkpoint(b, &t->checkpoints[i]);
+    for (uint32_t k = 0; k <= CHECKPOINT_PROCESSES; k++)
+        for (uint8_t i = 0; i < MEMBERS_MAX; i++) {
+            const struct roster_member *m = roster_member(&b->roster, i);
+            struct client_checkpoint   *p =
+                k < CHECKPOINT_PROCESSES ? t->checkpoints[i].usable[k] : t->passed_on[i];
+            if (p && !(m && m->linked && m->nonce == p->nonce) && (marks += p->count) <= MARKS_MAX)
+                send_checkpoint(b, link, p);
+        }
 }
 
 enum err
@@ -59,8 +90,13 @@ broker_tell_place(struct broker *b, const struct fact *f)
     blob_drop(b->takeover.own_checkpoint);
     b->takeover.own_checkpoint = new_checkpoint(b->origin, b->journal.stamp, v.at, v.count);
     vector_fini(&v);
+    /* A slow client holds the checkpoint back, so it may lie before the record of another client.
+     */
+    uint64_t seq = vector_seq(&b->journal.durable, b->own.stream);
+    if (seq > 0)
+        b->takeover.own_checkpoint->after = (struct mark){b->own.stream, seq};
     for (uint32_t i = 0; i < LINKS_MAX; i++)
-        send_own_checkpoint(b, i);
+        send_checkpoint(b, i, b->takeover.own_checkpoint);
     return ERR_OK;
 }
 
@@ -75,7 +111,9 @@ takeover_link_up(struct broker *b, uint32_t link)
     for (uint32_t at = 0; (t = pool_next(&b->takeover.takes, &at));)
         t->sent_to &= ~slot;
     b->takeover.announcing[link] = (struct announcing){.is_new = true};
-    send_own_checkpoint(b, link);
+    send_checkpoint(b, link, b->takeover.own_checkpoint);
+    if (b->link[link].capabilities & CAN_RELAY)
+        pass_on_checkpoints(b, link);
 }
 
 /* ---- the checkpoints of other brokers ---- */
@@ -86,8 +124,7 @@ takeover_link_up(struct broker *b, uint32_t link)
 static void
 promote_checkpoint(struct broker *b, struct peer_checkpoints *t)
 {
-    const struct vector next = t->next ? vector_of(t->next) : (struct vector){0};
-    if (!t->next || !vector_covers(&b->journal.durable, &next))
+    if (!t->next || !is_usable(b, t->next))
         return;
     if (t->usable[0] && t->usable[0]->nonce != t->next->nonce) {
         blob_drop(t->usable[CHECKPOINT_PROCESSES - 1]);
@@ -100,15 +137,41 @@ promote_checkpoint(struct broker *b, struct peer_checkpoints *t)
     t->next      = NULL;
 }
 
+/* Keeps a checkpoint that a peer has passed on, in place of an older one of the same process, or
+ * else of the oldest one. */
+static void
+keep_passed_on(struct takeover *t, struct client_checkpoint *p)
+{
+    struct client_checkpoint **at = &t->passed_on[0];
+    for (uint32_t i = 0; i < MEMBERS_MAX && *at && (*at)->nonce != p->nonce; i++) {
+        const struct client_checkpoint *other = t->passed_on[i];
+        if (!other || other->nonce == p->nonce || other->stamp < (*at)->stamp)
+            at = &t->passed_on[i];
+    }
+    bool is_newer = !*at || (*at)->stamp < p->stamp;
+    blob_drop(is_newer ? *at : p);
+    if (is_newer)
+        *at = p;
+}
+
 void
 takeover_on_place(struct broker *b, uint32_t link, const struct frame *f)
 {
-    uint8_t                  slot = b->link[link].member;
-    struct peer_checkpoints *t    = &b->takeover.checkpoints[slot];
+    uint8_t                   slot = b->link[link].member;
+    struct peer_checkpoints  *t    = &b->takeover.checkpoints[slot];
+    struct client_checkpoint *p =
+        new_checkpoint(f->place.origin, f->place.stamp, f->place.seen, f->place.count);
+    p->after = f->place.after;
+    p->nonce = f->place.nonce;
+    if (p->nonce != 0) {
+        p->precedes_comparison = !broker_has_records(b);
+        keep_passed_on(&b->takeover, p);
+        return;
+    }
+    p->nonce = roster_member(&b->roster, slot)->nonce;
     promote_checkpoint(b, t);
     blob_drop(t->next);
-    t->next        = new_checkpoint(f->place.origin, f->place.stamp, f->place.seen, f->place.count);
-    t->next->nonce = roster_member(&b->roster, slot)->nonce;
+    t->next = p;
 }
 
 /* Lowers `p` so that it covers only the messages that both checkpoints cover. */
@@ -152,6 +215,15 @@ broker_find_checkpoint(struct broker *b, const struct record *r, uint64_t nonce,
             else
                 found = new_checkpoint(origin_of(p), p->stamp, p->seen, p->count);
         }
+    }
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        struct client_checkpoint *p = b->takeover.passed_on[i];
+        if (!p || p->nonce != nonce || (found && found->stamp >= p->stamp) ||
+            !(p->precedes_comparison || is_usable(b, p)))
+            continue;
+        blob_drop(found);
+        blob_keep(p);
+        found = p;
     }
     bool is_found = found && copy_checkpoint(found, seen, stamp);
     blob_drop(found);

@@ -10,7 +10,7 @@ static void
 link_with(struct desk *d, uint64_t nonce)
 {
     struct frame hello       = hello_of(OTHER, nonce);
-    hello.hello.capabilities = CAN_RECORDS | CAN_TAKE;
+    hello.hello.capabilities = CAN_RECORDS | CAN_TAKE | CAN_RELAY;
     open_link(d, 0, 0);
     get(d, 0, &hello);
     assert_refused(d, 0, 0);
@@ -49,7 +49,7 @@ a_place_counts_once_all_before_it_is_here(void **state)
     for (int i = 0; i < 2; i++)
         get(&d, 0,
             &(struct frame){.kind  = FRAME_PLACE,
-                            .place = {STR("o:1"), 7 + (uint64_t)i, &seen[i], 1}});
+                            .place = {STR("o:1"), 7 + (uint64_t)i, &seen[i], 1, {0}, 0}});
     const struct record r = {.origin = STR("o:1"), .lamport = 1}, other = {.origin = STR("o:2")};
     assert_true(broker_find_checkpoint(d.b, &r, FIRST, &v, &stamp));
     assert_int_equal(stamp, 7);
@@ -81,7 +81,8 @@ starts_anew(struct desk *d, uint64_t nonce, struct mark place)
         close_link(d, 0);
         link_with(d, nonce);
     }
-    get(d, 0, &(struct frame){.kind = FRAME_PLACE, .place = {STR("o:1"), place.seq, &place, 1}});
+    get(d, 0,
+        &(struct frame){.kind = FRAME_PLACE, .place = {STR("o:1"), place.seq, &place, 1, {0}, 0}});
 }
 
 static struct mark
@@ -130,12 +131,83 @@ a_place_is_for_clients_of_one_process(void **state)
     close_desk(&d);
 }
 
+static void
+get_place(struct desk *d, uint64_t nonce, struct mark place, struct mark after)
+{
+    get(d, 0,
+        &(struct frame){.kind  = FRAME_PLACE,
+                        .place = {STR("o:1"), place.seq, &place, 1, after, nonce}});
+}
+
+static void
+get_messages(struct desk *d, struct writer *w, int count)
+{
+    for (int i = 0; i < count; i++)
+        get_push(d, 0, write_one(w));
+    store_answers_all(d, ERR_OK);
+}
+
+/* Broken when a client that had left misses messages: the checkpoint has passed it, and the record
+ * with its own position lies behind the checkpoint and has not arrived. */
+static void
+a_place_waits_for_the_records_behind_it(void **state)
+{
+    (void)state;
+    struct desk   d;
+    struct writer w = writer_of(STREAM);
+    open_linked(&d);
+    get_messages(&d, &w, 1);
+    get_place(&d, 0, at(1), at(2));
+    assert_int_equal(place_told(&d, FIRST), UINT64_MAX);
+    get_messages(&d, &w, 1);
+    assert_int_equal(place_told(&d, FIRST), 1);
+    close_desk(&d);
+}
+
+/* Returns the process of the first PLACE that the last step sent; 0 if there is none. */
+static uint64_t
+passed_on(const struct desk *d)
+{
+    for (uint32_t i = 0; i < d->last.count; i++)
+        if (d->last.at[i].kind == EFFECT_SEND && d->last.at[i].send.frame.kind == FRAME_PLACE)
+            return d->last.at[i].send.frame.place.nonce;
+    return 0;
+}
+
+/* Broken when a broker that has lost its disk sends its former clients all messages since they
+ * subscribed, although a peer knows how far they had come. */
+static void
+the_place_of_a_dead_process_is_passed_on(void **state)
+{
+    (void)state;
+    struct desk   d;
+    struct writer w = writer_of(STREAM);
+    open_linked(&d);
+    get_messages(&d, &w, MEMBERS_MAX + 3);
+    starts_anew(&d, FIRST, at(1));
+    close_link(&d, 0);
+    link_with(&d, 8);
+    assert_int_equal(passed_on(&d), FIRST);
+
+    get_place(&d, FIRST, at(2), (struct mark){0});
+    get_place(&d, FIRST, at(1), (struct mark){0});
+    assert_int_equal(place_told(&d, FIRST), 2);
+    for (uint64_t i = 0; i < MEMBERS_MAX; i++) /* these displace the oldest */
+        get_place(&d, 100 + i, at(3 + i), (struct mark){0});
+    assert_int_equal(place_told(&d, FIRST), 1);
+    assert_int_equal(place_told(&d, 100), 3);
+    assert_int_equal(place_told(&d, 8), UINT64_MAX);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_place_counts_once_all_before_it_is_here),
         cmocka_unit_test(a_place_is_for_clients_of_one_process),
+        cmocka_unit_test(a_place_waits_for_the_records_behind_it),
+        cmocka_unit_test(the_place_of_a_dead_process_is_passed_on),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

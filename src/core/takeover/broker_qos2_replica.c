@@ -20,6 +20,9 @@ struct qos2_replica {
     uint8_t                   from; /* member slot of the client's broker */
     /* Link in takeover.unacked_replicas, until what->after is on this disk. */
     struct list in;
+    /* After a take: the link in takeover.taken_replicas, and the time at which it is freed. */
+    struct list taken;
+    struct mono ends;
 };
 
 static bool
@@ -34,6 +37,7 @@ free_replica(struct takeover *t, struct qos2_replica *s)
     blob_drop(s->what);
     blob_drop(s->checkpoint);
     list_remove(&s->in);
+    list_remove(&s->taken);
     map_remove(&t->replica_by_key, s->key, s);
     pool_give(&t->replicas, s);
 }
@@ -44,6 +48,7 @@ spares_init(struct takeover *t)
     pool_init(&t->replicas, sizeof(struct qos2_replica), TAKES_MAX);
     map_init(&t->replica_by_key);
     list_init(&t->unacked_replicas);
+    list_init(&t->taken_replicas);
 }
 
 void
@@ -169,6 +174,7 @@ keep_replica(struct broker *b, uint8_t from, const struct frame_spare *f)
         blob_keep(s->checkpoint);
     map_add(&t->replica_by_key, s->key, s);
     list_init(&s->in);
+    list_init(&s->taken);
     if (is_durable(b, s->what->after))
         ack_replica(b, s);
     else
@@ -208,6 +214,13 @@ void
 spares_tick(struct broker *b)
 {
     struct takeover *t = &b->takeover;
+    LIST_EACH(at, &t->taken_replicas)
+    {
+        struct qos2_replica *s = LIST_OF(at, struct qos2_replica, taken);
+        if (!mono_reached(b->now, s->ends))
+            break;
+        free_replica(t, s);
+    }
     if (list_is_empty(&t->unacked_replicas) || t->replica_changes == b->journal.changes)
         return;
     t->replica_changes = b->journal.changes;
@@ -222,7 +235,7 @@ spares_tick(struct broker *b)
 }
 
 struct handover *
-spare_take(struct broker *b, uint64_t key, uint64_t stamp)
+spare_take(struct broker *b, uint64_t key, uint64_t stamp, bool is_clean)
 {
     struct takeover     *t = &b->takeover;
     struct qos2_replica *s = map_find(&t->replica_by_key, key, has_key, &key);
@@ -245,6 +258,11 @@ spare_take(struct broker *b, uint64_t key, uint64_t stamp)
         h.after.seq = seq;
     struct handover *all = handover_copy(&h);
     vector_fini(&seen);
-    free_replica(t, s);
+    if (is_clean) {
+        free_replica(t, s);
+    } else if (list_is_empty(&s->taken)) {
+        s->ends = mono_after(b->now, REPLICA_TAKEN_MS);
+        list_push_back(&t->taken_replicas, &s->taken);
+    }
     return all;
 }

@@ -262,15 +262,17 @@ who_asks_gets_the_spare(void **state)
     struct handover   it = session_of(more, 2), none = {.stamp = 50};
     open_linked(&d);
     get_batch(&d, 1);
-    get(&d, 0, &(struct frame){.kind = FRAME_PLACE, .place = {STR("o:1"), 7, place, 1}});
+    get(&d, 0,
+        &(struct frame){.kind  = FRAME_PLACE,
+                        .place = {.origin = STR("o:1"), .stamp = 7, .seen = place, .count = 1}});
     get_spare(&d, SPARE_BEHIND, 1, &it);
-    assert_null(spare_take(d.b, KEY + 1, 99));
-    assert_null(spare_take(d.b, KEY, 50)); /* its own broker says that it is there */
-    struct handover *got = spare_take(d.b, KEY, 51);
+    assert_null(spare_take(d.b, KEY + 1, 99, true));
+    assert_null(spare_take(d.b, KEY, 50, true)); /* its own broker says that it is there */
+    struct handover *got = spare_take(d.b, KEY, 51, true);
     assert_true(got->seen_count == 2 && got->seen[0].seq == 2 && got->seen[1].seq == 4);
     assert_true(str_eq(got->body, STR("it")));
     blob_drop(got);
-    assert_null(spare_take(d.b, KEY, 51));
+    assert_null(spare_take(d.b, KEY, 51, true));
     const struct record r = {.origin = STR("o:1"), .lamport = 9};
     struct vector       told;
     uint64_t            stamp;
@@ -278,7 +280,7 @@ who_asks_gets_the_spare(void **state)
     assert_true(broker_find_checkpoint(d.b, &r, 0, &told, &stamp)); /* it counts now */
     vector_fini(&told);
     get_spare(&d, SPARE_BEHIND, 1, &it);
-    got = spare_take(d.b, KEY, 51);
+    got = spare_take(d.b, KEY, 51, true);
     assert_int_equal(got->seen_count, 2);
     blob_drop(got);
 
@@ -288,14 +290,14 @@ who_asks_gets_the_spare(void **state)
     it.stamp = 49;
     get_spare(&d, 0, 3, &it); /* the client has left the sender */
     assert_null(spare_sent(&d, 0));
-    got = spare_take(d.b, KEY, 51);
+    got = spare_take(d.b, KEY, 51, true);
     assert_int_equal(got->after.seq, 2); /* all that the client may send again */
     blob_drop(got);
 
     it.stamp = 50;
     get_spare(&d, 0, 4, &it);
     get_spare(&d, 0, 0, &none);
-    assert_null(spare_take(d.b, KEY, 51));
+    assert_null(spare_take(d.b, KEY, 51, true));
     get_spare(&d, 0, 5, &it); /* close_desk() frees it */
     close_desk(&d);
 }
@@ -314,12 +316,36 @@ the_next_broker_has_it_itself(void **state)
     get_batch(&d, 1);
     get_spare(&d, 0, 1, &it);
     assert_int_equal(step(&d, &take), ERR_OK);
-    assert_int_equal(d.b->takeover.replica_by_key.count, 0);
+    assert_false(list_is_empty(&d.b->takeover.taken_replicas));
     it.after = (struct mark){0};
     it.stamp = 500;
     get_spare(&d, 0, 2, &it);
+    assert_true(list_is_empty(&d.b->takeover.taken_replicas));
+    take.take.is_clean = true;
     assert_int_equal(step(&d, &take), ERR_OK);
     assert_int_equal(d.b->takeover.replica_by_key.count, 0);
+    close_desk(&d);
+}
+
+/* Broken when a client that loses its connection during a takeover gets QoS 2 messages twice, or
+ * when the replicas of clients that have moved on are kept for ever. */
+static void
+a_replica_outlives_a_take_by_a_minute(void **state)
+{
+    (void)state;
+    struct desk           d;
+    const struct handover it = session_of(NULL, 0);
+    open_linked(&d);
+    get_spare(&d, 0, 1, &it);
+    for (int i = 0; i < 2; i++) {
+        struct handover *got = spare_take(d.b, KEY, 51, false);
+        assert_non_null(got);
+        blob_drop(got);
+        turn(&d);
+    }
+    d.now.ms += REPLICA_TAKEN_MS;
+    turn(&d);
+    assert_null(spare_take(d.b, KEY, 51, false));
     close_desk(&d);
 }
 
@@ -430,6 +456,7 @@ main(void)
         cmocka_unit_test(what_was_retired_is_not_waited_for),
         cmocka_unit_test(who_asks_gets_the_spare),
         cmocka_unit_test(the_next_broker_has_it_itself),
+        cmocka_unit_test(a_replica_outlives_a_take_by_a_minute),
         cmocka_unit_test(a_neighbour_answers_for_the_dead),
         cmocka_unit_test(the_question_ends_with_the_broker),
         cmocka_unit_test(who_is_asked_may_be_forgotten),

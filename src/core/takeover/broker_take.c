@@ -49,6 +49,7 @@ takeover_fini(struct takeover *t)
     spares_fini(t);
     blob_drop(t->own_checkpoint);
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        blob_drop(t->passed_on[i]);
         blob_drop(t->checkpoints[i].next);
         for (uint32_t k = 0; k < CHECKPOINT_PROCESSES; k++)
             blob_drop(t->checkpoints[i].usable[k]);
@@ -135,35 +136,44 @@ send_take(struct broker *b, const struct take *t, uint8_t slot, uint8_t flags)
                                                .flags = flags | (t->is_clean ? TAKE_CLEAN : 0)}});
 }
 
+/* Registers a client that connects without a take.  If a partition has just healed, another broker
+ * may have a connection of this client too, so the linked brokers are told. */
+static void
+connect_without_take(struct broker *b, const struct client_connected *c, bool tells)
+{
+    const struct owned client = {c->key, b->answer.stamp, c->user};
+    b->answer.take            = owned_add(&b->takeover, &client);
+    if (tells)
+        owned_tell(b, &client, roster_linked(&b->roster));
+}
+
 enum err
 broker_take(struct broker *b, const struct fact *f)
 {
-    struct takeover *all  = &b->takeover;
-    uint32_t         near = roster_reachable(&b->roster, b->now) | roster_linked(&b->roster);
+    struct takeover *all      = &b->takeover;
+    uint32_t         near     = roster_reachable(&b->roster, b->now) | roster_linked(&b->roster);
+    bool             may_take = roster_count(&b->roster) > 1 && broker_may_take(b, b->now);
     near &= ~(1u << ROSTER_SELF);
     b->answer.stamp = stamp_tick(&b->clock);
-    if (f->take.is_here || roster_count(&b->roster) == 1 || !broker_may_take(b, b->now)) {
-        const struct owned client = {f->take.key, b->answer.stamp, f->take.user};
-        b->answer.take            = owned_add(all, &client);
-        /* If a partition has just healed, another broker may have a connection of this client
-         * too. */
-        if (f->take.is_here && broker_may_take(b, b->now))
-            owned_tell(b, &client, roster_linked(&b->roster));
+    if (f->take.is_here || !may_take) {
+        connect_without_take(b, &f->take, may_take);
         return ERR_NOTFOUND;
     }
     struct take *before = find_rival(all, f->take.key, f->take.user);
     if (before) /* the client has connected again before its last take ended */
         answer_take(b, before, ERR_STALE, NULL);
     struct take *t = pool_take(&all->takes);
-    if (!t)
+    if (!t) {
+        connect_without_take(b, &f->take, true);
         return ERR_LIMIT;
+    }
     t->key      = f->take.key;
     t->ref      = f->take.ref;
     t->user     = f->take.user;
     t->is_clean = f->take.is_clean;
     t->stamp    = b->answer.stamp;
     t->until    = mono_after(b->now, TAKE_MS);
-    t->best     = spare_take(b, t->key, t->stamp);
+    t->best     = spare_take(b, t->key, t->stamp, t->is_clean);
     if (t->best && t->best->after.stream != 0)
         t->after[t->after_count++] = t->best->after;
     CHECK(f->take.records.n <= sizeof t->records);
@@ -355,8 +365,11 @@ on_take(struct broker *b, const struct frame_take *t)
         return;
     if (ours && !yield_to_rival(b, ours, t, &best))
         return;
+    /* A client that is connecting now gets even a replica with a higher stamp, because the clock of
+     * a broker that has just started may be behind. */
     if (!best)
-        best = spare_take(b, t->key, t->stamp);
+        best = spare_take(b, t->key, t->flags & TAKE_LATE ? t->stamp : UINT64_MAX,
+                          t->flags & TAKE_CLEAN);
     struct give *g = pool_take(&all->gives);
     if (!g) { /* the asking broker times out and continues without this one */
         blob_drop(best);

@@ -1,5 +1,6 @@
 /* A client that moves between brokers, as one of them sees it. */
 #include "core/broker.h"
+#include "core/broker_part.h"
 #include "core/takeover/takeover.h"
 #include "tests/broker_kit.h"
 
@@ -415,6 +416,24 @@ a_new_link_is_told_the_place(void **state)
     close_desk(&d);
 }
 
+/* Broken when a client that connects while too many takes are running keeps its old connection at
+ * another broker. */
+static void
+a_client_beyond_the_limit_of_takes_is_announced(void **state)
+{
+    (void)state;
+    struct desk  d;
+    struct heard h    = {0};
+    struct fact  take = take_of(false);
+    open_linked(&d);
+    d.b->takeover.takes.limit = 0;
+    assert_int_equal(step(&d, &take), ERR_LIMIT);
+    listen(&d, &h);
+    assert_true(h.takes == 1 && h.take.key == KEY && h.take.flags == TAKE_LATE);
+    assert_int_equal(d.b->takeover.owned.used, 1);
+    close_desk(&d);
+}
+
 /* Broken when both sides of a network partition keep their connection of one client. */
 static void
 a_new_link_is_told_who_is_connected(void **state)
@@ -763,6 +782,7 @@ main(void)
         cmocka_unit_test(a_client_connects_once_more),
         cmocka_unit_test(what_was_given_is_passed_on),
         cmocka_unit_test(a_new_link_is_told_the_place),
+        cmocka_unit_test(a_client_beyond_the_limit_of_takes_is_announced),
         cmocka_unit_test(a_new_link_is_told_who_is_connected),
         cmocka_unit_test(what_waited_in_a_stall_is_late),
         cmocka_unit_test(who_cannot_be_told_leaves_the_broker_idle),

@@ -36,15 +36,18 @@
  * Checkpoints.  A broker with persistent sessions sends a log position in a PLACE frame: once a
  * second if the position has advanced, and again on each new link.  Each of the broker's clients
  * either has received all messages before that position, or has a position of its own in its
- * record, as a slow client does.  Those records lie before the checkpoint in the log, so a peer
- * uses a checkpoint only when everything before it is on the peer's disk.
+ * record, as a slow client does.  A peer uses a checkpoint only when it has those
+ * records, and everything before the checkpoint, on its disk.  When a link opens, a
+ * broker also passes on the last checkpoints of processes that are gone.  So a broker that has
+ * restarted, or has lost its disk, knows where their clients resume.
  *
  * QoS 2 replicas.  When a QoS 2 handshake of a persistent session advances, the client's broker
  * sends its peers a SPARE frame with a copy of the session, in the form of a handover.  If the
  * broker dies, the next take gets that replica instead of the session, so that messages with QoS 2
  * are still delivered exactly once.  The broker answers the client when one peer has acknowledged
  * the replica, but does not wait for peers that are absent or hang
- * (front/mqtt/cluster/qos2_replica.h).
+ * (front/mqtt/cluster/qos2_replica.h).  A replica outlives a take by REPLICA_TAKEN_MS, because the
+ * client may lose its new connection before its new broker has sent a replica of its own.
  *
  * Conflicts are decided by stamps: the Lamport times at which the connections began.
  *
@@ -91,9 +94,10 @@ enum {
     TAKES_MAX = 100000,
     /* After this process has stalled for more than TAKE_MS, gives wait this long before they ask
      * the front, because unread frames may say that their TAKEs are late. */
-    TAKE_STALL_MS  = 100,
-    TAKE_AGAIN_MAX = 3,  /* most retries with a higher stamp */
-    TAKE_READS_MAX = 32, /* most reads of the store at a time, for takes and gives together */
+    TAKE_STALL_MS    = 100,
+    REPLICA_TAKEN_MS = 60000,
+    TAKE_AGAIN_MAX   = 3,  /* most retries with a higher stamp */
+    TAKE_READS_MAX   = 32, /* most reads of the store at a time, for takes and gives together */
 };
 
 /* The reader id of each of this module's reads from the store has both of these bits set. */
@@ -168,7 +172,11 @@ struct give {
 struct client_checkpoint {
     uint64_t    nonce; /* the broker process that announced it; 0 in this broker's own */
     uint64_t    stamp; /* no message in `seen` has a higher stamp */
+    struct mark after; /* see struct frame_place */
     uint32_t    count, origin_bytes;
+    /* It was passed on to this broker before the broker compared its records with a peer.  That
+     * comparison brings the clients' records, so the checkpoint need not wait for messages. */
+    bool        precedes_comparison;
     struct mark seen[]; /* the position as a vector; the broker's origin follows the last mark */
 };
 /* A broker that restarts without its disk, or with an old one, does not know its former clients.
@@ -236,10 +244,13 @@ struct takeover {
     bool                      can_announce;    /* at least one such link was up at the last tick */
     struct client_checkpoint *own_checkpoint;  /* the checkpoint announced last; a blob, or NULL */
     struct peer_checkpoints   checkpoints[MEMBERS_MAX];
+    /* The newest checkpoints that peers have passed on, one for each process: blobs, or NULL. */
+    struct client_checkpoint *passed_on[MEMBERS_MAX];
     struct pool               replicas; /* QoS 2 replicas of other brokers' clients */
     struct map                replica_by_key;
     /* Replicas to be acknowledged when their client's last QoS 2 publish is on this disk. */
     struct list         unacked_replicas;
+    struct list         taken_replicas;  /* replicas that a take has used, the oldest first */
     uint64_t            replica_changes; /* journal.changes when that list was last checked */
     struct replica_flow replica_flow[LINKS_MAX];
     /* Ring of the last TAKEs relayed for other brokers. */

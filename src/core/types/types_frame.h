@@ -71,13 +71,14 @@ enum capability {
     CAN_RUNS     = 4096,   /* reads runs of messages, and `per_worker`, in their records */
     CAN_NEWCOMER = 8192,   /* reads and sends the flags of RECORDS (newcomer.h) */
     CAN_OWNER    = 16384,  /* knows TAKE_USER, TAKE_ADMIN and HANDOVER_DENIED */
+    CAN_RELAY    = 32768,  /* knows the `nonce` of PLACE */
     CAN_SHARE    = 131072, /* answers the statuses of shared subscriptions in GROUP frames */
 };
 /* Ours. */
 enum {
     CAPABILITIES = CAN_PART | CAN_HOLD_OFF | CAN_RECORDS | CAN_LONG | CAN_USERS | CAN_COMPLETE |
                    CAN_LATER | CAN_TAKE | CAN_SPARE | CAN_GROUP | CAN_RUNS | CAN_NEWCOMER |
-                   CAN_OWNER | CAN_SHARE
+                   CAN_OWNER | CAN_RELAY | CAN_SHARE
 };
 
 struct frame_hello {
@@ -229,6 +230,11 @@ struct frame_place {
     uint64_t           stamp;  /* the highest in `seen` */
     const struct mark *seen;
     uint32_t           count;
+    /* The checkpoint counts only with this message, which follows the records of those other
+     * clients.  Stream 0: there is none. */
+    struct mark after;
+    /* 0, or the process whose checkpoint the sender passes on, because that process is gone. */
+    uint64_t nonce;
 };
 
 /* What a client of the sender is in the middle of, in case the sender dies; and the answer. */
