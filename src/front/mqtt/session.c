@@ -162,11 +162,11 @@ mqtt_will_new(const struct stored_will *of)
     size_t              n  = of->topic.n + of->headers.n + of->body.n + of->user.n;
     struct stored_will *w  = mem_new(sizeof *w + n);
     uint8_t            *to = (uint8_t *)(w + 1);
+    *w                     = *of;
     w->topic               = str_copy(&to, of->topic);
     w->headers             = str_copy(&to, of->headers);
     w->body                = str_copy(&to, of->body);
     w->user                = str_copy(&to, of->user);
-    w->delay_s             = of->delay_s;
     return w;
 }
 

@@ -543,6 +543,9 @@ static bool
 repair_session(struct mqtt_server *mqtt, struct mqtt_session *s)
 {
     struct stored_will *will = s->will;
+    /* The broker that has deleted a record does not act on that id again. */
+    if (!s->has_will_record && list_is_empty(&s->will_link))
+        s->will_id = 0;
     mqtt_will_replicate(s); /* the record may be gone, or have an earlier rank */
     mqtt_will_flush_record(s);
     if (will->was_sent_falsely && headers_have_retain(will->headers) &&
