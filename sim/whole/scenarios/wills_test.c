@@ -1,0 +1,354 @@
+/* Wills are published once, and the state of a device ends up true for every reader. */
+#include "sim/whole/scenarios/kit.h"
+
+#include <string.h>
+
+#define LAMP "client=lamp will_topic=state will_payload=offline will_qos=1 will_retain"
+
+/* Connects the lamp, which reports that it is online. */
+static struct actor *
+lamp_connects(uint32_t broker, const char *more_fields)
+{
+    struct actor *lamp = connects(broker, LAMP " %s", more_fields);
+    publishes(lamp, "topic=state payload=online qos=1 retain");
+    return lamp;
+}
+
+static struct actor *
+board_connects(uint32_t broker)
+{
+    struct actor *board = connects(broker, "client=board%u", broker);
+    subscribes(board, "filter=state qos=1");
+    acknowledges(board, true);
+    return board;
+}
+
+static const char *
+last_word(const char *words)
+{
+    const char *blank = strrchr(words, ' ');
+    return blank ? blank + 1 : words;
+}
+
+static void
+heal_and_settle(void)
+{
+    net_heal_all();
+    await_cluster();
+    world_run_for(12000);
+}
+
+/* Checks the state at A and B: in the log, over HTTP, and for a new subscriber. */
+static void
+expect_state(const char *state)
+{
+    for (uint32_t broker = A; broker <= B; broker++) {
+        expect_text(last_word(stored(broker, "state")), state);
+        struct request *r = expect_http(200, broker, "GET /retained/state", "");
+        expect_text(member_of(r, "messages.0.body"), state);
+        struct actor *newcomer = connects(broker, "client=newcomer");
+        subscribes(newcomer, "filter=state qos=0");
+        receives(newcomer, "PUBLISH payload=%s retain=1", state);
+        disconnects(newcomer);
+    }
+}
+
+/* ---- each will once ---- */
+
+/* The old broker and the new one would both publish the will. */
+SCENARIO(a_takeover_stores_the_will_once)
+{
+    start_cluster(2);
+    struct actor *old = lamp_connects(A, "clean");
+    world_run_for(1000);
+    disk_set_slow(A, 100, 0);
+    lamp_connects(B, "clean");
+    is_disconnected(old);
+    world_run_for(30000);
+    expect_text(stored(A, "state"), "online offline online");
+    expect_text(stored(B, "state"), "online offline online");
+}
+
+/* A client that leaves a stopping broker would find its will's record, but not the deletion. */
+SCENARIO(a_stop_stores_the_will_once)
+{
+    start_cluster(2);
+    struct actor *old = lamp_connects(A, "clean");
+    world_run_for(1000);
+    machine_stop(A);
+    is_disconnected(old);
+    lamp_connects(B, "clean");
+    expect_within(6000, machine_state(A) == MACHINE_DOWN);
+    start_broker(A);
+    heal_and_settle();
+    expect_text(stored(A, "state"), "online offline online");
+}
+
+/* A restarted broker would publish a will from its disk that another broker has published. */
+SCENARIO(a_restarted_broker_compares_records_before_it_sends_a_will)
+{
+    start_cluster(2);
+    resets(lamp_connects(A, "expiry=3600 will_delay=2"));
+    world_run_for(1000);
+    machine_kill(A);
+    expect_within(PATIENCE_MS, is_text(stored(B, "state"), "online offline"));
+    net_delay(B, A, 100);
+    start_broker(A);
+    heal_and_settle();
+    expect_text(stored(A, "state"), "online offline");
+}
+
+/* The clients of a broker would stay "online" for ever if it came back too soon to count as dead,
+ * and without its disk. */
+SCENARIO(a_broker_with_an_empty_folder_sends_its_old_wills)
+{
+    start_cluster(2);
+    lamp_connects(A, "clean");
+    world_run_for(1000);
+    machine_kill(A);
+    disk_erase(A);
+    start_broker(A);
+    world_run_for(9000);
+    expect_text(stored(B, "state"), "online");
+    expect_within(3000, is_text(stored(B, "state"), "online offline"));
+    world_run_for(30000);
+    expect_text(stored(A, "state"), "online offline");
+    expect_text(query(B, "SELECT key FROM records WHERE key LIKE 'mqtt-will/%%'"), "");
+}
+
+/* A crash right after the first "online" would lose the will, in a cluster or at a single broker.
+ */
+static void
+crash_after_the_birth(uint32_t brokers)
+{
+    start_cluster(brokers);
+    struct actor *lamp = dials(A, LAMP " clean");
+    sends(lamp, "PUBLISH topic=state payload=online qos=1 retain");
+    receives(lamp, "CONNACK reason=0");
+    receives(lamp, "PUBACK");
+    machine_cut_power(A);
+    start_broker(A);
+    expect_within(15000, is_text(stored(A, "state"), "online offline"));
+}
+
+SCENARIO(an_acknowledged_birth_has_its_will_in_a_cluster)
+{
+    crash_after_the_birth(2);
+}
+
+SCENARIO(an_acknowledged_birth_has_its_will_at_a_single_broker)
+{
+    crash_after_the_birth(1);
+}
+
+/* A device that died while the disk was full would stay "online" for ever. */
+SCENARIO(a_will_waits_for_room_on_the_disk)
+{
+    start_cluster(1);
+    struct actor *lamp = lamp_connects(A, "clean");
+    world_run_for(1000);
+    disk_set_full(A, true);
+    world_run_for(3000);
+    resets(lamp);
+    world_run_for(5000);
+    expect_text(stored(A, "state"), "online");
+    disk_set_full(A, false);
+    world_run_for(20000);
+    expect_text(stored(A, "state"), "online offline");
+}
+
+/* A coordinator that wakes up would take the other brokers for dead, and send their wills. */
+SCENARIO(a_paused_coordinator_sends_no_false_will)
+{
+    start_cluster(2);
+    uint32_t coordinator = coordinator_at(A), other = A + B - coordinator;
+    lamp_connects(other, "clean");
+    world_run_for(40000);
+    machine_pause(coordinator);
+    net_isolate(1u << coordinator);
+    world_run_for(15000);
+    machine_resume(coordinator);
+    world_run_for(500);
+    heal_and_settle();
+    expect_text(stored(coordinator, "state"), "online");
+}
+
+/* ---- the true state ---- */
+
+/* New subscribers would get no state once the dead broker was back. */
+SCENARIO(a_true_will_stays_retained_when_its_broker_returns)
+{
+    start_cluster(2);
+    lamp_connects(A, "clean");
+    world_run_for(1000);
+    machine_kill(A);
+    expect_within(PATIENCE_MS, is_text(retained(B, "state"), "offline"));
+    start_broker(A);
+    await_cluster();
+    expect_state("offline");
+    world_run_for(30000);
+    expect_text(stored(A, "state"), "online offline");
+}
+
+/* Cuts A from B for so long that B publishes the will of a client of A. */
+static void
+cut_until_the_false_will(void)
+{
+    world_run_for(1000);
+    net_isolate(1u << A);
+    expect_within(PATIENCE_MS, is_text(retained(B, "state"), "offline"));
+}
+
+/* A device that was connected all the time would stay "offline" after a cut, or raise an alarm at
+ * its own broker. */
+SCENARIO(the_birth_follows_a_false_will)
+{
+    start_cluster(2);
+    struct actor *near = board_connects(A), *far = board_connects(B);
+    struct actor *lamp = lamp_connects(A, "clean");
+    cut_until_the_false_will();
+    heal_and_settle();
+    expect_state("online");
+    expect_text(payloads(near), "online online");
+    expect_text(payloads(far), "online offline online");
+
+    machine_kill(A); /* the will has its record again */
+    is_disconnected(lamp);
+    expect_within(PATIENCE_MS, is_text(retained(B, "state"), "offline"));
+}
+
+/* A connected device that publishes no state would be "offline" for ever after a cut. */
+SCENARIO(a_false_will_without_a_birth_is_removed)
+{
+    start_cluster(2);
+    connects(A, LAMP " clean");
+    cut_until_the_false_will();
+    heal_and_settle();
+    expect_text(retained(A, "state"), "");
+    expect_text(retained(B, "state"), "");
+}
+
+/* The false will would replace the farewell of a device that left during the cut, also if its
+ * broker restarted before the cut healed. */
+SCENARIO(a_farewell_follows_a_false_will)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_connects(A, "clean");
+    cut_until_the_false_will();
+    publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    world_run_for(100000);
+    machine_kill(A);
+    start_broker(A);
+    heal_and_settle();
+    expect_state("asleep");
+
+    world_run_for(70000); /* nothing is kept for ever */
+    expect_text(query(A, "SELECT count(*) FROM notes WHERE hex(key) LIKE '6C%%'"), "0");
+}
+
+/* The "online" that a device left on one side of a cut would arrive after its will on the other. */
+SCENARIO(a_device_crosses_a_cut_and_dies)
+{
+    start_cluster(2);
+    struct actor *near = board_connects(A), *far = board_connects(B);
+    net_isolate(1u << A);
+    vanishes(lamp_connects(A, "clean"));
+    world_run_for(2000);
+    resets(lamp_connects(B, "clean"));
+    world_run_for(2000);
+    heal_and_settle();
+    expect_state("offline");
+    expect_text(last_word(payloads(near)), "offline");
+    expect_text(last_word(payloads(far)), "offline");
+}
+
+/* The will of the connection that a device left behind a cut would replace its farewell. */
+SCENARIO(a_device_crosses_a_cut_and_falls_asleep)
+{
+    start_cluster(2);
+    net_isolate(1u << A);
+    vanishes(lamp_connects(A, "clean keep_alive=120"));
+    world_run_for(2000);
+    struct actor *lamp = lamp_connects(B, "clean");
+    publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    heal_and_settle();
+    expect_state("asleep");
+    world_run_for(200000); /* the old connection times out */
+    expect_state("asleep");
+}
+
+/* The birth on the disk of a crashed broker would arrive after the will that another one sent. */
+SCENARIO(a_birth_from_before_a_crash_does_not_follow_the_will)
+{
+    start_cluster(2);
+    struct actor *far  = board_connects(B);
+    struct actor *lamp = connects(A, LAMP " clean");
+    world_run_for(1000);
+    net_isolate(1u << A);
+    publishes(lamp, "topic=state payload=online qos=1 retain");
+    machine_cut_power(A);
+    expect_within(PATIENCE_MS, is_text(payloads(far), "offline"));
+    net_heal_all();
+    start_broker(A);
+    heal_and_settle();
+    expect_state("offline");
+    expect_text(last_word(payloads(far)), "offline");
+}
+
+/* Of two connections on both sides of a cut, the one with the higher Lamport time stays open. */
+static void
+advance_lamport_clock(uint32_t broker)
+{
+    for (int i = 0; i < 100; i++)
+        expect_http(201, broker, "POST /topics/noise", "x");
+}
+
+/* A clock that runs ahead would make a dead connection win over the live one. */
+SCENARIO(a_connected_device_wins_against_a_wrong_clock)
+{
+    start_cluster(2);
+    machine_step_clock(A, 3600000);
+    net_isolate(1u << A);
+    resets(lamp_connects(A, "clean"));
+    advance_lamport_clock(B);
+    struct actor *lamp = lamp_connects(B, "clean");
+    heal_and_settle();
+    sends(lamp, "PINGREQ");
+    receives(lamp, "PINGRESP");
+    world_run_for(2000);
+    expect_state("online");
+}
+
+/* The connection that stays open after a cut may be the dead one.  If the device then dies, neither
+ * broker would publish a will. */
+SCENARIO(a_connection_that_yields_to_a_dead_one_keeps_its_will)
+{
+    start_cluster(2);
+    net_isolate(1u << A);
+    advance_lamport_clock(A);
+    vanishes(lamp_connects(A, "clean keep_alive=20"));
+    struct actor *lamp = lamp_connects(B, "clean");
+    net_heal_all();
+    is_disconnected(lamp);
+    world_run_for(40000);
+    expect_state("offline");
+}
+
+/* ---- limits ---- */
+
+/* A device would rely on a will that no broker can store. */
+SCENARIO(a_will_that_is_too_large_is_refused)
+{
+    open_cluster(1, false);
+    machine_set_option(A, "max-message", "1K");
+    start_cluster(1);
+    receives(dials(A, LAMP " will_pad=1024"), "CONNACK reason=0x95");
+    receives(dials(A, LAMP " will_property_pad=13000"), "CONNACK reason=0x95");
+    receives(dials(A, LAMP " version=4 will_pad=1024"), "CONNACK reason=5");
+    resets(connects(A, LAMP " will_pad=1000"));
+    expect_within(1000, !is_text(stored(A, "state"), ""));
+}
+
+SCENARIOS_MAIN
