@@ -247,8 +247,8 @@ close_old_connection(struct mqtt_session *s, bool is_clean)
     struct mqtt_conn *m     = conn_state(old);
     bool              sends = s->will && (is_clean || s->will->delay_s == 0);
     tracef(TRACE_DEBUG, "mqtt: client '%.*s' connected again", STR_ARG(s->client));
-    mqtt_put_disconnect(conn_out(old), m->version, MQTT_SESSION_TAKEN_OVER);
     mqtt_session_detach(old, m, sends);
+    mqtt_put_disconnect(conn_out(old), m->version, MQTT_SESSION_TAKEN_OVER);
     conn_finish(old);
 }
 

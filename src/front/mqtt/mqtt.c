@@ -44,8 +44,8 @@ mqtt_fail_with_text(struct conn *c, struct mqtt_conn *m, uint8_t reason, const c
         return ERR_PROTO;
     tracef(TRACE_INFO, "mqtt: client '%.*s' is disconnected: %s (0x%02x)",
            STR_ARG(m->session->client), why, reason);
-    mqtt_put_disconnect(conn_out(c), m->version, reason);
     mqtt_session_detach(c, m, true);
+    mqtt_put_disconnect(conn_out(c), m->version, reason);
     return ERR_PROTO;
 }
 
@@ -396,8 +396,8 @@ mqtt_on_finishing(struct conn *c)
     struct mqtt_conn *m = conn_state(c);
     if (!m->session || server_readiness(conn_server(c)).kind != READINESS_STOPPING)
         return;
-    mqtt_put_disconnect(conn_out(c), m->version, MQTT_SERVER_SHUTTING_DOWN);
     mqtt_session_detach(c, m, true);
+    mqtt_put_disconnect(conn_out(c), m->version, MQTT_SERVER_SHUTTING_DOWN);
 }
 
 /* Disconnects a client whose user was changed or removed.  A conn without a session can stay,

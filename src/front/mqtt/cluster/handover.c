@@ -170,11 +170,11 @@ close_old_conn(struct mqtt_session *s, const struct handover_request *d)
     struct mqtt_conn *m     = conn_state(old);
     bool              sends = s->will && !d->is_late && (d->is_clean || s->will->delay_s == 0);
     tracef(TRACE_DEBUG, "mqtt: client '%.*s' connected to another broker", STR_ARG(s->client));
+    mqtt_session_detach(old, m, sends);
     /* After a partition, two live clients may share the id; this reason invites ours to
      * reconnect. */
     mqtt_put_disconnect(conn_out(old), m->version,
                         d->is_late ? MQTT_ADMINISTRATIVE_ACTION : MQTT_SESSION_TAKEN_OVER);
-    mqtt_session_detach(old, m, sends);
     conn_finish(old);
 }
 

@@ -596,8 +596,10 @@ void
 mqtt_held_drop(struct conn *c, struct mqtt_conn *m)
 {
     drop_held_large(m);
-    if (m->held.n > 0)
+    if (m->held.n > 0) {
+        conn_out(c)->n = m->web_framed + m->released_bytes;
         conn_hold(c, 0);
+    }
     buf_clear_free(&m->held);
     m->held_saving_bytes = 0;
 }

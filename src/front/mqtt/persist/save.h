@@ -224,8 +224,10 @@ void mqtt_save_on_replica_done(struct mqtt_session *s);
  * is held too.  The connection keeps its own reference to the body's blob instead of copying the
  * bytes, unless another large body is held already. */
 void mqtt_write_large(struct conn *c, struct mqtt_conn *m, const struct large_body *body);
-/* Discards the held output of `c`, whose state is `m`, including a held large body.  Call it when
- * the connection leaves its session.  It does nothing if no output is held. */
+/* Discards the held output of `c`, whose state is `m`, including a held large body.  The packets
+ * that were written behind it are discarded, too, or the client would get them without the earlier
+ * ones.  Call it when the connection leaves its session, and write DISCONNECT only afterwards.  It
+ * does nothing if no output is held. */
 void mqtt_held_drop(struct conn *c, struct mqtt_conn *m);
 
 #endif
