@@ -171,7 +171,7 @@ judge_left_interest_behind(const struct judge *j, const struct interest *i)
     EACH_LINKED(connection, c, i->connection->next)
         if (timeline_spread(j->timeline, i->connection->broker, i->granted_at, c->broker,
                             c->opened_at, BOUND_session_change_not_replicated) == SPREAD_HELD_UP &&
-            c->reason == 0)
+            (c->accepted_at != NEVER || c->reason == 0))
             return true;
     return false;
 }

@@ -195,6 +195,20 @@ mark_incident(struct timeline *t, const struct incident *i)
     }
 }
 
+/* A broker that is stopping makes no new links. */
+static void
+part_from_newcomers(struct timeline *t, const struct incident *stop)
+{
+    int64_t  began  = time_of(stop->began_ms);
+    uint32_t linked = ANY_BROKER;
+    EACH_STEP(s, t, began - LATENCY_MS, time_of(stop->down_ms)) {
+        linked &= s->running;
+        if (s >= step_at(t, began))
+            part(t, stop->broker, ~linked, (s - t->steps) * STEP_MS, (s - t->steps) * STEP_MS,
+                 true);
+    }
+}
+
 struct timeline *
 timeline_new(const struct history *h)
 {
@@ -206,6 +220,9 @@ timeline_new(const struct history *h)
         mark_start(t, broker, h->started_at[broker]);
     EACH_ROW(incident, i, h, incidents)
         mark_incident(t, i);
+    EACH_ROW(incident, i, h, incidents)
+        if (i->kind == INCIDENT_STOP)
+            part_from_newcomers(t, i);
     return t;
 }
 
