@@ -270,7 +270,7 @@ SCENARIO(a_restarted_coordinator_hands_out_no_finished_job)
     machine_pause(A);
     start_broker(B);
     struct request *take = asks(B);
-    world_run_for(500);
+    world_run_for(2500);
     machine_resume(A);
     expect_text(job_of(take), "two");
 }

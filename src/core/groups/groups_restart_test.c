@@ -138,6 +138,24 @@ the_dispatcher_follows_a_member_that_is_ahead(void **state)
     assert_true(take(1, WORKER));
 }
 
+/* Broken if a member that has missed a grant got no work any more, or if the dispatcher kept the
+ * message of that grant. */
+static void
+a_member_skips_a_lost_grant(void **state)
+{
+    struct groups *lost = o.at[1];
+    (void)state;
+    group_wait(office_group(&o, 1), WORKER, 1);
+    office_turn(&o, 1);
+    o.at[1] = groups_new(&o.addr[1], 0, 9, office_has, NULL); /* this one swallows the grant */
+    office_turn(&o, 0);
+    groups_free(o.at[1]);
+    o.at[1] = lost;
+    assert_false(take(1, WORKER));
+    run(2 * GROUP_REPORT_MS);
+    assert_true(group_is_leased_to(office_group(&o, 1), first, WORKER, 1));
+}
+
 /* Broken if a coordinator handed out work with a token that may be that of its former process. */
 static void
 a_doubtful_coordinator_grants_nothing(void **state)
@@ -178,6 +196,9 @@ a_result_is_not_given_back(void **state)
     assert_true(take(1, WORKER));
     assert_false(take(0, OTHER_WORKER));
     assert_true(group_is_leased_to(office_group(&o, 1), first, WORKER, 1));
+    assert_false(group_is_leased_to(office_group(&o, 1), first, WORKER, 2));
+    assert_false(group_is_leased_to(office_group(&o, 1), first, OTHER_WORKER, 1));
+    assert_false(group_is_leased_to(office_group(&o, 0), first, WORKER, 1));
     assert_int_equal(settle(1, &done), ERR_OK);
     assert_false(group_is_leased_to(office_group(&o, 1), first, WORKER, 1));
     assert_int_equal(settle(1, &back), ERR_OK);
@@ -229,7 +250,41 @@ a_dead_letter_is_needed_once(void **state)
     assert_false(group_needs_dead_letter(g, first));
 }
 
+/* Broken if a broker that has no room for a dead letter could not leave the message to others. */
+static void
+a_dead_letter_can_be_given_back(void **state)
+{
+    struct group *g = office_group(&o, 1);
+    (void)state;
+    g->options.attempts = 1;
+    assert_false(group_needs_dead_letter(g, first));
+    assert_true(take(1, WORKER));
+    assert_int_equal(settle(1, &failed), ERR_OK);
+    assert_int_equal(settle(1, &back), ERR_OK);
+    assert_true(take(0, OTHER_WORKER));
+}
+
 /* ---- leases that are handed over ---- */
+
+/* Broken if a stopping broker overwrote a result with the lease that it ends, or wrote down leases
+ * of messages that nobody holds. */
+static void
+only_open_leases_are_handed_over(void **state)
+{
+    const uint64_t none    = 0;
+    uint64_t       records = o.records;
+    (void)state;
+    hand_over(0, UINT64_MAX);
+    assert_int_equal(o.records, records);
+    assert_true(take(1, WORKER));
+    assert_int_equal(settle(1, &done), ERR_OK);
+    assert_true(groups_can_hand_over(o.at[1], limit_ms, &none));
+    hand_over(1, UINT64_MAX);
+    assert_true(group_is_done(office_group(&o, 0), first));
+    records = o.records;
+    hand_over(1, UINT64_MAX);
+    assert_int_equal(o.records, records);
+}
 
 /* Broken if a restart gave a message to a second worker before its lease had ended, or never, or
  * counted that as a failed attempt. */
@@ -280,7 +335,9 @@ another_broker_adopts_the_lease(void **state)
     take_and_restart(UINT64_MAX);
     assert_true(group_is_taken_over(g, first, 2, 0));
     assert_false(group_is_taken_over(g, first, 1, OTHER_WORKER));
+    assert_false(group_is_taken_over(g, first, 0, 0));
     assert_int_equal(group_extend(g, first, 0, o.now), ERR_OK);
+    assert_false(group_is_taken_over(g, first, 1, OTHER_WORKER));
     assert_false(take(1, OTHER_WORKER));
     run(LEASE_MS - 1);
     assert_false(take(1, OTHER_WORKER));
@@ -335,11 +392,14 @@ main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_grant_to_the_previous_process_is_ignored),
         TEST(the_dispatcher_follows_a_member_that_is_ahead),
+        TEST(a_member_skips_a_lost_grant),
         TEST(a_doubtful_coordinator_grants_nothing),
         TEST(a_passive_broker_gives_nothing),
         TEST(a_result_is_not_given_back),
         TEST(a_late_result_keeps_the_lease),
         TEST(a_dead_letter_is_needed_once),
+        TEST(a_dead_letter_can_be_given_back),
+        TEST(only_open_leases_are_handed_over),
         TEST(a_lease_outlasts_its_broker),
         TEST(a_lease_is_handed_over_for_a_limited_time),
         TEST(some_leases_end_with_their_broker),

@@ -1,5 +1,5 @@
 /* Work groups at three brokers whose frames arrive at once, and whose records are everywhere as
- * soon as they are written.  sim/crew.c has delays, failures and chance. */
+ * soon as they are written.  The simulator in sim/whole adds delays, failures and chance. */
 #include "core/groups/groups_part.h"
 
 #include "tests/unit.h"
