@@ -44,11 +44,7 @@
  *   L8   what died with every disk that had it is named by a gap
  *   L9   after brokers have moved, all brokers that run are members, and no other address is
  *   L10  all brokers have the same records
- *   L11  a client that moves between brokers ends up connected to only one
- *   L12  no will overrides what its client says later
  *   L13  every message of a work group is done in the end
- *   L14  a client's next broker knows all its filters
- *   L15  ... and gives it nothing twice, if both are linked
  *
  * Checked by the simulator itself, as things are stored, answered, told to peers, delivered and
  * kept in memory: S1 - S14, S16 - S18, S20, L3.  Below: what can be told at the end alone, and what

@@ -111,12 +111,8 @@ carry_out_one(struct sim *s, uint32_t i, const struct effect *e)
     case EFFECT_AWAITED:
         client_awaited(s, i, e);
         break;
-    case EFFECT_TAKEN:
-        owner_taken(s, i, e);
-        break;
+    case EFFECT_TAKEN: /* no client here keeps its session at a broker: sim/whole has those */
     case EFFECT_ASKED:
-        owner_asked(s, i, e);
-        break;
     case EFFECT_SPARED:
     case EFFECT_GROUP: /* crew.h has groups of its own */
         break;
@@ -167,8 +163,6 @@ node_turn(struct sim *s, uint32_t i)
 {
     struct sim_node *n = &s->node[i];
     node_step(s, i, &(struct fact){.kind = FACT_TURN});
-    if (!n->doomed && owner_turn(s, i))
-        node_step(s, i, &(struct fact){.kind = FACT_TURN});
     client_await(s, i);
     if (!n->doomed && client_drain(s, i))
         node_step(s, i, &(struct fact){.kind = FACT_TURN}); /* reads that pulling asked for */
@@ -269,7 +263,6 @@ drop_node(struct sim *s, uint32_t i)
     struct sim_node *n = &s->node[i];
     oracle_kept(s, i);
     client_crash(s, i);
-    owner_crash(s, i);
     net_drop_all(s, i);
     broker_free(n->broker);
     n->broker = NULL;

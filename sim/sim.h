@@ -114,8 +114,6 @@ bool sim_flip(struct sim *s, uint32_t i, uint32_t at);
 uint32_t sim_publish(struct sim *s, uint32_t i, const char *topic, const char *body);
 /* The same without a turn: several are sealed together.  Then sim_turn(). */
 uint32_t sim_hand_in(struct sim *s, uint32_t i, const char *topic, const char *body);
-/* With this header line, and some body. */
-void sim_publish_record(struct sim *s, uint32_t i, const char *header);
 void sim_turn(struct sim *s, uint32_t i);
 /* As the first, by a client that says that its clock, of the Lamport kind, stands there. */
 uint32_t sim_publish_stamp(struct sim *s, uint32_t i, const char *topic, const char *body,
@@ -154,12 +152,6 @@ bool sim_covered(struct sim *s, uint32_t i, uint32_t sub, uint64_t ms);
 void sim_move(struct sim *s, uint32_t sub, uint32_t i);
 /* It goes away, and may come back by sim_move(). */
 void sim_leave(struct sim *s, uint32_t sub);
-/* The same of a subscriber that knows no cursor, since its broker keeps its place: it connects to
- * broker i, which takes over what another one has of it, or goes away. */
-void sim_connect(struct sim *s, uint32_t sub, uint32_t i);
-void sim_disconnect(struct sim *s, uint32_t sub);
-/* One more, at its broker. */
-void sim_add_filter(struct sim *s, uint32_t sub);
 /* How many messages it was told are gone; how many came flagged `late`. */
 uint64_t sim_gone(const struct sim *s, uint32_t sub);
 uint64_t sim_late(const struct sim *s, uint32_t sub);

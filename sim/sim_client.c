@@ -75,17 +75,6 @@ sim_publish(struct sim *s, uint32_t i, const char *topic, const char *body)
     return number;
 }
 
-void
-sim_publish_record(struct sim *s, uint32_t i, const char *header)
-{
-    uint32_t            number = make(s, i, RECORD_TOPIC, "");
-    struct sim_publish *p      = &s->publish[number];
-    snprintf(p->record, sizeof p->record, "%s", header);
-    snprintf(p->body, sizeof p->body, "{}");
-    hand_in(s, p);
-    node_turn(s, i);
-}
-
 uint32_t
 sim_hand_in(struct sim *s, uint32_t i, const char *topic, const char *body)
 {

@@ -9,7 +9,6 @@
 #include "core/log/journal.h"
 #include "core/members/roster.h"
 #include "sim/sim.h"
-#include "sim/sim_owner.h"
 #include "sim/sim_rate.h"
 
 enum event_kind {
@@ -101,7 +100,6 @@ struct sim_node {
     uint64_t              lost_ms;     /* when it last began with such a one; 0: never */
     uint64_t              cloned_ms;   /* when it got a copy of another broker's; 0: never */
     struct sim_uplink     uplink;
-    struct sim_owner      owner;
 };
 
 struct sim_publish {
@@ -132,18 +130,18 @@ struct sim_heard {
 struct sim_sub {
     uint32_t      node;
     uint64_t      session;
-    bool          open, begun, repeats; /* `repeats`: sim_owner.c */
-    bool          by_time;              /* where it began is told by its first message */
-    bool          held_up;              /* its session waits for it to take more */
-    uint32_t      takes;                /* so many more; UINT32_MAX: all that comes */
+    bool          open, begun;
+    bool          by_time; /* where it began is told by its first message */
+    bool          held_up; /* its session waits for it to take more */
+    uint32_t      takes;   /* so many more; UINT32_MAX: all that comes */
     char          filter[64];
     struct vector cursor;
     uint64_t      stamp;
     struct vector told; /* all that it was given or told to be gone: S12 */
     struct vector past; /* of what was given: none of it may come any more, S10 */
     struct buf    got;
-    struct mark  *mark;                          /* of each delivery, in order */
-    uint32_t      count, cap, filters, repeated; /* the latter two: sim_owner.c */
+    struct mark  *mark; /* of each delivery, in order */
+    uint32_t      count, cap;
     uint64_t      gone, late, later; /* later: gone and large, so that it may come after all */
 
     struct sim_heard *live;
@@ -154,11 +152,12 @@ struct sim_sub {
 
 /* A batch that ever reached a disk. */
 struct sim_batch {
-    struct batch *batch; /* one reference */
-    struct vector past;  /* deps of all of its stream up to here: its whole past */
-    uint32_t had, read;  /* a bit for each disk that had it and was not lost; that got it whole */
-    uint64_t number;     /* of the last look at a disk that had it */
-    uint64_t held_ms[SIM_BROKERS_MAX]; /* since when it, or a gap in its place, is there */
+    struct batch *batch;  /* one reference */
+    struct vector past;   /* deps of all of its stream up to here: its whole past */
+    uint32_t      had;    /* the disks that had it, and were not lost, a bit each */
+    uint32_t      read;   /* the disks that got it with all of its messages, likewise */
+    uint64_t      number; /* of the last look at a disk that had it */
+    uint64_t      held_ms[SIM_BROKERS_MAX]; /* since when it, or a gap in its place, is there */
 };
 
 /* What a disk holds of a stream, as the oracle knows it. */

@@ -668,12 +668,6 @@ past_deliver(struct sim *s, struct sim_sub *sub, const struct entry *e)
     uint64_t    last    = e->gap_to > 0 ? e->gap_to : m.seq;
     uint64_t    told    = vector_seq(&sub->told, m.stream);
     bool        excused = is_harmless(s, e) || is_back_with_a_copy(s, sub, m.stream);
-    if (sub->repeats && last <= told) { /* its place was out of reach for its new broker */
-        if (e->gap_to == 0)
-            check_message(s, sub, e);
-        sub->repeated += e->gap_to == 0;
-        return;
-    }
     sim_must(s, m.seq > told || excused, "S11: given again", sub->node);
     check_silent(s, sub, m.stream, told + 1, m.seq - 1);
     if (!e->late && !excused)

@@ -18,7 +18,7 @@ full(uint64_t seed)
         r.rare[k] = 1;
     for (int k = 1; k <= 26; k++)
         r.checks.s[k] = 1;
-    for (int k = 1; k <= 15; k++)
+    for (int k = 1; k <= 10; k++)
         r.checks.l[k] = 1;
     return r;
 }
@@ -82,7 +82,7 @@ each_invariant_was_looked_at(void **state)
         assert_int_equal(blind(SEEDS, no_s, k, 0), 1);
         assert_int_equal(blind(SEEDS, no_s, k, 1), 0);
     }
-    for (int k = 1; k <= 15; k++) {
+    for (int k = 1; k <= 10; k++) {
         assert_int_equal(blind(SEEDS, no_l, k, 0), 1);
         assert_int_equal(blind(SEEDS, no_l, k, 1), 0);
     }
