@@ -635,14 +635,20 @@ is_harmless(const struct sim *s, const struct entry *e)
     return e->gap_to > 0 && st && st->retired;
 }
 
-/* The broker that the client came from retired it; this one runs on an old copy, and nobody could
- * tell it since. */
+/* The client's cursor has dropped a retired stream, and an old copy of a disk brings it back: here,
+ * or at a peer from which this broker refills its own disk.  The broker cannot know that the stream
+ * had ended until it has talked with a broker that retired it. */
 static bool
 is_back_with_a_copy(const struct sim *s, const struct sim_sub *sub, uint64_t stream)
 {
     const struct sim_node   *n  = &s->node[sub->node];
     const struct sim_stream *st = find(s, stream);
-    return st && st->retired && n->is_old_copy && !reach_any(s, sub->node, n->lost_ms);
+    if (!st || !st->retired || !n->is_replaced)
+        return false;
+    for (uint32_t k = 0; k < s->config.brokers; k++)
+        if (k != sub->node && st->at[k].retired && reach_since(s, sub->node, k, n->lost_ms))
+            return false;
+    return true;
 }
 
 /* Is it a cause of what was given before?  A gap may name what the filter passed over, and the

@@ -55,12 +55,9 @@ last_talk(const struct sim *s, uint32_t i, uint32_t k)
 }
 
 bool
-reach_any(const struct sim *s, uint32_t i, uint64_t since_ms)
+reach_since(const struct sim *s, uint32_t i, uint32_t k, uint64_t since_ms)
 {
-    for (uint32_t k = 0; k < s->config.brokers; k++)
-        if (k != i && last_talk(s, i, k).until_ms > since_ms)
-            return true;
-    return false;
+    return last_talk(s, i, k).until_ms > since_ms;
 }
 
 void

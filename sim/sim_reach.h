@@ -9,8 +9,8 @@ void reach_begin(const struct sim *s, struct sim_conn *c);
 void reach_end(struct sim *s, struct sim_conn *c);
 /* All those of a node. */
 void reach_node(struct sim *s, uint32_t i, bool good);
-/* Could anybody tell i all that it had, since then? */
-bool reach_any(const struct sim *s, uint32_t i, uint64_t since_ms);
+/* Could broker k tell broker i all that it had, since then? */
+bool reach_since(const struct sim *s, uint32_t i, uint32_t k, uint64_t since_ms);
 /* S9: i no longer waits for this.  Was anybody linked meanwhile who had told that it has it? */
 void reach_waived(struct sim *s, uint32_t i, struct mark m);
 /* S12: i takes a gap.  Is anybody linked who has some of it, and had told so? */
