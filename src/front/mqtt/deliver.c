@@ -155,6 +155,15 @@ lower_qos(const struct mqtt_meta *meta, uint8_t match)
     return meta->qos < match ? meta->qos : match;
 }
 
+/* Only a PUBLISH counts towards the client's Receive Maximum (MQTT-3.3.4-9).  So the end of a
+ * flight whose PUBLISH was sent on an earlier connection gives no quota back. */
+static void
+take_quota(struct mqtt_conn *m, struct flight *flight)
+{
+    m->quota--;
+    flight->takes_quota = true;
+}
+
 /* ---- the resend ---- */
 
 /* For a session that resumes by vector, `until` is 0, because only its cursor tells its
@@ -173,8 +182,9 @@ mqtt_begin_resend(struct mqtt_conn *m)
     m->resend.last                         = 0;
     m->is_resending                        = true;
     for (uint32_t i = 0; i < m->resend.count; i++) {
-        const struct flight *f                        = &m->resend.at[i];
-        flight_find(&s->flights, f->id)->is_inherited = true;
+        struct flight *f = flight_find(&s->flights, m->resend.at[i].id);
+        f->is_inherited  = true;
+        f->takes_quota   = false;
         if (f->has_pubrec)
             continue;
         first          = f->lsn < first ? f->lsn : first;
@@ -254,7 +264,7 @@ resend_message(struct conn *c, struct mqtt_conn *m, struct sending *s, struct mq
         if (flight->share != 0)
             subscription_match_one(mqtt_share_subscription(m->session, flight->share), match);
         if (write_publish(c, m, s))
-            m->quota--;
+            take_quota(m, flight);
         else if (flight_give_up(&m->session->flights, flight))
             resend_pubrel(c, m, flight->id);
     }
@@ -288,7 +298,7 @@ send_new(struct conn *c, struct mqtt_conn *m, struct sending *s)
         mqtt_save_later(m->session);
     }
     if (flight && is_sent)
-        m->quota--;
+        take_quota(m, flight);
     else if (flight)
         flight_end(f, flight);
     if (2 * f->count >= f->id_count && f->id_first > 1)
@@ -539,9 +549,9 @@ finish_flight(struct conn *c, struct mqtt_conn *m, struct flight *flight, uint8_
         mqtt_share_acknowledged(m->session, flight);
     if (is_work)
         mqtt_work_acknowledged(c, flight, reason);
+    m->quota += flight->takes_quota && m->quota < m->quota_max;
     flight_end(&m->session->flights, flight);
     mqtt_history_finish_if_acked(m->session);
-    m->quota += m->quota < m->quota_max;
     return is_work;
 }
 

@@ -39,6 +39,7 @@ struct flight {
     bool        is_retained;  /* sent as a retained message for a new subscription */
     bool        is_history;   /* sent as history; this flag is not saved across a restart */
     bool        is_inherited; /* first sent on an earlier connection */
+    bool        takes_quota;  /* counts towards the Receive Maximum of the current connection */
 };
 
 struct flights {

@@ -86,8 +86,6 @@ server_answer_asked(struct server *s)
         enum err e = mqtt_server_hand_over(s->mqtt, &q.request, &reply);
         if (e != ERR_OK) {
             CHECK(buf_add(&s->peers->asked, (struct str){(const uint8_t *)&q, sizeof q}) == ERR_OK);
-            if (e == ERR_BUSY)
-                loop_again(s->loop);
             continue;
         }
         const struct fact fact = {.kind = FACT_GIVE,

@@ -25,8 +25,8 @@ void server_taken(struct server *s, const struct effect *e);
 void server_asked(struct server *s, const struct effect *e);
 /* Passes each queued request to mqtt_server_hand_over(), and gives the answer to core as FACT_GIVE.
  * The server calls this in each turn.  It steps core, so it must not be called while effects are
- * being carried out.  A request for which MQTT returns BUSY stays queued, and the loop runs another
- * turn without waiting. */
+ * being carried out.  A request that MQTT cannot answer yet stays queued.  What it waits for, a
+ * commit or the comparison of records, causes a further turn. */
 void server_answer_asked(struct server *s);
 /* Finds the watched messages in the commit `c`.  For each, it appends its index in c->batch to
  * `indexes`, as a uint32_t in host byte order.  `indexes` must be initialised and have no limit.  A

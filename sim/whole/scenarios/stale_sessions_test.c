@@ -1,0 +1,234 @@
+/* Copies of a session that are left behind when their client continues or ends it elsewhere. */
+#include "sim/whole/scenarios/kit.h"
+
+static struct actor *
+lamp_at(uint32_t broker, uint32_t expiry_s)
+{
+    struct actor *lamp = connects(broker, "client=lamp expiry=%u", expiry_s);
+    subscribes(lamp, "filter=t qos=1");
+    acknowledges(lamp, true);
+    world_run_for(2500);
+    return lamp;
+}
+
+static void
+post(uint32_t broker, const char *body)
+{
+    expect_http(201, broker, "POST /topics/t", body);
+    world_run_for(100);
+}
+
+static void
+ends_session_at(uint32_t broker)
+{
+    disconnects(connects(broker, "client=lamp clean"));
+}
+
+/* A restarted broker would send a client again what it got at another broker meanwhile. */
+SCENARIO(a_restarted_broker_waits_before_it_resumes_a_session)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 3600);
+    machine_kill(A);
+    reconnects(lamp, B, "present=1");
+    post(B, "meanwhile");
+    net_isolate(1 << A);
+    start_broker(A);
+    reconnects(lamp, A, NULL);
+    receives_nothing(lamp, 3000);
+    net_heal_all();
+    receives(lamp, "CONNACK present=1");
+    post(B, "later");
+    expect_text(payloads(lamp), "meanwhile later");
+}
+
+/* The same would happen once the other broker is gone, although its records tell the truth. */
+SCENARIO(a_restarted_broker_learns_from_the_records_that_its_copy_is_stale)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 3600);
+    machine_kill(A);
+    reconnects(lamp, B, "present=1");
+    subscribes(lamp, "filter=u qos=1");
+    post(B, "meanwhile");
+    disconnects(lamp);
+    start_broker(A);
+    await_cluster();
+    machine_kill(B);
+
+    reconnects(lamp, A, "present=1");
+    expect_http(201, A, "POST /topics/u", "later");
+    world_run_for(1000);
+    expect_text(payloads(lamp), "meanwhile later");
+}
+
+/* A stale copy that expires would end the session at the broker that has it now. */
+SCENARIO(a_stale_copy_does_not_expire_for_all)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 20);
+    disconnects(lamp);
+    stop_broker(A);
+    reconnects(lamp, B, "present=1");
+    world_run_for(30000);
+    disconnects(lamp);
+    start_broker(A);
+    await_cluster();
+    post(A, "kept");
+    world_run_for(2000);
+    reconnects(lamp, B, "present=1");
+    expect_within(1000, is_text(payloads(lamp), "kept"));
+}
+
+/* A session whose stale copy expired behind a cut would have no records, and die with its broker.
+ */
+SCENARIO(a_live_session_outlasts_the_end_of_its_stale_copy)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 20);
+    disconnects(lamp);
+    world_run_for(100);
+    net_isolate(1 << A);
+    reconnects(lamp, B, "present=1");
+    world_run_for(30000);
+    net_heal_all();
+    await_cluster();
+    world_run_for(2000);
+    post(A, "one");
+    world_run_for(3000);
+
+    machine_kill(B);
+    reconnects(lamp, A, "present=1");
+    post(A, "two");
+    expect_text(payloads(lamp), "one two");
+}
+
+/* A session that ended at a second broker would come back at the first, without subscriptions. */
+SCENARIO(a_lent_copy_does_not_revive_an_ended_session)
+{
+    start_cluster(3);
+    struct actor *lamp = lamp_at(A, 3600);
+    reconnects(lamp, B, "present=1");
+    sends(lamp, "DISCONNECT expiry=0");
+    is_disconnected(lamp);
+    world_run_for(20);
+    reconnects(lamp, C, "present=0");
+    sends(lamp, "DISCONNECT expiry=0");
+    is_disconnected(lamp);
+    reconnects(lamp, A, "present=0");
+}
+
+/* A session that ended while its broker was down would be back with that broker. */
+SCENARIO(a_session_that_ended_elsewhere_is_not_restored)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 3600);
+    stop_broker(A);
+    ends_session_at(B);
+    start_broker(A);
+    reconnects(lamp, A, "present=0");
+}
+
+/* A broker would forget that the session has ended if it crashed right after it heard so. */
+SCENARIO(a_stored_end_counts_at_the_next_start)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 3600);
+    line_hold(line_of(lamp), true, true); /* the connection stays open, so A keeps the session */
+    net_isolate(1 << A);
+    world_run_for(12000);
+    ends_session_at(B);
+    net_heal_all();
+    await_cluster();
+    world_run_for(2000);
+    machine_kill(A);
+    start_broker(A);
+    reconnects(lamp, A, "present=0");
+}
+
+/* After a cut, the copy on the side with the faster Lamport clock would replace the session that
+ * the client is using, and the client would get old messages again at its next move. */
+SCENARIO(the_connection_that_speaks_keeps_the_session)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 3600);
+    net_isolate(1 << A);
+    world_run_for(12000);
+    for (int i = 0; i < 200; i++)
+        expect_http(201, A, "POST /topics/noise", "x");
+    disconnects(lamp);
+    reconnects(lamp, A, "present=1");
+    reconnects(lamp, B, "present=1");
+    net_heal_all();
+    await_cluster();
+    for (int i = 0; i < 4; i++) {
+        world_run_for(1500);
+        post(B, "m");
+    }
+    reconnects(lamp, A, "present=1");
+    world_run_for(1000);
+    expect_text(payloads(lamp), "m m m m");
+}
+
+/* A CONNECT that a client gave up at a paused broker would later close its live connection. */
+SCENARIO(an_abandoned_connect_takes_no_session)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(B, 3600);
+    machine_pause(A);
+    reconnects(lamp, A, NULL);
+    world_run_for(3000);
+    closes(lamp);
+    reconnects(lamp, B, "present=1");
+    machine_resume(A);
+    receives_nothing(lamp, 5000);
+}
+
+/* The same would happen to a CONNECT that waits until its broker has caught up. */
+SCENARIO(a_connect_may_be_abandoned_while_it_waits)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(B, 3600);
+    machine_kill(A);
+    net_isolate(1 << A);
+    start_broker(A);
+    reconnects(lamp, A, NULL);
+    world_run_for(3000);
+    closes(lamp);
+    reconnects(lamp, B, "present=1");
+    net_heal_all();
+    receives_nothing(lamp, 15000);
+}
+
+/* A health check that closes its half of the connection after CONNECT would get no CONNACK. */
+SCENARIO(a_half_closed_probe_is_answered)
+{
+    start_cluster(2);
+    machine_pause(A);
+    struct actor *probe = dials(A, "client=probe clean");
+    world_run_for(10);
+    line_shutdown(line_of(probe));
+    world_run_for(100);
+    machine_resume(A);
+    receives(probe, "CONNACK reason=0");
+}
+
+/* A restarted broker would delete a subscription that the client has made again elsewhere. */
+SCENARIO(a_restored_deletion_spares_a_newer_subscription)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 3600);
+    sends(lamp, "UNSUBSCRIBE filter=t");
+    receives(lamp, "UNSUBACK");
+    stop_broker(A);
+    reconnects(lamp, B, "present=1");
+    subscribes(lamp, "filter=t qos=1");
+    start_broker(A);
+    await_cluster();
+    world_run_for(2000);
+    reconnects(lamp, A, "present=1");
+    post(A, "wanted");
+    expect_text(payloads(lamp), "wanted");
+}
+
+SCENARIOS_MAIN

@@ -1,0 +1,119 @@
+/* A client connects to another broker while its old one is alive. */
+#include "sim/whole/scenarios/kit.h"
+
+#define WILL "will_topic=state will_payload=offline will_qos=1"
+
+static void
+post(uint32_t broker, const char *body)
+{
+    expect_http(201, broker, "POST /topics/t", body);
+}
+
+/* A client that moves would lose its subscription, miss a message, or get one again. */
+SCENARIO(a_client_moves_from_broker_to_broker)
+{
+    start_cluster(3);
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=t qos=1");
+    for (uint32_t at = A; at <= C; at++) {
+        post(at, "before");
+        accepts(lamp, "payload=before");
+        disconnects(lamp);
+        post(at, "between");
+        reconnects(lamp, (at + 1) % 3, "present=1");
+        accepts(lamp, "payload=between");
+        receives_nothing(lamp, 500);
+    }
+}
+
+/* The last message before a move would come again at the next broker. */
+SCENARIO(a_move_repeats_nothing)
+{
+    start_cluster(2);
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=t qos=1");
+    world_run_for(2500);
+    post(A, "last");
+    accepts(lamp, "payload=last");
+    disconnects(lamp);
+    reconnects(lamp, B, "present=1");
+    receives_nothing(lamp, 1000);
+}
+
+/* A client would keep its old connection at a broker that the new one reaches only through two
+ * others. */
+SCENARIO(neighbours_pass_a_takeover_along_a_chain)
+{
+    start_cluster(4);
+    struct actor *old = connects(A, "client=lamp expiry=3600");
+    subscribes(old, "filter=t qos=1");
+    for (uint32_t from = A; from <= D; from++)
+        for (uint32_t to = A; to <= D; to++)
+            if (from > to + 1 || to > from + 1)
+                net_cut(from, to);
+    world_run_for(15000);
+    post(A, "in-flight");
+    uint16_t id = receives(old, "PUBLISH payload=in-flight");
+
+    struct actor *lamp = connects(D, "client=lamp expiry=3600");
+    is_disconnected(old);
+    receives(lamp, "PUBLISH payload=in-flight dup=1 id=%u", id);
+}
+
+/* The will of the old connection would follow what the client publishes on the new one. */
+SCENARIO(the_old_will_is_stored_before_connack)
+{
+    start_cluster(2);
+    connects(A, "client=lamp " WILL);
+    world_run_for(1000);
+    disk_set_slow(A, 300, 0);
+    struct actor *lamp = connects(B, "client=lamp");
+    publishes(lamp, "topic=state payload=online qos=1");
+    world_run_for(3000);
+    expect_text(stored(A, "state"), "offline online");
+}
+
+/* A client would wait for a broker that hangs, which would later send its will a second time. */
+SCENARIO(a_paused_owner_delays_a_client_by_a_second)
+{
+    start_cluster(2);
+    struct actor *old = connects(A, "client=lamp expiry=3600 " WILL);
+    world_run_for(1000);
+    machine_pause(A);
+    uint64_t      began_ms = world_now_ms();
+    struct actor *lamp     = connects(B, "client=lamp expiry=3600");
+    expect_that(world_now_ms() - began_ms < 1200);
+    publishes(lamp, "topic=state payload=online qos=1");
+    world_run_for(3000);
+
+    machine_resume(A);
+    is_disconnected(old);
+    receives_nothing(lamp, 10000);
+    expect_text(stored(A, "state"), "offline online");
+}
+
+/* A client that connects to two brokers at once would have two connections, or none. */
+SCENARIO(of_two_connects_at_once_one_stays)
+{
+    start_cluster(2);
+    struct actor *first  = dials(A, "client=lamp expiry=3600");
+    struct actor *second = dials(B, "client=lamp expiry=3600");
+    world_run_for(3000);
+    expect_number(is_connected(first) + is_connected(second), 1);
+}
+
+/* A client that has connected on both sides of a cut would keep both connections after it. */
+SCENARIO(the_older_connection_is_closed_after_a_cut)
+{
+    start_cluster(2);
+    struct actor *old = connects(A, "client=lamp");
+    world_run_for(1000);
+    net_isolate(1 << A);
+    world_run_for(15000);
+    struct actor *lamp = connects(B, "client=lamp");
+    net_heal_all();
+    is_disconnected(old);
+    receives_nothing(lamp, 5000);
+}
+
+SCENARIOS_MAIN
