@@ -106,11 +106,18 @@ hand_over(void *ctx)
     return is_sent && is_written && !awaits_peer(mqtt);
 }
 
+static void
+on_retry(void *ctx)
+{
+    mqtt_takeover_resume_waiting(ctx);
+}
+
 void
 mqtt_restart_init(struct mqtt_server *mqtt)
 {
     list_init(&mqtt->restart.waiting);
-    mqtt->restart.hook = (struct lifecycle_hook){
-        .ctx = mqtt, .on_caught_up = on_caught_up, .is_idle = is_idle, .hand_over = hand_over};
+    mqtt->restart.retry = (struct loop_timer){.fire = on_retry, .ctx = mqtt};
+    mqtt->restart.hook  = (struct lifecycle_hook){
+         .ctx = mqtt, .on_caught_up = on_caught_up, .is_idle = is_idle, .hand_over = hand_over};
     server_add_hook(mqtt->server, &mqtt->restart.hook);
 }

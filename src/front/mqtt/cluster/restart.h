@@ -20,8 +20,10 @@ struct mqtt_server;
 
 struct mqtt_restart {
     struct lifecycle_hook hook;
-    /* The takeovers whose CONNECT waits until the broker has caught up (takeover.c). */
-    struct list waiting;
+    /* The takeovers whose CONNECT waits until the broker has caught up, or for the log, and the
+     * timer that resumes the latter (takeover.c). */
+    struct list       waiting;
+    struct loop_timer retry;
     /* During a stop: the serial of the last replica that was sent, and the end of the wait for its
      * acknowledgement. */
     uint64_t    awaited_serial;

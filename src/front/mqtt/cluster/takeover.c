@@ -28,6 +28,7 @@
 enum {
     CLIENT_BYTES  = 5 + DIGITS_HEX64 + 1,        /* length of the key prefix "mqtt/CLIENT/" */
     SESSION_BYTES = CLIENT_BYTES + DIGITS_HEX64, /* length of "mqtt/CLIENT/ID" */
+    RETRY_MS      = 20,
     FILTER_ID_MAX = 268435455, /* largest subscription identifier: section 3.8.2.1.2 */
 };
 
@@ -756,6 +757,29 @@ begin_takeover(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k
     return ERR_OK;
 }
 
+/* Returns the conn's takeover, and creates it if there is none yet. */
+static struct mqtt_takeover *
+takeover_of(struct conn *c, struct mqtt_conn *m)
+{
+    if (!m->takeover) {
+        m->takeover       = mem_new(sizeof *m->takeover);
+        m->takeover->conn = c;
+        list_init(&m->takeover->in);
+    }
+    return m->takeover;
+}
+
+void
+mqtt_takeover_retry_soon(struct conn *c, struct mqtt_conn *m)
+{
+    struct mqtt_restart  *r = &mqtt_server_of(c)->restart;
+    struct mqtt_takeover *a = takeover_of(c, m);
+    list_remove(&a->in);
+    list_push_back(&r->waiting, &a->in);
+    if (r->retry.slot == 0)
+        server_timer(conn_server(c), &r->retry, mono_after(server_now(conn_server(c)), RETRY_MS));
+}
+
 void
 mqtt_takeover_resume_waiting(struct mqtt_server *mqtt)
 {
@@ -769,15 +793,10 @@ mqtt_takeover_resume_waiting(struct mqtt_server *mqtt)
 enum err
 mqtt_takeover_run(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, bool *is_clean)
 {
-    struct mqtt_server *mqtt   = mqtt_server_of(c);
-    struct str          client = k->client;
-    if (!m->takeover) {
-        m->takeover       = mem_new(sizeof *m->takeover);
-        m->takeover->conn = c;
-        list_init(&m->takeover->in);
-    }
-    struct mqtt_takeover *a = m->takeover;
-    enum err              e = a->is_asked ? ERR_OK : begin_takeover(c, m, k);
+    struct mqtt_server   *mqtt   = mqtt_server_of(c);
+    struct str            client = k->client;
+    struct mqtt_takeover *a      = takeover_of(c, m);
+    enum err              e      = a->is_asked ? ERR_OK : begin_takeover(c, m, k);
     if (e != ERR_OK)
         return e;
     if (!a->is_answered)
@@ -795,7 +814,7 @@ mqtt_takeover_run(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect
     if (own && own->is_lent && mqtt_owner_verdict(own, mqtt_caller_of(c)) != OWNER_RESUME)
         mqtt_session_forget(own);
     if (mqtt_wills_resolve_old(mqtt, a->taken.records, *is_clean) == ERR_BUSY) {
-        conn_again(c);
+        mqtt_takeover_retry_soon(c, m);
         return ERR_BUSY;
     }
     if (*is_clean)

@@ -45,7 +45,10 @@
  * the result, mqtt_takeover_finish() must follow. */
 MUST_USE enum err mqtt_takeover_run(struct conn *c, struct mqtt_conn *m,
                                     const struct mqtt_connect *k, bool *is_clean);
-/* Resumes the connections whose CONNECT has waited until the broker has caught up. */
+/* Resumes the connection after 20 ms, for a CONNECT that waits until the log takes a will.  With a
+ * full disk, that may take long. */
+void mqtt_takeover_retry_soon(struct conn *c, struct mqtt_conn *m);
+/* Resumes the connections whose CONNECT waits for the log, or until the broker has caught up. */
 void mqtt_takeover_resume_waiting(struct mqtt_server *mqtt);
 /* Frees the state that mqtt_takeover_run() keeps in `m`.  Call it with the client's session `s`
  * when the CONNECT is accepted, and with NULL when the connection closes.  The function does
