@@ -442,6 +442,16 @@ watcher_misses_will(void)
 }
 
 static void
+watcher_gets_old_state(void)
+{
+    struct connection *c       = end_at(add_device(), ENDING_DROPPED, T),
+                      *watcher = subscribe_as(ROLE_WATCHER, A);
+    send_will(c, A, T + 1);
+    deliver(c->will, watcher, T + 2);
+    deliver(c->birth, move_at(watcher, T + 500), T + 3000);
+}
+
+static void
 job_is_forgotten(void)
 {
     lease(publish(MESSAGE_JOB, 1, T), A, T + 5, T + 10, JOB_FAILED);
@@ -639,6 +649,7 @@ static const struct damage damages[] = {
     NOT_EXCUSED(dead_device_is_online, state_is_true, cut),
     NOT_EXCUSED(state_is_hidden, newcomer_sees_state, crash),
     NOT_EXCUSED(watcher_misses_will, watcher_sees_state, cut),
+    EXCUSED(watcher_gets_old_state, watcher_sees_state, crash, repeat_hides_state),
     FORBIDDEN(job_is_forgotten, job_is_finished),
     EXCUSED(done_job_comes_again, done_job_stays_done, crash, done_not_replicated),
     NOT_EXCUSED(done_job_comes_again, done_job_stays_done, stop),

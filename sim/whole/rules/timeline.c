@@ -197,7 +197,7 @@ mark_incident(struct timeline *t, const struct incident *i)
 
 /* A broker that is stopping makes no new links. */
 static void
-part_from_newcomers(struct timeline *t, const struct incident *stop)
+part_during_stop(struct timeline *t, const struct incident *stop)
 {
     int64_t  began  = time_of(stop->began_ms);
     uint32_t linked = ANY_BROKER;
@@ -207,6 +207,23 @@ part_from_newcomers(struct timeline *t, const struct incident *stop)
             part(t, stop->broker, ~linked, (s - t->steps) * STEP_MS, (s - t->steps) * STEP_MS,
                  true);
     }
+}
+
+/* The options of the other brokers do not name one that joins later, so after a start they may have
+ * to wait until it dials them. */
+static void
+part_from_latecomer(struct timeline *t, uint32_t latecomer)
+{
+    int64_t joined_at = t->history->started_at[latecomer];
+    part(t, latecomer, ANY_BROKER, joined_at, joined_at + REDIAL_MS, true);
+    EACH_ROW(incident, i, t->history, incidents)
+        if (is_kind(i, CRASHES | STOPS) && i->broker != latecomer &&
+            time_of(i->ended_ms) >= joined_at &&
+            (time_of(i->began_ms) <= joined_at + CALM_MS ||
+             timeline_began(t, DISK_LOSSES, 1u << i->broker, time_of(i->began_ms),
+                            time_of(i->ended_ms))))
+            part(t, latecomer, 1u << i->broker, time_of(i->ended_ms),
+                 time_of(i->ended_ms) + RELINK_MS, true);
 }
 
 struct timeline *
@@ -222,7 +239,10 @@ timeline_new(const struct history *h)
         mark_incident(t, i);
     EACH_ROW(incident, i, h, incidents)
         if (i->kind == INCIDENT_STOP)
-            part_from_newcomers(t, i);
+            part_during_stop(t, i);
+    EACH_BROKER(broker)
+        if (h->started_at[broker] > h->prepared_at && h->started_at[broker] != NEVER)
+            part_from_latecomer(t, broker);
     return t;
 }
 
