@@ -21,7 +21,7 @@ static const struct {
 #include "sim/whole/faults.def"
 };
 
-/* The percentages add up to 100.  Each profile also has the family CLIENTS, and sometimes THREADS. */
+/* The percentages add up to 100.  Each run also has the family CLIENTS, and some have THREADS. */
 static const struct profile {
     const char *name;
     uint32_t    percent, families;
