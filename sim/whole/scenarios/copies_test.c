@@ -1,0 +1,107 @@
+/* The option mqtt-acks: PUBACK and PUBREC promise copies at other brokers. */
+#include "sim/whole/scenarios/kit.h"
+
+static void
+start_with_majority(void)
+{
+    open_cluster(3, false);
+    machine_set_option(ALL_BROKERS, "mqtt-acks", "majority");
+    start_cluster(3);
+}
+
+static void
+delay_links_from_a(uint32_t ms)
+{
+    net_delay(A, B, ms);
+    net_delay(A, C, ms);
+}
+
+/* An acknowledged message would be lost with its broker's disk, or acknowledged out of order. */
+SCENARIO(an_acknowledged_message_survives_its_disk)
+{
+    start_with_majority();
+    struct actor *meter = connects(A, "client=meter");
+    delay_links_from_a(500);
+    sends(meter, "PUBLISH topic=t payload=1 qos=1 id=1");
+    sends(meter, "PUBLISH topic=t payload=2 qos=0");
+    sends(meter, "PUBLISH topic=$SYS/t payload=forbidden qos=1 id=2");
+    receives_nothing(meter, 200);
+    sends(meter, "PUBLISH topic=t payload=3 qos=2 id=3");
+    receives(meter, "PUBACK id=1 reason=0");
+    receives(meter, "PUBACK id=2 reason=0x87");
+    receives(meter, "PUBREC id=3 reason=0");
+
+    machine_cut_power(A);
+    net_isolate(1 << A);
+    world_run_for(2000);
+    expect_text(stored(B, "t"), "1 2 3");
+}
+
+/* One broker that is down would stop all MQTT publishers. */
+SCENARIO(a_majority_is_enough)
+{
+    start_with_majority();
+    struct actor *meter = connects(A, "client=meter");
+    machine_pause(C);
+    uint64_t began_ms = world_now_ms();
+    publishes(meter, "topic=t payload=1 qos=1");
+    expect_that(world_now_ms() - began_ms < 20);
+}
+
+/* A message that cannot get its copies would be stored, or QoS 0 and wills would be refused. */
+SCENARIO(a_minority_refuses_before_it_stores)
+{
+    start_with_majority();
+    stop_broker(B);
+    stop_broker(C);
+    struct actor *meter = connects(A, "client=meter will_topic=t will_payload=gone will_qos=1");
+    sends(meter, "PUBLISH topic=t payload=1 qos=2 id=1");
+    receives(meter, "PUBREC id=1 reason=0x83");
+    sends(meter, "PUBLISH topic=t payload=2 qos=0");
+    world_run_for(100);
+    closes(meter);
+    expect_within(PATIENCE_MS, is_text(stored(A, "t"), "2 gone"));
+
+    start_broker(B);
+    await_cluster();
+    reconnects(meter, A, "");
+    publishes(meter, "topic=t payload=1 qos=2 id=1");
+    expect_text(stored(A, "t"), "2 gone 1");
+}
+
+/* A publish whose copies do not arrive would be acknowledged, at its timeout or when it is
+ * repeated, or it would be stored twice. */
+SCENARIO(a_repeat_after_a_timeout_waits_for_the_copies_of_the_first)
+{
+    start_with_majority();
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    world_run_for(100);
+    disk_set_slow(B, 8000, 0);
+    disk_set_slow(C, 8000, 0);
+    sends(meter, "PUBLISH topic=t payload=1 qos=2 id=1");
+    receives_nothing(meter, 4900);
+    receives(meter, "DISCONNECT reason=0x83");
+    disk_set_slow(B, 0, 0); /* the syncs that are under way still take their time */
+    disk_set_slow(C, 0, 0);
+
+    reconnects(meter, A, "present=1");
+    sends(meter, "PUBLISH topic=t payload=1 qos=2 id=1 dup");
+    receives_nothing(meter, 2900);
+    receives(meter, "PUBREC id=1 reason=0");
+    expect_text(stored(A, "t"), "1");
+}
+
+/* A stopping broker would drop the acknowledgements that only waited for their copies. */
+SCENARIO(a_stop_waits_for_the_copies)
+{
+    start_with_majority();
+    struct actor *meter = connects(A, "client=meter");
+    delay_links_from_a(500);
+    sends(meter, "PUBLISH topic=t payload=1 qos=1");
+    world_run_for(10);
+    machine_stop(A);
+    receives(meter, "PUBACK reason=0");
+    receives(meter, "DISCONNECT reason=0x8B");
+}
+
+SCENARIOS_MAIN
