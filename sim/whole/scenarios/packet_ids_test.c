@@ -232,4 +232,25 @@ SCENARIO(a_publish_is_stored_once_after_a_crash_in_a_cut)
     expect_text(stored(A, "t"), "first second third");
 }
 
+/* An id that a start has found in the log would be forgotten at the next crash. */
+SCENARIO(a_publish_is_stored_once_after_two_crashes)
+{
+    start_cluster(1);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    publishes(meter, "topic=t payload=first qos=2");
+    world_run_for(1000);
+    sends(meter, "PUBLISH topic=t payload=second qos=2 id=2");
+    world_run_for(50);
+    machine_kill(A);
+    start_broker(A);
+    connects(A, "client=other expiry=3600"); /* the broker saves that session */
+    world_run_for(1000);
+    machine_kill(A);
+
+    start_broker(A);
+    reconnects(meter, A, "present=1");
+    publishes(meter, "topic=t payload=second qos=2 id=2 dup");
+    expect_text(stored(A, "t"), "first second");
+}
+
 SCENARIOS_MAIN

@@ -217,6 +217,7 @@ mqtt_server_restore_publish(void *home, uint64_t lsn, const struct msg *m, uint6
     mqtt_set_awaiting_pubrel(s, meta.id, true);
     mqtt_replica_on_arrival(s);
     mqtt_server_on_qos2_stored(mqtt, m, lamport);
+    mqtt_save_later(s); /* before the start of the scan advances */
 }
 
 /* ---- after everything was read ---- */
