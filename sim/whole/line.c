@@ -95,6 +95,8 @@ line_open(uint32_t site, uint32_t broker, const struct line_events *events, void
     l->report         = (struct world_timer){.fire = report_events, .ctx = l};
     l->is_reading     = true;
     buf_init(&l->held, 0);
+    /* After a swap of addresses, the client would otherwise be wrong about its broker. */
+    l->tcp->wanted = os_machine(broker);
     tcp_connect(l->tcp, (struct tcp_address){os_machine(broker)->address, WORLD_PORT});
     return l;
 }

@@ -474,7 +474,7 @@ on_syn(const struct packet *p)
     struct tcp     *listener = find_listener(m, caller->remote.port);
     if (caller->peer && caller->peer->state == TCP_IS_CONNECTED) /* a late duplicate */
         return;
-    if (!listener) {
+    if (!listener || (caller->wanted && caller->wanted != m)) {
         answer_with_reset(p);
         return;
     }

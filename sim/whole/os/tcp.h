@@ -32,6 +32,7 @@ struct tcp {
     struct machine    *machine; /* NULL for a client's socket */
     struct tcp_address local, remote;
     struct tcp        *peer;
+    struct machine    *wanted; /* if set, any other machine that gets its SYN refuses it */
     struct list        in_network;
     int                error; /* such as ECONNRESET; 0 after an orderly end */
 
