@@ -150,7 +150,10 @@ on_publish_answer(struct agent *a, const struct packet *p)
         if (!is_oldest)
             agent_complain(a, p, "an earlier publish has no answer yet");
         o->attempt->answered_at = cast_now();
-        o->attempt->answer      = p->reason < MQTT_UNSPECIFIED ? ANSWER_STORED : ANSWER_REFUSED;
+        /* "Unspecified error" says that a commit failed half-way, so the message may be stored. */
+        o->attempt->answer = p->reason < MQTT_UNSPECIFIED    ? ANSWER_STORED
+                             : p->reason == MQTT_UNSPECIFIED ? ANSWER_NONE
+                                                             : ANSWER_REFUSED;
     }
     if (p->type == MQTT_PUBREC && p->reason < MQTT_UNSPECIFIED) {
         o->is_released = true;

@@ -186,6 +186,13 @@ lose_disk(void)
 }
 
 static void
+set_clock(void)
+{
+    add_fault(INCIDENT_CLOCK_STEP, B, T + 10, T + 10);
+    h->incidents->amount = 30 * 3600 * 1000;
+}
+
+static void
 set_retention(void)
 {
     h->has_retention = true;
@@ -659,6 +666,7 @@ static const struct damage damages[] = {
     EXCUSED(job_has_many_attempts, job_has_limited_attempts, crash, attempts_counted_again),
     EXCUSED(worker_waits, group_keeps_working, crash, group_pauses),
     EXCUSED(key_is_stored_twice, key_is_stored_once, cut, key_not_announced),
+    EXCUSED(key_is_stored_twice, key_is_stored_once, set_clock, key_expired_by_clock),
     FORBIDDEN(delayed_is_early, delay_is_kept),
     EXCUSED(delayed_is_late, delay_is_kept, crash, delay_waits_for_cluster),
     EXCUSED(delayed_comes_twice, delayed_is_published_once, cut, delayed_published_by_two),

@@ -1,6 +1,8 @@
 /* The rules about idempotency keys, delayed messages and the cursors of HTTP readers. */
 #include "sim/whole/rules/judge.h"
 
+enum { KEYS_KEPT_MS = 24 * 3600 * 1000 };
+
 /* Was `second` published at a broker to which nobody had announced `first`? */
 static bool
 was_not_announced(const struct judge *j, const struct copy *first, const struct copy *second)
@@ -32,11 +34,24 @@ was_not_announced(const struct judge *j, const struct copy *first, const struct 
     return false;
 }
 
+/* A key may seem old because its first broker's clock was behind, or its second broker's is ahead.
+ */
+static bool
+has_clock_leapt(const struct history *h)
+{
+    EACH_ROW(incident, i, h, incidents)
+        if (i->kind == INCIDENT_CLOCK_STEP &&
+            (i->amount >= KEYS_KEPT_MS || i->amount <= -KEYS_KEPT_MS))
+            return true;
+    return false;
+}
+
 static void
 check_key(struct judge *j, const struct message *m)
 {
     for (const struct copy *first = m->copies; first && first->next; first = first->next)
-        if (!judge_excuses(j, EXCEPTION_key_not_announced,
+        if (!judge_excuses(j, EXCEPTION_key_expired_by_clock, has_clock_leapt(j->history)) &&
+            !judge_excuses(j, EXCEPTION_key_not_announced,
                            was_not_announced(j, first, first->next) ||
                                (timeline_began(j->timeline, CLOCK_STEPS, ANY_BROKER, 0, NEVER) &&
                                 was_not_announced(j, first->next, first))))

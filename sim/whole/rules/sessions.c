@@ -218,6 +218,18 @@ check_overtaking(struct judge *j, const struct delivery *late, const struct mess
                       LETTER(late->connection->broker), SECONDS(late->at), overtaker->text);
 }
 
+/* A session may also get messages from before its SUBACK, for which nothing is promised. */
+static bool
+follows_suback(const struct history *h, const struct delivery *d)
+{
+    EACH_ROW(interest, i, h, interests)
+        if (i->connection->client == d->connection->client &&
+            i->connection->session == d->connection->session && i->lane == d->message->lane &&
+            i->granted_at < d->message->attempts->sent_at)
+            return true;
+    return false;
+}
+
 static void
 check_deliveries(struct judge *j, const struct client *client)
 {
@@ -231,7 +243,7 @@ check_deliveries(struct judge *j, const struct client *client)
         if (d->connection->client != client || d->is_swallowed || !is_first_in_session(d))
             continue;
         check_repeats(j, d);
-        if (d->qos == 0 || !m->attempts->connection)
+        if (d->qos == 0 || !m->attempts->connection || !follows_suback(h, d))
             continue;
         const struct delivery **top = &newest[m->publisher - h->clients].of_lane[m->lane];
         if (*top && is_of_same_session(d, *top) && (*top)->message->number > m->number)

@@ -10,7 +10,13 @@ enum {
      * have dropped their link, and dial again within this time. */
     RELINK_MS = 8000,
     REDIAL_MS = 2000, /* after a reset */
-    START_MS  = 1000, /* a broker that has started links with its peers within this time */
+    /* A reset that hits a dial leaves the dialler waiting for an answer, for so long. */
+    HELLO_MS = 5000,
+    /* A broker tries a disk that has failed after a pause, which doubles between these two times.
+     */
+    PROBE_MS     = 5000,
+    PROBE_MAX_MS = 30000,
+    START_MS     = 1000, /* a broker that has started links with its peers within this time */
     /* The same if the broker has a new address, or its peers were told to forget it. */
     REJOIN_MS = 12000,
 };
@@ -134,6 +140,27 @@ cut_end(const struct timeline *t, const struct incident *cut)
     return end;
 }
 
+/* Returns when the broker writes again after its disk was full or failing. */
+static int64_t
+disk_trouble_end(const struct timeline *t, const struct incident *i)
+{
+    uint32_t kinds    = 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK;
+    int64_t  ended    = time_of(i->ended_ms);
+    int64_t  pause_ms = PROBE_MS + ended - timeline_next(t, kinds, 1u << i->broker, 0);
+    return ended + (pause_ms < PROBE_MAX_MS ? pause_ms : PROBE_MAX_MS) + APART_MS;
+}
+
+static int64_t
+reset_end(const struct timeline *t, const struct incident *reset)
+{
+    int64_t at = time_of(reset->began_ms);
+    for (const struct incident *i = t->history->incidents; i < reset; i++)
+        if (is_kind(i, CRASHES | STOPS | 1 << INCIDENT_CUT | 1 << INCIDENT_RESET) &&
+            reset->other != SITE_OUTSIDE && time_of(i->ended_ms) >= at - REDIAL_MS)
+            return at + HELLO_MS + REDIAL_MS;
+    return at + REDIAL_MS;
+}
+
 /* Returns when the effects of the incident are over. */
 static int64_t
 effects_end(const struct timeline *t, const struct incident *i)
@@ -147,8 +174,10 @@ effects_end(const struct timeline *t, const struct incident *i)
         return ended + (ended - began < REDIAL_MS ? LATENCY_MS : REDIAL_MS);
     if (i->kind == INCIDENT_DELAY || i->kind == INCIDENT_SLOW_DISK)
         return ended + 2 * i->amount;
-    if (is_kind(i, DISK_TROUBLES) || i->kind == INCIDENT_RESET)
-        return ended + REDIAL_MS;
+    if (is_kind(i, DISK_TROUBLES))
+        return disk_trouble_end(t, i);
+    if (i->kind == INCIDENT_RESET)
+        return reset_end(t, i);
     if (i->kind == INCIDENT_NEW_ADDRESS || i->kind == INCIDENT_FORGET)
         return next_start(t, i->broker, began) + REJOIN_MS;
     return ended;
