@@ -40,6 +40,25 @@ SCENARIO(a_move_repeats_nothing)
     receives_nothing(lamp, 1000);
 }
 
+/* One message in flight that retention has removed would make a move repeat all later ones. */
+SCENARIO(a_removed_message_in_flight_repeats_nothing)
+{
+    open_cluster(2, false);
+    machine_set_option(B, "retention", "15s");
+    start_cluster(2);
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=t qos=1");
+    post(A, "old");
+    receives(lamp, "PUBLISH payload=old");
+    world_run_for(100);
+    expect_within(120000, (world_run_for(1000), is_text(stored(B, "t"), "")));
+    post(A, "new");
+    accepts(lamp, "payload=new");
+    world_run_for(100);
+    reconnects(lamp, B, "present=1");
+    receives_nothing(lamp, 1000);
+}
+
 /* A client would keep its old connection at a broker that the new one reaches only through two
  * others. */
 SCENARIO(neighbours_pass_a_takeover_along_a_chain)

@@ -560,6 +560,15 @@ lower_seen(struct mark *seen, uint32_t *count, struct mark m)
     *count = n;
 }
 
+/* Has retention removed this message here?  It will never arrive, and the client must not get the
+ * later messages of its stream again because of it. */
+static bool
+is_removed(const struct broker *b, struct mark m)
+{
+    const struct stream *s = journal_find(&b->journal, m.stream);
+    return s && s->floor >= m.seq;
+}
+
 static void
 locate_sent(struct broker *b, struct take *t, const struct page *page)
 {
@@ -570,7 +579,7 @@ locate_sent(struct broker *b, struct take *t, const struct page *page)
         seen[i] = h.seen[i];
     for (uint32_t i = 0; i < h.sent_count; i++) {
         sent[i] = (struct located){page->entry[i].lsn, h.sent[i].mark};
-        if (sent[i].lsn == 0 && sent[i].mark.stream != 0)
+        if (sent[i].lsn == 0 && sent[i].mark.stream != 0 && !is_removed(b, sent[i].mark))
             lower_seen(seen, &h.seen_count, sent[i].mark);
     }
     h.sent               = sent;
