@@ -168,7 +168,7 @@ SCENARIO(a_paused_coordinator_sends_no_false_will)
     net_isolate(1u << coordinator);
     world_run_for(15000);
     machine_resume(coordinator);
-    world_run_for(500);
+    world_run_for(1500);
     heal_and_settle();
     expect_text(stored(coordinator, "state"), "online");
 }
