@@ -199,7 +199,7 @@ share_deliver(struct mqtt_share *s)
 {
     struct mqtt_session *to;
     struct entry         e;
-    uint32_t             next;
+    uint32_t             next = 0;
     if (s->is_work) {
         for (uint32_t i = 0; i < s->count; i++)
             mqtt_work_request(s->member[i], s->name);
