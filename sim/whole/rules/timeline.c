@@ -14,7 +14,7 @@ enum {
     HELLO_MS = 5000,
     /* A broker tries a disk that has failed after a pause, which doubles between these two times.
      */
-    PROBE_MS     = 5000,
+    PROBE_MS     = 1000,
     PROBE_MAX_MS = 30000,
     START_MS     = 1000, /* a broker that has started links with its peers within this time */
     /* The same if the broker has a new address, or its peers were told to forget it. */
