@@ -114,7 +114,7 @@ bool sim_flip(struct sim *s, uint32_t i, uint32_t at);
 uint32_t sim_publish(struct sim *s, uint32_t i, const char *topic, const char *body);
 /* The same without a turn: several are sealed together.  Then sim_turn(). */
 uint32_t sim_hand_in(struct sim *s, uint32_t i, const char *topic, const char *body);
-void sim_turn(struct sim *s, uint32_t i);
+void     sim_turn(struct sim *s, uint32_t i);
 /* As the first, by a client that says that its clock, of the Lamport kind, stands there. */
 uint32_t sim_publish_stamp(struct sim *s, uint32_t i, const char *topic, const char *body,
                            uint64_t stamp);

@@ -454,9 +454,11 @@ tell(struct gossip *g, struct journal *j, struct out *out, struct mono now,
             l->heads_full    = true;
             l->heads_full_at = mono_after(now, HEADS_IDLE_MS);
         }
-        bool has_news = l->told < j->changes || retired_has_news(l, j);
-        bool is_due =
-            l->heads_full || l->heads_now || (soon && has_news) || has_own_news(g, l, own);
+        bool is_due = l->heads_full || l->heads_now || (soon && l->told < j->changes) ||
+                      has_own_news(g, l, own);
+        /* Cursors drop a retired stream at once, so peers have to hear of it soon. */
+        if (soon && !is_due && !l->heads_held)
+            retired_tell(l, j, out, i);
         if (!is_due || l->heads_held)
             continue;
         bool is_long = can_be_late(l, j);

@@ -55,9 +55,7 @@ void release(const struct intake *in);
 
 /* ---- gossip_retired.c ---- */
 
-/* Returns true if a stream has retired here that was not announced over this link yet. */
-bool retired_has_news(const struct gossip_link *l, const struct journal *j);
-/* What the peer was not told yet of streams that are retired here; before HEADS. */
+/* What the peer was not told yet of streams that are retired here; before HEADS, or alone. */
 void retired_tell(struct gossip_link *l, struct journal *j, struct out *out, uint32_t link);
 /* Whom to pull from only for what is kept of such streams. */
 bool retired_pick(struct gossip *g, const struct journal *j, uint32_t *link);

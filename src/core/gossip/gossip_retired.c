@@ -82,19 +82,13 @@ send_retired(const struct journal *j, struct out *out, uint32_t link, const stru
  * The rest precede the following HEADS. */
 enum { SLICES_MAX = 16 };
 
-bool
-retired_has_news(const struct gossip_link *l, const struct journal *j)
-{
-    return j->retire_ms > 0 && l->retired_told != j->retirements;
-}
-
 void
 retired_tell(struct gossip_link *l, struct journal *j, struct out *out, uint32_t link)
 {
     struct retired       *slice = NULL;
     const struct retired *r     = NULL;
     uint32_t              n = 0, slices = 0;
-    if (!retired_has_news(l, j))
+    if (j->retire_ms == 0 || l->retired_told == j->retirements)
         return;
     if (l->retired_at == 0)
         l->retired_upto = j->retirements;
