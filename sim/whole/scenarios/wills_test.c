@@ -173,6 +173,69 @@ SCENARIO(a_paused_coordinator_sends_no_false_will)
     expect_text(stored(coordinator, "state"), "online");
 }
 
+/* A broker that stood still would say "offline" of a client that is connected elsewhere. */
+SCENARIO(a_paused_broker_sends_no_old_will)
+{
+    start_cluster(3);
+    struct actor *old = lamp_connects(A, "clean");
+    world_run_for(1000);
+    machine_pause(A);
+    closes(old);
+    world_run_for(3000);
+    lamp_connects(B, "clean");
+    machine_resume(A);
+    heal_and_settle();
+    for (uint32_t broker = A; broker <= C; broker++) /* B has sent the one will */
+        expect_text(stored(broker, "state"), "online offline online");
+}
+
+/* A device that died together with its broker would stay "online", or one that came back in time
+ * would be reported as dead. */
+SCENARIO(a_restarted_broker_sends_the_wills_of_clients_that_stay_away)
+{
+    start_cluster(1);
+    lamp_connects(A, "clean");
+    struct actor *back = connects(A, "client=back version=4 will_topic=other will_payload=offline");
+    world_run_for(1000);
+    machine_kill(A);
+    start_broker(A);
+    reconnects(back, A, "present=1");
+    expect_within(11000, is_text(stored(A, "state"), "online offline"));
+    world_run_for(10000);
+    expect_text(stored(A, "other"), "");
+}
+
+/* Each restart would keep a device that is gone "online" for the whole delay once more. */
+SCENARIO(the_delay_of_a_will_runs_while_the_broker_is_down)
+{
+    start_cluster(1);
+    resets(lamp_connects(A, "expiry=3600 will_delay=60"));
+    world_run_for(500);
+    machine_kill(A);
+    world_run_for(50000);
+    start_broker(A);
+    world_run_for(9000);
+    expect_text(stored(A, "state"), "online");
+    expect_within(1000, is_text(stored(A, "state"), "online offline"));
+}
+
+/* A will that a crash left only in its record would replace the farewell of a later connection. */
+SCENARIO(a_will_in_a_record_yields_to_a_later_connection)
+{
+    start_cluster(2);
+    net_isolate(1u << A);
+    lamp_connects(A, "clean");
+    machine_cut_power(A);
+    struct actor *lamp = lamp_connects(B, "clean");
+    publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    net_heal_all();
+    start_broker(A);
+    heal_and_settle();
+    expect_state("asleep");
+    expect_that(!strstr(stored(A, "state"), "offline"));
+}
+
 /* ---- the true state ---- */
 
 /* New subscribers would get no state once the dead broker was back. */

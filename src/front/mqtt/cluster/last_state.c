@@ -419,8 +419,12 @@ mqtt_last_state_is_over(const struct mqtt_server *mqtt, uint64_t client, uint64_
 {
     const struct last_state   *state = find_state(mqtt, client);
     const struct mqtt_session *s     = mqtt_session_find_by_hash(mqtt, client);
-    return rank != 0 && ((state && connection_of(state->message->rank) >= connection_of(rank)) ||
-                         (s && s->will && s->will->rank > rank));
+    const struct seen_rank    *seen  = &mqtt->last_states.seen[client % SEEN_RANKS];
+    if (rank == 0)
+        return false;
+    return (state && connection_of(state->message->rank) >= connection_of(rank)) ||
+           (s && s->will && s->will->rank > rank) ||
+           (seen->client == client && connection_of(seen->rank) > connection_of(rank));
 }
 
 /* ---- news from other brokers ---- */
@@ -488,6 +492,9 @@ mqtt_server_on_state_message(struct mqtt_server *mqtt, struct str topic, struct 
     if (rank == 0 || rank >= RANK_MAX)
         return;
     mqtt_rank_observe(mqtt, rank);
+    struct seen_rank *seen = &mqtt->last_states.seen[client % SEEN_RANKS];
+    if (seen->client != client || seen->rank < rank)
+        *seen = (struct seen_rank){client, rank};
     struct mqtt_session *s     = find_session_on_topic(mqtt, client, topic);
     struct last_state   *state = find_state_on_topic(mqtt, client, topic);
     if (s)

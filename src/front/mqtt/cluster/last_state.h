@@ -53,6 +53,12 @@ struct stored_birth {
     struct str headers, body;
 };
 
+/* The highest rank of a client that this broker has stored from another one. */
+struct seen_rank {
+    uint64_t client, rank;
+};
+enum { SEEN_RANKS = 1024 };
+
 struct mqtt_last_states {
     uint64_t    clock;     /* the highest rank that this broker has seen or used */
     struct map  by_client; /* each struct last_state, by the hash of its client id */
@@ -64,6 +70,9 @@ struct mqtt_last_states {
     struct mono       incomplete_at; /* the last time at which some broker was unreachable */
     struct loop_timer timer;         /* publishes the repairs */
     struct buf        headers;       /* scratch memory for headers with a rank */
+    /* A cache, indexed by the client's hash.  It spares a repair: the broker does not publish a will
+     * from its record if it has seen a later connection of the client. */
+    struct seen_rank seen[SEEN_RANKS];
 };
 
 /* Initialises mqtt->last_states, which must be zeroed. */
