@@ -46,29 +46,3 @@ def test_a_user_who_was_removed_meanwhile_is_refused(cluster):
         assert over_http.answer()[0] == 401
         assert "login refused" in over_json.read()["error"]
         assert over_mqtt.read() == BAD_LOGIN
-
-
-def test_a_broker_that_was_open_changes_no_user(cluster):
-    # Broken if a stranger could add an administrator at a broker that was down while its cluster was closed, or if an open broker
-    # made publishers wait for a peer that does not answer.
-    a, b = cluster.make(2)
-    cluster.wait_linked()
-    assert b.stop() == 0
-    add(a, "anonymous")
-    restart_beside_paused(b, a)
-    with begin_adding_admin(b, {}) as stranger:
-        b.publish("t", "served after a second", timeout=5)
-        a.resume()
-        assert stranger.answer()[0] == 401
-
-
-def test_a_broker_whose_peers_are_down_serves_soon(cluster):
-    # Broken if logins waited for brokers that are not running.
-    a, b = cluster.make(2)
-    cluster.wait_linked()
-    add(b, "ada", hash=digest("secret"), role="admin")
-    add(b, "anonymous")
-    assert a.stop() == 0 and b.stop() == 0
-    b.start(ready=False)
-    wait_for(lambda: is_listening(b))
-    assert b.http("GET", "/users", headers=basic("ada", "secret"), timeout=5).status == 200

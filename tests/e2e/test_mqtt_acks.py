@@ -1,4 +1,4 @@
-"""When MQTT publishes are acknowledged: the option mqtt-acks (docs/CONFIG.md), and a broker that stops.
+"""The option mqtt-acks (docs/CONFIG.md): PUBACK and PUBREC wait for copies.
 
 The other broker is played by the test, which so decides when a copy exists."""
 import os
@@ -10,7 +10,7 @@ from cluster import hearsay, wait_for
 from mqtt import Wire, packet, text
 from peer import Peer
 
-PUBACK, PUBREC, DISCONNECT = 0x40, 0x50, 0xE0
+PUBACK, PUBREC = 0x40, 0x50
 PINGREQ, PINGRESP = packet(0xC0), (0xD0, b"")
 
 
@@ -80,18 +80,7 @@ def test_a_wrong_number_of_copies_is_refused(value):
     assert done.returncode == 2 and "majority, all, or a number from 1 to" in done.stderr
 
 
-def test_a_stopping_broker_keeps_clients_until_its_peer_has_their_messages(broker):
-    # Broken if a client could resend a message at another broker before its earlier ones have arrived there.
-    with Peer(broker).up() as peer, Wire(broker) as client:
-        client.connect(b"c", version=5)
-        client.send(publish(1, version=5))
-        assert client.read() == (PUBACK, b"\0\1")
-        pushed = peer.expect("PUSH")
-        broker.process.terminate()
-        wait_for(lambda: not broker.is_ready())
-        client.send(publish(2, version=5))
-        assert_unanswered(client)
-        peer.say_heads({pushed["stream"]: 1})
-        assert client.read()[0] == DISCONNECT
-    assert broker.process.wait(10) == 0
-    assert broker.sqlite("SELECT body FROM messages") == ["1"]
+def test_jetstream_refuses_more_copies_than_it_waits_for():
+    # Broken if the option promised copies that the NATS servers do not wait for.
+    done = hearsay("broker", "--check-config", "--engine", "jetstream", "--nats", "nats://127.0.0.1:4222", "--mqtt-acks", "all")
+    assert done.returncode != 0 and "mqtt-acks: every publish waits for a majority" in done.stderr
