@@ -6,7 +6,6 @@
  * Each job is a process that takes every jobs-th seed; one that dies of a violation is followed
  * by another, which goes on behind that seed.  Ends with "N passed, M failed", and 1 when a seed
  * failed or when something was never tried. */
-#include "sim/crew.h"
 #include "sim/tally.h"
 
 #include "base/check.h"
@@ -52,7 +51,6 @@ run(uint64_t seed, bool story, struct result *r)
     struct options o     = options_of(seed);
     clock_t        began = clock();
     swarm_run(&o, story, &r->report);
-    crew_run(seed, story, &r->report.checks);
     r->cpu_us = (uint64_t)(clock() - began) * 1000000 / CLOCKS_PER_SEC;
 }
 

@@ -28,11 +28,6 @@
  *   S21  a narrow uplink carries one copy
  *   S22  a deleted record does not come back
  *   S23  an acknowledged record is among the records
- *   S24  whoever knows that a message of a work group is done gives it to no worker, and after a
- *        cut that healed, everybody knows
- *   S25  no message of a work group is leased to two workers at a time, unless a cut parts them
- *   S26  a work group goes on 1 s after a worker died, and 10 s after a broker
- *   S27  a work group that is ordered gives out one message of a kind at a time, in order
  *   L1   all vectors become equal: 12 s after all brokers are linked, 15 s more for what died with
  *        a disk
  *   L2   every subscriber has everything 6 s later
@@ -44,7 +39,6 @@
  *   L8   what died with every disk that had it is named by a gap
  *   L9   after brokers have moved, all brokers that run are members, and no other address is
  *   L10  all brokers have the same records
- *   L13  every message of a work group is done in the end
  *
  * Checked by the simulator itself, as things are stored, answered, told to peers, delivered and
  * kept in memory: S1 - S14, S16 - S18, S20, L3.  Below: what can be told at the end alone, and what

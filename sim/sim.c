@@ -111,10 +111,10 @@ carry_out_one(struct sim *s, uint32_t i, const struct effect *e)
     case EFFECT_AWAITED:
         client_awaited(s, i, e);
         break;
-    case EFFECT_TAKEN: /* no client here keeps its session at a broker: sim/whole has those */
+    case EFFECT_TAKEN: /* only sim/whole has stored sessions and work groups */
     case EFFECT_ASKED:
     case EFFECT_SPARED:
-    case EFFECT_GROUP: /* crew.h has groups of its own */
+    case EFFECT_GROUP:
         break;
     }
 }

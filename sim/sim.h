@@ -175,7 +175,7 @@ bool sim_until(struct sim *s, bool (*is_true)(struct sim *s), uint64_t ms_max);
 
 /* How often each invariant was looked at: S1.. and L1.. by number. */
 struct sim_checks {
-    uint64_t s[28], l[16];
+    uint64_t s[24], l[11];
 };
 const struct sim_checks *sim_checks(const struct sim *s);
 

@@ -3,7 +3,7 @@
 #include <stdarg.h>
 
 /* Fewer seeds need not meet all there is.  Less than so many percent of them is by luck. */
-enum { SEEDS_FOR_ALL = 200, SHARE_MIN = 5, S_MAX = 26, L_MAX = 10 };
+enum { SEEDS_FOR_ALL = 200, SHARE_MIN = 5, S_MAX = 23, L_MAX = 10 };
 
 static const char *const rare_name[] = {
 #define RARE(name, text) #name,

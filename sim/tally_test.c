@@ -16,7 +16,7 @@ full(uint64_t seed)
         r.fired[f] = 1;
     for (int k = 0; k < RARE_END; k++)
         r.rare[k] = 1;
-    for (int k = 1; k <= 26; k++)
+    for (int k = 1; k <= 23; k++)
         r.checks.s[k] = 1;
     for (int k = 1; k <= 10; k++)
         r.checks.l[k] = 1;
@@ -78,7 +78,7 @@ each_invariant_was_looked_at(void **state)
 {
     (void)state;
     assert_int_equal(blind(SEEDS, NULL, 0, 0), 0);
-    for (int k = 1; k <= 26; k++) {
+    for (int k = 1; k <= 23; k++) {
         assert_int_equal(blind(SEEDS, no_s, k, 0), 1);
         assert_int_equal(blind(SEEDS, no_s, k, 1), 0);
     }
