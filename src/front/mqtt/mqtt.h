@@ -607,7 +607,7 @@ void mqtt_restored_session_on_caught_up(struct mqtt_session *s);
  * before the next turn.  The copy has no subscriptions, and leaves the session's records alone. */
 void mqtt_session_lend(struct mqtt_session *s, uint32_t keep_ms);
 
-/* ---- cluster/takeover.c ---- */
+/* ---- cluster/adopt.c ---- */
 
 /* Returns the owner's name from a session that another broker has handed over.  The name points
  * into h->body, and is empty if that broker did not include it. */
