@@ -248,8 +248,17 @@ stall(void *agent)
     if (!a->client->is_slow_reader || !agent_is_connected(a))
         return;
     world_trace("%s stops reading", a->client->name);
+    a->stalled_at    = cast_now();
     a->stalled_until = cast_now() + cast_between(500, 4000);
     line_set_reading(a->channel->line, false);
+}
+
+int64_t
+agent_unread_ms(const struct agent *a)
+{
+    /* The client reads again with its first PINGREQ after the stall. */
+    bool has_just_resumed = a->stalled_until > 0 && cast_now() <= a->stalled_until + PING_MS;
+    return has_just_resumed ? cast_now() - a->stalled_at : 0;
 }
 
 struct agent *

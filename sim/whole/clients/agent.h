@@ -69,7 +69,7 @@ struct agent {
     uint16_t            last_id;
     uint32_t
             home_starts; /* how often its first broker had started when the agent last went there */
-    int64_t stalled_until;
+    int64_t stalled_at, stalled_until;
     struct world_timer dial, watch, answer;
     struct agent      *next;
 };

@@ -280,6 +280,8 @@ on_publish(struct agent *a, const struct packet *p)
     if (!held || held->delivery->message != m) {
         d               = history_add_delivery(cast.history, m, a->connection, p->qos, cast_now());
         d->is_swallowed = held != NULL;
+        d->has_dup_flag = p->is_dup;
+        d->unread_ms    = agent_unread_ms(a);
     }
     if (p->qos == 0) {
         d->finished_at = d->at;

@@ -12,6 +12,8 @@ void agent_handle(struct agent *a, const struct packet *p);
 void agent_sync_filters(struct agent *a);
 /* Sends the acknowledgements that wait.  It is the function of the timer `answer`. */
 void agent_send_answers(void *agent);
+/* Returns how long a packet that arrives now may have waited for a slow reader. */
+int64_t agent_unread_ms(const struct agent *a);
 /* Records that the broker has broken the protocol with this packet. */
 void agent_complain(struct agent *a, const struct packet *p, const char *why);
 

@@ -145,7 +145,8 @@ struct delivery {
     uint8_t            qos;
     /* The client dropped the message, since it held another one with this packet id. */
     bool    is_swallowed;
-    int64_t at;
+    bool    has_dup_flag;
+    int64_t at, unread_ms; /* a slow reader may have left the packet unread for so long before */
     /* When and where the client sent PUBACK or PUBCOMP. */
     int64_t            finished_at;
     struct connection *finished_on;

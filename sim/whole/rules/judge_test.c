@@ -351,6 +351,25 @@ share_repeats_old_message(void)
     repeat_to(ROLE_MEMBER, 1, T - 2000);
 }
 
+/* A has a QoS 2 message in flight, which its member first sees at B. */
+static void
+share_repeats_resent_message(void)
+{
+    struct connection *c = move_at(subscribe_as(ROLE_MEMBER, A), T + 500);
+    struct message    *m = publish(MESSAGE_DATA, 2, T);
+    deliver(m, subscribe_as(ROLE_MEMBER, B), T + 6000);
+    deliver(m, c, T + 9000)->has_dup_flag = true;
+}
+
+/* A slow member reads its message only after the repeat has reached another member. */
+static void
+share_repeat_overtakes(void)
+{
+    struct message *m = publish(MESSAGE_DATA, 2, T - 500);
+    deliver(m, subscribe_as(ROLE_MEMBER, B), T + 1000);
+    deliver(m, subscribe_as(ROLE_MEMBER, A), T + 3000)->unread_ms = 4000;
+}
+
 static void
 later_message_overtakes(void)
 {
@@ -643,6 +662,9 @@ static const struct damage damages[] = {
     NOT_EXCUSED(share_misses_message, share_misses_nothing, stop),
     EXCUSED(share_repeats, share_delivers_once, crash, share_repeats_after_crash),
     EXCUSED(share_repeats, share_delivers_once, cut, share_repeats_while_apart),
+    EXCUSED(share_repeats_resent_message, share_delivers_once, crash, share_repeats_after_crash),
+    NOT_EXCUSED(share_repeats_resent_message, share_delivers_once, stop),
+    EXCUSED(share_repeat_overtakes, share_delivers_once, crash, share_repeats_after_crash),
     NOT_EXCUSED(share_repeats_old_message, share_delivers_once, crash),
     NOT_EXCUSED(share_repeats_old_message, share_delivers_once, stop),
     EXCUSED(will_is_lost, will_is_sent, crash, will_not_saved),

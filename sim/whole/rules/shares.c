@@ -77,30 +77,71 @@ in_flight_until(const struct judge *j, const struct delivery *d)
     return NEVER;
 }
 
+/* Returns the earliest time at which a broker may have chosen the member for this delivery.  A QoS
+ * 2 message with the DUP flag was in flight on an earlier connection, even if it never arrived. */
+static int64_t
+in_flight_from(const struct delivery *d)
+{
+    if (d->qos == 2 && d->has_dup_flag)
+        return d->message->attempts->sent_at;
+    return d->at - d->unread_ms - LATENCY_MS;
+}
+
+/* Returns the brokers at which the delivery may have been in flight in the span.  With QoS 2, the
+ * exchange moves with the member's session, also while the member is not connected. */
+static uint32_t
+in_flight_at(const struct delivery *d, int64_t from, int64_t until)
+{
+    uint32_t brokers = 1u << d->connection->broker;
+    if (d->qos < 2)
+        return brokers;
+    EACH_LINKED(connection, c, d->connection)
+        if (c->opened_at <= until)
+            brokers |= 1u << c->broker;
+    for (const struct connection *c                                  = d->connection;
+         d->has_dup_flag && c->previous && c->accepted_at >= from; c = c->previous)
+        brokers |= 1u << c->previous->broker;
+    return brokers;
+}
+
+/* Could the broker have lost the member by the time `at`, with this delivery unacknowledged? */
+static bool
+was_returned(const struct judge *j, const struct delivery *d, int64_t at)
+{
+    /* The broker may notice the end of the connection before the client does. */
+    return d->qos < 2 && judge_settled_at(j, d) == NEVER && in_flight_from(d) <= at &&
+           (d->connection->ended_at <= later_of(at, d->at) + LATENCY_MS ||
+            judge_was_disturbed(j, d->connection, d->at - d->unread_ms, at));
+}
+
+/* Did a broker crash with this delivery in flight or just finished, before the time `at`? */
+static bool
+was_hit_by_crash(const struct judge *j, const struct delivery *d, int64_t at)
+{
+    int64_t from = in_flight_from(d), until = earlier_of(in_flight_until(j, d), at);
+    return timeline_began(j->timeline, CRASHES, in_flight_at(d, from, until), from,
+                          until + BOUND_share_repeats_after_crash);
+}
+
+/* The deliveries are in the order in which the members read them.  If `again` was under way for a
+ * long time, it may be the original, and `first` the repeat. */
 static bool
 may_repeat(struct judge *j, const struct delivery *first, const struct delivery *again)
 {
     const struct timeline *t = j->timeline;
-    int64_t from = first->at - LATENCY_MS, until = earlier_of(in_flight_until(j, first), again->at);
-    /* The broker may notice the end of the connection before the client does. */
-    if (first->qos < 2 && judge_settled_at(j, first) == NEVER &&
-        (first->connection->ended_at <= again->at + LATENCY_MS ||
-         judge_was_disturbed(j, first->connection, first->at, again->at)))
+    bool may_be_swapped      = (again->unread_ms > 0 || (again->qos == 2 && again->has_dup_flag)) &&
+                          in_flight_from(again) <= first->at;
+    if (was_returned(j, first, again->at) || (may_be_swapped && was_returned(j, again, first->at)))
         return true;
-
-    /* With QoS 2, the exchange moves with the member's session. */
-    uint32_t brokers = 1u << first->connection->broker;
-    EACH_LINKED(connection, c, first->connection)
-        if (first->qos == 2 && c->opened_at <= until)
-            brokers |= 1u << c->broker;
-    if (judge_excuses(
-            j, EXCEPTION_share_repeats_after_crash,
-            timeline_began(t, CRASHES, brokers, from, until + BOUND_share_repeats_after_crash)))
+    if (judge_excuses(j, EXCEPTION_share_repeats_after_crash,
+                      was_hit_by_crash(j, first, again->at) ||
+                          (may_be_swapped && was_hit_by_crash(j, again, first->at))))
         return true;
 
     /* Both sides may have taken the message for theirs long before a member had room for it. */
-    int64_t to = until + BOUND_share_repeats_while_apart;
-    from       = first->message->attempts->sent_at;
+    int64_t from  = first->message->attempts->sent_at;
+    int64_t until = earlier_of(in_flight_until(j, first), again->at);
+    int64_t to    = until + BOUND_share_repeats_while_apart;
     return judge_excuses(j, EXCEPTION_share_repeats_while_apart,
                          timeline_were_apart(t, from - BOUND_share_repeats_while_apart, to) ||
                              timeline_were_two_down(t, from, to) ||
