@@ -58,12 +58,13 @@ channel_open(const char *name, uint32_t site, uint32_t broker, uint8_t version,
 {
     static const struct line_events line_events = {on_opened, on_bytes, on_closed};
     struct channel                 *ch          = mem_new(sizeof *ch);
-    *ch                                         = (struct channel){.owner   = owner,
-                                                                   .name    = name,
-                                                                   .broker  = broker,
-                                                                   .version = version,
-                                                                   .events  = events,
-                                                                   .flush   = {.fire = flush_output, .ctx = ch}};
+
+    *ch = (struct channel){.owner   = owner,
+                           .name    = name,
+                           .broker  = broker,
+                           .version = version,
+                           .events  = events,
+                           .flush   = {.fire = flush_output, .ctx = ch}};
     buf_init(&ch->input, 0);
     buf_init(&ch->output, 0);
     ch->line = line_open(site, broker, &line_events, ch);

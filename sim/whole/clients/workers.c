@@ -60,10 +60,11 @@ take(void *worker)
 static void
 send_verb(struct worker *w, const char *verb, const char *parameters, uint32_t count)
 {
-    const struct job *jobs   = &w->jobs[w->job_index];
-    int               length = snprintf(w->request, sizeof w->request,
-                                        "POST /groups/%s/%s?attempt=%u%s&id=", group_names[w->is_ordered], verb,
-                                        jobs->lease->attempt, parameters);
+    const struct job *jobs = &w->jobs[w->job_index];
+
+    int length = snprintf(w->request, sizeof w->request,
+                          "POST /groups/%s/%s?attempt=%u%s&id=", group_names[w->is_ordered], verb,
+                          jobs->lease->attempt, parameters);
     for (uint32_t i = 0; i < count; i++)
         length += snprintf(w->request + length, sizeof w->request - (size_t)length, "%s%s",
                            i > 0 ? "," : "", jobs[i].id);

@@ -53,15 +53,16 @@ struct connection *
 history_add_connection(struct history *h, struct client *client, uint32_t broker, int64_t at)
 {
     struct connection *c = NEW_ROW(h, connections);
-    *c                   = (struct connection){.client      = client,
-                                               .previous    = client->last,
-                                               .broker      = broker,
-                                               .session     = client->last ? client->last->session : 0,
-                                               .opened_at   = at,
-                                               .accepted_at = NEVER,
-                                               .heard_at    = at,
-                                               .ended_at    = NEVER,
-                                               .closed_at   = NEVER};
+
+    *c = (struct connection){.client      = client,
+                             .previous    = client->last,
+                             .broker      = broker,
+                             .session     = client->last ? client->last->session : 0,
+                             .opened_at   = at,
+                             .accepted_at = NEVER,
+                             .heard_at    = at,
+                             .ended_at    = NEVER,
+                             .closed_at   = NEVER};
     if (client->last)
         client->last->next = c;
     else
@@ -164,8 +165,9 @@ struct attempt *
 history_add_attempt(struct history *h, struct message *m, uint32_t broker, int64_t at)
 {
     struct attempt *a = NEW_ROW(h, attempts);
-    *a                = (struct attempt){
-                       .message = m, .broker = broker, .disks = 1, .sent_at = at, .answered_at = NEVER};
+
+    *a = (struct attempt){
+        .message = m, .broker = broker, .disks = 1, .sent_at = at, .answered_at = NEVER};
     APPEND(attempt, m->attempts, a);
     return a;
 }

@@ -701,7 +701,8 @@ static const struct damage damages[] = {
     EXCUSED(removed_user_is_back, users_are_kept, lose_disk, lost_with_disk),
 };
 #define EACH_DAMAGE(d)                                                                             \
-    for (const struct damage *d = damages; (d) < damages + sizeof damages / sizeof *damages; (d)++)
+    for (const struct damage *(d) = damages; (d) < damages + sizeof damages / sizeof *damages;     \
+         (d)++)
 
 /* Judges a history, and returns the only rule that it violates, or RULE_END. */
 static enum rule

@@ -39,7 +39,6 @@
 #include "front/mqtt/owner.h"
 #include "front/mqtt/history.h"
 #include "front/mqtt/cluster/checkpoint.h"
-#include "front/mqtt/cluster/last_state.h"
 #include "front/mqtt/cluster/packet_ids.h"
 #include "front/mqtt/cluster/records.h"
 #include "front/mqtt/cluster/restart.h"

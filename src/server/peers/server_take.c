@@ -119,8 +119,8 @@ server_member_rank(const struct server *s)
 {
     const struct roster *roster = broker_roster(server_broker(s));
     uint32_t             rank   = 0;
-    for (uint8_t slot = ROSTER_SELF + 1; slot < MEMBERS_MAX; slot++) {
-        const struct roster_member *m = roster_member(roster, slot);
+    for (uint32_t slot = ROSTER_SELF + 1; slot < MEMBERS_MAX; slot++) {
+        const struct roster_member *m = roster_member(roster, (uint8_t)slot);
         rank += m && addr_cmp(&m->addr, &s->facts.self) < 0;
     }
     return rank;

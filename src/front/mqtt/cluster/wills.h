@@ -32,6 +32,7 @@
 #include "base/list.h"
 #include "core/types/types_compare.h"
 #include "front/front.h"
+#include "front/mqtt/cluster/last_state.h"
 
 struct mqtt_server;
 struct mqtt_session;
