@@ -102,6 +102,38 @@ SCENARIO(a_member_roams_with_messages_in_flight)
     expect_each_job_once();
 }
 
+/* A member with more shares than a broker serves in one turn would reach its next broker before the
+ * news of its messages in flight, so that those would be delivered again. */
+SCENARIO(a_member_of_many_shares_roams_with_messages_in_flight)
+{
+    enum { SHARES = 300, SHARES_OF_A_HELPER = 50, JOBS = 8 };
+    start_cluster(3);
+    /* A connection may read for only 63 shares, so other members have to come first. */
+    for (uint32_t i = 0; i < 2 * SHARES; i++) {
+        if (i % SHARES_OF_A_HELPER == 0)
+            members[member_count++] = connects(i / SHARES, "client=helper%u", i);
+        subscribes(members[member_count - 1], "filter=$share/g%u/jobs qos=2", i % SHARES);
+        acknowledges(members[member_count - 1], true);
+    }
+    struct actor *roamer = members[member_count++] = connects(A, "client=roamer expiry=3600");
+    for (uint32_t i = 0; i < SHARES; i++)
+        subscribes(roamer, "filter=$share/g%u/jobs qos=2", i);
+    world_run_for(2000 - world_now_ms() % 500 + 100); /* just after the brokers' statuses */
+
+    publish_jobs(connects(A, "client=source"), JOBS, 5);
+    expect_that(!is_text(next_packet(roamer), ""));
+    net_delay(B, A, 100); /* a prompt answer would make A serve the other shares at once */
+    net_delay(C, A, 100);
+    vanishes(roamer);
+    reconnects(roamer, B, "present=1");
+    acknowledges(roamer, true);
+    world_run_for(5000);
+    size_t taken = 0; /* each payload is one digit, and blanks separate them */
+    for (uint32_t i = 0; i < member_count; i++)
+        taken += (strlen(payloads(members[i])) + 1) / 2;
+    expect_number(taken, SHARES * JOBS);
+}
+
 /* A member that has unsubscribed would lose its last messages when it moves, or share them. */
 SCENARIO(a_former_member_roams_with_messages_in_flight)
 {
@@ -112,9 +144,9 @@ SCENARIO(a_former_member_roams_with_messages_in_flight)
     joins(B, 3600, 2, true);
     sends(former, "UNSUBSCRIBE filter=$share/g/jobs");
     receives(former, "UNSUBACK");
+    world_run_for(1300); /* so that no status makes B review the share during the move */
     reconnects(former, B, "present=1");
-    receives(former, "PUBLISH payload=0 dup=1");
-    sends(former, "PUBREC");
+    accepts(former, "payload=0 qos=2 dup=1");
     world_run_for(15000);
     expect_text(payloads(members[1]), "");
 }
@@ -361,7 +393,9 @@ SCENARIO(a_share_that_has_ended_stays_ended)
 {
     start_cluster(3);
     struct actor *source = connects(A, "client=source");
-    disconnects(joins(A, 0, 1, true));
+    struct actor *first  = joins(A, 0, 1, true);
+    world_run_for(1000); /* the brokers establish the share */
+    disconnects(first);
     world_run_for(1000);
     machine_kill(C);
     publish_jobs(source, 5, 10);
