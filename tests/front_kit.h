@@ -521,6 +521,22 @@ server_find_checkpoint(const struct server *s, const struct record *r, uint64_t 
     return false;
 }
 
+void
+server_visit_checkpoints(const struct server *s,
+                         void (*visit)(void *ctx, const struct frame_place *p), void *ctx)
+{
+    (void)s;
+    (void)visit;
+    (void)ctx;
+}
+
+void
+server_restore_checkpoint(struct server *s, const struct frame_place *p)
+{
+    (void)s;
+    (void)p;
+}
+
 bool
 server_send_qos2_replica(struct server *s, const struct client_replica *spare)
 {

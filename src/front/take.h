@@ -20,6 +20,7 @@
 #include "core/types/types_take.h"
 
 struct conn;
+struct frame_place;
 struct mqtt_server;
 struct server;
 
@@ -178,5 +179,10 @@ uint64_t server_link_ups(const struct server *s);
  * hold it.  broker_find_checkpoint() in core/takeover/takeover.h has the details. */
 MUST_USE bool server_find_checkpoint(const struct server *s, const struct record *r, uint64_t nonce,
                                      struct vector *seen, uint64_t *stamp);
+/* These list the usable checkpoints that have come from peers, and take back one that an earlier
+ * process has saved.  core/takeover/checkpoint.h has the details. */
+void server_visit_checkpoints(const struct server *s,
+                              void (*visit)(void *ctx, const struct frame_place *p), void *ctx);
+void server_restore_checkpoint(struct server *s, const struct frame_place *p);
 
 #endif

@@ -3,6 +3,7 @@
 #include "core/broker_part.h"
 
 #include "base/blob.h"
+#include "core/takeover/checkpoint.h"
 #include "core/types/vector.h"
 
 #include <string.h>
@@ -33,6 +34,21 @@ vector_of(const struct client_checkpoint *p)
     return (struct vector){(struct mark *)(uintptr_t)p->seen, p->count, p->count};
 }
 
+static struct frame_place
+frame_of(const struct client_checkpoint *p)
+{
+    return (struct frame_place){origin_of(p), p->stamp, p->seen, p->count, p->after, p->nonce};
+}
+
+static struct client_checkpoint *
+checkpoint_of(const struct frame_place *f)
+{
+    struct client_checkpoint *p = new_checkpoint(f->origin, f->stamp, f->seen, f->count);
+    p->after                    = f->after;
+    p->nonce                    = f->nonce;
+    return p;
+}
+
 /* Does this disk have the messages before the checkpoint, and the records of the slower clients? */
 static bool
 is_usable(const struct broker *b, const struct client_checkpoint *p)
@@ -53,10 +69,7 @@ send_checkpoint(struct broker *b, uint32_t link, struct client_checkpoint *p)
         return;
     blob_keep(p); /* the effect points into the checkpoint */
     out_drop(&b->out, p);
-    out_send(
-        &b->out, link,
-        &(struct frame){.kind  = FRAME_PLACE,
-                        .place = {origin_of(p), p->stamp, p->seen, p->count, p->after, p->nonce}});
+    out_send(&b->out, link, &(struct frame){.kind = FRAME_PLACE, .place = frame_of(p)});
 }
 
 /* Sends the usable checkpoints of the processes with which this broker has no link.  They are
@@ -70,8 +83,8 @@ pass_on_checkpoints(struct broker *b, uint32_t link)
     for (uint32_t i = 0; i < MEMBERS_MAX; i++)
         promote_checkpoint(b, &t->checkpoints[i]);
     for (uint32_t k = 0; k <= CHECKPOINT_PROCESSES; k++)
-        for (uint8_t i = 0; i < MEMBERS_MAX; i++) {
-            const struct roster_member *m = roster_member(&b->roster, i);
+        for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+            const struct roster_member *m = roster_member(&b->roster, (uint8_t)i);
             struct client_checkpoint   *p =
                 k < CHECKPOINT_PROCESSES ? t->checkpoints[i].usable[k] : t->passed_on[i];
             if (p && !(m && m->linked && m->nonce == p->nonce) && (marks += p->count) <= MARKS_MAX)
@@ -159,10 +172,7 @@ takeover_on_place(struct broker *b, uint32_t link, const struct frame *f)
 {
     uint8_t                   slot = b->link[link].member;
     struct peer_checkpoints  *t    = &b->takeover.checkpoints[slot];
-    struct client_checkpoint *p =
-        new_checkpoint(f->place.origin, f->place.stamp, f->place.seen, f->place.count);
-    p->after = f->place.after;
-    p->nonce = f->place.nonce;
+    struct client_checkpoint *p    = checkpoint_of(&f->place);
     if (p->nonce != 0) {
         p->precedes_comparison = !broker_has_records(b);
         keep_passed_on(&b->takeover, p);
@@ -172,6 +182,33 @@ takeover_on_place(struct broker *b, uint32_t link, const struct frame *f)
     promote_checkpoint(b, t);
     blob_drop(t->next);
     t->next = p;
+}
+
+void
+broker_restore_checkpoint(struct broker *b, const struct frame_place *saved)
+{
+    struct client_checkpoint *p = checkpoint_of(saved);
+    p->precedes_comparison      = true; /* it was usable with this disk before */
+    keep_passed_on(&b->takeover, p);
+}
+
+void
+broker_visit_checkpoints(struct broker *b, void (*visit)(void *ctx, const struct frame_place *p),
+                         void          *ctx)
+{
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        struct peer_checkpoints        *t      = &b->takeover.checkpoints[i];
+        const struct client_checkpoint *passed = b->takeover.passed_on[i];
+        promote_checkpoint(b, t);
+        for (uint32_t k = 0; k < CHECKPOINT_PROCESSES && t->usable[k]; k++) {
+            const struct frame_place p = frame_of(t->usable[k]);
+            visit(ctx, &p);
+        }
+        if (passed && (passed->precedes_comparison || is_usable(b, passed))) {
+            const struct frame_place p = frame_of(passed);
+            visit(ctx, &p);
+        }
+    }
 }
 
 /* Lowers `p` so that it covers only the messages that both checkpoints cover. */

@@ -1,5 +1,6 @@
 /* Checkpoints: the positions at which clients resume when their broker dies. */
 #include "core/broker.h"
+#include "core/takeover/checkpoint.h"
 #include "core/takeover/takeover.h"
 #include "core/types/vector.h"
 #include "tests/broker_kit.h"
@@ -10,7 +11,7 @@ static void
 link_with(struct desk *d, uint64_t nonce)
 {
     struct frame hello       = hello_of(OTHER, nonce);
-    hello.hello.capabilities = CAN_RECORDS | CAN_TAKE | CAN_RELAY;
+    hello.hello.capabilities = CAN_RECORDS | CAN_TAKE | CAN_RELAY | CAN_SPARE;
     open_link(d, 0, 0);
     get(d, 0, &hello);
     assert_refused(d, 0, 0);
@@ -200,6 +201,66 @@ the_place_of_a_dead_process_is_passed_on(void **state)
     close_desk(&d);
 }
 
+/* The checkpoints that broker_visit_checkpoints() has reported. */
+struct visits {
+    uint32_t count;
+    uint64_t nonce, stamp; /* of the last one */
+};
+
+static void
+count_visit(void *ctx, const struct frame_place *p)
+{
+    struct visits *v = ctx;
+    *v               = (struct visits){v->count + 1, p->nonce, p->stamp};
+}
+
+static struct visits
+visit_all(struct desk *d)
+{
+    struct visits v = {0};
+    broker_visit_checkpoints(d->b, count_visit, &v);
+    return v;
+}
+
+/* Broken when a broker that restarts forgets how far the clients of a dead broker had come, or
+ * saves a checkpoint before the messages that precede it. */
+static void
+usable_checkpoints_can_be_saved_and_restored(void **state)
+{
+    (void)state;
+    struct desk       d;
+    struct writer     w    = writer_of(STREAM);
+    const struct mark seen = at(5);
+    open_linked(&d);
+    starts_anew(&d, FIRST, at(1));
+    assert_int_equal(visit_all(&d).count, 0);
+    get_messages(&d, &w, 1);
+    assert_int_equal(visit_all(&d).count, 1);
+    assert_int_equal(visit_all(&d).nonce, FIRST);
+
+    broker_restore_checkpoint(d.b, &(struct frame_place){STR("o:2"), 5, &seen, 1, {0}, 100});
+    assert_int_equal(place_told(&d, 100), 5);
+    assert_int_equal(visit_all(&d).count, 2);
+    close_desk(&d);
+}
+
+/* Broken when a broker cannot tell that its disk is older than its last QoS 2 replica. */
+static void
+a_replica_raises_the_stamp_of_the_checkpoint(void **state)
+{
+    (void)state;
+    struct desk           d;
+    struct writer         w       = writer_of(STREAM);
+    const struct handover replica = {.kind = HANDOVER_LENT, .seen_stamp = 40, .body = STR("it")};
+    open_linked(&d);
+    get_messages(&d, &w, 1);
+    starts_anew(&d, FIRST, at(1));
+    get(&d, 0, &(struct frame){.kind = FRAME_SPARE, .spare = {0, 77, 1, 10, replica}});
+    assert_int_equal(visit_all(&d).stamp, 40);
+    assert_int_equal(place_told(&d, FIRST), 1);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -208,6 +269,8 @@ main(void)
         cmocka_unit_test(a_place_is_for_clients_of_one_process),
         cmocka_unit_test(a_place_waits_for_the_records_behind_it),
         cmocka_unit_test(the_place_of_a_dead_process_is_passed_on),
+        cmocka_unit_test(usable_checkpoints_can_be_saved_and_restored),
+        cmocka_unit_test(a_replica_raises_the_stamp_of_the_checkpoint),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

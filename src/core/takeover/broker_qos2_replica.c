@@ -99,7 +99,8 @@ broker_spare(struct broker *b, const struct fact *f)
     uint8_t          flags = omit_checkpointed_marks(b, what);
     uint64_t         bytes = sizeof *what + what->body.n + what->sent_count * sizeof(struct mark) +
                      what->seen_count * sizeof(struct mark);
-    enum err e = ERR_NOTFOUND;
+    enum err e       = ERR_NOTFOUND;
+    what->seen_stamp = b->journal.stamp; /* see raise_checkpoint_stamp() */
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         struct replica_flow *to = &b->takeover.replica_flow[i];
         if (!can_send_replica(b, i))
@@ -156,6 +157,19 @@ is_durable(const struct broker *b, struct mark m)
            journal_retired(&b->journal, m.stream);
 }
 
+/* A replica tells the highest stamp on its sender's disk sooner than the next checkpoint does.  If
+ * the sender returns with an older disk, the stamp of its last checkpoint reveals that to it. */
+static void
+raise_checkpoint_stamp(struct broker *b, uint8_t from, uint64_t stamp)
+{
+    const struct peer_checkpoints  *t      = &b->takeover.checkpoints[from];
+    struct client_checkpoint *const last[] = {t->next, t->usable[0]};
+    for (int i = 0; i < 2; i++)
+        if (last[i] && last[i]->nonce == roster_member(&b->roster, from)->nonce &&
+            last[i]->stamp < stamp)
+            last[i]->stamp = stamp;
+}
+
 static void
 keep_replica(struct broker *b, uint8_t from, const struct frame_spare *f)
 {
@@ -196,6 +210,7 @@ spare_frame(struct broker *b, uint32_t link, const struct frame *f)
         return;
     }
     stamp_client(&b->clock, s->what.stamp);
+    raise_checkpoint_stamp(b, b->link[link].member, s->what.seen_stamp);
     /* The client has left the sender for another broker. */
     if (old && old->what->stamp > s->what.stamp)
         return;

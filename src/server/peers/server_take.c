@@ -10,6 +10,7 @@
 #include "core/log/journal.h"
 #include "core/types/page.h"
 #include "core/members/roster.h"
+#include "core/takeover/checkpoint.h"
 #include "core/takeover/takeover.h"
 #include "core/types/types_record.h"
 #include "core/types/vector.h"
@@ -177,6 +178,19 @@ server_find_checkpoint(const struct server *s, const struct record *r, uint64_t 
                        struct vector *seen, uint64_t *stamp)
 {
     return broker_find_checkpoint(server_broker(s), r, nonce, seen, stamp);
+}
+
+void
+server_visit_checkpoints(const struct server *s,
+                         void (*visit)(void *ctx, const struct frame_place *p), void *ctx)
+{
+    broker_visit_checkpoints(server_broker(s), visit, ctx);
+}
+
+void
+server_restore_checkpoint(struct server *s, const struct frame_place *p)
+{
+    broker_restore_checkpoint(server_broker(s), p);
 }
 
 /* ---- watched messages, and reading records ---- */

@@ -11,12 +11,16 @@
 #include "codec/cursor.h"
 #include "core/types/vector.h"
 #include "front/cluster.h"
+#include "front/mqtt/cluster/saved_checkpoints.h"
 #include "front/mqtt/mqtt.h"
 
 #include <string.h>
 
 enum {
-    RENEW_TICKS = 30, /* seconds between new cursors for a connected client that lags */
+    /* Seconds between new cursors for a connected client that lags.  After a crash, the client gets
+     * the messages of so many seconds again. */
+    RENEW_TICKS   = POSITION_LAG_TICKS,
+    HISTORY_TICKS = 30, /* the same for the position in a client's history */
 };
 
 /* ---- the position of a session ---- */
@@ -316,11 +320,11 @@ mqtt_position_fini(struct mqtt_session *s)
 
 /* ---- each second ---- */
 
-/* Spreads the renewals over RENEW_TICKS seconds, because thousands of clients may lag. */
+/* Spreads the renewals over `period` seconds, because thousands of clients may lag. */
 static bool
-is_renewed_now(const struct mqtt_checkpoint *p, const struct mqtt_session *s)
+is_renewed_now(const struct mqtt_checkpoint *p, const struct mqtt_session *s, uint32_t period)
 {
-    return (p->ticks + s->hash) % RENEW_TICKS == 0;
+    return (p->ticks + s->hash) % period == 0;
 }
 
 /* Pins or unpins a connected session as needed.  Returns `limit`, lowered to the session's position
@@ -332,7 +336,7 @@ check_connected(struct mqtt_session *s, uint64_t limit)
     uint64_t lsn = resume_lsn(s), old = p->head_ring[p->ticks % POSITION_LAG_TICKS];
     bool     follows = s->position.state == POSITION_FOLLOWS,
          stays       = s->position.state == POSITION_PINNED;
-    bool is_new      = stays && lsn > s->position.lsn && is_renewed_now(p, s);
+    bool is_new      = stays && lsn > s->position.lsn && is_renewed_now(p, s, RENEW_TICKS);
     if (stays && lsn >= p->announced && lsn >= old && lsn > 0 && !s->is_handed_over) {
         enter(s, POSITION_FOLLOWS);
         mem_free(s->position.cursor);
@@ -463,7 +467,7 @@ mqtt_server_tick(struct mqtt_server *mqtt)
                 if (!s->conn)
                     continue;
                 limit = check_connected(s, limit);
-                if (is_renewed_now(p, s))
+                if (is_renewed_now(p, s, HISTORY_TICKS))
                     mqtt_history_save_progress(s);
                 mqtt_packet_ids_tick(s);
                 is_needed = true;
@@ -472,6 +476,7 @@ mqtt_server_tick(struct mqtt_server *mqtt)
         limit = check_due(mqtt, limit);
         if (is_needed)
             announce_checkpoint(mqtt, limit);
+        mqtt_checkpoints_save(mqtt);
     }
     p->head_ring[p->ticks++ % POSITION_LAG_TICKS] = head;
 }

@@ -49,6 +49,7 @@
 #define FRONT_MQTT_CLUSTER_CHECKPOINT_H
 
 #include "base/buf.h"
+#include "base/limits.h"
 #include "base/list.h"
 #include "front/front.h"
 
@@ -73,6 +74,10 @@ struct mqtt_position {
     char       *cursor; /* the encoded cursor of the record, owned; NULL in FOLLOWS */
     struct list in;     /* DUE and WRITTEN: link in mqtt_checkpoint.due */
 };
+/* Says which checkpoint of a peer a row on the disk holds (saved_checkpoints.h). */
+struct checkpoint_slot {
+    uint64_t nonce, stamp, message_count;
+};
 /* The checkpoint of this broker. */
 struct mqtt_checkpoint {
     /* The sessions in the states DUE and WRITTEN. */
@@ -84,6 +89,8 @@ struct mqtt_checkpoint {
     bool       has_begun; /* mqtt_checkpoint_begin() has tried to announce a checkpoint */
     struct buf cursor;    /* the last checkpoint as a cursor; empty if none, or if too long */
     struct buf since;     /* the result of mqtt_position_since() while `cursor` is empty */
+
+    struct checkpoint_slot slots[MEMBERS_MAX];
 };
 
 /* Initialises mqtt->checkpoint, which must be zeroed. */

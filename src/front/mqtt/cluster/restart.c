@@ -1,6 +1,7 @@
 #include "front/mqtt/cluster/restart.h"
 
 #include "front/cluster.h"
+#include "front/mqtt/cluster/old_disk.h"
 #include "front/mqtt/cluster/takeover.h"
 #include "front/mqtt/mqtt.h"
 
@@ -20,6 +21,7 @@ on_caught_up(void *ctx)
 {
     struct mqtt_server *mqtt = ctx;
     size_t              at   = 0;
+    mqtt_old_disk_on_caught_up(mqtt);
     for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));) {
         mqtt_rival_settle(s);
         mqtt_restored_session_on_caught_up(s);

@@ -1,6 +1,7 @@
 #include "front/mqtt/cluster/rival.h"
 
 #include "front/cluster.h"
+#include "front/mqtt/cluster/old_disk.h"
 #include "front/mqtt/mqtt.h"
 
 /* ---- reading the verdict ---- */
@@ -42,6 +43,8 @@ mqtt_server_on_session_record(struct mqtt_server *mqtt, const struct record *r)
     struct mqtt_session *s = mqtt_records_find_session(mqtt, r->key);
     if (s && !str_eq(r->origin, server_origin(mqtt->server)))
         mqtt_rival_note(s, r);
+    else if (s)
+        mqtt_old_disk_on_record(s, r);
 }
 
 /* ---- acting on it ---- */

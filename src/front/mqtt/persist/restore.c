@@ -10,6 +10,7 @@
 
 #include "core/types/vector.h"
 #include "front/cluster.h"
+#include "front/mqtt/cluster/saved_checkpoints.h"
 
 enum {
     RETURN_MS = 10000, /* least time to reconnect for a client that was connected */
@@ -179,6 +180,8 @@ mqtt_server_restore_state(void *home, struct str key, struct str body)
         mqtt_save_drop_membership(mqtt, name);
     if (kind == SAVED_SEARCH_LSN)
         mqtt->saver.received_lsn = mqtt_field_get(&body);
+    if (kind == SAVED_CHECKPOINT)
+        mqtt_checkpoints_restore(mqtt, name, body);
     if (kind == SAVED_DELETION)
         mqtt_records_restore_deletion(mqtt, name);
     struct mqtt_session *s = kind == SAVED_SESSION || kind == SAVED_WILL || kind == SAVED_SEEN

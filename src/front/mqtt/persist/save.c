@@ -374,6 +374,12 @@ mqtt_save_drop_share(struct mqtt_server *mqtt, struct str name)
 }
 
 void
+mqtt_save_checkpoint(struct mqtt_server *mqtt, struct str name, struct str row)
+{
+    add_row(mqtt, LOCAL_STATE_PUT, make_key(&mqtt->saver, SAVED_CHECKPOINT, name, STR("")), row);
+}
+
+void
 mqtt_save_drop_membership(struct mqtt_server *mqtt, struct str share)
 {
     add_row(mqtt, LOCAL_STATE_DROP, make_key(&mqtt->saver, SAVED_MEMBERSHIP, share, STR("")),

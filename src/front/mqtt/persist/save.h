@@ -60,6 +60,7 @@ enum {
     SAVED_MEMBERSHIP = 't', /* $share/NAME/FILTER: only older releases write and read it */
     SAVED_SEARCH_LSN = 'q', /* no name: where the scan for QoS 2 publishes begins */
     SAVED_DELETION   = 'o', /* the `line` of mqtt_save_deletion(): nothing; the body is empty */
+    SAVED_CHECKPOINT = 'c', /* a slot: a peer's checkpoint (cluster/saved_checkpoints.h) */
 };
 
 /* Flags in the main row of a session, and in a handover. */
@@ -169,6 +170,8 @@ void mqtt_save_drop_session(struct mqtt_session *s);
 /* Schedules the row of a share that has ended to be deleted soon.  `name` is
  * "$share/NAME/FILTER". */
 void mqtt_save_drop_share(struct mqtt_server *mqtt, struct str name);
+/* Saves the row of a peer's checkpoint soon. */
+void mqtt_save_checkpoint(struct mqtt_server *mqtt, struct str name, struct str row);
 /* Schedules the deletion of the row SAVED_MEMBERSHIP of the share "$share/NAME/FILTER". */
 void mqtt_save_drop_membership(struct mqtt_server *mqtt, struct str share);
 /* Remembers on the local disk that a replicated record has to be deleted

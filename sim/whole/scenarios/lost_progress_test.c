@@ -1,0 +1,133 @@
+/* How far a client had come, when the broker that knew it has died or has gone back to a backup. */
+#include "sim/whole/scenarios/kit.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+static struct actor *
+lamp_at(uint32_t broker, uint32_t qos)
+{
+    struct actor *lamp = connects(broker, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=t qos=%u", qos);
+    acknowledges(lamp, true);
+    world_run_for(2500);
+    return lamp;
+}
+
+static void
+publish_at(uint32_t broker, const char *topic, const char *body)
+{
+    struct actor *source = connects(broker, "client=source clean");
+    publishes(source, "topic=%s payload=%s qos=2", topic, body);
+    disconnects(source);
+    world_run_for(50);
+}
+
+static void
+start_from_backup(uint32_t broker)
+{
+    disk_restore(broker, broker);
+    start_broker(broker);
+    await_cluster();
+}
+
+static void
+expect_each_once(struct actor *lamp, uint32_t broker)
+{
+    reconnects(lamp, broker, "present=1");
+    publish_at(B, "t", "later");
+    world_run_for(1000);
+    expect_text(payloads(lamp), "first later");
+}
+
+/* A broker that is restored from a backup would send its clients all messages since then again. */
+SCENARIO(a_record_reveals_an_old_disk)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 1);
+    disk_back_up(A);
+    publish_at(B, "t", "first");
+    stop_broker(A);
+    start_from_backup(A);
+    expect_each_once(lamp, B);
+}
+
+/* The same would happen after a crash, which writes no record. */
+SCENARIO(a_checkpoint_reveals_an_old_disk)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 1);
+    disk_back_up(A);
+    publish_at(B, "t", "first");
+    world_run_for(3000);
+    machine_kill(A);
+    start_from_backup(A);
+    expect_each_once(lamp, A);
+}
+
+/* A message with QoS 2 would come twice if no checkpoint lies between the backup and the crash. */
+SCENARIO(a_replica_reveals_an_old_disk)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 2);
+    disk_back_up(A);
+    publish_at(B, "t", "first");
+    machine_kill(A);
+    start_from_backup(A);
+    expect_each_once(lamp, A);
+}
+
+/* A client would lose the subscriptions that it has made since the backup. */
+SCENARIO(a_subscription_outlives_the_return_to_a_backup)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 1);
+    disk_back_up(A);
+    subscribes(lamp, "filter=u qos=1");
+    world_run_for(2500);
+    machine_kill(A);
+    start_from_backup(A);
+    reconnects(lamp, A, "present=1");
+    publish_at(B, "u", "later");
+    expect_within(1000, is_text(payloads(lamp), "later"));
+}
+
+/* The client of a dead broker would get all messages since its SUBSCRIBE again, once the other
+ * brokers have restarted. */
+SCENARIO(a_checkpoint_outlives_the_restart_of_all_peers)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 1);
+    publish_at(B, "t", "first");
+    world_run_for(4000);
+    machine_kill(A);
+    machine_kill(B);
+    start_broker(B);
+    expect_each_once(lamp, B);
+}
+
+/* A client that works off a backlog would get again what it acknowledged long before the crash. */
+SCENARIO(a_lagging_client_repeats_at_most_twelve_seconds)
+{
+    enum { BACKLOG = 60 };
+    start_cluster(2);
+    for (uint32_t taken = 15; taken <= 45; taken += 15) {
+        struct actor *slow = connects(A, "client=slow%u expiry=3600 receive_maximum=1", taken);
+        subscribes(slow, "filter=t%u qos=1", taken);
+        for (uint32_t i = 0; i < BACKLOG; i++)
+            expect_http(201, A, text_of("POST /topics/t%u", taken), text_of("%u", i));
+        for (uint32_t i = 0; i < taken; i++) {
+            accepts(slow, "payload=%u", i);
+            world_run_for(1000);
+        }
+        machine_kill(A);
+        reconnects(slow, B, "present=1");
+        expect_within(1000, next_packet(slow)[0] != '\0');
+        const char *payload = strstr(next_packet(slow), "payload=");
+        expect_that(payload && strtoul(payload + strlen("payload="), NULL, 10) + 12 >= taken);
+        start_broker(A);
+        await_cluster();
+    }
+}
+
+SCENARIOS_MAIN

@@ -1,0 +1,99 @@
+#include "front/mqtt/cluster/saved_checkpoints.h"
+
+#include "core/types/types_frame.h"
+#include "core/types/vector.h"
+#include "front/mqtt/mqtt.h"
+
+/* The name of a row is one letter: this one for the first slot, and the following ones for the
+ * others. */
+enum { FIRST_NAME = 'a' };
+
+static struct checkpoint_slot
+describe_checkpoint(const struct frame_place *p)
+{
+    struct checkpoint_slot slot = {.nonce = p->nonce, .stamp = p->stamp};
+    for (uint32_t i = 0; i < p->count; i++)
+        slot.message_count += p->seen[i].seq;
+    return slot;
+}
+
+/* Returns the slot of this process, or else the one with the oldest checkpoint. */
+static struct checkpoint_slot *
+find_slot(struct mqtt_server *mqtt, uint64_t nonce)
+{
+    struct checkpoint_slot *all = mqtt->checkpoint.slots, *oldest = all;
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        if (all[i].nonce == nonce)
+            return &all[i];
+        if (all[i].stamp < oldest->stamp)
+            oldest = &all[i];
+    }
+    return oldest;
+}
+
+static void
+put_mark(struct buf *row, struct mark mark)
+{
+    mqtt_field_put(row, mark.stream);
+    mqtt_field_put(row, mark.seq);
+}
+
+static struct mark
+get_mark(struct str *row)
+{
+    uint64_t stream = mqtt_field_get(row);
+    return (struct mark){stream, mqtt_field_get(row)};
+}
+
+static void
+save_checkpoint(void *ctx, const struct frame_place *p)
+{
+    struct mqtt_server    *mqtt = ctx;
+    struct buf            *row  = &mqtt->payload;
+    struct checkpoint_slot next = describe_checkpoint(p), *slot = find_slot(mqtt, p->nonce);
+    /* While a client catches up and no message arrives, a checkpoint advances under one stamp. */
+    if (next.stamp < slot->stamp ||
+        (next.stamp == slot->stamp && next.message_count <= slot->message_count))
+        return;
+    *slot = next;
+    buf_reset(row);
+    mqtt_field_put(row, p->nonce);
+    mqtt_field_put(row, p->stamp);
+    mqtt_field_put_text(row, p->origin);
+    put_mark(row, p->after);
+    for (uint32_t i = 0; i < p->count; i++)
+        put_mark(row, p->seen[i]);
+    uint8_t name = (uint8_t)(FIRST_NAME + (slot - mqtt->checkpoint.slots));
+    mqtt_save_checkpoint(mqtt, (struct str){&name, 1}, buf_str(row));
+}
+
+void
+mqtt_checkpoints_save(struct mqtt_server *mqtt)
+{
+    if (!mqtt->saver.has_failed) /* the rows would pile up in memory */
+        server_visit_checkpoints(mqtt->server, save_checkpoint, mqtt);
+}
+
+void
+mqtt_checkpoints_restore(struct mqtt_server *mqtt, struct str name, struct str row)
+{
+    struct frame_place p = {0};
+    struct vector      seen;
+    bool is_sound = name.n == 1 && name.p[0] >= FIRST_NAME && name.p[0] < FIRST_NAME + MEMBERS_MAX;
+    p.nonce       = mqtt_field_get(&row);
+    p.stamp       = mqtt_field_get(&row);
+    p.origin      = mqtt_field_get_text(&row);
+    p.after       = get_mark(&row);
+    vector_init(&seen);
+    while (is_sound && row.n > 0) {
+        struct mark mark = get_mark(&row);
+        is_sound = mark.stream != 0 && (mark.seq == 0 || vector_raise(&seen, mark) == ERR_OK);
+    }
+    p.seen  = seen.at;
+    p.count = seen.count;
+    if (is_sound && p.nonce != 0) {
+        mqtt->checkpoint.slots[name.p[0] - FIRST_NAME] = describe_checkpoint(&p);
+        server_restore_checkpoint(mqtt->server, &p);
+    }
+    vector_fini(&seen);
+}
