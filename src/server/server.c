@@ -66,7 +66,10 @@ server_step(struct server *s, const struct fact *fact)
     if (fact->kind == FACT_PUBLISH && a.err == ERR_OK)
         askers_add(a.live ? &s->embedded->live_askers : &s->embedded->askers, a.id,
                    s->embedded->asking);
-    if (fact->kind != FACT_TURN)
+    /* A refused publish leaves core nothing to do.  Some callers retry in every turn, so asking for
+     * another turn would keep the loop spinning for as long as the disk is full. */
+    bool is_refused = fact->kind == FACT_PUBLISH && a.err != ERR_OK;
+    if (fact->kind != FACT_TURN && !is_refused)
         s->dirty = true;
     loop_touch(s->loop);
     if (fx.count > 0)
