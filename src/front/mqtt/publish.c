@@ -170,6 +170,8 @@ mqtt_on_publish_outcome(struct conn *c, uint64_t ref, const struct outcome *o)
     /* The QoS 2 replica is only useful to a broker that also has this stored message. */
     if (a->type == MQTT_PUBREC && m->session && o->mark.stream != 0)
         m->session->replica.after = o->mark;
+    if (a->type == MQTT_PUBREC && m->session)
+        mqtt_dedup_on_outcome(m->session, a->id, o->err);
     a->is_large = o->is_large;
     if (o->err != ERR_OK)
         fail_ack(m, a, MQTT_UNSPECIFIED);
@@ -350,15 +352,15 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (p->publish.qos > 0 && m->incoming_in_flight >= mqtt_limits_of(c)->in_flight &&
         m->version == MQTT_5)
         return mqtt_fail(c, m, MQTT_RECEIVE_MAXIMUM_EXCEEDED);
+    if (p->publish.qos == 2 && !mqtt_save_prepare_qos2_publish(m->session))
+        return ERR_BUSY;
     ack.wait   = wants_copies ? ACK_WAITS_FOR_COPIES : ACK_WAITS_NOT;
     enum err e = store_publish(c, m, p, topic, &ack);
     if (e == ERR_BUSY)
         return e;
     m->incoming_in_flight += p->publish.qos > 0;
-    if (p->publish.qos == 2 && !ack.has_failed) {
+    if (p->publish.qos == 2 && !ack.has_failed)
         mqtt_set_awaiting_pubrel(m->session, p->id, true);
-        mqtt_save_on_qos2_publish(m->session);
-    }
     if (e != ERR_OK) {
         ack.is_known = true;
         if (!ack.has_failed)

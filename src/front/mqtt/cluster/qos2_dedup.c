@@ -102,6 +102,14 @@ mqtt_dedup_forget_pending(struct mqtt_session *s)
 }
 
 void
+mqtt_dedup_on_outcome(struct mqtt_session *s, uint16_t id, enum err err)
+{
+    if (err != ERR_OK)
+        mqtt_set_awaiting_pubrel(s, id, false);
+    mqtt_save_later(s);
+}
+
+void
 mqtt_server_on_late_answer(struct mqtt_server *mqtt, uint64_t ref, enum err err)
 {
     struct pending_publish *l = mqtt->dedup.pending.count > 0
@@ -112,9 +120,7 @@ mqtt_server_on_late_answer(struct mqtt_server *mqtt, uint64_t ref, enum err err)
     struct mqtt_session *s  = l->session;
     uint16_t             id = l->id;
     forget_pending(l);
-    if (err != ERR_OK)
-        mqtt_set_awaiting_pubrel(s, id, false);
-    mqtt_save_later(s);
+    mqtt_dedup_on_outcome(s, id, err);
     if (s->conn)
         mqtt_answer_repeated(s->conn, id, err);
 }

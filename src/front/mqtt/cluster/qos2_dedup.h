@@ -69,6 +69,10 @@ uint64_t mqtt_dedup_first_ref(struct mqtt_server *mqtt);
  * (front/mqtt_server.h) gets its answer.  If a publish has failed already, its identifier stops
  * waiting for PUBREL. */
 void mqtt_dedup_keep_pending(struct mqtt_session *s, const struct mqtt_conn *m);
+/* Call this as soon as the disk has answered a QoS 2 publish, even if its PUBREC has to wait.  It
+ * frees the identifier of a publish that has failed.  It also schedules the session's row, which
+ * must have the identifier before the scan of the next start may skip the message. */
+void mqtt_dedup_on_outcome(struct mqtt_session *s, uint16_t id, enum err err);
 /* Is a publish with this identifier, from an earlier connection, still on its way to the disk? */
 bool mqtt_dedup_is_pending(const struct mqtt_session *s, uint16_t id);
 /* If `on` is true, removes the identifiers of publishes that are not on disk yet from the session's

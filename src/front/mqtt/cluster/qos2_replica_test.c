@@ -44,6 +44,10 @@ a_client_waits_for_a_second_broker(void **state)
     lab_open(2);
     struct server *s = lab.broker[0];
     struct conn   *c = dial(s);
+    lab_send(c, PUBLISH_7); /* the first one also waits for the disk */
+    assert_int_equal(first_of_next(c), 0x50);
+    lab_send(c, PUBREL_7);
+    assert_int_equal(first_of_next(c), 0x70);
     lab_send(c, SUBSCRIBE_T);
     assert_int_equal(first_of_next(c), 0x90);
     lab.spares = true;

@@ -425,16 +425,23 @@ save_search_lsn(struct mqtt_server *mqtt, uint64_t lsn)
                         buf_str(&mqtt->saver.body)});
 }
 
-void
-mqtt_save_on_qos2_publish(struct mqtt_session *s)
+/* The store commits in order, so it is enough that the rows have been handed to it. */
+bool
+mqtt_save_prepare_qos2_publish(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
-    mqtt->saver.received_at  = server_now(mqtt->server);
-    if (mqtt->saver.received_lsn == 0)
+    struct mqtt_saver  *n    = &mqtt->saver;
+    if (s->expiry_s == 0)
+        return true;
+    n->received_at = server_now(mqtt->server);
+    if (n->received_lsn == 0) {
         save_search_lsn(mqtt, server_lsn(mqtt->server));
-    else if (s->is_saved)
-        return;
+        n->is_search_lsn_queued = true;
+    }
+    if (s->is_saved && !n->is_search_lsn_queued)
+        return true;
     mqtt_save_now(s);
+    return n->has_failed;
 }
 
 /* When all sessions are saved, their rows have the identifiers of all earlier publishes, so the
@@ -511,6 +518,7 @@ take_batch(struct mqtt_saver *n)
     list->bytes                   = n->next.n;
     memcpy(list->at, buf_str(&n->next).p, n->next.n);
     buf_reset(&n->next);
+    n->is_search_lsn_queued = false;
     if (n->next.cap > NEXT_BYTES_MAX)
         buf_clear_free(&n->next);
     return list;

@@ -19,7 +19,8 @@
  *
  * A QoS 2 publish from a client does not have to wait for a row, because the headers of the stored
  * message contain its packet identifier.  After a crash, the broker scans the log for such
- * messages.  One row says where that scan begins.
+ * messages.  One row says where that scan begins.  Only the first such publish after a quiet
+ * minute, or of a new session, waits for that row or the session's own.
  *
  * While the disk refuses writes, clients are served without waiting, sessions exist only in memory,
  * and the broker retries the batch every second.
@@ -118,6 +119,8 @@ struct mqtt_saver {
     /* `has_failed`: the disk refused the last batch.  `is_stopping`: the broker is stopping, and
      * writes its last batch. */
     bool has_failed, is_stopping;
+    /* The row that turns the scan on is still in `next`. */
+    bool is_search_lsn_queued;
     /* The previous process stopped cleanly, and so has sent all its wills. */
     bool follows_orderly_stop;
 };
@@ -182,11 +185,11 @@ void mqtt_save_drop_membership(struct mqtt_server *mqtt, struct str share);
  * If `is_published` is false, a row for `line` is written soon.  Pass true when the message is
  * safely in the log, or the deletion is no longer wanted; the row is then deleted soon. */
 void mqtt_save_deletion(struct mqtt_server *mqtt, struct str line, bool is_published);
-/* Call this for each QoS 2 publish of the client.  It makes sure that the next start finds the
- * session and scans the log from before this message.  The client waits only if its session has
- * never been saved, or if this call has to save the position at which the scan begins.  With an
- * expiry interval of 0, the session is not saved and the client never waits. */
-void mqtt_save_on_qos2_publish(struct mqtt_session *s);
+/* Call this before storing a QoS 2 publish of the client.  Returns true if a start that finds the
+ * message will also find the session, and scan the log from before the message.  Otherwise it saves
+ * the missing rows and returns false; the publish must then wait until the conn is resumed.  Nobody
+ * waits with an expiry interval of 0, or while the disk refuses writes. */
+bool mqtt_save_prepare_qos2_publish(struct mqtt_session *s);
 
 /* Rows and handovers consist of fields: numbers as varints of up to 64 bits (base/varint.h), and
  * texts with their length in front, also as a varint.  This function appends a number to `b`, which

@@ -1,0 +1,106 @@
+/* A QoS 2 publish that its client repeats after a crash of the broker is stored once. */
+#include "sim/whole/scenarios/kit.h"
+
+static void
+restart_after_crash(uint32_t broker)
+{
+    expect_within(PATIENCE_MS, machine_state(broker) != MACHINE_RUNNING);
+    start_broker(broker);
+}
+
+static void
+repeats_publish(struct actor *meter, uint32_t broker, const char *connack)
+{
+    reconnects(meter, broker, connack);
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7 dup=1");
+    receives(meter, "PUBREC id=7 reason=0");
+    sends(meter, "PUBREL id=7");
+    receives(meter, "PUBCOMP id=7");
+}
+
+/* Kills the broker after the first of the commits that a publish needs, or after a later one. */
+static void
+crash_during_publish(struct actor *meter, uint32_t commits)
+{
+    line_hold(line_of(meter), false, true);
+    machine_kill_at(A, KILL_AFTER_SYNC, commits, false);
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    restart_after_crash(A);
+}
+
+/* The message would reach the disk before the row that makes the next start look for it. */
+SCENARIO(the_first_publish_of_a_broker_is_stored_once)
+{
+    start_cluster(1);
+    for (uint32_t commits = 1; commits <= 2; commits++) {
+        struct actor *meter = connects(A, "client=meter%u expiry=3600", commits);
+        world_run_for(70000); /* so long that the broker turns the scan off */
+        reconnects(meter, A, "present=1");
+        world_run_for(1000);
+        crash_during_publish(meter, commits);
+        repeats_publish(meter, A, "present=1");
+        expect_text(stored(A, "t"), commits == 1 ? "x" : "x x");
+    }
+}
+
+/* The message would reach the disk before its session, so the next start would ignore it. */
+SCENARIO(the_first_publish_of_a_session_is_stored_once)
+{
+    start_cluster(1);
+    struct actor *other = connects(A, "client=other expiry=3600");
+    publishes(other, "topic=u payload=y qos=2");
+    world_run_for(1000);
+    disconnects(other);
+    world_run_for(1000); /* no batch is due that would take the new session along */
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    crash_during_publish(meter, 1);
+    repeats_publish(meter, A, "");
+    expect_text(stored(A, "t"), "x");
+}
+
+/* While PUBREC waits for copies, the scan would move past a message that no row knows. */
+SCENARIO(a_publish_that_waits_for_copies_is_stored_once)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "mqtt-acks", "2");
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    publishes(meter, "topic=u payload=y qos=2");
+    world_run_for(1000);
+    net_cut(B, A);
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    receives_nothing(meter, 100);
+    connects(A, "expiry=3600"); /* its row is written with the position of the scan */
+    receives_nothing(meter, 1000);
+    machine_kill(A);
+    net_heal_all();
+    restart_after_crash(A);
+    await_cluster();
+    repeats_publish(meter, A, "present=1");
+    expect_text(stored(A, "t"), "x");
+}
+
+/* A broker sends a message to its peers while it writes it, so after a power cut only they may have
+ * it.  The broker would store the repeat before it has fetched the first message back. */
+SCENARIO(a_publish_that_only_a_peer_has_is_stored_once)
+{
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    publishes(meter, "topic=u payload=y qos=2");
+    world_run_for(1000);
+    disk_set_slow(A, 400, 0);
+    expect_http(201, B, "POST /topics/u", "keeps the disk of A busy");
+    world_run_for(50);
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    expect_within(200, is_text(stored(B, "t"), "x"));
+    machine_cut_power(A);
+    disk_set_slow(A, 0, 0);
+    expect_text(stored(A, "t"), "");
+    net_delay(B, A, 100);
+    restart_after_crash(A);
+    repeats_publish(meter, A, "present=1");
+    world_run_for(3000);
+    expect_text(stored(A, "t"), "x");
+}
+
+SCENARIOS_MAIN
