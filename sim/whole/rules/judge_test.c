@@ -186,6 +186,34 @@ lose_disk(void)
 }
 
 static void
+crash_with_failing_disk(void)
+{
+    add_fault(INCIDENT_FAILING_DISK, A, T - 100, T + 400);
+    crash();
+}
+
+static void
+crash_after_failing_disk(void)
+{
+    add_fault(INCIDENT_FAILING_DISK, A, T - 100, T + 400);
+    add_fault(INCIDENT_KILL, A, T + 10000, T + 20000);
+}
+
+static void
+crash_while_peer_is_down(void)
+{
+    add_fault(INCIDENT_KILL, B, T - 30000, T + 505);
+    crash();
+}
+
+static void
+crash_both(void)
+{
+    add_fault(INCIDENT_KILL, B, T, T + 505);
+    crash();
+}
+
+static void
 set_clock(void)
 {
     add_fault(INCIDENT_CLOCK_STEP, B, T + 10, T + 10);
@@ -337,6 +365,31 @@ static void
 qos2_comes_again(void)
 {
     repeat_to(ROLE_SUBSCRIBER, 2, T);
+}
+
+static void
+old_qos2_comes_again(void)
+{
+    repeat_to(ROLE_SUBSCRIBER, 2, T - 20000);
+}
+
+static void
+qos2_comes_again_here(void)
+{
+    struct connection *c = subscribe_as(ROLE_SUBSCRIBER, A);
+    struct message    *m = publish(MESSAGE_DATA, 2, T - 2);
+    deliver(m, c, T);
+    deliver(m, connect_at(end_at(c, ENDING_DROPPED, T + 500)->client, A, T + 21000), T + 21010);
+}
+
+/* The client moves from B to A, and stays there. */
+static void
+qos2_comes_again_after_move(void)
+{
+    struct connection *c = move_at(subscribe_as(ROLE_SUBSCRIBER, B), T);
+    struct message    *m = publish(MESSAGE_DATA, 2, T + 100);
+    deliver(m, c, T + 102);
+    deliver(m, connect_at(end_at(c, ENDING_DROPPED, T + 21000)->client, A, T + 21010), T + 21020);
 }
 
 static void
@@ -657,6 +710,13 @@ static const struct damage damages[] = {
     NOT_EXCUSED(qos1_comes_again, delivered_once, stop),
     EXCUSED(qos2_comes_again, delivered_once, cut, qos2_repeated_without_replica),
     NOT_EXCUSED(qos2_comes_again, delivered_once, crash),
+    EXCUSED(old_qos2_comes_again, delivered_once, crash_while_peer_is_down,
+            qos2_repeated_without_replica),
+    NOT_EXCUSED(old_qos2_comes_again, delivered_once, crash_both),
+    EXCUSED(qos2_comes_again_here, delivered_once, crash_with_failing_disk, session_not_saved),
+    NOT_EXCUSED(qos2_comes_again_here, delivered_once, crash_after_failing_disk),
+    NOT_EXCUSED(qos2_comes_again_here, delivered_once, cut),
+    EXCUSED(qos2_comes_again_after_move, delivered_once, cut, qos2_repeated_without_replica),
     EXCUSED(later_message_overtakes, delivered_in_order, cut, publisher_moved_in_fault),
     EXCUSED(share_misses_message, share_misses_nothing, lose_member, lost_with_member_session),
     NOT_EXCUSED(share_misses_message, share_misses_nothing, stop),

@@ -3,6 +3,32 @@
 
 #include "base/mem.h"
 
+/* Did the broker's disk refuse writes from about `at` until the broker went down?  A change of a
+ * session at that time was then in memory only. */
+static bool
+was_not_saved(const struct judge *j, uint32_t broker, int64_t at)
+{
+    const struct timeline *t       = j->timeline;
+    uint32_t               refuses = 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK;
+    int64_t                bound   = BOUND_session_not_saved;
+    int64_t                down_at = timeline_next(t, CRASHES | STOPS, 1u << broker, at - bound);
+    if (down_at == NEVER)
+        return false;
+    do {
+        if (!timeline_lasted(t, refuses, 1u << broker, at - bound, at + bound))
+            return false;
+        at += bound;
+    } while (at < down_at);
+    return true;
+}
+
+static bool
+is_interest_not_saved(struct judge *j, const struct interest *i)
+{
+    return judge_excuses(j, EXCEPTION_session_not_saved,
+                         was_not_saved(j, i->connection->broker, i->granted_at));
+}
+
 /* ---- presence ---- */
 
 /* Between the accepted connections `last` and `c`, did the client send a CONNECT that got no answer
@@ -28,7 +54,8 @@ check_is_kept(struct judge *j, const struct connection *last, const struct conne
             timeline_spread(j->timeline, i->connection->broker, i->granted_at, c->broker,
                             c->opened_at, BOUND_session_change_not_replicated);
         if (judge_excuses(j, EXCEPTION_session_change_not_replicated,
-                          spread == SPREAD_HELD_UP || judge_left_interest_behind(j, i)))
+                          spread == SPREAD_HELD_UP || judge_left_interest_behind(j, i)) ||
+            is_interest_not_saved(j, i))
             continue;
         judge_violate(j, RULE_session_is_kept,
                       "%s left %c at %.3f, and had no session at %c at %.3f", c->client->name,
@@ -105,7 +132,8 @@ check_misses_nothing(struct judge *j, const struct interest *i)
                           m->text, LETTER(swallowed->connection->broker), SECONDS(swallowed->at));
         else if (!judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
                  !judge_excuses(j, EXCEPTION_session_change_not_replicated,
-                                judge_left_interest_behind(j, i)))
+                                judge_left_interest_behind(j, i)) &&
+                 !is_interest_not_saved(j, i))
             judge_violate(j, RULE_session_misses_nothing,
                           "%s subscribed at %.3f, and never got %s, stored by %c at %.3f",
                           client->name, SECONDS(i->granted_at), m->text, LETTER(m->copies->origin),
@@ -124,6 +152,36 @@ has_changed_brokers(const struct connection *from, const struct connection *to)
     return false;
 }
 
+/* Had the client come from a broker that, because of a fault, still took the session for its own?
+ * If that broker's connection wins, the session changes brokers although the client does not. */
+static bool
+has_rival_session(const struct judge *j, const struct delivery *d)
+{
+    const struct connection *c = d->connection;
+    while (c->previous && c->previous->broker == c->broker)
+        c = c->previous;
+    return c->previous &&
+           timeline_spread(j->timeline, c->broker, c->opened_at, c->previous->broker, d->at,
+                           BOUND_session_change_not_replicated) == SPREAD_HELD_UP;
+}
+
+/* Returns the first time from `at` on at which no broker is down. */
+static int64_t
+all_running_at(const struct history *h, int64_t at)
+{
+    EACH_ROW(incident, i, h, incidents)
+        if ((CRASHES | STOPS) >> i->kind & 1 && i->began_ms <= (uint64_t)at &&
+            i->ended_ms > (uint64_t)at)
+            at = i->ended_ms == WORLD_NEVER ? h->ended_at : (int64_t)i->ended_ms;
+    return at;
+}
+
+static bool
+were_out_of_reach(const struct timeline *t, int64_t from, int64_t to)
+{
+    return timeline_were_apart(t, from, to) || timeline_were_two_down(t, from, to);
+}
+
 static bool
 may_repeat(struct judge *j, const struct delivery *first, const struct delivery *again)
 {
@@ -137,13 +195,23 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
     int64_t bound =
         first->qos < 2 ? BOUND_qos1_repeated_after_fault : BOUND_qos2_repeated_without_replica;
     int64_t from = first->at - LATENCY_MS, to = earlier_of(settled_at + bound, again->at);
-    bool    lost_disk  = timeline_began(t, DISK_LOSSES, ANY_BROKER, from, again->at);
-    bool lacks_replica = (lost_disk || has_changed_brokers(first->connection, again->connection)) &&
-                         (timeline_were_apart(t, from, to) || timeline_were_two_down(t, from, to));
-    if (first->qos == 2)
-        return judge_excuses(j, EXCEPTION_qos2_repeated_without_replica, lacks_replica);
-    return judge_excuses(j, EXCEPTION_qos1_repeated_after_fault,
-                         lacks_replica || timeline_began(t, CRASHES, ANY_BROKER, from, to));
+    bool    has_moved = timeline_began(t, DISK_LOSSES, ANY_BROKER, from, again->at) ||
+                     has_changed_brokers(first->connection, again->connection) ||
+                     has_rival_session(j, first);
+    /* A broker that is down learns nothing, so a second fault counts from the start of the first.
+     */
+    bool lacks_replica =
+        has_moved &&
+        were_out_of_reach(t, from, earlier_of(all_running_at(j->history, to), again->at));
+    if (first->qos == 2
+            ? judge_excuses(j, EXCEPTION_qos2_repeated_without_replica, lacks_replica)
+            : judge_excuses(j, EXCEPTION_qos1_repeated_after_fault,
+                            lacks_replica || timeline_began(t, CRASHES, ANY_BROKER, from, to)))
+        return true;
+    return judge_excuses(
+        j, EXCEPTION_session_not_saved,
+        was_not_saved(j, first->connection->broker,
+                      earlier_of(first->finished_at, first->connection->ended_at)));
 }
 
 static bool
@@ -196,6 +264,13 @@ check_overtaking(struct judge *j, const struct delivery *late, const struct mess
     const struct message    *m          = late->message;
     const struct connection *connection = sole_connection(m);
     bool                     is_held_up = false;
+    /* A publish whose commit has failed may be stored all the same, and then has no place in the
+     * order. */
+    if (connection && m->attempts->answer != ANSWER_STORED &&
+        timeline_lasted(t, 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK,
+                        1u << connection->broker, m->attempts->sent_at,
+                        overtaker->attempts->sent_at))
+        return;
     if (!connection || connection != sole_connection(overtaker)) {
         EACH_LINKED(attempt, second, overtaker->attempts)
             EACH_LINKED(attempt, first, m->attempts) {

@@ -231,7 +231,7 @@ part_during_stop(struct timeline *t, const struct incident *stop)
     int64_t  began  = time_of(stop->began_ms);
     uint32_t linked = ANY_BROKER;
     EACH_STEP(s, t, began - LATENCY_MS, time_of(stop->down_ms)) {
-        linked &= s->running;
+        linked &= s->running & ~(uint32_t)s->started;
         if (s >= step_at(t, began))
             part(t, stop->broker, ~linked, (s - t->steps) * STEP_MS, (s - t->steps) * STEP_MS,
                  true);
