@@ -331,6 +331,21 @@ SCENARIO(a_restart_does_not_prolong_a_delay)
     expect_within(2000, is_answered(take));
 }
 
+/* The delay of a failed job would begin anew whenever two brokers compare their records. */
+SCENARIO(a_comparison_of_records_does_not_prolong_a_delay)
+{
+    start_cluster(2);
+    make_group("");
+    add_job(A, "one");
+    expect_http(200, A, text_of("%s&delay=20s", result("fail", takes(A, "one"))), "");
+    stop_broker(A);
+    expect_http(200, B, "POST /groups/other?topic=other", "");
+    world_run_for(15000);
+    start_broker(A);
+    struct request *take = asks(B);
+    expect_within(6000, is_answered(take));
+}
+
 /* ---- a broker that stops in good order ---- */
 
 /* A rolling restart would give a job to a second worker, or refuse the first one's result. */
@@ -361,7 +376,43 @@ SCENARIO(a_held_job_waits_30_s_for_its_worker_after_a_stop)
     world_run_for(29000);
     expect_that(!is_answered(take));
     expect_within(2000, is_answered(take));
-    expect_text(member_of(take, "messages.0.attempt"), "1");
+    expect_text(member_of(take, "messages.0.attempt"), "2");
+}
+
+/* The late result of a worker whose lease was handed over and has expired would end the lease of
+ * the next worker, and an ordered group would move on while that worker has the job. */
+SCENARIO(a_late_result_after_a_restart_ends_no_other_lease)
+{
+    start_cluster(1);
+    make_group("&lease=5s&ordered_by=2");
+    add_job(A, "one");
+    add_job(A, "two");
+    struct request *first = takes(A, "one");
+    restart_broker(A);
+    takes(A, "one");
+    expect_http(409, A, text_of("%s&attempt=1", result("done", first)), "");
+    expect_http(204, A, "POST /groups/g/take?wait=2", "");
+}
+
+/* The record of a job's first attempt would end the lease of its second attempt, when the brokers
+ * compare their records after a restart. */
+SCENARIO(the_lease_of_a_second_attempt_outlasts_a_restart)
+{
+    start_cluster(2);
+    make_group("&lease=1h");
+    add_job(A, "zero");
+    finishes(A, "zero"); /* so that the next result has a later key than the handover below */
+    add_job(A, "one");
+    expect_http(200, A, result("fail", takes(A, "one")), "");
+    restart_broker(A);
+    struct request *take = takes(A, "one");
+    stop_broker(A);
+    expect_http(200, B, "POST /groups/other?topic=other", ""); /* the records now differ */
+    start_broker(A);
+    await_cluster();
+
+    expect_http(204, B, "POST /groups/g/take?wait=10", "");
+    expect_text(member_of(expect_http(200, A, result("done", take), ""), "settled"), "1");
 }
 
 /* A stopping broker would not wait for the PUBACK of a job, or would hand out the next job although

@@ -88,9 +88,9 @@ struct groups *groups_new(const struct addr *self, uint64_t nonce, uint64_t writ
 /* Frees all groups, leases and waits, and discards the queued actions.  It writes no record, so
  * results that are not written yet are lost.  `gs` may be NULL. */
 void groups_free(struct groups *gs);
-/* Applies a record whose key begins with GROUP_RECORDS.  Call it for each new record when it is
- * on disk, including this broker's own.  Malformed records and those of an earlier group with the
- * same name are ignored. */
+/* Applies a record whose key begins with GROUP_RECORDS.  Call it for each record when it is on
+ * disk, including this broker's own; a record may come again.  Malformed records and those of an
+ * earlier group with the same name are ignored. */
 void groups_on_record(struct groups *gs, const struct record *r, struct mono now);
 /* Does the same at startup for a stored record that was published `age_ms` ago.  The delays in the
  * record are shortened by that time, so that a restart does not begin them anew. */

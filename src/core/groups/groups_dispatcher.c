@@ -460,7 +460,8 @@ send_grant(struct groups *gs, struct group *g)
     for (; n > 0; n--) {
         struct group_item *it = LIST_OF(g->state[ITEM_READY].items.next, struct group_item, in);
         group_put_mark(text, &cache, it->mark);
-        group_put_number(text, it->attempts);
+        /* A lease that was handed over and has expired counts as a failed attempt. */
+        group_put_number(text, it->attempts + (it->handed_over_until.ms != 0));
         it->member = member;
         it->serial = gs->member[member].sent;
         add_holder(g, it, member);

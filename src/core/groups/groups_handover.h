@@ -5,7 +5,8 @@
  * broker writes the remaining time of each lease into a delta.  Until that time has passed, the
  * dispatcher does not grant the message, and any broker accepts group_settle() and group_extend()
  * for it.  That broker "adopts" the lease, under the worker id 0.  If the worker never calls, the
- * message is handed out again, and no failed attempt is counted.
+ * message is handed out again with the next attempt number, so that a late call of the first worker
+ * cannot end the lease of the second.  This happens after the last attempt, too.
  *
  * Snapshots do not list these leases, and a writer soon overwrites its old deltas.  So a stopping
  * broker also writes down again the leases that others have handed over.  Each broker of a rolling

@@ -80,10 +80,10 @@ struct group_item {
     struct list all; /* in group.item */
     bool        done;
     uint64_t    attempts; /* failed attempts so far */
+    uint64_t    lamport;  /* stamp of the newest delta that set a delay or handed over the lease */
+    uint64_t    round;    /* equals group.round if the report or snapshot being parsed lists it */
     /* The deadline of a lease that a stopping broker has handed over; 0: there is none. */
     struct mono handed_over_until;
-    /* Equals group.round if the report or snapshot being parsed lists this message. */
-    uint64_t round;
 
     struct group_order_key *order_key; /* &group.unknown_key if it has no key */
     struct list             in_order_key;

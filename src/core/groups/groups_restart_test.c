@@ -5,6 +5,8 @@
 #include "tests/group_kit.h"
 #include "tests/unit.h"
 
+#include <stdio.h>
+
 enum { WORKER = 11, OTHER_WORKER = 12, LEASE_MS = 30000 };
 
 static const struct mark         first  = {OFFICE_STREAM, 1};
@@ -287,7 +289,7 @@ only_open_leases_are_handed_over(void **state)
 }
 
 /* Broken if a restart gave a message to a second worker before its lease had ended, or never, or
- * counted that as a failed attempt. */
+ * if a late call of the first worker could end the lease of the second. */
 static void
 a_lease_outlasts_its_broker(void **state)
 {
@@ -296,7 +298,8 @@ a_lease_outlasts_its_broker(void **state)
     run(LEASE_MS - 10000 - 1);
     assert_false(take(0, OTHER_WORKER));
     run(1);
-    assert_true(group_is_leased_to(office_group(&o, 0), first, OTHER_WORKER, 1));
+    assert_true(group_is_leased_to(office_group(&o, 0), first, OTHER_WORKER, 2));
+    assert_true(group_is_taken_over(office_group(&o, 0), first, 1, 0));
 }
 
 /* Broken if a message waited for its whole lease although its worker is not expected back. */
@@ -307,7 +310,7 @@ a_lease_is_handed_over_for_a_limited_time(void **state)
     take_and_restart(500);
     assert_false(take(0, OTHER_WORKER));
     run(500);
-    assert_true(group_is_leased_to(office_group(&o, 0), first, OTHER_WORKER, 1));
+    assert_true(group_is_leased_to(office_group(&o, 0), first, OTHER_WORKER, 2));
 }
 
 /* Broken if a stopping broker did not wait for a worker that cannot settle later, or kept its
@@ -376,13 +379,66 @@ each_stopping_broker_writes_the_lease_again(void **state)
     buf_init(&body, 0);
     office_write(&o, 0);
     assert_true(group_write(office_group(&o, 0), NULL, o.now, &headers, &body));
-    struct record r = {.body = buf_str(&body), .mark = {7, 99}};
+    struct record r = {.body = buf_str(&body), .mark = {7, 99}, .lamport = 99};
     assert_int_equal(record_of(buf_str(&headers), &r.key), RECORD_PUT);
     groups_restore_record(o.at[1], &r, 4000, o.now);
     assert_int_equal(group_item(office_group(&o, 1), first)->handed_over_until.ms,
                      o.now.ms + LEASE_MS - 10000 - 5000 - 4000);
     buf_fini(&headers);
     buf_fini(&body);
+}
+
+/* ---- records that come again ---- */
+
+/* Applies at both brokers a delta of broker 1 about the message.  `rest` has the form
+ * "STATE ATTEMPTS NUMBER". */
+static void
+apply_delta(uint64_t lamport, const char *rest)
+{
+    char key[64], body[64];
+    snprintf(key, sizeof key, GROUP_RECORDS "%016llx/2/0",
+             (unsigned long long)group_id(office_group(&o, 0)));
+    snprintf(body, sizeof body, "0 %llu 1 %s ", (unsigned long long)first.stream, rest);
+    const struct record r = {
+        .key = str_of(key), .body = str_of(body), .mark = {8, lamport}, .lamport = lamport};
+    groups_on_record(o.at[0], &r, o.now);
+    groups_on_record(o.at[1], &r, o.now);
+}
+
+/* Broken if a record that came again began its delay anew. */
+static void
+a_repeated_record_prolongs_no_delay(void **state)
+{
+    (void)state;
+    apply_delta(50, "0 1 1000");
+    run(999);
+    apply_delta(50, "0 1 1000");
+    assert_false(take(0, WORKER));
+    run(1);
+    assert_true(group_is_leased_to(office_group(&o, 0), first, WORKER, 2));
+}
+
+/* Broken if the record of the previous attempt ended a lease that was handed over. */
+static void
+an_older_record_ends_no_handed_over_lease(void **state)
+{
+    (void)state;
+    apply_delta(51, "3 1 1000");
+    apply_delta(50, "0 1 0");
+    assert_false(take(0, WORKER));
+}
+
+/* Broken if a broker took its record of the previous attempt for the result of the present one. */
+static void
+a_repeated_record_ends_no_lease(void **state)
+{
+    (void)state;
+    apply_delta(50, "0 1 0");
+    assert_true(take(1, WORKER));
+    office_group(&o, 1)->options.attempts = 2;
+    assert_int_equal(settle(1, &failed), ERR_OK);
+    apply_delta(50, "0 1 0");
+    assert_true(group_needs_dead_letter(office_group(&o, 1), first));
 }
 
 int
@@ -406,6 +462,9 @@ main(void)
         TEST(another_broker_adopts_the_lease),
         TEST(a_result_replaces_the_handed_over_lease),
         TEST(each_stopping_broker_writes_the_lease_again),
+        TEST(a_repeated_record_prolongs_no_delay),
+        TEST(an_older_record_ends_no_handed_over_lease),
+        TEST(a_repeated_record_ends_no_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,7 +2,8 @@
  *
  * A message is done if its item says so.  A message without an item is done if the group's vector
  * `seen` covers it.  Only records make a message done, including on the broker that wrote them, so
- * all brokers reach the same state from the same records in any order.
+ * all brokers reach the same state from the same records in any order.  Records also come again:
+ * after each comparison with a peer, a broker may get all of them, in the order of their keys.
  *
  * The body of every record begins with the group's generation, which rises when the group is
  * deleted.  Records of an earlier generation are ignored.  groups.h describes the three kinds of
@@ -273,8 +274,10 @@ merge_entry(struct group *g, const struct item_entry *s)
         return NULL;
     bool is_new = !it;
     it          = it ? it : group_item_add(g, s->mark);
-    if (s->attempts > it->attempts)
-        it->attempts = s->attempts;
+    if (s->attempts > it->attempts) {
+        it->attempts          = s->attempts;
+        it->handed_over_until = (struct mono){0}; /* that lease belonged to an earlier attempt */
+    }
     if (is_new)
         dispatcher_update_state(g, it);
     return it;
@@ -323,8 +326,15 @@ ends_done(const struct group_item *it)
     return it->how.end == GROUP_DONE || it->how.end == GROUP_GONE;
 }
 
+/* What is known about a delta besides its body. */
+struct delta_source {
+    uint64_t lamport, age_ms;
+    bool     is_own; /* this broker wrote it, and sees it for the first time */
+};
+
 static void
-apply_delta_entry(struct group *g, const struct item_entry *s, uint64_t delay, bool is_own)
+apply_delta_entry(struct group *g, const struct item_entry *s, uint64_t delay,
+                  const struct delta_source *from)
 {
     struct group_item *it       = merge_entry(g, s);
     struct mono        earliest = mono_after(g->all->now, delay);
@@ -332,7 +342,8 @@ apply_delta_entry(struct group *g, const struct item_entry *s, uint64_t delay, b
         return;
     if (s->state == DONE) {
         finish_item(g, it);
-    } else if (it->attempts == s->attempts) {
+    } else if (it->attempts == s->attempts && from->lamport > it->lamport) {
+        it->lamport           = from->lamport;
         it->handed_over_until = s->state == HANDED_OVER ? earliest : (struct mono){0};
         if (s->state != HANDED_OVER && it->not_before.ms < earliest.ms) {
             it->not_before = earliest;
@@ -341,7 +352,7 @@ apply_delta_entry(struct group *g, const struct item_entry *s, uint64_t delay, b
         dispatcher_update_state(g, it);
     }
     /* A late "done" may have followed this entry, and be on its way to the disk. */
-    if (is_own && (s->state == DONE || (s->state == OPEN && !ends_done(it))))
+    if (from->is_own && (s->state == DONE || (s->state == OPEN && !ends_done(it))))
         lease_on_recorded(g, it);
     group_item_drop_if_done(g, it);
 }
@@ -351,18 +362,18 @@ apply_delta_entry(struct group *g, const struct item_entry *s, uint64_t delay, b
  * message that is done, NUMBER says how many of the following messages of its stream are done as
  * well; together they are a run. */
 static void
-apply_delta(struct group *g, struct str body, bool is_own, uint64_t age_ms)
+apply_delta(struct group *g, struct str body, const struct delta_source *from)
 {
     struct item_entry s;
     uint64_t          number, room = 2 * (uint64_t)GROUP_LEASES_MAX; /* more than any broker has */
     while (parse_entry(&body, &s) && group_parse_number(&body, &number)) {
-        apply_delta_entry(g, &s, number > age_ms ? number - age_ms : 0, is_own);
+        apply_delta_entry(g, &s, number > from->age_ms ? number - from->age_ms : 0, from);
         if (s.state != DONE || number == 0 || number > room)
             continue;
         g->has_runs = true;
         for (room -= number; number > 0; number--) {
             s.mark.seq++;
-            apply_delta_entry(g, &s, 0, is_own);
+            apply_delta_entry(g, &s, 0, from);
         }
     }
 }
@@ -496,6 +507,7 @@ groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms
         return;
     struct group *g      = groups_by_id(gs, part[0]);
     bool          is_own = parts > 1 && part[1] == gs->writer;
+    bool          is_new = !vector_has(&gs->heads, r->mark);
     gs->now              = now;
     (void)!vector_raise(&gs->heads, r->mark);
     g->stored += is_own;
@@ -511,7 +523,7 @@ groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms
     else if (parts == 2)
         apply_snapshot(g, body);
     else
-        apply_delta(g, body, is_own, age_ms);
+        apply_delta(g, body, &(struct delta_source){r->lamport, age_ms, is_own && is_new});
 }
 
 void
