@@ -160,11 +160,14 @@ note_jobs(struct worker *w)
 static void
 on_verb_answer(struct worker *w)
 {
-    const struct caller *c = &w->caller;
-    struct lease        *l = w->jobs[w->job_index].lease;
+    const struct caller *c       = &w->caller;
+    struct lease        *l       = w->jobs[w->job_index].lease;
+    uint64_t             settled = 0, already_done = 0;
+    str_to_u64(caller_member(c, "settled"), &settled);
+    str_to_u64(caller_member(c, "already_done"), &already_done);
     if (w->is_extending) {
         /* Without an answer, the broker may still extend the lease at any later time. */
-        l->renewed_from = c->status == 200 ? (int64_t)c->sent_ms : l->renewed_from;
+        l->renewed_from = c->status == 200 && settled > 0 ? (int64_t)c->sent_ms : l->renewed_from;
         l->renewed_to = c->status == STATUS_UNKNOWN || l->renewed_to == NEVER ? NEVER : cast_now();
     } else if ((c->status <= STATUS_UNKNOWN || c->status == 503) && w->repeats_left-- > 0) {
         w->broker = w->is_loyal ? w->broker : cast_any_broker();
@@ -172,9 +175,6 @@ on_verb_answer(struct worker *w)
         return;
     }
     /* The answer about several jobs confirms them only if it counts them all. */
-    uint64_t settled = 0, already_done = 0;
-    str_to_u64(caller_member(c, "settled"), &settled);
-    str_to_u64(caller_member(c, "already_done"), &already_done);
     for (uint32_t i = 0; i < w->asked_count && !w->is_extending; i++) {
         l = w->jobs[w->job_index++].lease;
         if (l->result == JOB_DONE && c->status == 200 && settled + already_done == w->asked_count) {
