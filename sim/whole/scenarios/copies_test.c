@@ -91,6 +91,29 @@ SCENARIO(a_repeat_after_a_timeout_waits_for_the_copies_of_the_first)
     expect_text(stored(A, "t"), "1");
 }
 
+/* A publish would overtake a refused one whose refusal never reaches the client. */
+SCENARIO(no_publish_overtakes_a_refusal_that_waits)
+{
+    open_cluster(2, false);
+    machine_set_option(ALL_BROKERS, "mqtt-acks", "2");
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    net_cut(A, B);
+    sends(meter, "PUBLISH topic=t payload=1 qos=1 id=1");
+    world_run_for(100);
+    machine_kill(B);
+    world_run_for(100);
+    sends(meter, "PUBLISH topic=t payload=2 qos=1 id=2");
+    world_run_for(100);
+    net_heal_all();
+    start_broker(B);
+    disk_set_slow(B, 8000, 0);
+    world_run_for(2000);
+    sends(meter, "PUBLISH topic=t payload=3 qos=1 id=3");
+    receives(meter, "DISCONNECT reason=0x83");
+    expect_text(stored(A, "t"), "1");
+}
+
 /* A stopping broker would drop the acknowledgements that only waited for their copies. */
 SCENARIO(a_stop_waits_for_the_copies)
 {

@@ -426,6 +426,7 @@ front_missed(struct conn *c, uint64_t ref, const struct outcome *o)
     struct queued_ack *a = &m->acks[ref % m->ack_cap];
     a->is_known          = true;
     a->has_failed        = o->err != ERR_OK;
+    m->queued_failure_count += a->has_failed;
     if (a->type == MQTT_PUBREC)
         mqtt_dedup_on_outcome(m->session, a->id, o->err);
 }

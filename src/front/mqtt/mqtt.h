@@ -345,7 +345,7 @@ struct mqtt_conn {
      * rise, and an acknowledgement is at index number % ack_cap. */
     struct queued_ack *acks;
     uint64_t           ack_first, ack_next;
-    uint32_t           ack_cap;
+    uint32_t           ack_cap, queued_failure_count; /* the latter counts has_failed */
 
     /* NULL unless the first acknowledgement waits for other brokers (copies.h). */
     struct copies_wait *copies_wait;

@@ -79,7 +79,8 @@ mqtt_queue_ack(struct mqtt_conn *m, struct queued_ack ack)
 static void
 fail_ack(struct mqtt_conn *m, struct queued_ack *a, uint8_t reason)
 {
-    bool closes   = a->type == MQTT_WILL ? a->wait != ACK_WAITS_NOT : m->version < MQTT_5;
+    bool closes = a->type == MQTT_WILL ? a->wait != ACK_WAITS_NOT : m->version < MQTT_5;
+    m->queued_failure_count += !a->has_failed;
     a->has_failed = true;
     a->reason     = reason;
     a->wait       = closes ? ACK_WAITS_TO_CLOSE : ACK_WAITS_NOT;
@@ -124,6 +125,7 @@ flush_acks(struct conn *c, struct mqtt_conn *m)
             return;
         }
         m->ack_first++;
+        m->queued_failure_count -= a->has_failed;
         write_ack(c, m, a);
     }
     if (m->ack_cap > ACKS_KEPT) {
@@ -278,7 +280,10 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
         ack->reason = m->version == MQTT_5 ? reason : MQTT_SUCCESS;
         return ERR_REFUSED;
     }
-    if (ack->wait == ACK_WAITS_FOR_COPIES && !mqtt_copies_are_possible(c)) {
+    /* A refusal that is stuck behind a wait for copies is lost if that wait times out.  The client
+     * then resends the refused message, so no later one may be stored before it. */
+    if (ack->wait == ACK_WAITS_FOR_COPIES &&
+        (!mqtt_copies_are_possible(c) || (m->copies_wait && m->queued_failure_count > 0))) {
         fail_ack(m, ack, MQTT_NOT_ACCEPTED);
         return ERR_UNAVAILABLE;
     }
