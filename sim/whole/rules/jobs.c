@@ -91,6 +91,19 @@ check_stays_done(struct judge *j, const struct message *m)
     }
 }
 
+/* Could the worker of an earlier lease, which a crash has wiped out, have ended `l` by `at`? */
+static bool
+has_late_namesake(const struct judge *j, const struct lease *l, int64_t at)
+{
+    for (const struct lease *old = l->message->leases; old != l; old = old->next)
+        if (!old->delivery && old->attempt == l->attempt && old->result >= JOB_FAILED &&
+            old->released_at <= at && old->confirmed_at >= l->taken_at &&
+            timeline_began(j->timeline, CRASHES, 1u << old->broker, old->taken_at - LATENCY_MS,
+                           l->taken_at))
+            return true;
+    return false;
+}
+
 /* Was `second` handed out while `first` was held, although nothing had ended that lease? */
 static bool
 overlaps(struct judge *j, const struct lease *first, const struct lease *second)
@@ -103,6 +116,9 @@ overlaps(struct judge *j, const struct lease *first, const struct lease *second)
     if (timeline_began(t, CRASHES, 1u << first->broker, from, second->taken_at) ||
         timeline_was_disturbed(t, first->broker, first->worker->site, from,
                                first->ends_with_connection ? second->taken_at : first->taken_at))
+        return false;
+    if (judge_excuses(j, EXCEPTION_late_call_after_crash,
+                      has_late_namesake(j, first, second->taken_at)))
         return false;
     return !judge_excuses(
         j, EXCEPTION_two_workers_while_apart,

@@ -569,6 +569,15 @@ key_has_two_workers(void)
 }
 
 static void
+late_result_ends_next_lease(void)
+{
+    struct message *m = publish(MESSAGE_ORDERED_JOB, 1, T - 5000);
+    lease(m, A, T - 100, T + 4000, JOB_DONE)->confirmed_by = B;
+    lease(m, B, T + 3500, T + 5000, JOB_DONE)->attempt     = 1;
+    lease(publish(MESSAGE_ORDERED_JOB, 1, T - 4000), B, T + 4010, T + 4020, JOB_DONE);
+}
+
+static void
 job_has_many_attempts(void)
 {
     struct message *m = publish(MESSAGE_JOB, 1, T);
@@ -745,6 +754,8 @@ static const struct damage damages[] = {
     EXCUSED(job_has_two_workers, job_has_one_worker, cut, two_workers_while_apart),
     FORBIDDEN(job_overtakes, jobs_keep_order),
     EXCUSED(key_has_two_workers, jobs_keep_order, cut, two_workers_while_apart),
+    EXCUSED(late_result_ends_next_lease, jobs_keep_order, crash, late_call_after_crash),
+    NOT_EXCUSED(late_result_ends_next_lease, jobs_keep_order, stop),
     EXCUSED(job_has_many_attempts, job_has_limited_attempts, crash, attempts_counted_again),
     EXCUSED(worker_waits, group_keeps_working, crash, group_pauses),
     EXCUSED(key_is_stored_twice, key_is_stored_once, cut, key_not_announced),
