@@ -236,6 +236,37 @@ SCENARIO(a_will_in_a_record_yields_to_a_later_connection)
     expect_that(!strstr(stored(A, "state"), "offline"));
 }
 
+/* A broker that has stood still holds wills back for some seconds.  It would lose the will of a
+ * client that connects again in that time, there or elsewhere. */
+SCENARIO(a_will_that_waits_after_a_pause_precedes_the_next_connection)
+{
+    start_cluster(2);
+    machine_pause(A);
+    world_run_for(4000);
+    machine_resume(A);
+    world_run_for(500);
+    resets(lamp_connects(A, "expiry=3600"));
+    vanishes(lamp_connects(A, "expiry=3600"));
+    lamp_connects(B, "expiry=3600");
+    world_run_for(10000);
+    expect_text(stored(B, "state"), "online offline online offline online");
+}
+
+/* A will whose delay ran out while its broker stood still would be sent, although the client had
+ * returned in time at another broker. */
+SCENARIO(a_paused_broker_sends_no_will_whose_client_has_returned)
+{
+    start_cluster(2);
+    resets(lamp_connects(A, "expiry=3600 will_delay=3"));
+    world_run_for(500);
+    machine_pause(A);
+    lamp_connects(B, "expiry=3600 will_delay=3");
+    world_run_for(5000);
+    machine_resume(A);
+    heal_and_settle();
+    expect_text(stored(A, "state"), "online online");
+}
+
 /* ---- the true state ---- */
 
 /* New subscribers would get no state once the dead broker was back. */
