@@ -178,6 +178,31 @@ stop(void)
     add_fault(INCIDENT_STOP, A, T, T + 20000);
 }
 
+/* A stop that takes a second. */
+static void
+add_slow_stop(uint32_t broker, int64_t from, int64_t to)
+{
+    history_add_incident(h, &(struct incident){.kind     = INCIDENT_STOP,
+                                               .broker   = broker,
+                                               .began_ms = (uint64_t)from,
+                                               .down_ms  = (uint64_t)from + 1000,
+                                               .ended_ms = (uint64_t)to});
+}
+
+static void
+stop_both(void)
+{
+    add_slow_stop(B, T - 500, T + 600);
+    stop();
+}
+
+static void
+restart_during_stop(void)
+{
+    add_slow_stop(A, T - 500, T + 20000);
+    add_fault(INCIDENT_STOP, B, T - 340, T - 290);
+}
+
 static void
 lose_disk(void)
 {
@@ -484,6 +509,14 @@ will_comes_twice(void)
 }
 
 static void
+will_follows_disconnect(void)
+{
+    struct connection *c = end_at(add_device(), ENDING_DISCONNECT, T + 21000);
+    c->heard_at          = T;
+    send_will(c, A, T + 30000);
+}
+
+static void
 will_follows_old_birth(void)
 {
     struct connection *c = move_at(add_device(), T + 100);
@@ -740,8 +773,12 @@ static const struct damage damages[] = {
     EXCUSED(will_is_skipped, will_is_sent, crash, will_dropped_on_return),
     EXCUSED(will_is_late, will_is_prompt, crash, will_waits_for_cluster),
     EXCUSED(will_is_false, will_is_not_early, cut, false_will),
+    EXCUSED(will_follows_disconnect, will_is_not_early, crash, false_will),
     EXCUSED(will_ignores_delay, will_is_not_early, stop, will_at_stop),
     EXCUSED(will_comes_twice, will_is_sent_once, crash, will_sent_by_two),
+    NOT_EXCUSED(will_comes_twice, will_is_sent_once, stop),
+    EXCUSED(will_comes_twice, will_is_sent_once, stop_both, will_sent_by_two),
+    EXCUSED(will_comes_twice, will_is_sent_once, restart_during_stop, will_sent_by_two),
     EXCUSED(will_follows_old_birth, will_is_sent_once, cut, will_repairs_state),
     FORBIDDEN(states_differ, states_are_equal),
     NOT_EXCUSED(dead_device_is_online, state_is_true, cut),

@@ -26,6 +26,7 @@ struct step {
     uint8_t running;
     uint8_t starting;  /* it began to listen less than START_MS ago */
     uint8_t started;   /* it began to listen in this step */
+    uint8_t stopping;  /* it is stopping in good order, and may have closed its links already */
     uint8_t stopped;   /* it finished an orderly stop in this step */
     uint8_t disk_lost; /* in this step */
     /* For each broker, those from which a fault parts it, and those from which it is apart. */
@@ -231,10 +232,18 @@ part_during_stop(struct timeline *t, const struct incident *stop)
     int64_t  began  = time_of(stop->began_ms);
     uint32_t linked = ANY_BROKER;
     EACH_STEP(s, t, began - LATENCY_MS, time_of(stop->down_ms)) {
+<<<<<<< HEAD
         linked &= s->running & ~(uint32_t)s->started;
         if (s >= step_at(t, began))
             part(t, stop->broker, ~linked, (s - t->steps) * STEP_MS, (s - t->steps) * STEP_MS,
                  true);
+=======
+        linked &= s->running & ~(uint32_t)s->started; /* a restart may fit into one step */
+        if (s < step_at(t, began))
+            continue;
+        s->stopping |= (uint8_t)(1u << stop->broker);
+        part(t, stop->broker, ~linked, (s - t->steps) * STEP_MS, (s - t->steps) * STEP_MS, true);
+>>>>>>> f3f73dac (wip2)
     }
 }
 
@@ -427,6 +436,8 @@ follow_rumour(const struct timeline *t, uint32_t origin, int64_t made_at, int64_
             if (heard == 0)
                 r.in_contact &= ~(1u << broker);
             r.contact_ms[broker] = heard != 0 ? r.contact_ms[broker] + STEP_MS : 0;
+            if (s->stopping >> broker & 1)
+                continue;
             if (r.contact_ms[broker] > bound_ms + STEP_MS ||
                 ((heard & s->stopped & ~s->starting) != 0 && !(s->starting >> broker & 1)) ||
                 (s->started >> broker & 1 && catches_up(t, s, broker, sources)))

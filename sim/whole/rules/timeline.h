@@ -70,7 +70,8 @@ enum spread {
 /* A change, such as a message or the removal of a user, was made at broker `origin` at `made_at`.
  * Has it reached `broker` at the time `at`?  It reaches a broker in three ways: after `bound_ms` of
  * contact with a broker that has it; when such a broker stops in good order; and at the broker's
- * start, if all running brokers have it and are in contact.  The loss of a disk undoes this. */
+ * start, if all running brokers have it and are in contact.  The loss of a disk undoes this.  It
+ * does not reach a broker that is stopping, which may have closed its links. */
 enum spread timeline_spread(const struct timeline *t, uint32_t origin, int64_t made_at,
                             uint32_t broker, int64_t at, int64_t bound_ms);
 /* Was every disk lost that such a change had reached? */
