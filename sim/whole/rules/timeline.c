@@ -232,18 +232,11 @@ part_during_stop(struct timeline *t, const struct incident *stop)
     int64_t  began  = time_of(stop->began_ms);
     uint32_t linked = ANY_BROKER;
     EACH_STEP(s, t, began - LATENCY_MS, time_of(stop->down_ms)) {
-<<<<<<< HEAD
-        linked &= s->running & ~(uint32_t)s->started;
-        if (s >= step_at(t, began))
-            part(t, stop->broker, ~linked, (s - t->steps) * STEP_MS, (s - t->steps) * STEP_MS,
-                 true);
-=======
         linked &= s->running & ~(uint32_t)s->started; /* a restart may fit into one step */
         if (s < step_at(t, began))
             continue;
         s->stopping |= (uint8_t)(1u << stop->broker);
         part(t, stop->broker, ~linked, (s - t->steps) * STEP_MS, (s - t->steps) * STEP_MS, true);
->>>>>>> f3f73dac (wip2)
     }
 }
 

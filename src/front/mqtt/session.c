@@ -15,7 +15,7 @@
 
 enum {
     RETRY_MS    = 20,  /* the wait of a will for a busy log */
-    CATCH_UP_MS = 250, /* the wait of a will for a broker that has just started */
+    CATCH_UP_MS = 250, /* the wait of a will for a broker that has just started or stalled */
 };
 
 static void on_due(void *ctx);
@@ -263,7 +263,9 @@ mqtt_session_run_timers(struct mqtt_session *s)
 {
     struct mono now = server_now(s->server);
     if (s->will && mono_reached(now, mono_min(s->will_at, s->ends_at))) {
-        bool is_current = mqtt_wills_are_current(server_mqtt(s->server));
+        struct mqtt_server *mqtt = server_mqtt(s->server);
+        bool                is_current =
+            mqtt_wills_are_current(mqtt) && mono_reached(now, mqtt_wills_earliest_send(mqtt));
         if (!is_current || !mqtt_session_send_will(s)) {
             server_timer(s->server, &s->timer,
                          mono_after(now, is_current ? RETRY_MS : CATCH_UP_MS));
@@ -353,14 +355,9 @@ mqtt_session_detach(struct conn *c, struct mqtt_conn *m, bool sends_will)
     mqtt_save_later(s);
     if (!sends_will || (s->will && s->will->is_outranked))
         mqtt_session_drop_will(s);
-    struct mono from = s->will ? mqtt_wills_earliest_send(server_mqtt(s->server)) : now;
-    s->will_at       = s->will ? mono_after(now, s->will->delay_s * UINT64_C(1000)) : MONO_NEVER;
+    s->will_at = s->will ? mono_after(now, s->will->delay_s * UINT64_C(1000)) : MONO_NEVER;
     s->ends_at =
         s->expiry_s == MQTT_NEVER_ENDS ? MONO_NEVER : mono_after(now, s->expiry_s * UINT64_C(1000));
-    if (s->will_at.ms < from.ms)
-        s->will_at = from;
-    if (s->ends_at.ms < from.ms)
-        s->ends_at = from;
     mqtt_position_pin(s);
     mqtt_session_run_timers(s);
 }
