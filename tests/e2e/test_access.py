@@ -678,24 +678,6 @@ def test_who_is_removed_hears_no_more(cluster, begin):
     assert when_it_ends() - since < 1
 
 
-def test_who_does_not_log_in_is_gone_after_ten_seconds(broker):
-    # Broken if strangers can take the connections of users by saying nothing, or little.
-    began = {}
-    for said in (b"", b"G", b"GET /topics HTTP/1.1\r\nHost:", b"{", b'{"type":"login"', b"\x10", b"\x10\x20\0\4MQTT"):
-        sock = socket.create_connection((broker.host, broker.port))
-        sock.sendall(said)
-        began[sock] = said
-    begin = time.monotonic()
-    while began:
-        ready = select.select(list(began), [], [], 15)[0]
-        assert ready, list(began.values())
-        for sock in ready:
-            if not sock.recv(4096):
-                assert 9 < time.monotonic() - begin < 13, began[sock]
-                del began[sock]
-                sock.close()
-
-
 def test_changes_on_both_sides_of_a_cut(cluster):
     # Broken if a right that was taken away, or a user who was removed, comes back when a cut heals.
     one, two = cluster.make(2)

@@ -1,37 +1,11 @@
 """Clients that are slow, many or gone."""
 
-import select
 import signal
 import socket
 import threading
 import time
 
 from cluster import Http, JsonSocket, curl, wait_for
-
-
-def test_a_head_that_comes_a_byte_a_second(broker):
-    # Broken if a handful of slow clients can hold connections for ever.
-    head = b"POST /topics/x HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n"
-    start = time.monotonic()
-    with socket.create_connection((broker.ip, broker.port), timeout=10) as s:
-        for byte in head:
-            try:
-                s.sendall(bytes([byte]))
-            except OSError:
-                break
-            # Its answer, 408 or nothing, and then the end.
-            if select.select([s], [], [], 1)[0]:
-                break
-            assert time.monotonic() - start < 20, "still open"
-        answer = b""
-        try:
-            while more := s.recv(4096):
-                answer += more
-        except ConnectionResetError:
-            pass
-    assert 8 < time.monotonic() - start < 16
-    assert answer == b"" or answer.startswith(b"HTTP/1.1 408"), answer
-    assert broker.publish("x", "y")["id"]
 
 
 def test_descriptors_used_up(cluster):

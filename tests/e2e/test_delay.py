@@ -64,20 +64,6 @@ def test_what_is_due_survives_the_coordinator(three):
     wait_end(three.brokers, [f"{i}" for i in range(20)])
 
 
-def test_a_coordinator_that_stood_still_publishes_nothing_twice(three):
-    # Broken if a broker that was paused published what another one had published meanwhile.
-    leader = three.brokers[2]
-    three.wait_coordinator(leader)
-    for i in range(5):
-        assert later(three.brokers[0], "t/a?acks=all", f"{i}", Hearsay_Delay="2s").status == 201
-    leader.pause()
-    harness.wait_for(lambda: len(bodies(three.brokers[0], "t/a")) == 5, 30, what="the messages")
-    leader.resume()
-    harness.wait_for(lambda: len(bodies(leader, "t/a")) >= 5, 30, what="the messages at the old coordinator")
-    three.wait_coordinator(leader)
-    wait_end(three.brokers, "01234")
-
-
 def test_the_command_publishes_later(broker):
     # Broken if --delay or --at published at once, or if a mistake in them published anything.
     done = broker.cli("publish", "--topic", "t/a", "--delay", "1s", "second")

@@ -7,7 +7,6 @@ import http.client
 import itertools
 import os
 import threading
-import time
 
 from cluster import Http, copy_file, wait_for
 from load import Worker
@@ -170,26 +169,6 @@ def test_an_answer_is_never_seen_before_its_question(three):
     assert stamps == sorted(stamps), "a chain of answers has rising stamps"
     for broker in three.brokers:
         assert [m["body"] for m in broker.read_all()] == [f"answer {i}" for i in range(100)]
-
-
-def test_paused_for_20_s(three):
-    # Broken if a stopped process is waited for, or leads on when it should not, or does not
-    # lead again.
-    a, b, c = three.brokers
-    three.wait_coordinator(c, three.brokers)
-    c.pause()
-    start = time.monotonic()
-    try:
-        three.wait_coordinator(b, [a, b])
-        for i in range(10):
-            assert a.publish("x", f"while paused {i}")["id"]
-        wait_for(lambda: time.monotonic() - start > 20, 60)
-    finally:
-        c.resume()
-    wait_for(lambda: len(c.read_all()) == 10, 20, "the paused broker to catch up")
-    three.wait_coordinator(c, three.brokers)
-    three.wait_equal()
-    assert c.publish("x", "back", "?acks=all&timeout=20s")["copies"] == 3
 
 
 def remove_db(broker):

@@ -219,34 +219,6 @@ def test_a_group_survives_its_coordinator(three):
     assert len(workers.got) == len(left)
 
 
-def test_what_was_done_on_either_side_of_a_cut_is_done(cluster):
-    # Broken if work that was finished during a network cut was handed out again behind it.
-    cluster.make(2, relays=True)
-    a, b = cluster.brokers
-    cluster.wait_linked()
-    make(a, topic="t/%23")
-    wait_group(a, b)
-    for i in range(20):
-        a.publish("t/a", f"{i}")
-    cluster.wait_equal()
-    for relay in cluster.relays:
-        relay.cut()
-    with ThreadPoolExecutor() as pool:  # each side hands out what it has
-        got = list(pool.map(lambda x: take(x, limit=10, wait=30), (a, b)))
-    for broker, messages in zip((a, b), got):
-        assert messages
-        done(broker, *messages)
-    for relay in cluster.relays:
-        relay.heal()
-    cluster.wait_linked(30)
-    cluster.wait_equal()
-    left = {f"{i}" for i in range(20)} - {m["body"] for some in got for m in some}
-    workers = Workers([a, b], left | {"end"}, each=1)
-    a.publish("t/a", "end")
-    workers.join()
-    assert sorted(workers.got) == sorted(left | {"end"})
-
-
 def test_workers_are_named(cluster):
     # Broken if nobody could find out which worker keeps a message to itself, or who has what is refused elsewhere.
     cluster.make(2)

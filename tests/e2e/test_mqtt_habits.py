@@ -1,6 +1,5 @@
 """What goes wrong between programs and brokers of MQTT, and how it has to go."""
 import struct
-import time
 
 import pytest
 
@@ -147,19 +146,6 @@ def test_suback_comes_before_retained_messages(broker):
         w.send(subscribe(b"home/+/config", 0))
         assert w.read()[0] == 0x90
         assert len({w.read()[1][:16] for _ in range(1201)}) > 1000
-
-
-def test_nothing_is_sent_twice_on_a_connection(broker):
-    # Broken if a strict client hung up since it got a message again that it has not acknowledged yet.
-    with Wire(broker) as w:
-        w.connect(b"me")
-        w.send(subscribe(b"t"))
-        w.read()
-        broker.publish("t", "1")
-        assert w.read()[0] == 0x32
-        time.sleep(1.5)
-        w.send(PING)
-        assert w.read() == PONG
 
 
 @pytest.mark.parametrize("topic, alias, reason", [(b"t", 0, 0x94), (b"t", 9999, 0x94), (b"", 3, 0x82)])

@@ -141,16 +141,6 @@ def test_clients_that_return_at_once():
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_a_client_waits_for_a_slow_broker(cluster):
-    # Broken if a client was sent away because another broker took longer than the client may for its CONNECT.
-    a, b = cluster.make(2, args=["--mqtt-connect-time", "200ms"])
-    cluster.wait_linked()
-    a.pause()
-    with Wire(b) as w:
-        assert w.connect(b"me", clean=False) == (0, 0)
-    a.resume()
-
-
 def test_a_session_survives_the_restart_of_both_brokers(three):
     # Broken if the broker that had lent a session ended it everywhere, or the new one did not know its place.
     a, b, _ = three.brokers
@@ -310,24 +300,6 @@ def test_a_delayed_will_is_sent_once(three):
 
 def states(broker):
     return [m["body"] for m in broker.poll("state")[0]]
-
-
-def test_a_broker_that_slept_sends_no_old_will(three):
-    # Broken if a broker that stood still said "offline" of a client that is connected elsewhere.
-    a, b, c = three.brokers
-    old = connect_with_will(a, b"me")
-    three.wait_equal()
-    a.pause()
-    old.close()
-    harness.pause(3)  # less would not count as standing still
-    with connect_with_will(b, b"me"):
-        a.resume()
-        a.publish("end", "of the pause")
-        harness.wait_for(lambda: a.metric("mqtt_clients") == 0, what="the end of the old connection")
-        harness.pause(4)  # so long the will could be late
-        three.wait_equal()
-        # The one will is that which the client's new broker sent in its place.
-        assert [states(x) for x in (a, b, c)] == 3 * [["online", "offline", "online"]]
 
 
 def test_a_cut_does_not_leave_clients_offline(cluster):

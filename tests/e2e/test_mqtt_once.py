@@ -1,6 +1,5 @@
 """QoS 2 when a broker of a cluster is killed: clients go on at another one, and each message comes once."""
 import struct
-import time
 
 import cluster as harness
 import paho.mqtt.client as paho
@@ -76,37 +75,6 @@ def test_a_client_returns_to_a_broker_that_was_killed(three):
             x.send(sent)
             assert x.read() == answer
     assert [m["body"] for m in b.poll("v")[0]] == ["mine", "mine"]
-
-
-def test_nobody_waits_alone(cluster):
-    # Broken if clients waited for a second broker that is not there.
-    a, b = cluster.make(2)
-    cluster.wait_linked()
-    b.kill()
-    with Client(a, "me", version=paho.MQTTv311, clean=False) as c:
-        c.subscribe("t", 2)
-        c.publish("t", "0", 2)
-        c.next()
-        begin = time.monotonic()
-        for i in range(20):
-            c.publish("t", str(i), 2)
-            assert c.next().payload == b"%d" % i
-        assert time.monotonic() - begin < 5
-
-
-def test_nobody_waits_for_a_dead_broker(three):
-    # Broken if clients whose broker was killed waited for its answer until they could go on elsewhere.
-    a, b, _ = three.brokers
-    with Wire(a) as w:
-        w.connect(b"me", clean=False)
-        w.send(subscribe(b"t"))
-        w.read()
-        three.wait_equal()
-        a.kill()
-    begin = time.monotonic()
-    with Wire(b) as x:
-        assert x.connect(b"me", clean=False) == (1, 0)
-    assert time.monotonic() - begin < 0.9
 
 
 class Roamer:

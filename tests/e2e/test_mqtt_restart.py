@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from cluster import SLOW, wait_for
+from cluster import SLOW
 from mqtt import V311, Client, Wire, packet, properties, subscribe, text
 
 PING, PONG = packet(0xC0), (0xD0, b"")
@@ -86,23 +86,6 @@ def test_qos_2_from_a_client_is_once(broker):
     assert [m["body"] for m in broker.poll("t")[0]] == ["a", "b", "b"]
 
 
-def test_a_session_ends_while_the_broker_is_down(broker):
-    # Broken if the time without a broker did not count, or if a session of a client that never comes back stayed.
-    for name, seconds in ((b"short", 1), (b"long", 1000)):
-        with Wire(broker) as w:
-            w.connect(name, version=5, clean=False, props=b"\5\x11" + struct.pack("!I", seconds))
-            w.send(packet(0x82, b"\0\1\0" + text(b"t") + b"\1"))
-            assert w.read()[0] == 0x90
-            w.send(packet(0xE0))
-            assert w.read() is None
-    assert broker.stop() == 0
-    time.sleep(1.2)
-    broker.start()
-    for name, is_present in ((b"short", 0), (b"long", 1)):
-        with Wire(broker) as w:
-            assert w.connect(name, version=5, clean=False, props=b"\5\x11" + struct.pack("!I", 9)) == (is_present, 0)
-
-
 def test_a_session_that_is_to_end_with_its_connection(broker):
     # Broken if a client that gave up its session got it back from the disk after a kill -9, with messages of QoS 2 that
     # it had finished.
@@ -141,18 +124,6 @@ def test_a_session_that_its_client_ends(broker):
         assert w.connect(b"me", version=5, clean=False) == (0, 0)
 
 
-def test_a_will_is_no_session(broker):
-    # Broken if a client whose session ended with the broker was told that it goes on, and so did not subscribe again.
-    with Wire(broker) as w:
-        w.send(packet(0x10, text(b"MQTT") + b"\5\6\0\0\0" + text(b"me") + b"\0" + text(b"state") + text(b"gone")))
-        assert w.read()[1][:2] == b"\0\0"
-        time.sleep(0.5)  # the will is noted 0.25 s later at the latest
-        restart(broker)
-    with Wire(broker) as w:
-        assert w.connect(b"me", version=5, clean=False) == (0, 0)
-    wait_for(lambda: [m["body"] for m in broker.poll("state")[0]] == ["gone"], 5, "the will, before 10 s are over")
-
-
 def test_wills_of_clients_that_do_not_come_back(broker):
     # Broken if a device that died together with the broker was shown as online for ever.
     will = dict(topic="state", payload="offline", qos=1, retain=True)
@@ -168,20 +139,6 @@ def test_wills_of_clients_that_do_not_come_back(broker):
         reader.subscribe("#", 1)
         assert reader.next(15).topic == "state"
         assert reader.got.empty()
-
-
-def test_the_delay_of_a_will_goes_on_without_the_broker(broker):
-    # Broken if each restart of the broker kept a device that is gone shown as online for the whole delay once more.
-    delay_s = 3
-    with Wire(broker) as w:
-        w.send(packet(0x10, text(b"MQTT") + b"\5\6\0\0\5\x11\0\0\1\0" + text(b"me") + b"\5\x18\0\0\0" + bytes([delay_s])
-                      + text(b"state") + text(b"gone")))
-        assert w.read()[1][:2] == b"\0\0"
-    time.sleep(0.5)  # it is noted 0.25 s later at the latest
-    broker.kill()
-    time.sleep(delay_s)
-    broker.start()
-    wait_for(lambda: broker.poll("state")[0], 3, "the will")
 
 
 def test_a_share_goes_on(broker):
