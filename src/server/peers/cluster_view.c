@@ -171,7 +171,8 @@ is_origin_of(const struct roster_member *m, struct str origin)
 }
 
 /* For a broker that is no longer a member, or was never heard from, the silence is counted from
- * this broker's start. */
+ * this broker's start.  Several members have the same origin if the roster still lists a former
+ * address of a broker; that broker is lost only if all of them are. */
 bool
 embedded_is_lost(const struct server *s, struct str origin, uint64_t ms)
 {
@@ -179,15 +180,14 @@ embedded_is_lost(const struct server *s, struct str origin, uint64_t ms)
     struct mono          now       = server_now(s);
     uint64_t             up        = mono_since(now, s->facts.started);
     uint32_t             reachable = roster_reachable(r, now);
-    bool                 is_member = origin.n == 0;
+    uint32_t             members = 0, lost = 0;
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
         const struct roster_member *m = roster_member(r, (uint8_t)i);
         if (!m || (origin.n > 0 && !is_origin_of(m, origin)))
             continue;
         uint64_t silent = heard_ms(m, now);
-        is_member       = true;
-        if (i != ROSTER_SELF && !(reachable >> i & 1) && (silent < up ? silent : up) >= ms)
-            return true;
+        members++;
+        lost += i != ROSTER_SELF && !(reachable >> i & 1) && (silent < up ? silent : up) >= ms;
     }
-    return !is_member && up >= ms;
+    return origin.n == 0 ? lost > 0 : lost == members && up >= ms;
 }
