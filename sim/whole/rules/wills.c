@@ -72,7 +72,8 @@ had_not_heard(const struct judge *j, const struct copy *sent, const struct conne
 {
     const struct timeline *t = j->timeline;
     return judge_was_disturbed(j, c, told_at, told_at + LATENCY_MS) ||
-           timeline_began(t, CRASHES, 1u << c->broker, told_at,
+           /* After a power cut, a client may go on writing to the connection. */
+           timeline_began(t, CRASHES, 1u << c->broker, c->accepted_at,
                           told_at + LATENCY_MS + BOUND_false_will) ||
            timeline_spread(t, c->broker, told_at + LATENCY_MS, sent->origin, sent->stored_at,
                            BOUND_false_will) == SPREAD_HELD_UP;
