@@ -601,6 +601,13 @@ server_standing(struct conn *c, struct str filter, struct str from, size_t bytes
     return ERR_OK;
 }
 
+void
+server_read_retained(struct server *s, struct str topic, retained_found *found, void *blob)
+{
+    (void)topic;
+    found(s, blob, NULL);
+}
+
 static void
 lab_answer_standing(struct conn *c)
 {

@@ -11,7 +11,8 @@
  * engine `jetstream`, server_has_others() is always false and sessions do not move: server_take()
  * only tells the other brokers to close the client's old connection, and returns NOTFOUND.
  * server_leads(), server_is_lost() and server_vector_at() then return false.  Do not call
- * server_read_records() there, nor the functions that send or find checkpoints and replicas. */
+ * server_read_records() or server_read_retained() there, nor the functions that send or find
+ * checkpoints and replicas. */
 #ifndef FRONT_TAKE_H
 #define FRONT_TAKE_H
 
@@ -119,6 +120,12 @@ typedef void records_found(void *ctx, const struct record_set *records);
  * read and the call of `found` happen inside this call.  A read cannot be cancelled, so `ctx` must
  * stay valid until `found` is called or the server has closed. */
 void server_read_records(struct server *s, struct str prefixes, records_found *found, void *ctx);
+/* Receives the result of server_read_retained().  `message` is borrowed.  It is NULL if the topic
+ * has no retained message, or if the read failed. */
+typedef void retained_found(struct server *s, const void *blob, const struct entry *message);
+/* Reads the retained message of `topic`, which is copied, in the same way.  The server keeps a
+ * reference to `blob` (base/blob.h) during the read, and passes it to `found`. */
+void server_read_retained(struct server *s, struct str topic, retained_found *found, void *blob);
 /* Is this broker the coordinator? */
 bool server_leads(const struct server *s);
 /* Returns true if the member with this origin ("host:port") is unreachable now, and has not been

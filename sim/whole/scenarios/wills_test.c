@@ -219,21 +219,68 @@ SCENARIO(the_delay_of_a_will_runs_while_the_broker_is_down)
     expect_within(1000, is_text(stored(A, "state"), "online offline"));
 }
 
-/* A will that a crash left only in its record would replace the farewell of a later connection. */
+/* A will that a crash left only in its record would replace the farewell of a later connection,
+ * also if the broker has restarted since it stored that farewell. */
 SCENARIO(a_will_in_a_record_yields_to_a_later_connection)
 {
     start_cluster(2);
+    disconnects(lamp_connects(A, "expiry=3600 will_delay=3"));
+    world_run_for(2000);
     net_isolate(1u << A);
-    lamp_connects(A, "clean");
-    machine_cut_power(A);
-    struct actor *lamp = lamp_connects(B, "clean");
+    lamp_connects(A, "expiry=3600 will_delay=3");
+    machine_kill(A);
+    struct actor *lamp = lamp_connects(B, "expiry=3600 will_delay=3");
     publishes(lamp, "topic=state payload=asleep qos=1 retain");
     disconnects(lamp);
     net_heal_all();
     start_broker(A);
+    expect_within(PATIENCE_MS, is_text(retained(A, "state"), "asleep"));
+    machine_kill(A); /* before it can delete the record */
+    start_broker(A);
     heal_and_settle();
+    world_run_for(5000);
     expect_state("asleep");
     expect_that(!strstr(stored(A, "state"), "offline"));
+    expect_text(query(B, "SELECT key FROM records WHERE key LIKE 'mqtt-will/%%'"), "");
+}
+
+/* A state from a time when the clock ran ahead would suppress the wills of later connections. */
+SCENARIO(a_will_in_a_record_does_not_yield_to_a_wrong_clock)
+{
+    start_cluster(2);
+    machine_step_clock(A, 3600000);
+    resets(lamp_connects(A, "clean"));
+    world_run_for(1000);
+    machine_step_clock(A, -3600000);
+    world_run_for(70000); /* A forgets the last state, and with the restart its rank */
+    stop_broker(A);
+    start_broker(A);
+    await_cluster();
+    connects(A, "client=lamp clean will_topic=state will_payload=gone will_retain");
+    world_run_for(1000);
+    machine_kill(A);
+    expect_within(PATIENCE_MS, is_text(retained(B, "state"), "gone"));
+}
+
+/* The cluster still lists the old address of a broker that has moved with another one's disk.
+ * The coordinator would take the broker for dead, and send the wills of its clients every second.
+ */
+SCENARIO(a_former_address_of_a_broker_causes_no_false_will)
+{
+    start_cluster(3);
+    stop_broker(A);
+    disk_back_up(B);
+    disk_restore(A, B);
+    machine_move(A);
+    start_broker(A);
+    stop_broker(C); /* the broker with the highest address becomes the coordinator */
+    machine_move(C);
+    start_broker(C);
+    world_run_for(15000);
+    expect_number(coordinator_at(B), C);
+    lamp_connects(A, "clean");
+    world_run_for(30000);
+    expect_text(stored(B, "state"), "online");
 }
 
 /* A broker that has stood still holds wills back for some seconds.  It would lose the will of a

@@ -317,6 +317,59 @@ server_read_records(struct server *s, struct str prefixes, records_found *found,
     server_start_background_work(s, &j->work);
 }
 
+struct retained_job {
+    struct background_work work;
+    struct server         *server;
+    struct str             topic; /* in the same allocation */
+    struct page           *page;
+    retained_found        *found;
+    void                  *blob;
+};
+
+static enum names_next
+want_one_topic(const void *topic, struct str name, struct buf *from)
+{
+    (void)from;
+    return str_eq(name, *(const struct str *)topic) ? NAMES_WANTED : NAMES_END;
+}
+
+static void
+run_retained(struct background_work *w)
+{
+    struct retained_job       *j    = (struct retained_job *)w;
+    const struct standing_read read = {.from = j->topic, .want = want_one_topic, .ctx = &j->topic};
+    struct buf                 next;
+    buf_init(&next, 0);
+    if (store_standing(server_store_reader(j->server), &read, &j->page, &next) != ERR_OK)
+        j->page = NULL;
+    buf_fini(&next);
+}
+
+static void
+on_retained(struct background_work *w)
+{
+    struct retained_job *j = (struct retained_job *)w;
+    if (j->server->life != LIFE_CLOSED)
+        j->found(j->server, j->blob, j->page && j->page->count > 0 ? j->page->entry : NULL);
+    page_drop(j->page);
+    blob_drop(j->blob);
+    mem_free(j);
+}
+
+void
+server_read_retained(struct server *s, struct str topic, retained_found *found, void *blob)
+{
+    struct retained_job *j    = mem_new(sizeof *j + topic.n);
+    uint8_t             *text = (uint8_t *)(j + 1);
+    j->work                   = (struct background_work){run_retained, on_retained};
+    j->server                 = s;
+    j->topic                  = str_copy(&text, topic);
+    j->found                  = found;
+    j->blob                   = blob;
+    blob_keep(blob);
+    server_start_background_work(s, &j->work);
+}
+
 bool
 embedded_leads(const struct server *s)
 {

@@ -419,12 +419,8 @@ mqtt_last_state_is_over(const struct mqtt_server *mqtt, uint64_t client, uint64_
 {
     const struct last_state   *state = find_state(mqtt, client);
     const struct mqtt_session *s     = mqtt_session_find_by_hash(mqtt, client);
-    const struct seen_rank    *seen  = &mqtt->last_states.seen[client % SEEN_RANKS];
-    if (rank == 0)
-        return false;
-    return (state && connection_of(state->message->rank) >= connection_of(rank)) ||
-           (s && s->will && s->will->rank > rank) ||
-           (seen->client == client && connection_of(seen->rank) > connection_of(rank));
+    return rank != 0 && ((state && connection_of(state->message->rank) >= connection_of(rank)) ||
+                         (s && s->will && s->will->rank > rank));
 }
 
 /* ---- news from other brokers ---- */
@@ -483,18 +479,30 @@ find_state_on_topic(const struct mqtt_server *mqtt, uint64_t client, struct str 
     return state && str_eq(state->message->topic, topic) ? state : NULL;
 }
 
+/* Returns the rank of a state message, and sets *client.  Returns 0 if there is no valid rank. */
+static uint64_t
+read_state_line(struct str headers, uint64_t *client)
+{
+    struct str line = str_cut(headers, STR(MQTT_STATE_LINE).n, headers.n);
+    uint64_t   rank = mqtt_read_id(str_cut(line, DIGITS_HEX64 + 1, line.n));
+    *client         = mqtt_read_id(line);
+    return str_starts(headers, STR(MQTT_STATE_LINE)) && rank < RANK_MAX ? rank : 0;
+}
+
+bool
+mqtt_state_is_later(struct str headers, uint64_t client, uint64_t rank)
+{
+    uint64_t its_client, its_rank = read_state_line(headers, &its_client);
+    return rank != 0 && its_client == client && connection_of(its_rank) > connection_of(rank);
+}
+
 void
 mqtt_server_on_state_message(struct mqtt_server *mqtt, struct str topic, struct str headers)
 {
-    struct str line   = str_cut(headers, STR(MQTT_STATE_LINE).n, headers.n);
-    uint64_t   client = mqtt_read_id(line);
-    uint64_t   rank   = mqtt_read_id(str_cut(line, DIGITS_HEX64 + 1, line.n));
-    if (rank == 0 || rank >= RANK_MAX)
+    uint64_t client, rank = read_state_line(headers, &client);
+    if (rank == 0)
         return;
     mqtt_rank_observe(mqtt, rank);
-    struct seen_rank *seen = &mqtt->last_states.seen[client % SEEN_RANKS];
-    if (seen->client != client || seen->rank < rank)
-        *seen = (struct seen_rank){client, rank};
     struct mqtt_session *s     = find_session_on_topic(mqtt, client, topic);
     struct last_state   *state = find_state_on_topic(mqtt, client, topic);
     if (s)

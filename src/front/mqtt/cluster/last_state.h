@@ -53,12 +53,6 @@ struct stored_birth {
     struct str headers, body;
 };
 
-/* The highest rank of a client that this broker has stored from another one. */
-struct seen_rank {
-    uint64_t client, rank;
-};
-enum { SEEN_RANKS = 1024 };
-
 struct mqtt_last_states {
     uint64_t    clock;     /* the highest rank that this broker has seen or used */
     struct map  by_client; /* each struct last_state, by the hash of its client id */
@@ -70,9 +64,6 @@ struct mqtt_last_states {
     struct mono       incomplete_at; /* the last time at which some broker was unreachable */
     struct loop_timer timer;         /* publishes the repairs */
     struct buf        headers;       /* scratch memory for headers with a rank */
-    /* A cache, indexed by the client's hash.  It spares a repair: the broker does not publish a will
-     * from its record if it has seen a later connection of the client. */
-    struct seen_rank seen[SEEN_RANKS];
 };
 
 /* Initialises mqtt->last_states, which must be zeroed. */
@@ -128,6 +119,9 @@ void mqtt_last_state_on_will(struct mqtt_server *mqtt, struct str client,
 /* Returns true if this broker knows that the connection with this rank was followed by another
  * one, or has seen it end and has dealt with its will. */
 bool mqtt_last_state_is_over(const struct mqtt_server *mqtt, uint64_t client, uint64_t rank);
+/* Returns true if a message with these headers is a state message of the client, from a later
+ * connection than the one with this rank. */
+bool mqtt_state_is_later(struct str headers, uint64_t client, uint64_t rank);
 
 /* ---- news from other brokers ---- */
 

@@ -1,5 +1,6 @@
 #include "front/mqtt/cluster/wills.h"
 
+#include "base/blob.h"
 #include "base/digits.h"
 #include "base/mem.h"
 #include "codec/base64.h"
@@ -453,6 +454,48 @@ is_due(struct mqtt_server *mqtt, const struct record *r, uint32_t delay_s)
     return false;
 }
 
+/* After a stall, the other brokers only seem to be lost.  While the log takes no deletions, each
+ * scan would schedule the same ones again. */
+static bool
+may_resolve(struct mqtt_server *mqtt)
+{
+    return mono_reached(server_now(mqtt->server), mqtt_wills_earliest_send(mqtt)) &&
+           has_records(mqtt) && server_stop_phase(mqtt->server) == STOP_NONE &&
+           mqtt->records.deletions.n <= DELETIONS_BYTES_MAX;
+}
+
+/* The last step for a will that is due.  `blob` is a set with the will's record, and `state` is the
+ * retained message of its topic.  Unlike the memory of this process, that message still shows a
+ * later connection after a restart.  Its Lamport time excludes old ranks from a wrong clock. */
+static void
+on_retained_state(struct server *server, const void *blob, const struct entry *state)
+{
+    struct mqtt_server      *mqtt = server_mqtt(server);
+    const struct record_set *set  = blob;
+    const struct record     *r    = set->row;
+    struct parsed_will       f    = {0};
+    uint64_t                 client;
+    read_key(r->key, &client);
+    mqtt->wills.state_reads--;
+    if (is_handled_here(mqtt, r))
+        return;
+    if (is_superseded(mqtt, set, 0) || (state && state->lamport > r->lamport &&
+                                        mqtt_state_is_later(state->headers, client, read_rank(r))))
+        delete_record(mqtt, r, false);
+    else if (!may_resolve(mqtt) || (read_will(r, &f) && !send_from_record(mqtt, r, &f)))
+        mqtt->wills.has_orphans = true;
+    mem_free(f.room);
+}
+
+static void
+read_state_and_send(struct mqtt_server *mqtt, const struct record *r, struct str topic)
+{
+    struct record_set *copy = record_set_copy(&(struct record_set){.row = r, .rows = 1});
+    mqtt->wills.state_reads++;
+    server_read_retained(mqtt->server, topic, on_retained_state, copy);
+    blob_drop(copy);
+}
+
 /* Sends the wills that are due: those that an earlier process of this broker has left without a
  * saved session and, on the coordinator, those of dead brokers. */
 static void
@@ -472,8 +515,8 @@ send_due_wills(struct mqtt_server *mqtt, const struct record_set *records)
             left--;
             if (is_resolved || is_superseded(mqtt, records, i))
                 delete_record(mqtt, r, false);
-            else if (!send_from_record(mqtt, r, &f))
-                left = 0;
+            else
+                read_state_and_send(mqtt, r, f.will.topic);
         }
         mem_free(f.room);
     }
@@ -516,11 +559,7 @@ on_scan(void *ctx, const struct record_set *records)
     if (!records)
         return;
     find_missing_records(mqtt, records);
-    /* After a stall, the other brokers only seem to be lost.  While the log takes no deletions,
-     * each scan would schedule the same ones again. */
-    if (!mono_reached(server_now(mqtt->server), mqtt_wills_earliest_send(mqtt)) ||
-        !has_records(mqtt) || server_stop_phase(mqtt->server) != STOP_NONE ||
-        mqtt->records.deletions.n > DELETIONS_BYTES_MAX) {
+    if (!may_resolve(mqtt)) {
         w->has_orphans = true;
         w->scan_wait_s = 1;
         return;
@@ -588,7 +627,8 @@ mqtt_wills_tick(struct mqtt_server *mqtt)
     w->had_others = has_others;
     watch_cluster(mqtt);
     bool is_wanted = w->verify_s > 0 || w->has_orphans || (w->had_lost && w->led);
-    if (is_wanted && w->scan_wait_s == 0 && !w->is_scanning && has_records(mqtt))
+    if (is_wanted && w->scan_wait_s == 0 && !w->is_scanning && w->state_reads == 0 &&
+        has_records(mqtt))
         start_scan(mqtt);
 }
 

@@ -17,6 +17,9 @@
  *   - the broker's next process, 10 s after its start or when the delay is over.  It uses the saved
  *     will, or the record if its disk has none, for example because the disk was replaced.
  *
+ * The last two discard the will if they know of a later connection of the client: from a session,
+ * another record, or the retained message of the will's topic.
+ *
  * A broker that has just started publishes no will until it has compared its records with its
  * peers, because one of them may have resolved the will meanwhile.
  *
@@ -48,6 +51,7 @@ struct mqtt_wills {
     bool     is_scanning;
     bool     is_unverified;    /* the disk had records of this broker, and no scan has ended yet */
     bool     has_orphans;      /* some record may be left that a later scan has to resolve */
+    uint32_t state_reads;      /* due wills that wait for the retained message of their topic */
     uint32_t scan_wait_s;      /* seconds until the next scan may begin */
     uint32_t verify_s;         /* seconds for which scans go on after a change in the cluster */
     uint64_t answered_at_scan; /* own_publishes.answered when the last scan began */
