@@ -406,8 +406,9 @@ void
 oracle_quiet(struct sim *s)
 {
     uint64_t before[FRAME_KIND_END], links = 0, moved = moves(s), retired = retirements(s);
-    uint32_t up      = 0;
-    bool     repairs = s->damaged || s->had_older || is_fetching(s);
+    uint64_t repaired = s->repairs;
+    uint32_t up       = 0;
+    bool     repairs  = s->damaged || s->had_older || is_fetching(s);
     for (uint32_t i = 0; i < s->config.brokers; i++)
         up += s->node[i].broker != NULL;
     links = up * (up - 1) / 2;
@@ -422,11 +423,15 @@ oracle_quiet(struct sim *s)
     sim_must(s, sim_vectors_are_equal(s) && !is_storing_messages(s), "L1: level no more", 0);
     moved   = moves(s) - moved;
     retired = retirements(s) - retired;
+    /* A repair may bring an old record, so its broker compares its records with each peer. */
+    uint64_t compared = (s->repairs - repaired) * (up - 1);
     for (int kind = 0; kind < FRAME_KIND_END; kind++) {
         uint64_t most = links * (idle_frames[kind] + (kind == FRAME_HEADS     ? 2 * moved
                                                       : kind == FRAME_RETIRED ? 2 * retired
                                                                               : 0));
         uint64_t sent = s->frames[kind] - before[kind];
+        if (kind == FRAME_SUMS || kind == FRAME_RECORDS)
+            most += compared;
         if (repairs && is_of_repair((enum frame_kind)kind))
             continue;
         if (sent > most)

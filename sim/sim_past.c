@@ -363,6 +363,7 @@ past_commit(struct sim *s, uint32_t i, const struct commit *c)
         note_waived(s, (struct mark){c->stream, INT64_MAX});
         return;
     case COMMIT_REPAIR:
+        s->repairs++;
         check_mended(s, i, c->batch);
         return;
     case COMMIT_MEMBERS:

@@ -6,6 +6,7 @@
 #include "core/broker_part.h"
 
 #include "core/types/types_record.h"
+#include "core/types/types_replaced.h"
 
 void
 records_link_up(struct broker *b, uint32_t link)
@@ -58,9 +59,18 @@ static bool
 has_late_record(const struct broker *b, const struct pending *p)
 {
     const struct batch *it = p->batch;
-    /* A commit that repairs a stored batch brings no new record. */
-    bool is_new = p->commit.kind == COMMIT_BATCH;
-    return it && (p->pulled || (is_new && it->lamport_first <= b->gone_stamp)) && has_record(it);
+    /* A repair applies the records of which the broker had only digests. */
+    bool applies = p->commit.kind == COMMIT_BATCH || p->commit.kind == COMMIT_REPAIR;
+    return it && (p->pulled || (applies && it->lamport_first <= b->gone_stamp)) && has_record(it);
+}
+
+/* Returns true if the commit has left a hole in the log, which may hide a record.  A digest is such
+ * a hole too: it has no topic, and retention may remove the message before its text is fetched. */
+static bool
+may_hide_record(const struct pending *p)
+{
+    return p->gaps || (p->commit.kind == COMMIT_BATCH && !p->own &&
+                       batch_unreplaced_digest_count(p->batch) > 0);
 }
 
 void
@@ -71,7 +81,7 @@ records_persisted(struct broker *b, const struct pending *p, enum err err)
         raise_gone_stamp(b, batch_stamp(p->gaps->at[i]));
     if (p->commit.kind == COMMIT_RECORDS)
         compare_persisted(&b->compare, &in, err);
-    else if (err == ERR_OK && (p->gaps || has_late_record(b, p)))
+    else if (err == ERR_OK && (may_hide_record(p) || has_late_record(b, p)))
         compare_schedule_soon(&b->compare, b->now);
 }
 

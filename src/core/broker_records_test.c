@@ -130,6 +130,50 @@ a_record_older_than_what_is_gone_is_compared(void **state)
     }
 }
 
+/* Stores the batch, and returns true if a comparison follows soon.  That comparison fails. */
+static bool
+is_compared_after(struct desk *d, struct batch *b, uint8_t push_flags)
+{
+    forget_seen(d);
+    get(d, 0, &(struct frame){.kind = FRAME_PUSH, .push = {push_flags, b}});
+    store_answers_all(d, ERR_OK);
+    pass(d, COMPARE_SOON_MS);
+    if (count_seen(d, EFFECT_READ) == 0)
+        return false;
+    step(d, &(struct fact){.kind = FACT_PAGE, .page = {seen_nth(d, EFFECT_READ, 0)->a, NULL}});
+    get_ping(d, 0, 1, false); /* keeps the link open */
+    return true;
+}
+
+/* Broken when a broker lacks a record of which it got only the digest, or when the text of that
+ * digest brings back a record after retention has removed its deletion. */
+static void
+a_digest_and_its_late_text_are_compared(void **state)
+{
+    const struct stream_floor floor = {.stream = 8, .floor = 1, .stamp = 20};
+    const struct retained     taken = {.lsn_first = 1, .floor = &floor, .count = 1};
+    struct msg                m     = {.topic = STR(RECORD_TOPIC), .body = STR("x")};
+    struct batch_parts        parts = {.stream        = 9,
+                                       .first         = 1,
+                                       .lamport_first = 1,
+                                       .origin        = STR("other:1"),
+                                       .msg           = &m,
+                                       .count         = 1};
+    struct desk               d;
+    (void)state;
+    open_desk(&d);
+    settle(&d);
+    link_of_release(&d, 0, 3000, 7, CAN_RECORDS);
+    turn(&d);
+    step(&d, &(struct fact){.kind = FACT_PAGE, .page = {seen_nth(&d, EFFECT_READ, 0)->a, NULL}});
+    struct batch *whole = batch_make(&parts);
+    m                   = (struct msg){.flags = MSG_DIGEST_ONLY, .digest = whole->msg->digest};
+    assert_true(is_compared_after(&d, batch_make(&parts), 0));
+    step(&d, &(struct fact){.kind = FACT_RETAINED, .retained = &taken});
+    assert_true(is_compared_after(&d, whole, PUSH_PULLED));
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -138,6 +182,7 @@ main(void)
         cmocka_unit_test(malformed_comparisons_end_the_link),
         cmocka_unit_test(a_record_that_was_pulled_is_compared),
         cmocka_unit_test(a_record_older_than_what_is_gone_is_compared),
+        cmocka_unit_test(a_digest_and_its_late_text_are_compared),
     };
     return cmocka_run_group_tests_name("broker_records", test, NULL, NULL);
 }

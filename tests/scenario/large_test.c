@@ -1,6 +1,7 @@
 /* Scenarios in which a broker has no room on its disk for large messages. */
 #include "tests/unit.h"
 
+#include "core/types/types_record.h"
 #include "story.h"
 
 enum { PICTURES = 3, WAIT_MS = 10000 };
@@ -76,12 +77,29 @@ many_missing_texts_cost_one_wait(void **state)
     story_ends(s, "large_one_wait");
 }
 
+/* A broker would lack a record for as long as its links last, if it had only the digest of the
+ * record's message until retention removed that message. */
+static void
+a_record_that_does_not_fit_the_log_is_compared(void **state)
+{
+    (void)state;
+    struct sim *s = cluster_fixture();
+    sim_retention(s, 0, (struct retention){.age_ms = 3000});
+    sim_run(s, 20000);
+    sim_publish(s, 0, RECORD_TOPIC, "a large record");
+    sim_run(s, 10000);
+    assert_non_null(store_mem_record(sim_disk(s, 1), 0));
+    oracle_records(s, true, true);
+    story_ends(s, "large_record");
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(subscribers_get_what_does_not_fit),
         cmocka_unit_test(many_missing_texts_cost_one_wait),
+        cmocka_unit_test(a_record_that_does_not_fit_the_log_is_compared),
     };
     story_quiet();
     return cmocka_run_group_tests(tests, NULL, NULL);

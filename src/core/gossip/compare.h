@@ -1,9 +1,10 @@
 /* compare.h - decides when this broker compares its records with a peer's, and runs the exchange.
  *
  * Records travel in the log like all messages, but brokers can still end up with different records.
- * A gap in the log may have contained records, and an old record may arrive after retention has
- * removed the record that deleted it.  So a broker compares its records when a link opens, after it
- * has stored a gap or a record that may be old, and again for as long as it finds differences.
+ * A gap or a digest in the log may stand for records, and an old record may arrive after retention
+ * has removed the record that deleted it.  So a broker compares its records when a link opens,
+ * after it has stored a gap, a digest or a record that may be old, and again for as long as it
+ * finds differences.
  *
  * The broker asks with a SUMS frame, which has checksums over intervals of keys.  The peer answers
  * with a RECORDS frame, which has its rows in the intervals that differ (see types_compare.h).
@@ -29,7 +30,7 @@
 #include "core/gossip/gossip.h"
 
 enum {
-    COMPARE_SOON_MS   = 2000,   /* delay after a gap, or after a record that may be old */
+    COMPARE_SOON_MS   = 2000,   /* delay after a gap, a digest, or a record that may be old */
     COMPARE_AGAIN_MS  = 5000,   /* first delay after a difference or a failure; it then doubles */
     COMPARE_MAX_MS    = 600000, /* limit of that delay */
     COMPARE_ANSWER_MS = 60000,  /* timeout for an answer; then another peer may be asked */
@@ -86,8 +87,8 @@ void compare_link_up(struct compare *c, uint32_t link, bool takes_flags);
 void compare_on_introduced(struct compare *c, uint32_t link, struct mono now);
 /* Forgets the link, and abandons the wait for an answer over it. */
 void compare_link_down(struct compare *c, uint32_t link);
-/* Schedules a comparison with every peer within COMPARE_SOON_MS.  Call it after storing a gap, or a
- * record that may be older than a deletion that retention has already removed. */
+/* Schedules a comparison with every peer within COMPARE_SOON_MS.  Call it after storing a gap, a
+ * digest, or a record that may be older than a deletion that retention has already removed. */
 void compare_schedule_soon(struct compare *c, struct mono now);
 /* Schedules a comparison with every peer for `at`, unless one is under way or due by then. */
 void compare_repeat(struct compare *c, struct mono at);
