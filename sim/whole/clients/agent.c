@@ -191,6 +191,8 @@ watch_connection(void *agent)
         agent_leave(a, ENDING_TIMEOUT);
         return;
     }
+    if (cast_now() >= a->stalled_until && a->connection->resumed_at == NEVER)
+        a->connection->resumed_at = cast_now();
     if (cast_now() >= a->stalled_until)
         line_set_reading(a->channel->line, true);
     agent_sync_filters(a);
@@ -248,8 +250,11 @@ stall(void *agent)
     if (!a->client->is_slow_reader || !agent_is_connected(a))
         return;
     world_trace("%s stops reading", a->client->name);
-    a->stalled_at    = cast_now();
-    a->stalled_until = cast_now() + cast_between(500, 4000);
+    a->stalled_at = cast_now();
+    if (a->connection->resumed_at != NEVER)
+        a->connection->stalled_at = cast_now();
+    a->connection->resumed_at = NEVER;
+    a->stalled_until          = cast_now() + cast_between(500, 4000);
     line_set_reading(a->channel->line, false);
 }
 

@@ -77,9 +77,11 @@ lacked_copies(const struct judge *j, const struct connection *c)
 static void
 check_stays(struct judge *j, const struct connection *c)
 {
+    /* A client that reads nothing sees the end of its connection late. */
+    int64_t closed_from = c->ended_at <= c->resumed_at + LATENCY_MS ? c->stalled_at : c->ended_at;
     /* A broker that was kept from reading may close the connection for its keep-alive. */
     int64_t from = later_of(
-        c->opened_at, earlier_of(c->heard_at, c->ended_at - earlier_of(c->keep_alive_ms, CALM_MS)));
+        c->opened_at, earlier_of(c->heard_at, closed_from - earlier_of(c->keep_alive_ms, CALM_MS)));
     if (judge_was_disturbed(j, c, from, c->ended_at) || lacked_copies(j, c) ||
         judge_excuses(j, EXCEPTION_older_connection_wins, has_older_rival(j, c)))
         return;

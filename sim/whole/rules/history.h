@@ -70,6 +70,8 @@ struct connection {
     int64_t     opened_at, accepted_at, heard_at; /* heard: the last packet from the broker */
     int64_t     ended_at, closed_at;              /* closed: by the broker, after LEFT_OPEN */
     enum ending ending;
+    /* The last span in which the client read nothing, or zeros. */
+    int64_t stalled_at, resumed_at;
 };
 
 /* Data messages are published to a few lanes, and each subscription is for one lane. */
