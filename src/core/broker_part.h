@@ -211,6 +211,14 @@ void route_send_on(struct broker *b, uint32_t link, const struct frame *f);
 /* Answers the questions that were passed on to this member just before it died. */
 void route_answer_passed(struct broker *b, const struct addr *to);
 
+/* ---- broker_confirm.c ---- */
+
+/* Asks the sender of the give's TAKE whether the client is still connected there. */
+void confirm_ask(struct broker *b, struct give *g, uint64_t doubted_stamp);
+/* Handles a GIVE that answers such a question.  Returns false for any other GIVE. */
+bool confirm_on_give(struct broker *b, const struct frame_give *answer);
+void confirm_tick(struct broker *b);
+
 /* ---- broker_take.c ---- */
 
 /* May other brokers be asked?  Not while one is in reach that does not know TAKE. */

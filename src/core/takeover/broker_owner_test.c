@@ -1,5 +1,5 @@
 /* TAKE names the client's user, and GIVE may deny it the session: see takeover.h. */
-#include "core/broker.h"
+#include "core/broker_part.h"
 #include "core/takeover/takeover.h"
 #include "tests/broker_kit.h"
 
@@ -137,6 +137,79 @@ an_unknown_user_competes_with_everybody(void **state)
     }
 }
 
+/* The front doubts a TAKE, and core asks its sender. */
+static void
+doubt_take(struct desk *d, struct heard *h)
+{
+    const struct handover empty = {.kind = HANDOVER_NOTHING};
+    tell(d, h,
+         &(struct fact){.kind = FACT_GIVE,
+                        .give = {.give = h->asked.give, .what = &empty, .doubted_stamp = 70}});
+    h->asked = (struct client_asked){0};
+}
+
+static void
+listen_to_turn(struct desk *d, struct heard *h)
+{
+    turn(d);
+    listen(d, h);
+}
+
+static void
+open_asked(struct desk *d, struct heard *h)
+{
+    open_linked(d, CAN_OWNER);
+    connect_there(d, h, lamp);
+    listen_to_turn(d, h);
+}
+
+/* Broken when a TAKE that a cut has delayed closes a later connection, or when one whose client is
+ * still at its sender closes none. */
+static void
+a_doubted_take_counts_only_if_its_sender_confirms_it(void **state)
+{
+    (void)state;
+    for (int confirms = 0; confirms < 2; confirms++) {
+        struct desk  d;
+        struct heard h = {0};
+        open_asked(&d, &h);
+        doubt_take(&d, &h);
+        assert_int_equal(h.take.stamp, 0);
+        assert_int_equal(h.take.flags, TAKE_LATE);
+        assert_int_equal(h.take.user.key, lamp.key);
+        const struct frame answer = {
+            .kind = FRAME_GIVE,
+            .give = {.route = {at_port(SELF_PORT), at_port(OTHER), 0},
+                     .id    = h.take.id,
+                     .what  = {.kind = confirms ? HANDOVER_NEWER : HANDOVER_NOTHING}}};
+        tell(&d, &h, &(struct fact){.kind = FACT_FRAME, .frame = {.link = 0, .frame = &answer}});
+        listen_to_turn(&d, &h);
+        assert_int_equal(h.asked.confirmed_against, confirms ? 70 : 0);
+        assert_int_equal(h.gives, !confirms);
+        close_desk(&d);
+    }
+}
+
+/* Broken when a doubted TAKE whose sender is gone stays in memory for ever. */
+static void
+a_doubted_take_ends_without_an_answer(void **state)
+{
+    (void)state;
+    for (int is_gone = 0; is_gone < 2; is_gone++) {
+        struct desk  d;
+        struct heard h = {0};
+        open_asked(&d, &h);
+        if (is_gone)
+            close_link(&d, 0);
+        doubt_take(&d, &h);
+        pass(&d, 1000);
+        assert_int_equal(d.b->takeover.gives.used, !is_gone);
+        pass(&d, 60000);
+        assert_int_equal(d.b->takeover.gives.used, 0);
+        close_desk(&d);
+    }
+}
+
 int
 main(void)
 {
@@ -144,6 +217,8 @@ main(void)
         cmocka_unit_test(an_older_broker_hears_nothing_of_users),
         cmocka_unit_test(another_user_does_not_end_a_take),
         cmocka_unit_test(an_unknown_user_competes_with_everybody),
+        cmocka_unit_test(a_doubted_take_counts_only_if_its_sender_confirms_it),
+        cmocka_unit_test(a_doubted_take_ends_without_an_answer),
     };
     return cmocka_run_group_tests_name("broker_owner", tests, NULL, NULL);
 }

@@ -25,6 +25,7 @@ takeover_init(struct takeover *t)
     list_init(&t->asking);
     list_init(&t->storing);
     list_init(&t->asked);
+    list_init(&t->doubted);
     list_init(&t->publishing);
     list_init(&t->take_reads);
     list_init(&t->give_reads);
@@ -152,7 +153,8 @@ broker_take(struct broker *b, const struct fact *f)
 {
     struct takeover *all      = &b->takeover;
     uint32_t         near     = roster_reachable(&b->roster, b->now) | roster_linked(&b->roster);
-    bool             may_take = roster_count(&b->roster) > 1 && broker_may_take(b, b->now);
+    bool             may_take = (roster_count(&b->roster) > 1 || f->take.has_foreign_sessions) &&
+                    broker_may_take(b, b->now);
     near &= ~(1u << ROSTER_SELF);
     b->answer.stamp = stamp_tick(&b->clock);
     if (f->take.is_here || !may_take) {
@@ -266,7 +268,7 @@ on_give(struct broker *b, const struct frame_give *g)
         return;
     all->silent &= ~(1u << slot);
     stamp_client(&b->clock, what->stamp);
-    if (!t || t->state != TAKE_ASKS)
+    if (confirm_on_give(b, g) || !t || t->state != TAKE_ASKS)
         return;
     if (what->kind == HANDOVER_NEWER) {
         retry_take(b, t, (uint8_t)slot);
@@ -336,10 +338,10 @@ yield_to_rival(struct broker *b, struct take *ours, const struct frame_take *t,
  * for earlier connections of the client are late as well.  Returns true if one of those gives
  * belongs to this same TAKE, which then needs no new give. */
 static bool
-mark_late(const struct takeover *all, const struct frame_take *t)
+mark_late(const struct list *gives, const struct frame_take *t)
 {
     bool waits = false;
-    LIST_EACH(at, &all->asked)
+    LIST_EACH(at, gives)
     {
         struct give *g = LIST_OF(at, struct give, in);
         if (g->key != t->key || g->stamp > t->stamp || g->user.key != t->user.key)
@@ -361,9 +363,13 @@ on_take(struct broker *b, const struct frame_take *t)
     struct handover *best = NULL;
     stamp_client(&b->clock, t->stamp);
     /* The first TAKE still waits, because this process or the link had stalled. */
-    if (t->flags & TAKE_LATE && mark_late(all, t))
-        return;
-    if (ours && !yield_to_rival(b, ours, t, &best))
+    if (t->flags & TAKE_LATE) {
+        bool is_doubted = mark_late(&all->doubted, t);
+        if (mark_late(&all->asked, t) || is_doubted)
+            return;
+    }
+    /* Stamp 0 asks whether the client is still here, which only the front knows. */
+    if (ours && t->stamp != 0 && !yield_to_rival(b, ours, t, &best))
         return;
     /* A client that is connecting now gets even a replica with a higher stamp, because the clock of
      * a broker that has just started may be behind. */
@@ -405,15 +411,16 @@ ask_front(struct broker *b)
         struct give *g = LIST_OF(at, struct give, in);
         /* The front keeps its client if the stamps are equal.  Only the broker with the higher
          * address may do that, so the other broker's front sees a stamp that is higher by one. */
-        uint64_t stamp = g->stamp + (addr_cmp(&g->to, &b->self) > 0);
+        uint64_t stamp = g->stamp + (g->stamp != 0 && addr_cmp(&g->to, &b->self) > 0);
         list_remove(at);
         out_add(&b->out, &(struct effect){.kind  = EFFECT_ASKED,
-                                          .asked = {.give     = pool_handle(g),
-                                                    .key      = g->key,
-                                                    .stamp    = stamp,
-                                                    .is_clean = g->is_clean,
-                                                    .is_late  = g->is_late,
-                                                    .user     = g->user}});
+                                          .asked = {.give              = pool_handle(g),
+                                                    .key               = g->key,
+                                                    .stamp             = stamp,
+                                                    .is_clean          = g->is_clean,
+                                                    .is_late           = g->is_late,
+                                                    .user              = g->user,
+                                                    .confirmed_against = g->doubted_stamp}});
     }
 }
 
@@ -423,6 +430,10 @@ broker_give(struct broker *b, const struct fact *f)
     struct give *g = pool_find(&b->takeover.gives, f->give.give);
     if (!g || g->state != GIVE_ASKED)
         return ERR_NOTFOUND;
+    if (f->give.doubted_stamp != 0) {
+        confirm_ask(b, g, f->give.doubted_stamp);
+        return ERR_OK;
+    }
     if (is_better(f->give.what, g->what)) {
         blob_drop(g->what);
         g->what         = handover_copy(f->give.what);
@@ -730,6 +741,7 @@ void
 takeover_tick(struct broker *b)
 {
     struct takeover *all = &b->takeover;
+    confirm_tick(b);
     ask_front(b);
     end_asking(b);
     end_storing(b);

@@ -26,6 +26,7 @@
  *
  *   GIVE_ASKED   asks the protocol front for the session: EFFECT_ASKED at the end of the turn,
  *                which the front answers with FACT_GIVE
+ *   GIVE_DOUBTED if the front suspects that the TAKE is out of date (broker_confirm.c)
  *   GIVE_STORES  if the front may have published a will or records, waits until the disk has
  *                answered every publish that this broker has accepted so far
  *   GIVE_READS   reads the store to translate lsns, which are valid only in this log, into marks
@@ -143,7 +144,7 @@ struct take {
     uint8_t records[RECORD_KEY_BYTES_MAX];
 };
 
-enum give_state { GIVE_ASKED, GIVE_STORES, GIVE_READS };
+enum give_state { GIVE_ASKED, GIVE_DOUBTED, GIVE_STORES, GIVE_READS };
 
 /* This broker's answer, still in preparation, to the TAKE of another broker. */
 struct give {
@@ -153,6 +154,9 @@ struct give {
     uint64_t           id, key, stamp;
     struct client_user user;
     bool               is_clean, is_late;
+    /* The front's `doubted_stamp`, or 0; and the deadline of GIVE_DOUBTED. */
+    uint64_t    doubted_stamp;
+    struct mono until;
     /* GIVE_STORES waits until the publishes up to this serial are answered; 0: no wait. */
     uint64_t serial;
     /* The client's position in this log.  It is 0 if the handover below has the position as a
@@ -225,6 +229,7 @@ struct takeover {
     struct list asking, storing;
     struct list asked;      /* gives for which EFFECT_ASKED is still to be sent */
     struct mono ask_at;     /* earliest time for sending EFFECT_ASKED */
+    struct list doubted;    /* gives in GIVE_DOUBTED, the oldest first */
     struct list publishing; /* gives in GIVE_STORES, the oldest first */
     /* Takes and gives whose read is to be started, or repeated after a failure.  They stay here
      * beyond the end of the turn only while TAKE_READS_MAX reads are running. */

@@ -82,6 +82,9 @@ struct client_connected {
     bool               is_clean; /* the brokers that are asked end the client's session */
     bool               is_here;  /* the client has another connection here, so no broker is asked */
     struct client_user user;
+    /* The store has sessions of other brokers, so core runs a take even if the cluster has no other
+     * member. */
+    bool has_foreign_sessions;
 };
 
 /* EFFECT_TAKEN: the result of a take.  `what` and `records` are blobs that are valid while the
@@ -111,11 +114,14 @@ struct client_taken {
 struct client_asked {
     /* `give` identifies this request, `key` is the client's key, and `stamp` is the Lamport time of
      * the client's new connection.  Core adds 1 to it if the asking broker has the higher address,
-     * to break ties. */
+     * to break ties.  A stamp of 0 only asks whether the client is still connected here. */
     uint64_t           give, key, stamp;
     bool               is_clean; /* the client's session ends, unless the front refuses */
     bool               is_late;  /* the client is connected there already: send no will */
     struct client_user user;
+    /* 0, or the `doubted_stamp` of the front's earlier answer, after the asking broker has
+     * confirmed that the client is still connected there. */
+    uint64_t confirmed_against;
 };
 /* FACT_GIVE: the front's answer to EFFECT_ASKED.  Core's result is OK, or NOTFOUND if `give` names
  * no request that waits for an answer.  If core has a better handover than `what`, such as a QoS 2
@@ -127,6 +133,10 @@ struct client_given {
      * them. */
     bool                   has_published;
     const struct handover *what; /* borrowed; names its messages by their lsns */
+    /* If this is not 0, it is the stamp of the client's connection to this broker, which may have
+     * begun after the TAKE was sent.  Core ignores the other members, and repeats EFFECT_ASKED if
+     * the asking broker confirms the TAKE (core/takeover/broker_confirm.c). */
+    uint64_t doubted_stamp;
 };
 
 /* FACT_SPARE: the unfinished QoS 2 handshakes of a client of this broker.  The peers keep this
