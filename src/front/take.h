@@ -35,6 +35,8 @@ struct take_args {
     bool               is_clean; /* the client's session ends, wherever it is */
     bool               is_here;  /* the client has another connection here, so no broker is asked */
     struct client_user user;
+    /* Reads the records even if the cluster has no other broker any more. */
+    bool has_foreign_sessions;
 };
 /* Asks the other brokers for the session of the client on `c`.  A second call for a
  * connection must have `is_here`, and announces the client again with a new stamp.
@@ -76,11 +78,13 @@ void mqtt_taken(struct conn *c, enum err err, const struct taken *taken);
 /* ---- a client has connected to another broker: front/mqtt/cluster/handover.c ---- */
 
 struct handover_request {
-    /* `key` is the hash of the client id, and `stamp` is the Lamport time of the new connection. */
+    /* `key` is the hash of the client id, and `stamp` is the Lamport time of the new connection.
+     * The stamp 0 only asks whether the client is still connected here. */
     uint64_t           key, stamp;
     bool               is_clean; /* the client's session ends */
     bool               is_late; /* the client is connected there already, so its will is not sent */
     struct client_user user;
+    uint64_t           confirmed_against; /* see struct client_asked */
 };
 /* This broker's answer.  Its pointers refer to MQTT's memory, so use or copy them before the next
  * call into MQTT. */
@@ -92,6 +96,9 @@ struct handover_reply {
     /* This broker may have published the client's will or records.  The other broker must have
      * those messages on its disk before it answers the client. */
     bool has_published;
+    /* If this is not 0, nothing is handed over until the other broker has confirmed its request;
+     * see struct client_given. */
+    uint64_t doubted_stamp;
 };
 /* Answers another broker's request `d` for a session, and overwrites *reply.  Unless it refuses,
  * the function closes the client's connection to this broker, and sends or drops its will.  It
@@ -105,7 +112,8 @@ struct handover_reply {
  *
  * It returns BUSY if the log cannot take the client's will or records now.  The connection may be
  * closed already; ignore *reply, and repeat the call soon.  It returns MORE, and does nothing, for
- * a restored session until the broker has caught up; repeat the call then.  The function publishes,
+ * a restored session until the broker has caught up, and while a CONNECT of the client is about to
+ * be accepted here; repeat the call then.  The function publishes,
  * so it must not be called while core's effects are being carried out. */
 MUST_USE enum err mqtt_server_hand_over(struct mqtt_server *h, const struct handover_request *d,
                                         struct handover_reply *reply);

@@ -29,7 +29,7 @@ embedded_take(struct conn *c, const struct take_args *args, uint64_t *stamp)
     const struct fact fact = {
         .kind = FACT_TAKE,
         .take = {args->key, pool_handle(c), args->records, args->is_clean, args->is_here,
-                 args->user},
+                 args->user, args->has_foreign_sessions},
     };
     server_take_drop(c);
     struct fact_answer a = server_step(c->server, &fact);
@@ -69,9 +69,10 @@ struct pending_handover {
 void
 server_asked(struct server *s, const struct effect *e)
 {
-    const struct pending_handover q = {
-        e->asked.give,
-        {e->asked.key, e->asked.stamp, e->asked.is_clean, e->asked.is_late, e->asked.user}};
+    const struct pending_handover q = {e->asked.give,
+                                       {e->asked.key, e->asked.stamp, e->asked.is_clean,
+                                        e->asked.is_late, e->asked.user,
+                                        e->asked.confirmed_against}};
     CHECK(buf_add(&s->peers->asked, (struct str){(const uint8_t *)&q, sizeof q}) == ERR_OK);
 }
 
@@ -89,8 +90,9 @@ server_answer_asked(struct server *s)
             CHECK(buf_add(&s->peers->asked, (struct str){(const uint8_t *)&q, sizeof q}) == ERR_OK);
             continue;
         }
-        const struct fact fact = {.kind = FACT_GIVE,
-                                  .give = {q.give, reply.lsn, reply.has_published, &reply.what}};
+        const struct fact fact = {
+            .kind = FACT_GIVE,
+            .give = {q.give, reply.lsn, reply.has_published, &reply.what, reply.doubted_stamp}};
         server_step(s, &fact);
     }
 }
