@@ -152,17 +152,24 @@ has_changed_brokers(const struct connection *from, const struct connection *to)
     return false;
 }
 
-/* Had the client come from a broker that, because of a fault, still took the session for its own?
- * If that broker's connection wins, the session changes brokers although the client does not. */
-static bool
-has_rival_session(const struct judge *j, const struct delivery *d)
+/* Returns when the client left a broker that, because of a fault, still took the session for its
+ * own at the time of the delivery, or NEVER.  If that broker's state wins, the session changes
+ * brokers although the client need not. */
+static int64_t
+rival_since(const struct judge *j, const struct delivery *d)
 {
-    const struct connection *c = d->connection;
-    while (c->previous && c->previous->broker == c->broker)
-        c = c->previous;
-    return c->previous &&
-           timeline_spread(j->timeline, c->broker, c->opened_at, c->previous->broker, d->at,
-                           BOUND_session_change_not_replicated) == SPREAD_HELD_UP;
+    /* Two brokers that have both had the session need a moment to settle which one keeps it. */
+    int64_t  heard_by = d->at - PROMPT_MS, since = NEVER;
+    uint32_t visited = 1u << d->connection->broker;
+    for (const struct connection *c = d->connection; c->previous; c = c->previous) {
+        const struct connection *old = c->previous;
+        if (!(visited >> old->broker & 1) &&
+            timeline_spread(j->timeline, c->broker, c->opened_at, old->broker, heard_by,
+                            BOUND_session_change_not_replicated) == SPREAD_HELD_UP)
+            since = earlier_of(old->ended_at, c->opened_at);
+        visited |= (uint32_t)(old->accepted_at != NEVER) << old->broker;
+    }
+    return since;
 }
 
 /* Returns the first time from `at` on at which no broker is down. */
@@ -195,14 +202,14 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
     int64_t bound =
         first->qos < 2 ? BOUND_qos1_repeated_after_fault : BOUND_qos2_repeated_without_replica;
     int64_t from = first->at - LATENCY_MS, to = earlier_of(settled_at + bound, again->at);
+    int64_t rival_at  = rival_since(j, first);
     bool    has_moved = timeline_began(t, DISK_LOSSES, ANY_BROKER, from, again->at) ||
-                     has_changed_brokers(first->connection, again->connection) ||
-                     has_rival_session(j, first);
-    /* A broker that is down learns nothing, so a second fault counts from the start of the first.
-     */
+                     has_changed_brokers(first->connection, again->connection) || rival_at != NEVER;
+    /* A broker that is down learns nothing.  So a fault begins when the first broker went down, and
+     * lasts until the client's former broker has heard of its move. */
     bool lacks_replica =
-        has_moved &&
-        were_out_of_reach(t, from, earlier_of(all_running_at(j->history, to), again->at));
+        has_moved && were_out_of_reach(t, earlier_of(from, rival_at),
+                                       earlier_of(all_running_at(j->history, to), again->at));
     if (first->qos == 2
             ? judge_excuses(j, EXCEPTION_qos2_repeated_without_replica, lacks_replica)
             : judge_excuses(j, EXCEPTION_qos1_repeated_after_fault,
