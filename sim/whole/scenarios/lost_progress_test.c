@@ -130,4 +130,28 @@ SCENARIO(a_lagging_client_repeats_at_most_twelve_seconds)
     }
 }
 
+/* A message in flight would come twice on one connection, and before earlier ones, when its
+ * session is merged with a session from the other side of a cut. */
+SCENARIO(a_merged_session_sends_a_message_in_flight_once)
+{
+    start_cluster(2);
+    net_isolate(1 << A);
+    world_run_for(10000);
+    disconnects(lamp_at(A, 1));
+    publish_at(B, "t", "first");
+    struct actor *lamp = lamp_at(B, 1);
+    acknowledges(lamp, false);
+    publish_at(B, "t", "later");
+    receives(lamp, "PUBLISH payload=later");
+    resets(lamp);
+    net_heal_all();
+    await_cluster();
+    world_run_for(2000);
+
+    reconnects(lamp, A, "present=1");
+    acknowledges(lamp, true);
+    world_run_for(1000);
+    expect_text(payloads(lamp), "first later");
+}
+
 SCENARIOS_MAIN
