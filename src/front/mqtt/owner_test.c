@@ -65,6 +65,7 @@ a_copy_of_a_session_is_for_its_owner_alone(void **state)
     mqtt_set_awaiting_pubrel(s, 300, true);
     flight_add(&s->flights, 1, true);
     subscriptions_add(&s->resend_filters, STR("t"));
+    s->has_record = false; /* so the copy alone names the owner */
     mqtt_session_pack(lab.broker[0]->mqtt, s, &left);
     left.what.kind = HANDOVER_LENT;
     assert_true(str_eq(mqtt_handover_owner(&left.what), STR("lamp")));
