@@ -394,6 +394,24 @@ SCENARIO(a_late_result_after_a_restart_ends_no_other_lease)
     expect_http(204, A, "POST /groups/g/take?wait=2", "");
 }
 
+/* The coordinator would give a job to a second worker while the report is on its way that the first
+ * one has extended its lease at the last moment. */
+SCENARIO(a_lease_is_adopted_at_its_last_moment)
+{
+    start_cluster(2);
+    make_group("&lease=20s");
+    add_job(A, "one");
+    struct request *first   = takes(A, "one");
+    uint64_t        ends_ms = world_now_ms() + 20000;
+    restart_broker(A);
+    struct request *second = asks(B);
+    net_delay(A, B, 400);
+    world_run_for(ends_ms - 50 - world_now_ms());
+    expect_text(member_of(expect_http(200, A, result("extend", first), ""), "settled"), "1");
+    world_run_for(5000);
+    expect_that(!is_answered(second));
+}
+
 /* The record of a job's first attempt would end the lease of its second attempt, when the brokers
  * compare their records after a restart. */
 SCENARIO(the_lease_of_a_second_attempt_outlasts_a_restart)

@@ -16,6 +16,7 @@
  * previous one.  The dispatcher cancels such grants when it hears of the new process, which must
  * therefore not accept them.  So each process starts counting at a random number, and the
  * dispatcher continues from the number in the first report of that process. */
+#include "core/groups/groups_handover.h"
 #include "core/groups/groups_part.h"
 
 #include "core/log/batch.h"
@@ -40,6 +41,15 @@ dispatcher_set_state(struct group *g, struct group_item *it, enum group_item_sta
     it->state = to;
 }
 
+/* Another broker may adopt a lease until its last moment, and that broker's report needs time to
+ * arrive. */
+static bool
+may_be_adopted(const struct group_item *it, struct mono now)
+{
+    return it->handed_over_until.ms != 0 &&
+           mono_since(now, it->handed_over_until) < GROUP_ADOPTION_GRACE_MS;
+}
+
 static void
 update_item_state(struct group *g, struct group_item *it)
 {
@@ -51,7 +61,7 @@ update_item_state(struct group *g, struct group_item *it)
         to = ITEM_NONE;
     else if (!ordering_allows(g, it))
         to = ITEM_BLOCKED;
-    else if (!mono_reached(now, it->not_before) || !mono_reached(now, it->handed_over_until))
+    else if (!mono_reached(now, it->not_before) || may_be_adopted(it, now))
         to = ITEM_DELAYED;
     if (to != it->state)
         dispatcher_set_state(g, it, to);

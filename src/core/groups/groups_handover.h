@@ -19,6 +19,9 @@
 
 #include "core/groups/groups.h"
 
+/* The dispatcher waits this much longer than a lease that was handed over. */
+enum { GROUP_ADOPTION_GRACE_MS = 500 };
+
 /* Returns the longest time for which a lease of this worker may outlast its broker.  0 means that
  * the worker cannot settle a message once its connection has ended. */
 typedef uint64_t groups_lease_limit_ms(const void *ctx, uint64_t worker);

@@ -295,7 +295,7 @@ a_lease_outlasts_its_broker(void **state)
 {
     (void)state;
     take_and_restart(UINT64_MAX);
-    run(LEASE_MS - 10000 - 1);
+    run(LEASE_MS - 10000 + GROUP_ADOPTION_GRACE_MS - 1);
     assert_false(take(0, OTHER_WORKER));
     run(1);
     assert_true(group_is_leased_to(office_group(&o, 0), first, OTHER_WORKER, 2));
@@ -309,7 +309,7 @@ a_lease_is_handed_over_for_a_limited_time(void **state)
     (void)state;
     take_and_restart(500);
     assert_false(take(0, OTHER_WORKER));
-    run(500);
+    run(500 + GROUP_ADOPTION_GRACE_MS);
     assert_true(group_is_leased_to(office_group(&o, 0), first, OTHER_WORKER, 2));
 }
 
