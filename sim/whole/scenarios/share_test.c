@@ -388,6 +388,50 @@ SCENARIO(a_backlog_survives_the_replacement_of_all_disks_in_turn)
     expect_each_job_once();
 }
 
+/* A broker that has lost its disk would deliver the whole log of a peer that comes back, before it
+ * learns that the share has finished those messages long ago. */
+SCENARIO(the_log_of_a_returning_broker_waits_for_its_progress)
+{
+    start_cluster(2);
+    joins(A, 3600, 2, true);
+    publish_jobs(connects(A, "client=source"), 10, 10);
+    world_run_for(5000);
+    machine_kill(A);
+    machine_kill(B);
+    disk_erase(B);
+    start_broker(B);
+    world_run_for(15000);
+    joins(B, 0, 2, true);
+    world_run_for(15300);
+
+    net_delay(B, A, 50);
+    start_broker(A);
+    await_cluster();
+    publish_jobs(connects(A, "client=source"), 10, 10);
+    world_run_for(500); /* B has not paused for longer than the exchange takes */
+    expect_jobs(0, 0, 0);
+    expect_each_job_once();
+}
+
+/* A broker that starts from a backup would send a QoS 2 message again that its member has
+ * finished. */
+SCENARIO(a_backup_repeats_no_message_in_flight)
+{
+    start_cluster(2);
+    struct actor *member = joins(A, 3600, 2, false);
+    struct actor *source = connects(B, "client=source");
+    publish_jobs(source, 1, 100);
+    disk_back_up(A);
+    acknowledges(member, true);
+    publish_jobs(source, 5, 100);
+    world_run_for(4000);
+    machine_cut_power(A);
+    disk_restore(A, A);
+    start_broker(A);
+    reconnects(member, A, "present=1");
+    expect_each_job_once();
+}
+
 /* A broker that was away would bring back a share that has ended, and repeat all since then. */
 SCENARIO(a_share_that_has_ended_stays_ended)
 {

@@ -162,6 +162,19 @@ activate_free_slots(struct mqtt_share *s)
     share_on_returned(s, free);
 }
 
+/* Is a peer linked that should answer, but has never sent this process a status of the share? */
+static bool
+has_unheard_peer(const struct mqtt_share *s)
+{
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        struct share_peer p = peers_of(s)->at[i];
+        p.is_lost = false; /* a peer still counts as lost just after its link has opened */
+        if (p.is_linked && share_peer_is_present(&p) && s->claims.peer[i].nonce == 0)
+            return true;
+    }
+    return false;
+}
+
 void
 claims_update(struct mqtt_share *s)
 {
@@ -170,10 +183,13 @@ claims_update(struct mqtt_share *s)
     uint32_t       sessions = s->is_work ? 0 : s->count;
     share_peers_refresh(server_mqtt(s->server));
     uint64_t slots = choose_slots(s, members);
-    if (c->active & ~slots) {
+    uint64_t kept  = has_unheard_peer(s) ? 0 : slots;
+    c->link_ups    = peers_of(s)->link_ups;
+    if (c->active & ~kept) {
         share_update_progress(s);
-        c->active &= slots;
-        s->reader.slots &= slots;
+        c->active &= kept;
+        s->reader.slots &= kept;
+        claims_ask(s);
     }
     if (slots != c->own.slots || members != c->own.members || sessions != c->own.sessions) {
         bool claims_more = slots & ~c->own.slots;
@@ -182,7 +198,8 @@ claims_update(struct mqtt_share *s)
             c->claim_serial = c->own.serial;
     }
     establish_life(s);
-    activate_free_slots(s);
+    if (kept != 0)
+        activate_free_slots(s);
 }
 
 /* ---- sending ---- */

@@ -28,7 +28,9 @@
  *
  * Claims are never saved.  A broker that has just started has no active slot, so it learns what its
  * peers have finished before it delivers anything.  A broker that stops in good order gives up its
- * claims, and waits for the answers.
+ * claims, and waits for the answers.  And when a peer links that has never sent this process a
+ * status of the share, no slot stays active until that peer has answered.  Its log may be full of
+ * messages that are new to this broker, and that only its progress shows to be finished.
  *
  * The invariant holds among brokers that are present to each other.  When a broker is lost, the
  * others claim its slots, and continue from the last status that any of them has.  A broker that
@@ -71,6 +73,7 @@ struct claims {
     uint64_t          active;       /* the slots whose messages this broker delivers */
     uint64_t          claim_serial; /* the first serial whose status had all of own.slots */
     uint64_t          sent_serial;  /* the serial of the last status that was sent to all peers */
+    uint64_t          link_ups;     /* server_link_ups() at the last claims_update() */
     bool              has_news;     /* the progress has changed since own.serial was chosen */
     struct mono       news_at;      /* with has_news: when the peers are to get the progress */
     struct peer_claim peer[MEMBERS_MAX]; /* by the index in struct share_peers */

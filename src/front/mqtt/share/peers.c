@@ -65,6 +65,7 @@ read_roster(struct mqtt_server *mqtt)
             if (pass == 1 || p->nonce != m->nonce)
                 *p = (struct share_peer){.nonce = m->nonce, .addr = m->addr};
             p->id           = remember_member(mqtt, m);
+            p->is_linked    = m->linked;
             p->is_reachable = m->reachable;
             p->knows_shares = m->shares;
             p->is_lost =
@@ -77,12 +78,15 @@ read_roster(struct mqtt_server *mqtt)
         if (!(used >> k & 1))
             all->at[k] = (struct share_peer){0};
     all->refreshed_at = server_now(mqtt->server);
+    all->link_ups     = server_link_ups(mqtt->server);
 }
 
 void
 share_peers_refresh(struct mqtt_server *mqtt)
 {
-    if (mqtt->memberships.peers.refreshed_at.ms != server_now(mqtt->server).ms)
+    const struct share_peers *all = &mqtt->memberships.peers;
+    if (all->refreshed_at.ms != server_now(mqtt->server).ms ||
+        all->link_ups != server_link_ups(mqtt->server))
         read_roster(mqtt);
 }
 

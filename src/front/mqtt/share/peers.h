@@ -22,7 +22,7 @@ struct share_peer {
     uint64_t    id; /* 0: the entry is unused */
     uint64_t    nonce;
     struct addr addr;
-    bool        is_reachable, is_lost, knows_shares;
+    bool        is_linked, is_reachable, is_lost, knows_shares;
     bool        has_left;         /* it has said goodbye */
     bool        has_our_goodbye;  /* this broker has said goodbye to it */
     uint32_t    unanswered_ticks; /* seconds for which a question has waited for any frame of it */
@@ -32,11 +32,13 @@ struct share_peer {
 struct share_peers {
     struct share_peer at[MEMBERS_MAX];
     struct mono       refreshed_at;
+    uint64_t          link_ups; /* server_link_ups() at that time */
 };
 
 /* Returns this broker's id. */
 uint64_t share_own_id(const struct server *s);
-/* Updates the table from the cluster's roster, unless that was done in the same millisecond. */
+/* Updates the table from the cluster's roster, unless that was done in the same millisecond and no
+ * link has opened since. */
 void share_peers_refresh(struct mqtt_server *mqtt);
 /* Returns the peer with this id, or NULL if the cluster has no such member. */
 const struct share_peer *share_peers_find(const struct share_peers *all, uint64_t id);

@@ -207,6 +207,8 @@ share_deliver(struct mqtt_share *s)
     }
     if (server_stop_phase(s->server) != STOP_NONE)
         return;
+    if (s->claims.link_ups != server_link_ups(s->server))
+        claims_update(s); /* the messages of a new peer may arrive before its status */
     while ((to = choose_member(s, &next)) && prepare_reader(s, to) && s->reader.slots != 0 &&
            s->progress.held_count < CUSTODY_HELD_MAX &&
            server_pull(s->reader.owner, s->reader.sub, &e)) {
