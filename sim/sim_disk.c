@@ -206,6 +206,10 @@ void
 sim_replace_disk(struct sim *s, uint32_t i, struct store_mem *disk)
 {
     CHECK(!s->node[i].broker);
+    /* `held_ms` says when the outgoing disk got a message.  If that disk was a replacement itself,
+     * the incoming one may be a copy of its predecessor, which got the message earlier. */
+    if (s->node[i].is_replaced)
+        s->node[i].undated_ms = s->now_ms;
     store_mem_scale_as(disk, s->node[i].disk);
     store_mem_free(s->node[i].disk);
     s->node[i].disk       = disk;

@@ -416,7 +416,7 @@ check_ages(struct sim *s, uint32_t i, const struct stream_floor *f)
         if (batch_last(it->batch) > f->floor)
             return;
         sim_must(s,
-                 !(it->had >> i & 1) || it->held_ms[i] <= s->node[i].cloned_ms ||
+                 !(it->had >> i & 1) || it->held_ms[i] <= s->node[i].undated_ms ||
                      s->now_ms - it->held_ms[i] + CLOCK_STEP_MS >= policy->age_ms,
                  "S5: retention took it before its time", i);
     }
@@ -475,7 +475,7 @@ past_clone(struct sim *s, uint32_t i, uint32_t of)
             it->held_ms[i]       = s->now_ms;
             it->had = (it->had & ~(UINT32_C(1) << i)) | (it->had >> of & UINT32_C(1)) << i;
         }
-    s->node[i].cloned_ms = s->now_ms;
+    s->node[i].undated_ms = s->now_ms;
 }
 
 void

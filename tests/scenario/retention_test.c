@@ -361,6 +361,33 @@ a_stream_that_nobody_had_is_not_skipped_in_silence(void **state)
     story_ends(s, "overdue_stream");
 }
 
+/* The checker would blame retention for removing an old message from an old copy of a disk, because
+ * another disk of the same broker had got that message only just before. */
+static void
+an_old_copy_keeps_its_own_ages(void **state)
+{
+    (void)state;
+    struct sim *s = story_cluster(2);
+    sim_retention(s, 1, (struct retention){.age_ms = 10000});
+    sim_publish(s, 0, "t", "old");
+    sim_run(s, 9000);
+    sim_publish(s, 0, "t", "new");
+    sim_run(s, 100);
+    struct store_mem *copy = store_mem_copy(sim_disk(s, 1));
+    sim_crash(s, 1);
+    sim_replace_disk(s, 1, store_mem_new());
+    sim_start(s, 1);
+    story_settle(s, 20000);
+    sim_crash(s, 1);
+    sim_replace_disk(s, 1, copy);
+    sim_start(s, 1);
+    sim_run(s, 4000);
+    uint32_t sub = sim_subscribe(s, 1, "#", FROM_EARLIEST);
+    sim_run(s, 100);
+    assert_string_equal(sim_got(s, sub), "new");
+    sim_free(s);
+}
+
 int
 main(void)
 {
@@ -376,6 +403,7 @@ main(void)
         cmocka_unit_test(a_spare_gets_what_is_kept),
         cmocka_unit_test(a_joiner_that_is_killed_asks_again),
         cmocka_unit_test(a_stream_that_nobody_had_is_not_skipped_in_silence),
+        cmocka_unit_test(an_old_copy_keeps_its_own_ages),
     };
     story_quiet();
     return cmocka_run_group_tests_name("retention", test, NULL, NULL);
