@@ -44,6 +44,10 @@ struct publish_args {
     /* Store the message even if the broker is configured to deliver the messages of this topic
      * without storing them.  A retained message is stored in any case. */
     bool keep;
+    /* The message may repeat one that only peers have so far, which the front itself would
+     * recognise.  The result is BUSY until this broker has stored the messages that peers have
+     * announced, for about a second at most. */
+    bool may_be_repeat;
     /* An idempotency key of at most PUBLISH_KEY_BYTES_MAX bytes, or empty.  The server stores a
      * message only once if the same user sends it again with the same key.  The embedded engine
      * remembers a key for up to a day (server/keys.h), and `jetstream` for up to 2 minutes. */

@@ -58,7 +58,7 @@ use_key(struct conn *c, struct publish_args *args, struct key *key)
         return e == ERR_OK ? ERR_STALE : e;
     if (args->headers.n + KEY_LINE_BYTES > HEADERS_BYTES_MAX)
         return ERR_LIMIT;
-    if (key_wait_begin(c))
+    if (key_wait_begin(c, false))
         return ERR_BUSY;
     buf_reset(headers);
     key_write(headers, key);
@@ -85,6 +85,8 @@ embedded_publish(struct server *s, struct conn *c, const struct publish_args *ar
         s->counters.own_taken += a.err == ERR_OK && !a.live;
         return a.err;
     }
+    if (args->may_be_repeat && (c->key_wait == KEY_WAIT_RUNNING || key_wait_begin(c, true)))
+        return ERR_BUSY;
     struct publish_args keyed = *args;
     struct key          key;
     enum err            e = args->key.n > 0 ? use_key(c, &keyed, &key) : ERR_OK;

@@ -81,10 +81,10 @@ SCENARIO(a_publish_that_waits_for_copies_is_stored_once)
 }
 
 /* A broker sends a message to its peers while it writes it, so after a power cut only they may have
- * it.  The broker would store the repeat before it has fetched the first message back. */
-SCENARIO(a_publish_that_only_a_peer_has_is_stored_once)
+ * it.  Returns the client, which has got no PUBREC for such a message. */
+static struct actor *
+lose_publish_to_power_cut(void)
 {
-    start_cluster(2);
     struct actor *meter = connects(A, "client=meter expiry=3600");
     publishes(meter, "topic=u payload=y qos=2");
     world_run_for(1000);
@@ -96,11 +96,45 @@ SCENARIO(a_publish_that_only_a_peer_has_is_stored_once)
     machine_cut_power(A);
     disk_set_slow(A, 0, 0);
     expect_text(stored(A, "t"), "");
-    net_delay(B, A, 100);
+    return meter;
+}
+
+static bool
+is_linked(uint32_t broker)
+{
+    return is_text(member_of(http_begin(broker, "GET /cluster", ""), "members.1.linked"), "true");
+}
+
+/* The broker would store the repeat while it is still fetching or writing the first message. */
+static void
+repeat_after_link_is_back(uint32_t delay_ms, uint32_t sync_ms)
+{
+    start_cluster(2);
+    struct actor *meter = lose_publish_to_power_cut();
+    stop_broker(B);
     restart_after_crash(A);
-    repeats_publish(meter, A, "present=1");
+    reconnects(meter, A, "present=1");
+    world_run_for(5000);
+    net_delay(A, B, delay_ms);
+    disk_set_slow(A, sync_ms, 0);
+    start_broker(B);
+    expect_within(PATIENCE_MS, is_linked(A));
+    world_run_for(50);
+    expect_text(stored(A, "t"), "");
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7 dup=1");
+    receives(meter, "PUBREC id=7 reason=0");
     world_run_for(3000);
     expect_text(stored(A, "t"), "x");
+}
+
+SCENARIO(a_repeat_waits_for_an_announced_publish)
+{
+    repeat_after_link_is_back(300, 0);
+}
+
+SCENARIO(a_repeat_waits_for_a_publish_that_is_being_written)
+{
+    repeat_after_link_is_back(0, 300);
 }
 
 SCENARIOS_MAIN

@@ -287,13 +287,14 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
         fail_ack(m, ack, MQTT_NOT_ACCEPTED);
         return ERR_UNAVAILABLE;
     }
-    struct publish_args args     = {.topic   = topic,
-                                    .headers = buf_str(text),
-                                    .body    = p->publish.payload,
-                                    .memory  = m->large_in};
-    bool                is_birth = m->session->will && str_eq(topic, m->session->will->topic);
-    enum err            e        = is_birth ? mqtt_birth_publish(c, &args, &meta, m->ack_next)
-                                            : server_publish(c, &args, m->ack_next);
+    struct publish_args args = {.topic   = topic,
+                                .headers = buf_str(text),
+                                .body    = p->publish.payload,
+                                .memory  = m->large_in};
+    args.may_be_repeat       = records_id && p->publish.dup && server_has_others(conn_server(c));
+    bool     is_birth        = m->session->will && str_eq(topic, m->session->will->topic);
+    enum err e               = is_birth ? mqtt_birth_publish(c, &args, &meta, m->ack_next)
+                                        : server_publish(c, &args, m->ack_next);
     if (e == ERR_OK || e == ERR_BUSY)
         return e;
     if (e == ERR_LIMIT)

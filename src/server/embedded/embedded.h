@@ -110,8 +110,9 @@ void askers_add(struct askers *a, uint64_t serial, struct asker who);
 
 /* Call this before a publish whose key is not known.  Returns true if the publish has to wait for
  * messages that peers have announced; the front's resume() follows when the wait is over.  Do not
- * call it while the connection's `key_wait` is KEY_WAIT_RUNNING. */
-bool key_wait_begin(struct conn *c);
+ * call it while the connection's `key_wait` is KEY_WAIT_RUNNING.  With `needs_stored`, the publish
+ * also waits for the messages that have arrived but are not on disk yet. */
+bool key_wait_begin(struct conn *c, bool needs_stored);
 /* Ends that wait, whether the messages have arrived or not. */
 void key_wait_end(struct conn *c, bool has_arrived);
 

@@ -11,6 +11,9 @@
  * for a stream until the messages that were missing then have arrived.  A broker that lags by a
  * minute thus delays publishes once a minute, and not each of them.
  *
+ * An MQTT publish with QoS 2 and the DUP flag waits in the same way.  Its first message may even be
+ * this broker's own, because a broker pushes a batch while it writes it, and may crash in between.
+ *
  * The front keeps the request in its input, so no later publish of the connection overtakes it. */
 #include "server/embedded/embedded.h"
 
@@ -33,8 +36,22 @@ find_lacking(const struct server *s, const struct vector *given_up, struct vecto
     }
 }
 
+/* Adds the messages that are on their way to the disk. */
+static void
+find_unstored(const struct server *s, struct vector *lacking)
+{
+    const struct journal *journal = broker_journal(server_broker(s));
+    const struct stream  *st;
+    for (uint32_t at = 0; (st = pool_next(&journal->streams, &at));) {
+        if (st->held <= st->durable)
+            continue;
+        enum err e = vector_raise(lacking, (struct mark){st->id, st->held});
+        (void)e; /* a vector has room for all streams of the journal */
+    }
+}
+
 bool
-key_wait_begin(struct conn *c)
+key_wait_begin(struct conn *c, bool needs_stored)
 {
     struct server *s = c->server;
     if (c->key_wait == KEY_WAIT_OVER)
@@ -42,6 +59,8 @@ key_wait_begin(struct conn *c)
     struct await_args args = {.kind     = AWAIT_AFTER,
                               .deadline = mono_after(server_now(s), KEY_WAIT_MS)};
     vector_init(&args.vector);
+    if (needs_stored && broker_disk_works(server_broker(s)))
+        find_unstored(s, &args.vector);
     if (broker_disk_works(server_broker(s))) /* otherwise the publish is refused anyway */
         find_lacking(s, &s->embedded->keys_given_up, &args.vector);
     c->key_wait = KEY_WAIT_RUNNING; /* key_wait_end() may be called within the next call */

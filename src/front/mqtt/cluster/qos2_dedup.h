@@ -15,7 +15,8 @@
  * QoS 2 publishes that any broker has stored.  It remembers only those whose session outlives its
  * connection, because no others can be repeated.  A publish is a duplicate if it has the DUP flag,
  * its client, identifier, topic and payload match, and the broker knows of no PUBREL for the first
- * one.  In doubt the message is stored: a duplicate is better than a loss.
+ * one.  Before it decides against that, the broker fetches the messages that peers have announced
+ * (publish_args.may_be_repeat).  In doubt the message is stored: a duplicate is better than a loss.
  *
  * The client returns to a broker whose copy of the session is stale.  An identifier that waits for
  * PUBREL there may have been released at another broker, and may now belong to a new message.  So
