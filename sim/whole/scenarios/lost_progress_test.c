@@ -139,6 +139,8 @@ SCENARIO(a_merged_session_sends_a_message_in_flight_once)
     world_run_for(10000);
     disconnects(lamp_at(A, 1));
     publish_at(B, "t", "first");
+    for (int i = 0; i < 20; i++) /* the session at B gets the higher stamp */
+        publish_at(B, "u", "other");
     struct actor *lamp = lamp_at(B, 1);
     acknowledges(lamp, false);
     publish_at(B, "t", "later");
