@@ -434,8 +434,10 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         mqtt_save_will(s);
     }
     mqtt_save_later(s);
-    /* The session now ends with this conn, so a restart must not restore it. */
-    if (s->expiry_s == 0 && s->is_saved) {
+    /* The session now ends with this conn, so a restart must not restore it.  A session that has
+     * just come from another broker has no main row yet, but the rows of its subscriptions. */
+    if (s->expiry_s == 0 && is_present) {
+        s->is_saved = true;
         mqtt_save_drop_session(s);
         s->is_saved = false;
         has_ended   = true;

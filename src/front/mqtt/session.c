@@ -107,9 +107,7 @@ has_client_id(const void *session, const void *client)
 uint64_t
 mqtt_random(struct mqtt_server *mqtt)
 {
-    const struct server_facts *f    = server_facts(mqtt->server);
-    const uint64_t             of[] = {++mqtt->random_count, (uint64_t)server_wall(mqtt->server).ms,
-                                       f->self.port, f->started.ms};
+    const uint64_t of[] = {++mqtt->random_count, server_nonce(mqtt->server)};
     return hash64((struct str){(const uint8_t *)of, sizeof of});
 }
 

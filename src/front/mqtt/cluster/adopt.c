@@ -187,6 +187,7 @@ add_subscriptions(struct conn *c, struct mqtt_session *s, const struct record_se
             continue;
         }
         s->is_forked |= mqtt_record_parse(r, &theirs) && theirs.is_forked;
+        s->has_outdated_record |= is_own;
         if (is_own)
             continue;
         rewind_to_other_session(s, r);
@@ -521,9 +522,11 @@ void
 mqtt_end_other_sessions(struct mqtt_server *mqtt, const struct mqtt_session *own,
                         const struct record_set *records)
 {
+    /* The end of a lent copy, for example, leaves the records alone. */
+    bool ends_own_records = own && (own->has_record || own->has_outdated_record);
     for (uint32_t i = 0; records && i < records->rows; i++) {
         const struct record *r = &records->row[i];
-        if (is_session(r) && (!own || own->id != session_id_of(r->key)))
+        if (is_session(r) && (!ends_own_records || own->id != session_id_of(r->key)))
             mqtt_records_delete_session(mqtt, r->key);
     }
 }

@@ -22,8 +22,8 @@
 MUST_USE bool mqtt_adopt_session(struct conn *c, struct str client, const struct taken *taken,
                                  bool is_complete);
 /* For Clean Start (MQTT-3.1.2-4): ends the records of all the client's sessions except `own`, the
- * local one.  This includes the sessions of brokers that did not answer.  `own` and `records` may
- * be NULL. */
+ * local one, if that deletes its records when it ends.  This includes the sessions of brokers that
+ * did not answer.  `own` and `records` may be NULL. */
 void mqtt_end_other_sessions(struct mqtt_server *mqtt, const struct mqtt_session *own,
                              const struct record_set *records);
 

@@ -12,6 +12,7 @@
 
 #include "base/mem.h"
 #include "front/cluster.h"
+#include "front/mqtt/cluster/takeover.h"
 
 /* ---- the body of a handover ---- */
 
@@ -170,6 +171,8 @@ close_old_conn(struct mqtt_session *s, const struct handover_request *d)
     struct mqtt_conn *m     = conn_state(old);
     bool              sends = s->will && !d->is_late && (d->is_clean || s->will->delay_s == 0);
     tracef(TRACE_DEBUG, "mqtt: client '%.*s' connected to another broker", STR_ARG(s->client));
+    if (s->rival == RIVAL_ENDED) /* the client is elsewhere, so the end of the session counts */
+        s->connected_in_partition = false;
     mqtt_session_detach(old, m, sends);
     /* After a partition, two live clients may share the id; this reason invites ours to
      * reconnect. */
@@ -204,12 +207,28 @@ deny_handover(struct mqtt_session *s, struct handover_reply *reply)
     s->replica.link_ups = 0;
 }
 
+/* Could the client have connected here after the other broker had sent its request?  That would be
+ * known if every broker had answered when the client connected.  The question matters if the
+ * request would close a connection or end a session. */
+static bool
+may_be_outdated(const struct mqtt_session *s, const struct handover_request *d)
+{
+    if (s->is_lent || d->confirmed_against == s->stamp)
+        return false;
+    return s->conn ? ((const struct mqtt_conn *)conn_state(s->conn))->is_in_doubt
+                   : d->is_clean && s->connected_in_partition;
+}
+
 static enum err
 hand_over_session(struct mqtt_server *mqtt, struct mqtt_session *s,
                   const struct handover_request *d, struct handover_reply *reply)
 {
     if (!s->is_lent && !s->is_restored && s->stamp >= d->stamp) {
         reply->what = (struct handover){.kind = HANDOVER_NEWER, .stamp = s->stamp};
+        return ERR_OK;
+    }
+    if (may_be_outdated(s, d)) {
+        reply->doubted_stamp = s->stamp;
         return ERR_OK;
     }
     reply->has_published = true;
@@ -245,6 +264,13 @@ mqtt_server_hand_over(struct mqtt_server *mqtt, const struct handover_request *d
 {
     struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, d->key);
     *reply                 = (struct handover_reply){.what = {.kind = HANDOVER_NOTHING}};
+    if (mqtt_takeover_delays_handover(mqtt, d->key))
+        return ERR_MORE;
+    if (d->stamp == 0) { /* the other broker doubts a request of ours */
+        reply->what.kind =
+            mqtt_takeover_has_client(mqtt, d->key) ? HANDOVER_NEWER : HANDOVER_NOTHING;
+        return ERR_OK;
+    }
     if (!s)
         return give_nothing(mqtt, d, reply);
     if (s->is_restored && !server_has_caught_up(mqtt->server))

@@ -57,14 +57,27 @@ write_line(struct buf *out, struct str name, const struct mqtt_session *s, struc
     render(out, STR("\n"));
 }
 
+static uint64_t
+parse_hex(struct str key, size_t from)
+{
+    uint64_t value = 0;
+    for (size_t i = from; i < from + DIGITS_HEX64 && i < key.n; i++)
+        value = value << 4 | (uint64_t)(digits_hex_value(key.p[i]) & 15);
+    return value;
+}
+
+/* Returns the ID in a key that begins with "KIND/CLIENT/ID". */
+static uint64_t
+parse_id(struct str key)
+{
+    return parse_hex(key, str_index(key, '/') + 1 + DIGITS_HEX64 + 1);
+}
+
 /* Returns the local session of the client whose hash is in the key, or NULL. */
 static struct mqtt_session *
 find_client(const struct mqtt_server *mqtt, struct str key)
 {
-    uint64_t client = 0;
-    for (size_t i = STR(MQTT_RECORDS).n; i < key.n && key.p[i] != '/'; i++)
-        client = client << 4 | (uint64_t)(digits_hex_value(key.p[i]) & 15);
-    return mqtt_session_find_by_hash(mqtt, client);
+    return mqtt_session_find_by_hash(mqtt, parse_hex(key, STR(MQTT_RECORDS).n));
 }
 
 static bool
@@ -350,10 +363,7 @@ mqtt_records_remember_deletion_of(struct mqtt_server *mqtt, uint64_t client, uin
 bool
 mqtt_records_is_being_deleted(const struct mqtt_server *mqtt, struct str key)
 {
-    size_t   from = str_index(key, '/') + 1 + DIGITS_HEX64 + 1; /* skip "KIND/CLIENT/" */
-    uint64_t id   = 0;
-    for (size_t i = from; i < from + DIGITS_HEX64 && i < key.n; i++)
-        id = id << 4 | (uint64_t)(digits_hex_value(key.p[i]) & 15);
+    uint64_t id = parse_id(key);
     return id != 0 && mqtt->records.ended_id[id / 2 % RECENT_ENDS] == id;
 }
 
@@ -475,10 +485,12 @@ mqtt_records_delete(struct mqtt_server *mqtt, struct str key)
 void
 mqtt_records_delete_session(struct mqtt_server *mqtt, struct str key)
 {
+    size_t from = mqtt->records.deletions.n;
     render(&mqtt->records.deletions, STR(RECORD_ENDS_LINE));
     render(&mqtt->records.deletions, key);
     render(&mqtt->records.deletions, STR("\n"));
-    set_timer(mqtt, 0);
+    mqtt_records_remember_deletion_of(mqtt, parse_hex(key, STR(MQTT_RECORDS).n), parse_id(key));
+    save_deletion(mqtt, from);
 }
 
 /* ---- the start, and repairs after a full disk ---- */
@@ -528,6 +540,7 @@ mqtt_server_restore_record(struct mqtt_server *mqtt, const struct record *r, boo
     if (r->ended)
         return;
     if (key.n == session.n) {
+        mqtt->records.has_foreign_sessions |= !is_own;
         buf_reset(foreign_key);
         CHECK(is_own || buf_add(foreign_key, key) == ERR_OK);
     }

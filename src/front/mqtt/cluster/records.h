@@ -59,7 +59,10 @@ struct mqtt_records {
     struct map found; /* during the start: the keys of this broker's records */
     /* While the broker starts and reads its records: the key of the most recent session record, if
      * another broker wrote it.  The subscription records that follow it are left out of `found`. */
-    struct buf        foreign_key;
+    struct buf foreign_key;
+    /* The store has, or had since the start, a session record of another broker.  The session's
+     * client may come here when that broker is no longer a member, or is not known yet. */
+    bool              has_foreign_sessions;
     struct loop_timer timer;
     struct mono       refill_at; /* time at which `budget` is refilled */
     enum err          last_err;  /* result of the last attempt to publish a record */
@@ -165,9 +168,7 @@ bool mqtt_records_flush_all(struct mqtt_server *mqtt);
  * broker, or while records are postponed. */
 void mqtt_records_expedite(struct mqtt_session *s);
 /* Schedules the end of the session record with the key "mqtt/CLIENT/ID", whichever broker wrote it.
- * The key is copied but not checked, so pass the key of a record that was read.  Unlike
- * mqtt_records_end_session(), this function does not call mqtt_records_remember_deletion(), and
- * does not save the deletion locally, so a crash can lose it. */
+ * The key is copied but not checked, so pass the key of a record that was read. */
 void mqtt_records_delete_session(struct mqtt_server *mqtt, struct str key);
 
 /* During the start: queues a deletion that was saved locally and may not have been published.

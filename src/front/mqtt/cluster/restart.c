@@ -118,6 +118,8 @@ void
 mqtt_restart_init(struct mqtt_server *mqtt)
 {
     list_init(&mqtt->restart.waiting);
+    list_init(&mqtt->restart.asking);
+    list_init(&mqtt->restart.answered);
     mqtt->restart.retry = (struct loop_timer){.fire = on_retry, .ctx = mqtt};
     mqtt->restart.hook  = (struct lifecycle_hook){
          .ctx = mqtt, .on_caught_up = on_caught_up, .is_idle = is_idle, .hand_over = hand_over};

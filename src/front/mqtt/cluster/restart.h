@@ -24,6 +24,8 @@ struct mqtt_restart {
      * timer that resumes the latter (takeover.c). */
     struct list       waiting;
     struct loop_timer retry;
+    /* The takeovers that wait for the other brokers' answers, and those that have them. */
+    struct list asking, answered;
     /* During a stop: the serial of the last replica that was sent, and the end of the wait for its
      * acknowledgement. */
     uint64_t    awaited_serial;

@@ -40,8 +40,10 @@ mqtt_rival_note(struct mqtt_session *s, const struct record *r)
 void
 mqtt_server_on_session_record(struct mqtt_server *mqtt, const struct record *r)
 {
-    struct mqtt_session *s = mqtt_records_find_session(mqtt, r->key);
-    if (s && !str_eq(r->origin, server_origin(mqtt->server)))
+    struct mqtt_session *s          = mqtt_records_find_session(mqtt, r->key);
+    bool                 is_foreign = !str_eq(r->origin, server_origin(mqtt->server));
+    mqtt->records.has_foreign_sessions |= is_foreign;
+    if (s && is_foreign)
         mqtt_rival_note(s, r);
     else if (s)
         mqtt_old_disk_on_record(s, r);
@@ -86,6 +88,13 @@ has_spoken(const struct mqtt_session *s)
     return s->rival >= RIVAL_NEWER && m->last_input_at.ms > m->rival_at.ms;
 }
 
+/* Has the session been ended by a broker that may not have known of its latest connection? */
+static bool
+was_ended_unawares(const struct mqtt_session *s)
+{
+    return s->rival == RIVAL_ENDED && s->connected_in_partition && !s->is_lent;
+}
+
 static void
 yield_session(struct mqtt_session *s)
 {
@@ -109,7 +118,7 @@ mqtt_rival_settle(struct mqtt_session *s)
         reclaim_session(s, true);
     else if (s->conn)
         return;
-    else if (s->rival == RIVAL_ENDED && s->connected_in_partition && !s->is_lent)
+    else if (was_ended_unawares(s))
         reclaim_session(s, false);
     else
         yield_session(s);
@@ -118,8 +127,6 @@ mqtt_rival_settle(struct mqtt_session *s)
 void
 mqtt_rival_on_disconnect(struct mqtt_session *s)
 {
-    if (has_spoken(s))
+    if (has_spoken(s) || was_ended_unawares(s))
         reclaim_session(s, false);
-    else if (s->rival == RIVAL_ENDED) /* the client had left this connection before it ended */
-        s->connected_in_partition = false;
 }

@@ -17,9 +17,9 @@
  * stamp, and a new session id if the old one has ended, and writes the records again.  If the
  * connection ends without a packet, the middle column applies.
  *
- * There is one exception.  The other side of a cut may have ended its stale copy only because that
- * copy expired.  So a session whose client last connected here during a cut is reclaimed, not
- * ended. */
+ * There is one exception.  The other side of a cut may have ended the session before the client
+ * came here, or only because its stale copy expired.  So a session whose client last connected here
+ * during a cut is reclaimed, not ended, unless the client is connected to another broker. */
 #ifndef FRONT_MQTT_CLUSTER_RIVAL_H
 #define FRONT_MQTT_CLUSTER_RIVAL_H
 
@@ -39,7 +39,7 @@ void mqtt_rival_note(struct mqtt_session *s, const struct record *r);
  * freed before the next turn.  Does nothing until the broker has caught up. */
 void mqtt_rival_settle(struct mqtt_session *s);
 /* Call this when the connection ends, while s->conn is still set.  It reclaims the session if the
- * client has sent a packet since the rival record arrived. */
+ * client has sent a packet since the rival record arrived, or if the exception above applies. */
 void mqtt_rival_on_disconnect(struct mqtt_session *s);
 
 #endif

@@ -13,7 +13,9 @@ enum { RETRY_MS = 20 };
 
 struct mqtt_takeover {
     struct conn *conn;
-    struct list  in; /* link in mqtt_restart.waiting */
+    struct list  in;       /* link in mqtt_restart.waiting */
+    struct list  run_link; /* link in mqtt_restart.asking or .answered */
+    uint64_t     key;      /* hash of the client id */
     bool         is_asked, is_answered, is_stale, is_owner_checked, is_unpacked;
     bool         is_here;  /* the client had another connection here, so no broker was asked */
     bool         forks;    /* the session that is resumed may not have its latest state */
@@ -29,10 +31,11 @@ ask_other_brokers(struct conn *c, struct mqtt_conn *m, struct str client, bool i
     struct mqtt_server        *mqtt = mqtt_server_of(c);
     const struct mqtt_session *own  = mqtt_session_find(mqtt, client);
     const char *const          of[] = {MQTT_RECORDS, MQTT_WILLS};
-    struct take_args           args = {.key      = hash64(client),
-                                       .is_clean = is_clean,
-                                       .is_here  = own && own->conn,
-                                       .user     = mqtt_caller_of(c)};
+    struct take_args           args = {.key                  = hash64(client),
+                                       .is_clean             = is_clean,
+                                       .is_here              = own && own->conn,
+                                       .user                 = mqtt_caller_of(c),
+                                       .has_foreign_sessions = mqtt->records.has_foreign_sessions};
     buf_reset(&mqtt->text);
     for (int i = 0; i < 2; i++) {
         render(&mqtt->text, str_of(of[i]));
@@ -40,9 +43,12 @@ ask_other_brokers(struct conn *c, struct mqtt_conn *m, struct str client, bool i
         render(&mqtt->text, STR("/\n"));
     }
     args.records             = buf_str(&mqtt->text);
+    m->takeover->key         = args.key;
     m->takeover->is_asked    = true;
     m->takeover->is_here     = args.is_here;
     m->takeover->is_answered = server_take(c, &args, &m->takeover->taken.stamp) != ERR_OK;
+    if (!m->takeover->is_answered)
+        list_push_back(&mqtt->restart.asking, &m->takeover->run_link);
 }
 
 void
@@ -51,12 +57,15 @@ mqtt_taken(struct conn *c, enum err err, const struct taken *taken)
     struct mqtt_conn     *m = conn_state(c);
     struct mqtt_takeover *a = m->takeover;
     a->is_answered          = true;
-    a->is_stale             = err != ERR_OK;
-    a->taken                = *taken;
+    a->is_stale |= err != ERR_OK;
+    a->taken = *taken;
     if (taken->session)
         blob_keep((void *)(uintptr_t)taken->session);
     if (taken->records)
         blob_keep((void *)(uintptr_t)taken->records);
+    list_remove(&a->run_link);
+    if (err == ERR_OK)
+        list_push_back(&mqtt_server_of(c)->restart.answered, &a->run_link);
     conn_again(c);
 }
 
@@ -103,6 +112,7 @@ mqtt_takeover_finish(struct mqtt_conn *m, struct mqtt_session *s)
     if (s)
         finish_accepted(m, s, a);
     list_remove(&a->in);
+    list_remove(&a->run_link);
     blob_drop((void *)(uintptr_t)a->taken.session);
     blob_drop((void *)(uintptr_t)a->taken.records);
     mem_free(a);
@@ -167,7 +177,7 @@ begin_takeover(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k
     if (own)
         mqtt_rival_settle(own);
     /* The client has left its old connection here, and has ended the session elsewhere. */
-    a->replaces = own && own->conn && own->rival == RIVAL_ENDED;
+    a->replaces = own && own->conn && own->rival == RIVAL_ENDED && !own->connected_in_partition;
     ask_other_brokers(c, m, k->client, k->clean);
     return ERR_OK;
 }
@@ -180,19 +190,59 @@ takeover_of(struct conn *c, struct mqtt_conn *m)
         m->takeover       = mem_new(sizeof *m->takeover);
         m->takeover->conn = c;
         list_init(&m->takeover->in);
+        list_init(&m->takeover->run_link);
     }
     return m->takeover;
 }
 
-void
-mqtt_takeover_retry_soon(struct conn *c, struct mqtt_conn *m)
+static void
+set_retry_timer(struct mqtt_server *mqtt)
 {
-    struct mqtt_restart  *r = &mqtt_server_of(c)->restart;
-    struct mqtt_takeover *a = takeover_of(c, m);
+    struct loop_timer *retry = &mqtt->restart.retry;
+    if (retry->slot == 0)
+        server_timer(mqtt->server, retry, mono_after(server_now(mqtt->server), RETRY_MS));
+}
+
+/* Resumes the connection soon, for a CONNECT that waits until the log takes a will.  With a full
+ * disk, that may take long. */
+static void
+retry_soon(struct mqtt_server *mqtt, struct mqtt_takeover *a)
+{
     list_remove(&a->in);
-    list_push_back(&r->waiting, &a->in);
-    if (r->retry.slot == 0)
-        server_timer(conn_server(c), &r->retry, mono_after(server_now(conn_server(c)), RETRY_MS));
+    list_push_back(&mqtt->restart.waiting, &a->in);
+    set_retry_timer(mqtt);
+}
+
+bool
+mqtt_takeover_has_client(struct mqtt_server *mqtt, uint64_t key)
+{
+    const struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, key);
+    if (s && s->conn)
+        return true;
+    LIST_EACH(at, &mqtt->restart.asking)
+    {
+        struct mqtt_takeover *a = LIST_OF(at, struct mqtt_takeover, run_link);
+        if (a->key != key || conn_is_closing(a->conn))
+            continue;
+        a->is_stale = is_abandoned(a->conn, conn_state(a->conn));
+        if (!a->is_stale)
+            return true;
+    }
+    return false;
+}
+
+bool
+mqtt_takeover_delays_handover(struct mqtt_server *mqtt, uint64_t key)
+{
+    LIST_EACH(at, &mqtt->restart.answered)
+    {
+        const struct mqtt_takeover *a = LIST_OF(at, struct mqtt_takeover, run_link);
+        if (a->key != key || conn_is_closing(a->conn))
+            continue;
+        set_retry_timer(mqtt); /* the server repeats the request in each turn of the loop */
+        return true;
+    }
+    return false;
 }
 
 void
@@ -229,7 +279,7 @@ mqtt_takeover_run(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect
     if (own && own->is_lent && mqtt_owner_verdict(own, mqtt_caller_of(c)) != OWNER_RESUME)
         mqtt_session_forget(own);
     if (mqtt_wills_resolve_old(mqtt, a->taken.records, *is_clean) == ERR_BUSY) {
-        mqtt_takeover_retry_soon(c, m);
+        retry_soon(mqtt, a);
         return ERR_BUSY;
     }
     if (*is_clean)

@@ -39,15 +39,20 @@
  * the records of the client's other sessions, and the caller ends the local one.
  *
  * In these cases the first call returns OK at once, and fetches no session, record or will: the
- * client is still connected to this broker; the cluster has no other member; a reachable broker is
- * too old for takeovers; TAKES_MAX takeovers are running; or the engine is `jetstream`.  If the
- * other brokers are merely unreachable, CONNECT still waits while the records are read.  Whatever
- * the result, mqtt_takeover_finish() must follow. */
+ * client is still connected to this broker; the cluster has no other member, nor sessions of a
+ * former one; a reachable broker is too old for takeovers; TAKES_MAX takeovers are running; or the
+ * engine is `jetstream`.  If the other brokers are merely unreachable, CONNECT still waits while
+ * the records are read.  Whatever the result, mqtt_takeover_finish() must follow. */
 MUST_USE enum err mqtt_takeover_run(struct conn *c, struct mqtt_conn *m,
                                     const struct mqtt_connect *k, bool *is_clean);
-/* Resumes the connection after 20 ms, for a CONNECT that waits until the log takes a will.  With a
- * full disk, that may take long. */
-void mqtt_takeover_retry_soon(struct conn *c, struct mqtt_conn *m);
+/* Is the client with this hash connected here, or does it still wait for the other brokers?
+ * If it has abandoned its CONNECT, that will be refused, because the broker that asks keeps the
+ * session. */
+bool mqtt_takeover_has_client(struct mqtt_server *mqtt, uint64_t key);
+/* Returns true if a CONNECT of the client with this hash has the answers of the other brokers, but
+ * is not accepted yet.  Core no longer speaks for that connection, and its session does not yet. So
+ * another broker's request for the client has to wait, or both connections would stay open. */
+bool mqtt_takeover_delays_handover(struct mqtt_server *mqtt, uint64_t key);
 /* Resumes the connections whose CONNECT waits for the log, or until the broker has caught up. */
 void mqtt_takeover_resume_waiting(struct mqtt_server *mqtt);
 /* Frees the state that mqtt_takeover_run() keeps in `m`.  Call it with the client's session `s`

@@ -1,0 +1,168 @@
+/* Whether a client keeps its connection and its session, when news of it arrives late. */
+#include "sim/whole/scenarios/kit.h"
+
+static struct actor *
+lamp_at(uint32_t broker)
+{
+    struct actor *lamp = connects(broker, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=t qos=1");
+    acknowledges(lamp, true);
+    return lamp;
+}
+
+static void
+expect_subscription(struct actor *lamp, uint32_t broker)
+{
+    expect_http(201, broker, "POST /topics/t", "on");
+    expect_within(5000, is_text(payloads(lamp), "on"));
+}
+
+/* Cuts A off so briefly that its link with B survives, and lets A's Lamport clock run ahead. */
+static void
+cut_off_busy_a(void)
+{
+    net_isolate(1 << A);
+    for (int i = 0; i < 20; i++)
+        expect_http(201, A, "POST /topics/other", "x");
+}
+
+/* ---- requests for a session that a cut has held up ---- */
+
+/* A connection that the client left long ago would close its present one after a short cut. */
+SCENARIO(a_delayed_takeover_spares_a_later_connection)
+{
+    start_cluster(2);
+    cut_off_busy_a();
+    disconnects(connects(A, "client=lamp expiry=3600"));
+    struct actor *lamp = lamp_at(B);
+    net_heal_all();
+    receives_nothing(lamp, 10000);
+    expect_subscription(lamp, A);
+}
+
+/* So would a CONNECT that the client gave up, to which the other broker never answered. */
+SCENARIO(a_delayed_takeover_spares_a_client_that_has_returned)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(B);
+    cut_off_busy_a();
+    struct actor *attempt = dials(A, "client=lamp expiry=3600");
+    world_run_for(300);
+    closes(attempt);
+    vanishes(lamp);
+    reconnects(lamp, B, "present=1");
+    net_heal_all();
+    receives_nothing(lamp, 10000);
+}
+
+/* A clean start from before a short cut's end would end the session that the client made later. */
+SCENARIO(a_delayed_clean_start_spares_a_later_session)
+{
+    start_cluster(2);
+    cut_off_busy_a();
+    disconnects(connects(A, "client=lamp clean"));
+    struct actor *lamp = lamp_at(B);
+    disconnects(lamp);
+    net_heal_all();
+    world_run_for(10000);
+    reconnects(lamp, B, "present=1");
+    expect_subscription(lamp, A);
+}
+
+/* The check of a delayed request would leave the client with two connections. */
+SCENARIO(a_delayed_takeover_counts_if_the_client_is_still_there)
+{
+    start_cluster(2);
+    cut_off_busy_a();
+    struct actor *old  = connects(B, "client=lamp expiry=3600");
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    net_heal_all();
+    is_disconnected(old);
+    receives_nothing(lamp, 10000);
+}
+
+/* ---- sessions that have to stay ---- */
+
+/* A quiet client would lose its session to a clean start that preceded its connection. */
+SCENARIO(an_earlier_end_spares_the_session_of_a_quiet_client)
+{
+    for (int is_closed = 0; is_closed < 2; is_closed++) {
+        if (!is_closed)
+            start_cluster(2);
+        struct actor *lamp = lamp_at(A);
+        disconnects(lamp);
+        world_run_for(2000);
+        net_isolate(1 << A);
+        world_run_for(12000);
+        disconnects(connects(B, "client=lamp clean"));
+        reconnects(lamp, A, "present=1");
+        net_heal_all();
+        await_cluster();
+        world_run_for(2000);
+        (is_closed ? closes : vanishes)(lamp);
+        world_run_for(2000);
+        reconnects(lamp, A, "present=1");
+        expect_subscription(lamp, A);
+        disconnects(lamp);
+    }
+}
+
+/* The clients of a dead broker would lose their sessions when the last broker forgets it. */
+SCENARIO(the_last_broker_resumes_the_sessions_of_a_former_member)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(B);
+    world_run_for(2500);
+    machine_kill(B);
+    world_run_for(10000);
+    expect_http(200, A, text_of("DELETE /cluster/%s:%d", machine_name(B), WORLD_PORT), "");
+    reconnects(lamp, A, "present=1");
+    expect_subscription(lamp, A);
+}
+
+/* Two brokers that start and accept a client at the same moments would give both sessions one id,
+ * and take the end of one session for that of the other. */
+SCENARIO(brokers_in_lockstep_choose_different_session_ids)
+{
+    start_cluster(2);
+    dials(A, "client=lamp expiry=3600");
+    dials(B, "client=fan expiry=3600");
+    world_run_for(2500);
+    expect_text(query(A, "SELECT count(DISTINCT substr(key, 23)) FROM records WHERE key LIKE "
+                         "'mqtt/%%'"),
+                "2");
+}
+
+/* ---- sessions that have to go ---- */
+
+/* A clean start at a broker with a lent copy would leave the records, and so the session. */
+SCENARIO(a_clean_start_ends_a_session_that_was_lent_to_a_dead_broker)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A);
+    reconnects(lamp, B, "present=1");
+    world_run_for(2500);
+    machine_kill(B);
+    disconnects(connects(A, "client=lamp clean"));
+    world_run_for(2000);
+    reconnects(lamp, A, "present=0");
+}
+
+/* A session that came to a broker only to end there would leave its subscriptions on the disk, and
+ * the client's next session would have them after a restart. */
+SCENARIO(a_session_that_moves_and_ends_leaves_no_subscription)
+{
+    start_cluster(2);
+    disconnects(lamp_at(B));
+    disconnects(connects(A, "client=lamp expiry=0"));
+    world_run_for(2000);
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    disconnects(lamp);
+    stop_broker(A);
+    start_broker(A);
+    reconnects(lamp, A, "present=1");
+    expect_http(201, A, "POST /topics/t", "on");
+    receives_nothing(lamp, 2000);
+}
+
+SCENARIOS_MAIN
