@@ -303,6 +303,36 @@ qos2_is_stored_twice(void)
 }
 
 static void
+qos2_is_stored_twice_by_one(void)
+{
+    struct connection *c = connect_at(add_client(ROLE_SUBSCRIBER), A, 1000);
+    struct message    *m = publish_by(c->client, MESSAGE_DATA, 2, T);
+    m->attempts->answer  = ANSWER_NONE;
+    connect_at(end_at(c, ENDING_DROPPED, T + 1)->client, A, T + 10000);
+    send_to(m, A, T + 10100);
+    store(m, A, T + 10101);
+}
+
+static void
+fail_commit(void)
+{
+    add_fault(INCIDENT_FAILING_DISK, A, T - 100, T + 50);
+}
+
+static void
+crash_in_commit(void)
+{
+    add_fault(INCIDENT_KILL, A, T + 1, T + 1000);
+}
+
+static void
+crash_in_commit_and_lose_peer(void)
+{
+    crash_in_commit();
+    add_fault(INCIDENT_KILL, B, T + 500, T + 20000);
+}
+
+static void
 log_is_reordered(void)
 {
     struct client *client = connect_at(add_client(ROLE_SUBSCRIBER), A, 1000)->client;
@@ -738,6 +768,11 @@ static const struct damage damages[] = {
     NOT_EXCUSED(message_is_lost, acknowledged_is_stored, crash),
     EXCUSED(qos2_is_stored_twice, stored_once, cut, unacknowledged_stored_again),
     NOT_EXCUSED(qos2_is_stored_twice, stored_once, stop),
+    EXCUSED(qos2_is_stored_twice_by_one, stored_once, fail_commit, stored_after_broken_commit),
+    EXCUSED(qos2_is_stored_twice_by_one, stored_once, crash_in_commit_and_lose_peer,
+            stored_after_broken_commit),
+    NOT_EXCUSED(qos2_is_stored_twice_by_one, stored_once, crash_in_commit),
+    NOT_EXCUSED(qos2_is_stored_twice_by_one, stored_once, cut),
     FORBIDDEN(log_is_reordered, stored_in_order),
     FORBIDDEN(connect_is_refused, connect_is_accepted),
     FORBIDDEN(client_is_stuck, client_is_served),

@@ -86,6 +86,50 @@ could_not_ask(const struct judge *j, const struct attempt *first, const struct a
            timeline_began(t, CRASHES, 1u << first->broker, from, from + LATENCY_MS);
 }
 
+/* A commit that fails may have reached the disk or the peers all the same.  The broker has to treat
+ * the repeat as new, because otherwise the message might be lost. */
+static bool
+may_have_failed(const struct judge *j, const struct attempt *first)
+{
+    return timeline_lasted(j->timeline, 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK,
+                           1u << first->broker, first->sent_at, first->sent_at + PROMPT_MS);
+}
+
+/* After a crash in the middle of a commit, only peers may have the message.  Were they out of the
+ * broker's reach before the repeat? */
+static bool
+was_left_with_peers(const struct judge *j, const struct attempt *first, const struct attempt *again)
+{
+    const struct timeline *t      = j->timeline;
+    uint32_t               broker = 1u << first->broker;
+    int64_t                crash  = timeline_next(t, CRASHES, broker, first->sent_at);
+    int64_t                to     = again->sent_at + LATENCY_MS;
+    if (crash > to || !(timeline_were_apart(t, crash, to) || timeline_were_two_down(t, crash, to)))
+        return false;
+    EACH_LINKED(copy, c, first->message->copies)
+        if (c->origin == first->broker && c->stored_at <= crash + LATENCY_MS &&
+            c->stored_at >= crash - LATENCY_MS)
+            return true;
+    return timeline_lasted(t, 1 << INCIDENT_PAUSE | 1 << INCIDENT_SLOW_DISK, broker,
+                           crash - LATENCY_MS, crash);
+}
+
+/* Counts the repeated attempts whose broker may not have finished the commit. */
+static uint32_t
+count_broken_commits(const struct judge *j, const struct message *m)
+{
+    uint32_t count = 0;
+    EACH_LINKED(attempt, first, m->attempts) {
+        if (first->answer != ANSWER_NONE)
+            continue;
+        bool is_broken = false;
+        for (const struct attempt *again = first->next; again; again = again->next)
+            is_broken |= may_have_failed(j, first) || was_left_with_peers(j, first, again);
+        count += is_broken;
+    }
+    return count;
+}
+
 static void
 check_copies(struct judge *j, const struct message *m)
 {
@@ -106,7 +150,9 @@ check_copies(struct judge *j, const struct message *m)
             is_excused |= could_not_ask(j, first, again);
         excused += is_excused;
     }
-    if (!judge_excuses(j, EXCEPTION_unacknowledged_stored_again, copies <= 1 + excused))
+    if (!judge_excuses(j, EXCEPTION_unacknowledged_stored_again, copies <= 1 + excused) &&
+        !judge_excuses(j, EXCEPTION_stored_after_broken_commit,
+                       copies <= sent && copies <= 1 + excused + count_broken_commits(j, m)))
         judge_violate(j, RULE_stored_once,
                       "%s of %s with QoS %u is stored by %c at %.3f and by %c at %.3f", m->text,
                       m->publisher->name, m->qos, LETTER(m->copies->origin),
