@@ -137,4 +137,22 @@ SCENARIO(a_repeat_waits_for_a_publish_that_is_being_written)
     repeat_after_link_is_back(0, 300);
 }
 
+/* A broker that has rebuilt the session without the identifier would hand it back as complete. */
+SCENARIO(a_short_visit_to_another_broker_does_not_hide_a_publish)
+{
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    subscribes(meter, "filter=u qos=1");
+    world_run_for(2000);
+    net_isolate(1 << B);
+    line_hold(line_of(meter), false, true);
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    expect_within(1000, is_text(stored(A, "t"), "x"));
+    reconnects(meter, B, "present=1");
+    net_heal_all();
+    world_run_for(10000);
+    repeats_publish(meter, A, "present=1");
+    expect_text(stored(A, "t"), "x");
+}
+
 SCENARIOS_MAIN

@@ -130,6 +130,7 @@ struct mqtt_session {
     /* Another broker may have a different state of the session.  With `is_first_fork`, no broker
      * had used its own range of packet ids for the session before (cluster/packet_ids.h). */
     bool is_forked, is_first_fork;
+    bool is_dedup_inherited; /* dedup_stamp travels on with the session (cluster/qos2_dedup.h) */
 
     /* While the client is offline: the first lsn that was not sent to it. */
     uint64_t lsn;
@@ -182,9 +183,8 @@ struct mqtt_session {
     /* State of the copy of the QoS 2 handshakes at another broker (cluster/qos2_replica.h). */
     struct mqtt_replica replica;
 
-    /* awaiting_pubrel already reflects the client's QoS 2 publishes up to this Lamport time.  A
-     * later publish, which another broker stored, may await PUBREL although its bit is not set
-     * (cluster/qos2_dedup.h). */
+    /* awaiting_pubrel reflects the client's QoS 2 publishes up to this Lamport time.  A later one,
+     * stored elsewhere, may await PUBREL although its bit is not set (cluster/qos2_dedup.h). */
     uint64_t dedup_stamp;
 
     /* The id in the key of the will's record; 0 if the will is not to have a record. */

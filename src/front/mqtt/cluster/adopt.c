@@ -393,9 +393,9 @@ unpack_last_fields(struct mqtt_session *s, struct str *body, const struct taken 
     mqtt_field_get_text(body); /* the owner */
     mqtt_dedup_get_digests(
         s, body, is_sure || after.stream == 0 || vector_has(server_vector(s->server), after));
-    if (is_sure)
+    if (!s->is_dedup_inherited)
         s->dedup_stamp = taken->stamp;
-    else
+    if (!is_sure)
         mqtt_dedup_free_unknown_ids(s);
 }
 
@@ -431,6 +431,8 @@ unpack_session(struct conn *c, struct str client, const struct taken *taken, boo
     uint64_t flags     = mqtt_field_get(&body);
     s->has_no_local    = flags & SESSION_NO_LOCAL;
     s->is_forked       = flags & SESSION_FORKED;
+
+    s->is_dedup_inherited = !is_sure || flags & SESSION_DEDUP_INHERITED;
     for (uint64_t left = mqtt_field_get(&body); left > 0 && body.n > 0; left--) {
         uint16_t id = (uint16_t)mqtt_field_get(&body);
         if (id != 0)
@@ -506,7 +508,8 @@ rebuild_from_records(struct conn *c, struct str client, const struct taken *take
     s->resumes_by_vector = true;
     /* The client may still hold identifiers of a broker of an older release; a random start makes a
      * collision unlikely. */
-    s->flights.id_last = (uint16_t)mqtt_random(mqtt);
+    s->flights.id_last    = (uint16_t)mqtt_random(mqtt);
+    s->is_dedup_inherited = true;
     add_subscriptions(c, s, records);
     settle_in(s, taken);
 }

@@ -252,6 +252,7 @@ mqtt_dedup_is_repeat(struct mqtt_conn *m, const struct mqtt_packet *p, struct st
 {
     struct mqtt_session         *s     = m->session;
     const struct stored_publish *first = find_stored(server_mqtt(s->server), s->hash, p->id);
+    s->is_dedup_inherited              = false;
     if (mqtt_is_awaiting_pubrel(s, p->id)) {
         if (!is_reused_id(m, p, topic, first))
             return true;
@@ -269,11 +270,12 @@ mqtt_dedup_is_repeat(struct mqtt_conn *m, const struct mqtt_packet *p, struct st
 }
 
 bool
-mqtt_dedup_release(const struct mqtt_session *s, uint16_t id)
+mqtt_dedup_release(struct mqtt_session *s, uint16_t id)
 {
     struct mqtt_server    *mqtt          = server_mqtt(s->server);
     struct stored_publish *p             = find_stored(mqtt, s->hash, id);
     bool                   is_unreleased = p && p->lamport > s->dedup_stamp;
+    s->is_dedup_inherited                = false;
     forget_pending_id(s, id);
     if (p)
         forget_stored(mqtt, p);

@@ -18,6 +18,10 @@
  * one.  Before it decides against that, the broker fetches the messages that peers have announced
  * (publish_args.may_be_repeat).  In doubt the message is stored: a duplicate is better than a loss.
  *
+ * A session that came from a copy or from records may lack identifiers until its client has
+ * repeated its publishes, and the client may leave before that.  So until the client's first QoS 2
+ * PUBLISH or PUBREL, the session's dedup_stamp is "inherited": a handover passes it on unchanged.
+ *
  * The client returns to a broker whose copy of the session is stale.  An identifier that waits for
  * PUBREL there may have been released at another broker, and may now belong to a new message.  So
  * in a cluster, an identifier from an earlier connection marks only a message with the same digest
@@ -103,7 +107,7 @@ bool mqtt_dedup_is_repeat(struct mqtt_conn *m, const struct mqtt_packet *p, stru
  * client may now reuse (MQTT-4.3.3-12).  Returns true if a stored publish was waiting for this
  * PUBREL, by the rule of mqtt_dedup_is_repeat().  The caller itself removes `id` from the
  * session's identifiers that wait for PUBREL. */
-bool mqtt_dedup_release(const struct mqtt_session *s, uint16_t id);
+bool mqtt_dedup_release(struct mqtt_session *s, uint16_t id);
 
 /* Appends the number of identifiers that wait for PUBREL, and then the identifiers, as fields of a
  * row or a handover (front/mqtt/persist/save.h). */
