@@ -94,7 +94,9 @@ judge_was_unaware(const struct judge *j, const struct copy *first, const struct 
 {
     const struct timeline *t = j->timeline;
     if (!judge_has_true_time(j, first) || !judge_has_true_time(j, second))
-        return timeline_began(t, CRASHES, ANY_BROKER, 0, NEVER) || timeline_were_apart(t, 0, NEVER);
+        return timeline_began(t, CRASHES, ANY_BROKER, 0, NEVER) ||
+               timeline_were_apart(t, 0, NEVER) ||
+               timeline_were_two_down(t, j->history->prepared_at, NEVER);
     /* The second origin may have taken its decision while it could not store the message. */
     return timeline_began(t, CRASHES, 1u << first->origin, first->stored_at,
                           first->stored_at + bound_ms) ||

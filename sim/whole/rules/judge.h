@@ -86,6 +86,8 @@ bool judge_has_true_time(const struct judge *j, const struct copy *c);
 /* Could the origin of `second` not know of `first` when it published the same message again? */
 bool judge_was_unaware(const struct judge *j, const struct copy *first, const struct copy *second,
                        int64_t bound_ms);
+/* Could a wrong clock have made an earlier connection of the client look later than `c`? */
+bool judge_may_seem_earlier(const struct judge *j, const struct connection *c);
 
 /* Return the client's accepted connection before or after `c`, or NULL. */
 const struct connection *judge_previous_accepted(const struct connection *c);

@@ -246,6 +246,13 @@ set_clock(void)
 }
 
 static void
+cut_with_wrong_clock(void)
+{
+    add_fault(INCIDENT_CUT, A, 500, T + 20000);
+    add_fault(INCIDENT_CLOCK_STEP, A, 600, 600);
+}
+
+static void
 set_retention(void)
 {
     h->has_retention = true;
@@ -569,6 +576,14 @@ dead_device_is_online(void)
 }
 
 static void
+old_will_replaces_birth(void)
+{
+    struct connection *c = move_at(add_device(), T + 100);
+    c->birth             = publish_by(c->client, MESSAGE_BIRTH, 1, T + 200);
+    send_will(c->previous, A, T + 101);
+}
+
+static void
 state_is_hidden(void)
 {
     add_device();
@@ -817,6 +832,8 @@ static const struct damage damages[] = {
     EXCUSED(will_follows_old_birth, will_is_sent_once, cut, will_repairs_state),
     FORBIDDEN(states_differ, states_are_equal),
     NOT_EXCUSED(dead_device_is_online, state_is_true, cut),
+    EXCUSED(old_will_replaces_birth, state_is_true, cut_with_wrong_clock, clocks_order_connections),
+    NOT_EXCUSED(old_will_replaces_birth, state_is_true, set_clock),
     NOT_EXCUSED(state_is_hidden, newcomer_sees_state, crash),
     NOT_EXCUSED(watcher_misses_will, watcher_sees_state, cut),
     EXCUSED(watcher_gets_old_state, watcher_sees_state, crash, repeat_hides_state),

@@ -36,6 +36,8 @@ check_is_true(struct judge *j, const struct connection *c, const struct message 
      * that was sent in spite of DISCONNECT. */
     if (!truth->copies || (c->ending == ENDING_DISCONNECT && state == c->will))
         return;
+    if (judge_excuses(j, EXCEPTION_clocks_order_connections, judge_may_seem_earlier(j, c)))
+        return;
     judge_violate(j, RULE_state_is_true, "%s has %s instead of %s; it was at %c from %.3f to %.3f",
                   c->client->name, text_or_none(state), truth->text, LETTER(c->broker),
                   SECONDS(c->accepted_at), SECONDS(c->ended_at));

@@ -24,6 +24,19 @@ was_never_saved(const struct judge *j, const struct connection *c)
     return timeline_is_lost(t, c->broker, c->accepted_at, BOUND_will_not_saved);
 }
 
+bool
+judge_may_seem_earlier(const struct judge *j, const struct connection *c)
+{
+    if (!timeline_began(j->timeline, CLOCK_STEPS, ANY_BROKER, 0, c->accepted_at))
+        return false;
+    for (const struct connection *old = c->previous; old; old = old->previous)
+        if (timeline_spread(j->timeline, old->broker, earlier_of(old->accepted_at, old->ended_at),
+                            c->broker, c->accepted_at,
+                            BOUND_clocks_order_connections) == SPREAD_HELD_UP)
+            return true;
+    return false;
+}
+
 static void
 check_is_sent(struct judge *j, const struct connection *c)
 {
@@ -42,7 +55,8 @@ check_is_sent(struct judge *j, const struct connection *c)
                     timeline_were_apart(t, c->heard_at, earlier_of(back, due + PROMPT_MS)));
     if (!judge_excuses(j, EXCEPTION_removed_by_retention, j->history->has_retention) &&
         !judge_excuses(j, EXCEPTION_will_not_saved, was_never_saved(j, c)) &&
-        !judge_excuses(j, EXCEPTION_will_dropped_on_return, is_dropped))
+        !judge_excuses(j, EXCEPTION_will_dropped_on_return, is_dropped) &&
+        !judge_excuses(j, EXCEPTION_clocks_order_connections, judge_may_seem_earlier(j, c)))
         judge_violate(j, RULE_will_is_sent,
                       "%s was connected to %c from %.3f to %.3f; %s is in no log", c->client->name,
                       LETTER(c->broker), SECONDS(c->accepted_at), SECONDS(c->ended_at),

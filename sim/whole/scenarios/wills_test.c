@@ -388,6 +388,57 @@ SCENARIO(a_farewell_follows_a_false_will)
     expect_text(query(A, "SELECT count(*) FROM notes WHERE hex(key) LIKE '6C%%'"), "0");
 }
 
+/* A false will would stay, and subscribers would disagree about the state, if the device returned
+ * within the will's delay and published no state on its new connection. */
+SCENARIO(a_birth_outlives_a_connection_without_one)
+{
+    start_cluster(2);
+    struct actor *far  = board_connects(B);
+    struct actor *lamp = lamp_connects(A, "expiry=3600 will_delay=3");
+    cut_until_the_false_will();
+    publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    reconnects(lamp, A, "present=1");
+    disconnects(lamp);
+    heal_and_settle();
+    expect_state("asleep");
+    expect_text(last_word(payloads(far)), "asleep");
+}
+
+/* The birth on the disk of a crashed broker would follow its will, if the device had connected
+ * again meanwhile without publishing a state. */
+SCENARIO(a_will_outlives_a_connection_without_a_birth)
+{
+    start_cluster(2);
+    struct actor *far  = board_connects(B);
+    struct actor *lamp = connects(A, LAMP " clean");
+    world_run_for(1000);
+    net_isolate(1u << A);
+    publishes(lamp, "topic=state payload=online qos=1 retain");
+    machine_cut_power(A);
+    disconnects(connects(B, LAMP " clean"));
+    net_heal_all();
+    start_broker(A);
+    heal_and_settle();
+    expect_state("offline");
+    expect_text(last_word(payloads(far)), "offline");
+}
+
+/* A will that a full disk had refused would be lost, although the next birth was refused too. */
+SCENARIO(a_waiting_will_outlives_a_connection_without_a_birth)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_connects(A, "clean");
+    world_run_for(1000);
+    disk_set_full(A, true);
+    world_run_for(3000);
+    resets(lamp);
+    world_run_for(2000);
+    disconnects(connects(A, LAMP " clean"));
+    disk_set_full(A, false);
+    world_run_for(20000);
+    expect_state("offline");
+}
+
 /* The "online" that a device left on one side of a cut would arrive after its will on the other. */
 SCENARIO(a_device_crosses_a_cut_and_dies)
 {

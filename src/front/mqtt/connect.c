@@ -247,6 +247,8 @@ close_old_connection(struct mqtt_session *s, bool is_clean)
     struct mqtt_conn *m     = conn_state(old);
     bool              sends = s->will && (is_clean || s->will->delay_s == 0);
     tracef(TRACE_DEBUG, "mqtt: client '%.*s' connected again", STR_ARG(s->client));
+    if (!sends)
+        mqtt_last_state_keep_birth(s);
     mqtt_session_detach(old, m, sends);
     mqtt_put_disconnect(conn_out(old), m->version, MQTT_SESSION_TAKEN_OVER);
     conn_finish(old);
@@ -408,6 +410,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         return ERR_REFUSED;
     }
     server_timer(mqtt->server, &s->timer, MONO_NEVER);
+    mqtt_last_state_keep_birth(s);
     mqtt_session_drop_will(s);
     mqtt_owner_claim(s, c);
     apply_connect_options(m, k);

@@ -60,7 +60,7 @@ handle_disconnect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet 
         m->session->expiry_s = expiry.number;
     }
     if (p->reason == MQTT_SUCCESS)
-        mqtt_last_state_on_disconnect(m->session);
+        mqtt_last_state_keep_birth(m->session);
     mqtt_session_detach(c, m, p->reason != MQTT_SUCCESS);
     return ERR_REFUSED; /* closes the conn */
 }

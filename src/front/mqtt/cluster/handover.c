@@ -157,6 +157,8 @@ send_or_drop_will(struct mqtt_session *s, const struct handover_request *d, bool
     bool is_due = is_over || mono_reached(server_now(s->server), s->will_at);
     if (!s->will)
         return ERR_OK;
+    if (!d->is_late && !is_due)
+        mqtt_last_state_keep_birth(s);
     /* The client is connected, or is back within the delay (MQTT-3.1.3-9). */
     if (d->is_late || !is_due)
         mqtt_session_drop_will(s);
@@ -174,6 +176,8 @@ close_old_conn(struct mqtt_session *s, const struct handover_request *d)
     tracef(TRACE_DEBUG, "mqtt: client '%.*s' connected to another broker", STR_ARG(s->client));
     if (s->rival == RIVAL_ENDED) /* the client is elsewhere, so the end of the session counts */
         s->connected_in_partition = false;
+    if (!sends && !d->is_late)
+        mqtt_last_state_keep_birth(s);
     mqtt_session_detach(old, m, sends);
     /* After a partition, two live clients may share the id; this reason invites ours to
      * reconnect. */

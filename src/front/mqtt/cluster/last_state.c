@@ -281,12 +281,21 @@ mqtt_last_states_tick(struct mqtt_server *mqtt)
 
 /* ---- a client of this broker ---- */
 
+/* A later connection may never publish a state, so the last one stays true until it does.  But a
+ * will that is held has waited for exactly this news. */
+static bool
+outlives_connect(const struct last_state *state)
+{
+    return state->message->rank != 0 && state->will_id == 0;
+}
+
 void
 mqtt_last_state_on_connect(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt  = server_mqtt(s->server);
     struct last_state  *state = find_state(mqtt, s->hash);
-    if (state)
+    if (state &&
+        !(s->will && str_eq(s->will->topic, state->message->topic) && outlives_connect(state)))
         forget_state(mqtt, state);
 }
 
@@ -295,6 +304,9 @@ mqtt_last_state_on_connect(struct mqtt_session *s)
 static void
 keep_birth(struct mqtt_server *mqtt, struct mqtt_session *s, struct mqtt_meta meta, struct str body)
 {
+    struct last_state *earlier = s->will->birth_stamp == 0 ? find_state(mqtt, s->hash) : NULL;
+    if (earlier)
+        forget_state(mqtt, earlier);
     s->will->birth_stamp = server_stamp(s->server) + 1;
     /* Only a retained message can take the place of a false will that is retained. */
     if (!meta.retain && s->birth && headers_have_retain(s->birth->headers) &&
@@ -347,7 +359,7 @@ mqtt_birth_repair(struct mqtt_session *s, bool was_will_sent)
 }
 
 void
-mqtt_last_state_on_disconnect(struct mqtt_session *s)
+mqtt_last_state_keep_birth(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
     if (!s->will || !s->birth || s->will->rank == 0 || s->will->is_outranked)
@@ -526,7 +538,7 @@ mqtt_last_state_on_connection(struct mqtt_server *mqtt, uint64_t client, struct 
     struct last_state   *state = find_state_on_topic(mqtt, client, topic);
     if (s && connection_of(rank) > connection_of(s->will->rank))
         compare_with_session(s, rank);
-    if (state && (rank == 0 || rank > state->message->rank))
+    if (state && (rank == 0 || (rank > state->message->rank && !outlives_connect(state))))
         forget_state(mqtt, state);
 }
 

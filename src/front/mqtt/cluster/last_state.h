@@ -84,7 +84,8 @@ void mqtt_rank_observe(struct mqtt_server *mqtt, uint64_t rank);
 
 /* ---- a client of this broker ---- */
 
-/* Call this when a client has connected.  Forgets the last state of its earlier connections. */
+/* Call this when a client has connected, and s->will is set.  Forgets the last state of its earlier
+ * connections, unless the new one has a will on the same topic; the first birth then does that. */
 void mqtt_last_state_on_connect(struct mqtt_session *s);
 /* Like server_publish(), for a message of a connected client to the topic of its will.  Adds the
  * rank, and makes sure that the will would survive a crash by the time the client learns that this
@@ -97,9 +98,9 @@ MUST_USE enum err mqtt_birth_publish(struct conn *c, const struct publish_args *
  * missing.  `was_will_sent` says that another broker has published the will.  If the will is
  * retained and the birth is not, the broker then also removes the retained message. */
 void mqtt_birth_repair(struct mqtt_session *s, bool was_will_sent);
-/* Call this when a client sends DISCONNECT, before its will is discarded.  Its birth, if it has
- * one, becomes its last state. */
-void mqtt_last_state_on_disconnect(struct mqtt_session *s);
+/* Call this before a will is discarded because the client has sent DISCONNECT, or has returned
+ * within the will's delay.  Its birth, if it has one, becomes its last state. */
+void mqtt_last_state_keep_birth(struct mqtt_session *s);
 /* Call this before a will is discarded because the client seems to be connected to another broker.
  * That connection may be the older one, and already dead.  So the broker publishes the will after
  * 5 s, unless it learns of a later connection, or that another broker has resolved the will. */
