@@ -100,7 +100,7 @@ is_session(const struct record *r)
 }
 
 /* Finds the position at which the session with the record `r` resumes: the record's cursor, or else
- * the checkpoint of the process that wrote it, or else its "since".  `m` is the parsed record.
+ * its "since" merged with the checkpoint of the process that wrote it.  `m` is the parsed record.
  * Returns false if the position is unknown. */
 static bool
 find_position(const struct server *s, const struct record *r, const struct json_members *m,
@@ -109,15 +109,23 @@ find_position(const struct server *s, const struct record *r, const struct json_
     const struct json_value *cursor = json_member(m, STR("cursor"));
     const struct json_value *by     = json_member(m, STR("by"));
     const char              *why;
+    const struct json_value *since = json_member(m, STR("since"));
+    uint32_t                 tag   = cursor_cluster_tag(server_facts(s)->cluster);
     uint64_t                 nonce = 0;
     if (by && !str_to_u64(by->raw, &nonce))
         return false;
-    if (!cursor && server_find_checkpoint(s, r, nonce, seen, stamp))
-        return true;
-    if (!cursor)
-        cursor = json_member(m, STR("since"));
-    return cursor && cursor_decode(cursor->raw, cursor_cluster_tag(server_facts(s)->cluster), seen,
-                                   stamp, &why) == ERR_OK;
+    if (cursor)
+        return cursor_decode(cursor->raw, tag, seen, stamp, &why) == ERR_OK;
+    /* The last checkpoint that has reached this broker may be older than the record. */
+    bool has_since = since && cursor_decode(since->raw, tag, seen, stamp, &why) == ERR_OK;
+    if (!has_since)
+        seen->count = 0;
+    uint64_t checkpoint_stamp = 0;
+    if (!server_find_checkpoint(s, r, nonce, seen, &checkpoint_stamp))
+        return has_since;
+    if (!has_since || checkpoint_stamp > *stamp)
+        *stamp = checkpoint_stamp;
+    return true;
 }
 
 static bool
