@@ -69,6 +69,23 @@ SCENARIO(a_delayed_clean_start_spares_a_later_session)
     expect_subscription(lamp, A);
 }
 
+/* So it would if the client returned to its open connection's broker, which then asks nobody. */
+SCENARIO(a_delayed_clean_start_spares_a_session_that_was_resumed_in_place)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(B);
+    world_run_for(1000);
+    cut_off_busy_a();
+    disconnects(connects(A, "client=lamp clean"));
+    vanishes(lamp);
+    reconnects(lamp, B, "present=1");
+    disconnects(lamp);
+    net_heal_all();
+    world_run_for(10000);
+    reconnects(lamp, B, "present=1");
+    expect_subscription(lamp, A);
+}
+
 /* The check of a delayed request would leave the client with two connections. */
 SCENARIO(a_delayed_takeover_counts_if_the_client_is_still_there)
 {

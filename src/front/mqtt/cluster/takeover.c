@@ -92,6 +92,8 @@ finish_accepted(struct mqtt_conn *m, struct mqtt_session *s, const struct mqtt_t
     mqtt_will_on_connect(s, a->taken.is_alone);
     if (!server_has_others(s->server))
         return;
+    /* If no broker was asked, a cut may have begun unnoticed. */
+    s->connected_in_partition |= a->is_here && !is_new;
     mqtt_packet_ids_on_connect(s, a->forks || (is_new && !is_complete));
     m->is_in_doubt = s->is_forked || a->is_here || !is_complete;
     if (s->is_forked != was_forked)
