@@ -236,7 +236,7 @@ struct mqtt_session {
     /* Used at startup: the saved session had not yet received all of its retained messages. */
     bool resends_retained;
 
-    /* The client connected while some broker was unreachable (cluster/wills.c). */
+    /* Some broker may not know of the client's latest connection (cluster/rival.h). */
     bool connected_in_partition;
 
     /* The user to whom the session belongs. */
@@ -517,8 +517,8 @@ void mqtt_web_on_finishing(struct conn *c);
 
 /* ---- session.c ---- */
 
-/* Returns a number that differs between calls, processes and brokers.  It is a hash of a counter,
- * the time and the port, and is not fit for secrets. */
+/* Returns a number that differs between calls, processes and brokers.  It is a hash of a counter
+ * and the process's nonce, and is not fit for secrets. */
 uint64_t mqtt_random(struct mqtt_server *mqtt);
 
 /* Returns this broker's session with this client id, or NULL.  The client may be offline, and the
