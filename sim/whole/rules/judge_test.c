@@ -239,6 +239,14 @@ crash_both(void)
 }
 
 static void
+start_empty_alone(void)
+{
+    add_fault(INCIDENT_KILL, B, 20000, T);
+    add_fault(INCIDENT_KILL, A, 21000, 22000);
+    add_fault(INCIDENT_EMPTY_DISK, A, 21500, 21500);
+}
+
+static void
 set_clock(void)
 {
     add_fault(INCIDENT_CLOCK_STEP, B, T + 10, T + 10);
@@ -817,6 +825,9 @@ static const struct damage damages[] = {
     EXCUSED(share_repeats_resent_message, share_delivers_once, crash, share_repeats_after_crash),
     NOT_EXCUSED(share_repeats_resent_message, share_delivers_once, stop),
     EXCUSED(share_repeat_overtakes, share_delivers_once, crash, share_repeats_after_crash),
+    EXCUSED(share_repeats_old_message, share_delivers_once, start_empty_alone,
+            share_repeats_while_apart),
+    NOT_EXCUSED(share_repeats_old_message, share_delivers_once, lose_disk),
     NOT_EXCUSED(share_repeats_old_message, share_delivers_once, crash),
     NOT_EXCUSED(share_repeats_old_message, share_delivers_once, stop),
     EXCUSED(will_is_lost, will_is_sent, crash, will_not_saved),

@@ -123,6 +123,16 @@ was_hit_by_crash(const struct judge *j, const struct delivery *d, int64_t at)
                           until + BOUND_share_repeats_after_crash);
 }
 
+/* Had the broker started empty, and not yet met a broker that knew the share?  It then begins the
+ * share anew, and what it finishes is forgotten when the older share comes back. */
+static bool
+was_share_unknown(const struct judge *j, const struct delivery *d)
+{
+    int64_t bound_ms = BOUND_share_repeats_while_apart;
+    return timeline_spread(j->timeline, 0, j->history->prepared_at - 2 * bound_ms,
+                           d->connection->broker, d->at - d->unread_ms, bound_ms) == SPREAD_HELD_UP;
+}
+
 /* The deliveries are in the order in which the members read them.  If `again` was under way for a
  * long time, it may be the original, and `first` the repeat. */
 static bool
@@ -144,7 +154,7 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
     int64_t to    = until + BOUND_share_repeats_while_apart;
     return judge_excuses(j, EXCEPTION_share_repeats_while_apart,
                          timeline_were_apart(t, from - BOUND_share_repeats_while_apart, to) ||
-                             timeline_were_two_down(t, from, to) ||
+                             timeline_were_two_down(t, from, to) || was_share_unknown(j, first) ||
                              timeline_spread(t, first->connection->broker, until,
                                              again->connection->broker, again->at,
                                              BOUND_share_repeats_while_apart) == SPREAD_HELD_UP);
