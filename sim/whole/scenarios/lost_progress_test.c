@@ -156,4 +156,27 @@ SCENARIO(a_merged_session_sends_a_message_in_flight_once)
     expect_text(payloads(lamp), "first later");
 }
 
+/* A session's position would stand still while its broker lacks a message that the client has had
+ * elsewhere, so each new connection would get all messages since the move again. */
+SCENARIO(a_session_advances_while_its_broker_lacks_earlier_messages)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(A, 2);
+    disk_set_full(B, true);
+    expect_within(PATIENCE_MS, status_of(http_begin(B, "POST /topics/u", "x")) == 507);
+    publish_at(A, "t", "first");
+    expect_within(PATIENCE_MS, is_text(payloads(lamp), "first"));
+    reconnects(lamp, B, "present=1");
+    machine_kill(A);
+    disk_set_full(B, false);
+    expect_within(PATIENCE_MS, status_of(http_begin(B, "POST /topics/u", "x")) == 201);
+    expect_text(stored(B, "t"), "");
+    publish_at(B, "t", "later");
+    world_run_for(1000);
+
+    reconnects(lamp, B, "present=1");
+    world_run_for(1000);
+    expect_text(payloads(lamp), "first later");
+}
+
 SCENARIOS_MAIN

@@ -305,12 +305,12 @@ mqtt_session_update_seen(struct mqtt_session *s)
     const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
     if (!s->resumes_by_vector || !m || m->resend.at || m->resubscribe)
         return;
-    if (m->sub && sub_lsn(m->sub) < server_lsn(s->server)) {
-        if (!server_cursor(s->conn, m->sub, &s->seen, &s->seen_stamp))
-            CHECK(!"mqtt: a place without a cursor");
-    } else if (vector_covers(server_vector(s->server), &s->seen)) {
+    bool is_at_end = !m->sub || sub_lsn(m->sub) >= server_lsn(s->server);
+    if (is_at_end && vector_covers(server_vector(s->server), &s->seen)) {
         vector_fini(&s->seen);
         s->resumes_by_vector = false;
+    } else if (m->sub && !server_cursor(s->conn, m->sub, &s->seen, &s->seen_stamp)) {
+        CHECK(!"mqtt: a place without a cursor");
     }
 }
 
