@@ -263,6 +263,18 @@ sole_connection(const struct message *m)
     return m->attempts->connection;
 }
 
+/* Did the client visit a broker that lacked the subscription for this message?  That broker has
+ * skipped the message, which the session at the first broker may still deliver. */
+static bool
+may_have_skipped(const struct judge *j, const struct delivery *d)
+{
+    EACH_ROW(interest, i, j->history, interests)
+        if (i->connection->client == d->connection->client && i->lane == d->message->lane &&
+            i->granted_at < d->at && i->ended_at > d->at && judge_left_interest_behind(j, i))
+            return true;
+    return false;
+}
+
 /* The client got `late`, although it had got `overtaker`, which was published after it. */
 static void
 check_overtaking(struct judge *j, const struct delivery *late, const struct message *overtaker)
@@ -293,6 +305,7 @@ check_overtaking(struct judge *j, const struct delivery *late, const struct mess
             }
     }
     if (!judge_excuses(j, EXCEPTION_publisher_moved_in_fault, is_held_up) &&
+        !judge_excuses(j, EXCEPTION_session_change_not_replicated, may_have_skipped(j, late)) &&
         !judge_excuses(j, EXCEPTION_removed_by_retention,
                        j->history->has_retention && late->connection->previous))
         judge_violate(j, RULE_delivered_in_order, "%s got %s of %s from %c at %.3f, after %s",
