@@ -401,6 +401,10 @@ on_page(struct broker *b, const struct fact *f)
     const struct intake in = broker_intake(b);
     if (f->page.page)
         gossip_damaged(&in, f->page.page);
+    if (f->page.reader == 0) { /* the server has read the page by itself, and reports its damage */
+        page_drop(f->page.page);
+        return ERR_OK;
+    }
     if ((f->page.reader & COMPARE_READER) == COMPARE_READER) {
         compare_on_page(&b->compare, &in, f->page.reader, f->page.page);
         page_drop(f->page.page);

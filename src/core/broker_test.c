@@ -451,6 +451,19 @@ reads_end_with_their_session_and_are_retried(void **state)
     close_desk(&d);
 }
 
+/* Broken if the page of a read that core has not asked for counted as that of a subscriber. */
+static void
+a_page_without_a_reader_is_dropped(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_desk(&d);
+    struct page *p = blob_new(sizeof *p);
+    step(&d, &(struct fact){.kind = FACT_PAGE, .page = {.reader = 0, .page = p}});
+    assert_int_equal(blob_bytes_used(), d.blobs);
+    close_desk(&d);
+}
+
 /* ---- waiting for copies ---- */
 
 /* Broken when acks=2 is answered by one disk, or never. */
@@ -651,6 +664,7 @@ main(void)
         cmocka_unit_test(each_start_is_where_it_says),
         cmocka_unit_test(latest_leaves_out_what_linked_peers_have),
         cmocka_unit_test(reads_end_with_their_session_and_are_retried),
+        cmocka_unit_test(a_page_without_a_reader_is_dropped),
         cmocka_unit_test(copies_are_awaited),
         cmocka_unit_test(who_went_away_is_waited_for_no_more),
         cmocka_unit_test(what_waits_outlives_memory_given_back),

@@ -9,6 +9,8 @@ enum {
     PAGE_BYTES = 64 << 10,
     /* The wait before a retry, when the socket is full or the server has too many reads pending. */
     RETRY_MS = 20,
+    /* So often a sender reads a page again while the broker repairs a damaged message in it. */
+    REPAIR_TRIES_MAX = 50,
 };
 
 /* Progress in sending retained messages.  A session has one only while some are pending. */
@@ -19,6 +21,7 @@ struct retained_sender {
     struct page         *page;   /* one reference; NULL until the page arrives */
     uint32_t             next;   /* index of the page's next entry */
     bool                 is_last, is_requested;
+    uint8_t              repair_tries;
     uint64_t             serial; /* the request whose answer is awaited, or 0 */
     struct loop_timer    timer;
 };
@@ -159,7 +162,7 @@ mqtt_retained_send(struct conn *c, struct mqtt_conn *m)
     if (!r)
         return true;
     while ((subscription = next_subscription(r))) {
-        if (r->is_requested)
+        if (r->is_requested || (r->repair_tries > 0 && r->timer.slot != 0))
             return false;
         if (!conn_has_room(c)) {
             schedule_retry(r);
@@ -194,6 +197,11 @@ mqtt_retained_on_page(struct conn *c, uint64_t ref, enum err err, const struct p
     if (err != ERR_OK) {
         m->fail_reason = MQTT_UNSPECIFIED; /* the client may reconnect, here or elsewhere */
         conn_again(c);
+        return;
+    }
+    if (page->damage_count > 0 && r->repair_tries < REPAIR_TRIES_MAX) {
+        r->repair_tries++;
+        schedule_retry(r);
         return;
     }
     r->page = (struct page *)(uintptr_t)page;

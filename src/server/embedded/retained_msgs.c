@@ -90,6 +90,10 @@ on_retained_msgs_done(struct server *s, struct read_job *j)
     s->embedded->standing_waiting--;
     if (j->err == ERR_CORRUPT)
         server_on_broken_file(s);
+    if (j->err == ERR_OK && j->page->damage_count > 0 && s->life != LIFE_CLOSED) {
+        blob_keep(j->page); /* core begins the repair, and drops this reference */
+        server_step(s, &(struct fact){.kind = FACT_PAGE, .page = {0, j->page}});
+    }
     if (j->err == ERR_OK && is_hidden && j->page->count == 0) {
         buf_reset(&of->from);
         CHECK(buf_add(&of->from, next) == ERR_OK);

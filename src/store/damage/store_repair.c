@@ -353,9 +353,7 @@ write_message(struct repair *r, sqlite3_stmt *q, uint32_t i)
     if (topic->is_internal)
         return is_new ? record_table_apply_msg(r->s, r->b, i, entry.lsn) : ERR_OK;
     e = raise_newest(r, topic, &entry);
-    return e == ERR_OK && was.is_bare && m->headers.n > 0
-               ? retained_msgs_put(r->s, topic, r->b, i, entry.lsn)
-               : e;
+    return e == ERR_OK && m->headers.n > 0 ? retained_msgs_put(r->s, topic, r->b, i, entry.lsn) : e;
 }
 
 static enum err

@@ -33,7 +33,12 @@ static const char *const text_of[READING_COUNT] = {
     [READ_STANDING] = "SELECT topic, stream, seq, lamport, wall_ms, origin, name, headers, body,"
                       " digest, lsn FROM standing WHERE length(body) > 0 AND name >= ?1"
                       " ORDER BY name",
-    [READ_FLOOR]    = "SELECT floor FROM streams WHERE stream = ?1",
+    [READ_RETAINED_LOG] =
+        "SELECT r.topic, r.stream, r.seq, r.lamport, r.wall_ms, r.origin, r.name, m.headers,"
+        " m.body, m.digest, r.lsn FROM standing r JOIN messages m"
+        " ON m.lsn = r.lsn AND m.stream = r.stream AND m.seq = r.seq"
+        " JOIN topics t ON t.id = m.topic AND t.name = r.name WHERE r.topic = ?1",
+    [READ_FLOOR] = "SELECT floor FROM streams WHERE stream = ?1",
     [READ_BATCH] =
         "SELECT first, last, lsn, lamport_first, wall_ms, received_ms, flags, prev,"
         " chain, deps FROM batches WHERE stream = ?1 AND first <= ?2 ORDER BY first DESC LIMIT 1",

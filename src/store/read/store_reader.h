@@ -24,6 +24,7 @@ enum reading {
     READ_KEPT_ROWS,
     READ_KEPT_STANDING, /* those of them that are in neither the log nor `kept` */
     READ_STANDING,      /* from a name on */
+    READ_RETAINED_LOG,  /* the retained message of one topic, with the text that the log has */
     READ_BATCH,         /* the batch that has a seq, or the last before it */
     READ_BATCH_UP,      /* the first batch at or above a seq */
     READ_AT,            /* stream and seq at an lsn, or the next in use */

@@ -8,6 +8,33 @@
 
 enum { NAMES_MAX = 65536 }; /* names examined in one call, including unwanted ones */
 
+/* Adds the message in the current row of `q`.  If that copy is damaged, the function takes the
+ * original from the log, or adds nothing if the log no longer has it intact.  The page then names
+ * the original's batch as damaged, so that core can repair it. */
+static enum err
+add_message(struct store_reader *r, struct page_maker *page, sqlite3_stmt *q)
+{
+    sqlite3_stmt *original = r->sql[READ_RETAINED_LOG];
+    enum err      e        = ERR_OK;
+    if (kept_is_whole(q)) {
+        kept_put(page, q, sql_u64(q, 10));
+        return ERR_OK;
+    }
+    sql_bind_u64(original, 1, sql_u64(q, 0));
+    while (sql_next(r->db, original, &e)) {
+        struct batch_row row;
+        if (kept_is_whole(original))
+            kept_put(page, original, sql_u64(original, 10));
+        else if (verify_batch_at(r, sql_u64(original, 10), &row) == ERR_OK)
+            page_damage(page, &(struct damage){.stream = row.stream,
+                                               .first  = row.first,
+                                               .last   = row.last,
+                                               .chain  = row.chain,
+                                               .lsn    = row.lsn});
+    }
+    return e;
+}
+
 /* Adds the wanted rows from the name `from` on, and sets `next` to the name at which to continue.
  * Sets *again if want() asked for a jump to `next`; the caller then continues at once. */
 static enum err
@@ -19,7 +46,7 @@ read_names(struct store_reader *r, const struct standing_read *read, struct page
     enum names_next then = NAMES_WANTED;
     buf_reset(next);
     sql_bind_text(q, 1, buf_str(from));
-    while (then == NAMES_WANTED && sql_next(r->db, q, &e)) {
+    while (e == ERR_OK && then == NAMES_WANTED && sql_next(r->db, q, &e)) {
         struct str name      = sql_bytes(q, 6);
         bool       must_stop = r->work++ >= NAMES_MAX;
         if (!must_stop)
@@ -31,8 +58,8 @@ read_names(struct store_reader *r, const struct standing_read *read, struct page
             e = buf_add(next, name);
             break;
         }
-        if (then == NAMES_WANTED && kept_is_whole(q))
-            kept_put(page, q, sql_u64(q, 10));
+        if (then == NAMES_WANTED)
+            e = add_message(r, page, q);
     }
     sqlite3_reset(q);
     *again = then == NAMES_FROM;

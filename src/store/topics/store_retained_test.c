@@ -194,6 +194,8 @@ a_damaged_one_is_left_out(void **state)
     disk_put(&d, standing(&a, "a", "1"), 1);
     disk_put(&d, standing(&a, "b", "2"), 1);
     assert_int_equal(disk_execute(&d, "UPDATE standing SET body = '3' WHERE name = 'a'"), 1);
+    assert_stands(&d, "#", TAIL, "a=1 b=2 "); /* from the log */
+    assert_int_equal(disk_execute(&d, "UPDATE messages SET body = '3' WHERE seq = 1"), 1);
     assert_stands(&d, "#", TAIL, "b=2 ");
     disk_put(&d, standing(&a, "a", "4"), 1);
     assert_stands(&d, "#", TAIL, "a=4 b=2 ");
