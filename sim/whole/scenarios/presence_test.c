@@ -165,6 +165,24 @@ SCENARIO(a_clean_start_ends_a_session_that_was_lent_to_a_dead_broker)
     reconnects(lamp, A, "present=0");
 }
 
+/* A session that began during a fault would outlast every later clean start behind a cut. */
+SCENARIO(a_clean_start_ends_a_known_session_that_began_during_a_fault)
+{
+    start_cluster(3);
+    machine_kill(C);
+    world_run_for(1000);
+    struct actor *lamp = lamp_at(A);
+    disconnects(lamp);
+    world_run_for(2000);
+    net_isolate(1 << A);
+    world_run_for(12000);
+    disconnects(connects(B, "client=lamp clean"));
+    net_heal_all();
+    await_cluster();
+    world_run_for(3000);
+    reconnects(lamp, B, "present=0");
+}
+
 /* A session that came to a broker only to end there would leave its subscriptions on the disk, and
  * the client's next session would have them after a restart. */
 SCENARIO(a_session_that_moves_and_ends_leaves_no_subscription)

@@ -414,10 +414,11 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     mqtt_session_drop_will(s);
     mqtt_owner_claim(s, c);
     apply_connect_options(m, k);
-    s->will     = copy_will(c, k);
-    s->expiry_s = session_expiry(c, k);
-    s->conn     = c;
-    m->session  = s;
+    s->will         = copy_will(c, k);
+    s->expiry_s     = session_expiry(c, k);
+    s->has_older_id = is_present;
+    s->conn         = c;
+    m->session      = s;
     mqtt_takeover_finish(m, s);
     /* If all brokers were reachable and none had the session, no earlier publish awaits PUBREL. */
     if (!is_present && !s->connected_in_partition)

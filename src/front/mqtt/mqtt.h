@@ -239,6 +239,9 @@ struct mqtt_session {
     /* Some broker may not know of the client's latest connection (cluster/rival.h). */
     bool connected_in_partition;
 
+    /* The session had its id before the client's latest connection. */
+    bool has_older_id;
+
     /* The user to whom the session belongs. */
     struct mqtt_owner owner;
 };

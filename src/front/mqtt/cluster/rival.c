@@ -74,7 +74,8 @@ reclaim_session(struct mqtt_session *s, bool is_connected)
     }
     s->stamp = stamp > s->stamp ? stamp : s->stamp;
     if (s->rival == RIVAL_ENDED) { /* a key that has ended cannot be used again */
-        s->id = mqtt_random(server_mqtt(s->server));
+        s->id           = mqtt_random(server_mqtt(s->server));
+        s->has_older_id = false;
         mqtt_records_start_over(s);
     }
     s->replica.link_ups = 0; /* the peers may have the rival's replica */
@@ -88,11 +89,10 @@ has_spoken(const struct mqtt_session *s)
     return s->rival >= RIVAL_NEWER && m->last_input_at.ms > m->rival_at.ms;
 }
 
-/* Has the session been ended by a broker that may not have known of its latest connection? */
-static bool
-was_ended_unawares(const struct mqtt_session *s)
+bool
+mqtt_rival_ended_unawares(const struct mqtt_session *s)
 {
-    return s->rival == RIVAL_ENDED && s->connected_in_partition && !s->is_lent;
+    return s->rival == RIVAL_ENDED && s->connected_in_partition && s->has_older_id && !s->is_lent;
 }
 
 static void
@@ -118,7 +118,7 @@ mqtt_rival_settle(struct mqtt_session *s)
         reclaim_session(s, true);
     else if (s->conn)
         return;
-    else if (was_ended_unawares(s))
+    else if (mqtt_rival_ended_unawares(s))
         reclaim_session(s, false);
     else
         yield_session(s);
@@ -127,6 +127,6 @@ mqtt_rival_settle(struct mqtt_session *s)
 void
 mqtt_rival_on_disconnect(struct mqtt_session *s)
 {
-    if (has_spoken(s) || was_ended_unawares(s))
+    if (has_spoken(s) || mqtt_rival_ended_unawares(s))
         reclaim_session(s, false);
 }

@@ -18,8 +18,8 @@
  * connection ends without a packet, the middle column applies.
  *
  * There is one exception.  The other side of a cut may have ended the session before the client
- * came here, or only because its stale copy expired.  So a session whose client last connected here
- * during a cut is reclaimed, not ended, unless the client is connected to another broker. */
+ * came here, or only because its stale copy expired.  So a session whose client last resumed it
+ * here during a cut is reclaimed, not ended, unless the client is connected to another broker. */
 #ifndef FRONT_MQTT_CLUSTER_RIVAL_H
 #define FRONT_MQTT_CLUSTER_RIVAL_H
 
@@ -35,6 +35,9 @@ enum rival { RIVAL_NONE, RIVAL_OLDER, RIVAL_NEWER, RIVAL_ENDED };
 /* Notes the verdict of the record `r` in s->rival.  `r` is the record of this session, and another
  * broker wrote it.  The function publishes nothing, so it may be called during core's effects. */
 void mqtt_rival_note(struct mqtt_session *s, const struct record *r);
+/* Has the session been ended by a broker that may not have known of its latest connection?  That
+ * is not so if the session's id began with that connection, because the broker knew the id. */
+bool mqtt_rival_ended_unawares(const struct mqtt_session *s);
 /* Acts on s->rival, as far as that is possible now.  The session may become a lent copy, but is not
  * freed before the next turn.  Does nothing until the broker has caught up. */
 void mqtt_rival_settle(struct mqtt_session *s);

@@ -179,7 +179,7 @@ begin_takeover(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k
     if (own)
         mqtt_rival_settle(own);
     /* The client has left its old connection here, and has ended the session elsewhere. */
-    a->replaces = own && own->conn && own->rival == RIVAL_ENDED && !own->connected_in_partition;
+    a->replaces = own && own->conn && own->rival == RIVAL_ENDED && !mqtt_rival_ended_unawares(own);
     ask_other_brokers(c, m, k->client, k->clean);
     return ERR_OK;
 }
