@@ -72,10 +72,13 @@ SCENARIO(a_stale_copy_does_not_expire_for_all)
     reconnects(lamp, B, "present=1");
     world_run_for(30000);
     disconnects(lamp);
+    const char *sql  = "SELECT key FROM records WHERE key LIKE 'mqtt/%' ORDER BY key";
+    const char *keys = query(B, "%s", sql);
     start_broker(A);
     await_cluster();
     post(A, "kept");
     world_run_for(2000);
+    expect_text(query(B, "%s", sql), keys);
     reconnects(lamp, B, "present=1");
     expect_within(1000, is_text(payloads(lamp), "kept"));
 }
@@ -180,6 +183,20 @@ SCENARIO(an_abandoned_connect_takes_no_session)
     world_run_for(3000);
     closes(lamp);
     reconnects(lamp, B, "present=1");
+    machine_resume(A);
+    receives_nothing(lamp, 5000);
+}
+
+/* So it would if the live connection is the older one, and its broker has no reason for doubt. */
+SCENARIO(an_abandoned_connect_spares_an_older_connection)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(B, 3600);
+    machine_pause(A);
+    struct actor *attempt = dials(A, "client=lamp expiry=3600");
+    world_run_for(3000);
+    closes(attempt);
+    world_run_for(100);
     machine_resume(A);
     receives_nothing(lamp, 5000);
 }
