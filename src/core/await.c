@@ -184,9 +184,9 @@ void
 awaits_check(struct awaits *a, const struct await_view *view, struct out *out, struct mono now)
 {
     struct await *w;
+    a->deadline = MONO_NEVER; /* also if its await was dropped, and no other is left */
     if (a->pool.used == 0)
         return;
-    a->deadline = MONO_NEVER;
     for (uint32_t at = 0; (w = pool_next(&a->pool, &at));) {
         uint32_t copies = 0;
         bool     reached;

@@ -127,4 +127,18 @@ SCENARIO(a_stop_waits_for_the_copies)
     receives(meter, "DISCONNECT reason=0x8B");
 }
 
+/* The deadline of the abandoned wait would stay in the past, and the broker would use a whole core
+ * until the next client waits. */
+SCENARIO(a_client_that_gives_up_its_wait_leaves_no_deadline)
+{
+    start_cluster(2);
+    machine_pause(B);
+    struct request *post = http_begin(A, "POST /topics/t?acks=2", "x");
+    expect_within(1000, is_text(stored(A, "t"), "x"));
+    world_run_for(100);
+    expect_that(!is_answered(post));
+    net_reset(A, SITE_OUTSIDE);
+    world_run_for(60000);
+}
+
 SCENARIOS_MAIN
