@@ -1,6 +1,7 @@
 """Earlier brokers, their files and their commands beside those of now: docs/OPERATIONS.md, Upgrade."""
 
 import contextlib
+import fcntl
 import json
 import os
 import sqlite3
@@ -40,7 +41,10 @@ def build(commit):
     if known.returncode != 0:
         pytest.skip(f"the history that is here lacks {commit}: git fetch --unshallow")
     os.makedirs(KEPT, exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=KEPT) as folder:
+    with open(os.path.join(KEPT, commit + ".lock"), "w") as lock, tempfile.TemporaryDirectory(dir=KEPT) as folder:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # tests that run side by side may want the same program
+        if os.path.exists(binary):
+            return binary
         tree = subprocess.run(["git", "-C", ROOT, "archive", commit], capture_output=True,
                               check=True).stdout
         subprocess.run(["tar", "x", "-C", folder], input=tree, check=True)
