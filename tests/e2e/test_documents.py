@@ -43,6 +43,8 @@ CLEAR = (
     "the record ... of a user is damaged", "accept-empty is set", "refused MQTT client",
     "the work groups could not be read from the disk: ...",
     "messages that are to be published later could not be read from the disk: ...",
+    "MQTT publishes with QoS 1 and 2 are refused: mqtt-acks", "MQTT clients are disconnected: after",
+    "the records could not be compared with the linked brokers",
     "store: ... has become read-only", "store: ... was removed or replaced",
     "store: another program is writing", "store: ...-wal holds", "member ... refused",
     "an operator has removed this broker", "... was forgotten as a former address", "the data folder is named",
