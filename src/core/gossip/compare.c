@@ -14,17 +14,27 @@ compare_init(struct compare *c)
         c->at[i].due = MONO_NEVER;
 }
 
+static void
+drop_question(struct compare_link *l)
+{
+    blob_drop(l->question);
+    l->question = NULL;
+}
+
 void
 compare_fini(struct compare *c)
 {
     blob_drop(c->first);
     c->first = NULL;
+    for (uint32_t i = 0; i < LINKS_MAX; i++)
+        drop_question(&c->at[i]);
 }
 
 static void
 enter_idle(struct compare *c)
 {
-    compare_fini(c);
+    blob_drop(c->first);
+    c->first = NULL;
     c->state = COMPARE_IDLE;
     c->until = MONO_NEVER;
 }
@@ -51,6 +61,7 @@ compare_on_introduced(struct compare *c, uint32_t link, struct mono now)
 void
 compare_link_down(struct compare *c, uint32_t link)
 {
+    drop_question(&c->at[link]);
     c->at[link] = (struct compare_link){.due = MONO_NEVER};
     if (c->link == link)
         c->is_on_same_link = false;
@@ -110,6 +121,16 @@ read_sums(struct compare *c, const struct intake *in)
     struct record_set from = {.after = {c->after, c->after_bytes}};
     c->state               = COMPARE_READING;
     c->reader              = read_records(c, in->out, READ_SUMS, &from);
+}
+
+/* Starts the read that will answer the peer's question, if one is open and nothing prevents it. */
+static void
+read_answer(struct compare *c, const struct intake *in, struct compare_link *l)
+{
+    if (!l->question || l->reader != 0 || c->reads >= LINKS_MAX)
+        return;
+    l->reader       = read_records(c, in->out, READ_RECORDS, l->question);
+    l->answer_flags = l->takes_flags ? c->own_flags : 0;
 }
 
 /* Ends the comparison.  With `again`, after a difference or a failure, the same peer is asked again
@@ -208,6 +229,9 @@ compare_persisted(struct compare *c, const struct intake *in, enum err err)
         c->at[c->link].was_compared = c->is_on_same_link;
         c->at[c->link].peer_flags   = c->first_flags;
         end_comparison(c, in->now, c->differs);
+        /* No answer can be read from damaged rows, which the comparison has just replaced. */
+        for (uint32_t i = 0; i < LINKS_MAX; i++)
+            read_answer(c, in, &c->at[i]);
     }
 }
 
@@ -218,10 +242,11 @@ compare_on_sums(struct compare *c, const struct intake *in, uint32_t link,
                 const struct record_set *ask)
 {
     struct compare_link *l = &c->at[link];
-    if (!l->is_up || l->reader != 0 || c->reads >= LINKS_MAX)
+    if (!l->is_up || l->reader != 0)
         return;
-    l->reader       = read_records(c, in->out, READ_RECORDS, ask);
-    l->answer_flags = l->takes_flags ? c->own_flags : 0;
+    drop_question(l);
+    l->question = record_set_copy(ask);
+    read_answer(c, in, l);
 }
 
 /* The frame points into the page's records, which compare_on_page() keeps until the next step. */
@@ -235,6 +260,7 @@ send_answer(struct compare *c, const struct intake *in, uint64_t reader, const s
         l->reader              = 0;
         if (!page)
             continue;
+        drop_question(l);
         struct frame frame  = {.kind = FRAME_RECORDS, .records = *page->records};
         frame.records.flags = l->answer_flags;
         out_send(in->out, i, &frame);

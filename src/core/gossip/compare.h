@@ -19,7 +19,7 @@
  *   IDLE -> READING (our checksums) -> ASKED (the peer) -> STORING (its answer) -> READING ...
  *
  * It returns to IDLE after the last key, or when a step fails.  Answering needs no state machine:
- * the broker remembers only the id of the read that will produce the answer.
+ * the broker remembers only the question and the id of the read that will produce the answer.
  *
  * The parameter `in` (gossip.h) gives a function the current time, the queue of commits, and the
  * list to which it adds its effects.  Callers get it from broker_intake(). */
@@ -49,6 +49,9 @@ struct compare_link {
     struct mono due;     /* time of the next comparison; MONO_NEVER: none is planned */
     uint64_t    wait_ms; /* delay until the next comparison, if this one finds a difference */
     uint64_t    reader;  /* id of the read that will answer the peer's question; 0: none */
+    /* The peer's question until it is answered, or NULL.  If the read fails, it is repeated after
+     * this broker's next complete comparison. */
+    struct record_set *question;
 
     bool    takes_flags;  /* the peer understands the flags of an answer (CAN_NEWCOMER) */
     uint8_t answer_flags; /* flags for our answer: `own_flags` when the question arrived */
@@ -76,7 +79,7 @@ struct compare {
     struct compare_link at[LINKS_MAX];
 };
 
-/* compare_init() starts in IDLE without links.  compare_fini() frees a comparison in progress. */
+/* compare_init() starts in IDLE without links.  compare_fini() frees what is in progress. */
 void compare_init(struct compare *c);
 void compare_fini(struct compare *c);
 /* Registers a link to a peer that supports records.  `takes_flags` says that the peer understands
@@ -103,8 +106,7 @@ void compare_on_page(struct compare *c, const struct intake *in, uint64_t reader
                      const struct page *page);
 /* Handles a peer's question, a SUMS frame: starts the read that will answer it.  `ask` must have
  * passed record_set_is_valid(), and is copied.  The question is dropped without an answer if the
- * link is not registered, that peer's previous question is still being answered, or too many reads
- * are under way. */
+ * link is not registered, or that peer's previous question is still being answered. */
 void compare_on_sums(struct compare *c, const struct intake *in, uint32_t link,
                      const struct record_set *ask);
 /* Handles a peer's answer, a RECORDS frame: queues a COMMIT_RECORDS with a copy of `answer`, which

@@ -124,6 +124,27 @@ who_does_not_answer_holds_up_nobody(void **state)
     close_desk(&d);
 }
 
+/* Broken if a broker with a damaged row never answered, so that a peer that starts waits in vain.
+ */
+static void
+a_failed_answer_is_read_again_after_the_repair(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_with_peer(&d);
+    ask(&d, 0);
+    forget_seen(&d);
+    get(&d, 0, &(struct frame){.kind = FRAME_SUMS, .records = {.sum = sums, .sums = 1}});
+    read_answers(&d, 0, NULL);
+    assert_null(sent(&d, 0, FRAME_RECORDS));
+    forget_seen(&d);
+    answer(&d, 0, "", "", true);
+    assert_int_equal(store_all(&d), 2);
+    read_answers(&d, 0, &(struct record_set){0});
+    assert_non_null(sent(&d, 0, FRAME_RECORDS));
+    close_desk(&d);
+}
+
 /* Broken when a broker answers with rows that it does not have, or starts a read for every question
  * without limit. */
 static void
@@ -243,6 +264,7 @@ main(void)
     const struct CMUnitTest test[] = {
         cmocka_unit_test(it_asks_until_there_is_no_difference),
         cmocka_unit_test(who_does_not_answer_holds_up_nobody),
+        cmocka_unit_test(a_failed_answer_is_read_again_after_the_repair),
         cmocka_unit_test(a_question_is_answered_once),
         cmocka_unit_test(who_answers_with_a_difference_asks_in_turn),
         cmocka_unit_test(it_asks_after_the_introduction),
