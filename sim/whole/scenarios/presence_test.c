@@ -150,6 +150,32 @@ SCENARIO(brokers_in_lockstep_choose_different_session_ids)
                 "2");
 }
 
+/* A client with a short timeout could never connect again, because each CONNECT would wait anew for
+ * a message that was lost with a disk. */
+SCENARIO(connects_do_not_all_wait_for_a_lost_message)
+{
+    start_cluster(2);
+    struct actor *source = connects(A, "client=source expiry=3600");
+    publishes(source, "topic=t payload=kept qos=2");
+    world_run_for(2500);
+    disk_set_full(B, true);
+    sends(source, "PUBLISH topic=t payload=lost qos=2");
+    world_run_for(2000);
+    machine_kill(A);
+    disk_set_full(B, false);
+    disk_erase(A);
+    start_broker(A);
+    await_cluster();
+    world_run_for(5000);
+    for (int i = 0; i < 3; i++) {
+        reconnects(source, B, NULL);
+        world_run_for(1000);
+    }
+    uint64_t began_ms = world_now_ms();
+    reconnects(source, B, "present=1");
+    expect_that(world_now_ms() - began_ms < 200);
+}
+
 /* ---- sessions that have to go ---- */
 
 /* A clean start at a broker with a lent copy would leave the records, and so the session. */

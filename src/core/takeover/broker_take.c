@@ -680,14 +680,17 @@ is_durable(const struct broker *b, struct mark m)
 /* Does this disk have all messages that the take waits for?  A message that is stored stays stored,
  * so each call continues at the first mark that was missing. */
 static bool
-is_stored(const struct broker *b, struct take *t)
+is_stored(struct broker *b, struct take *t)
 {
     uint32_t seen = t->best ? t->best->seen_count : 0;
     for (; t->stored < t->after_count + seen; t->stored++) {
         bool        is_after = t->stored < t->after_count;
         struct mark m = is_after ? t->after[t->stored] : t->best->seen[t->stored - t->after_count];
-        if (!is_durable(b, m))
+        if (is_durable(b, m))
+            continue;
+        if (!overdue_note(&b->takeover.overdue, &b->journal, m.stream, b->now, TAKE_STORE_MS))
             return false;
+        t->is_alone = true;
     }
     return true;
 }

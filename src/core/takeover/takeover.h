@@ -82,6 +82,7 @@
 #include "base/map.h"
 #include "base/pool.h"
 #include "core/gossip/gossip.h"
+#include "core/takeover/overdue.h"
 #include "core/types/types_take.h"
 
 enum {
@@ -261,6 +262,7 @@ struct takeover {
     /* Ring of the last TAKEs relayed for other brokers. */
     struct frame_take relayed[RELAYED_MAX];
     uint32_t          relayed_next;
+    struct overdue    overdue;
 };
 
 /* Initialises `t` without takes, gives, clients, checkpoints or replicas.  It need not be zeroed
