@@ -39,6 +39,18 @@ check_answer(struct judge *j, const struct attempt *a)
                   a->answer == ANSWER_REFUSED ? "was refused" : "got no answer in time");
 }
 
+/* A broker repairs a damaged message only when it reads it, however long it has been linked.  Has
+ * a bit flipped at one broker, and has every other broker lost its disk? */
+static bool
+was_last_copy_damaged(const struct judge *j, int64_t from)
+{
+    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++)
+        if (j->history->started_at[broker] <= from &&
+            !timeline_began(j->timeline, DISK_LOSSES, 1u << broker, from, NEVER))
+            return false;
+    return timeline_began(j->timeline, 1 << INCIDENT_FLIPPED_BIT, ANY_BROKER, from, NEVER);
+}
+
 static bool
 were_disks_lost(const struct judge *j, const struct attempt *a)
 {
@@ -47,6 +59,8 @@ were_disks_lost(const struct judge *j, const struct attempt *a)
         lost += timeline_began(j->timeline, DISK_LOSSES, 1u << broker, a->sent_at, NEVER);
     if (lost < a->disks)
         return false;
+    if (was_last_copy_damaged(j, a->sent_at))
+        return true;
     /* The answer to a repeated message may rest on the copy of an earlier attempt. */
     EACH_LINKED(attempt, other, a->message->attempts)
         if (timeline_is_lost(j->timeline, other->broker, other->sent_at,
