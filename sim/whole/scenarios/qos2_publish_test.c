@@ -155,4 +155,24 @@ SCENARIO(a_short_visit_to_another_broker_does_not_hide_a_publish)
     expect_text(stored(A, "t"), "x");
 }
 
+/* A publish that the broker knows only from its row would count as older than a stale replica. */
+SCENARIO(a_stale_replica_does_not_hide_a_saved_publish)
+{
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    publishes(meter, "topic=u payload=y qos=2");
+    world_run_for(2000);
+    net_isolate(1 << B);
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    receives_nothing(meter, 500);
+    machine_kill(A);
+    net_reset(A, B);
+    reconnects(meter, B, "present=1");
+    net_heal_all();
+    restart_after_crash(A);
+    await_cluster();
+    repeats_publish(meter, A, "present=1");
+    expect_text(stored(A, "t"), "x");
+}
+
 SCENARIOS_MAIN

@@ -356,15 +356,18 @@ void
 mqtt_dedup_get_digests(struct mqtt_session *s, struct str *from, bool is_stored)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
+    /* The list has no stamps.  A publish in this broker's own row may be newer than the replica
+     * from which another broker has continued the session. */
+    uint64_t lamport = s->is_restored ? server_stamp(s->server) : s->stamp;
     for (uint16_t id; (id = (uint16_t)mqtt_field_get(from)) != 0;) {
         uint64_t                     digest = mqtt_field_get(from);
         const struct stored_publish *known  = find_stored(mqtt, s->hash, id);
         /* A publish that is newer than the copy of the session has reused the identifier. */
         bool is_reused = known && known->lamport > s->dedup_stamp;
         if (is_stored && !is_reused && mqtt_is_awaiting_pubrel(s, id))
-            remember_stored(
-                mqtt, (struct stored_publish){
-                          .client = s->hash, .lamport = s->stamp, .digest = digest, .id = id});
+            remember_stored(mqtt,
+                            (struct stored_publish){
+                                .client = s->hash, .lamport = lamport, .digest = digest, .id = id});
     }
 }
 
