@@ -48,13 +48,17 @@ note_announced(struct sim *s, uint32_t i, const struct gossip_link *l)
     }
 }
 
-/* Some broker that is up has it: not a gap in its place, which goes with its stream in time. */
+/* Returns true if a member that is up has the message.  A gap in its place does not count, because
+ * it goes with its stream in time.  Broker `i` cannot wait for a broker that is not in its roster:
+ * one that has moved behind a cut, and whose address another broker has taken, looks like one whose
+ * disk was lost (case 4 of ready.h).  L9 checks that such a broker becomes a member again. */
 static bool
 is_to_be_had(struct sim *s, uint32_t i, struct mark m)
 {
     for (uint32_t k = 0; k < s->config.brokers; k++) {
         const struct sim_held *at = past_held(s, m.stream, k);
-        if (k != i && s->node[k].broker && at && at->head >= m.seq && at->floor < m.seq)
+        bool is_member = roster_find(&s->node[i].broker->roster, &s->node[k].addr) > ROSTER_SELF;
+        if (is_member && s->node[k].broker && at && at->head >= m.seq && at->floor < m.seq)
             return true;
     }
     return false;
