@@ -185,9 +185,11 @@ check_waits(struct judge *j, int64_t due_at, const struct lease *next)
         if (to - from <= IDLE_MS + LATENCY_MS)
             continue;
         from = to - IDLE_MS - LATENCY_MS;
+        /* A paused broker that runs alone is apart from no other broker. */
+        bool was_paused = timeline_lasted(t, 1 << INCIDENT_PAUSE, 1u << wait->broker, from, to);
         if (!judge_excuses(
                 j, EXCEPTION_group_pauses,
-                timeline_has_changed(t, from - BOUND_group_pauses, to) ||
+                was_paused || timeline_has_changed(t, from - BOUND_group_pauses, to) ||
                     timeline_were_apart(t, from - BOUND_group_pauses, to) ||
                     timeline_lasted(t, DISK_TROUBLES, ANY_BROKER, from - BOUND_group_pauses, to) ||
                     timeline_spread(t, next->message->attempts->broker, due_at, wait->broker, from,
