@@ -1,4 +1,4 @@
-/* A broker whose disk is full. */
+/* A broker whose disk is full or failing. */
 #include "sim/whole/scenarios/kit.h"
 
 /* The broker would retry the records of a handover without a pause, and use a whole core. */
@@ -14,6 +14,32 @@ SCENARIO(a_handover_waits_idly_for_the_disk)
     disk_set_full(A, false);
     expect_within(PATIENCE_MS, status_of(http_begin(A, "POST /topics/t", "on")) == 201);
     receives(lamp, "PUBLISH payload=on");
+}
+
+/* The failing disk keeps identifiers that the client has released.  After a restart, new messages
+ * with them would be acknowledged and dropped.  One identifier is in the row, and one only in the
+ * log. */
+SCENARIO(an_unsaved_pubrel_does_not_swallow_a_new_message)
+{
+    start_cluster(1);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    sends(meter, "PUBLISH topic=t payload=1 qos=2 id=1");
+    receives(meter, "PUBREC id=1");
+    world_run_for(1000);
+    sends(meter, "PUBLISH topic=t payload=2 qos=2 id=2");
+    receives(meter, "PUBREC id=2");
+    disk_set_failing(A, 100);
+    for (int id = 1; id <= 2; id++) {
+        sends(meter, "PUBREL id=%d", id);
+        receives(meter, "PUBCOMP id=%d", id);
+    }
+    machine_kill(A);
+    disk_set_failing(A, 0);
+    start_broker(A);
+    reconnects(meter, A, "present=1");
+    publishes(meter, "topic=t payload=3 qos=2 id=1 dup=1");
+    publishes(meter, "topic=t payload=4 qos=2 id=2");
+    expect_text(stored(A, "t"), "1 2 3 4");
 }
 
 SCENARIOS_MAIN

@@ -360,6 +360,8 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         return mqtt_fail(c, m, MQTT_RECEIVE_MAXIMUM_EXCEEDED);
     if (p->publish.qos == 2 && !mqtt_save_prepare_qos2_publish(m->session))
         return ERR_BUSY;
+    if (p->publish.qos == 2)
+        mqtt_dedup_keep_digest(m->session, p->id, topic, p->publish.payload);
     ack.wait   = wants_copies ? ACK_WAITS_FOR_COPIES : ACK_WAITS_NOT;
     enum err e = store_publish(c, m, p, topic, &ack);
     if (e == ERR_BUSY)

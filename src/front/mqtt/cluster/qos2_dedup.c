@@ -133,6 +133,8 @@ struct stored_publish {
     uint64_t    conn_stamp;
     struct list in;
     uint16_t    id;
+    /* The entry only supplies the digest for the session's row; the message may not be stored. */
+    bool is_for_row;
 };
 
 static uint64_t
@@ -163,6 +165,14 @@ find_stored(const struct mqtt_server *mqtt, uint64_t client, uint16_t id)
     if (mqtt->dedup.by_id.count == 0)
         return NULL;
     return map_find(&mqtt->dedup.by_id, hash_of(client, id), has_client_and_id, &key);
+}
+
+/* As find_stored(), but only for a message that is known to be on disk. */
+static const struct stored_publish *
+find_on_disk(const struct mqtt_session *s, uint16_t id)
+{
+    const struct stored_publish *p = find_stored(server_mqtt(s->server), s->hash, id);
+    return p && !p->is_for_row ? p : NULL;
 }
 
 static void
@@ -216,8 +226,6 @@ void
 mqtt_server_on_qos2_stored(struct mqtt_server *mqtt, const struct msg *m, uint64_t lamport)
 {
     struct mqtt_meta meta;
-    if (!server_has_others(mqtt->server))
-        return;
     headers_read(m->headers, &mqtt->text, &meta);
     if (meta.qos != 2 || meta.id == 0)
         return;
@@ -234,13 +242,25 @@ mqtt_server_on_qos2_stored(struct mqtt_server *mqtt, const struct msg *m, uint64
                                                   .id         = meta.id});
 }
 
+void
+mqtt_dedup_keep_digest(struct mqtt_session *s, uint16_t id, struct str topic, struct str payload)
+{
+    if (s->expiry_s > 0 && !server_has_others(s->server))
+        remember_stored(server_mqtt(s->server),
+                        (struct stored_publish){.client     = s->hash,
+                                                .digest     = digest_of(topic, payload),
+                                                .id         = id,
+                                                .is_for_row = true});
+}
+
 /* The identifier of `p` waits for PUBREL.  Has the client released it at another broker, and now
  * uses it for a new message? */
 static bool
 is_reused_id(const struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic,
              const struct stored_publish *first)
 {
-    if (!first || (first->conn_stamp != 0 && first->conn_stamp == m->session->stamp))
+    if (!first || first->is_for_row ||
+        (first->conn_stamp != 0 && first->conn_stamp == m->session->stamp))
         return false;
     /* A repeat must have the DUP flag (MQTT-3.3.1-1), but some clients leave it out. */
     return (!p->publish.dup && m->is_in_doubt) ||
@@ -302,18 +322,16 @@ next_awaiting(const struct mqtt_session *s, uint16_t id)
 static void
 hide_unanswered(struct mqtt_session *s, bool on, bool hides_stored)
 {
-    const struct mqtt_server *mqtt = server_mqtt(s->server);
-    const struct mqtt_conn   *m    = s->conn ? conn_state(s->conn) : NULL;
+    const struct mqtt_conn *m = s->conn ? conn_state(s->conn) : NULL;
     LIST_EACH(at, &s->unanswered)
     {
         uint16_t id = LIST_OF(at, struct pending_publish, in)->id;
-        if (hides_stored || !find_stored(mqtt, s->hash, id))
+        if (hides_stored || !find_on_disk(s, id))
             mqtt_set_awaiting_pubrel(s, id, !on);
     }
     for (uint64_t i = m ? m->ack_first : 0; m && i < m->ack_next; i++) {
         const struct queued_ack *a = &m->acks[i % m->ack_cap];
-        if (a->type == MQTT_PUBREC && !a->is_known &&
-            (hides_stored || !find_stored(mqtt, s->hash, a->id)))
+        if (a->type == MQTT_PUBREC && !a->is_known && (hides_stored || !find_on_disk(s, a->id)))
             mqtt_set_awaiting_pubrel(s, a->id, !on);
     }
 }
@@ -375,7 +393,7 @@ void
 mqtt_dedup_free_unknown_ids(struct mqtt_session *s)
 {
     for (uint16_t id = 0; (id = next_awaiting(s, id)) != 0;)
-        if (!find_stored(server_mqtt(s->server), s->hash, id))
+        if (!find_on_disk(s, id))
             mqtt_set_awaiting_pubrel(s, id, false);
 }
 

@@ -25,7 +25,8 @@
  * The client returns to a broker whose copy of the session is stale.  An identifier that waits for
  * PUBREL there may have been released at another broker, and may now belong to a new message.  So
  * in a cluster, an identifier from an earlier connection marks only a message with the same digest
- * as a duplicate.  The digests travel with the session, and are saved with it.
+ * as a duplicate.  The digests travel with the session, and are saved with it.  The row of a
+ * broker without peers can be stale too, if the disk was full at PUBREL and the broker restarted.
  *
  * A parameter named `id` is an MQTT packet identifier. */
 #ifndef FRONT_MQTT_CLUSTER_QOS2_DEDUP_H
@@ -103,6 +104,10 @@ void mqtt_answer_repeated(struct conn *c, uint16_t id, enum err err);
  * identifiers already accounts for the client's publishes up to the Lamport time s->dedup_stamp.
  * So the stored message counts only if its stamp is above that time. */
 bool mqtt_dedup_is_repeat(struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic);
+/* Call this before a new QoS 2 publish is passed to the server.  A broker without peers does not
+ * learn of stored publishes, so it keeps their digests for the session's row in this way. */
+void mqtt_dedup_keep_digest(struct mqtt_session *s, uint16_t id, struct str topic,
+                            struct str payload);
 /* Handles PUBREL: forgets the client's pending and stored publishes with this identifier, which the
  * client may now reuse (MQTT-4.3.3-12).  Returns true if a stored publish was waiting for this
  * PUBREL, by the rule of mqtt_dedup_is_repeat().  The caller itself removes `id` from the
