@@ -124,9 +124,9 @@ MUST_USE enum err mqtt_server_hand_over(struct mqtt_server *h, const struct hand
 typedef void records_found(void *ctx, const struct record_set *records);
 /* Reads the records whose keys begin with one of the lines of `prefixes`, which is copied.  The
  * function calls `found` with `ctx` once, on the loop's thread, unless the server has closed by
- * then.  The read normally runs in the background; if the queue of the reader's thread is full, the
- * read and the call of `found` happen inside this call.  A read cannot be cancelled, so `ctx` must
- * stay valid until `found` is called or the server has closed. */
+ * then.  The caller must limit its running reads: see BACKGROUND_READS_MAX (server/core_access.h).
+ * A read cannot be cancelled, so `ctx` must stay valid until `found` is called or the server has
+ * closed. */
 void server_read_records(struct server *s, struct str prefixes, records_found *found, void *ctx);
 /* Receives the result of server_read_retained().  `message` is borrowed.  It is NULL if the topic
  * has no retained message, or if the read failed. */

@@ -9,6 +9,7 @@
 #include "core/broker.h"
 #include "store/store.h"
 
+struct background_work;
 struct server;
 
 /* The next three functions return a pointer that is valid until the engine is freed.  They return
@@ -21,6 +22,13 @@ struct broker *server_broker(const struct server *s);
 struct store *server_store(const struct server *s);
 /* Returns the store's reader.  While the reader's thread runs, only that thread may use it. */
 struct store_reader *server_store_reader(const struct server *s);
+
+/* The callers of server_start_background_read() together stay below this number of jobs.  The wills
+ * have up to 51, and delayed messages and deleted work groups have one each. */
+enum { BACKGROUND_READS_MAX = 64 };
+/* Like server_start_background_work(), for a job that uses the store's reader.  Such a job must
+ * never run on the loop's thread, so the queue has room reserved for it. */
+void server_start_background_read(struct server *s, struct background_work *w);
 
 /* Core's direct answer to a fact. */
 struct fact_answer {

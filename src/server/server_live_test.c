@@ -2,6 +2,8 @@
  * clients. */
 #include "server/server_private.h"
 
+#include "front/background_work.h"
+#include "front/take.h"
 #include "io/threads.h"
 #include "server/config/config.h"
 
@@ -10,6 +12,7 @@
 #include <ftw.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -99,6 +102,7 @@ begin(void **state)
     (void)state;
     struct buf problem;
     memset(&lab, 0, sizeof lab);
+    lab.subscriber = -1;
     buf_init(&problem, 0);
     snprintf(lab.folder, sizeof lab.folder, "/tmp/hearsay-live.XXXXXX");
     assert_non_null(mkdtemp(lab.folder));
@@ -275,12 +279,65 @@ long_turns_deliver(void **state)
     assert_true(t.late <= LATE_MAX);
 }
 
+enum { JOBS = 4096 }; /* more than the reader's queue takes */
+
+static struct {
+    sem_t                  has_begun, may_end;
+    struct background_work blocking, job[JOBS];
+    int                    answers;
+} reader;
+
+static void
+block_reader(struct background_work *w)
+{
+    (void)w;
+    sem_post(&reader.has_begun);
+    sem_wait(&reader.may_end);
+}
+
+static void
+skip_work(struct background_work *w)
+{
+    (void)w;
+}
+
+static void
+on_records_read(void *ctx, const struct record_set *records)
+{
+    (void)ctx;
+    reader.answers += records != NULL;
+}
+
+/* If this failed, two threads could use the store's reader at once, and corrupt its memory. */
+static void
+a_full_queue_does_not_move_reads_to_the_loop(void **state)
+{
+    (void)state;
+    assert_int_equal(sem_init(&reader.has_begun, 0, 0), 0);
+    assert_int_equal(sem_init(&reader.may_end, 0, 0), 0);
+    reader.blocking = (struct background_work){block_reader, skip_work};
+    server_start_background_work(lab.server, &reader.blocking);
+    while (sem_trywait(&reader.has_begun) != 0)
+        turn();
+    for (int i = 0; i < JOBS; i++) {
+        reader.job[i] = (struct background_work){skip_work, skip_work};
+        server_start_background_work(lab.server, &reader.job[i]);
+    }
+    server_read_records(lab.server, STR("mqtt/"), on_records_read, NULL);
+    int early_answers = reader.answers;
+    sem_post(&reader.may_end);
+    assert_int_equal(early_answers, 0);
+    while (reader.answers == 0)
+        turn();
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(publishers_wait_for_deliveries, begin, end),
         cmocka_unit_test_setup_teardown(long_turns_deliver, begin, end),
+        cmocka_unit_test_setup_teardown(a_full_queue_does_not_move_reads_to_the_loop, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,7 +10,8 @@
 enum {
     STORE_JOBS_MAX = 1 << 16, /* core bounds what it hands out far below */
     /* The most reads that core, a sweep and the fronts have under way.  A read must find room. */
-    READ_JOBS_MAX = READS_MAX + TAKE_READS_MAX + 2 * LINKS_MAX + 4 + RETAINED_MSG_JOBS_MAX,
+    READ_JOBS_MAX = READS_MAX + TAKE_READS_MAX + 2 * LINKS_MAX + 4 + RETAINED_MSG_JOBS_MAX +
+                    BACKGROUND_READS_MAX,
     /* The reader's other jobs have no limit of their own, so they get extra room in its queue. */
     OTHER_JOBS_MAX  = 1024,
     STORE_LINGER_US = 30,
@@ -229,6 +230,15 @@ server_free_buf(struct server *s, struct buf *b)
     f->memory         = *b;
     buf_init(b, f->memory.limit);
     server_start_background_work(s, &f->work);
+}
+
+void
+server_start_background_read(struct server *s, struct background_work *w)
+{
+    struct read_job *j = mem_new(sizeof *j);
+    j->kind            = READS_WORK;
+    j->work            = w;
+    CHECK(worker_give(s->read_worker, j) == ERR_OK);
 }
 
 void

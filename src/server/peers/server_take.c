@@ -316,7 +316,7 @@ server_read_records(struct server *s, struct str prefixes, records_found *found,
     j->wanted             = blob_new(sizeof *j->wanted + prefixes.n);
     uint8_t *text         = (uint8_t *)(j->wanted + 1);
     j->wanted->below      = str_copy(&text, prefixes);
-    server_start_background_work(s, &j->work);
+    server_start_background_read(s, &j->work);
 }
 
 struct retained_job {
@@ -369,7 +369,7 @@ server_read_retained(struct server *s, struct str topic, retained_found *found, 
     j->found                  = found;
     j->blob                   = blob;
     blob_keep(blob);
-    server_start_background_work(s, &j->work);
+    server_start_background_read(s, &j->work);
 }
 
 bool
