@@ -39,13 +39,28 @@ make(struct sim *s, uint32_t i, const char *topic, const char *body)
     return number;
 }
 
+static struct str
+headers_of(const struct sim *s, const struct sim_publish *p)
+{
+    return p->record[0] ? str_of(p->record) : p->stands ? STR(RETAIN_HEADER) : buf_str(&s->headers);
+}
+
+struct str
+client_topic_of(const struct sim *s, struct hash128 digest)
+{
+    for (uint32_t k = s->publish_count; k-- > 0;) {
+        const struct sim_publish *p = &s->publish[k];
+        if (hash128_eq(digest, batch_digest(str_of(p->topic), headers_of(s, p), str_of(p->body))))
+            return str_of(p->topic);
+    }
+    return (struct str){0};
+}
+
 static void
 hand_in(struct sim *s, struct sim_publish *p)
 {
     struct broker *b       = s->node[p->node].broker;
-    struct str     headers = p->record[0] ? str_of(p->record)
-                             : p->stands  ? STR(RETAIN_HEADER)
-                                          : buf_str(&s->headers);
+    struct str     headers = headers_of(s, p);
     see(&p->past, broker_vector(b));
     struct effects effects = broker_step(
         b, (struct mono){s->now_ms}, sim_wall(s, p->node),

@@ -529,15 +529,18 @@ wants_all(const struct sim_sub *sub)
     return strcmp(sub->filter, "#") == 0;
 }
 
+/* A broker without room stores a digest, and filters by the text that it has in memory.  Perhaps no
+ * disk has that text yet, so the topic of a digest is looked up among the publishes. */
 static bool
-wants(const struct sim_sub *sub, const struct batch *b, uint64_t seq)
+wants(const struct sim *s, const struct sim_sub *sub, const struct batch *b, uint64_t seq)
 {
-    const struct msg *m    = &b->msg[seq - b->first];
-    struct str        rest = str_of(sub->filter);
-    bool              is   = m->flags & MSG_DIGEST_ONLY;
+    const struct msg *m     = &b->msg[seq - b->first];
+    struct str        topic = m->flags & MSG_DIGEST_ONLY ? client_topic_of(s, m->digest) : m->topic;
+    struct str        rest  = str_of(sub->filter);
+    bool              is    = topic.n == 0;
     while (!is && rest.n > 0) { /* several filters have a blank between them */
         struct str one = str_cut(rest, 0, str_index(rest, ' '));
-        is             = filter_match(one, m->topic);
+        is             = filter_match(one, topic);
         rest           = str_cut(rest, one.n + 1, rest.n);
     }
     return is;
@@ -550,7 +553,7 @@ past_is_silent(const struct sim *s, const struct sim_sub *sub, uint64_t stream, 
     const struct sim_stream *st = find(s, stream);
     for (uint64_t seq = from; seq <= to && !(st && st->retired); seq++) {
         const struct sim_batch *it = past_find(s, (struct mark){stream, seq});
-        if (!it || wants(sub, it->batch, seq))
+        if (!it || wants(s, sub, it->batch, seq))
             return false;
     }
     return true;
@@ -662,7 +665,7 @@ is_past(const struct sim *s, const struct sim_sub *sub, const struct entry *e)
         return past >= e->mark.seq;
     for (uint64_t seq = e->mark.seq; seq <= e->gap_to && seq <= past; seq++) {
         const struct sim_batch *it = past_find(s, (struct mark){e->mark.stream, seq});
-        if (!it || wants(sub, it->batch, seq))
+        if (!it || wants(s, sub, it->batch, seq))
             return true;
     }
     return false;
