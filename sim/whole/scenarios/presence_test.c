@@ -226,4 +226,36 @@ SCENARIO(a_session_that_moves_and_ends_leaves_no_subscription)
     receives_nothing(lamp, 2000);
 }
 
+/* A broker that had not caught up would keep a clean start to itself, and the session's broker
+ * would start and resume the session. */
+SCENARIO(a_clean_start_counts_before_its_broker_has_caught_up)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_at(B);
+    world_run_for(2500);
+    machine_cut_power(A);
+    machine_cut_power(B);
+    start_broker(A);
+    disconnects(connects(A, "client=lamp clean"));
+    world_run_for(1000);
+    reconnects(lamp, A, NULL);
+    start_broker(B);
+    receives(lamp, "CONNACK present=0");
+}
+
+/* ---- connections that are replaced at once ---- */
+
+/* A client would get DISCONNECT as its first packet, if its CONNACK still waited for the disk. */
+SCENARIO(no_disconnect_precedes_connack)
+{
+    start_cluster(1);
+    disconnects(lamp_at(A));
+    disk_set_slow(A, 500, 0);
+    struct actor *first = dials(A, "client=lamp clean");
+    world_run_for(100);
+    connects(A, "client=lamp clean");
+    expect_within(5000, !is_connected(first));
+    expect_text(next_packet(first), "");
+}
+
 SCENARIOS_MAIN

@@ -305,12 +305,37 @@ publish_due(struct mqtt_server *mqtt, uint32_t *budget)
     return true;
 }
 
+/* Publishes the ends of sessions among the deletions.  Unlike the other records they cannot be
+ * stale, so they need not wait until the broker has caught up.  If they did, a peer that starts
+ * meanwhile would catch up without them, and resume those sessions. */
+static void
+publish_ends(struct mqtt_server *mqtt, uint32_t *budget)
+{
+    struct buf *deletions = &mqtt->records.deletions, rest;
+    buf_init(&rest, 0);
+    while (deletions->n > 0) {
+        struct str line = str_cut(buf_str(deletions), 0, str_index(buf_str(deletions), '\n') + 1);
+        if (*budget > 0 && str_starts(line, STR(RECORD_ENDS_LINE MQTT_RECORDS)) &&
+            mqtt_records_publish(mqtt, line, STR(""))) {
+            remember_published(mqtt, line);
+            (*budget)--;
+        } else {
+            render(&rest, line);
+        }
+        buf_consume(deletions, line.n);
+    }
+    buf_fini(deletions);
+    *deletions = rest;
+}
+
 static void
 on_due(void *ctx)
 {
     struct mqtt_server *mqtt   = ctx;
     uint32_t           *budget = refill_budget(mqtt);
-    bool                done   = may_publish(mqtt) && publish_deletions(mqtt, budget) &&
+    if (server_may_promise(mqtt->server) && !server_has_caught_up(mqtt->server))
+        publish_ends(mqtt, budget);
+    bool done = may_publish(mqtt) && publish_deletions(mqtt, budget) &&
                 mqtt_wills_write(mqtt, budget) && mqtt_memberships_write(mqtt) &&
                 publish_due(mqtt, budget);
     if (!done)

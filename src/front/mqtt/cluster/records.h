@@ -22,7 +22,8 @@
  *
  * The timer postpones all of this while a broker is reachable whose release is too old to know
  * records (it lacks CAN_RECORDS), because that broker would treat them as ordinary messages.  It
- * also postpones it after a start, until the broker has caught up (restart.h).
+ * also postpones it after a start, until the broker has caught up (restart.h); only the end of a
+ * session does not wait for that.
  *
  * A deletion is published as a message without a body, whose header line names the key.  The
  * deletion of a session or subscription is also saved locally until it is safely in the log, so
