@@ -137,8 +137,8 @@ SCENARIO(a_repeat_waits_for_a_publish_that_is_being_written)
     repeat_after_link_is_back(0, 300);
 }
 
-/* A broker that has rebuilt the session without the identifier would hand it back as complete. */
-SCENARIO(a_short_visit_to_another_broker_does_not_hide_a_publish)
+static void
+repeat_after_visit_to_b(bool restarts_b)
 {
     start_cluster(2);
     struct actor *meter = connects(A, "client=meter expiry=3600");
@@ -151,8 +151,25 @@ SCENARIO(a_short_visit_to_another_broker_does_not_hide_a_publish)
     reconnects(meter, B, "present=1");
     net_heal_all();
     world_run_for(10000);
+    if (restarts_b) {
+        machine_kill(B);
+        restart_after_crash(B);
+        await_cluster();
+    }
     repeats_publish(meter, A, "present=1");
     expect_text(stored(A, "t"), "x");
+}
+
+/* A broker that has rebuilt the session without the identifier would hand it back as complete. */
+SCENARIO(a_short_visit_to_another_broker_does_not_hide_a_publish)
+{
+    repeat_after_visit_to_b(false);
+}
+
+/* The same would happen if that broker restarted before it hands the session back. */
+SCENARIO(a_restart_does_not_make_a_rebuilt_session_complete)
+{
+    repeat_after_visit_to_b(true);
 }
 
 /* A publish that the broker knows only from its row would count as older than a stale replica. */

@@ -95,6 +95,9 @@ restore_session(struct mqtt_session *s, struct str row)
     mqtt_dedup_get_digests(s, &row, true);
     restore_flight_marks(s, &row);
     mqtt_replica_on_arrival(s);
+    s->is_dedup_inherited = flags & SESSION_DEDUP_INHERITED;
+    if (s->is_dedup_inherited)
+        s->dedup_stamp = mqtt_field_get(&row);
 }
 
 static void
@@ -217,6 +220,7 @@ mqtt_server_restore_publish(void *home, uint64_t lsn, const struct msg *m, uint6
     struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, meta.publisher);
     if (!s || meta.qos != 2 || meta.id == 0 || lsn < s->pubrel_scan_lsn)
         return;
+    s->is_dedup_inherited = false;
     mqtt_set_awaiting_pubrel(s, meta.id, true);
     mqtt_replica_on_arrival(s);
     mqtt_server_on_qos2_stored(mqtt, m, lamport);

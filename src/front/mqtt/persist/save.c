@@ -252,7 +252,8 @@ save_session(struct mqtt_server *mqtt, struct mqtt_session *s)
     mqtt_field_put(b, (s->has_no_local ? SESSION_NO_LOCAL : 0u) |
                           (s->subscriptions.retained_count > 0 ? SESSION_RESENDS_RETAINED : 0u) |
                           (s->is_lent ? SESSION_LENT : 0u) | (s->is_forked ? SESSION_FORKED : 0u) |
-                          (s->has_moved ? SESSION_MOVED : 0u));
+                          (s->has_moved ? SESSION_MOVED : 0u) |
+                          (s->is_dedup_inherited ? SESSION_DEDUP_INHERITED : 0u));
     put_received(b, s);
     put_flights(b, s);
     mqtt_field_put(b, s->resend_filters.count);
@@ -262,6 +263,8 @@ save_session(struct mqtt_server *mqtt, struct mqtt_session *s)
     mqtt_field_put_text(b, mqtt_owner_name(&s->owner));
     mqtt_dedup_put_digests(b, s);
     put_flight_marks(b, s);
+    if (s->is_dedup_inherited)
+        mqtt_field_put(b, s->dedup_stamp);
     local_state_add(&mqtt->saver.next,
                     &(struct local_state){LOCAL_STATE_PUT,
                                           make_key(&mqtt->saver, SAVED_SESSION, s->client, STR("")),
