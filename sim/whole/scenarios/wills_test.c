@@ -314,6 +314,60 @@ SCENARIO(a_paused_broker_sends_no_will_whose_client_has_returned)
     expect_text(stored(A, "state"), "online online");
 }
 
+/* Restarts A while B does not answer, so that A cannot catch up for 10 s. */
+static void
+restart_alone(void)
+{
+    start_cluster(2);
+    net_isolate(1u << A);
+    machine_kill(A);
+    start_broker(A);
+}
+
+/* A broker that waits for its peers would write the record of a will, but not its deletion.  After
+ * a crash, the client's next broker would send the will in spite of DISCONNECT. */
+SCENARIO(a_broker_that_has_not_caught_up_leaves_no_will_behind)
+{
+    restart_alone();
+    world_run_for(2000);
+    disconnects(lamp_connects(A, "clean"));
+    world_run_for(2000);
+    machine_kill(A);
+    net_heal_all();
+    start_broker(A);
+    await_cluster();
+    lamp_connects(B, "clean");
+    expect_within(PATIENCE_MS, strstr(stored(B, "state"), "online online") != NULL);
+    expect_that(!strstr(stored(B, "state"), "offline"));
+}
+
+/* A broker that waits for its peers would hold back the wills of its new clients, too. */
+SCENARIO(a_broker_that_has_not_caught_up_sends_new_wills)
+{
+    restart_alone();
+    resets(lamp_connects(A, "clean"));
+    expect_within(500, is_text(stored(A, "state"), "online offline"));
+}
+
+/* A broker that stood still during a takeover would accept the CONNECT long after the client has
+ * given up.  Its will would then replace the state of the client's later connection. */
+SCENARIO(a_connect_that_was_abandoned_during_its_takeover_has_no_will)
+{
+    start_cluster(2);
+    net_delay(A, B, 100);
+    struct actor *lamp = dials(A, LAMP " clean");
+    world_run_for(20);
+    machine_pause(A);
+    closes(lamp);
+    world_run_for(10000);
+    lamp = lamp_connects(B, "clean");
+    publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    machine_resume(A);
+    heal_and_settle();
+    expect_state("asleep");
+}
+
 /* ---- the true state ---- */
 
 /* New subscribers would get no state once the dead broker was back. */

@@ -414,7 +414,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     mqtt_session_drop_will(s);
     mqtt_owner_claim(s, c);
     apply_connect_options(m, k);
-    s->will         = copy_will(c, k);
+    s->will         = mqtt_takeover_is_abandoned(c, m) ? NULL : copy_will(c, k);
     s->expiry_s     = session_expiry(c, k);
     s->has_older_id = is_present;
     s->conn         = c;

@@ -262,8 +262,10 @@ mqtt_session_run_timers(struct mqtt_session *s)
     struct mono now = server_now(s->server);
     if (s->will && mono_reached(now, mono_min(s->will_at, s->ends_at))) {
         struct mqtt_server *mqtt = server_mqtt(s->server);
-        bool                is_current =
-            mqtt_wills_are_current(mqtt) && mono_reached(now, mqtt_wills_earliest_send(mqtt));
+        /* No other broker has resolved the will of a client that connected after the start. */
+        bool is_current = mqtt_wills_are_current(mqtt) ||
+                          (!s->will->is_restored && mqtt_session_may_send_will(s));
+        is_current &= mono_reached(now, mqtt_wills_earliest_send(mqtt));
         if (!is_current || !mqtt_session_send_will(s)) {
             server_timer(s->server, &s->timer,
                          mono_after(now, is_current ? RETRY_MS : CATCH_UP_MS));

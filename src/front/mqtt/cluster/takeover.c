@@ -150,6 +150,12 @@ is_abandoned(const struct conn *c, const struct mqtt_conn *m)
     return m->is_connect_last && conn_is_hung_up(c) && server_has_others(conn_server(c));
 }
 
+bool
+mqtt_takeover_is_abandoned(const struct conn *c, const struct mqtt_conn *m)
+{
+    return m->takeover && is_abandoned(c, m);
+}
+
 /* Would this CONNECT leave no trace?  A health check sends such a packet, and may close its half of
  * the connection before it reads CONNACK. */
 static bool

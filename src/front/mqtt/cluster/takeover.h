@@ -69,5 +69,8 @@ void mqtt_takeover_resume_waiting(struct mqtt_server *mqtt);
  * (server_take_drop()).  A broker that has handed the session over by then keeps its lent copy for
  * a minute, as usual. */
 void mqtt_takeover_finish(struct mqtt_conn *m, struct mqtt_session *s);
+/* Returns true if the client has hung up during its takeover.  Its session has moved all the same,
+ * but the connection must get no will, which could outrank the state of a later connection. */
+bool mqtt_takeover_is_abandoned(const struct conn *c, const struct mqtt_conn *m);
 
 #endif

@@ -134,7 +134,9 @@ mqtt_will_flush_record(struct mqtt_session *s)
 {
     if (list_is_empty(&s->will_link))
         return s->has_will_record;
-    return server_may_promise(s->server) && publish_will_record(server_mqtt(s->server), s);
+    /* Until the broker has caught up, it could not publish the record's deletion. */
+    return server_may_promise(s->server) && server_has_caught_up(s->server) &&
+           publish_will_record(server_mqtt(s->server), s);
 }
 
 void
