@@ -58,8 +58,8 @@ bool missed_adopt_peer_rows(struct missed_set *s, struct mark upto, uint64_t hea
 
 /* Notes that the rows now reflect the messages of *m, where 1 <= m->first <= m->last: they came
  * with a peer's rows, or the text of a digest was fetched.  Returns true if some of them were
- * missed. A set with MISSED_RANGES_MAX ranges does not split one, which then stays missed as a
- * whole. */
+ * missed.  If the set has MISSED_RANGES_MAX ranges already, a range that would have to be split
+ * stays missed as a whole. */
 bool missed_remove(struct missed_set *s, const struct missed *m);
 
 /* Returns the highest seq up to which the rows reflect every message of the stream.  The result may

@@ -32,14 +32,14 @@ void server_answer_asked(struct server *s);
  * `indexes`, as a uint32_t in host byte order.  `indexes` must be initialised and have no limit.  A
  * commit of another kind than COMMIT_BATCH adds nothing.
  *
- * The records of sessions, wills, shares, work groups and delays are watched, and so are the QoS 2
- * publishes of persistent sessions.  Set `is_alone` if the cluster has no other broker; those
- * publishes are then left out.  The function uses only its arguments, and runs on the store's
- * thread, after the commit. */
+ * The records of sessions, wills, shares, work groups and delays are watched.  So are the QoS 2
+ * publishes of persistent sessions, and the births and wills of clients.  Set `is_alone` if the
+ * cluster has no other broker; only records are then watched.  The function uses only its
+ * arguments, and runs on the store's thread, after the commit. */
 void records_find_watched(const struct commit *c, bool is_alone, struct buf *indexes);
 /* Passes the watched messages of the commit `c` to their modules, in order, once the commit is on
- * disk.  `indexes` holds the bytes that records_find_watched() appended for the same commit, and
- * A commit of kind COMMIT_RECORDS holds records copied from a peer and has no indexes; each of its
+ * disk.  `indexes` holds the bytes that records_find_watched() appended for the same commit.  A
+ * commit of kind COMMIT_RECORDS holds records copied from a peer and has no indexes; each of its
  * records of a watched kind is passed on. */
 void server_dispatch_records(struct server *s, const struct commit *c, struct str indexes);
 /* Tells core that the connection has ended.  If its take is still running, core cancels the take.

@@ -14,8 +14,8 @@
  *   the session moves with the flight the new broker takes over the message
  *   the session has lost the flight   returned
  *   its broker stops in good order    it waits if it is BOUND, and is returned otherwise
- *   its broker is lost                returned; if it is BOUND, only after CUSTODY_BOUND_MS,
- * because the client may still resume with a replica of its session
+ *   its broker is lost                returned; if it is BOUND, only after CUSTODY_BOUND_MS, since
+ *                                     the client may still resume with a replica of its session
  *
  * A flight may be missing only because the client has acknowledged it at another broker.  So before
  * a broker returns a message whose flight it misses, it asks its peers for their progress. */

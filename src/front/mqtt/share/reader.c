@@ -186,10 +186,11 @@ send_to(struct mqtt_share *s, struct mqtt_session *to, const struct entry *e)
     if (e->live != 0)
         return;
     (void)!vector_raise(&s->reader.read, e->mark);
+    /* Without a flight, no acknowledgement will follow.  A message that was returned is still
+     * listed as unfinished, so it has to be finished here. */
     if (f)
         custody_hold(s, to, f);
-    else if (share_progress_find(&s->progress,
-                                 e->mark)) /* it was returned, and needs no answer now */
+    else if (share_progress_find(&s->progress, e->mark))
         share_progress_finish(&s->progress, e->mark);
     share_on_progress(s);
 }

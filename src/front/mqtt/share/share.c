@@ -12,7 +12,9 @@
 
 #include <string.h>
 
-/* Beyond this many shares, the broker ignores what peers say of further ones. */
+/* Beyond this many shares, the broker refuses subscriptions to further ones, and ignores what peers
+ * say of them.  The limit on filters is not enough, because in a cluster a share outlives its last
+ * member by a minute. */
 enum { SHARES_MAX = SUBSCRIBED_FILTERS_MAX };
 
 /* ---- finding, creating and ending shares ---- */
@@ -223,6 +225,8 @@ mqtt_share_rejoin(struct mqtt_session *member, struct str name)
 enum err
 mqtt_share_join(struct conn *c, struct mqtt_session *member, struct str name)
 {
+    if (!share_find_or_make(server_mqtt(member->server), name))
+        return ERR_LIMIT;
     struct mqtt_share *s = add_member(member, name);
     claims_update(s);
     if (s->count > 1 || s->is_work || member->conn != c || share_open_reader(s, c))

@@ -90,9 +90,9 @@ void mqtt_shares_free(struct mqtt_server *mqtt);
 /* Adds the session, whose connection is `c`, to the share `name`, and creates the share if
  * necessary.  `name` must be valid, and is copied; the session must not be a member yet.  A new
  * share begins at the end of the log.  The caller adds the subscription to member->shared, before
- * or after the call, and then calls mqtt_shares_deliver().  Returns OK, or LIMIT if the session
- * would be the only local member and `c` has reached its limit of subscriptions; the member is then
- * not added. */
+ * or after the call, and then calls mqtt_shares_deliver().  Returns OK, or LIMIT if the broker
+ * has too many shares, or if the session would be the only local member and `c` has reached its
+ * limit of subscriptions; the member is then not added. */
 MUST_USE enum err mqtt_share_join(struct conn *c, struct mqtt_session *member, struct str name);
 /* Removes `member` from the share `name`, of which it must be a member, and delivers to the
  * remaining members.  On a lone broker, the share ends with its last member.
