@@ -148,7 +148,9 @@ flush_and_resume(struct conn *c, struct mqtt_conn *m)
 void
 mqtt_on_wait_over(struct conn *c, uint64_t ack_end, bool has_copies)
 {
-    struct mqtt_conn        *m     = conn_state(c);
+    struct mqtt_conn *m = conn_state(c);
+    if (m->fail_reason != 0) /* flush_acks() has stopped waiting, and may have freed the queue */
+        return;
     const struct queued_ack *first = &m->acks[m->ack_first % m->ack_cap];
     if (first->wait == ACK_WAITS_TO_CLOSE || !has_copies) {
         m->fail_reason       = first->has_failed ? first->reason : MQTT_NOT_ACCEPTED;
