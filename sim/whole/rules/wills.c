@@ -20,8 +20,12 @@ was_never_saved(const struct judge *j, const struct connection *c)
     if (timeline_lasted(t, DISK_TROUBLES, 1u << c->broker, c->opened_at, saved_at) &&
         timeline_began(t, CRASHES | STOPS, 1u << c->broker, c->opened_at, NEVER))
         return true;
-    /* The will, or the message that the broker made of it, may have been on one disk only. */
-    return timeline_is_lost(t, c->broker, c->accepted_at, BOUND_will_not_saved);
+    /* The will may have been on one disk only, or the message that a stop has made of it. */
+    int64_t stop_at = timeline_next(t, STOPS, 1u << c->broker, c->accepted_at);
+    return timeline_is_lost(t, c->broker, c->accepted_at, BOUND_will_not_saved) ||
+           (stop_at <= noticed_at(c) &&
+            !timeline_began(t, CRASHES, 1u << c->broker, c->accepted_at, stop_at) &&
+            timeline_is_lost(t, c->broker, stop_at, BOUND_will_not_saved));
 }
 
 bool
