@@ -377,7 +377,8 @@ send_report(struct groups *gs)
     }
 }
 
-/* The subtraction wraps around for a number that is too low. */
+/* Accepts the next grant, or a later one if the dispatcher says that it has given up on those in
+ * between.  For a grant that came before, `missed` wraps around and so exceeds the limit. */
 static void
 on_grant(struct groups *gs, struct str text)
 {
