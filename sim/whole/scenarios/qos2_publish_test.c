@@ -192,4 +192,27 @@ SCENARIO(a_stale_replica_does_not_hide_a_saved_publish)
     expect_text(stored(A, "t"), "x");
 }
 
+/* After a cut, an abandoned connection's session would replace the one that knows the publish. */
+SCENARIO(an_older_connection_does_not_hide_a_publish)
+{
+    start_cluster(2);
+    struct actor *meter = connects(B, "client=meter expiry=3600");
+    subscribes(meter, "filter=u qos=1");
+    world_run_for(2000);
+    net_isolate(1 << B);
+    for (int i = 0; i < 50; i++) /* the stamps at B run ahead of those at A */
+        hang_up(expect_http(201, B, "POST /topics/other", "x"));
+    reconnects(meter, B, "present=1");
+    vanishes(meter);
+    reconnects(meter, A, "present=1");
+    line_hold(line_of(meter), false, true);
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    world_run_for(100);
+    net_heal_all();
+    await_cluster();
+    world_run_for(20000);
+    repeats_publish(meter, A, "present=1");
+    expect_text(stored(A, "t"), "x");
+}
+
 SCENARIOS_MAIN

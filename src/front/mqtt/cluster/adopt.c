@@ -580,10 +580,12 @@ mqtt_adopt_session(struct conn *c, struct str client, const struct taken *taken,
     if (own && own->conn) /* the client has made another connection to this broker meanwhile */
         return false;
     if (is_better(taken->session, own) && is_alive(mqtt->server, taken)) {
-        bool is_sure = is_latest(taken);
+        bool     is_sure = is_latest(taken);
+        uint64_t limit   = mqtt_dedup_stamp_limit(own);
         if (own)
             mqtt_session_forget(own);
         unpack_session(c, client, taken, is_sure);
+        mqtt_dedup_limit_stamp(mqtt_session_find(mqtt, client), limit);
         return !is_sure || !is_complete;
     }
     if (own && !own->is_lent) {

@@ -237,6 +237,8 @@ hand_over_session(struct mqtt_server *mqtt, struct mqtt_session *s,
         return ERR_OK;
     }
     reply->has_published = true;
+    if (d->is_late)
+        mqtt_dedup_on_late_takeover(s);
     if (s->will && d->is_late)
         mqtt_will_on_late_takeover(s, d->stamp);
     if (s->conn) {

@@ -390,6 +390,31 @@ mqtt_dedup_get_digests(struct mqtt_session *s, struct str *from, bool is_stored)
 }
 
 void
+mqtt_dedup_on_late_takeover(struct mqtt_session *s)
+{
+    if (s->is_lent || s->awaiting_pubrel_count == 0)
+        return;
+    s->dedup_stamp        = s->stamp;
+    s->is_dedup_inherited = true;
+}
+
+/* Only the function above leaves an inherited stamp that equals that of the connection. */
+uint64_t
+mqtt_dedup_stamp_limit(const struct mqtt_session *s)
+{
+    return s && s->is_dedup_inherited && s->dedup_stamp == s->stamp ? s->stamp : UINT64_MAX;
+}
+
+void
+mqtt_dedup_limit_stamp(struct mqtt_session *s, uint64_t limit)
+{
+    if (!s || s->dedup_stamp <= limit)
+        return;
+    s->dedup_stamp        = limit;
+    s->is_dedup_inherited = true;
+}
+
+void
 mqtt_dedup_free_unknown_ids(struct mqtt_session *s)
 {
     for (uint16_t id = 0; (id = next_awaiting(s, id)) != 0;)

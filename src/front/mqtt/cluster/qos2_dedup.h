@@ -123,6 +123,13 @@ void mqtt_dedup_put_digests(struct buf *b, struct mqtt_session *s);
 /* Reads what mqtt_dedup_put_digests() wrote, and advances *from past it.  The digests are
  * remembered only with `is_stored`, which says that their messages are safe. */
 void mqtt_dedup_get_digests(struct mqtt_session *s, struct str *from, bool is_stored);
+/* Call this when a late TAKE wins against the session.  The winning connection may be one that the
+ * client had abandoned, and its session then knows nothing of the publishes at this broker. */
+void mqtt_dedup_on_late_takeover(struct mqtt_session *s);
+/* Returns the highest dedup_stamp that a session may have if it replaces `s`, which may be NULL. */
+uint64_t mqtt_dedup_stamp_limit(const struct mqtt_session *s);
+/* Applies that limit to the new session, which may be NULL too. */
+void mqtt_dedup_limit_stamp(struct mqtt_session *s, uint64_t limit);
 /* For a session that came from a copy: frees each identifier whose message this broker does not
  * know, so that the message is stored if the client sends it again. */
 void mqtt_dedup_free_unknown_ids(struct mqtt_session *s);
