@@ -1,6 +1,8 @@
 /* Whether a client keeps its connection and its session, when news of it arrives late. */
 #include "sim/whole/scenarios/kit.h"
 
+#define SECRET "secret-of-ada-0123456789abcdef0123456789"
+
 static struct actor *
 lamp_at(uint32_t broker)
 {
@@ -96,6 +98,24 @@ SCENARIO(a_delayed_takeover_counts_if_the_client_is_still_there)
     net_heal_all();
     is_disconnected(old);
     receives_nothing(lamp, 10000);
+}
+
+/* A CONNECT that its client gave up while the login waited would close the live connection. */
+SCENARIO(a_connect_may_be_abandoned_while_its_login_waits)
+{
+    const char *connect = "client=lamp expiry=3600 user=ada password=" SECRET;
+    start_cluster(2);
+    expect_http(200, A, "POST /users/ada", new_user(SECRET, "\"role\":\"admin\""));
+    world_run_for(1000);
+    struct actor *lamp = connects(B, "%s", connect);
+    machine_kill(A);
+    net_isolate(1 << A);
+    start_broker(A);
+    struct actor *attempt = dials(A, "%s", connect);
+    world_run_for(3000);
+    closes(attempt);
+    net_heal_all();
+    receives_nothing(lamp, 15000);
 }
 
 /* ---- sessions that have to stay ---- */

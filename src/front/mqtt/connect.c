@@ -110,7 +110,7 @@ connect_refusal(const struct conn *c, const struct mqtt_connect *k)
 /* Checks the login and the right to publish the will, unless *reason already holds a refusal.  Sets
  * *reason if the client is refused.  Returns BUSY if the login has to wait, and otherwise OK. */
 static enum err
-log_in(struct conn *c, const struct mqtt_connect *k, uint8_t *reason)
+log_in(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, uint8_t *reason)
 {
     const struct login l = {.user = k->user, .secret = k->password, .client = k->client};
     enum err           e = *reason == 0 ? conn_login(c, &l) : ERR_OK;
@@ -122,6 +122,8 @@ log_in(struct conn *c, const struct mqtt_connect *k, uint8_t *reason)
              ((conn_is_stranger(c) && conn_is_anonymous(c)) ||
               (k->has_will && !conn_may_publish(c, k->will.topic))))
         *reason = MQTT_NOT_AUTHORIZED;
+    if (e == ERR_BUSY && k->client.n > 0)
+        mqtt_takeover_on_login_wait(c, m);
     return e == ERR_BUSY ? e : ERR_OK;
 }
 
@@ -383,7 +385,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     struct str                 client = k->client;
     char                       room[CLIENT_ID_BYTES];
     struct mqtt_session       *s;
-    if (log_in(c, k, &reason) == ERR_BUSY)
+    if (log_in(c, m, k, &reason) == ERR_BUSY)
         return ERR_BUSY;
     if (reason != 0)
         mqtt_refuse_connect(c, k->version, reason);

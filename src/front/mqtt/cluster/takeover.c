@@ -9,13 +9,17 @@
 #include "front/mqtt/cluster/adopt.h"
 #include "front/render.h"
 
-enum { RETRY_MS = 20 };
+enum {
+    RETRY_MS      = 20,
+    LONG_LOGIN_MS = 100, /* no client gives up on a login sooner */
+};
 
 struct mqtt_takeover {
     struct conn *conn;
-    struct list  in;       /* link in mqtt_restart.waiting */
-    struct list  run_link; /* link in mqtt_restart.asking or .answered */
-    uint64_t     key;      /* hash of the client id */
+    struct list  in;            /* link in mqtt_restart.waiting */
+    struct list  run_link;      /* link in mqtt_restart.asking or .answered */
+    uint64_t     key;           /* hash of the client id */
+    struct mono  login_wait_at; /* when the login began to wait; 0 if it has not */
     bool         is_asked, is_answered, is_stale, is_owner_checked, is_unpacked;
     bool         is_here;  /* the client had another connection here, so no broker was asked */
     bool         forks;    /* the session that is resumed may not have its latest state */
@@ -166,6 +170,23 @@ is_traceless(const struct mqtt_server *mqtt, const struct mqtt_connect *k)
            !mqtt_property_find(k->properties, MQTT_SESSION_EXPIRY, &expiry);
 }
 
+static void
+set_retry_timer(struct mqtt_server *mqtt)
+{
+    struct loop_timer *retry = &mqtt->restart.retry;
+    if (retry->slot == 0)
+        server_timer(mqtt->server, retry, mono_after(server_now(mqtt->server), RETRY_MS));
+}
+
+/* Resumes the connection after RETRY_MS. */
+static void
+retry_soon(struct mqtt_server *mqtt, struct mqtt_takeover *a)
+{
+    list_remove(&a->in);
+    list_push_back(&mqtt->restart.waiting, &a->in);
+    set_retry_timer(mqtt);
+}
+
 /* Asks the other brokers if that is possible and necessary.  Returns OK, BUSY or STALE. */
 static enum err
 begin_takeover(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k)
@@ -173,6 +194,14 @@ begin_takeover(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k
     struct mqtt_server   *mqtt = mqtt_server_of(c);
     struct mqtt_takeover *a    = m->takeover;
     list_remove(&a->in);
+    /* The socket is not read while the login waits, so the end of the connection is still unseen.
+     */
+    if (a->login_wait_at.ms != 0 && server_has_others(mqtt->server) &&
+        mono_since(server_now(mqtt->server), a->login_wait_at) >= LONG_LOGIN_MS) {
+        a->login_wait_at = (struct mono){0};
+        retry_soon(mqtt, a);
+        return ERR_BUSY;
+    }
     if (is_abandoned(c, m)) {
         a->is_asked = a->is_answered = true;
         return is_traceless(mqtt, k) ? ERR_OK : ERR_STALE;
@@ -203,22 +232,12 @@ takeover_of(struct conn *c, struct mqtt_conn *m)
     return m->takeover;
 }
 
-static void
-set_retry_timer(struct mqtt_server *mqtt)
+void
+mqtt_takeover_on_login_wait(struct conn *c, struct mqtt_conn *m)
 {
-    struct loop_timer *retry = &mqtt->restart.retry;
-    if (retry->slot == 0)
-        server_timer(mqtt->server, retry, mono_after(server_now(mqtt->server), RETRY_MS));
-}
-
-/* Resumes the connection soon, for a CONNECT that waits until the log takes a will.  With a full
- * disk, that may take long. */
-static void
-retry_soon(struct mqtt_server *mqtt, struct mqtt_takeover *a)
-{
-    list_remove(&a->in);
-    list_push_back(&mqtt->restart.waiting, &a->in);
-    set_retry_timer(mqtt);
+    struct mqtt_takeover *a = takeover_of(c, m);
+    if (a->login_wait_at.ms == 0)
+        a->login_wait_at = server_now(conn_server(c));
 }
 
 bool

@@ -45,6 +45,9 @@
  * the records are read.  Whatever the result, mqtt_takeover_finish() must follow. */
 MUST_USE enum err mqtt_takeover_run(struct conn *c, struct mqtt_conn *m,
                                     const struct mqtt_connect *k, bool *is_clean);
+/* Call this whenever the login of a CONNECT with a client id has to wait.  After a long wait,
+ * mqtt_takeover_run() first lets the server read the socket, in case the client has given up. */
+void mqtt_takeover_on_login_wait(struct conn *c, struct mqtt_conn *m);
 /* Is the client with this hash connected here, or does it still wait for the other brokers?
  * If it has abandoned its CONNECT, that will be refused, because the broker that asks keeps the
  * session. */
