@@ -2,6 +2,7 @@
 #include "sim/whole/scenarios/kit.h"
 
 #define SECRET "secret-of-ada-0123456789abcdef0123456789"
+#define ADMIN "\"role\":\"admin\""
 
 static struct actor *
 lamp_at(uint32_t broker)
@@ -105,16 +106,16 @@ SCENARIO(a_connect_may_be_abandoned_while_its_login_waits)
 {
     const char *connect = "client=lamp expiry=3600 user=ada password=" SECRET;
     start_cluster(2);
-    expect_http(200, A, "POST /users/ada", new_user(SECRET, "\"role\":\"admin\""));
-    world_run_for(1000);
-    struct actor *lamp = connects(B, "%s", connect);
-    machine_kill(A);
-    net_isolate(1 << A);
-    start_broker(A);
+    expect_http(200, A, "POST /users/boss", new_user(SECRET "0", ADMIN));
+    log_in(SECRET "0");
+    expect_http(200, A, "POST /users/anonymous", "{\"add\":true}");
+    /* The user does not exist yet, and A delays further logins after these failures. */
     struct actor *attempt = dials(A, "%s", connect);
-    world_run_for(3000);
+    for (world_run_for(1500); !is_text(next_packet(attempt), ""); world_run_for(1500))
+        attempt = dials(A, "%s", connect);
     closes(attempt);
-    net_heal_all();
+    expect_http(200, B, "POST /users/ada", new_user(SECRET, ADMIN));
+    struct actor *lamp = connects(B, "%s", connect);
     receives_nothing(lamp, 15000);
 }
 
@@ -259,6 +260,8 @@ SCENARIO(a_clean_start_counts_before_its_broker_has_caught_up)
     disconnects(connects(A, "client=lamp clean"));
     world_run_for(1000);
     reconnects(lamp, A, NULL);
+    net_delay(A, B, 20);
+    net_delay(B, A, 20);
     start_broker(B);
     receives(lamp, "CONNACK present=0");
 }

@@ -209,10 +209,9 @@ SCENARIO(a_connect_may_be_abandoned_while_it_waits)
     machine_kill(A);
     net_isolate(1 << A);
     start_broker(A);
-    reconnects(lamp, A, NULL);
+    struct actor *attempt = dials(A, "client=lamp expiry=3600");
     world_run_for(3000);
-    closes(lamp);
-    reconnects(lamp, B, "present=1");
+    closes(attempt);
     net_heal_all();
     receives_nothing(lamp, 15000);
 }
