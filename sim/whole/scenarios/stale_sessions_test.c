@@ -209,6 +209,7 @@ SCENARIO(a_connect_may_be_abandoned_while_it_waits)
     machine_kill(A);
     net_isolate(1 << A);
     start_broker(A);
+    world_run_for(2000); /* from now on, the login does not wait */
     struct actor *attempt = dials(A, "client=lamp expiry=3600");
     world_run_for(3000);
     closes(attempt);
