@@ -553,7 +553,7 @@ oracle_got_everything(struct sim *s, uint32_t number)
     uint64_t              lsn, stored = 0;
     for (uint32_t k = 0; (b = store_mem_batch(s->node[sub->node].disk, k, &lsn)); k++)
         for (uint32_t m = 0; m < b->count; m++)
-            stored += !topic_is_internal(b->msg[m].topic);
+            stored += !topic_is_internal(client_topic_of(s, &b->msg[m]));
     for (uint32_t k = 0; k < sub->count; k++)
         sim_must(s, on_disk(s, sub->node, sub->mark[k]), "L2: delivered, and not stored",
                  sub->node);

@@ -89,7 +89,8 @@ void sim_must(struct sim *s, bool holds, const char *what, uint32_t i);
 /* It counts as looked at only where there is something that could break it. */
 void sim_must_where(struct sim *s, bool is_there, bool holds, const char *what, uint32_t i);
 
-/* Returns the topic of the publish that has this digest, or an empty string (sim_client.c). */
-struct str client_topic_of(const struct sim *s, struct hash128 digest);
+/* Returns the message's topic.  For a digest, that is the topic of the publish that has this
+ * digest, or an empty string if there is none (sim_client.c). */
+struct str client_topic_of(const struct sim *s, const struct msg *m);
 
 #endif

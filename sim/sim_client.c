@@ -3,6 +3,7 @@
 #include "core/log/batch.h"
 #include "core/types/types_large.h"
 #include "core/types/types_record.h"
+#include "core/types/types_replaced.h"
 #include "core/types/types_retained.h"
 #include "core/types/vector.h"
 #include "sim/oracle.h"
@@ -46,14 +47,15 @@ headers_of(const struct sim *s, const struct sim_publish *p)
 }
 
 struct str
-client_topic_of(const struct sim *s, struct hash128 digest)
+client_topic_of(const struct sim *s, const struct msg *m)
 {
-    for (uint32_t k = s->publish_count; k-- > 0;) {
+    for (uint32_t k = s->publish_count; m->flags & MSG_DIGEST_ONLY && k-- > 0;) {
         const struct sim_publish *p = &s->publish[k];
-        if (hash128_eq(digest, batch_digest(str_of(p->topic), headers_of(s, p), str_of(p->body))))
+        if (hash128_eq(m->digest,
+                       batch_digest(str_of(p->topic), headers_of(s, p), str_of(p->body))))
             return str_of(p->topic);
     }
-    return (struct str){0};
+    return m->topic;
 }
 
 static void
@@ -481,7 +483,9 @@ tell_gap(struct sim *s, struct sim_sub *sub, const struct entry *entry)
     uint64_t                count = entry->gap_to - entry->mark.seq + 1;
     const struct sim_batch *it    = past_find(s, entry->mark);
     sub->gone += count;
-    sub->later += it && batch_is_long(it->batch) && !topic_is_internal(it->batch->msg->topic);
+    /* If its origin crashed before the commit, no disk may ever have had more than its digest. */
+    if (it && (batch_is_long(it->batch) || batch_unreplaced_digest_count(it->batch) > 0))
+        sub->later += !topic_is_internal(client_topic_of(s, it->batch->msg));
     if (!s->config.terse)
         sim_tell(s, "%s says that %llu of %.*s are gone", s->node[sub->node].host,
                  (unsigned long long)count, STR_ARG(entry->origin));

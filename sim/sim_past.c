@@ -534,10 +534,9 @@ wants_all(const struct sim_sub *sub)
 static bool
 wants(const struct sim *s, const struct sim_sub *sub, const struct batch *b, uint64_t seq)
 {
-    const struct msg *m     = &b->msg[seq - b->first];
-    struct str        topic = m->flags & MSG_DIGEST_ONLY ? client_topic_of(s, m->digest) : m->topic;
-    struct str        rest  = str_of(sub->filter);
-    bool              is    = topic.n == 0;
+    struct str topic = client_topic_of(s, &b->msg[seq - b->first]);
+    struct str rest  = str_of(sub->filter);
+    bool       is    = topic.n == 0;
     while (!is && rest.n > 0) { /* several filters have a blank between them */
         struct str one = str_cut(rest, 0, str_index(rest, ' '));
         is             = filter_match(one, topic);

@@ -93,6 +93,31 @@ a_record_that_does_not_fit_the_log_is_compared(void **state)
     story_ends(s, "large_record");
 }
 
+/* A subscriber would wait for ever, or hear nothing, if a large message died with its origin and
+ * only its digest reached a disk. */
+static void
+a_text_that_no_disk_got_is_a_gap(void **state)
+{
+    (void)state;
+    struct sim *s = cluster_fixture();
+    sim_publish(s, 0, "cam", "small"); /* only later batches are pushed before their commit */
+    sim_run(s, 100);
+    sim_slow_disk(s, 0, 500);
+    sim_publish(s, 0, "cam", "picture-1");
+    sim_run(s, 100);
+    sim_crash(s, 0);
+    sim_crash(s, 1); /* B had the text in memory */
+    sim_slow_disk(s, 0, 2);
+    sim_start(s, 0);
+    sim_start(s, 1);
+    story_settle(s, 20000);
+    uint32_t sub = sim_subscribe(s, 0, "#", FROM_EARLIEST);
+    sim_run(s, WAIT_MS + 100);
+    assert_int_equal(sim_gone(s, sub), 1);
+    oracle_got_everything(s, sub);
+    sim_free(s);
+}
+
 int
 main(void)
 {
@@ -100,6 +125,7 @@ main(void)
         cmocka_unit_test(subscribers_get_what_does_not_fit),
         cmocka_unit_test(many_missing_texts_cost_one_wait),
         cmocka_unit_test(a_record_that_does_not_fit_the_log_is_compared),
+        cmocka_unit_test(a_text_that_no_disk_got_is_a_gap),
     };
     story_quiet();
     return cmocka_run_group_tests(tests, NULL, NULL);
