@@ -141,8 +141,10 @@ def a_lookup_without_an_answer(cluster):
         b = cluster.add(free_ports(1)[0], args=["--join", "silent.example.org:3000"])
         b.start(ready=False)
         assert server.recv(512)
+        wait_for(lambda: "listening on" in b.stderr(), what="the start")  # until then, SIGTERM kills the process
         began = time.monotonic()
-        assert b.stop() == 0
+        code = b.stop()
+        assert code == 0, f"exit code {code}: {b.stderr()}"
         assert time.monotonic() - began < 3
 
 
