@@ -454,12 +454,14 @@ tell(struct gossip *g, struct journal *j, struct out *out, struct mono now,
             l->heads_full    = true;
             l->heads_full_at = mono_after(now, HEADS_IDLE_MS);
         }
+        if (l->heads_held)
+            continue;
         bool is_due = l->heads_full || l->heads_now || (soon && l->told < j->changes) ||
                       has_own_news(g, l, own);
         /* Cursors drop a retired stream at once, so peers have to hear of it soon. */
-        if (soon && !is_due && !l->heads_held)
+        if (soon && !is_due)
             retired_tell(l, j, out, i);
-        if (!is_due || l->heads_held)
+        if (!is_due)
             continue;
         bool is_long = can_be_late(l, j);
         if (is_long && has_told_long) {
