@@ -135,6 +135,7 @@ found_again(struct repairs *all, struct repair *r, const struct damage *d, struc
     if (r->state != REPAIR_MENDED || !mono_reached(now, mono_after(r->at, REPAIR_WAIT_MS)))
         return;
     all->futile = true;
+    r->in_vain  = 0; /* the member that supplied the batch may supply it again */
     look(r, now);
 }
 

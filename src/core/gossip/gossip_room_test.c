@@ -1,5 +1,6 @@
 /* Tests of large messages for which the disk has no room: their digests are stored, and their
  * content later. */
+#include "base/trace.h"
 #include "core/log/batch.h"
 #include "core/gossip/gossip_part.h"
 #include "core/types/types_large.h"
@@ -160,6 +161,100 @@ a_text_that_was_refused_comes_again(void **state)
     lab_close(&l);
 }
 
+/* ---- subscribers that reach the digest ---- */
+
+/* Stores the digest of the large message, because the disk has no room for its text. */
+static void
+store_digest_for_lack_of_room(struct lab *l)
+{
+    gossip_room(&l->d.g, TOO_LARGE, l->d.now);
+    assert_int_equal(texts_stored(l, again(l->b[LARGE])), 0);
+    assert_int_equal(texts_stored(l, again(l->b[SMALL])), 1);
+    commit_all(&l->d);
+}
+
+/* A subscriber reaches the digest at `lsn`.  Returns how long it waits for the text. */
+static uint64_t
+subscriber_wait_ms(struct lab *l, uint64_t lsn)
+{
+    const struct damage d = {
+        .stream = STREAM, .first = LARGE, .last = LARGE, .lsn = lsn, .is_bare = true};
+    struct mono end = repair_hope(IN(&l->d), &d);
+    return mono_reached(l->d.now, end) ? 0 : mono_since(end, l->d.now);
+}
+
+/* Broken when a subscriber misses a message for which the disk has no room, or when the broker
+ * keeps a text in memory without knowing its position in the log. */
+static void
+a_text_without_room_is_borrowed_for_a_subscriber(void **state)
+{
+    (void)state;
+    for (uint64_t lsn = 0; lsn <= LARGE; lsn++) {
+        struct lab l;
+        lab_open(&l);
+        store_digest_for_lack_of_room(&l);
+        assert_int_equal(subscriber_wait_ms(&l, lsn), CAUSAL_WAIT_MS);
+        assert_true(asks_within(&l, REPAIR_WAIT_MS));
+        assert_int_equal(texts_stored(&l, again(l.b[LARGE])), -1);
+        assert_ptr_equal(l.d.g.repairs.borrowed.batch, lsn > 0 ? l.b[LARGE] : NULL);
+        assert_int_equal(l.d.g.repairs.borrowed.lsn, lsn);
+        lab_close(&l);
+    }
+}
+
+/* Broken when a subscriber makes the broker repeat a request that is under way. */
+static void
+a_subscriber_joins_the_request_under_way(void **state)
+{
+    struct lab l;
+    (void)state;
+    lab_open(&l);
+    begin_with_digest(&l);
+    assert_int_equal(subscriber_wait_ms(&l, LARGE), CAUSAL_WAIT_MS);
+    assert_false(asks_within(&l, REPAIR_WAIT_MS / 2));
+    assert_int_equal(texts_stored(&l, again(l.b[LARGE])), 1);
+    commit_all(&l.d);
+    lab_close(&l);
+}
+
+/* Broken when subscribers wait for each of many texts that no peer supplies, or when they stop
+ * waiting although no subscriber has waited until the timeout. */
+static void
+only_a_fresh_timeout_makes_subscribers_give_up(void **state)
+{
+    (void)state;
+    for (uint64_t late_ms = 0; late_ms <= REPAIR_WAIT_MS; late_ms += REPAIR_WAIT_MS) {
+        struct lab l;
+        lab_open(&l);
+        store_digest_for_lack_of_room(&l);
+        gossip_link_down(&l.d.g, &l.d.j, 0, l.d.now);
+        assert_int_equal(subscriber_wait_ms(&l, LARGE), CAUSAL_WAIT_MS);
+        wait_ms(&l.d, CAUSAL_WAIT_MS + late_ms);
+        assert_int_equal(subscriber_wait_ms(&l, LARGE), 0);
+        assert_int_equal(l.d.g.repairs.gave_up, late_ms == 0);
+        lab_close(&l);
+    }
+}
+
+/* Broken when a subscriber gets a gap for a fetched text that the disk has damaged since, although
+ * a peer still has the message. */
+static void
+a_fetched_text_that_is_damaged_later_is_waited_for(void **state)
+{
+    const struct damage d = {.stream = STREAM, .first = LARGE, .last = LARGE};
+    struct lab          l;
+    (void)state;
+    lab_open(&l);
+    begin_with_digest(&l);
+    assert_int_equal(texts_stored(&l, again(l.b[LARGE])), 1);
+    commit_all(&l.d);
+    wait_ms(&l.d, HOUR_MS);
+    gossip_damaged(IN(&l.d), &(struct page){.damage = &d, .damage_count = 1});
+    assert_int_equal(repair_hope(IN(&l.d), &d).ms, mono_after(l.d.now, CAUSAL_WAIT_MS).ms);
+    assert_true(asks_within(&l, REPAIR_WAIT_MS));
+    lab_close(&l);
+}
+
 int
 main(void)
 {
@@ -168,6 +263,11 @@ main(void)
         cmocka_unit_test(what_is_pushed_takes_no_credit),
         cmocka_unit_test(a_text_that_comes_too_early_comes_again),
         cmocka_unit_test(a_text_that_was_refused_comes_again),
+        cmocka_unit_test(a_text_without_room_is_borrowed_for_a_subscriber),
+        cmocka_unit_test(a_subscriber_joins_the_request_under_way),
+        cmocka_unit_test(only_a_fresh_timeout_makes_subscribers_give_up),
+        cmocka_unit_test(a_fetched_text_that_is_damaged_later_is_waited_for),
     };
+    trace_set_sink(trace_drop, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
