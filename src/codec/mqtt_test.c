@@ -532,6 +532,31 @@ reasons_have_return_codes(void **state)
     assert_string_equal(mqtt_reason_text(MQTT_UNSPECIFIED), "unspecified error");
 }
 
+/* Broken if a client of MQTT 3.1 loses its password, or gets one that it has not sent. */
+static void
+a_login_of_mqtt_3_1_may_end_early(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text;
+        bool        has_user, has_password;
+    } row[] = {
+        {"10 ?? 0006 'MQIsdp' 03 C2 000A 0001 'p'", false, false},
+        {"10 ?? 0006 'MQIsdp' 03 C2 000A 0001 'p' 0001 'u'", true, false},
+        {"10 ?? 0006 'MQIsdp' 03 C2 000A 0001 'p' 0001 'u' 0001 's'", true, true},
+    };
+    for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
+        struct mqtt_packet p;
+        uint8_t           *kept;
+        assert_int_equal(get(row[i].text, 0, &p, &kept), ERR_OK);
+        assert_int_equal(p.connect.has_user, row[i].has_user);
+        assert_int_equal(p.connect.has_password, row[i].has_password);
+        assert_true(!row[i].has_user || str_eq(p.connect.user, STR("u")));
+        assert_true(!row[i].has_password || str_eq(p.connect.password, STR("s")));
+        free(kept);
+    }
+}
+
 int
 main(void)
 {
@@ -549,6 +574,7 @@ main(void)
         cmocka_unit_test(lengths_take_the_fewest_bytes),
         cmocka_unit_test(a_publish_in_one_piece_is_the_same),
         cmocka_unit_test(reasons_have_return_codes),
+        cmocka_unit_test(a_login_of_mqtt_3_1_may_end_early),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -130,7 +130,7 @@ comparisons_have_limits(void **state)
                 {.sum = sum, .sums = 0},       {.sum = sum, .sums = RECORD_SUMS_MAX + 1},
                 {.sum = late, .sums = 2},      {.span = span, .spans = RECORD_SUMS_MAX + 1},
                 {.rows = RECORD_ROWS_MAX + 1}, {.span = span, .spans = 2},
-                {.row = row, .rows = 2},
+                {.row = row, .rows = 2},       {.runs = RECORD_RUNS_MAX + 1},
     };
     struct buf out;
     buf_init(&out, 0);

@@ -546,6 +546,13 @@ a_place_names_its_process(void **state)
     assert_int_equal(wire_decode(buf_str(&out), &scratch, &got, &used), ERR_OK);
     assert_true(got.place.nonce == 7 && got.place.after.stream == 9 && got.place.after.seq == 3);
     buf_fini(&out);
+
+    f.place.nonce = 0; /* the sender's own checkpoint keeps its mark, too */
+    buf_init(&out, 0);
+    assert_int_equal(wire_encode(&out, &f), ERR_OK);
+    assert_int_equal(wire_decode(buf_str(&out), &scratch, &got, &used), ERR_OK);
+    assert_true(got.place.nonce == 0 && got.place.after.stream == 9 && got.place.after.seq == 3);
+    buf_fini(&out);
 }
 
 /* Broken when the broker that has a session takes the caller for another user than it is. */

@@ -443,6 +443,27 @@ a_digest_in_memory_is_read_from_disk(void **state)
     close_desk(&d);
 }
 
+/* Broken when a subscriber that skips an unwanted message runs on into the digest behind it, and is
+ * told that this message is gone while the broker is fetching it. */
+static void
+a_digest_behind_an_unwanted_message_is_read_from_disk(void **state)
+{
+    (void)state;
+    struct desk              d;
+    struct entry             e;
+    struct read              read;
+    const struct msg         msg[2] = {{.topic = STR("t")}, {.flags = MSG_DIGEST_ONLY}};
+    const struct batch_parts parts  = {
+         .stream = 7, .first = 1, .lamport_first = 1, .origin = STR("h:1"), .msg = msg, .count = 2};
+    open_desk(&d, 1 << 20);
+    store(&d, batch_make(&parts));
+    struct session *s = subscribe_at(&d, "other", &nothing);
+    assert_int_equal(session_pull(&d.all, s, &d.j, &e), ERR_BUSY);
+    assert_ptr_equal(sessions_next_read(&d.all, &d.j, &read), s);
+    assert_int_equal(read.lsn, 2);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -462,6 +483,7 @@ main(void)
         cmocka_unit_test(reads_under_way_are_limited),
         cmocka_unit_test(who_stalls_does_not_hold_pages),
         cmocka_unit_test(a_digest_in_memory_is_read_from_disk),
+        cmocka_unit_test(a_digest_behind_an_unwanted_message_is_read_from_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -479,6 +479,64 @@ what_the_store_tells_mends_it(void **state)
     }
 }
 
+/* Broken when the broker gives up on a peer because of a gap for other messages, or waits for an
+ * answer from a peer that has reported the damaged batch as gone. */
+static void
+only_a_gap_over_the_damage_ends_the_request(void **state)
+{
+    struct log l;
+    (void)state;
+    log_open(&l, 2);
+    find_damage(&l, 1); /* messages 3 and 4 */
+    turn(&l.d);
+    assert_asks(&l, 0, 2);
+    repair_on_gone(&l.d.g, 1, (struct mark){7, 1}, 4, l.d.now); /* from a peer that was not asked */
+    repair_on_gone(&l.d.g, 0, (struct mark){9, 1}, 4, l.d.now);
+    repair_on_gone(&l.d.g, 0, (struct mark){7, 1}, 2, l.d.now);
+    repair_on_gone(&l.d.g, 0, (struct mark){7, 5}, 6, l.d.now);
+    turn(&l.d);
+    assert_int_equal(count_sent(&l.d, 0, FRAME_PULL) + count_sent(&l.d, 1, FRAME_PULL), 0);
+    repair_on_gone(&l.d.g, 0, (struct mark){7, 1}, 4, l.d.now);
+    turn(&l.d);
+    assert_asks(&l, 1, 2);
+    log_close(&l);
+}
+
+/* Broken when the broker waits for the timeout of a request whose link has closed. */
+static void
+a_closed_link_ends_the_request_at_once(void **state)
+{
+    struct log l;
+    (void)state;
+    log_open(&l, 2);
+    find_damage(&l, 1);
+    turn(&l.d);
+    assert_asks(&l, 0, 2);
+    gossip_link_down(&l.d.g, &l.d.j, 0, l.d.now);
+    turn(&l.d);
+    assert_asks(&l, 1, 2);
+    log_close(&l);
+}
+
+/* Broken when a subscriber gets a gap for a batch that has arrived and is being stored. */
+static void
+subscribers_wait_while_the_repair_is_stored(void **state)
+{
+    struct log l;
+    (void)state;
+    log_open(&l, 1);
+    const struct damage d   = {.stream = 7, .first = 3, .last = 4};
+    const uint64_t      end = mono_after(l.d.now, CAUSAL_WAIT_MS).ms;
+    find_damage(&l, 1);
+    turn(&l.d);
+    assert_int_equal(repair_hope(IN(&l.d), &d).ms, end);
+    get(&l.d, 0, again(l.b[1]), PUSH_PULLED);
+    gossip_link_down(&l.d.g, &l.d.j, 0, l.d.now);
+    assert_int_equal(repair_hope(IN(&l.d), &d).ms, end);
+    commit_all(&l.d);
+    log_close(&l);
+}
+
 int
 main(void)
 {
@@ -495,6 +553,9 @@ main(void)
         cmocka_unit_test(nothing_is_sent_from_behind_a_hole),
         cmocka_unit_test(a_gap_goes_out_when_nobody_has_it),
         cmocka_unit_test(what_the_store_tells_mends_it),
+        cmocka_unit_test(only_a_gap_over_the_damage_ends_the_request),
+        cmocka_unit_test(a_closed_link_ends_the_request_at_once),
+        cmocka_unit_test(subscribers_wait_while_the_repair_is_stored),
     };
     trace_set_sink(trace_drop, NULL);
     return cmocka_run_group_tests_name("repair", test, NULL, NULL);

@@ -360,6 +360,37 @@ the_wait_for_records_is_bounded(void **state)
     }
 }
 
+/* Broken if a broker believes its stale peers while a seed that may know better is unresolved. */
+static void
+records_wait_for_an_unresolved_seed(void **state)
+{
+    (void)state;
+    struct desk               d;
+    const struct records_view view = {
+        .members = ONE, .linked = ONE, .compared = ONE, .all_tried = true, .disk_works = true};
+    open_desk(&d, (struct ready_config){.has_log = true, .seeds = 1});
+    ready_check_records(&d.r, &view, d.now);
+    assert_false(d.r.has_records);
+    ready_on_seed(&d.r, true);
+    assert_int_equal(ms_until_records(&d, &view), 0);
+    close_desk(&d);
+}
+
+/* Broken if logins wait on an empty broker that the operator has accepted, or if that option makes
+ * a broker with a log trust its old records. */
+static void
+an_accepted_empty_broker_waits_for_no_records(void **state)
+{
+    (void)state;
+    const struct records_view view = {.members = ONE, .disk_works = true};
+    for (int has_log = 0; has_log < 2; has_log++) {
+        struct desk d;
+        open_desk(&d, (struct ready_config){.has_log = has_log, .accept_empty = true});
+        assert_int_equal(ms_until_records(&d, &view), has_log ? READY_ALONE_MS : 0);
+        close_desk(&d);
+    }
+}
+
 int
 main(void)
 {
@@ -375,6 +406,8 @@ main(void)
         cmocka_unit_test(a_refill_is_never_ready_alone),
         cmocka_unit_test(only_a_ready_peer_is_enough_by_itself),
         cmocka_unit_test(the_wait_for_records_is_bounded),
+        cmocka_unit_test(records_wait_for_an_unresolved_seed),
+        cmocka_unit_test(an_accepted_empty_broker_waits_for_no_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

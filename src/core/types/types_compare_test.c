@@ -173,6 +173,9 @@ what_contradicts_itself_is_refused(void **state)
     s       = set;
     s.seens = RECORD_MARKS_MAX + 1;
     assert_false(record_set_is_valid(&s));
+    s      = set;
+    s.runs = RECORD_RUNS_MAX + 1;
+    assert_false(record_set_is_valid(&s));
     static const struct {
         struct str key, body;
         bool       ended;
@@ -209,6 +212,23 @@ what_contradicts_itself_is_refused(void **state)
         assert_false(record_set_is_valid(&(struct record_set){.sum = sums[i], .sums = 2}));
 }
 
+/* Broken when a message behind a hole in the log does not count as seen, so that a deleted record
+ * comes back, or when a message in the hole counts, so that a valid record is deleted. */
+static void
+runs_cover_what_was_seen_behind_a_hole(void **state)
+{
+    const struct mark       seen[] = {{3, 5}};
+    const struct missed     run[]  = {{3, 8, 9}, {3, 12, 12}, {9, 20, 30}};
+    const struct record_set set    = {.seen = seen, .seens = 1, .run = run, .runs = 3};
+    (void)state;
+    for (uint64_t seq = 1; seq <= 31; seq++) {
+        assert_int_equal(record_set_has_seen(&set, (struct mark){3, seq}),
+                         seq <= 5 || seq == 8 || seq == 9 || seq == 12);
+        assert_int_equal(record_set_has_seen(&set, (struct mark){9, seq}), 20 <= seq && seq <= 30);
+        assert_false(record_set_has_seen(&set, (struct mark){4, seq}));
+    }
+}
+
 int
 main(void)
 {
@@ -218,6 +238,7 @@ main(void)
         cmocka_unit_test(a_vector_covers_what_was_seen),
         cmocka_unit_test(what_the_other_saw_and_dropped_is_deleted),
         cmocka_unit_test(what_contradicts_itself_is_refused),
+        cmocka_unit_test(runs_cover_what_was_seen_behind_a_hole),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
