@@ -59,9 +59,8 @@ static bool
 has_late_record(const struct broker *b, const struct pending *p)
 {
     const struct batch *it = p->batch;
-    /* A repair applies the records of which the broker had only digests. */
-    bool applies = p->commit.kind == COMMIT_BATCH || p->commit.kind == COMMIT_REPAIR;
-    return it && (p->pulled || (applies && it->lamport_first <= b->gone_stamp)) && has_record(it);
+    /* A repair counts too, since it applies the records of which the broker had only digests. */
+    return it && (p->pulled || it->lamport_first <= b->gone_stamp) && has_record(it);
 }
 
 /* Returns true if the commit has left a hole in the log, which may hide a record.  A digest is such
