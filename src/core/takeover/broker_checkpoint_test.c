@@ -1,5 +1,6 @@
 /* Checkpoints: the positions at which clients resume when their broker dies. */
 #include "core/broker.h"
+#include "core/members/ready.h"
 #include "core/takeover/checkpoint.h"
 #include "core/takeover/takeover.h"
 #include "core/types/vector.h"
@@ -261,6 +262,133 @@ a_replica_raises_the_stamp_of_the_checkpoint(void **state)
     close_desk(&d);
 }
 
+/* Broken when the replica of a restarted broker raises the checkpoint of its earlier process. */
+static void
+a_replica_leaves_the_checkpoint_of_another_process_alone(void **state)
+{
+    (void)state;
+    struct desk           d;
+    struct writer         w       = writer_of(STREAM);
+    const struct handover replica = {.kind = HANDOVER_LENT, .seen_stamp = 40, .body = STR("it")};
+    open_linked(&d);
+    get_messages(&d, &w, 1);
+    starts_anew(&d, FIRST, at(1));
+    close_link(&d, 0);
+    link_with(&d, 8);
+    get(&d, 0, &(struct frame){.kind = FRAME_SPARE, .spare = {0, 77, 1, 10, replica}});
+    assert_int_equal(visit_all(&d).stamp, 1);
+    close_desk(&d);
+}
+
+/* Broken when a broker saves the checkpoints of only some of a peer's recent processes. */
+static void
+the_checkpoints_of_all_recent_processes_are_saved(void **state)
+{
+    (void)state;
+    struct desk   d;
+    struct writer w = writer_of(STREAM);
+    open_linked(&d);
+    get_messages(&d, &w, 1);
+    for (uint64_t i = 0; i <= CHECKPOINT_PROCESSES; i++)
+        starts_anew(&d, FIRST + i, at(1));
+    assert_int_equal(visit_all(&d).count, CHECKPOINT_PROCESSES);
+    assert_int_equal(visit_all(&d).nonce, FIRST + 1);
+    close_desk(&d);
+}
+
+/* Broken when a checkpoint that a peer has passed on is used or saved before the records that
+ * precede it have arrived, or when it hides a newer checkpoint of the same process. */
+static void
+a_passed_on_checkpoint_counts_if_it_is_usable_and_newer(void **state)
+{
+    (void)state;
+    struct desk   d;
+    struct writer w = writer_of(STREAM);
+    open_linked(&d);
+    assert_true(broker_has_records(d.b));
+    get_place(&d, FIRST, at(1), (struct mark){0});
+    assert_int_equal(place_told(&d, FIRST), UINT64_MAX);
+    assert_int_equal(visit_all(&d).count, 0);
+    get_messages(&d, &w, 2);
+    assert_int_equal(place_told(&d, FIRST), 1);
+    assert_int_equal(visit_all(&d).count, 1);
+    starts_anew(&d, FIRST, at(2));
+    assert_int_equal(place_told(&d, FIRST), 2);
+    close_desk(&d);
+}
+
+/* Broken when one process fills the table of passed-on checkpoints, or when a full table loses
+ * another checkpoint than its oldest. */
+static void
+a_passed_on_checkpoint_replaces_its_predecessor_or_the_oldest(void **state)
+{
+    (void)state;
+    struct desk   d;
+    struct writer w = writer_of(STREAM);
+    open_linked(&d);
+    get_messages(&d, &w, MEMBERS_MAX + 2);
+    for (uint64_t i = 0; i < MEMBERS_MAX; i++) /* the last one is the oldest */
+        get_place(&d, 100 + i, at(MEMBERS_MAX - i), (struct mark){0});
+    get_place(&d, 101, at(MEMBERS_MAX + 1), (struct mark){0});
+    assert_int_equal(place_told(&d, 101), MEMBERS_MAX + 1);
+    assert_int_equal(place_told(&d, 100 + MEMBERS_MAX - 1), 1);
+
+    get_place(&d, 200, at(MEMBERS_MAX + 2), (struct mark){0});
+    assert_int_equal(place_told(&d, 200), MEMBERS_MAX + 2);
+    assert_int_equal(place_told(&d, 100), MEMBERS_MAX);
+    assert_int_equal(place_told(&d, 100 + MEMBERS_MAX - 1), UINT64_MAX);
+    close_desk(&d);
+}
+
+/* Opens and closes a link with a third broker.  Returns the number of checkpoints sent on it. */
+static uint32_t
+count_passed_on(struct desk *d)
+{
+    struct frame hello       = hello_of(OTHER + 2, 50);
+    hello.hello.capabilities = CAN_RECORDS | CAN_TAKE | CAN_RELAY;
+    forget_seen(d);
+    open_link(d, 1, 0);
+    get(d, 1, &hello);
+    assert_refused(d, 1, 0);
+    close_link(d, 1);
+    return count_sent(d, 1, FRAME_PLACE);
+}
+
+/* Broken when a new link carries the checkpoint of a running broker, which sends its own, or lacks
+ * the checkpoint of a broker that is gone. */
+static void
+a_checkpoint_is_passed_on_only_when_its_process_is_gone(void **state)
+{
+    (void)state;
+    struct desk   d;
+    struct writer w = writer_of(STREAM);
+    open_linked(&d);
+    get_messages(&d, &w, 1);
+    starts_anew(&d, FIRST, at(1));
+    assert_int_equal(count_passed_on(&d), 0);
+    close_link(&d, 0);
+    assert_int_equal(count_passed_on(&d), 1);
+    close_desk(&d);
+}
+
+/* Broken when large checkpoints overflow the queue of each new link. */
+static void
+a_new_link_gets_a_bounded_number_of_marks(void **state)
+{
+    (void)state;
+    enum { MARKS_PER_LINK = 65536 };
+    static struct mark seen[STREAMS_MAX];
+    struct desk        d;
+    for (uint32_t i = 0; i < STREAMS_MAX; i++)
+        seen[i] = (struct mark){i + 1, 1};
+    open_linked(&d);
+    for (uint64_t i = 0; i < MEMBERS_MAX; i++)
+        broker_restore_checkpoint(
+            d.b, &(struct frame_place){STR("o:2"), 5, seen, STREAMS_MAX, {0}, 100 + i});
+    assert_int_equal(count_passed_on(&d), MARKS_PER_LINK / STREAMS_MAX);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -271,6 +399,12 @@ main(void)
         cmocka_unit_test(the_place_of_a_dead_process_is_passed_on),
         cmocka_unit_test(usable_checkpoints_can_be_saved_and_restored),
         cmocka_unit_test(a_replica_raises_the_stamp_of_the_checkpoint),
+        cmocka_unit_test(a_replica_leaves_the_checkpoint_of_another_process_alone),
+        cmocka_unit_test(the_checkpoints_of_all_recent_processes_are_saved),
+        cmocka_unit_test(a_passed_on_checkpoint_counts_if_it_is_usable_and_newer),
+        cmocka_unit_test(a_passed_on_checkpoint_replaces_its_predecessor_or_the_oldest),
+        cmocka_unit_test(a_checkpoint_is_passed_on_only_when_its_process_is_gone),
+        cmocka_unit_test(a_new_link_gets_a_bounded_number_of_marks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

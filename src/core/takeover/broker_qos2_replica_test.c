@@ -444,6 +444,23 @@ who_is_asked_may_be_forgotten(void **state)
     close_desk(&d);
 }
 
+/* Broken when a broker acknowledges a replica for which it has no room. */
+static void
+a_replica_beyond_the_limit_is_not_acknowledged(void **state)
+{
+    (void)state;
+    struct desk           d;
+    const struct handover replica = session_of(NULL, 0);
+    open_linked(&d);
+    d.b->takeover.replicas.limit = 0;
+    get_spare(&d, 0, 1, &replica);
+    assert_null(spare_sent(&d, 0));
+    d.b->takeover.replicas.limit = 1;
+    get_spare(&d, 0, 2, &replica);
+    assert_non_null(spare_sent(&d, 0));
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -460,6 +477,7 @@ main(void)
         cmocka_unit_test(a_neighbour_answers_for_the_dead),
         cmocka_unit_test(the_question_ends_with_the_broker),
         cmocka_unit_test(who_is_asked_may_be_forgotten),
+        cmocka_unit_test(a_replica_beyond_the_limit_is_not_acknowledged),
     };
     return cmocka_run_group_tests_name("broker_spare", test, NULL, NULL);
 }

@@ -252,6 +252,7 @@ retry_take(struct broker *b, struct take *t, uint8_t slot)
     t->stamp = stamp_tick(&b->clock);
     if (send_take(b, t, (uint8_t)slot, 0))
         return;
+    t->is_alone = true;
     t->awaited &= ~(1u << slot);
     if (t->awaited == 0)
         begin_storing(b, t);

@@ -51,11 +51,36 @@ only_the_first_takes_wait_for_a_lost_message(void **state)
     close_desk(&d);
 }
 
+/* Broken when a take gives up on a stream whose messages are being stored, or have just been. */
+static void
+a_stream_that_advances_is_waited_for_again(void **state)
+{
+    (void)state;
+    enum { WAIT_MS = 100 };
+    struct desk    d;
+    struct overdue o = {0};
+    struct writer  w = writer_of(STREAM);
+    open_desk(&d);
+    link_up(&d, 0, OTHER, 7);
+    const struct journal *j = &d.b->journal;
+    assert_false(overdue_note(&o, j, STREAM, (struct mono){1000}, WAIT_MS));
+    assert_true(overdue_note(&o, j, STREAM, (struct mono){1100}, WAIT_MS));
+
+    get_push(&d, 0, write_one(&w));
+    assert_false(overdue_note(&o, j, STREAM, (struct mono){1100}, WAIT_MS));
+    store_answers_all(&d, ERR_OK);
+    assert_false(overdue_note(&o, j, STREAM, (struct mono){1100}, WAIT_MS));
+    assert_false(overdue_note(&o, j, STREAM, (struct mono){1199}, WAIT_MS));
+    assert_true(overdue_note(&o, j, STREAM, (struct mono){1200}, WAIT_MS));
+    close_desk(&d);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_first_takes_wait_for_a_lost_message),
+        cmocka_unit_test(a_stream_that_advances_is_waited_for_again),
     };
     return cmocka_run_group_tests_name("overdue", tests, NULL, NULL);
 }
