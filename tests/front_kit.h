@@ -347,6 +347,13 @@ server_member_rank(const struct server *s)
     return s->facts.self.port - 3000u;
 }
 
+/* The kit does not tell a broker what its peers have. */
+bool
+server_can_get(const struct server *s, struct mark m)
+{
+    return vector_has(server_vector(s), m);
+}
+
 /* The first that lives. */
 bool
 server_leads(const struct server *s)
@@ -500,6 +507,12 @@ server_take(struct conn *c, const struct take_args *args, uint64_t *stamp)
     (void)args;
     *stamp = c->server->stamp;
     return lab.asks ? ERR_OK : ERR_NOTFOUND;
+}
+
+void
+server_take_drop(struct conn *c)
+{
+    (void)c;
 }
 
 bool

@@ -54,6 +54,12 @@ struct take_args {
  * records.  mqtt_taken() is never called for `c` inside this call.  It may be called inside it,
  * with STALE, for an earlier connection of the same client that is still waiting. */
 MUST_USE enum err server_take(struct conn *c, const struct take_args *args, uint64_t *stamp);
+/* Tells core that the connection has ended.  If its take is still running, core cancels the take.
+ * Otherwise core removes the client from its list of connected clients, which it announces to a
+ * peer whenever a link opens.  The server calls this function for every connection that closes.  It
+ * does nothing if server_take() was never called for the connection, and a second call does nothing
+ * either. */
+void server_take_drop(struct conn *c);
 
 /* Everything that the cluster knows of a client that has just connected. */
 struct taken {
@@ -165,6 +171,8 @@ bool server_has_others(const struct server *s);
 /* Returns the number of members, reachable or not, whose address is lower than this broker's.
  * Brokers that know the same members have different ranks, which are below MEMBERS_MAX. */
 uint32_t server_member_rank(const struct server *s);
+/* Does this broker have the message, or is a broker in reach known to have it? */
+bool server_can_get(const struct server *s, struct mark m);
 /* Fills `seen`, an initialised and empty vector, with the vector of the messages before `lsn`, and
  * returns true.  Returns false if `lsn` is 0, lies beyond server_lsn(), or lies before the
  * journal's tail, the part of the log that is in memory.  There is one exception: while the broker

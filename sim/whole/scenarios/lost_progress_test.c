@@ -77,6 +77,34 @@ SCENARIO(a_replica_reveals_an_old_disk)
     expect_each_once(lamp, A);
 }
 
+static void
+acknowledge_after_backup(const char *filter)
+{
+    start_cluster(2);
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=%s qos=2", filter);
+    publish_at(B, "t", "first");
+    world_run_for(2500);
+    disk_back_up(A);
+    acknowledges(lamp, true);
+    world_run_for(4000);
+    machine_cut_power(A);
+    start_from_backup(A);
+    expect_each_once(lamp, A);
+}
+
+/* A message with QoS 2 would come twice if nothing but its acknowledgement follows the backup. */
+SCENARIO(an_acknowledgement_reveals_an_old_disk)
+{
+    acknowledge_after_backup("t");
+}
+
+/* The same would happen to the member of a share. */
+SCENARIO(the_acknowledgement_of_a_member_reveals_an_old_disk)
+{
+    acknowledge_after_backup("$share/g/t");
+}
+
 /* A client would lose the subscriptions that it has made since the backup. */
 SCENARIO(a_subscription_outlives_the_return_to_a_backup)
 {
@@ -177,6 +205,53 @@ SCENARIO(a_session_advances_while_its_broker_lacks_earlier_messages)
     reconnects(lamp, B, "present=1");
     world_run_for(1000);
     expect_text(payloads(lamp), "first later");
+}
+
+/* After an orderly stop, a client would get again what it had finished behind an unfinished
+ * message, if its position is no longer in the broker's memory. */
+SCENARIO(a_stop_hands_over_a_position_that_has_left_the_memory)
+{
+    open_cluster(2, false);
+    machine_set_option(A, "tail-bytes", "0");
+    start_cluster(2);
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=t qos=2");
+    publish_at(B, "t", "unfinished");
+    uint16_t id = receives(lamp, "PUBLISH payload=unfinished");
+    sends(lamp, "PUBREC");
+    receives(lamp, "PUBREL");
+    expect_http(201, B, "POST /topics/t", "finished");
+    accepts(lamp, "payload=finished");
+    disconnects(lamp);
+    for (int stops = 0; stops < 2; stops++) { /* the second process has the session from its disk */
+        if (stops > 0)
+            start_broker(A);
+        await_cluster();
+        for (int i = 0; i < 5; i++)
+            publish_at(B, "u", "other");
+        stop_broker(A);
+    }
+
+    reconnects(lamp, B, "present=1");
+    receives(lamp, "PUBREL id=%u", id);
+    acknowledges(lamp, true);
+    world_run_for(1000);
+    expect_text(payloads(lamp), "finished");
+}
+
+/* A broker would announce a client whose old connection lingers after a takeover.  The client's new
+ * broker would then give up the session, if it has just restarted. */
+SCENARIO(a_client_that_has_moved_is_not_announced)
+{
+    start_cluster(2);
+    vanishes(lamp_at(A, 1));
+    disconnects(connects(B, "client=lamp expiry=3600"));
+    stop_broker(B);
+    start_broker(B);
+    await_cluster();
+    world_run_for(1000);
+    const char *sessions = body_of(expect_http(200, B, "GET /sessions", ""));
+    expect_that(strstr(sessions, "lamp") && !strstr(sessions, "moved"));
 }
 
 SCENARIOS_MAIN

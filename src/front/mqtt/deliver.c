@@ -11,12 +11,15 @@
  *
  * A flight that the client acknowledges in the meantime is skipped.  For a flight that has its
  * PUBREC, the broker sends PUBREL in its turn instead of the message.  A flight whose message is no
- * longer in the log is given up (flight_give_up()). */
+ * longer in the log is given up (flight_give_up()).  A flight whose message is not in the log yet
+ * is resent later, among the new messages (cluster/awaited.h). */
 #include "front/mqtt/deliver.h"
 
 #include "base/check.h"
 #include "base/digits.h"
 #include "base/mem.h"
+#include "front/mqtt/cluster/awaited.h"
+#include "front/mqtt/cluster/old_disk.h"
 #include "front/mqtt/draft.h"
 #include "front/mqtt/mqtt.h"
 #include "front/mqtt/share/workers.h"
@@ -175,17 +178,18 @@ mqtt_begin_resend(struct mqtt_conn *m)
     bool                 resumes_by_vector = s->resumes_by_vector;
     uint64_t             resume_lsn        = s->lsn > 0 ? s->lsn : server_lsn(s->server);
     uint64_t             first             = UINT64_MAX;
-    m->resend.at                           = flights_sorted(&s->flights);
-    m->resend.next                         = 0;
-    m->resend.count                        = s->flights.count;
-    m->resend.until                        = resumes_by_vector ? 0 : resume_lsn;
-    m->resend.last                         = 0;
-    m->is_resending                        = true;
+    mqtt_awaited_on_connect(s);
+    m->resend.at    = flights_sorted(&s->flights);
+    m->resend.next  = 0;
+    m->resend.count = s->flights.count;
+    m->resend.until = resumes_by_vector ? 0 : resume_lsn;
+    m->resend.last  = 0;
+    m->is_resending = true;
     for (uint32_t i = 0; i < m->resend.count; i++) {
         struct flight *f = flight_find(&s->flights, m->resend.at[i].id);
         f->is_inherited  = true;
         f->takes_quota   = false;
-        if (f->has_pubrec)
+        if (f->has_pubrec || f->lsn == 0)
             continue;
         first          = f->lsn < first ? f->lsn : first;
         m->resend.last = f->lsn;
@@ -217,7 +221,7 @@ advance_resend(struct conn *c, struct mqtt_conn *m, uint64_t lsn)
         const struct flight *next   = &a->at[a->next];
         struct flight       *flight = flight_find(&m->session->flights, next->id);
         /* A PUBREC on this connection has been answered, so the message must not follow it. */
-        if (!flight || flight->has_pubrec != next->has_pubrec)
+        if (!flight || flight->has_pubrec != next->has_pubrec || flight_is_awaited(next))
             continue;
         if (!next->has_pubrec && next->lsn >= lsn)
             return;
@@ -241,12 +245,29 @@ is_in_resend_range(const struct mqtt_conn *m, const struct entry *e)
 
 /* ---- the next message ---- */
 
+static void
+resend_flight(struct conn *c, struct mqtt_conn *m, struct sending s, struct flight *flight)
+{
+    s.is_resend   = true;
+    s.id          = flight->id;
+    s.qos         = flight->wants_pubrec ? 2 : 1;
+    s.is_retained = flight->is_retained;
+    flight->lsn   = s.entry->lsn;
+    flight->mark  = s.entry->mark;
+    if (flight->share != 0)
+        subscription_match_one(mqtt_share_subscription(m->session, flight->share),
+                               &mqtt_server_of(c)->match);
+    if (write_publish(c, m, &s))
+        take_quota(m, flight);
+    else if (flight_give_up(&m->session->flights, flight))
+        resend_pubrel(c, m, flight->id);
+}
+
 /* Resends the entry once for each of its flights.  There can be two: one through an ordinary
  * subscription, and one through a shared subscription. */
 static void
-resend_message(struct conn *c, struct mqtt_conn *m, struct sending *s, struct mqtt_match *match)
+resend_message(struct conn *c, struct mqtt_conn *m, const struct sending *s)
 {
-    s->is_resend = true;
     for (;;) {
         advance_resend(c, m, s->entry->lsn);
         if (!m->resend.at || m->resend.at[m->resend.next].lsn != s->entry->lsn)
@@ -255,19 +276,25 @@ resend_message(struct conn *c, struct mqtt_conn *m, struct sending *s, struct mq
             mqtt_rewind(c, m, s->entry->lsn);
             return;
         }
-        struct flight *flight =
-            flight_find(&m->session->flights, m->resend.at[m->resend.next++].id);
-        s->id          = flight->id;
-        s->qos         = flight->wants_pubrec ? 2 : 1;
-        s->is_retained = flight->is_retained;
-        flight->mark   = s->entry->mark;
-        if (flight->share != 0)
-            subscription_match_one(mqtt_share_subscription(m->session, flight->share), match);
-        if (write_publish(c, m, s))
-            take_quota(m, flight);
-        else if (flight_give_up(&m->session->flights, flight))
-            resend_pubrel(c, m, flight->id);
+        uint16_t id = m->resend.at[m->resend.next++].id;
+        resend_flight(c, m, *s, flight_find(&m->session->flights, id));
     }
+}
+
+/* Resends the entry for its awaited flights, either those of shares or the others.  Returns true if
+ * there was one. */
+static bool
+resend_awaited(struct conn *c, struct mqtt_conn *m, const struct sending *s, bool is_shared)
+{
+    bool           is_found = false;
+    struct flight *flight;
+    while (m->quota > 0 && (flight = mqtt_awaited_find(m->session, s->entry->mark, is_shared))) {
+        resend_flight(c, m, *s, flight);
+        m->session->flights.awaited_count--;
+        mqtt_save_later(m->session);
+        is_found = true;
+    }
+    return is_found;
 }
 
 /* Sends a message for the first time, and adds a flight if its QoS is above 0.  Returns false if
@@ -322,19 +349,23 @@ send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
                         meta.publisher == m->session->hash, &mqtt->match);
     bool is_fresh = is_unexpired(mqtt->server, e, &meta, &s.expiry_s);
     if (is_resend) {
-        resend_message(c, m, &s, &mqtt->match);
+        resend_message(c, m, &s);
         return false;
     }
     if (m->resend.at && !m->resend.rewinds)
         advance_resend(c, m, m->resend.until);
-    s.qos = lower_qos(&meta, mqtt->match.qos);
-    if ((s.qos == 0 && e->live == 0 && e->lsn < m->session->qos0_from_lsn) ||
-        mqtt_will_is_false(mqtt, &meta))
-        return false;
-    if (mqtt->match.is_matched && is_fresh)
+    bool has_awaited = m->session->flights.awaited_count > 0;
+    s.qos            = lower_qos(&meta, mqtt->match.qos);
+    bool is_skipped  = (has_awaited && resend_awaited(c, m, &s, false)) ||
+                      (s.qos == 0 && e->live == 0 && e->lsn < m->session->qos0_from_lsn) ||
+                      mqtt_will_is_false(mqtt, &meta);
+    bool is_wanted = mqtt->match.is_matched && !is_skipped;
+    if (is_wanted && is_fresh)
         send_new(c, m, &s);
-    mqtt->counts.expired += mqtt->match.is_matched && !is_fresh;
-    return !meta.expires;
+    mqtt->counts.expired += is_wanted && !is_fresh;
+    if (has_awaited)
+        resend_awaited(c, m, &s, true);
+    return !is_skipped && !meta.expires;
 }
 
 const struct flight *
@@ -428,8 +459,10 @@ mqtt_send_history(struct conn *c, struct mqtt_conn *m, const struct entry *e)
 bool
 mqtt_may_send(const struct conn *c, const struct mqtt_conn *m)
 {
+    const struct flights *f = &m->session->flights;
     return m->quota > 0 && m->held.n < MQTT_HELD_BYTES && !m->held_large.blob &&
-           m->session->flights.count < mqtt_flights_max(c) && flights_have_id(&m->session->flights);
+           f->count < mqtt_flights_max(c) + f->awaited_count && f->count < FLIGHTS_MAX &&
+           flights_have_id(f);
 }
 
 bool
@@ -507,8 +540,9 @@ mqtt_deliver(struct conn *c, struct mqtt_conn *m)
         advance_resend(c, m, UINT64_MAX);
     if (m->resend.at || !m->is_resending)
         return;
-    m->is_resending = false;
-    mqtt_drop_resend_filters(c, m);
+    m->is_resending = m->session->flights.awaited_count > 0;
+    if (!m->is_resending)
+        mqtt_drop_resend_filters(c, m);
     mqtt_shares_deliver(m->session);
 }
 
@@ -532,6 +566,7 @@ on_pubrec(struct conn *c, struct mqtt_conn *m, struct flight *flight, uint16_t i
     }
     flight->has_pubrec = true;
     mqtt_share_acknowledged(m->session, flight);
+    mqtt_old_disk_on_pubrec(mqtt_server_of(c));
     /* This must be on disk before PUBREL is sent.  After PUBREL, the client would take a resent
      * message for a new one. */
     mqtt_save_now(m->session);

@@ -45,7 +45,8 @@ void mqtt_deliver(struct conn *c, struct mqtt_conn *m);
  * in the socket is not checked, but all of these must hold:
  *
  *     - The client's Receive Maximum allows another unacknowledged message.
- *     - The session has fewer flights than mqtt_flights_max(), and a free packet id.
+ *     - The session has fewer flights than mqtt_flights_max(), not counting the awaited ones
+ *       (cluster/awaited.h), and a free packet id.
  *     - The held output (persist/save.h) is less than 256 KiB, and includes no large payload. */
 bool mqtt_may_send(const struct conn *c, const struct mqtt_conn *m);
 

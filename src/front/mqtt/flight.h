@@ -27,7 +27,7 @@ enum { FLIGHTS_MAX = 4096 };
 #define MQTT_SHARE_ELSEWHERE UINT32_MAX
 
 struct flight {
-    uint64_t    lsn;          /* position in the log; 0 if the message cannot be resent */
+    uint64_t    lsn;          /* position in the log; 0 if the log does not have the message */
     struct mark mark;         /* the message's id in the cluster; stream 0 if unknown */
     uint64_t    order;        /* rises in the order of sending */
     uint32_t    share;        /* number of the share that delivered the message, or 0 */
@@ -46,8 +46,10 @@ struct flights {
     struct flight *at;            /* the slots */
     uint32_t       cap, count;    /* number of slots, and of flights */
     uint32_t       history_count; /* flights with is_history */
-    uint64_t       sent;          /* `order` of the newest flight */
-    uint16_t       id_last;       /* the packet id that flight_add() chose last */
+    /* Flights for which flight_is_awaited() was true when cluster/awaited.c last counted. */
+    uint32_t awaited_count;
+    uint64_t sent;    /* `order` of the newest flight */
+    uint16_t id_last; /* the packet id that flight_add() chose last */
     /* The window of consecutive ids from which flight_add() chooses.  If id_first is 0, it chooses
      * from all ids. */
     uint16_t id_first, id_count;
@@ -63,6 +65,13 @@ static inline bool
 flights_have_id(const struct flights *f)
 {
     return f->id_first == 0 || f->count < f->id_count;
+}
+
+/* Does this QoS 2 flight wait for its message to reach the broker (cluster/awaited.h)? */
+static inline bool
+flight_is_awaited(const struct flight *f)
+{
+    return f->id != 0 && f->lsn == 0 && f->wants_pubrec && !f->has_pubrec && f->mark.seq != 0;
 }
 
 /* Adds a flight with a new packet id (MQTT-2.2.1-4), and returns it.  `wants_pubrec` is true for

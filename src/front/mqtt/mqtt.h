@@ -136,7 +136,7 @@ struct mqtt_session {
     uint64_t lsn;
 
     /* While resumes_by_vector is set, `seen` and `seen_stamp` replace `lsn`.  Together they form a
-     * cursor, and delivery continues after that cursor. */
+     * cursor, and delivery continues after that cursor.  Otherwise see remember_sent(). */
     struct vector seen;
     uint64_t      seen_stamp;
 

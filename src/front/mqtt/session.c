@@ -290,12 +290,13 @@ on_due(void *ctx)
     mqtt_session_run_timers(ctx);
 }
 
-/* Gives up the flights that have no position in the log, because they cannot be resent. */
+/* Gives up the flights that will never have a position in the log, and so cannot be resent. */
 static void
 drop_live_flights(struct flights *f)
 {
     for (uint32_t i = 0; i < f->cap; i++)
-        if (f->at[i].id != 0 && f->at[i].lsn == 0 && !f->at[i].has_pubrec)
+        if (f->at[i].id != 0 && f->at[i].lsn == 0 && !f->at[i].has_pubrec &&
+            !flight_is_awaited(&f->at[i]))
             flight_give_up(f, &f->at[i]);
     if (f->count == 0)
         flights_free(f);

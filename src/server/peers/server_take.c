@@ -129,6 +129,18 @@ server_member_rank(const struct server *s)
     return rank;
 }
 
+bool
+server_can_get(const struct server *s, struct mark m)
+{
+    const struct roster *roster = broker_roster(server_broker(s));
+    const struct stream *stream = journal_find(broker_journal(server_broker(s)), m.stream);
+    uint32_t             near   = roster_reachable(roster, server_now(s)) | roster_linked(roster);
+    for (uint32_t slot = ROSTER_SELF + 1; stream && slot < MEMBERS_MAX; slot++)
+        if (near >> slot & 1 && stream->known[slot] >= m.seq)
+            return true;
+    return stream && stream->held >= m.seq;
+}
+
 /* Reads the vector before `lsn` from the disk, blocking.  That is possible only during the start,
  * before the read worker uses the store's reader. */
 static bool

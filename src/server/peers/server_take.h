@@ -42,11 +42,5 @@ void records_find_watched(const struct commit *c, bool is_alone, struct buf *ind
  * commit of kind COMMIT_RECORDS holds records copied from a peer and has no indexes; each of its
  * records of a watched kind is passed on. */
 void server_dispatch_records(struct server *s, const struct commit *c, struct str indexes);
-/* Tells core that the connection has ended.  If its take is still running, core cancels the take.
- * Otherwise core removes the client from its list of connected clients, which it announces to a
- * peer whenever a link opens.  The server calls this function for every connection that closes.  It
- * does nothing if server_take() was never called for the connection, and a second call does nothing
- * either. */
-void server_take_drop(struct conn *c);
 
 #endif

@@ -7,6 +7,7 @@
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
 #include "front/cluster.h"
+#include "front/mqtt/cluster/awaited.h"
 
 enum {
     CLIENT_BYTES  = 5 + DIGITS_HEX64 + 1,        /* length of the key prefix "mqtt/CLIENT/" */
@@ -207,8 +208,7 @@ add_subscriptions(struct conn *c, struct mqtt_session *s, const struct record_se
 
 /* ---- the session ---- */
 
-/* Reads the messages in flight.  It gives up a message that has not reached this broker, which will
- * be delivered as a new one.  A QoS 1 message of a share goes back to its share. */
+/* Reads the messages in flight.  A QoS 1 message of a share goes back to its share. */
 static void
 unpack_flights(struct mqtt_session *s, struct str *body, const struct handover *handover)
 {
@@ -226,8 +226,6 @@ unpack_flights(struct mqtt_session *s, struct str *body, const struct handover *
         f->has_pubrec    = flags & FLIGHT_RECEIVED;
         f->is_retained   = flags & FLIGHT_RETAINED;
         f->share         = flags & FLIGHT_SHARED ? MQTT_SHARE_ELSEWHERE : 0;
-        if (f->lsn == 0)
-            flight_give_up(&s->flights, f);
     }
 }
 
@@ -457,6 +455,7 @@ unpack_session(struct conn *c, struct str client, const struct taken *taken, boo
     if (!is_sure)
         advance_copy(s, taken->records);
     add_subscriptions(c, s, taken->records);
+    mqtt_awaited_on_arrival(s);
     unpack_wanted_retained(s, &body);
     unpack_last_fields(s, &body, taken, is_sure);
     settle_in(s, taken);

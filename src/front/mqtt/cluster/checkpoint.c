@@ -11,6 +11,8 @@
 #include "codec/cursor.h"
 #include "core/types/vector.h"
 #include "front/cluster.h"
+#include "front/mqtt/cluster/awaited.h"
+#include "front/mqtt/cluster/old_disk.h"
 #include "front/mqtt/cluster/saved_checkpoints.h"
 #include "front/mqtt/mqtt.h"
 
@@ -160,8 +162,10 @@ write_position(const struct mqtt_session *s, uint64_t lsn, struct buf *out)
     vector_fini(&v);
 }
 
-/* Advances the record's cursor past the messages in flight.  Each of them was sent after all
- * earlier messages of its stream. */
+/* Finds the position after the messages that were sent, once it has left the log's tail.  The
+ * record's cursor lies before the messages in flight, each of which was sent after all earlier
+ * messages of its stream.  remember_sent() adds the messages that the client has finished after
+ * those. */
 static bool
 find_sent_by_cursor(const struct mqtt_session *s, struct vector *seen, uint64_t *stamp)
 {
@@ -176,7 +180,8 @@ find_sent_by_cursor(const struct mqtt_session *s, struct vector *seen, uint64_t 
             vector_raise(seen, f->mark) != ERR_OK)
             return false;
     }
-    return true;
+    *stamp = s->seen_stamp > *stamp ? s->seen_stamp : *stamp;
+    return vector_merge(seen, &s->seen) == ERR_OK;
 }
 
 bool
@@ -193,6 +198,23 @@ mqtt_position_sent(struct mqtt_session *s, struct vector *seen, uint64_t *stamp)
                    : m->resend.at || m->resubscribe ? m->resend.until
                                                     : server_lsn(s->server);
     return server_vector_at(s->server, lsn, seen, stamp) || find_sent_by_cursor(s, seen, stamp);
+}
+
+/* Keeps the position after the messages that were sent in s->seen, which a session that resumes by
+ * lsn does not use otherwise.  A replica may be needed long after the client has left. */
+static void
+remember_sent(struct mqtt_session *s)
+{
+    struct vector sent;
+    uint64_t      stamp;
+    if (s->resumes_by_vector || s->flights.count == 0 || !has_record(s) ||
+        !server_has_others(s->server))
+        return;
+    vector_init(&sent);
+    if (mqtt_position_sent(s, &sent, &stamp) && !s->resumes_by_vector &&
+        vector_copy(&s->seen, &sent) == ERR_OK)
+        s->seen_stamp = stamp;
+    vector_fini(&sent);
 }
 
 struct str
@@ -265,6 +287,7 @@ mqtt_position_pin(struct mqtt_session *s)
                       !s->position.has_old_stamp;
     if (has_record(s) && !is_current)
         pin_at(s, lsn);
+    remember_sent(s);
 }
 
 void
@@ -296,10 +319,12 @@ mqtt_position_restore(struct mqtt_session *s, const char *cursor)
     s->position = (struct mqtt_position){.state = cursor ? POSITION_PINNED : POSITION_FOLLOWS,
                                          .lsn   = cursor ? s->lsn : 0};
     list_init(&s->position.in);
-    if (cursor)
-        set_cursor(s, str_of(cursor));
-    else
+    if (!cursor) {
         mqtt_position_pin(s);
+        return;
+    }
+    set_cursor(s, str_of(cursor));
+    remember_sent(s);
 }
 
 void
@@ -341,6 +366,7 @@ check_connected(struct mqtt_session *s, uint64_t limit)
         enter(s, POSITION_FOLLOWS);
         mem_free(s->position.cursor);
         s->position.cursor = NULL;
+        vector_fini(&s->seen); /* see remember_sent() */
         mqtt_records_mark_outdated(s);
     } else if (is_new || (follows && lsn < old)) {
         pin_at(s, lsn);
@@ -470,6 +496,8 @@ mqtt_server_tick(struct mqtt_server *mqtt)
                 if (is_renewed_now(p, s, HISTORY_TICKS))
                     mqtt_history_save_progress(s);
                 mqtt_packet_ids_tick(s);
+                mqtt_awaited_tick(s);
+                mqtt_old_disk_tick(s);
                 is_needed = true;
             }
         }

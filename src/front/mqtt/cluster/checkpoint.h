@@ -90,6 +90,11 @@ struct mqtt_checkpoint {
     struct buf cursor;    /* the last checkpoint as a cursor; empty if none, or if too long */
     struct buf since;     /* the result of mqtt_position_since() while `cursor` is empty */
 
+    /* For old_disk.c: the highest stamp on the disk at the last PUBREC, and the first tick at which
+     * a record may be written only to raise that stamp. */
+    uint64_t pubrec_stamp;
+    uint32_t next_raise_tick;
+
     struct checkpoint_slot slots[MEMBERS_MAX];
 };
 

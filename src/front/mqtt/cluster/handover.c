@@ -183,6 +183,8 @@ close_old_conn(struct mqtt_session *s, const struct handover_request *d)
      * reconnect. */
     mqtt_put_disconnect(conn_out(old), m->version,
                         d->is_late ? MQTT_ADMINISTRATIVE_ACTION : MQTT_SESSION_TAKEN_OVER);
+    /* The connection may linger, and a link that opens meanwhile must not hear of the client. */
+    server_take_drop(old);
     conn_finish(old);
 }
 

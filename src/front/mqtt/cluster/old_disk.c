@@ -4,6 +4,8 @@
 #include "front/cluster.h"
 #include "front/mqtt/mqtt.h"
 
+enum { RAISE_TICKS = 10 };
+
 static void
 mark_outdated(struct mqtt_session *s, enum rival verdict)
 {
@@ -49,4 +51,23 @@ mqtt_old_disk_on_caught_up(struct mqtt_server *mqtt)
     for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
         if (s->position.state != POSITION_PINNED)
             mark_outdated(s, RIVAL_NEWER);
+}
+
+void
+mqtt_old_disk_on_pubrec(struct mqtt_server *mqtt)
+{
+    mqtt->checkpoint.pubrec_stamp = server_stamp(mqtt->server);
+}
+
+void
+mqtt_old_disk_tick(struct mqtt_session *s)
+{
+    struct mqtt_checkpoint *p = &server_mqtt(s->server)->checkpoint;
+    if (p->pubrec_stamp == 0 || p->ticks < p->next_raise_tick)
+        return;
+    if (p->pubrec_stamp == server_stamp(s->server)) {
+        mqtt_records_mark_outdated(s);
+        p->next_raise_tick = p->ticks + RAISE_TICKS;
+    }
+    p->pubrec_stamp = 0;
 }

@@ -43,7 +43,7 @@ restore_flights(struct mqtt_session *s, struct str *row)
         if (id == 0 || s->flights.count >= FLIGHTS_MAX || flight_find(&s->flights, id))
             continue;
         struct flight *f = flight_put(&s->flights, id, lsn, flags & FLIGHT_WANTS_PUBREC);
-        f->has_pubrec    = flags & FLIGHT_RECEIVED || lsn == 0; /* see flight_give_up() */
+        f->has_pubrec    = flags & FLIGHT_RECEIVED;
         f->is_retained   = flags & FLIGHT_RETAINED;
         /* Still the share's index; see resolve_flight_shares(). */
         f->share = (uint32_t)(flags / FLIGHT_FLAGS);

@@ -1,0 +1,105 @@
+/* A client with QoS 2 messages in flight moves to a broker that does not have these messages yet.
+ */
+#include "sim/whole/scenarios/kit.h"
+
+/* The client takes three messages at A, which hears no PUBREC.  B lags because its disk is full.
+ * Unlike the backlog after a restart, that ends at a moment which the scenario chooses. */
+static struct actor *
+lamp_ahead_of_b(uint32_t brokers, const char *filter)
+{
+    open_cluster(brokers, false);
+    machine_set_option(B, "mqtt-in-flight", "3");
+    start_cluster(brokers);
+    struct actor *source = connects(A, "client=source");
+    struct actor *lamp   = connects(A, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=%s qos=2", filter);
+    acknowledges(lamp, true);
+    world_run_for(1000);
+    disk_set_full(B, true);
+    expect_within(PATIENCE_MS, status_of(http_begin(B, "POST /topics/u", "x")) == 507);
+    line_hold(line_of(lamp), true, false);
+    for (int i = 1; i <= 3; i++)
+        publishes(source, "topic=t payload=%d qos=2", i);
+    expect_within(PATIENCE_MS, is_text(payloads(lamp), "1 2 3"));
+    return lamp;
+}
+
+static void
+move_to_b(struct actor *lamp)
+{
+    reconnects(lamp, B, "present=1");
+    expect_text(stored(B, "t"), "");
+}
+
+static void
+expect_each_once(struct actor *lamp, uint32_t publisher_at)
+{
+    disk_set_full(B, false);
+    publishes(connects(publisher_at, "client=last"), "topic=t payload=4 qos=2");
+    expect_within(PATIENCE_MS, is_text(stored(B, "t"), "1 2 3 4"));
+    world_run_for(5000);
+    expect_text(payloads(lamp), "1 2 3 4");
+}
+
+/* The client would get the messages twice, although no broker has crashed or is cut off. */
+SCENARIO(flights_wait_for_their_messages)
+{
+    struct actor *lamp = lamp_ahead_of_b(2, "t");
+    move_to_b(lamp);
+    expect_each_once(lamp, A);
+}
+
+/* The member of a share would get the messages twice. */
+SCENARIO(flights_of_a_share_wait_for_their_messages)
+{
+    struct actor *lamp = lamp_ahead_of_b(2, "$share/g/t");
+    move_to_b(lamp);
+    world_run_for(3000);
+    expect_each_once(lamp, A);
+}
+
+/* A member would get the messages twice if its session comes from a replica. */
+SCENARIO(flights_of_a_replica_wait_for_their_messages)
+{
+    struct actor *lamp = lamp_ahead_of_b(3, "$share/g/t");
+    stop_broker(A);
+    move_to_b(lamp);
+    expect_each_once(lamp, C);
+}
+
+/* The client would get the messages twice if it connects again while they are awaited. */
+SCENARIO(awaited_flights_outlive_their_connection)
+{
+    struct actor *lamp = lamp_ahead_of_b(2, "t");
+    move_to_b(lamp);
+    move_to_b(lamp);
+    expect_each_once(lamp, A);
+}
+
+/* The next broker would send each message both as a repeat and as a new one. */
+SCENARIO(awaited_flights_move_on)
+{
+    struct actor *lamp = lamp_ahead_of_b(2, "t");
+    move_to_b(lamp);
+    resets(lamp);
+    disk_set_full(B, false);
+    expect_within(PATIENCE_MS, is_text(stored(B, "t"), "1 2 3"));
+    reconnects(lamp, A, "present=1");
+    expect_each_once(lamp, A);
+}
+
+/* The client would hold the packet ids for ever, and a client that passes a message on only after
+ * PUBREL would never do so. */
+SCENARIO(flights_do_not_wait_for_a_dead_broker)
+{
+    struct actor *lamp = lamp_ahead_of_b(2, "t");
+    move_to_b(lamp);
+    world_run_for(2000);
+    acknowledges(lamp, false);
+    receives_nothing(lamp, 2000);
+    machine_kill(A);
+    for (int i = 0; i < 3; i++)
+        receives(lamp, "PUBREL");
+}
+
+SCENARIOS_MAIN

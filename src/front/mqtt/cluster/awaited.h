@@ -1,0 +1,39 @@
+/* awaited.h - QoS 2 messages in flight that have not reached the session's new broker yet.
+ *
+ * A client may move to a broker that is still catching up.  The takeover waits only a short time
+ * for the messages in flight, and then moves the session's position back before the missing ones,
+ * so that they are delivered when they arrive.  But the client may have such a message already, and
+ * recognises a repeat only by its packet id.
+ *
+ * The flight therefore stays, as an "awaited" flight (flight_is_awaited()).  When the delivery
+ * reaches its message, deliver.c sends the message with the old packet id and the DUP flag.
+ *
+ * The broker gives an awaited flight up if no broker in reach has the message, or if the delivery
+ * has passed the message without finding it.  The client then gets PUBREL.  If the message arrives
+ * after all, it is delivered as a new one, so it may be repeated but is not lost. */
+#ifndef FRONT_MQTT_CLUSTER_AWAITED_H
+#define FRONT_MQTT_CLUSTER_AWAITED_H
+
+#include "core/types/types.h"
+
+struct flight;
+struct mqtt_session;
+
+/* The most awaited flights of one session.  It leaves room for new messages in the window of a
+ * forked session (packet_ids.h), without which the delivery could not advance. */
+enum { AWAITED_MAX = 1000 };
+
+/* Call this when a session has come from another broker, and has its subscriptions and its vector.
+ * The QoS 2 flights after that position become awaited.  Other flights whose messages this broker
+ * lacks are given up. */
+void mqtt_awaited_on_arrival(struct mqtt_session *s);
+/* Call this when the client has connected, before the resend, which sends PUBREL for the flights
+ * that this function gives up. */
+void mqtt_awaited_on_connect(struct mqtt_session *s);
+/* Call this each second for a connected session. */
+void mqtt_awaited_tick(struct mqtt_session *s);
+/* Returns an awaited flight of this message, or NULL.  `is_shared` chooses between the flights of
+ * shared subscriptions and the others. */
+struct flight *mqtt_awaited_find(const struct mqtt_session *s, struct mark mark, bool is_shared);
+
+#endif
