@@ -523,6 +523,16 @@ recall_sessions(struct server *s)
     mqtt_server_finish_restore(s->mqtt);
 }
 
+/* Did the previous process know another member, although the new roster has none? */
+static bool
+has_displaced_peer(const struct server *s, const struct recovered *recovered)
+{
+    uint32_t members = 0;
+    for (uint32_t i = 0; i < recovered->member_count; i++)
+        members += !(recovered->member[i].flags & (MEMBER_PAST | MEMBER_FORGOTTEN));
+    return members > 1 && !server_has_others(s);
+}
+
 static enum err
 recover(struct server *s, struct buf *problem)
 {
@@ -558,6 +568,8 @@ recover(struct server *s, struct buf *problem)
         .options     = core_options(s->config),
     };
     s->embedded->broker = broker_new(&bc, server_now(s));
+
+    s->peers->has_displaced_peer = has_displaced_peer(s, recovered);
     dispatch_open(s, bc.nonce);
     delays_open(s);
     access_open(s);

@@ -267,6 +267,26 @@ set_retention(void)
 }
 
 static void
+flip_bit(void)
+{
+    add_fault(INCIDENT_FLIPPED_BIT, B, T, T);
+}
+
+static void
+flip_bit_with_retention(void)
+{
+    flip_bit();
+    set_retention();
+}
+
+static void
+crash_peer_with_acks(void)
+{
+    add_fault(INCIDENT_KILL, B, T - 5000, T + 20000);
+    h->has_mqtt_acks = true;
+}
+
+static void
 lose_member(void)
 {
     struct connection *c = move_at(subscribe_as(ROLE_MEMBER, B), T + 100);
@@ -484,6 +504,20 @@ share_repeats_resent_message(void)
     deliver(m, c, T + 9000)->has_dup_flag = true;
 }
 
+/* The member finishes its message only at B, long after it was published.  No log has it then. */
+static void
+share_repeats_removed_message(void)
+{
+    struct connection *c     = subscribe_as(ROLE_MEMBER, A);
+    struct message    *m     = history_add_message(h, MESSAGE_DATA, add_client(ROLE_POSTER), 0, 2);
+    send_to(m, A, T)->answer = ANSWER_NONE;
+    add_fault(INCIDENT_STOP, B, T - 10, T + 100);
+    struct delivery *d = deliver(m, c, T + 2);
+    d->finished_on     = move_at(c, T + 12000);
+    d->finished_at     = T + 12100;
+    deliver(m, subscribe_as(ROLE_MEMBER, A), T + 14000);
+}
+
 /* A slow member reads its message only after the repeat has reached another member. */
 static void
 share_repeat_overtakes(void)
@@ -561,6 +595,15 @@ will_follows_disconnect(void)
     send_will(c, A, T + 30000);
 }
 
+/* The client sends DISCONNECT while its last publish has no answer. */
+static void
+will_crosses_disconnect(void)
+{
+    struct connection *c = add_device();
+    send_to(history_add_message(h, MESSAGE_DATA, c->client, 0, 1), A, T - 20)->answer = ANSWER_NONE;
+    send_will(end_at(c, ENDING_DISCONNECT, T), A, T - 1);
+}
+
 static void
 will_follows_old_birth(void)
 {
@@ -575,6 +618,14 @@ static void
 states_differ(void)
 {
     add_device()->client->state_at[B] = NULL;
+}
+
+/* No log has the birth any more. */
+static void
+old_state_is_missing(void)
+{
+    struct client *device = add_client(ROLE_DEVICE);
+    device->state_at[A]   = history_add_message(h, MESSAGE_BIRTH, device, LANE_OF_STATES, 1);
 }
 
 static void
@@ -824,6 +875,9 @@ static const struct damage damages[] = {
     EXCUSED(share_repeats, share_delivers_once, cut, share_repeats_while_apart),
     EXCUSED(share_repeats_resent_message, share_delivers_once, crash, share_repeats_after_crash),
     NOT_EXCUSED(share_repeats_resent_message, share_delivers_once, stop),
+    EXCUSED(share_repeats_removed_message, share_delivers_once, set_retention,
+            removed_by_retention),
+    NOT_EXCUSED(share_repeats, share_delivers_once, set_retention),
     EXCUSED(share_repeat_overtakes, share_delivers_once, crash, share_repeats_after_crash),
     EXCUSED(share_repeats_old_message, share_delivers_once, start_empty_alone,
             share_repeats_while_apart),
@@ -835,13 +889,17 @@ static const struct damage damages[] = {
     EXCUSED(will_is_late, will_is_prompt, crash, will_waits_for_cluster),
     EXCUSED(will_is_false, will_is_not_early, cut, false_will),
     EXCUSED(will_follows_disconnect, will_is_not_early, crash, false_will),
+    EXCUSED(will_crosses_disconnect, will_is_not_early, crash_peer_with_acks, false_will),
     EXCUSED(will_ignores_delay, will_is_not_early, stop, will_at_stop),
     EXCUSED(will_comes_twice, will_is_sent_once, crash, will_sent_by_two),
     NOT_EXCUSED(will_comes_twice, will_is_sent_once, stop),
     EXCUSED(will_comes_twice, will_is_sent_once, stop_both, will_sent_by_two),
     EXCUSED(will_comes_twice, will_is_sent_once, restart_during_stop, will_sent_by_two),
     EXCUSED(will_follows_old_birth, will_is_sent_once, cut, will_repairs_state),
-    FORBIDDEN(states_differ, states_are_equal),
+    NOT_EXCUSED(states_differ, states_are_equal, flip_bit_with_retention),
+    NOT_EXCUSED(old_state_is_missing, states_are_equal, flip_bit),
+    EXCUSED(old_state_is_missing, states_are_equal, flip_bit_with_retention,
+            damaged_state_not_repaired),
     NOT_EXCUSED(dead_device_is_online, state_is_true, cut),
     EXCUSED(old_will_replaces_birth, state_is_true, cut_with_wrong_clock, clocks_order_connections),
     NOT_EXCUSED(old_will_replaces_birth, state_is_true, set_clock),

@@ -97,6 +97,21 @@ had_not_heard(const struct judge *j, const struct copy *sent, const struct conne
                            BOUND_false_will) == SPREAD_HELD_UP;
 }
 
+/* With mqtt-acks, a broker closes the connection of a publish for which it gets too few copies.
+ * Did the client's DISCONNECT cross that close? */
+static bool
+was_closed_first(const struct judge *j, const struct connection *c, const struct copy *sent)
+{
+    if (!j->history->has_mqtt_acks || sent->origin != c->broker ||
+        sent->stored_at > c->ended_at + LATENCY_MS)
+        return false;
+    EACH_ROW(attempt, a, j->history, attempts)
+        if (a->connection == c && a->message->qos > 0 && a->answer == ANSWER_NONE &&
+            !timeline_was_calm(j->timeline, a->sent_at, c->ended_at))
+            return true;
+    return false;
+}
+
 /* Returns why the will should not have been sent at that time, or NULL.  Sets *is_unaware if its
  * sender could not know that. */
 static const char *
@@ -107,7 +122,7 @@ find_objection(const struct judge *j, const struct connection *c, const struct c
     int64_t                  at   = sent->stored_at;
     *is_unaware                   = timeline_were_apart(j->timeline, at - PROMPT_MS, at);
     if (c->ending == ENDING_DISCONNECT) {
-        *is_unaware |= had_not_heard(j, sent, c, c->ended_at);
+        *is_unaware |= had_not_heard(j, sent, c, c->ended_at) || was_closed_first(j, c, sent);
         /* The client's next CONNECT may overtake its DISCONNECT. */
         return c->next && c->next->opened_at < c->ended_at + LATENCY_MS ? NULL
                                                                         : "had sent DISCONNECT";

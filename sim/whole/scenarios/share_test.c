@@ -472,6 +472,24 @@ SCENARIO(a_share_is_saved_with_a_crowd_of_members)
     expect_each_job_once();
 }
 
+/* A broker that starts at the address of its only peer would take itself for a lone broker, and
+ * discard the position of a share whose members were at that peer. */
+SCENARIO(two_brokers_swap_their_addresses)
+{
+    start_cluster(2);
+    struct actor *member = joins(B, 3600, 2, true);
+    publish_jobs(connects(A, "client=source"), 3, 100);
+    stop_broker(B);
+    stop_broker(A);
+    machine_swap_addresses(A, B);
+    start_broker(A);
+    reconnects(member, A, "present=1");
+    publish_jobs(connects(A, "client=source"), 3, 100);
+    world_run_for(10000);
+    start_broker(B);
+    expect_each_job_once();
+}
+
 /* A progress that is too long for one frame would never reach the peers, or would have no limit. */
 SCENARIO(a_share_holds_65536_messages_in_flight)
 {

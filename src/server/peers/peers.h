@@ -56,6 +56,9 @@ struct peers {
      * release does not support users.  These warnings are logged at most once a minute. */
     struct mono key_told_again;
 
+    /* The broker has started at the address of its only peer, so the roster has lost that peer. */
+    bool has_displaced_peer;
+
     struct seed       seed[SEEDS_MAX];
     uint32_t          seed_count;
     bool              has_peers_file;

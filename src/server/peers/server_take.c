@@ -114,7 +114,8 @@ embedded_nonce(const struct server *s)
 bool
 embedded_has_others(const struct server *s)
 {
-    return roster_count(broker_roster(server_broker(s))) > 1;
+    return roster_count(broker_roster(server_broker(s))) > 1 ||
+           (s->peers->has_displaced_peer && embedded_link_ups(s) == 0);
 }
 
 uint32_t
