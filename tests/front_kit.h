@@ -354,6 +354,13 @@ server_can_get(const struct server *s, struct mark m)
     return vector_has(server_vector(s), m);
 }
 
+bool
+server_has_removed(const struct server *s, struct mark m)
+{
+    (void)s, (void)m;
+    return false;
+}
+
 /* The first that lives. */
 bool
 server_leads(const struct server *s)

@@ -173,6 +173,8 @@ bool server_has_others(const struct server *s);
 uint32_t server_member_rank(const struct server *s);
 /* Does this broker have the message, or is a broker in reach known to have it? */
 bool server_can_get(const struct server *s, struct mark m);
+/* Has retention removed the message here, together with all earlier ones of its stream? */
+bool server_has_removed(const struct server *s, struct mark m);
 /* Fills `seen`, an initialised and empty vector, with the vector of the messages before `lsn`, and
  * returns true.  Returns false if `lsn` is 0, lies beyond server_lsn(), or lies before the
  * journal's tail, the part of the log that is in memory.  There is one exception: while the broker

@@ -184,6 +184,30 @@ SCENARIO(a_merged_session_sends_a_message_in_flight_once)
     expect_text(payloads(lamp), "first later");
 }
 
+/* The same would happen if the session was saved by a broker without peers, whose rows do not have
+ * the ids of the messages in flight. */
+SCENARIO(a_merged_session_of_a_lone_broker_sends_a_message_in_flight_once)
+{
+    start_cluster(1);
+    struct actor *lamp = lamp_at(A, 2);
+    line_hold(line_of(lamp), true, false);
+    publish_at(A, "t", "first");
+    stop_broker(A);
+    start_broker(B);
+    disconnects(lamp_at(B, 2));
+    net_isolate(1 << B);
+    start_broker(A);
+    for (int i = 0; i < 20; i++)
+        publish_at(A, "u", "other");
+    net_heal_all();
+    await_cluster();
+    world_run_for(2000);
+
+    reconnects(lamp, A, "present=1");
+    world_run_for(1000);
+    expect_text(payloads(lamp), "first");
+}
+
 /* A session's position would stand still while its broker lacks a message that the client has had
  * elsewhere, so each new connection would get all messages since the move again. */
 SCENARIO(a_session_advances_while_its_broker_lacks_earlier_messages)

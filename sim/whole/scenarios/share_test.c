@@ -432,6 +432,46 @@ SCENARIO(a_backup_repeats_no_message_in_flight)
     expect_each_job_once();
 }
 
+/* A message in flight with QoS 2 would go to a second member if retention has removed it at the
+ * broker to which its member moves. */
+SCENARIO(retention_gives_no_message_in_flight_to_another_member)
+{
+    open_cluster(2, false);
+    machine_set_option(A, "retention", "5s");
+    start_cluster(2);
+    struct actor *source = connects(B, "client=source");
+    struct actor *member = joins(B, 3600, 2, true);
+    world_run_for(1000);
+    line_hold(line_of(member), true, false);
+    publish_jobs(source, 1, 100);
+    resets(member);
+    joins(B, 3600, 2, true);
+    expect_within(PATIENCE_MS, is_text(stored(A, "jobs"), ""));
+    reconnects(member, A, "present=1");
+    world_run_for(100);
+    disconnects(member);
+    expect_each_job_once();
+}
+
+/* A broker that starts with its peer's address knows no other member at first.  It would begin the
+ * share anew, and repeat its messages when the peer returns. */
+SCENARIO(a_share_outlives_an_exchange_of_addresses)
+{
+    start_cluster(2);
+    struct actor *member = joins(B, 3600, 2, true);
+    world_run_for(2000);
+    machine_kill(A);
+    machine_kill(B);
+    machine_swap_addresses(A, B);
+    start_broker(A);
+    reconnects(member, A, "present=1");
+    publish_jobs(connects(A, "client=source"), 3, 100);
+    expect_each_job_once();
+    start_broker(B);
+    await_cluster();
+    expect_each_job_once();
+}
+
 /* A broker that was away would bring back a share that has ended, and repeat all since then. */
 SCENARIO(a_share_that_has_ended_stays_ended)
 {

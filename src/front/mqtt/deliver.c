@@ -225,6 +225,10 @@ advance_resend(struct conn *c, struct mqtt_conn *m, uint64_t lsn)
             continue;
         if (!next->has_pubrec && next->lsn >= lsn)
             return;
+        /* A broker with a longer retention must not give the message to another member. */
+        if (flight->share != 0 && flight->wants_pubrec &&
+            server_has_removed(conn_server(c), flight->mark))
+            mqtt_share_acknowledged(m->session, flight);
         if (flight_give_up(&m->session->flights, flight))
             resend_pubrel(c, m, next->id);
     }
@@ -276,8 +280,11 @@ resend_message(struct conn *c, struct mqtt_conn *m, const struct sending *s)
             mqtt_rewind(c, m, s->entry->lsn);
             return;
         }
-        uint16_t id = m->resend.at[m->resend.next++].id;
-        resend_flight(c, m, *s, flight_find(&m->session->flights, id));
+        uint16_t       id     = m->resend.at[m->resend.next++].id;
+        struct flight *flight = flight_find(&m->session->flights, id);
+        if (!m->session->resumes_by_vector ||
+            !mqtt_awaited_defer(m->session, flight, s->entry->mark))
+            resend_flight(c, m, *s, flight);
     }
 }
 

@@ -142,6 +142,14 @@ server_can_get(const struct server *s, struct mark m)
     return stream && stream->held >= m.seq;
 }
 
+bool
+server_has_removed(const struct server *s, struct mark m)
+{
+    const struct journal *j      = broker_journal(server_broker(s));
+    const struct stream  *stream = journal_find(j, m.stream);
+    return stream ? stream->floor >= m.seq : journal_retired(j, m.stream) != NULL;
+}
+
 /* Reads the vector before `lsn` from the disk, blocking.  That is possible only during the start,
  * before the read worker uses the store's reader. */
 static bool

@@ -146,19 +146,6 @@ mqtt_record_has_expired(const struct server *s, const struct record *r)
     return is_session(r) && json_parse(r->body, &m, &why) == ERR_OK && has_expired(s, r, &m);
 }
 
-/* Gives up the messages in flight that lie after the session's position, because they will be
- * delivered as new ones. */
-static void
-give_up_flights_ahead(struct mqtt_session *s)
-{
-    for (uint32_t i = 0; i < s->flights.cap; i++) {
-        struct flight *f = &s->flights.at[i];
-        if (f->id != 0 && !f->has_pubrec && f->share == 0 && !f->is_retained && !f->is_history &&
-            f->mark.stream != 0 && !vector_has(&s->seen, f->mark))
-            flight_give_up(&s->flights, f);
-    }
-}
-
 /* The client has a second session, from the other side of a network partition.  Moves `s` back so
  * that it misses nothing that either session has yet to deliver. */
 static void
@@ -173,7 +160,6 @@ rewind_to_other_session(struct mqtt_session *s, const struct record *other)
         !has_expired(s->server, other, &m) && find_position(s->server, other, &m, &seen, &stamp)) {
         vector_lower(&s->seen, &seen);
         s->seen_stamp = stamp < s->seen_stamp ? stamp : s->seen_stamp;
-        give_up_flights_ahead(s);
     }
     vector_fini(&seen);
 }

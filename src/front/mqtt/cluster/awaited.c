@@ -7,17 +7,35 @@ void
 mqtt_awaited_on_arrival(struct mqtt_session *s)
 {
     for (uint32_t i = 0; i < s->flights.cap; i++) {
-        struct flight *f = &s->flights.at[i];
-        if (f->id == 0 || f->has_pubrec)
-            continue;
-        bool is_ahead = f->wants_pubrec && f->mark.seq != 0 && !vector_has(&s->seen, f->mark);
-        /* A flight that was awaited at the previous broker may have its message here.  The resend
-         * must leave it out, because the delivery will reach the message, too. */
-        if (is_ahead && f->share == 0 && !f->is_retained)
-            f->lsn = 0;
-        else if (!is_ahead && f->lsn == 0)
+        struct flight *f         = &s->flights.at[i];
+        bool           is_coming = flight_is_awaited(f) && !vector_has(&s->seen, f->mark);
+        if (f->id != 0 && f->lsn == 0 && !is_coming)
             flight_give_up(&s->flights, f);
     }
+}
+
+static void
+give_up_with_pubrel(struct mqtt_session *s, struct flight *f)
+{
+    struct mqtt_conn *m = conn_state(s->conn);
+    if (!flight_give_up(&s->flights, f))
+        return;
+    mqtt_put_ack(conn_out(s->conn), m->version, MQTT_PUBREL, f->id, MQTT_SUCCESS);
+    m->has_extra_pubrel = true;
+}
+
+bool
+mqtt_awaited_defer(struct mqtt_session *s, struct flight *f, struct mark mark)
+{
+    if (f->share != 0 || f->is_retained || f->is_history || vector_has(&s->seen, mark))
+        return false;
+    f->lsn  = 0;
+    f->mark = mark;
+    if (flight_is_awaited(f) && s->flights.awaited_count < AWAITED_MAX)
+        s->flights.awaited_count++;
+    else
+        give_up_with_pubrel(s, f);
+    return true;
 }
 
 /* Counts the awaited flights, and gives up those that wait in vain.  `passed` is the position of
@@ -25,7 +43,6 @@ mqtt_awaited_on_arrival(struct mqtt_session *s)
 static void
 review_flights(struct mqtt_session *s, const struct vector *passed)
 {
-    struct mqtt_conn *m      = conn_state(s->conn);
     s->flights.awaited_count = 0;
     for (uint32_t i = 0; i < s->flights.cap; i++) {
         struct flight *f = &s->flights.at[i];
@@ -36,12 +53,11 @@ review_flights(struct mqtt_session *s, const struct vector *passed)
             s->flights.awaited_count++;
             continue;
         }
-        flight_give_up(&s->flights, f);
+        if (passed)
+            give_up_with_pubrel(s, f);
+        else
+            flight_give_up(&s->flights, f);
         mqtt_save_later(s);
-        if (passed) {
-            mqtt_put_ack(conn_out(s->conn), m->version, MQTT_PUBREL, f->id, MQTT_SUCCESS);
-            m->has_extra_pubrel = true;
-        }
     }
 }
 

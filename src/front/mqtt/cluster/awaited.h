@@ -23,10 +23,14 @@ struct mqtt_session;
  * forked session (packet_ids.h), without which the delivery could not advance. */
 enum { AWAITED_MAX = 1000 };
 
-/* Call this when a session has come from another broker, and has its subscriptions and its vector.
- * The QoS 2 flights after that position become awaited.  Other flights whose messages this broker
- * lacks are given up. */
+/* Call this when a session has come from another broker, and has its vector.  Of the flights whose
+ * messages this broker lacks, it gives up those that cannot be awaited. */
 void mqtt_awaited_on_arrival(struct mqtt_session *s);
+/* For the resend of a session that resumes by vector.  Returns true if the flight's message,
+ * `mark`, lies after that position, so that the delivery will reach it anyway.  The flight is then
+ * awaited or given up, and must not be resent.  That happens if the flight was awaited at the
+ * previous broker, or if the session was merged with one that had not come as far. */
+bool mqtt_awaited_defer(struct mqtt_session *s, struct flight *f, struct mark mark);
 /* Call this when the client has connected, before the resend, which sends PUBREL for the flights
  * that this function gives up. */
 void mqtt_awaited_on_connect(struct mqtt_session *s);
