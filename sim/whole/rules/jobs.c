@@ -206,12 +206,13 @@ check_is_handed_out(struct judge *j, const struct message *m)
 {
     const struct history *h         = j->history;
     const struct attempt *published = judge_acknowledged(m);
-    /* If an attempt number is missing, a lease got lost on its way to a worker. */
+    /* If an attempt number is missing, a lease got lost on its way to a worker.  After `later`,
+     * that is also so if the number has risen by one. */
     if (published && m->leases && m->leases->attempt == 1)
         check_waits(j, published->answered_at, m->leases);
     EACH_LINKED(lease, l, m->leases) {
         if (!l->next || l->next->attempt != l->attempt + 1 || l->attempt == 0 ||
-            l->attempt > h->attempts_max)
+            l->attempt > h->attempts_max || l->result == JOB_POSTPONED)
             continue;
         int64_t ended_at = l->renewed_to + h->lease_ms;
         if (!l->delivery &&
