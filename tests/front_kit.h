@@ -567,6 +567,13 @@ server_send_qos2_replica(struct server *s, const struct client_replica *spare)
     return lab.spares;
 }
 
+const struct handover *
+server_earlier_replica(struct server *s, uint64_t key, uint64_t stamp)
+{
+    (void)s, (void)key, (void)stamp;
+    return NULL;
+}
+
 uint64_t
 server_link_ups(const struct server *s)
 {

@@ -23,6 +23,7 @@ struct mqtt_server;
 struct local_state_list;
 struct record;
 struct msg;
+struct wall;
 
 /* Limits that the operator sets with options. */
 struct mqtt_limits {
@@ -207,6 +208,10 @@ void mqtt_server_on_replicated(struct mqtt_server *mqtt, uint64_t client, uint64
  * the publish.  `lamport` is the message's stamp.  The MQTT server remembers a digest, to recognize
  * the publish if its client moves here and repeats it.  Does nothing on a broker without peers. */
 void mqtt_server_on_qos2_stored(struct mqtt_server *mqtt, const struct msg *m, uint64_t lamport);
+
+/* Reports that a batch of messages is on disk, before they are delivered.  `published_at` is by the
+ * clock of the broker at which they were published. */
+void mqtt_server_on_batch_stored(struct mqtt_server *mqtt, struct wall published_at);
 
 /* Sends the acknowledgements whose messages have reached other brokers (front/mqtt/copies.h).  The
  * server calls this in each turn, after the engine's turn. */

@@ -192,6 +192,10 @@ MUST_USE bool server_announce_checkpoint(struct server *s, uint64_t lsn);
  * mqtt_server_on_replicated(); that call may never come, so the caller needs a timeout.  Returns
  * false if no peer that can keep replicas is linked. */
 MUST_USE bool server_send_qos2_replica(struct server *s, const struct client_replica *spare);
+/* Returns the replica that another broker has sent of the client `key`, if it stems from a
+ * connection before the one with this stamp; or else NULL.  Use it before the next call of the
+ * server. */
+const struct handover *server_earlier_replica(struct server *s, uint64_t key, uint64_t stamp);
 /* Returns a counter that rises whenever a link opens.  The new peer has no QoS 2 replicas yet. */
 uint64_t server_link_ups(const struct server *s);
 /* Finds the position at which a client resumes after its broker has died.  `r` is the client's

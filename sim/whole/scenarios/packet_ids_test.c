@@ -51,6 +51,42 @@ SCENARIO(a_client_that_crosses_a_cut_gets_a_free_id)
     expect_within(3000, is_text(payloads(device), "first near far"));
 }
 
+/* After the cut, the client's new broker would send a message that the client holds as a new one.
+ */
+SCENARIO(a_message_keeps_its_id_across_a_cut)
+{
+    start_cluster(2);
+    struct actor *device = subscriber_at(A);
+    net_isolate(1 << A);
+    publish_at(A, "near");
+    takes_without_answer(device);
+    reconnects(device, B, "present=1");
+    acknowledges(device, true);
+    publish_at(B, "far");
+    publish_at(A, "unsent");
+    world_run_for(10000);
+    net_heal_all();
+    world_run_for(15000);
+    expect_text(payloads(device), "near far unsent");
+}
+
+/* The same would happen if the message reached the new broker before its packet id did. */
+SCENARIO(a_delayed_message_waits_for_its_former_id)
+{
+    start_cluster(2);
+    struct actor *device = subscriber_at(A);
+    struct actor *writer = connects(A, "client=writer clean");
+    net_delay(A, B, 2500);
+    disk_set_slow(A, 200, 0); /* the message goes out before its commit, the replica after it */
+    publishes(writer, "topic=t payload=near qos=2");
+    takes_without_answer(device);
+    reconnects(device, B, "present=1");
+    acknowledges(device, true);
+    net_delay(A, B, 0);
+    world_run_for(10000);
+    expect_text(payloads(device), "near");
+}
+
 /* On its way back, a client would take a message in flight for one that it got on the far side. */
 SCENARIO(a_client_that_returns_across_a_cut_gets_what_was_in_flight)
 {

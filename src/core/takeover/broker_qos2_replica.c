@@ -8,6 +8,7 @@
 #include "core/broker_part.h"
 
 #include "base/blob.h"
+#include "core/takeover/qos2_replica.h"
 #include "core/types/vector.h"
 
 enum { REPLICA_UNACKED_BYTES_MAX = 3 << 20 }; /* most unacknowledged bytes on one link */
@@ -249,13 +250,34 @@ spares_tick(struct broker *b)
     }
 }
 
-struct handover *
-spare_take(struct broker *b, uint64_t key, uint64_t stamp, bool is_clean)
+/* Returns the replica of a connection before the one with this stamp, or NULL.  The client has left
+ * that connection, so the replica is freed after REPLICA_TAKEN_MS. */
+static struct qos2_replica *
+find_superseded(struct broker *b, uint64_t key, uint64_t stamp)
 {
     struct takeover     *t = &b->takeover;
     struct qos2_replica *s = map_find(&t->replica_by_key, key, has_key, &key);
-    /* The TAKE is for the connection of this replica, or for an older one. */
     if (!s || s->what->stamp >= stamp)
+        return NULL;
+    if (list_is_empty(&s->taken)) {
+        s->ends = mono_after(b->now, REPLICA_TAKEN_MS);
+        list_push_back(&t->taken_replicas, &s->taken);
+    }
+    return s;
+}
+
+const struct handover *
+broker_earlier_replica(struct broker *b, uint64_t key, uint64_t stamp)
+{
+    const struct qos2_replica *s = find_superseded(b, key, stamp);
+    return s ? s->what : NULL;
+}
+
+struct handover *
+spare_take(struct broker *b, uint64_t key, uint64_t stamp, bool is_clean)
+{
+    struct qos2_replica *s = find_superseded(b, key, stamp);
+    if (!s)
         return NULL;
     struct handover h = *s->what;
     struct vector   seen;
@@ -273,11 +295,7 @@ spare_take(struct broker *b, uint64_t key, uint64_t stamp, bool is_clean)
         h.after.seq = seq;
     struct handover *all = handover_copy(&h);
     vector_fini(&seen);
-    if (is_clean) {
-        free_replica(t, s);
-    } else if (list_is_empty(&s->taken)) {
-        s->ends = mono_after(b->now, REPLICA_TAKEN_MS);
-        list_push_back(&t->taken_replicas, &s->taken);
-    }
+    if (is_clean)
+        free_replica(&b->takeover, s);
     return all;
 }

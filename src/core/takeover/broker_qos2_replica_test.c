@@ -5,6 +5,7 @@
 
 #include "base/blob.h"
 #include "core/log/batch.h"
+#include "core/takeover/qos2_replica.h"
 #include "core/takeover/takeover.h"
 #include "core/types/vector.h"
 
@@ -461,10 +462,27 @@ a_replica_beyond_the_limit_is_not_acknowledged(void **state)
     close_desk(&d);
 }
 
+/* Broken if the front were shown the replica of a later connection, or if one stayed for ever. */
+static void
+an_earlier_replica_can_be_read_for_a_while(void **state)
+{
+    struct desk           d;
+    const struct handover what = session_of(NULL, 0);
+    (void)state;
+    open_linked(&d);
+    get_spare(&d, 0, 1, &what);
+    assert_null(broker_earlier_replica(d.b, KEY, what.stamp));
+    assert_true(str_eq(broker_earlier_replica(d.b, KEY, what.stamp + 1)->body, what.body));
+    pass(&d, REPLICA_TAKEN_MS);
+    assert_null(broker_earlier_replica(d.b, KEY, what.stamp + 1));
+    close_desk(&d);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest test[] = {
+        cmocka_unit_test(an_earlier_replica_can_be_read_for_a_while),
         cmocka_unit_test(peers_are_told_and_answer),
         cmocka_unit_test(only_what_lies_behind_the_place_is_said),
         cmocka_unit_test(a_peer_that_lags_is_told_no_more),

@@ -39,7 +39,7 @@ struct sending {
     uint64_t                 group;
     uint16_t                 id;
     uint8_t                  qos;
-    bool                     is_resend, is_retained, is_history;
+    bool                     is_resend, is_retained, is_history, was_sent_elsewhere;
 };
 
 /* Returns the topic's alias, and assigns one if any is free.  Returns 0 if the topic gets none.
@@ -98,7 +98,7 @@ write_publish(struct conn *c, struct mqtt_conn *m, const struct sending *s)
     uint16_t             alias  = s->is_resend ? 0 : find_alias(m, s->entry->topic, &is_new);
     struct mqtt_outgoing sent   = {
           .qos      = s->qos,
-          .dup      = s->is_resend,
+          .dup      = s->is_resend || s->was_sent_elsewhere,
           .retain   = s->is_retained || (s->meta->retain && s->match->retain_as_published),
           .id       = s->id,
           .topic    = alias != 0 && !is_new ? STR("") : s->entry->topic,
@@ -304,6 +304,21 @@ resend_awaited(struct conn *c, struct mqtt_conn *m, const struct sending *s, boo
     return is_found;
 }
 
+/* A message that the client's former broker has sent keeps its packet id, and counts as a repeat.
+ */
+static struct flight *
+add_flight(struct mqtt_session *session, struct sending *s)
+{
+    bool     is_plain = s->share == 0 && !s->is_retained && !s->is_history;
+    uint16_t id = s->qos == 2 && is_plain ? mqtt_packet_ids_former(session, s->entry->mark) : 0;
+    if (id == 0)
+        return flight_add(&session->flights, s->entry->lsn, s->qos == 2);
+    struct flight *flight = flight_put(&session->flights, id, s->entry->lsn, true);
+    flight->is_inherited  = true;
+    s->was_sent_elsewhere = true;
+    return flight;
+}
+
 /* Sends a message for the first time, and adds a flight if its QoS is above 0.  Returns false if
  * the message exceeds the client's Maximum Packet Size. */
 static bool
@@ -312,7 +327,7 @@ send_new(struct conn *c, struct mqtt_conn *m, struct sending *s)
     struct flights *f      = &m->session->flights;
     struct flight  *flight = NULL;
     if (s->qos > 0) {
-        flight              = flight_add(f, s->entry->lsn, s->qos == 2);
+        flight              = add_flight(m->session, s);
         flight->mark        = s->entry->mark;
         flight->share       = s->share;
         flight->group       = s->group;
@@ -525,7 +540,7 @@ void
 mqtt_deliver(struct conn *c, struct mqtt_conn *m)
 {
     struct entry e;
-    if (!m->session)
+    if (!m->session || (m->is_in_doubt && mqtt_packet_ids_must_wait(m->session)))
         return;
     while (m->sub && !m->resubscribe && ((m->resend.at && m->quota > 0) || mqtt_may_send(c, m))) {
         if (m->resend.at && (m->resend.last == 0 || sub_lsn(m->sub) > m->resend.last))

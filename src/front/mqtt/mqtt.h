@@ -411,6 +411,7 @@ struct mqtt_conn {
     bool has_extra_pubrel;
 
     struct id_release release;
+    struct id_pause   pause;
 
     /* Whether the conn can use the cache of encoded output. */
     struct cache_eligibility cache;

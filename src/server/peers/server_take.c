@@ -11,6 +11,7 @@
 #include "core/types/page.h"
 #include "core/members/roster.h"
 #include "core/takeover/checkpoint.h"
+#include "core/takeover/qos2_replica.h"
 #include "core/takeover/takeover.h"
 #include "core/types/types_record.h"
 #include "core/types/vector.h"
@@ -184,6 +185,12 @@ server_announce_checkpoint(struct server *s, uint64_t lsn)
     return server_step(s, &(struct fact){.kind = FACT_PLACE, .place = lsn}).err == ERR_OK;
 }
 
+const struct handover *
+server_earlier_replica(struct server *s, uint64_t key, uint64_t stamp)
+{
+    return broker_earlier_replica(server_broker(s), key, stamp);
+}
+
 bool
 server_send_qos2_replica(struct server *s, const struct client_replica *spare)
 {
@@ -275,6 +282,8 @@ server_dispatch_records(struct server *s, const struct commit *c, struct str ind
     const struct batch  *b = c->batch;
     const struct stream *st =
         indexes.n > 0 ? journal_find(broker_journal(server_broker(s)), b->stream) : NULL;
+    if (c->kind == COMMIT_BATCH)
+        mqtt_server_on_batch_stored(s->mqtt, b->wall);
     for (size_t at = 0; at < indexes.n; at += sizeof(uint32_t)) {
         uint32_t      i;
         struct record r = {0};

@@ -374,6 +374,29 @@ mqtt_handover_owner(const struct handover *handover)
     return mqtt_field_get_text(&body);
 }
 
+uint16_t
+mqtt_handover_find_flight(const struct handover *handover, const struct mqtt_session *s,
+                          struct mark message)
+{
+    struct str body = handover->body;
+    if (message.stream == 0 || mqtt_field_get(&body) != HANDOVER_FORMAT ||
+        !str_eq(mqtt_field_get_text(&body), s->client) || mqtt_field_get(&body) != s->id)
+        return 0;
+    for (int i = 0; i < 3; i++) /* expiry, last packet identifier, flags */
+        mqtt_field_get(&body);
+    skip_numbers(&body, 1); /* identifiers that wait for PUBREL */
+    uint64_t count = mqtt_field_get(&body);
+    for (uint32_t i = 0; i < count && i < handover->sent_count && body.n > 0; i++) {
+        uint16_t    id    = (uint16_t)mqtt_field_get(&body);
+        uint64_t    flags = mqtt_field_get(&body);
+        struct mark sent  = handover->sent[i].mark;
+        if (flags == FLIGHT_WANTS_PUBREC && sent.stream == message.stream &&
+            sent.seq == message.seq)
+            return id;
+    }
+    return 0;
+}
+
 /* Reads the fields after the filters.  A copy lists identifiers whose messages may have died with
  * their broker, so they count only if this broker has those messages. */
 static void

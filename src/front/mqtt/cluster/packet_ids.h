@@ -19,12 +19,17 @@
  * PUBCOMP.  The window doubles in the same way when half of it is in flight.  At a session's first
  * fork, no broker has used its range yet, and the first window needs no release.
  *
+ * When a cut heals, this broker fetches messages that the client's former broker has sent already,
+ * and whose ids the client may still hold.  That broker answers the announcement of the client with
+ * a QoS 2 replica, and this one sends such a message with the same id, so that the client takes it
+ * only once.  To let the replica arrive first, a session that was resumed in a cut gets no messages
+ * for about a second after delayed messages have arrived, and for three seconds at most.
+ *
  * A broker of an older release does not keep to these ranges. */
 #ifndef FRONT_MQTT_CLUSTER_PACKET_IDS_H
 #define FRONT_MQTT_CLUSTER_PACKET_IDS_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "core/types/types.h"
 
 struct mqtt_session;
 
@@ -33,6 +38,12 @@ struct id_release {
     uint16_t last_id;  /* the id of that PUBCOMP; 0: no release is running */
     uint16_t id_count; /* the size of the window afterwards */
     uint8_t  ticks;    /* seconds since the release began */
+};
+
+/* The wait for the replica of the client's former broker.  It belongs to one connection. */
+struct id_pause {
+    bool    is_on; /* the next tick has to continue the delivery */
+    uint8_t ticks; /* seconds that the connection has waited in all */
 };
 
 /* Chooses the session's ids when its client has connected.  `forks` says that this broker cannot be
@@ -46,6 +57,12 @@ void mqtt_packet_ids_on_qos2(struct mqtt_session *s);
 void mqtt_packet_ids_release(struct mqtt_session *s);
 /* Call this for each PUBCOMP whose id has no flight.  Returns true if the window has grown. */
 bool mqtt_packet_ids_on_pubcomp(struct mqtt_session *s, uint16_t id);
+/* Returns true if the connected client must get no message now, because a cut may just have healed.
+ * mqtt_packet_ids_tick() continues the delivery. */
+bool mqtt_packet_ids_must_wait(struct mqtt_session *s);
+/* Returns the id with which the client's former broker has sent this QoS 2 message, if that broker
+ * got no PUBREC and the id is free here.  Otherwise it returns 0. */
+uint16_t mqtt_packet_ids_former(struct mqtt_session *s, struct mark message);
 /* Call this each second while the client is connected.  Some clients ignore a PUBREL for an id that
  * they do not hold, so a release counts as finished after five seconds. */
 void mqtt_packet_ids_tick(struct mqtt_session *s);

@@ -116,6 +116,18 @@ mqtt_replica_on_arrival(struct mqtt_session *s)
         s->replica.is_used = s->replica.is_sent = true;
 }
 
+void
+mqtt_replica_on_late_takeover(struct mqtt_session *s)
+{
+    bool is_needed = false;
+    for (uint32_t i = 0; i < s->flights.cap; i++) {
+        const struct flight *f = &s->flights.at[i];
+        is_needed |= f->id != 0 && f->wants_pubrec && !f->has_pubrec;
+    }
+    if (is_needed)
+        send_replica(s);
+}
+
 bool
 mqtt_replica_send_last(struct mqtt_session *s)
 {

@@ -51,6 +51,8 @@ struct mqtt_replicas {
     /* The peers are silent: none answered in time, so waiting for replicas is switched off. */
     bool              is_silent;
     struct loop_timer timer;
+    /* Until then, forked sessions wait for the replicas of their former brokers (packet_ids.h). */
+    struct mono awaited_until;
 };
 
 /* Encodes the session for a handover or a replica.  It sets reply->what.body, and lists the lsns
@@ -77,6 +79,10 @@ void mqtt_replica_tick(struct mqtt_session *s);
 /* Call this when a session has been restored or has come from another broker.  If it has unfinished
  * handshakes, the peers may have a replica of it, which this broker maintains from now on. */
 void mqtt_replica_on_arrival(struct mqtt_session *s);
+/* Call this before a session is lent because its client has turned up at a broker that could not
+ * ask this one.  Sends a replica if the client may hold the id of a message that it has not
+ * answered; see packet_ids.h. */
+void mqtt_replica_on_late_takeover(struct mqtt_session *s);
 /* For a broker that stops: sends a replica if the session has unfinished handshakes with QoS 1 or
  * 2, or if the peers have an older replica.  Returns true if one was sent, with the serial
  * mqtt_replicas.serial. */
