@@ -164,6 +164,19 @@ refuse_for_engine(struct conn *c, const struct mqtt_connect *k)
     return true;
 }
 
+/* Refuses the CONNECT and returns true if the client needs rows, and too many wait for the disk. */
+static bool
+refuse_for_disk(struct conn *c, const struct mqtt_connect *k)
+{
+    const char *why = "the disk of this broker refuses writes, and too many changes of sessions "
+                      "wait for it; use another broker, or try again later";
+    if (!mqtt_save_is_full(mqtt_server_of(c)) || (!k->has_will && session_expiry(c, k) == 0))
+        return false;
+    tracef(TRACE_INFO, "mqtt: client '%.*s' is refused: %s", STR_ARG(k->client), why);
+    refuse_with_text(c, k, MQTT_SERVER_UNAVAILABLE, why);
+    return true;
+}
+
 /* Writes the headers of the will's message to mqtt_server.text.  Returns LIMIT if they are too
  * long. */
 static enum err
@@ -389,7 +402,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         return ERR_BUSY;
     if (reason != 0)
         mqtt_refuse_connect(c, k->version, reason);
-    if (reason != 0 || refuse_for_engine(c, k) || refuse_for_will(c, k))
+    if (reason != 0 || refuse_for_engine(c, k) || refuse_for_disk(c, k) || refuse_for_will(c, k))
         return ERR_REFUSED;
     if (client.n == 0)
         client = make_client_id(mqtt, room);

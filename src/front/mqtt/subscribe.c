@@ -143,6 +143,7 @@ add_filter(struct conn *c, struct mqtt_conn *m, struct filter_request *a, struct
 {
     struct mqtt_session *s = m->session;
     if (s->subscriptions.count + s->shared.count >= mqtt_limits_of(c)->filters ||
+        (s->expiry_s > 0 && mqtt_save_is_full(mqtt_server_of(c))) ||
         (is_shared && mqtt_share_join(c, s, text) != ERR_OK))
         return MQTT_QUOTA_EXCEEDED;
     mqtt_server_of(c)->counts.filters++;

@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "core/types/types_local_state.h"
 #include "front/mqtt/mqtt.h"
+#include "front/mqtt/persist/compact.h"
 
 enum {
     LATER_MS = 250,
@@ -25,6 +26,7 @@ enum {
     LATER_MAX       = 128,     /* most sessions from the list `later` in a batch */
     NEXT_BYTES_MAX  = 1 << 20, /* with more bytes queued, the batch is written at once */
     RECEIVED_IDLE_S = 60, /* after so long without a QoS 2 publish, the next start skips the scan */
+    DELETION_BYTES_MAX = 16 << 20, /* see mqtt_save_is_full() */
 };
 
 /* ---- keys and fields ---- */
@@ -104,8 +106,20 @@ schedule_later(struct mqtt_server *mqtt)
 static void
 add_row(struct mqtt_server *mqtt, enum local_state_kind kind, struct str key, struct str body)
 {
-    local_state_add(&mqtt->saver.next, &(struct local_state){kind, key, body});
+    struct mqtt_saver *n = &mqtt->saver;
+    local_state_add(&n->next, &(struct local_state){kind, key, body});
+    /* Compacting only when the list has doubled keeps the cost for each row constant. */
+    if (n->sent && n->next.n > NEXT_BYTES_MAX + 2 * n->compacted_bytes) {
+        n->deletion_bytes  = mqtt_rows_compact(&n->next);
+        n->compacted_bytes = n->next.n;
+    }
     schedule_later(mqtt);
+}
+
+bool
+mqtt_save_is_full(const struct mqtt_server *mqtt)
+{
+    return mqtt->saver.has_failed && mqtt->saver.deletion_bytes > DELETION_BYTES_MAX;
 }
 
 void
@@ -276,9 +290,12 @@ void
 mqtt_save_drop_session(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
+    /* The rows of subscriptions are queued before the session's first main row. */
+    bool has_queued_rows =
+        !list_is_empty(&s->save_link) && s->subscriptions.count + s->shared.count > 0;
     list_remove(&s->save_link);
     s->is_save_urgent = false;
-    if (!s->is_saved)
+    if (!s->is_saved && !has_queued_rows)
         return;
     if (s->has_saved_seen)
         add_row(mqtt, LOCAL_STATE_DROP, make_key(&mqtt->saver, SAVED_SEEN, s->client, STR("")),
@@ -522,6 +539,7 @@ take_batch(struct mqtt_saver *n)
     memcpy(list->at, buf_str(&n->next).p, n->next.n);
     buf_reset(&n->next);
     n->is_search_lsn_queued = false;
+    n->compacted_bytes = n->deletion_bytes = 0;
     if (n->next.cap > NEXT_BYTES_MAX)
         buf_clear_free(&n->next);
     return list;

@@ -23,7 +23,8 @@
  * minute, or of a new session, waits for that row or the session's own.
  *
  * While the disk refuses writes, clients are served without waiting, sessions exist only in memory,
- * and the broker retries the batch every second.
+ * and the broker retries the batch every second.  Of the rows that wait meanwhile, it keeps only
+ * the newest of each key (compact.h).
  *
  * The mqtt_save_*() functions never write or block.  They queue rows, with copies of their
  * arguments, and a timer starts the batch. "Soon" below means within about 250 ms, and "at once"
@@ -110,6 +111,8 @@ struct mqtt_saver {
     struct list shares;    /* shares whose position has changed */
     struct buf  next;      /* rows for the next batch; the sessions' main rows are added last */
     struct buf  key, body; /* scratch memory for the row that is being built */
+    /* The size of `next` after its last compaction, and that of the deletions in it then. */
+    size_t compacted_bytes, deletion_bytes;
     /* The batch that is being written or retried, with one reference. */
     struct local_state_list *sent;
     /* Where the next start scans for QoS 2 publishes; 0: no scan. */
@@ -131,6 +134,11 @@ void mqtt_saver_init(struct mqtt_server *mqtt);
 /* Frees mqtt->saver when the server is freed.  Rows that are still queued are lost, so a broker
  * that stops calls mqtt_server_save_all() first. */
 void mqtt_saver_fini(struct mqtt_server *mqtt);
+
+/* Does the disk refuse writes, with more than 16 MiB of deletions waiting?  The other rows describe
+ * things that exist and have limits of their own, but each key that comes and goes leaves a
+ * deletion.  So the callers then refuse clients and subscriptions that would need rows. */
+bool mqtt_save_is_full(const struct mqtt_server *mqtt);
 
 /* Schedules the session's main row to be written soon, with the state that the session has then.
  * The client does not wait.  The function does nothing if the session's expiry interval is 0. */
@@ -163,7 +171,7 @@ void mqtt_save_drop_will(struct mqtt_session *s, bool is_sent);
 /* Schedules the row of a client's last state (front/mqtt/cluster/last_state.h) to be written soon,
  * or to be deleted if `row` is empty.  Both strings are copied. */
 void mqtt_save_last_state(struct mqtt_server *mqtt, struct str client, struct str row);
-/* Cancels the session's scheduled main row.  If the session was saved before, its rows are deleted
+/* Cancels the session's scheduled main row.  If the session has any rows, they are deleted
  * at once, except for that of its will.  Call it before the session is freed, or when its expiry
  * interval has become 0.  No client waits, unless the caller adds mqtt_save_await_commit().
  *
