@@ -137,18 +137,30 @@ SCENARIO(a_repeat_waits_for_a_publish_that_is_being_written)
     repeat_after_link_is_back(0, 300);
 }
 
+/* Makes sure that the broker's next connection wins against those across a cut. */
 static void
-repeat_after_visit_to_b(bool restarts_b)
+advance_stamps(uint32_t broker)
+{
+    for (int i = 0; i < 50; i++)
+        hang_up(expect_http(201, broker, "POST /topics/other", "x"));
+}
+
+static void
+repeat_after_visit_to_b(uint32_t first_broker, bool restarts_b)
 {
     start_cluster(2);
-    struct actor *meter = connects(A, "client=meter expiry=3600");
+    struct actor *meter = connects(first_broker, "client=meter expiry=3600");
     subscribes(meter, "filter=u qos=1");
+    reconnects(meter, A, "present=1");
     world_run_for(2000);
     net_isolate(1 << B);
     line_hold(line_of(meter), false, true);
     sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
     expect_within(1000, is_text(stored(A, "t"), "x"));
+    advance_stamps(B);
     reconnects(meter, B, "present=1");
+    disconnects(meter);
+    world_run_for(60000); /* the link closes, so A learns of the visit only from the records */
     net_heal_all();
     world_run_for(10000);
     if (restarts_b) {
@@ -163,13 +175,19 @@ repeat_after_visit_to_b(bool restarts_b)
 /* A broker that has rebuilt the session without the identifier would hand it back as complete. */
 SCENARIO(a_short_visit_to_another_broker_does_not_hide_a_publish)
 {
-    repeat_after_visit_to_b(false);
+    repeat_after_visit_to_b(A, false);
 }
 
 /* The same would happen if that broker restarted before it hands the session back. */
 SCENARIO(a_restart_does_not_make_a_rebuilt_session_complete)
 {
-    repeat_after_visit_to_b(true);
+    repeat_after_visit_to_b(A, true);
+}
+
+/* The same would happen if that broker continues a copy that it has lent earlier. */
+SCENARIO(a_revived_copy_does_not_hide_a_publish)
+{
+    repeat_after_visit_to_b(B, false);
 }
 
 /* A publish that the broker knows only from its row would count as older than a stale replica. */
@@ -200,8 +218,7 @@ SCENARIO(an_older_connection_does_not_hide_a_publish)
     subscribes(meter, "filter=u qos=1");
     world_run_for(2000);
     net_isolate(1 << B);
-    for (int i = 0; i < 50; i++) /* the stamps at B run ahead of those at A */
-        hang_up(expect_http(201, B, "POST /topics/other", "x"));
+    advance_stamps(B);
     reconnects(meter, B, "present=1");
     vanishes(meter);
     reconnects(meter, A, "present=1");
@@ -213,6 +230,32 @@ SCENARIO(an_older_connection_does_not_hide_a_publish)
     world_run_for(20000);
     repeats_publish(meter, A, "present=1");
     expect_text(stored(A, "t"), "x");
+}
+
+/* A peer that has the replica, but not its message, would vouch for the message.  The repeat would
+ * be acknowledged and dropped. */
+SCENARIO(a_replica_does_not_vouch_for_a_lost_publish)
+{
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    subscribes(meter, "filter=u qos=1");
+    reconnects(meter, B, "present=1"); /* A keeps a lent copy */
+    publishes(meter, "topic=u2 payload=y qos=2");
+    world_run_for(2000);
+    disk_set_failing(A, 100);
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    receives_nothing(meter, 200);
+    machine_kill(B);
+    disk_erase(B);
+    world_run_for(100);
+    disk_set_failing(A, 0);
+    world_run_for(3000);
+    expect_http(201, A, "POST /topics/other", "the last publish of A");
+    start_broker(B);
+    await_cluster();
+    expect_text(stored(A, "t"), "");
+    repeats_publish(meter, B, "present=1");
+    expect_text(stored(B, "t"), "x");
 }
 
 SCENARIOS_MAIN

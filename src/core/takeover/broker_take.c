@@ -520,7 +520,10 @@ static void
 locate_give(struct broker *b, struct give *g)
 {
     struct handover *h = g->what;
-    if (g->serial > 0 && b->own.stream != 0) {
+    /* A replica's own mark stays if that message has not arrived here.  It may be lost, and the
+     * asking broker must then store the client's repeat. */
+    bool is_safe = h->after.stream == 0 || vector_has(&b->journal.durable, h->after);
+    if (g->serial > 0 && b->own.stream != 0 && is_safe) {
         const struct stream *s = journal_find(&b->journal, b->own.stream);
         if (s && s->durable > 0)
             h->after = (struct mark){s->id, s->durable};

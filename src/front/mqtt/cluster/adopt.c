@@ -484,10 +484,12 @@ revive_lent(struct conn *c, struct mqtt_session *own, const struct taken *taken)
         return false;
     }
     vector_fini(&own->seen);
-    own->seen              = seen;
-    own->resumes_by_vector = true;
-    own->is_lent           = false;
-    own->is_first_fork     = false;
+    own->seen               = seen;
+    own->resumes_by_vector  = true;
+    own->dedup_stamp        = mqtt_dedup_known_stamp(own);
+    own->is_dedup_inherited = true;
+    own->is_lent            = false;
+    own->is_first_fork      = false;
     advance_copy(own, taken->records);
     add_subscriptions(c, own, taken->records);
     settle_in(own, taken);

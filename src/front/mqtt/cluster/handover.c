@@ -50,7 +50,7 @@ put_filter_list(struct buf *b, const struct subscriptions *w, bool wants_retaine
 static void
 put_last_fields(struct buf *b, struct mqtt_session *s)
 {
-    mqtt_field_put(b, s->is_dedup_inherited ? s->dedup_stamp : server_stamp(s->server));
+    mqtt_field_put(b, mqtt_dedup_known_stamp(s));
     mqtt_field_put_text(b, mqtt_owner_name(&s->owner));
     mqtt_dedup_put_digests(b, s);
 }

@@ -389,6 +389,15 @@ mqtt_dedup_get_digests(struct mqtt_session *s, struct str *from, bool is_stored)
     }
 }
 
+uint64_t
+mqtt_dedup_known_stamp(const struct mqtt_session *s)
+{
+    if (s->is_dedup_inherited)
+        return s->dedup_stamp;
+    /* A lent copy knows nothing of the client's later connections. */
+    return s->is_lent ? s->stamp : server_stamp(s->server);
+}
+
 void
 mqtt_dedup_on_late_takeover(struct mqtt_session *s)
 {

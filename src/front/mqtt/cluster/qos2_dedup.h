@@ -123,6 +123,8 @@ void mqtt_dedup_put_digests(struct buf *b, struct mqtt_session *s);
 /* Reads what mqtt_dedup_put_digests() wrote, and advances *from past it.  The digests are
  * remembered only with `is_stored`, which says that their messages are safe. */
 void mqtt_dedup_get_digests(struct mqtt_session *s, struct str *from, bool is_stored);
+/* Returns the dedup_stamp that another broker may assume if it continues the session. */
+uint64_t mqtt_dedup_known_stamp(const struct mqtt_session *s);
 /* Call this when a late TAKE wins against the session.  The winning connection may be one that the
  * client had abandoned, and its session then knows nothing of the publishes at this broker. */
 void mqtt_dedup_on_late_takeover(struct mqtt_session *s);
