@@ -65,8 +65,9 @@ is_kind(const struct incident *i, uint32_t kinds)
 static uint8_t
 contacts_of(const struct step *s, uint32_t broker)
 {
-    return s->running >> broker & 1 ? (uint8_t)(s->running & ~s->parted[broker] & ~(1u << broker))
-                                    : 0;
+    if (!(s->running >> broker & 1))
+        return 0;
+    return (uint8_t)(s->running & ~s->parted[broker] & ~(1u << broker));
 }
 
 /* ---- building the steps ---- */
