@@ -196,7 +196,7 @@ lab_recall_records(void *ctx, const struct record_set *set)
         else if (!str_starts(r->key, STR(MQTT_WILLS)))
             mqtt_server_restore_record(s->mqtt, r, is_own);
         else if (is_own)
-            mqtt_server_restore_will_record(s->mqtt, r->key);
+            mqtt_server_restore_will_record(s->mqtt, r);
         else
             mqtt_server_on_will_record(s->mqtt, r, STR(""));
     }

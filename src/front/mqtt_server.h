@@ -131,11 +131,11 @@ void mqtt_server_restore_record(struct mqtt_server *mqtt, const struct record *r
 /* The key prefix of the records of wills. */
 #define MQTT_WILLS "mqtt-will/"
 
-/* Called with the key of each will record that this broker wrote.  If no restored session has that
+/* Called with each will record that this broker wrote.  If no restored session has that
  * will, the broker later resolves it from the record.  In the same pass, the server gives the
  * records of other brokers to mqtt_server_on_will_record().  Afterwards it gives the records of
  * shares to mqtt_server_on_share_record(). */
-void mqtt_server_restore_will_record(struct mqtt_server *mqtt, struct str key);
+void mqtt_server_restore_will_record(struct mqtt_server *mqtt, const struct record *r);
 
 /* Called last and always, even if reading the disk failed or the engine restores nothing.  Starts
  * the timers of the restored sessions.  If a restored session or subscription needs a record and

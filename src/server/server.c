@@ -479,7 +479,7 @@ recall_will(void *ctx, const struct record *r)
 {
     struct server *s = ctx;
     if (str_eq(r->origin, broker_origin(s->embedded->broker)))
-        mqtt_server_restore_will_record(s->mqtt, r->key);
+        mqtt_server_restore_will_record(s->mqtt, r);
     else
         mqtt_server_on_will_record(s->mqtt, r, STR(""));
 }

@@ -157,6 +157,25 @@ SCENARIO(a_will_waits_for_room_on_the_disk)
     expect_text(stored(A, "state"), "online offline");
 }
 
+/* After a false will, the will gets a new record.  A crash before its row is written would make two
+ * wills of the row and the record. */
+SCENARIO(a_crash_just_after_a_repair_sends_the_will_once)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_connects(A, "clean");
+    world_run_for(1000);
+    net_isolate(1u << A);
+    expect_within(PATIENCE_MS, is_text(stored(B, "state"), "online offline"));
+    net_heal_all();
+    expect_within(PATIENCE_MS, is_text(stored(A, "state"), "online offline online"));
+    machine_kill(A);
+    start_broker(A);
+    world_run_for(500);
+    reconnects(lamp, A, "present=0");
+    world_run_for(20000);
+    expect_text(stored(B, "state"), "online offline online offline");
+}
+
 /* A coordinator that wakes up would take the other brokers for dead, and send their wills. */
 SCENARIO(a_paused_coordinator_sends_no_false_will)
 {

@@ -76,6 +76,12 @@ connection_of(uint64_t rank)
     return rank >> RANK_LOW_BITS;
 }
 
+bool
+mqtt_ranks_are_of_one_connection(uint64_t a, uint64_t b)
+{
+    return a != 0 && connection_of(a) == connection_of(b);
+}
+
 static bool
 is_will_rank(uint64_t rank)
 {

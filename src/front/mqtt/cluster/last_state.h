@@ -79,6 +79,8 @@ void mqtt_last_state_restore(struct mqtt_server *mqtt, struct str client, struct
 
 /* Returns the rank for a new connection, which is even and above all that this broker knows. */
 uint64_t mqtt_rank_next(struct mqtt_server *mqtt);
+/* Do both ranks belong to the same connection?  The rank 0 belongs to none. */
+bool mqtt_ranks_are_of_one_connection(uint64_t a, uint64_t b);
 /* Makes sure that later connections to this broker rank above `rank`. */
 void mqtt_rank_observe(struct mqtt_server *mqtt, uint64_t rank);
 

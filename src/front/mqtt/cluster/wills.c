@@ -168,14 +168,19 @@ mqtt_wills_write(struct mqtt_server *mqtt, uint32_t *left)
     return true;
 }
 
-/* The row of an older release does not name the will's record, so its session takes the first. */
+/* The row of an older release does not name the will's record, so its session takes the first.  A
+ * row may also name a deleted record, if the broker crashed just after it had replaced that. */
 void
-mqtt_server_restore_will_record(struct mqtt_server *mqtt, struct str key)
+mqtt_server_restore_will_record(struct mqtt_server *mqtt, const struct record *r)
 {
-    uint64_t             client, id = read_key(key, &client);
+    uint64_t             client, id = read_key(r->key, &client), rank = read_rank(r);
     struct mqtt_session *s    = mqtt_session_find_by_hash(mqtt, client);
     mqtt->wills.is_unverified = true;
-    if (!s || !s->will || (s->will_id != 0 && s->will_id != id))
+    if (!s || !s->will)
+        return;
+    if (mqtt_ranks_are_of_one_connection(rank, s->will->rank) && rank >= s->will->rank)
+        s->will->rank = rank;
+    else if (s->will_id != 0 && s->will_id != id)
         return;
     s->will_id         = id;
     s->has_will_record = true;
