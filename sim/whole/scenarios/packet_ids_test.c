@@ -275,9 +275,10 @@ SCENARIO(a_publish_is_stored_once_after_two_crashes)
     struct actor *meter = connects(A, "client=meter expiry=3600");
     publishes(meter, "topic=t payload=first qos=2");
     world_run_for(1000);
+    machine_kill_at(A, KILL_AFTER_SYNC, 1, false); /* before the session's row is written */
     sends(meter, "PUBLISH topic=t payload=second qos=2 id=2");
-    world_run_for(50);
-    machine_kill(A);
+    expect_within(1000, machine_state(A) == MACHINE_DOWN);
+    expect_text(stored(A, "t"), "first second");
     start_broker(A);
     connects(A, "client=other expiry=3600"); /* the broker saves that session */
     world_run_for(1000);
