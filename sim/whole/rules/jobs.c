@@ -175,6 +175,26 @@ check_order(struct judge *j, const struct message *before, const struct message 
                     held->worker->name, before->text, LETTER(held->broker));
 }
 
+/* May the job have gone to a connection that its worker had abandoned before the time `at`?  The
+ * attempt number of the lease `next` would show that, unless a fault has reset the count. */
+static bool
+may_hide_lost_lease(const struct judge *j, int64_t due_at, int64_t at, const struct lease *next)
+{
+    if (!timeline_began(j->timeline, CRASHES, ANY_BROKER, due_at, next->taken_at) &&
+        !timeline_were_apart(j->timeline, due_at, next->taken_at))
+        return false;
+    EACH_ROW(connection, c, j->history, connections) {
+        bool is_silent = c->ending == ENDING_VANISHED || c->ending == ENDING_LEFT_OPEN;
+        /* The worker's next connection, or the keep-alive, ends the abandoned one. */
+        const struct connection *back      = judge_next_accepted(c);
+        int64_t                  closed_at = earlier_of(back ? back->accepted_at : NEVER,
+                                       c->ended_at + c->keep_alive_ms * 3 / 2 + PROMPT_MS);
+        if (c->client->role == ROLE_WORKER && is_silent && c->ended_at <= at && closed_at >= due_at)
+            return true;
+    }
+    return false;
+}
+
 /* The job was due from `due_at` until a worker took it with the lease `next`. */
 static void
 check_waits(struct judge *j, int64_t due_at, const struct lease *next)
@@ -185,6 +205,9 @@ check_waits(struct judge *j, int64_t due_at, const struct lease *next)
         if (to - from <= IDLE_MS + LATENCY_MS)
             continue;
         from = to - IDLE_MS - LATENCY_MS;
+        if (judge_excuses(j, EXCEPTION_attempts_counted_again,
+                          may_hide_lost_lease(j, due_at, to, next)))
+            continue;
         /* A paused broker that runs alone is apart from no other broker. */
         bool was_paused = timeline_lasted(t, 1 << INCIDENT_PAUSE, 1u << wait->broker, from, to);
         if (!judge_excuses(
