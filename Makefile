@@ -169,7 +169,8 @@ $(eval $(call tests_of,sim,sim store codec llhttp core base))
 $(eval $(call tests_of,tests/scenario,sim store codec llhttp core base))
 
 # The long ones begin first, so that no core is idle while the last of them runs.
-LONG_TESTS  = $(addprefix $(BUILD)/,$(shell grep -v '^\#' tests/long-units.txt))
+LONG_NAMES := $(shell grep -v '^\#' tests/long-units.txt)
+LONG_TESTS  = $(foreach name,$(LONG_NAMES),$(filter $(BUILD)/$(name),$(TESTS)))
 SHORT_TESTS = $(filter-out $(LONG_TESTS),$(TESTS))
 test: $(TESTS)
 	tools/run-tests $(LONG_TESTS) $(SHORT_TESTS)
