@@ -131,8 +131,7 @@ mqtt_shares_finish_restore(struct mqtt_server *mqtt)
 {
     size_t at = 0;
     for (struct mqtt_share *s; (s = map_next(&mqtt->shares, &at));) {
-        /* Records show that the broker has had peers, which it may know only by name for now. */
-        if (s->count == 0 && s->records.count == 0 && !server_has_others(mqtt->server)) {
+        if (s->count == 0 && !server_has_others(mqtt->server)) {
             share_end(s);
             at--; /* the removal may have moved another share into this slot */
             continue;
