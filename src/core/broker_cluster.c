@@ -165,6 +165,13 @@ cluster_members(struct broker *b, uint32_t from, const struct frame_members *m)
         lament();
     if (news.back)
         come_back(b, from, news.back);
+    for (uint32_t i = 0; i < m->member_count; i++) {
+        struct member_info left;
+        if (!roster_left_at_peer(&b->roster, b->now, &m->member[i], &left))
+            continue;
+        send_forget(b, LINKS_MAX, &left);
+        news.changed = true;
+    }
     if (news.changed) {
         leave_addresses(b);
         close_forgotten(b);

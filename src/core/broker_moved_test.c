@@ -102,6 +102,29 @@ who_moved_tells_what_it_has_once_its_old_address_is_forgotten(void **state)
     close_desk(&d);
 }
 
+/* Broken when a peer counts the disk of a broker that moved twice, because another broker has taken
+ * the old address and has linked with the moved one first. */
+static void
+an_old_address_is_forgotten_although_another_broker_has_it(void **state)
+{
+    (void)state;
+    struct desk              d;
+    const struct member_info old = {at_port(OLD), STR("pod"), 2, 900, 0};
+    open_moved_desk(&d);
+    link_up(&d, 1, PEER, 7);
+    link_up(&d, 2, OLD, 8);
+    get_member(&d, 1, &old);
+    assert_non_null(forgets(&d, 1));
+    assert_null(sent(&d, 1, FRAME_HEADS));
+    close_link(&d, 2);
+    forget_seen(&d);
+    link_up(&d, 2, OLD, 8);
+    get_member(&d, 1, &old); /* the broker at that address is disturbed only once */
+    assert_null(forgets(&d, 1));
+    assert_true(is_linked(&d, OLD));
+    close_desk(&d);
+}
+
 /* Broken when a broker that runs is out for good, since its address was somebody else's before, or
  * its data folder was copied; or when nobody can tell from its log why. */
 static void
@@ -191,6 +214,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_are_told_to_forget_what_we_were),
         cmocka_unit_test(who_moved_tells_what_it_has_once_its_old_address_is_forgotten),
+        cmocka_unit_test(an_old_address_is_forgotten_although_another_broker_has_it),
         cmocka_unit_test(who_was_forgotten_and_runs_tells_all),
         cmocka_unit_test(a_link_with_a_forgotten_address_begins_anew),
         cmocka_unit_test(names_outlast_what_happens_in_a_step),

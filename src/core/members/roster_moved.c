@@ -178,6 +178,19 @@ is_replaced_by_us(const struct roster *r, struct mono now, const struct roster_m
     return mono_reached(now, mono_after((struct mono){since}, ROSTER_REPLACED_MS));
 }
 
+/* Forgets the member in `slot`, at whose address the instance `nonce` of this broker ran. */
+static struct member_info
+leave_address(struct roster *r, struct mono now, uint32_t slot, uint64_t nonce)
+{
+    struct addr addr = r->slot[slot].addr;
+    roster_history_drop(r, &addr, nonce);
+    uint64_t version = bury_left(r, slot);
+    enum err e       = call_add(r, now, &addr, roster_host(&r->slot[ROSTER_SELF]), CALL_LEFT);
+    (void)e; /* cannot fail: for CALL_LEFT, the oldest call makes room */
+    return (struct member_info){
+        .addr = addr, .version = version, .nonce = NONCE_LEFT, .flags = MEMBER_FORGOTTEN};
+}
+
 bool
 roster_left_next(struct roster *r, struct mono now, struct member_info *left)
 {
@@ -188,14 +201,22 @@ roster_left_next(struct roster *r, struct mono now, struct member_info *left)
         bool was = roster_is_own_instance(r, &m->addr, m->nonce);
         if (!was && !is_replaced_by_us(r, now, m))
             continue;
-        struct addr addr = m->addr;
-        roster_history_drop(r, &addr, m->nonce);
-        uint64_t version = bury_left(r, i);
-        enum err e       = call_add(r, now, &addr, roster_host(&r->slot[ROSTER_SELF]), CALL_LEFT);
-        (void)e; /* cannot fail: for CALL_LEFT, the oldest call makes room */
-        *left = (struct member_info){
-            .addr = addr, .version = version, .nonce = NONCE_LEFT, .flags = MEMBER_FORGOTTEN};
+        *left = leave_address(r, now, i, m->nonce);
         return true;
     }
     return false;
+}
+
+bool
+roster_left_at_peer(struct roster *r, struct mono now, const struct member_info *listed,
+                    struct member_info *left)
+{
+    if (listed->flags & MEMBER_FORGOTTEN ||
+        !roster_is_own_instance(r, &listed->addr, listed->nonce))
+        return false;
+    int slot = roster_find(r, &listed->addr);
+    if (slot <= ROSTER_SELF || r->slot[slot].nonce == listed->nonce)
+        return false;
+    *left = leave_address(r, now, (uint32_t)slot, listed->nonce);
+    return true;
 }
