@@ -244,6 +244,27 @@ a_stalled_broker_wakes_up_to_ask_the_front(void **state)
     close_desk(&d);
 }
 
+/* Broken when the asking broker is led to believe that a client's lost QoS 2 publish is stored, or
+ * does not wait for the will of a client whose last publish is stored. */
+static void
+a_will_does_not_hide_a_missing_publish(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_with_peers(&d);
+    store_messages(&d, 1);
+    publish(&d, "will");
+    settle(&d);
+    for (uint64_t seq = 1; seq <= 2; seq++) { /* only the first message is on this disk */
+        const struct handover copy = {.kind = HANDOVER_LENT, .after = {STREAM, seq}};
+        hand_over(&d, take_from(LOWER, 9),
+                  (struct client_given){.has_published = true, .what = &copy});
+        assert_int_equal(expect_given(&d)->after.stream, seq == 1 ? d.b->own.stream : STREAM);
+        assert_int_equal(expect_given(&d)->after.seq, seq);
+    }
+    close_desk(&d);
+}
+
 /* ---- doubted TAKEs (broker_confirm.c) ---- */
 
 static const struct handover still_connected = {.kind = HANDOVER_NEWER};
@@ -329,6 +350,7 @@ main(void)
         cmocka_unit_test(a_question_goes_to_the_front_even_during_a_take),
         cmocka_unit_test(a_late_take_concerns_only_earlier_connections_of_its_client),
         cmocka_unit_test(a_stalled_broker_wakes_up_to_ask_the_front),
+        cmocka_unit_test(a_will_does_not_hide_a_missing_publish),
         cmocka_unit_test(only_the_sender_confirms_a_take_and_only_once),
         cmocka_unit_test(a_doubted_take_can_become_late),
         cmocka_unit_test(a_dismissed_take_is_answered_with_the_replica),
