@@ -208,6 +208,9 @@ void mqtt_server_on_replicated(struct mqtt_server *mqtt, uint64_t client, uint64
  * the publish.  `lamport` is the message's stamp.  The MQTT server remembers a digest, to recognize
  * the publish if its client moves here and repeats it.  Does nothing on a broker without peers. */
 void mqtt_server_on_qos2_stored(struct mqtt_server *mqtt, const struct msg *m, uint64_t lamport);
+/* Call this after the function above if an earlier process of this broker accepted the publish, and
+ * a peer has now sent it back.  The MQTT server then saves the digest with the client's session. */
+void mqtt_server_on_qos2_fetched(struct mqtt_server *mqtt, const struct msg *m, uint64_t lamport);
 
 /* Reports that a batch of messages is on disk, before they are delivered.  `published_at` is by the
  * clock of the broker at which they were published. */

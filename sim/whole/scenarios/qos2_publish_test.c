@@ -137,6 +137,45 @@ SCENARIO(a_repeat_waits_for_a_publish_that_is_being_written)
     repeat_after_link_is_back(0, 300);
 }
 
+/* Lets A fetch a lost publish back from B, and kills A again before the client returns. */
+static struct actor *
+restart_after_fetch(void)
+{
+    start_cluster(2);
+    world_run_for(70000); /* so long that the next start turns the scan off */
+    struct actor *meter = lose_publish_to_power_cut();
+    restart_after_crash(A);
+    for (int kills = 0; kills < 2; kills++) { /* a row that is written again must keep it, too */
+        await_cluster();
+        expect_within(PATIENCE_MS, is_text(stored(A, "t"), "x"));
+        connects(A, "expiry=3600"); /* its row is written with the position of the scan */
+        world_run_for(1000);
+        machine_kill(A);
+        restart_after_crash(A);
+    }
+    await_cluster();
+    return meter;
+}
+
+/* The broker would know the fetched publish only in memory, and store the repeat. */
+SCENARIO(a_fetched_publish_is_stored_once_after_another_crash)
+{
+    repeats_publish(restart_after_fetch(), A, "present=1");
+    expect_text(stored(A, "t"), "x");
+}
+
+/* The saved digest would swallow a new message that equals the fetched one. */
+SCENARIO(a_fetched_publish_is_forgotten_after_pubrel)
+{
+    struct actor *meter = restart_after_fetch();
+    repeats_publish(meter, A, "present=1");
+    machine_kill(A);
+    restart_after_crash(A);
+    await_cluster();
+    repeats_publish(meter, A, "present=1"); /* the first attempt never reached the broker */
+    expect_text(stored(A, "t"), "x x");
+}
+
 /* Makes sure that the broker's next connection wins against those across a cut. */
 static void
 advance_stamps(uint32_t broker)

@@ -289,8 +289,11 @@ server_dispatch_records(struct server *s, const struct commit *c, struct str ind
         struct record r = {0};
         memcpy(&i, indexes.p + at, sizeof i);
         if (!topic_is_internal(b->msg[i].topic)) {
-            if (is_qos2_publish(&b->msg[i]))
+            if (is_qos2_publish(&b->msg[i])) {
                 mqtt_server_on_qos2_stored(s->mqtt, &b->msg[i], b->lamport_first + i);
+                if (st && !st->live && str_eq(st->origin, broker_origin(server_broker(s))))
+                    mqtt_server_on_qos2_fetched(s->mqtt, &b->msg[i], b->lamport_first + i);
+            }
             if (is_state_message(&b->msg[i]) && !(st && st->live))
                 mqtt_server_on_state_message(s->mqtt, b->msg[i].topic, b->msg[i].headers);
             continue;

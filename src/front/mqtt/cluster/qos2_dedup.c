@@ -7,6 +7,7 @@
 enum {
     PAYLOAD_BYTES  = 64 << 10, /* of a larger payload, only these and the length are compared */
     DIGESTS_MAX    = 4096,     /* in one row or handover */
+    FETCHED_MAX    = 1024,     /* in all rows together; older ones are kept in memory only */
     EVICTION_TRIES = 8,
     BITS           = 8,
 };
@@ -135,6 +136,7 @@ struct stored_publish {
     uint16_t    id;
     /* The entry only supplies the digest for the session's row; the message may not be stored. */
     bool is_for_row;
+    bool is_fetched; /* `in` is a link in mqtt_dedup.fetched */
 };
 
 static uint64_t
@@ -178,6 +180,7 @@ find_on_disk(const struct mqtt_session *s, uint16_t id)
 static void
 forget_stored(struct mqtt_server *mqtt, struct stored_publish *p)
 {
+    mqtt->dedup.fetched_count -= p->is_fetched;
     list_remove(&p->in);
     map_remove(&mqtt->dedup.by_id, hash_of(p->client, p->id), p);
     pool_give(&mqtt->dedup.pool, p);
@@ -206,7 +209,7 @@ evict_stored(struct mqtt_server *mqtt)
     }
 }
 
-static void
+static struct stored_publish *
 remember_stored(struct mqtt_server *mqtt, struct stored_publish what)
 {
     struct stored_publish *p = find_stored(mqtt, what.client, what.id);
@@ -220,6 +223,7 @@ remember_stored(struct mqtt_server *mqtt, struct stored_publish what)
     list_init(&p->in);
     list_push_back(&mqtt->dedup.oldest, &p->in);
     map_add(&mqtt->dedup.by_id, hash_of(p->client, p->id), p);
+    return p;
 }
 
 void
@@ -240,6 +244,37 @@ mqtt_server_on_qos2_stored(struct mqtt_server *mqtt, const struct msg *m, uint64
                                                   .digest     = digest_of(m->topic, m->body),
                                                   .conn_stamp = is_connected && !old ? s->stamp : 0,
                                                   .id         = meta.id});
+}
+
+static void
+set_fetched(struct mqtt_dedup *dedup, struct stored_publish *p, bool on)
+{
+    dedup->fetched_count -= p->is_fetched;
+    dedup->fetched_count += on;
+    p->is_fetched = on;
+    list_remove(&p->in);
+    list_push_back(on ? &dedup->fetched : &dedup->oldest, &p->in);
+}
+
+static void
+add_fetched(struct mqtt_dedup *dedup, struct stored_publish *p)
+{
+    set_fetched(dedup, p, true);
+    if (dedup->fetched_count > FETCHED_MAX)
+        set_fetched(dedup, LIST_OF(dedup->fetched.next, struct stored_publish, in), false);
+}
+
+void
+mqtt_server_on_qos2_fetched(struct mqtt_server *mqtt, const struct msg *m, uint64_t lamport)
+{
+    struct mqtt_meta meta;
+    headers_read(m->headers, &mqtt->text, &meta);
+    struct stored_publish *p = find_stored(mqtt, meta.publisher, meta.id);
+    struct mqtt_session   *s = mqtt_session_find_by_hash(mqtt, meta.publisher);
+    if (!p || p->lamport != lamport || !s || !s->is_restored)
+        return;
+    add_fetched(&mqtt->dedup, p);
+    mqtt_save_later(s);
 }
 
 void
@@ -389,6 +424,35 @@ mqtt_dedup_get_digests(struct mqtt_session *s, struct str *from, bool is_stored)
     }
 }
 
+void
+mqtt_dedup_put_fetched(struct buf *b, const struct mqtt_session *s)
+{
+    if (s->is_restored) {
+        LIST_EACH(at, &server_mqtt(s->server)->dedup.fetched)
+        {
+            const struct stored_publish *p = LIST_OF(at, struct stored_publish, in);
+            if (p->client != s->hash || p->lamport <= s->dedup_stamp)
+                continue;
+            mqtt_field_put(b, p->id);
+            mqtt_field_put(b, p->digest);
+            mqtt_field_put(b, p->lamport);
+        }
+    }
+    mqtt_field_put(b, 0);
+}
+
+void
+mqtt_dedup_get_fetched(struct mqtt_session *s, struct str *from)
+{
+    struct mqtt_server   *mqtt = server_mqtt(s->server);
+    struct stored_publish what = {.client = s->hash};
+    while ((what.id = (uint16_t)mqtt_field_get(from)) != 0) {
+        what.digest  = mqtt_field_get(from);
+        what.lamport = mqtt_field_get(from);
+        add_fetched(&mqtt->dedup, remember_stored(mqtt, what));
+    }
+}
+
 uint64_t
 mqtt_dedup_known_stamp(const struct mqtt_session *s)
 {
@@ -440,6 +504,7 @@ mqtt_dedup_init(struct mqtt_server *mqtt)
     pool_init(&mqtt->dedup.pool, sizeof(struct stored_publish), DEDUP_PUBLISHES_MAX);
     map_init(&mqtt->dedup.by_id);
     list_init(&mqtt->dedup.oldest);
+    list_init(&mqtt->dedup.fetched);
 }
 
 void

@@ -28,6 +28,11 @@
  * as a duplicate.  The digests travel with the session, and are saved with it.  The row of a
  * broker without peers can be stale too, if the disk was full at PUBREL and the broker restarted.
  *
+ * A crash may leave a publish only with the peers, and the next process fetches it back.  Until its
+ * client returns, the session's row has the digest of such a "fetched" publish, so that a further
+ * restart does not forget it.  Its identifier does not wait for PUBREL, because the client may have
+ * released it at another broker: the rule for a message that came by replication applies.
+ *
  * A parameter named `id` is an MQTT packet identifier. */
 #ifndef FRONT_MQTT_CLUSTER_QOS2_DEDUP_H
 #define FRONT_MQTT_CLUSTER_QOS2_DEDUP_H
@@ -51,10 +56,12 @@ struct mqtt_dedup {
     /* Memory for the remembered stored publishes. */
     struct pool pool;
     struct map  by_id;   /* the stored publishes, by client and packet identifier */
-    struct list oldest;  /* the same publishes, the oldest first */
+    struct list oldest;  /* the same publishes, the oldest first, except for those in `fetched` */
+    struct list fetched; /* the newest fetched publishes, the oldest first */
     struct map  pending; /* the pending publishes of ended connections, by their refs */
     /* Number of calls of mqtt_dedup_first_ref() so far. */
     uint64_t refs;
+    uint32_t fetched_count;
 };
 
 /* Initialises mqtt->dedup, which must be zeroed.  It allocates nothing yet, and uses no other field
@@ -123,6 +130,11 @@ void mqtt_dedup_put_digests(struct buf *b, struct mqtt_session *s);
 /* Reads what mqtt_dedup_put_digests() wrote, and advances *from past it.  The digests are
  * remembered only with `is_stored`, which says that their messages are safe. */
 void mqtt_dedup_get_digests(struct mqtt_session *s, struct str *from, bool is_stored);
+/* Appends the identifier, digest and stamp of each fetched publish of a restored session, and then
+ * a zero.  For any other session it appends only the zero. */
+void mqtt_dedup_put_fetched(struct buf *b, const struct mqtt_session *s);
+/* Reads what mqtt_dedup_put_fetched() wrote, and advances *from past it.  *from may be empty. */
+void mqtt_dedup_get_fetched(struct mqtt_session *s, struct str *from);
 /* Returns the dedup_stamp that another broker may assume if it continues the session. */
 uint64_t mqtt_dedup_known_stamp(const struct mqtt_session *s);
 /* Call this when a late TAKE wins against the session.  The winning connection may be one that the

@@ -98,6 +98,7 @@ restore_session(struct mqtt_session *s, struct str row)
     s->is_dedup_inherited = flags & SESSION_DEDUP_INHERITED;
     if (s->is_dedup_inherited)
         s->dedup_stamp = mqtt_field_get(&row);
+    mqtt_dedup_get_fetched(s, &row);
 }
 
 static void

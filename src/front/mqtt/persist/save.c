@@ -279,6 +279,7 @@ save_session(struct mqtt_server *mqtt, struct mqtt_session *s)
     put_flight_marks(b, s);
     if (s->is_dedup_inherited)
         mqtt_field_put(b, s->dedup_stamp);
+    mqtt_dedup_put_fetched(b, s);
     local_state_add(&mqtt->saver.next,
                     &(struct local_state){LOCAL_STATE_PUT,
                                           make_key(&mqtt->saver, SAVED_SESSION, s->client, STR("")),

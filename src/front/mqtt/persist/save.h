@@ -73,7 +73,7 @@ enum {
     SESSION_HAS_RECORD       = 8, /* only in a handover: the session has a record */
     SESSION_FORKED           = 16,
     SESSION_MOVED            = 32,
-    SESSION_DEDUP_INHERITED  = 64, /* a row then ends with the session's dedup_stamp */
+    SESSION_DEDUP_INHERITED  = 64, /* a row then has the session's dedup_stamp */
 };
 
 /* The field after the user in a will's row.  Older releases do not write this field, and they leave
