@@ -138,6 +138,36 @@ SCENARIO(a_broker_releases_its_ids_before_it_uses_them_again)
     expect_that(id >= first && id <= last);
 }
 
+/* A broker would reuse an id of its window that the client has got again from a stale replica. */
+SCENARIO(a_broker_releases_its_window_when_the_client_may_have_been_elsewhere)
+{
+    start_cluster(2);
+    struct actor *device = subscriber_at(B);
+    machine_kill(B);
+    reconnects(device, A, "present=1");
+    start_broker(B);
+    await_cluster();
+    world_run_for(2500);
+    publish_at(A, "old");
+    uint16_t id = receives(device, "PUBLISH payload=old");
+    net_isolate(1 << A);
+    sends(device, "PUBREC id=%u", id);
+    world_run_for(1500);
+    sends(device, "PUBCOMP id=%u", receives(device, "PUBREL"));
+    world_run_for(100);
+    resets(device);
+
+    reconnects(device, B, "present=1");
+    world_run_for(1500);
+    while (next_packet(device)[3] == 'R')
+        receives(device, "PUBREL");
+    receives(device, "PUBLISH payload=old id=%u", id);
+    machine_kill(B);
+    reconnects(device, A, "present=1");
+    while (receives(device, "PUBREL") != id)
+        continue;
+}
+
 /* A client that ignores PUBREL for unknown ids would never get a message again. */
 SCENARIO(a_release_without_an_answer_ends)
 {

@@ -39,8 +39,11 @@ enter_own_range(struct mqtt_session *s)
 }
 
 void
-mqtt_packet_ids_on_connect(struct mqtt_session *s, bool forks)
+mqtt_packet_ids_on_connect(struct mqtt_session *s, bool forks, bool is_complete)
 {
+    /* The client may have been at a broker whose stale copy had flights from this window. */
+    if (uses_own_range(s) && (forks || !is_complete))
+        s->flights.id_count = 0;
     if (!server_has_others(s->server) || s->expiry_s == 0 || uses_own_range(s))
         return;
     s->is_first_fork |= forks && !s->is_forked;

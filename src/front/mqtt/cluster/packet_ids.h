@@ -47,8 +47,9 @@ struct id_pause {
 };
 
 /* Chooses the session's ids when its client has connected.  `forks` says that this broker cannot be
- * sure to have the latest state of the session. */
-void mqtt_packet_ids_on_connect(struct mqtt_session *s, bool forks);
+ * sure to have the latest state of the session, and `is_complete` that every other broker has
+ * answered. */
+void mqtt_packet_ids_on_connect(struct mqtt_session *s, bool forks, bool is_complete);
 /* Call this when the connected client has got a subscription with QoS 2.  A forked session then
  * changes to this broker's own range. */
 void mqtt_packet_ids_on_qos2(struct mqtt_session *s);

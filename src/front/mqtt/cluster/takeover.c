@@ -98,7 +98,7 @@ finish_accepted(struct mqtt_conn *m, struct mqtt_session *s, const struct mqtt_t
         return;
     /* If no broker was asked, a cut may have begun unnoticed. */
     s->connected_in_partition |= a->is_here && !is_new;
-    mqtt_packet_ids_on_connect(s, a->forks || (is_new && !is_complete));
+    mqtt_packet_ids_on_connect(s, a->forks || (is_new && !is_complete), is_complete);
     m->is_in_doubt = s->is_forked || a->is_here || !is_complete;
     if (s->is_forked != was_forked)
         mqtt_records_mark_outdated(s);
@@ -112,7 +112,7 @@ mqtt_takeover_finish(struct mqtt_conn *m, struct mqtt_session *s)
     struct mqtt_takeover *a = m->takeover;
     if (!a) {
         if (s) /* the broker has just made up the client id */
-            mqtt_packet_ids_on_connect(s, false);
+            mqtt_packet_ids_on_connect(s, false, true);
         return;
     }
     if (s)
