@@ -98,7 +98,7 @@ struct sim_node {
     bool                  is_replaced; /* some time it was not */
     bool                  is_old_copy; /* ... the one it is now is, and not empty */
     uint64_t              lost_ms;     /* when it last began with such a one; 0: never */
-    uint64_t              undated_ms;  /* ages of what it stored until then are unknown */
+    uint64_t              undated_ms;  /* messages stored until then have no known age */
     struct sim_uplink     uplink;
 };
 

@@ -2,8 +2,6 @@
  * message to clients with ROLE_MEMBER belong to the same share. */
 #include "sim/whole/rules/judge.h"
 
-enum { RETENTION_MIN_MS = 5000 }; /* the shortest retention that faults.c sets */
-
 static bool
 is_to_member(const struct delivery *d)
 {
@@ -135,23 +133,6 @@ was_share_unknown(const struct judge *j, const struct delivery *d)
                            d->connection->broker, d->at - d->unread_ms, bound_ms) == SPREAD_HELD_UP;
 }
 
-/* Did the member return with this QoS 2 delivery unfinished, to a broker whose retention had
- * removed the message?  That broker can neither send the message again nor know that the member
- * has it, so it leaves the message to a broker that still has it. */
-static bool
-was_given_up(const struct judge *j, const struct delivery *d, int64_t at)
-{
-    const struct copy *stored = d->message->copies;
-    if (!j->history->has_retention || d->qos < 2)
-        return false;
-    for (const struct connection *c = d->connection; (c = judge_next_accepted(c));)
-        if (c->accepted_at <= earlier_of(d->finished_at, at) &&
-            c->accepted_at >= d->message->attempts->sent_at + RETENTION_MIN_MS &&
-            !(stored && stored->holders >> c->broker & 1))
-            return true;
-    return false;
-}
-
 /* The deliveries are in the order in which the members read them.  If `again` was under way for a
  * long time, it may be the original, and `first` the repeat. */
 static bool
@@ -165,8 +146,6 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
     if (judge_excuses(j, EXCEPTION_share_repeats_after_crash,
                       was_hit_by_crash(j, first, again->at) ||
                           (may_be_swapped && was_hit_by_crash(j, again, first->at))))
-        return true;
-    if (judge_excuses(j, EXCEPTION_removed_by_retention, was_given_up(j, first, again->at)))
         return true;
 
     /* Both sides may have taken the message for theirs long before a member had room for it. */

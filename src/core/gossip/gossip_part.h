@@ -55,7 +55,7 @@ void release(const struct intake *in);
 
 /* ---- gossip_retired.c ---- */
 
-/* What the peer was not told yet of streams that are retired here; before HEADS, or alone. */
+/* Announces the retired streams that the peer does not know yet, before a HEADS or without one. */
 void retired_tell(struct gossip_link *l, struct journal *j, struct out *out, uint32_t link);
 /* Whom to pull from only for what is kept of such streams. */
 bool retired_pick(struct gossip *g, const struct journal *j, uint32_t *link);

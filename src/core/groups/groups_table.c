@@ -326,7 +326,7 @@ ends_done(const struct group_item *it)
     return it->how.end == GROUP_DONE || it->how.end == GROUP_GONE;
 }
 
-/* What is known about a delta besides its body. */
+/* The facts about a delta that are not in its body. */
 struct delta_source {
     uint64_t lamport, age_ms;
     bool     is_own; /* this broker wrote it, and sees it for the first time */

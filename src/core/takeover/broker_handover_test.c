@@ -1,4 +1,4 @@
-/* What a take makes of the answers that it gets, and of rival TAKEs: see takeover.h. */
+/* Tests how a take handles the answers of other brokers, and rival TAKEs (takeover.h). */
 #include "tests/takeover_kit.h"
 
 /* Broken when the order of the answers decides which session a client gets. */

@@ -101,7 +101,7 @@ MUST_USE enum err mqtt_birth_publish(struct conn *c, const struct publish_args *
  * retained and the birth is not, the broker then also removes the retained message. */
 void mqtt_birth_repair(struct mqtt_session *s, bool was_will_sent);
 /* Call this before a will is discarded because the client has sent DISCONNECT, or has returned
- * within the will's delay.  Its birth, if it has one, becomes its last state. */
+ * within the will's delay.  The birth message, if any, becomes the client's last state. */
 void mqtt_last_state_keep_birth(struct mqtt_session *s);
 /* Call this before a will is discarded because the client seems to be connected to another broker.
  * That connection may be the older one, and already dead.  So the broker publishes the will after
