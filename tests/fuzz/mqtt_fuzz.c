@@ -24,7 +24,7 @@ check_properties(struct str all)
 }
 
 static void
-check_packet(const struct mqtt_packet *p)
+check_packet(const struct mqtt_packet *p, uint8_t version)
 {
     check_properties(p->properties);
     if (p->type == MQTT_CONNECT) {
@@ -33,7 +33,7 @@ check_packet(const struct mqtt_packet *p)
     } else if (p->type == MQTT_SUBSCRIBE || p->type == MQTT_UNSUBSCRIBE) {
         struct str         rest = p->filters;
         struct mqtt_filter f;
-        CHECK(rest.n > 0);
+        CHECK(rest.n > 0 || version == MQTT_3_1); /* only 3.1 allows an empty list */
         while (rest.n > 0)
             CHECK(mqtt_filter_next(p, &rest, &f) && f.text.n > 0 && f.qos <= 2);
     } else if (p->type == MQTT_PUBLISH) {
@@ -69,7 +69,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         if (mqtt_get(in, is, PACKET_MAX, &p, &used) != ERR_OK)
             return 0;
         CHECK(used > 0 && used <= in.n);
-        check_packet(&p);
+        check_packet(&p, is);
         CHECK(get_part(str_cut(in, 0, used - 1), is) == ERR_MORE);
         CHECK(get_part(str_cut(in, 0, used), is) == ERR_OK);
         if (p.type == MQTT_CONNECT)
