@@ -39,7 +39,7 @@ check_answer(struct judge *j, const struct attempt *a)
                   a->answer == ANSWER_REFUSED ? "was refused" : "got no answer in time");
 }
 
-/* A broker repairs a damaged message only when it reads it, however long it has been linked.  Has
+/* A working link does not repair a damaged message; only reading the message starts a repair.  Has
  * a bit flipped at one broker, and has every other broker lost its disk? */
 static bool
 was_last_copy_damaged(const struct judge *j, int64_t from)

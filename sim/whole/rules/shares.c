@@ -123,8 +123,8 @@ was_hit_by_crash(const struct judge *j, const struct delivery *d, int64_t at)
                           until + BOUND_share_repeats_after_crash);
 }
 
-/* Had the broker started empty, and not yet met a broker that knew the share?  It then begins the
- * share anew, and what it finishes is forgotten when the older share comes back. */
+/* Had the broker started empty, and not yet met a broker that knew the share?  Such a broker
+ * begins a new share, whose progress is discarded when the older share comes back. */
 static bool
 was_share_unknown(const struct judge *j, const struct delivery *d)
 {

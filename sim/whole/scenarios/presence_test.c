@@ -1,4 +1,4 @@
-/* Whether a client keeps its connection and its session, when news of it arrives late. */
+/* Tests that a client keeps its connection and its session when a broker hears of it late. */
 #include "sim/whole/scenarios/kit.h"
 
 #define SECRET "secret-of-ada-0123456789abcdef0123456789"

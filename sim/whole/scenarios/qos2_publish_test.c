@@ -80,8 +80,8 @@ SCENARIO(a_publish_that_waits_for_copies_is_stored_once)
     expect_text(stored(A, "t"), "x");
 }
 
-/* A broker sends a message to its peers while it writes it, so after a power cut only they may have
- * it.  Returns the client, which has got no PUBREC for such a message. */
+/* A broker sends a message to its peers before the commit, so a power cut can leave the message
+ * with the peers alone.  Returns the client, which has got no PUBREC for such a message. */
 static struct actor *
 lose_publish_to_power_cut(void)
 {

@@ -288,8 +288,8 @@ resend_message(struct conn *c, struct mqtt_conn *m, const struct sending *s)
     }
 }
 
-/* Resends the entry for its awaited flights, either those of shares or the others.  Returns true if
- * there was one. */
+/* Resends the entry once for each of its awaited flights of one kind, shared or ordinary.  Returns
+ * true if there was such a flight. */
 static bool
 resend_awaited(struct conn *c, struct mqtt_conn *m, const struct sending *s, bool is_shared)
 {

@@ -306,8 +306,8 @@ publish_due(struct mqtt_server *mqtt, uint32_t *budget)
 }
 
 /* Publishes the ends of sessions among the deletions.  Unlike the other records they cannot be
- * stale, so they need not wait until the broker has caught up.  If they did, a peer that starts
- * meanwhile would catch up without them, and resume those sessions. */
+ * stale, so they need not wait until the broker has caught up.  A delay would let a peer that
+ * starts meanwhile resume the ended sessions. */
 static void
 publish_ends(struct mqtt_server *mqtt, uint32_t *budget)
 {
