@@ -29,14 +29,14 @@ add_streams(struct buf *to, const struct journal *j)
     for (uint32_t at = 0; (js = pool_next(streams, &at));) {
         if (js->held == 0 && js->waived == 0 && !js->live && !js->frozen)
             continue; /* heard of, and nothing more */
-        const uint64_t seq[] = {js->id,     js->held,        js->durable,  js->held_stamp,
+        const uint64_t seq[] = {js->id,     js->held,        js->visible,  js->held_stamp,
                                 js->floor,  js->floor_stamp, js->waived,   js->owed_at,
                                 js->frozen, js->live,        js->owed != 0};
         add(to, seq, sizeof seq);
         add(to, &js->held_chain, sizeof js->held_chain);
         add(to, &js->floor_chain, sizeof js->floor_chain);
     }
-    add(to, j->durable.at, j->durable.count * sizeof *j->durable.at);
+    add(to, j->visible.at, j->visible.count * sizeof *j->visible.at);
 }
 
 static void

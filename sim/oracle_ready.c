@@ -100,7 +100,7 @@ is_all_named(struct sim *s)
         struct journal      *j = s->node[i].broker ? &s->node[i].broker->journal : NULL;
         const struct stream *js;
         for (uint32_t at = 0; j && (js = pool_next(&j->streams, &at));)
-            if (js->waived > js->durable && !js->frozen && !js->live)
+            if (js->waived > js->visible && !js->frozen && !js->live)
                 return false;
     }
     return sim_is_level(s);

@@ -21,20 +21,20 @@ static void
 check_stream(struct sim *s, uint32_t i, const struct stream *js)
 {
     struct sim_held *at = past_held(s, js->id, i);
-    sim_must_where(s, js->durable > 0, at || js->durable == 0,
+    sim_must_where(s, js->visible > 0, at || js->visible == 0,
                    "S4: durable in memory, and never on any disk", i);
     if (!at)
         return;
-    sim_must_where(s, js->durable > 0, js->durable <= at->head,
+    sim_must_where(s, js->visible > 0, js->visible <= at->head,
                    "S4: durable in memory, and not on disk", i);
     sim_must_where(s, js->floor > 0, js->floor <= at->floor,
                    "S4: gone in memory, and still on disk", i);
-    sim_must_where(s, at->known > 0, js->durable >= at->known, "S3: the vector in memory fell", i);
+    sim_must_where(s, at->known > 0, js->visible >= at->known, "S3: the vector in memory fell", i);
     sim_must_where(s, at->known_floor > 0, js->floor >= at->known_floor,
                    "S3: a floor in memory fell", i);
-    sim_must(s, js->floor <= js->durable && js->durable <= js->held,
+    sim_must(s, js->floor <= js->visible && js->visible <= js->held,
              "S2: floor, durable and held are not in this order", i);
-    at->known       = js->durable;
+    at->known       = js->visible;
     at->known_floor = js->floor;
 }
 
@@ -60,9 +60,9 @@ check_all(struct sim *s, uint32_t i, const struct journal *j)
     uint64_t             stamp = 0;
     for (uint32_t at = 0; (js = pool_next(streams, &at));) {
         check_stream(s, i, js);
-        sim_must(s, vector_seq(&j->durable, js->id) == js->durable,
+        sim_must(s, vector_seq(&j->visible, js->id) == js->visible,
                  "S4: the vector is not what its streams are", i);
-        stamp = js->durable_stamp > stamp ? js->durable_stamp : stamp;
+        stamp = js->visible_stamp > stamp ? js->visible_stamp : stamp;
     }
     sim_must(s, stamp <= j->stamp, "S3: a stamp in memory was forgotten", i);
 }

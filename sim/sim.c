@@ -606,7 +606,7 @@ static bool
 is_over(const struct sim *s, uint32_t i, uint64_t stream)
 {
     const struct stream *js = journal_find(broker_journal(s->node[i].broker), stream);
-    return past_stream(s, stream)->retired && (!js || js->durable == 0 || js->over_at > 0);
+    return past_stream(s, stream)->retired && (!js || js->visible == 0 || js->over_at > 0);
 }
 
 /* Has i all that j has? */

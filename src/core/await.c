@@ -36,7 +36,7 @@ awaits_fini(struct awaits *a)
 static bool
 is_here(const struct misses *misses, const struct journal *j, struct mark m)
 {
-    return vector_has(&j->durable, m) || journal_retired(j, m.stream) ||
+    return vector_has(&j->visible, m) || journal_retired(j, m.stream) ||
            misses_is_lost(misses, j, m);
 }
 

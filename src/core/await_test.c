@@ -157,7 +157,7 @@ what_is_retired_is_covered(void **state)
                                             .count         = 1,
                                             .retired       = &floor.stream,
                                             .retired_count = 1});
-    assert_int_equal(d.j.durable.count, 0);
+    assert_int_equal(d.j.visible.count, 0);
     assert_int_equal(check(&d), 1);
     assert_awaited(&d, 410, true, 0);
     wait_for(&d, AWAIT_COVERED, (struct mark){8, 1}, 0, 1000); /* another one */

@@ -198,7 +198,7 @@ seal_batches(struct broker *b)
         /* The first batch of a stream goes out only once it is durable: if its commit
          * failed, nobody would ever have heard of the stream. */
         const struct stream *s      = journal_find(&b->journal, sealed.batch->stream);
-        bool                 pushed = s->durable > 0;
+        bool                 pushed = s->visible > 0;
         if (pushed)
             gossip_push(&b->gossip, &b->out, sealed.batch);
         cluster_save(b);

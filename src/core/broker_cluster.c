@@ -308,11 +308,11 @@ save_members(struct broker *b)
 static struct known_vector *
 known_of(const struct broker *b, uint32_t link)
 {
-    const struct vector *durable = &b->journal.durable;
-    struct known_vector *known   = blob_new(sizeof *known + durable->count * sizeof(struct mark));
+    const struct vector *visible = &b->journal.visible;
+    struct known_vector *known   = blob_new(sizeof *known + visible->count * sizeof(struct mark));
     known->addr                  = b->link[link].addr;
-    for (uint32_t i = 0; i < durable->count; i++) {
-        const struct stream *s = journal_find(&b->journal, durable->at[i].stream);
+    for (uint32_t i = 0; i < visible->count; i++) {
+        const struct stream *s = journal_find(&b->journal, visible->at[i].stream);
         if (s->known[b->link[link].member] > 0)
             known->at[known->count++] = (struct mark){s->id, s->known[b->link[link].member]};
     }

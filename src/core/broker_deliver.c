@@ -21,7 +21,7 @@ start(struct broker *b, struct session *s, const struct fact *f)
                              f->subscribe.cursor_stamp);
         break;
     case FROM_LATEST:
-        e = vector_copy(&from, &b->journal.durable);
+        e = vector_copy(&from, &b->journal.visible);
         gossip_known(&b->journal, &from);
         if (e == ERR_OK)
             e = session_start_at(&b->sessions, s, &b->journal, &from, b->journal.stamp);

@@ -5,7 +5,7 @@
 const struct vector *
 broker_vector(const struct broker *b)
 {
-    return &b->journal.durable;
+    return &b->journal.visible;
 }
 
 uint64_t

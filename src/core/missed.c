@@ -76,7 +76,7 @@ misses_note(struct misses *all, const struct journal *j, struct mark m)
     if (!it)
         it = add(all, m.stream);
     it->seq   = m.seq;
-    it->head  = vector_seq(&j->durable, m.stream);
+    it->head  = vector_seq(&j->visible, m.stream);
     it->shown = shown(j, m.stream);
 }
 
@@ -103,5 +103,5 @@ misses_has(const struct misses *all, const struct journal *j, struct mark m)
         return false;
     bool was_shown = m.seq <= it->seq && m.seq <= it->shown;
     return was_shown ||
-           (vector_seq(&j->durable, m.stream) == it->head && shown(j, m.stream) <= it->shown);
+           (vector_seq(&j->visible, m.stream) == it->head && shown(j, m.stream) <= it->shown);
 }

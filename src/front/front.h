@@ -170,10 +170,11 @@ struct subscribe_args {
     enum subscribe_from from;
     struct vector       cursor; /* FROM_CURSOR */
     uint64_t            cursor_stamp;
-    struct wall         since;  /* FROM_SINCE */
-    uint64_t            lsn;    /* FROM_LSN */
-    uint64_t            stamp;  /* the client's Lamport time; 0: none */
-    uint64_t            parked; /* by server_park(): it ends; 0: none */
+    struct wall         since;    /* FROM_SINCE */
+    uint64_t            lsn;      /* FROM_LSN */
+    uint64_t            stamp;    /* the client's Lamport time; 0: none */
+    uint64_t            parked;   /* by server_park(): it ends; 0: none */
+    bool                is_early; /* it gets deferred messages before they are on disk */
 };
 /* LIMIT: SUBSCRIPTIONS_PER_CONN or SESSIONS_MAX.  UNAVAILABLE: see feature.h. */
 MUST_USE enum err server_subscribe(struct conn *c, const struct subscribe_args *args, uint64_t ref,

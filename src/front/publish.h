@@ -28,6 +28,7 @@ struct outcome {
     /* The body has more than BATCH_BODY_BYTES_MAX.  Some brokers keep only the digest of such a
      * message, and do not count as copies, so the front passes this flag on to server_await(). */
     bool is_large;
+    bool is_deferred; /* the message is in the log, but not on disk yet */
     bool is_repeated; /* this is the outcome of an earlier publish with the same key */
 };
 
@@ -44,6 +45,10 @@ struct publish_args {
     /* Store the message even if the broker is configured to deliver the messages of this topic
      * without storing them.  A retained message is stored in any case. */
     bool keep;
+    /* The publisher asks for no acknowledgement, so the broker may deliver the message before it is
+     * on disk (core/log/commits.h).  Its headers must say QoS 0.  With `keep` or a key, the message
+     * is stored first all the same. */
+    bool is_deferred;
     /* The message may repeat one that only peers have so far, which the front itself would
      * recognise.  The result is BUSY until this broker has stored the messages that peers have
      * announced, for about a second at most. */

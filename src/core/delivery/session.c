@@ -175,11 +175,11 @@ highest(uint64_t a, uint64_t b)
 static void
 pass_streams_retired_elsewhere(struct session *s, const struct journal *j)
 {
-    for (uint32_t i = 0; j->retire_ms > 0 && i < j->durable.count; i++) {
-        struct mark          head = j->durable.at[i];
+    for (uint32_t i = 0; j->retire_ms > 0 && i < j->visible.count; i++) {
+        struct mark          head = j->visible.at[i];
         const struct stream *st   = journal_find(j, head.stream);
         enum err             e    = ERR_OK;
-        if (st->durable_stamp > s->stamp || seen_seq(&s->seen, st->id) > 0)
+        if (st->visible_stamp > s->stamp || seen_seq(&s->seen, st->id) > 0)
             continue;
         if (st->over_at > 0 && st->over_stamp <= s->stamp)
             e = seen_raise(&s->seen, head);
@@ -220,7 +220,7 @@ retired_stamp(const struct journal *j)
 static void
 forget_durable(struct session *s, const struct journal *j)
 {
-    const struct vector *d    = &j->durable;
+    const struct vector *d    = &j->visible;
     struct vector       *seen = &s->seen.more;
     uint32_t             n = 0, k = 0;
     for (uint32_t i = 0; i < seen->count; i++) {
@@ -257,7 +257,7 @@ session_start_at(struct sessions *all, struct session *s, const struct journal *
     journal_drop_retired(j, &s->seen.more, s->stamp);
     pass_streams_retired_elsewhere(s, j);
     bool lacks_retired = next_retired(s, j, &(uint32_t){0});
-    if (vector_covers(&s->seen.more, &j->durable) && !lacks_retired) {
+    if (vector_covers(&s->seen.more, &j->visible) && !lacks_retired) {
         enter_head(s, j);
         return ERR_OK;
     }
@@ -774,7 +774,7 @@ session_cursor(const struct session *s, const struct journal *j, struct vector *
         (void)e; /* as in seen_flatten() */
         return !s->by_time;
     }
-    enum err e = vector_copy(cursor, &j->durable);
+    enum err e = vector_copy(cursor, &j->visible);
     CHECK(e == ERR_OK);
     e = vector_merge(cursor, &s->seen.more);
     (void)e; /* likewise */

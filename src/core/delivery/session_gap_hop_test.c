@@ -60,7 +60,7 @@ lose(struct world *w, uint32_t at, const struct batch *b)
     store_gap(d, &lost, batch_last(last));
     /* What follows builds on the chain of what was lost. */
     struct stream *s = journal_stream(&d->j, b->stream);
-    s->held_chain = s->durable_chain = last->chain;
+    s->held_chain = s->visible_chain = last->chain;
 }
 
 /* Some batch reaches this broker, or nobody has it any more; false: it has all. */
@@ -212,8 +212,8 @@ everything_comes_or_is_named_once(void **state)
             visit(&w, (uint32_t)prng_below(&w.prng, 2), (uint32_t)prng_below(&w.prng, 30));
         }
         visit(&w, (uint32_t)prng_below(&w.prng, 2), UINT32_MAX);
-        assert_vector(&w.cursor, &w.desk[0].j.durable);
-        assert_vector(&w.cursor, &w.desk[1].j.durable);
+        assert_vector(&w.cursor, &w.desk[0].j.visible);
+        assert_vector(&w.cursor, &w.desk[1].j.visible);
         for (uint32_t i = 0; i < w.cursor.count; i++) {
             uint64_t stream = w.cursor.at[i].stream;
             for (uint64_t seq = 1; seq <= w.cursor.at[i].seq; seq++) {

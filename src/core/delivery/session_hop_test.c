@@ -162,8 +162,8 @@ a_client_that_hops_gets_everything_once(void **state)
             visit(&w, (uint32_t)prng_below(&w.prng, 2), (uint32_t)prng_below(&w.prng, 30));
         }
         visit(&w, (uint32_t)prng_below(&w.prng, 2), UINT32_MAX);
-        assert_vector(&w.cursor, &w.desk[0].j.durable);
-        assert_vector(&w.cursor, &w.desk[1].j.durable);
+        assert_vector(&w.cursor, &w.desk[0].j.visible);
+        assert_vector(&w.cursor, &w.desk[1].j.visible);
         for (uint32_t i = 0; i < BATCHES; i++)
             for (uint32_t k = 0; k < w.batch[i]->count; k++)
                 assert_int_equal(w.got[w.batch[i]->stream][w.batch[i]->first + k],

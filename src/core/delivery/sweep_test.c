@@ -126,7 +126,7 @@ end_crowd(struct crowd *c)
             assert_false(!c->topic[lsn] ||
                          filter_match(str_of(c->filter[i]), str_of(c->topic[lsn])));
         if (c->s[i])
-            assert_cursor(&c->d, c->s[i], &c->d.j.durable);
+            assert_cursor(&c->d, c->s[i], &c->d.j.visible);
     }
     assert_true(sweep_deadline(&c->d.all.sweep).ms == MONO_NEVER.ms);
     close_desk(&c->d);

@@ -205,7 +205,7 @@ count_copies(const struct gossip *g, const struct journal *j, struct mark m, boo
     const struct stream *s = journal_find(j, m.stream);
     if (!s || m.seq <= s->floor)
         return 0; /* gone here: who shows it may well hold the gap that we offered */
-    uint32_t n = s->durable >= m.seq;
+    uint32_t n = s->visible >= m.seq;
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         uint32_t member = g->link[i].member;
         if (is_long && !link_takes_long(&g->link[i]))
@@ -234,7 +234,7 @@ gossip_known(const struct journal *j, struct vector *v)
     const struct stream *s;
     for (uint32_t at = 0; (s = pool_next(&j->streams, &at));) {
         /* What is handed to the store is lacking no more, and not durable yet. */
-        if (s->held == s->durable && list_is_empty(&s->lacking))
+        if (s->held == s->visible && list_is_empty(&s->lacking))
             continue;
         uint64_t shown = stream_shown(s);
         if (shown == 0)
@@ -260,10 +260,10 @@ gossip_lack(const struct gossip *g)
 static bool
 covers(const struct journal *j, uint32_t member, bool but_live)
 {
-    for (uint32_t i = 0; i < j->durable.count; i++) {
-        const struct stream *s = journal_find(j, j->durable.at[i].stream);
-        bool is = s->known[member] >= s->durable || s->floor >= s->durable || s->over_at > 0 ||
-                  (but_live && s->live && s->durable - s->known[member] < CATCH_UP_ABOVE);
+    for (uint32_t i = 0; i < j->visible.count; i++) {
+        const struct stream *s = journal_find(j, j->visible.at[i].stream);
+        bool is = s->known[member] >= s->visible || s->floor >= s->visible || s->over_at > 0 ||
+                  (but_live && s->live && s->visible - s->known[member] < CATCH_UP_ABOVE);
         if (!is)
             return false;
     }
@@ -359,9 +359,9 @@ head_of(const struct gossip_link *l, const struct stream *s)
 {
     uint64_t gap = s->gap > s->floor ? s->gap : s->floor;
     if (link_takes_long(l) && s->bare > gap)
-        gap = s->bare < s->durable ? s->bare : s->durable;
+        gap = s->bare < s->visible ? s->bare : s->visible;
     return (struct head){.stream = s->id,
-                         .head   = s->durable,
+                         .head   = s->visible,
                          .floor  = s->floor_told,
                          .gap    = gap > s->floor_told ? gap : 0};
 }
@@ -384,8 +384,8 @@ list_heads(const struct journal *j, const struct gossip_link *l, struct head *he
 {
     uint32_t n = 0;
     if (l->heads_full) {
-        for (; n < j->durable.count; n++)
-            head[n] = head_of(l, journal_find(j, j->durable.at[n].stream));
+        for (; n < j->visible.count; n++)
+            head[n] = head_of(l, journal_find(j, j->visible.at[n].stream));
         return n;
     }
     for (struct list *at = j->by_change.prev; at != &j->by_change; at = at->prev) {
@@ -402,7 +402,7 @@ send_heads(struct gossip *g, struct journal *j, struct out *out, uint32_t link,
            const struct token *accepted)
 {
     struct gossip_link  *l    = &g->link[link];
-    struct head         *head = arena_take(&out->arena, j->durable.count * sizeof *head);
+    struct head         *head = arena_take(&out->arena, j->visible.count * sizeof *head);
     const struct stream *own  = journal_find(j, g->own);
     uint64_t             upto = own ? narrow_upto(g, l, own) : 0;
     struct frame         f    = {
@@ -412,7 +412,7 @@ send_heads(struct gossip *g, struct journal *j, struct out *out, uint32_t link,
                              .head  = head,
                              .count = list_heads(j, l, head)},
     };
-    if (own && (upto < own->durable || !narrow_pushes(g, link)))
+    if (own && (upto < own->visible || !narrow_pushes(g, link)))
         f.heads.hold_off = (struct mark){own->id, upto};
     /* Again with the second: until then the peer may have asked whether another link between us
      * is alive, and taken nothing. */
@@ -437,7 +437,7 @@ has_own_news(const struct gossip *g, const struct gossip_link *l, const struct s
 static bool
 can_be_late(const struct gossip_link *l, const struct journal *j)
 {
-    return l->heads_full && !l->serving && j->durable.count >= HEADS_LONG;
+    return l->heads_full && !l->serving && j->visible.count >= HEADS_LONG;
 }
 
 /* Of long lists a turn makes one: all links may be due at once. */
@@ -598,16 +598,16 @@ pull_marks(const struct journal *j, struct mark *mark)
 {
     uint32_t       n = 0;
     struct stream *s;
-    for (; n < j->durable.count; n++) {
-        s       = journal_find(j, j->durable.at[n].stream);
+    for (; n < j->visible.count; n++) {
+        s       = journal_find(j, j->visible.at[n].stream);
         mark[n] = (struct mark){s->id, s->frozen ? INT64_MAX : stream_reach(s)};
     }
     for (uint32_t at = 0; (s = pool_next(&j->streams, &at));) {
-        if (s->durable > 0 || (stream_reach(s) == 0 && !s->frozen))
+        if (s->visible > 0 || (stream_reach(s) == 0 && !s->frozen))
             continue;
         mark[n++] = (struct mark){s->id, s->frozen ? INT64_MAX : stream_reach(s)};
     }
-    if (n > j->durable.count)
+    if (n > j->visible.count)
         sort_marks(mark, n);
     return n;
 }

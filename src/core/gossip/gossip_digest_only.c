@@ -49,7 +49,7 @@ gossip_look_for_bare(struct gossip *g, struct journal *j, uint64_t from)
     if (from == 0)
         return;
     for (uint32_t at = 0; (s = pool_next(&j->streams, &at));)
-        s->bare = s->durable; /* until the scan is done, any message may be a digest */
+        s->bare = s->visible; /* until the scan is done, any message may be a digest */
     schedule_scan(g, from, (struct mono){0});
 }
 
@@ -189,7 +189,7 @@ lower_digest_only_marks(struct gossip *g, struct journal *j, struct mono now)
         if (upto >= s->bare)
             continue;
         s->bare = upto;
-        if (s->durable == 0)
+        if (s->visible == 0)
             continue;
         journal_note_change(j, s);
         gossip_changed(g, now);

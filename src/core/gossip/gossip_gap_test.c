@@ -32,7 +32,7 @@ a_gap_is_taken_when_all_are_quiet(void **state)
     commit_all(&d);
     const struct stream *s = journal_find(&d.j, 7);
     assert_int_equal(s->floor, 40);
-    assert_int_equal(s->durable, 41);
+    assert_int_equal(s->visible, 41);
     assert_int_equal(d.j.lsn, 2);
     close_desk(&d);
 }

@@ -221,8 +221,8 @@ is_retired(const struct stream *s)
 static struct mark
 find_gap(const struct journal *j, const struct gossip_link *l)
 {
-    for (uint32_t i = 0; i < j->durable.count; i++) {
-        const struct stream *s = journal_find(j, j->durable.at[i].stream);
+    for (uint32_t i = 0; i < j->visible.count; i++) {
+        const struct stream *s = journal_find(j, j->visible.at[i].stream);
         if (s->known[l->member] > 0 && s->known_floor[l->member] > 0)
             return (struct mark){s->id, s->known_floor[l->member]};
     }

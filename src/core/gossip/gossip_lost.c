@@ -26,7 +26,7 @@ is_at_rest(const struct gossip *g, const struct stream *s)
     for (uint32_t i = 0; i < LINKS_MAX; i++)
         if (g->link[i].up && s->known[g->link[i].member] != s->held)
             return false;
-    return s->durable == s->held && list_is_empty(&s->offers);
+    return s->visible == s->held && list_is_empty(&s->offers);
 }
 
 bool

@@ -44,8 +44,8 @@ what_nobody_has_becomes_a_gap(void **state)
     assert_int_equal(d.g.waived, 0);
     assert_int_equal(d.g.gaps, 1);
     commit_everything(&d);
-    assert_int_equal(vector_seq(&d.j.durable, A), 3);
-    assert_int_equal(vector_seq(&d.j.durable, B), 1);
+    assert_int_equal(vector_seq(&d.j.visible, A), 3);
+    assert_int_equal(vector_seq(&d.j.visible, B), 1);
     const struct tail_item *gap = tail_at(&d.j.tail, 1), *next = tail_at(&d.j.tail, 2);
     assert_true(batch_is_gap(gap->batch));
     assert_int_equal(gap->batch->first, 1);
@@ -81,8 +81,8 @@ what_was_waived_is_named_once_all_are_there(void **state)
     gossip_declare_waived_lost(IN(&d)); /* once */
     assert_int_equal(d.g.gaps, 1);
     commit_everything(&d);
-    assert_int_equal(vector_seq(&d.j.durable, A), 3);
-    assert_int_equal(vector_seq(&d.j.durable, B), 1);
+    assert_int_equal(vector_seq(&d.j.visible, A), 3);
+    assert_int_equal(vector_seq(&d.j.visible, B), 1);
     close_desk(&d);
 }
 
@@ -102,8 +102,8 @@ a_stream_may_go_on_behind_what_is_lost(void **state)
     commit_everything(&d);
     assert_int_equal(get(&d, 1, write_one(&a), 0), ERR_OK);
     commit_everything(&d);
-    assert_int_equal(vector_seq(&d.j.durable, A), 4);
-    assert_int_equal(vector_seq(&d.j.durable, B), 1);
+    assert_int_equal(vector_seq(&d.j.visible, A), 4);
+    assert_int_equal(vector_seq(&d.j.visible, B), 1);
     assert_false(journal_find(&d.j, A)->frozen);
     close_desk(&d);
 }

@@ -85,11 +85,11 @@ narrow_upto(const struct gossip *g, const struct gossip_link *l, const struct st
 {
     bool is_other = has_carrier(g) && l != &g->link[g->carrier];
     if (!supports_carrier(l) || (!is_other && l->own_left == l->own_pushed))
-        return own->durable;
+        return own->visible;
     uint64_t upto = is_other ? 0 : l->own_left, shown = stream_shown(own);
     upto = shown > upto ? shown : upto;
     upto = own->floor > upto ? own->floor : upto;
-    return own->durable < upto ? own->durable : upto;
+    return own->visible < upto ? own->visible : upto;
 }
 
 bool
@@ -181,7 +181,7 @@ is_everywhere(const struct gossip *g, const struct stream *own)
 {
     for (uint32_t i = 0; own && i < LINKS_MAX; i++) {
         const struct gossip_link *l = &g->link[i];
-        if (supports_carrier(l) && accepts_pushes(l) && own->known[l->member] < own->durable)
+        if (supports_carrier(l) && accepts_pushes(l) && own->known[l->member] < own->visible)
             return false;
     }
     return true;
@@ -206,7 +206,7 @@ narrow_turn(const struct intake *in)
     struct gossip_link  *l       = &g->link[g->carrier];
     const struct stream *own     = journal_find(in->j, g->own);
     uint64_t             has     = own && l->up ? own->known[l->member] : 0;
-    bool                 is_done = l->queued == 0 && (!own || has >= own->durable);
+    bool                 is_done = l->queued == 0 && (!own || has >= own->visible);
     if (l->got_on || is_done || has != g->carrier_has)
         g->carried = in->now;
     l->got_on      = false;

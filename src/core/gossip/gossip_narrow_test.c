@@ -49,7 +49,7 @@ may_pull(const struct desk *d, uint32_t link)
     const struct frame *f = sent(d, link, FRAME_HEADS, 0);
     assert_non_null(f);
     return f->heads.hold_off.stream == OWN ? f->heads.hold_off.seq
-                                           : journal_find(&d->j, OWN)->durable;
+                                           : journal_find(&d->j, OWN)->visible;
 }
 
 static void

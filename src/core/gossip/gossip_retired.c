@@ -118,7 +118,7 @@ retired_tell(struct gossip_link *l, struct journal *j, struct out *out, uint32_t
 static bool
 is_joiner(const struct journal *j)
 {
-    const struct vector *v     = &j->durable;
+    const struct vector *v     = &j->visible;
     const struct stream *first = v->count > 0 ? journal_find(j, v->at[0].stream) : NULL;
     for (uint32_t i = 1; i < v->count; i++)
         if (!str_eq(journal_find(j, v->at[i].stream)->origin, first->origin))

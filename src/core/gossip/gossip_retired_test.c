@@ -89,7 +89,7 @@ what_is_here_of_it_stays_for_who_lacks_it(void **state)
     open_linked(&d, RETIRE_MS);
     push(&d, &w);
     push(&d, &w);
-    uint64_t stamp = journal_find(broker_journal(d.b), S)->durable_stamp;
+    uint64_t stamp = journal_find(broker_journal(d.b), S)->visible_stamp;
     assert_int_equal(first_of(&d, stamp + 5, &e), ERR_OK);
     assert_int_equal(e.mark.seq, 1);
 

@@ -98,7 +98,7 @@ small_ones_pass_a_large_one(void **state)
     assert_int_equal(texts_stored(&l, again(l.b[SMALL])), 1);
     commit_all(&l.d);
     assert_int_equal(l.d.g.link[0].credit_due, batch_cost(l.b[LARGE]) + batch_cost(l.b[SMALL]));
-    assert_int_equal(journal_find(&l.d.j, STREAM)->durable, SMALL);
+    assert_int_equal(journal_find(&l.d.j, STREAM)->visible, SMALL);
     assert_false(asks_within(&l, HOUR_MS));
     assert_int_equal(repair_deadline(&l.d.g).ms, MONO_NEVER.ms);
     comes_at_last(&l);
@@ -115,7 +115,7 @@ what_is_pushed_takes_no_credit(void **state)
     gossip_room(&l.d.g, TOO_LARGE, l.d.now);
     assert_int_equal(get(&l.d, 0, again(l.b[LARGE]), 0), ERR_OK);
     commit_all(&l.d);
-    assert_int_equal(journal_find(&l.d.j, STREAM)->durable, LARGE);
+    assert_int_equal(journal_find(&l.d.j, STREAM)->visible, LARGE);
     assert_int_equal(l.d.g.link[0].credit_due, 0);
     lab_close(&l);
 }

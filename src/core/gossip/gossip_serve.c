@@ -158,13 +158,13 @@ floors_settle(struct gossip *g, struct journal *j)
 static void
 find_open(struct serving *v)
 {
-    const struct vector *durable = &v->j->durable;
+    const struct vector *visible = &v->j->visible;
     struct mark         *open;
     if (v->has_open)
         return;
-    open = arena_take(&v->out->arena, durable->count * sizeof *open);
-    for (uint32_t i = 0; i < durable->count; i++) {
-        const struct stream *s = journal_find(v->j, durable->at[i].stream);
+    open = arena_take(&v->out->arena, visible->count * sizeof *open);
+    for (uint32_t i = 0; i < visible->count; i++) {
+        const struct stream *s = journal_find(v->j, visible->at[i].stream);
         if (s->floor > s->floor_told)
             open[v->open_count++] = (struct mark){s->id, s->floor};
     }
@@ -265,9 +265,9 @@ keep_have(struct serving *v)
 static bool
 serve_floors(struct serving *v)
 {
-    const struct vector *durable = &v->j->durable;
-    for (uint32_t i = 0; i < durable->count; i++) {
-        const struct stream *s    = journal_find(v->j, durable->at[i].stream);
+    const struct vector *visible = &v->j->visible;
+    for (uint32_t i = 0; i < visible->count; i++) {
+        const struct stream *s    = journal_find(v->j, visible->at[i].stream);
         uint64_t             have = vector_seq(&v->l->have, s->id);
         if (s->floor <= have)
             continue;

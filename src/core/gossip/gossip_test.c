@@ -121,7 +121,7 @@ held_back_batches_are_released_without_a_pull(void **state)
     turn(&d);
     assert_int_equal(d.g.pulls, 0);
     commit_all(&d);
-    assert_vector(&d.j.durable, &VECTOR({3, 3}, {5, 2}));
+    assert_vector(&d.j.visible, &VECTOR({3, 3}, {5, 2}));
     close_desk(&d);
 }
 
@@ -170,7 +170,7 @@ duplicates_are_dropped_and_damage_ends_the_link(void **state)
     assert_int_equal(get(&d, 0, again(b2), 0), ERR_PROTO);
     b2->count = 1;
     assert_int_equal(d.g.refused, 2);
-    assert_vector(&d.j.durable, &VECTOR({7, 1}));
+    assert_vector(&d.j.visible, &VECTOR({7, 1}));
     clear(&d);
     assert_int_equal(get(&d, 0, b2, 0), ERR_OK);
     assert_int_equal(count_persists(&d), 1);
@@ -197,7 +197,7 @@ a_fork_freezes_its_stream(void **state)
     assert_int_equal(d.out.at[0].persist.kind, COMMIT_FROZEN);
     assert_int_equal(d.out.at[0].persist.stream, 7);
     commit_all(&d);
-    assert_vector(&d.j.durable, &VECTOR({7, 2}));
+    assert_vector(&d.j.visible, &VECTOR({7, 2}));
     get_heads(&d, 0, 0, 7, 900);
     get_heads(&d, 0, 0, 8, 1);
     wait_ms(&d, LACK_MS);
@@ -223,7 +223,7 @@ a_slow_disk_bounds_what_is_taken_in(void **state)
     assert_int_equal(d.c.count, 32);
     assert_true(d.c.bytes < COMMITS_BYTES_MAX + (2 << 20));
     commit_all(&d);
-    assert_int_equal(journal_find(&d.j, 7)->durable, 32);
+    assert_int_equal(journal_find(&d.j, 7)->visible, 32);
     close_desk(&d);
 }
 

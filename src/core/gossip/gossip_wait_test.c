@@ -345,7 +345,7 @@ a_waiver_outlives_a_restart(void **state)
     assert_stored(&d, 0, B, 1, true);
     assert_stored(&d, 1, A, 1, false);
     commit_all(&d);
-    assert_int_equal(d.j.durable.count, 2);
+    assert_int_equal(d.j.visible.count, 2);
     close_desk(&d);
 }
 

@@ -101,7 +101,7 @@ free_parts(struct stream *s)
 {
     mem_free((void *)(uintptr_t)s->origin.p);
     blob_drop(s->owed);
-    blob_drop(s->durable_owed);
+    blob_drop(s->visible_owed);
     blob_drop(s->floor_owed);
 }
 
@@ -123,7 +123,7 @@ remove_stream(struct journal *j, struct stream *s)
 void
 journal_drop(struct journal *j, struct stream *s)
 {
-    CHECK(s->durable == 0);
+    CHECK(s->visible == 0);
     remove_stream(j, s);
 }
 
@@ -180,9 +180,9 @@ recover_stream(struct journal *j, const struct stream_state *from)
     }
     struct stream *s = journal_stream(j, from->stream);
     CHECK(s); /* the store holds no more than STREAMS_MAX */
-    s->held = s->durable = from->head;
-    s->held_chain = s->durable_chain = from->chain;
-    s->held_stamp = s->durable_stamp = from->stamp;
+    s->held = s->visible = from->head;
+    s->held_chain = s->visible_chain = from->chain;
+    s->held_stamp = s->visible_stamp = from->stamp;
     s->floor                         = from->floor;
     s->floor_chain                   = from->floor_chain;
     s->floor_stamp                   = from->floor_stamp;
@@ -191,17 +191,17 @@ recover_stream(struct journal *j, const struct stream_state *from)
     s->came                          = from->came;
     s->waived = s->waived_durable = from->waived;
     s->owed                       = kept(from->owed);
-    s->durable_owed               = kept(from->owed);
+    s->visible_owed               = kept(from->owed);
     s->owed_at                    = from->head;
     s->floor_owed                 = kept(from->floor_owed);
     s->frozen                     = from->frozen;
     j->frozen_count += from->frozen;
     set_origin(s, from->origin);
-    if (s->durable == 0)
+    if (s->visible == 0)
         return; /* nothing of it is here: nobody is told of it */
     journal_note_change(j, s);
     list_push_back(&j->deps_dirty, &s->deps_dirty);
-    enum err e = vector_set(&j->durable, (struct mark){s->id, s->durable});
+    enum err e = vector_set(&j->visible, (struct mark){s->id, s->visible});
     CHECK(e == ERR_OK);
 }
 
@@ -213,7 +213,7 @@ journal_init(struct journal *j, const struct recovered *recovered, size_t tail_b
     pool_init(&j->retired, sizeof(struct retired), 2 * RETIRED_MAX);
     map_init(&j->by_id);
     map_init(&j->retired_by_id);
-    vector_init(&j->durable);
+    vector_init(&j->visible);
     list_init(&j->by_change);
     list_init(&j->deps_dirty);
     if (recovered) {
@@ -239,7 +239,7 @@ journal_fini(struct journal *j)
     pool_fini(&j->retired);
     map_fini(&j->by_id);
     map_fini(&j->retired_by_id);
-    vector_fini(&j->durable);
+    vector_fini(&j->visible);
 }
 
 /* How long ago something was is nothing that a clock tells which may be set. */
@@ -392,13 +392,13 @@ journal_roll_back(struct journal *j)
 {
     struct stream *s;
     for (uint32_t at = 0; (s = pool_next(&j->streams, &at));) {
-        s->held       = s->durable;
-        s->held_chain = s->durable_chain;
-        s->held_stamp = s->durable_stamp;
+        s->held       = s->visible;
+        s->held_chain = s->visible_chain;
+        s->held_stamp = s->visible_stamp;
         s->waived     = s->waived_durable;
         blob_drop(s->owed);
-        s->owed    = kept(s->durable_owed);
-        s->owed_at = s->durable;
+        s->owed    = kept(s->visible_owed);
+        s->owed_at = s->visible;
     }
 }
 
@@ -451,10 +451,10 @@ set_floor(struct stream *s, const struct stream_floor *f)
 static void
 owe_above(struct stream *s, const struct batch *b)
 {
-    blob_drop(s->durable_owed);
-    s->durable_owed = NULL;
+    blob_drop(s->visible_owed);
+    s->visible_owed = NULL;
     if (batch_is_gap(b))
-        s->durable_owed =
+        s->visible_owed =
             s->owed_at == batch_last(b) ? kept(s->owed) : marks_list(b->deps, b->deps_count);
 }
 
@@ -462,32 +462,32 @@ void
 journal_persist(struct journal *j, struct batch *b, uint64_t lsn, bool late)
 {
     struct stream *s = journal_find(j, b->stream);
-    CHECK(s && b->first == s->durable + 1 && batch_last(b) <= s->held);
+    CHECK(s && b->first == s->visible + 1 && batch_last(b) <= s->held);
     CHECK(lsn == j->lsn + 1);
-    bool jumps = batch_is_gap(b) && s->floor == s->durable;
+    bool jumps = batch_is_gap(b) && s->floor == s->visible;
     owe_above(s, b);
     if (jumps) {
         set_floor(s, &(struct stream_floor){b->stream, batch_last(b), b->chain, batch_stamp(b),
-                                            s->durable_owed,
+                                            s->visible_owed,
                                             batch_expired_at_floor(b, s->floor_expired)});
         j->floor_moves++;
     }
     if (batch_is_gap(b))
         s->gap = batch_last(b);
-    s->durable       = batch_last(b);
-    s->durable_chain = b->chain;
-    s->durable_stamp = batch_stamp(b);
+    s->visible       = batch_last(b);
+    s->visible_chain = b->chain;
+    s->visible_stamp = batch_stamp(b);
     s->came          = j->passed;
     if (batch_is_gap(b) && b->age_ms <= j->retire_ms)
         s->came.ms -= (int64_t)b->age_ms;
-    if (s->owed && s->durable > s->owed_at) { /* what it asked for was held */
+    if (s->owed && s->visible > s->owed_at) { /* what it asked for was held */
         blob_drop(s->owed);
         s->owed = NULL;
     }
-    if (s->durable_stamp > j->stamp)
-        j->stamp = s->durable_stamp;
+    if (s->visible_stamp > j->stamp)
+        j->stamp = s->visible_stamp;
 
-    enum err e = vector_set(&j->durable, (struct mark){s->id, s->durable});
+    enum err e = vector_set(&j->visible, (struct mark){s->id, s->visible});
     CHECK(e == ERR_OK); /* no more marks than streams */
     journal_note_change(j, s);
     if (list_is_empty(&s->deps_dirty))
@@ -502,10 +502,10 @@ static uint64_t
 missing_count(const struct journal *j, const struct vector *have)
 {
     uint64_t n = 0;
-    for (uint32_t i = 0; i < j->durable.count; i++) {
-        uint64_t seq = vector_seq(have, j->durable.at[i].stream);
-        if (seq < j->durable.at[i].seq)
-            n += j->durable.at[i].seq - seq;
+    for (uint32_t i = 0; i < j->visible.count; i++) {
+        uint64_t seq = vector_seq(have, j->visible.at[i].stream);
+        if (seq < j->visible.at[i].seq)
+            n += j->visible.at[i].seq - seq;
     }
     return n;
 }
@@ -530,7 +530,7 @@ void
 journal_vector_before(const struct journal *j, uint64_t lsn, struct vector *v)
 {
     CHECK(lsn >= j->tail.lsn_first);
-    enum err e = vector_copy(v, &j->durable);
+    enum err e = vector_copy(v, &j->visible);
     CHECK(e == ERR_OK);
     for (uint32_t i = j->tail.count; i > 0; i--) {
         const struct tail_item *t    = tail_item(&j->tail, i - 1);
@@ -560,10 +560,10 @@ journal_deps(struct journal *j, bool all, struct mark *deps, uint32_t deps_max)
 {
     uint32_t n = 0;
     if (all) {
-        for (uint32_t i = 0; i < j->durable.count; i++) {
-            const struct stream *s = journal_find(j, j->durable.at[i].stream);
+        for (uint32_t i = 0; i < j->visible.count; i++) {
+            const struct stream *s = journal_find(j, j->visible.at[i].stream);
             if (!s->live && n < deps_max)
-                deps[n++] = j->durable.at[i];
+                deps[n++] = j->visible.at[i];
         }
     }
     LIST_EACH(node, &j->deps_dirty)
@@ -571,7 +571,7 @@ journal_deps(struct journal *j, bool all, struct mark *deps, uint32_t deps_max)
         struct stream *s = LIST_OF(node, struct stream, deps_dirty);
         if (!all && !s->live) {
             CHECK(n < deps_max);
-            n = sorted_insert(deps, n, (struct mark){s->id, s->durable});
+            n = sorted_insert(deps, n, (struct mark){s->id, s->visible});
         }
         list_remove(&s->deps_dirty);
     }
@@ -583,7 +583,7 @@ journal_deps(struct journal *j, bool all, struct mark *deps, uint32_t deps_max)
 bool
 journal_may_be_retired(const struct journal *j, const struct stream *s)
 {
-    return j->retire_ms > 0 && !s->live && s->durable > s->floor &&
+    return j->retire_ms > 0 && !s->live && s->visible > s->floor &&
            j->passed.ms - s->came.ms >= (int64_t)j->retire_ms;
 }
 
@@ -608,15 +608,15 @@ static void
 retire(struct journal *j, uint64_t id)
 {
     struct stream *s = journal_find(j, id);
-    if (!s || s->live || s->held != s->durable || s->floor != s->durable ||
+    if (!s || s->live || s->held != s->visible || s->floor != s->visible ||
         j->retired.used - j->retired_told == RETIRED_MAX)
         return;
     struct retired r = {
-        .id = id, .head = s->durable, .stamp = s->durable_stamp, .expired = s->floor_expired};
+        .id = id, .head = s->visible, .stamp = s->visible_stamp, .expired = s->floor_expired};
     if (!remove_stream(j, s))
         return;
     (void)add_retired(j, r);
-    enum err e = vector_set(&j->durable, (struct mark){id, 0});
+    enum err e = vector_set(&j->visible, (struct mark){id, 0});
     CHECK(e == ERR_OK);
 }
 

@@ -36,7 +36,7 @@ enum verdict {
 struct stream {
     /* what HEADS of thousands of streams need, side by side */
     uint64_t    id;
-    uint64_t    held, durable;
+    uint64_t    held, visible;
     uint64_t    over_at, over_stamp; /* where a peer retired it; 0: none did, or it went on */
     bool        live;                /* minted by this process: ours alone to append to */
     bool        frozen;
@@ -46,8 +46,8 @@ struct stream {
     uint64_t    known_floor[MEMBERS_MAX]; /* ... and what is gone there */
     uint64_t    known_gap[MEMBERS_MAX];   /* ... up to where some of it may be */
     /* the rest */
-    struct hash128    held_chain, durable_chain;
-    uint64_t          held_stamp, durable_stamp; /* lamport at that seq */
+    struct hash128    held_chain, visible_chain;
+    uint64_t          held_stamp, visible_stamp; /* lamport at that seq */
     struct str        origin;                    /* owned */
     uint64_t          floor;
     struct hash128    floor_chain;
@@ -58,7 +58,7 @@ struct stream {
     uint64_t          owed_at;             /* `owed` is for what comes above this seq */
     uint64_t          next_at, next_stamp; /* what comes above next_at has at least this stamp */
     struct mark_list *owed;                /* one reference, or NULL; as are the next two */
-    struct mark_list *durable_owed;        /* for what comes above `durable` */
+    struct mark_list *visible_owed;        /* for what comes above `durable` */
     struct mark_list *floor_owed;          /* for what comes above the floor */
     struct wall       came;                /* when its newest came here, or to who told of a gap:
                                             * by journal.passed */
@@ -165,7 +165,7 @@ void journal_retain(struct journal *j, const struct retained *r);
 struct journal {
     struct pool   streams;
     struct map    by_id;
-    struct vector durable;
+    struct vector visible;
     uint64_t      lsn;         /* last durable one */
     uint64_t      stamp;       /* highest durable */
     uint64_t      changes;     /* counts moves of durable */

@@ -24,7 +24,7 @@ open_lab(struct lab *l, bool gone)
     journal_put(&l->j, write_batch(&l->w, (struct writing){.count = HEAD}));
     struct stream *s = journal_find(&l->j, S);
     if (gone) {
-        struct stream_floor floor = {.stream = S, .floor = HEAD, .stamp = s->durable_stamp};
+        struct stream_floor floor = {.stream = S, .floor = HEAD, .stamp = s->visible_stamp};
         journal_retain(&l->j,
                        &(struct retained){.lsn_first = HEAD + 1, .count = 1, .floor = &floor});
         assert_int_equal(s->floor, HEAD);
@@ -71,7 +71,7 @@ what_is_retired_is_over(void **state)
     open_lab(&l, true);
     retire(&l, S);
     assert_null(journal_find(&l.j, S));
-    assert_int_equal(l.j.durable.count, 0);
+    assert_int_equal(l.j.visible.count, 0);
     assert_int_equal(journal_retired(&l.j, S)->head, HEAD);
     assert_null(journal_stream(&l.j, S));
     assert_int_equal(judge_next(&l), VERDICT_DUPLICATE);
@@ -171,7 +171,7 @@ what_may_be_retired_elsewhere(void **state)
     l.j.retire_ms = 0;
     assert_false(journal_may_be_retired(&l.j, s));
     l.j.retire_ms = 1000;
-    s->floor = s->durable = 0;
+    s->floor = s->visible = 0;
     assert_false(journal_may_be_retired(&l.j, s));
     close_lab(&l);
 }

@@ -42,7 +42,7 @@ stores_the_next_of_a_stream_alone(void **state)
     assert_int_equal(judge(&j, b1), VERDICT_STORE);
     journal_hand_over(&j, b1);
     assert_int_equal(journal_find(&j, 7)->held, 3);
-    assert_int_equal(journal_find(&j, 7)->durable, 0);
+    assert_int_equal(journal_find(&j, 7)->visible, 0);
     assert_int_equal(judge(&j, b1), VERDICT_DUPLICATE);
     assert_int_equal(judge(&j, b2), VERDICT_STORE); /* held counts, not durable */
     journal_hand_over(&j, b2);
@@ -52,7 +52,7 @@ stores_the_next_of_a_stream_alone(void **state)
     journal_persist(&j, b1, 1, false);
     journal_persist(&j, b2, 4, false);
     assert_int_equal(j.lsn, 5);
-    assert_vector(&j.durable, &VECTOR({7, 5}));
+    assert_vector(&j.visible, &VECTOR({7, 5}));
     assert_int_equal(j.stamp, 5);
     assert_true(str_eq(journal_find(&j, 7)->origin, STR("host:3000")));
     blob_drop(b1);
@@ -137,7 +137,7 @@ a_frozen_stream_takes_nothing(void **state)
     struct batch *b = write_one(&w);
     assert_int_equal(judge(&j, b), VERDICT_DUPLICATE);
     blob_drop(b);
-    assert_vector(&j.durable, &VECTOR({7, 1})); /* the first branch stays */
+    assert_vector(&j.visible, &VECTOR({7, 1})); /* the first branch stays */
     journal_fini(&j);
 }
 
@@ -220,7 +220,7 @@ recovers_heads_chains_and_stamps(void **state)
     const struct recovered r = {.stream = at, .stream_count = 2, .lsn = 6, .stamp = 99};
     struct mark            deps[4];
     journal_init(&j, &r, TAIL);
-    assert_vector(&j.durable, &VECTOR({7, 4}, {9, 2}));
+    assert_vector(&j.visible, &VECTOR({7, 4}, {9, 2}));
     assert_int_equal(j.lsn, 6);
     assert_int_equal(j.tail.lsn_first, 7);
     assert_int_equal(j.stamp, 99);
@@ -379,7 +379,7 @@ what_was_waived_is_forgotten(void **state)
     journal_retain(
         &j, &(struct retained){.lsn_first = 1, .forgotten = all, .forgotten_count = STREAMS_MAX});
     assert_int_equal(j.streams.used, 2);
-    assert_int_equal(vector_seq(&j.durable, 1), 1);
+    assert_int_equal(vector_seq(&j.visible, 1), 1);
     assert_int_equal(journal_find(&j, 1)->waived, 7);
     assert_int_equal(journal_find(&j, 2)->waived, 0); /* and is waived anew */
     assert_non_null(journal_stream(&j, STREAMS_MAX + 1));

@@ -63,7 +63,7 @@ static bool
 is_here(const struct journal *j, struct mark m)
 {
     const struct stream *s = journal_find(j, m.stream);
-    return !s || s->live || stream_is_closed(s) || s->durable >= m.seq;
+    return !s || s->live || stream_is_closed(s) || s->visible >= m.seq;
 }
 
 /* Returns true if the log has a stream that this process did not create.  For a broker that started
@@ -71,8 +71,8 @@ is_here(const struct journal *j, struct mark m)
 static bool
 has_met_others(const struct journal *j)
 {
-    for (uint32_t i = 0; i < j->durable.count; i++)
-        if (!journal_find(j, j->durable.at[i].stream)->live)
+    for (uint32_t i = 0; i < j->visible.count; i++)
+        if (!journal_find(j, j->visible.at[i].stream)->live)
             return true;
     return false;
 }
@@ -84,7 +84,7 @@ ready_missing(const struct ready *r, const struct journal *j)
     for (uint32_t i = 0; i < r->missing.count; i++) {
         struct mark m = r->missing.at[i];
         if (!is_here(j, m))
-            count += m.seq - journal_find(j, m.stream)->durable;
+            count += m.seq - journal_find(j, m.stream)->visible;
     }
     return count;
 }

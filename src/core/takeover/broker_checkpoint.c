@@ -54,8 +54,8 @@ static bool
 is_usable(const struct broker *b, const struct client_checkpoint *p)
 {
     const struct vector v = vector_of(p);
-    return vector_covers(&b->journal.durable, &v) &&
-           (p->after.stream == 0 || vector_has(&b->journal.durable, p->after));
+    return vector_covers(&b->journal.visible, &v) &&
+           (p->after.stream == 0 || vector_has(&b->journal.visible, p->after));
 }
 
 /* ---- sending checkpoints ---- */
@@ -105,7 +105,7 @@ broker_tell_place(struct broker *b, const struct fact *f)
     vector_fini(&v);
     /* A slow client holds the checkpoint back, so it may lie before the record of another client.
      */
-    uint64_t seq = vector_seq(&b->journal.durable, b->own.stream);
+    uint64_t seq = vector_seq(&b->journal.visible, b->own.stream);
     if (seq > 0)
         b->takeover.own_checkpoint->after = (struct mark){b->own.stream, seq};
     for (uint32_t i = 0; i < LINKS_MAX; i++)

@@ -152,9 +152,9 @@ ack_replica(struct broker *b, const struct qos2_replica *s)
 /* Is the message on this disk, or gone for good?  A client may have last published weeks ago and
  * only received since, so its stream may have been retired. */
 static bool
-is_durable(const struct broker *b, struct mark m)
+is_visible(const struct broker *b, struct mark m)
 {
-    return m.stream == 0 || vector_has(&b->journal.durable, m) ||
+    return m.stream == 0 || vector_has(&b->journal.visible, m) ||
            journal_retired(&b->journal, m.stream);
 }
 
@@ -190,7 +190,7 @@ keep_replica(struct broker *b, uint8_t from, const struct frame_spare *f)
     map_add(&t->replica_by_key, s->key, s);
     list_init(&s->in);
     list_init(&s->taken);
-    if (is_durable(b, s->what->after))
+    if (is_visible(b, s->what->after))
         ack_replica(b, s);
     else
         list_push_back(&t->unacked_replicas, &s->in);
@@ -243,7 +243,7 @@ spares_tick(struct broker *b)
     LIST_EACH(at, &t->unacked_replicas)
     {
         struct qos2_replica *s = LIST_OF(at, struct qos2_replica, in);
-        if (!is_durable(b, s->what->after))
+        if (!is_visible(b, s->what->after))
             continue;
         ack_replica(b, s);
         list_remove(at);
@@ -290,7 +290,7 @@ spare_take(struct broker *b, uint64_t key, uint64_t stamp, bool is_clean)
             break;
     h.seen       = seen.at;
     h.seen_count = seen.count;
-    uint64_t seq = vector_seq(&b->journal.durable, h.after.stream);
+    uint64_t seq = vector_seq(&b->journal.visible, h.after.stream);
     if (seq > h.after.seq) /* the client may send any later message of this stream again, too */
         h.after.seq = seq;
     struct handover *all = handover_copy(&h);

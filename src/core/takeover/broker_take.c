@@ -522,11 +522,11 @@ locate_give(struct broker *b, struct give *g)
     struct handover *h = g->what;
     /* A replica's own mark stays if that message has not arrived here.  It may be lost, and the
      * asking broker must then store the client's repeat. */
-    bool is_safe = h->after.stream == 0 || vector_has(&b->journal.durable, h->after);
+    bool is_safe = h->after.stream == 0 || vector_has(&b->journal.visible, h->after);
     if (g->serial > 0 && b->own.stream != 0 && is_safe) {
         const struct stream *s = journal_find(&b->journal, b->own.stream);
-        if (s && s->durable > 0)
-            h->after = (struct mark){s->id, s->durable};
+        if (s && s->visible > 0)
+            h->after = (struct mark){s->id, s->visible};
     }
     list_remove(&g->in);
     if (g->lsn > b->journal.lsn + 1)
@@ -676,9 +676,9 @@ begin_reads(struct broker *b)
 /* ---- ticks and deadlines ---- */
 
 static bool
-is_durable(const struct broker *b, struct mark m)
+is_visible(const struct broker *b, struct mark m)
 {
-    return vector_has(&b->journal.durable, m) || journal_retired(&b->journal, m.stream);
+    return vector_has(&b->journal.visible, m) || journal_retired(&b->journal, m.stream);
 }
 
 /* Does this disk have all messages that the take waits for?  A message that is stored stays stored,
@@ -690,7 +690,7 @@ is_stored(struct broker *b, struct take *t)
     for (; t->stored < t->after_count + seen; t->stored++) {
         bool        is_after = t->stored < t->after_count;
         struct mark m = is_after ? t->after[t->stored] : t->best->seen[t->stored - t->after_count];
-        if (is_durable(b, m))
+        if (is_visible(b, m))
             continue;
         if (!overdue_note(&b->takeover.overdue, &b->journal, m.stream, b->now, TAKE_STORE_MS))
             return false;

@@ -5,11 +5,11 @@ overdue_note(struct overdue *o, const struct journal *j, uint64_t stream, struct
              uint64_t wait_ms)
 {
     const struct stream *s         = journal_find(j, stream);
-    const struct mark    durable   = {stream, s ? s->durable : 0};
-    bool                 is_coming = s && (s->held > s->durable || !list_is_empty(&s->lacking));
+    const struct mark    visible   = {stream, s ? s->visible : 0};
+    bool                 is_coming = s && (s->held > s->visible || !list_is_empty(&s->lacking));
     for (const struct overdue_wait *w = o->wait; w < o->wait + OVERDUE_MAX; w++)
-        if (w->durable.stream == stream && w->durable.seq == durable.seq)
+        if (w->visible.stream == stream && w->visible.seq == visible.seq)
             return !is_coming && mono_reached(now, w->until);
-    o->wait[o->next++ % OVERDUE_MAX] = (struct overdue_wait){durable, mono_after(now, wait_ms)};
+    o->wait[o->next++ % OVERDUE_MAX] = (struct overdue_wait){visible, mono_after(now, wait_ms)};
     return false;
 }

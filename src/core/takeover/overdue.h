@@ -14,7 +14,7 @@ enum { OVERDUE_MAX = 16 };
 /* A ring of the last waits.  Zeroed memory is an empty ring. */
 struct overdue {
     struct overdue_wait {
-        struct mark durable; /* how far this disk had the stream when the wait began */
+        struct mark visible; /* how far this disk had the stream when the wait began */
         struct mono until;
     } wait[OVERDUE_MAX];
     uint32_t next;

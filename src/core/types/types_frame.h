@@ -58,21 +58,22 @@ enum { PROTOCOL_VERSION = 1 };
 
 /* What a broker can do beyond version 1, a bit each in its HELLO.  Unknown bits are ignored. */
 enum capability {
-    CAN_PART     = 2,      /* takes data frames in slices */
-    CAN_HOLD_OFF = 8,      /* does not pull what HEADS says is on its way */
-    CAN_RECORDS  = 16,     /* keeps records (types_record.h), and shows them to no client */
-    CAN_LONG     = 32,     /* takes bodies of more than BATCH_BODY_BYTES_MAX, in slices */
-    CAN_USERS    = 64,     /* serves nobody more than the users among its records allow */
-    CAN_COMPLETE = 128,    /* says when all that belongs to its GAPs was sent */
-    CAN_LATER    = 256,    /* knows HEADS_LATER */
-    CAN_TAKE     = 512,    /* hands the sessions of its clients to other brokers */
-    CAN_SPARE    = 1024,   /* keeps what such a session is in the middle of */
-    CAN_GROUP    = 2048,   /* has work groups (groups.h) */
-    CAN_RUNS     = 4096,   /* reads runs of messages, and `per_worker`, in their records */
-    CAN_NEWCOMER = 8192,   /* reads and sends the flags of RECORDS (newcomer.h) */
-    CAN_OWNER    = 16384,  /* knows TAKE_USER, TAKE_ADMIN and HANDOVER_DENIED */
-    CAN_RELAY    = 32768,  /* knows the `nonce` of PLACE */
-    CAN_SHARE    = 131072, /* answers the statuses of shared subscriptions in GROUP frames */
+    CAN_PART     = 2,       /* takes data frames in slices */
+    CAN_HOLD_OFF = 8,       /* does not pull what HEADS says is on its way */
+    CAN_RECORDS  = 16,      /* keeps records (types_record.h), and shows them to no client */
+    CAN_LONG     = 32,      /* takes bodies of more than BATCH_BODY_BYTES_MAX, in slices */
+    CAN_USERS    = 64,      /* serves nobody more than the users among its records allow */
+    CAN_COMPLETE = 128,     /* says when all that belongs to its GAPs was sent */
+    CAN_LATER    = 256,     /* knows HEADS_LATER */
+    CAN_TAKE     = 512,     /* hands the sessions of its clients to other brokers */
+    CAN_SPARE    = 1024,    /* keeps what such a session is in the middle of */
+    CAN_GROUP    = 2048,    /* has work groups (groups.h) */
+    CAN_RUNS     = 4096,    /* reads runs of messages, and `per_worker`, in their records */
+    CAN_NEWCOMER = 8192,    /* reads and sends the flags of RECORDS (newcomer.h) */
+    CAN_OWNER    = 16384,   /* knows TAKE_USER, TAKE_ADMIN and HANDOVER_DENIED */
+    CAN_RELAY    = 32768,   /* knows the `nonce` of PLACE */
+    CAN_DEFER    = 1048576, /* knows deferred batches (core/log/commits.h) */
+    CAN_SHARE    = 131072,  /* answers the statuses of shared subscriptions in GROUP frames */
 };
 /* Ours. */
 enum {

@@ -123,20 +123,21 @@ struct ended_list {
 struct commit {
     uint64_t                 id; /* rises by one with each commit */
     enum commit_kind         kind;
-    struct batch            *batch;    /* BATCH, LATEST, REPAIR: one reference, passed along */
-    bool                     late;     /* BATCH: a waiver let it in */
-    struct gap_list         *gaps;     /* GAPS: passed along */
-    struct mark              mark;     /* WAIVED */
-    struct known_vector     *known;    /* KNOWN: one reference, passed along */
-    struct token             token;    /* ELECTION */
-    uint64_t                 epoch;    /* ELECTION */
-    uint64_t                 stream;   /* FROZEN */
-    uint64_t                 lsn;      /* WHOLE */
-    struct member_list      *members;  /* MEMBERS: one reference, passed along */
-    struct ended_list       *ended;    /* ENDED: one reference, passed along */
-    struct local_state_list *notes;    /* NOTES, and BATCH or NULL: likewise */
-    struct record_set       *records;  /* RECORDS: one reference, passed along */
-    struct mark_list        *left_out; /* LEFT_OUT: likewise */
+    struct batch            *batch;     /* BATCH, LATEST, REPAIR: one reference, passed along */
+    bool                     late;      /* BATCH: a waiver let it in */
+    uint32_t                 waited_ms; /* BATCH: how long it has waited in memory */
+    struct gap_list         *gaps;      /* GAPS: passed along */
+    struct mark              mark;      /* WAIVED */
+    struct known_vector     *known;     /* KNOWN: one reference, passed along */
+    struct token             token;     /* ELECTION */
+    uint64_t                 epoch;     /* ELECTION */
+    uint64_t                 stream;    /* FROZEN */
+    uint64_t                 lsn;       /* WHOLE */
+    struct member_list      *members;   /* MEMBERS: one reference, passed along */
+    struct ended_list       *ended;     /* ENDED: one reference, passed along */
+    struct local_state_list *notes;     /* NOTES, and BATCH or NULL: likewise */
+    struct record_set       *records;   /* RECORDS: one reference, passed along */
+    struct mark_list        *left_out;  /* LEFT_OUT: likewise */
 };
 
 /* ---- retention ---- */

@@ -43,7 +43,7 @@ find_unstored(const struct server *s, struct vector *lacking)
     const struct journal *journal = broker_journal(server_broker(s));
     const struct stream  *st;
     for (uint32_t at = 0; (st = pool_next(&journal->streams, &at));) {
-        if (st->held <= st->durable)
+        if (st->held <= st->visible)
             continue;
         enum err e = vector_raise(lacking, (struct mark){st->id, st->held});
         (void)e; /* a vector has room for all streams of the journal */

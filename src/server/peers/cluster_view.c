@@ -21,7 +21,7 @@ lag_of(const struct journal *j, uint8_t slot)
     uint32_t       at  = 0;
     struct stream *s;
     while ((s = pool_next(&j->streams, &at)))
-        lag += s->durable > s->known[slot] ? s->durable - s->known[slot] : 0;
+        lag += s->visible > s->known[slot] ? s->visible - s->known[slot] : 0;
     return lag;
 }
 
