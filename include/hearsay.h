@@ -126,7 +126,7 @@ struct hearsay_publish {
     const char                *type; /* Content-Type; NULL: none */
     const struct hearsay_pair *meta; /* given back with the message */
     size_t                     meta_count;
-    const char                *acks;            /* "1", "2"..., "majority", "all"; NULL: "1" */
+    const char                *acks;            /* "0", "1"..., "majority", "all"; NULL: "1" */
     int                        acks_timeout_ms; /* how long to wait for the copies; 0: 5000 */
     uint64_t                   lamport;         /* own Lamport time, 0: none */
     const char                *after; /* a cursor instead of what the handle has seen; "": none */
@@ -150,7 +150,8 @@ struct hearsay_receipt {
 
 /* OK: on disk at `acks` brokers, or `stored` is 0.  UNCERTAIN: a broker that failed, or its commit,
  * may have stored it or not; r->id is what to look for, where the broker said so.  UNREACHABLE,
- * REFUSED, INVALID: nothing is stored. */
+ * REFUSED, INVALID: nothing is stored.  With `acks` "0", r->copies may be 0: the broker has
+ * delivered the message and writes it with its next commit, so a crash may still lose it. */
 enum hearsay_status hearsay_publish(struct hearsay *h, const struct hearsay_publish *p,
                                     struct hearsay_receipt *r);
 
@@ -210,6 +211,10 @@ enum hearsay_status hearsay_subscribe(struct hearsay *h, const struct hearsay_su
 enum hearsay_status hearsay_next(struct hearsay *h, int timeout_ms, struct hearsay_message *m);
 
 void hearsay_set_page(struct hearsay *h, int page); /* from the next fetch on */
+/* Not 0: from the next fetch on, the subscription also gets messages that the broker has not
+ * written yet.  That saves the broker a sync, but its crash may lose a message that was read.
+ * Default 0. */
+void hearsay_set_early(struct hearsay *h, int early);
 /* Where the subscription goes on: store it to resume later, at any broker of the cluster, with the
  * same filters.  It moves on quiet topics too.  It covers messages that hearsay_next() has
  * returned, no others, whole pages at a time.  "": there is none yet, before the first subscribe,

@@ -244,7 +244,8 @@ show(struct hearsay *h, bool json, bool clear)
             return -1; /* it cannot list its topics either */
         putchar('\n');
     }
-    code = view_ask_topics(&all, h, NAME, &(struct hearsay_pair){"limit", "10"}, 1, false);
+    const struct hearsay_pair param[] = {{"limit", "10"}, {"early", "1"}};
+    code                              = view_ask_topics(&all, h, NAME, param, 2, false);
     if (code < 0)
         put_topics(&all);
     return code;

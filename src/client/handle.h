@@ -81,7 +81,8 @@ struct hearsay {
     struct buf  from;    /* zero-terminated: what to ask next */
     struct buf  cursor;  /* zero-terminated: what hearsay_cursor() says */
     int         page_limit;
-    bool        pinned; /* the first poll was answered: the place is known */
+    bool        is_early; /* see hearsay_set_early() */
+    bool        pinned;   /* the first poll was answered: the place is known */
     bool        poll_sent;
     struct page page;
     bool        in_page, page_is_new;

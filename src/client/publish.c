@@ -142,6 +142,15 @@ bar_open(struct hearsay *h, const struct pending *refused)
     h->barred = true;
 }
 
+/* Returns true if a broker of a release without acks=0 has refused the publish for that reason. */
+static bool
+is_refused_for_acks_0(const struct pending *p)
+{
+    const struct str answer = buf_str(&p->answer), rule = STR("acks must be a number from 1 ");
+    return p->status == 400 && p->kept.p.acks && strcmp(p->kept.p.acks, "0") == 0 && answer.n > 0 &&
+           memmem(answer.p, answer.n, rule.p, rule.n);
+}
+
 static void
 take_answer(struct hearsay *h, struct pending *p)
 {
@@ -152,6 +161,12 @@ take_answer(struct hearsay *h, struct pending *p)
     p->status         = l->status;
     if (p->as_line && p->status == 200) /* the answer to the one line of the request */
         p->status = page_line_status(buf_str(&p->answer));
+    if (is_refused_for_acks_0(p)) {
+        p->kept.p.acks = NULL;
+        h->stuck       = true; /* it is sent again when the answers that are owed have come */
+        enter(p, PENDING_WRITTEN);
+        return;
+    }
     if ((p->status == 503 || p->status == 507) &&
         handle_refusal_is_local(
             h, handle_refused(h, brokers_now(&l->brokers)->text, p->status, buf_str(&p->answer)))) {

@@ -358,8 +358,8 @@ add_query(struct buf *query, const struct request_poll *p)
 {
     enum err e = add_filters(query, buf_str(p->filters));
     if (e == ERR_OK)
-        e = buf_addf(query, "wait=%d&limit=%d&%s=", p->wait_s, p->limit,
-                     request_is_time(p->from) ? "since" : "cursor");
+        e = buf_addf(query, "%swait=%d&limit=%d&%s=", p->is_early ? "early=1&" : "", p->wait_s,
+                     p->limit, request_is_time(p->from) ? "since" : "cursor");
     return e == ERR_OK ? http_query_encode(query, str_of(p->from)) : e;
 }
 

@@ -57,10 +57,11 @@ static enum hearsay_status
 send_poll(struct hearsay *h, int wait)
 {
     struct line        *l    = &h->sub;
-    struct request_poll poll = {.filters = &h->filters,
-                                .from    = handle_get(&h->from),
-                                .wait_s  = wait,
-                                .limit   = h->page_limit};
+    struct request_poll poll = {.filters  = &h->filters,
+                                .from     = handle_get(&h->from),
+                                .wait_s   = wait,
+                                .limit    = h->page_limit,
+                                .is_early = h->is_early};
     if (request_poll(&l->out, handle_to(h, l), &poll) != ERR_OK)
         return handle_say(h, HEARSAY_INVALID, "a filter or cursor cannot be sent in a request");
     h->poll_sent = true;
@@ -152,6 +153,12 @@ void
 hearsay_set_page(struct hearsay *h, int page)
 {
     h->page_limit = page > 0 && page < PAGE_MESSAGES ? page : PAGE_MESSAGES;
+}
+
+void
+hearsay_set_early(struct hearsay *h, int early)
+{
+    h->is_early = early != 0;
 }
 
 /* Everything but asking a broker. */

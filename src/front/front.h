@@ -247,10 +247,11 @@ MUST_USE enum err server_await(struct conn *c, const struct await_args *args, ui
 
 /* The topics in the order in which they came to be here. */
 struct topics_ask {
-    struct str prefix; /* only those that begin so */
-    struct str after;  /* behind the topic of this name; empty: from `at` on */
-    uint32_t   at;     /* 0, or topic_list.next */
-    uint32_t   limit;  /* so many at most */
+    struct str prefix;   /* only those that begin so */
+    struct str after;    /* behind the topic of this name; empty: from `at` on */
+    uint32_t   at;       /* 0, or topic_list.next */
+    uint32_t   limit;    /* so many at most */
+    bool       is_early; /* start no commit: deferred messages need not be counted */
 };
 /* topics(ref) follows, with one part, of which server_topics_found() knows the rest.  BUSY: others
  * come first, ask again soon.  LIMIT: clients leave too much unread.  INVALID: no topic has so long

@@ -15,6 +15,9 @@
 #include "base/err.h"
 #include "core/types/types.h"
 
+/* The stored header line with which MQTT subscribers get a message with QoS 0 (mqtt/headers.h). */
+#define QOS_0_HEADER "mqtt: 0\n"
+
 struct conn;
 struct server;
 
@@ -31,6 +34,13 @@ struct outcome {
     bool is_deferred; /* the message is in the log, but not on disk yet */
     bool is_repeated; /* this is the outcome of an earlier publish with the same key */
 };
+
+/* Returns how many disks are known to hold the message of a successful outcome. */
+static inline uint32_t
+outcome_copies(const struct outcome *o)
+{
+    return o->live || o->is_deferred ? 0 : 1;
+}
 
 struct publish_args {
     /* The caller has validated these three (core/topics/filter.h, base/limits.h).  The server

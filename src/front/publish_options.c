@@ -32,7 +32,8 @@ publish_options_read(struct publish_options *o, enum publish_member member, stru
         o->has_after = true;
         return true;
     case PUBLISH_ACKS:
-        return copies_parse(value, &o->copies);
+        o->is_deferred = str_eq(value, STR("0"));
+        return copies_parse(o->is_deferred ? STR("1") : value, &o->copies);
     case PUBLISH_TIMEOUT:
         if (!str_to_ms(value, &ms) || ms > TIMEOUT_MS_MAX)
             return false;

@@ -34,7 +34,10 @@ struct publish_options {
     uint32_t    expire_s;   /* the lifetime of the message; 0: unlimited */
     uint32_t    timeout_ms; /* the longest wait for copies */
     /* Brokers that must store the message: a number, or COPIES_MAJORITY or _ALL. */
-    int  copies;
+    int copies;
+    /* acks=0: the publisher does not wait for the disk.  `copies` is 1 then, because the outcome is
+     * all that the front waits for. */
+    bool is_deferred;
     bool retain, has_after, has_at;
 };
 #define PUBLISH_OPTIONS_DEFAULT                                                                    \
@@ -53,7 +56,7 @@ MUST_USE bool publish_options_read(struct publish_options *o, enum publish_membe
  * that the member has on `path`. */
 const char *publish_options_rule(enum publish_member member, enum publish_path path);
 
-/* Appends the stored headers for the expiry and for the retain flag, where those are set.  The
+/* Appends the stored headers for the expiry, the retain flag and acks=0, where those are set.  The
  * expiry is written as a lifetime, which for a delayed message begins when the broker finally
  * publishes it.  `headers` must have no limit; the caller checks its size against HEADERS_BYTES_MAX
  * afterwards. */
@@ -64,6 +67,8 @@ publish_options_write(const struct publish_options *o, struct buf *headers)
         expiry_write(headers, o->expire_s);
     if (o->retain)
         CHECK(buf_add(headers, STR(RETAIN_HEADER)) == ERR_OK);
+    if (o->is_deferred)
+        CHECK(buf_add(headers, STR(QOS_0_HEADER)) == ERR_OK);
 }
 
 /* Returns true if the options ask for a delay or for a time of publication. */
@@ -98,13 +103,15 @@ struct http_problem publish_options_problem(const struct server *s, const struct
                                             size_t body_bytes, struct wall *due);
 
 /* Publishes the message now if `due` is 0, and otherwise stores it until `due`.  Pass the `due`
- * from publish_options_problem(), or 0 if that call was skipped.  The caller has copied the
- * options' key and stamp to *args.  The results and the callback answer(ref) are those of
- * server_publish(). */
+ * from publish_options_problem(), or 0 if that call was skipped.  The function copies the
+ * options' key and acks=0 to *args; the caller has set the stamp.  The results and the callback
+ * answer(ref) are those of server_publish(). */
 MUST_USE static inline enum err
-publish_options_submit(struct conn *c, const struct publish_args *args, struct wall due,
-                       uint64_t ref)
+publish_options_submit(struct conn *c, const struct publish_options *o, struct publish_args *args,
+                       struct wall due, uint64_t ref)
 {
+    args->key         = o->key;
+    args->is_deferred = o->is_deferred && due.ms == 0;
     return due.ms != 0 ? server_publish_later(c, args, due, ref) : server_publish(c, args, ref);
 }
 

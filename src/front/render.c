@@ -332,7 +332,7 @@ render_full_ack(struct buf *out, const struct receipt *r, enum causal causal, st
 {
     render_ack(out, r->mark, r->lamport, causal, STR(""));
     out->n -= STR("}\n").n;
-    if (r->copies > 0) {
+    if (r->copies > 0 || r->is_deferred) {
         render(out, STR(",\"copies\":"));
         render_u64(out, r->copies);
     }

@@ -68,6 +68,7 @@ struct receipt {
     struct str  origin, cursor;
     uint32_t    copies;
     bool        causal;
+    bool        is_deferred; /* not on disk yet, so an answer on a JSON socket says "copies":0 */
     bool        is_repeated; /* "duplicate":true: it was published before, with the same key */
     struct wall due;         /* when it is published; 0: it was */
     bool        fewer; /* copies than were asked for; for answers without a status of their own */

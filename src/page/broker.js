@@ -140,7 +140,7 @@ export function userName() {
 export async function signIn(user, secret, stays) {
   const before = login;
   login = user ? `Basic ${base64(`${user}:${secret}`)}` : `Bearer ${secret}`;
-  const answer = await send(at + "topics?limit=1");
+  const answer = await send(at + "topics?limit=1&early=1");
   if (answer.status === 401) {
     login = before;
     throw await problemOf(answer);

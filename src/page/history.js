@@ -16,7 +16,7 @@ async function search(signal) {
   const {filter, text} = place;
   let found = 0;
   while (!signal.aborted && found < FOUND) {
-    const answer = await ask(`topics?filter=${encodeURIComponent(filter)}&${place.from}&wait=0&limit=${text ? 1000 : FOUND}`, {signal, wait: 30});
+    const answer = await ask(`topics?filter=${encodeURIComponent(filter)}&${place.from}&early=1&wait=0&limit=${text ? 1000 : FOUND}`, {signal, wait: 30});
     const page = answer.status === 204 ? {messages: [], gaps: []} : await answer.json();
     for (const gap of page.gaps) body.append(showNote(newRow(), "told", gapWords(gap)));
     const fitting = page.messages.filter(message => has(message, text));

@@ -21,7 +21,7 @@ function tellCount() {
 }
 
 async function next(cursor, limit, wait, signal) {
-  const answer = await ask(`topics?filter=${encodeURIComponent(filter)}&cursor=${cursor}&limit=${limit}&skip_rest=1&wait=${wait}`, {signal, wait});
+  const answer = await ask(`topics?filter=${encodeURIComponent(filter)}&cursor=${cursor}&limit=${limit}&early=1&skip_rest=1&wait=${wait}`, {signal, wait});
   return answer.status === 204 ? {cursor: answer.headers.get("Hearsay-Cursor"), messages: [], gaps: [], skipped: 0} : answer.json();
 }
 

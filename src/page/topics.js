@@ -57,7 +57,7 @@ async function read() {
   let after = "";
   round += 1;
   for (let got = 0; got < MOST;) {
-    const answer = await (await ask(`topics?limit=${PART}${after && `&after=${encodeURIComponent(after)}`}`)).json();
+    const answer = await (await ask(`topics?limit=${PART}&early=1${after && `&after=${encodeURIComponent(after)}`}`)).json();
     total = answer.total;
     answer.topics.forEach(add);
     got += answer.topics.length;
@@ -70,7 +70,7 @@ async function read() {
 // ---- the newest message of a topic ----
 
 async function newest(path) {
-  const answer = await ask(`latest/${path.split("/").map(encodeURIComponent).join("/")}`);
+  const answer = await ask(`latest/${path.split("/").map(encodeURIComponent).join("/")}?early=1`);
   const said = answer.headers, reader = answer.body.getReader(), decoder = new TextDecoder();
   let body = "";
   for (let part = await reader.read(); !part.done; part = await reader.read()) {

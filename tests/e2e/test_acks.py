@@ -312,7 +312,7 @@ def test_lines_after_what_was_seen(cluster):
 def test_lines_whose_head_is_wrong(broker):
     # Broken if a misspelt promise were taken for none.
     for query, headers, code in (
-            ("?acks=0", (), "bad_parameter"), ("?acks=most", (), "bad_parameter"),
+            ("?acks=-1", (), "bad_parameter"), ("?acks=most", (), "bad_parameter"),
             ("?acks=17", (), "bad_parameter"), ("?timeout=5", (), "bad_parameter"),
             ("?timeout=11m", (), "bad_parameter"), ("", [("Hearsay-After", "!!")], "bad_cursor"),
             ("", [("Hearsay-Lamport", "-1")], "bad_parameter")):

@@ -325,7 +325,7 @@ def test_a_refusal_names_the_limit(broker, method, target, headers, status, numb
 
 
 @pytest.mark.parametrize("target, headers, status", [
-    ("/topics/t%23", b"", 400), ("/topics/t?acks=0", b"", 400), ("/nothing", b"", 404), ("/healthz", b"", 405),
+    ("/topics/t%23", b"", 400), ("/topics/t?acks=-1", b"", 400), ("/nothing", b"", 404), ("/healthz", b"", 405),
     ("/topics/t", b"Origin: https://evil.example\r\n", 403), ("/topics/t", b"Content-Type: a\r\nContent-Type: b\r\n", 400),
     ("/topics/t", b"", 100),
 ])

@@ -2,46 +2,33 @@
 #include "cli/access/user.h"
 
 #include "base/check.h"
-#include "client/local.h"
+#include "cli/local_admin.h"
 #include "codec/json_write.h"
-#include "io/lock_holder.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-enum { PATH_BYTES = 4096, LOCAL_BYTES = 128 };
+enum { PATH_BYTES = 4096 };
 
 /* ---- finding the broker ---- */
 
-/* Reads the file local-admin, which contains "PORT SECRET".  The broker writes it at each start, so
- * that anybody who may read the data folder can log in as administrator. */
 static bool
-read_local_admin(const char *dir, uint16_t *port, char secret[LOCAL_BYTES])
+read_local_admin(const char *dir, uint16_t *port, char secret[LOCAL_SECRET_BYTES])
 {
-    char     path[PATH_BYTES], format[32];
-    unsigned n    = 0;
-    int      read = 0;
-    snprintf(path, sizeof path, "%s/local-admin", dir);
-    FILE *f = fopen(path, "re");
-    if (!f) {
-        fprintf(stderr, "hearsay " USER_COMMAND ": --data: cannot read '%s': %s; %s\n", path,
-                strerror(errno),
-                errno == EACCES ? "run the command as the user of the broker, or with sudo"
+    int error = local_admin_read(dir, port, secret);
+    if (error == EBADMSG)
+        fprintf(stderr,
+                "hearsay " USER_COMMAND
+                ": --data: '%s/local-admin' is damaged: restart the broker\n",
+                dir);
+    else if (error != 0)
+        fprintf(stderr, "hearsay " USER_COMMAND ": --data: cannot read '%s/local-admin': %s; %s\n",
+                dir, strerror(error),
+                error == EACCES ? "run the command as the user of the broker, or with sudo"
                                 : "name the folder that has the broker's broker.db");
-        return false;
-    }
-    snprintf(format, sizeof format, "%%5u %%%ds", LOCAL_BYTES - 1);
-    read = fscanf(f, format, &n, secret);
-    fclose(f);
-    *port = (uint16_t)n;
-    if (read == 2 && n > 0 && n <= UINT16_MAX)
-        return true;
-    fprintf(stderr, "hearsay " USER_COMMAND ": --data: '%s' is damaged: restart the broker\n",
-            path);
-    return false;
+    return error == 0;
 }
 
 /* Refuses options for the port and the login, because --data supplies both. */
@@ -76,19 +63,6 @@ uses_data_folder(const struct options *o)
     return access(path, R_OK) == 0;
 }
 
-/* Finds the address at which the broker that has locked the folder listens. */
-static bool
-find_listener(const char *dir, uint16_t port, struct lock_holder *broker)
-{
-    char        path[PATH_BYTES];
-    struct stat secret_file;
-    snprintf(path, sizeof path, "%s/local-admin", dir);
-    if (stat(path, &secret_file) != 0)
-        return false;
-    snprintf(path, sizeof path, "%s/lock", dir);
-    return lock_holder_find(path, secret_file.st_uid, port, broker);
-}
-
 /* Opens a handle to the broker that runs in the data folder.  The handle will send the
  * administrator's secret, so it must not connect to just any program that listens on the broker's
  * port at localhost.
@@ -105,7 +79,7 @@ open_local(const struct options *o, const struct broker_address *named)
     snprintf(socket_path, sizeof socket_path, "%s/local-admin.sock", dir);
     if (local_is_listening(socket_path))
         return local_open(socket_path);
-    bool is_found  = find_listener(dir, named->port, &broker);
+    bool is_found  = local_admin_find_listener(dir, named->port, &broker);
     bool wants_tls = named->tls || options_text(o, "cafile");
     bool is_named  = options_value(o, "host")->flags > 0;
     /* Beyond loopback a broker may require TLS, and its certificate is for its name. */
@@ -123,7 +97,7 @@ struct hearsay *
 user_open(const struct options *o)
 {
     struct broker_address address;
-    char                  secret[LOCAL_BYTES];
+    char                  secret[LOCAL_SECRET_BYTES];
     if (!uses_data_folder(o))
         return cli_open(o, USER_COMMAND);
     if (!check_no_login_options(o) || !cli_place(o, USER_COMMAND, &address) ||

@@ -136,8 +136,8 @@ static const struct {
     {"file", AS_INPUT},
     {"data-binary", AS_INPUT},
     {"T", AS_INPUT},
-    {"q", "every publish waits until the message is on disk; --acks waits for more copies"},
-    {"qos", "every publish waits until the message is on disk; --acks waits for more copies"},
+    {"q", "a publish waits until the message is on disk; --acks 0 is like QoS 0"},
+    {"qos", "a publish waits until the message is on disk; --acks 0 is like QoS 0"},
 };
 
 /* Each user of the machine could read it in the list of processes. */

@@ -40,7 +40,7 @@ struct option_foreign {
     const char *instead; /* what to do; NULL: it is accepted, and changes nothing */
 };
 
-enum { OPTION_ROWS_MAX = 32, OPTION_VALUES_MAX = 32, OPERANDS_MAX = 64, OPTION_ROOM_BYTES = 4096 };
+enum { OPTION_ROWS_MAX = 40, OPTION_VALUES_MAX = 32, OPERANDS_MAX = 64, OPTION_ROOM_BYTES = 4096 };
 enum { OPTION_SOURCE_BYTES = 64 };
 
 struct option_value {

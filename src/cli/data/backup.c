@@ -4,8 +4,10 @@
  * and checks a temporary file first, and then sends that. */
 #include "cli/cli.h"
 #include "cli/data/data_file.h"
+#include "cli/local_admin.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +16,8 @@
 #include <unistd.h>
 
 #define NAME "backup"
+
+enum { COMMIT_WAIT_MS = 5000 };
 
 static const struct option_row rows[] = {
     {"data", OPTION_TEXT, DATA_FOLDER, "DIR", "data folder of the broker"},
@@ -104,6 +108,35 @@ is_in_use(const struct new_file *to)
     return true;
 }
 
+/* Makes the file's broker, if one runs, write its deferred messages, which it does before it lists
+ * its topics.  A failure is only a warning, because the copy is consistent without them, and a
+ * backup of a broker in trouble is the most valuable one. */
+static void
+request_commit(const struct data_file *file)
+{
+    const struct hearsay_pair limit = {"limit", "1"};
+    char                      path[PATH_MAX];
+    const char               *body, *why = NULL;
+    size_t                    body_bytes;
+    int                       error;
+    memcpy(path, file->path, sizeof path);
+    struct hearsay *h = local_admin_open(dirname(path), &error);
+    if (h) {
+        hearsay_set_timeouts(h, COMMIT_WAIT_MS, COMMIT_WAIT_MS);
+        if (hearsay_get(h, "/topics", &limit, 1, &body, &body_bytes) != HEARSAY_OK)
+            why = hearsay_text(h);
+    } else if (error == EACCES && !file->is_quiet) {
+        why = "the file local-admin is not readable; run the command as the user of the broker";
+    }
+    if (why)
+        fprintf(
+            stderr,
+            "hearsay " NAME
+            ": warning: the copy may lack QoS 0 messages that the broker has not written yet: %s\n",
+            why);
+    hearsay_close(h);
+}
+
 int
 cli_backup(int argc, char **argv)
 {
@@ -127,6 +160,7 @@ cli_backup(int argc, char **argv)
     bool ok = new_file_open(&to, NAME, path, options_flag(&o, "force"));
     if (ok) {
         to.is_quiet = quiet;
+        request_commit(&from);
         ok = !is_in_use(&to) && data_file_copy(&copy, &from, &to, options_flag(&o, "damaged"));
         ok = ok && (is_pipe ? send_to_stdout(to.fd, quiet) : new_file_finish(&to));
         new_file_close(&to);

@@ -97,11 +97,16 @@ read_heads(struct source *s, const struct view *cluster)
     mem_free(old);
 }
 
+/* GET /cluster shows the heads on disk.  A request for the list of topics comes first, because it
+ * makes the broker write its deferred messages. */
 static int
 fetch_heads(struct source *s, struct buf *name)
 {
-    struct view cluster;
-    int         code = view_ask(&cluster, s->h, s->command, "/cluster", false);
+    const struct hearsay_pair limit = {"limit", "1"};
+    struct view               topics, cluster;
+    int                       code = view_ask_topics(&topics, s->h, s->command, &limit, 1, false);
+    if (code < 0)
+        code = view_ask(&cluster, s->h, s->command, "/cluster", false);
     if (code >= 0)
         return code;
     read_heads(s, &cluster);

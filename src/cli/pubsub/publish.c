@@ -25,7 +25,9 @@ static const struct option_row rows[] = {
 static const struct command_line usage = {
     .name         = NAME,
     .operands     = "[MESSAGE]",
-    .about        = "Publishes MESSAGE, or all of standard input, and exits when it is on disk.\n\n"
+    .about        = "Publishes MESSAGE, or all of standard input, and exits when it is on disk.\n"
+                    "With --acks 0, it exits when the broker has delivered the message; a crash of\n"
+                    "the broker before its next commit may then lose it.\n\n"
                     "If the broker fails before it answers, the message is sent again, to the\n"
                     "next broker or to the same one when it is back. It may then be stored\n"
                     "twice, and a line on standard error says so. With --once, the message is\n"
@@ -82,7 +84,8 @@ publish_one(struct hearsay *h, const struct options *o, struct hearsay_publish *
     else if (r.again)
         cli_sayf(o, "" PUBLISH_TWICE "\n");
     if (!options_flag(o, "json") && !options_flag(o, "quiet"))
-        fprintf(stderr, "%s\n", r.stored ? r.id : "delivered, not stored");
+        fprintf(stderr, "%s%s\n", r.stored ? r.id : "delivered, not stored",
+                r.stored && p->acks && r.copies == 0 ? " (not on disk yet)" : "");
     return cli_finish(o->command);
 }
 

@@ -518,10 +518,12 @@ subscribe_run(const struct options *o, const struct subscribe_how *how)
     buf_init(&l.out, 0);
     int code = choose_place(&l);
     l.h      = code == EXIT_OK ? cli_open(o, o->command) : NULL;
-    if (l.h)
+    if (l.h) {
+        hearsay_set_early(l.h, options_flag(o, "early"));
         code = listen_on(&l);
-    else if (code == EXIT_OK)
+    } else if (code == EXIT_OK) {
         code = EXIT_USAGE;
+    }
     hearsay_close(l.h);
     if (l.has_file)
         cursor_file_close(&l.file);

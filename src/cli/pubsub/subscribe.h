@@ -18,6 +18,8 @@
          "14:30\""},                                                                               \
         {"cursor-file", OPTION_TEXT, NULL, "FILE",                                                 \
          "continue where the last run with this file ended"},                                      \
+        {"early", OPTION_FLAG, NULL, "",                                                           \
+         "do not wait until QoS 0 messages are on disk; a crash may lose them"},                   \
         {"json", OPTION_FLAG, NULL, "", "print whole messages, one JSON object per line"},         \
         {"format", OPTION_TEXT, NULL, "FORMAT",                                                    \
          "print this for each message, such as '%t %p\\n'"},                                       \

@@ -262,7 +262,7 @@ say_settled(struct conn *c, struct http_conn *h)
     struct mono        now = server_now(s);
     while (l->first < l->stored && !l->awaiting) {
         const struct line_due *d      = &l->due[l->first % LINES_COPIES_MAX];
-        uint32_t               copies = d->outcome.live ? 0 : 1;
+        uint32_t               copies = outcome_copies(&d->outcome);
         bool enough = d->outcome.err != ERR_OK || d->outcome.live || d->copies == 1 ||
                       server_has_copies(s, &d->outcome, d->copies, &copies);
         if (!enough && !mono_reached(now, d->deadline))
@@ -277,7 +277,7 @@ http_lines_answer(struct conn *c, struct http_conn *h, uint64_t ref, const struc
     struct http_lines *l = h->lines;
     if (!l->due) {
         CHECK(ref == l->first && ref < l->next);
-        say_answer(c, h, o, true, o->live ? 0 : 1);
+        say_answer(c, h, o, true, outcome_copies(o));
         return;
     }
     CHECK(ref == l->stored && ref < l->next);
@@ -439,9 +439,11 @@ read_simple(struct conn *c, struct http_lines *l, struct str line, struct line_r
         if (!line_simple_read(line, room, &simple))
             return false;
     }
+    if (l->options.is_deferred && simple.headers.n > 0)
+        return false;
     read->args.topic        = simple.topic;
     read->args.body         = simple.body;
-    read->args.headers      = simple.headers;
+    read->args.headers      = l->options.is_deferred ? STR(QOS_0_HEADER) : simple.headers;
     read->options.key       = simple.key;
     read->options.after     = simple.after;
     read->options.has_after = simple.after.n > 0;
@@ -465,9 +467,8 @@ publish_line(struct conn *c, struct http_conn *h, struct line_read *read, struct
         l->stored = l->first;
     }
     read->args.stamp = o->stamp > l->options.stamp ? o->stamp : l->options.stamp;
-    read->args.key   = o->key;
     read->args.first = &first;
-    enum err e       = publish_options_submit(c, &read->args, due, l->next);
+    enum err e       = publish_options_submit(c, o, &read->args, due, l->next);
     if (e == ERR_BUSY || (e == ERR_STALE && l->first < l->next))
         return ERR_BUSY; /* answers have the order of the lines */
     take_after(h, l->next);

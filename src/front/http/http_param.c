@@ -179,3 +179,17 @@ http_is_host_allowed(struct server *s, struct str host, struct http_problem *pro
     *problem = (struct http_problem){421, "unknown_host", why};
     return false;
 }
+
+const char *
+http_param_read_early(struct str query, struct str form, bool *is_early)
+{
+    uint8_t    room[sizeof "%31"];
+    struct str value;
+    *is_early = false;
+    if (!http_query_find(query, STR("early"), &value) &&
+        !http_query_find(form, STR("early"), &value))
+        return NULL;
+    bool is_decoded = value.n <= sizeof room && http_url_decode(value, room, &value) == ERR_OK;
+    *is_early       = is_decoded && str_eq(value, STR("1"));
+    return *is_early || (is_decoded && str_eq(value, STR("0"))) ? NULL : "early must be 0 or 1";
+}

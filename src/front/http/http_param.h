@@ -49,4 +49,8 @@ const char *http_near_miss(struct str query, struct str form, const struct http_
  * parameter that accepts every text and is empty by default. */
 bool http_param_is_not_empty(struct str value, const void *ctx);
 
+/* Sets *is_early from the parameter `early` in `query` or `form`, which are as above.  Returns
+ * NULL, or a static error message if the value is neither 0 nor 1. */
+const char *http_param_read_early(struct str query, struct str form, bool *is_early);
+
 #endif

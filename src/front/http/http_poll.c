@@ -94,8 +94,8 @@ take(struct params *p, struct str name, struct str *value)
 static bool
 none_is_doubled(const struct params *p, struct wish *w)
 {
-    const struct str name[] = {STR("cursor"),  STR("since"),  STR("wait"),     STR("limit"),
-                               STR("covered"), STR("filter"), STR("skip_rest")};
+    const struct str name[] = {STR("cursor"),  STR("since"),  STR("wait"),      STR("limit"),
+                               STR("covered"), STR("filter"), STR("skip_rest"), STR("early")};
     struct str       value;
     for (size_t i = 0; i < sizeof name / sizeof *name; i++)
         if (http_query_find(p->in[0], name[i], &value) &&
@@ -244,7 +244,8 @@ read_numbers(struct params *p, struct wish *w)
         if (!w->skips && !str_eq(value, STR("0")))
             return refuse(w, "bad_parameter", "skip_rest must be 0 or 1");
     }
-    return true;
+    const char *wrong = http_param_read_early(p->in[0], p->in[1], &w->from.is_early);
+    return !wrong || refuse(w, "bad_parameter", wrong);
 }
 
 /* ---- near misses: which values would change the result? ---- */

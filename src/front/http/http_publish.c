@@ -241,9 +241,8 @@ http_publish(struct conn *c, struct http_conn *h, const struct http_ask *ask)
                                 .body    = ask->body,
                                 .stamp   = r.options.stamp,
                                 .memory  = h->stage == HTTP_WHOLE ? &h->body : NULL,
-                                .key     = r.options.key,
                                 .first   = &first};
-    enum err            e    = publish_options_submit(c, &args, r.due, h->due_next);
+    enum err            e    = publish_options_submit(c, &r.options, &args, r.due, h->due_next);
     if (e == ERR_BUSY)
         return e;
     if (e != ERR_OK && e != ERR_STALE) {
@@ -287,7 +286,7 @@ write_receipt(struct conn *c, struct http_conn *h, struct http_due *d)
         .lamport     = d->outcome.lamport,
         .origin      = origin,
         .cursor      = http_receipt_cursor(c, h, &d->after, d->after_stamp),
-        .copies      = live ? 0 : d->copies,
+        .copies      = outcome_copies(&d->outcome) > 0 ? d->copies : 0,
         .causal      = d->causal,
         .is_repeated = d->outcome.is_repeated,
         .due         = d->due,

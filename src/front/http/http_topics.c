@@ -11,6 +11,7 @@
 #include "codec/http_url.h"
 #include "front/access.h"
 #include "front/http/http_feature.h"
+#include "front/http/http_param.h"
 #include "front/render.h"
 
 enum {
@@ -25,7 +26,7 @@ struct http_topics {
     uint32_t   retry_ms;
     uint32_t   at, left; /* where the next part starts; how many topics the limit still allows */
     uint32_t   shown;
-    bool       limited, any, streams;
+    bool       limited, any, streams, is_early;
 };
 
 /* ---- the request ---- */
@@ -87,6 +88,7 @@ request_part(struct conn *c, struct http_conn *h)
     struct http_topics *t    = h->topics;
     struct topics_ask   part = {.prefix = buf_str(&t->prefix), .after = buf_str(&t->after)};
     part.at                  = t->at;
+    part.is_early            = t->is_early;
     part.limit =
         conn_may_read_all(c, STR("#")) ? t->left : UINT32_MAX; /* add_rows() drops forbidden ones */
     enum err e = conn_has_room(c) ? server_topics_part(c, &part, &t->number) : ERR_BUSY;
@@ -121,7 +123,14 @@ void
 http_topics_begin(struct conn *c, struct http_conn *h, struct str query, struct str form)
 {
     const struct str in[2] = {query, form};
-    h->topics              = mem_new(sizeof *h->topics);
+    bool             is_early;
+    const char      *wrong = http_param_read_early(query, form, &is_early);
+    if (wrong) {
+        http_reply_problem(c, h, 400, "bad_parameter", wrong);
+        return;
+    }
+    h->topics           = mem_new(sizeof *h->topics);
+    h->topics->is_early = is_early;
     buf_init(&h->topics->prefix, 0);
     buf_init(&h->topics->after, 0);
     buf_reset(&h->text);

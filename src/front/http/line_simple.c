@@ -27,7 +27,7 @@ line_simple_read(struct str line, uint8_t *room, struct line_simple *simple)
  * has as many bytes as the line.  Returns false for an invalid line, and for one with an option
  * that struct line_simple cannot hold; the event loop parses those.
  *
- * No line can ask for 0 copies or for a timeout of UINT32_MAX.  If these initial values are
+ * No line sets `copies` to 0 or the timeout to UINT32_MAX.  If these initial values are
  * unchanged, the line has neither member. */
 static bool
 read_general_line(struct str line, uint8_t *room, struct buf scratch[2], struct line_simple *found)

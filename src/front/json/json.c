@@ -128,10 +128,12 @@ missing_right(const struct conn *c, const struct json_request *r)
 static void
 subscribe(struct conn *c, struct json_conn *j, const struct json_request *r)
 {
-    struct subscribe_args args = {
-        .filter = r->topic, .filter_count = r->topic_count, .stamp = r->options.stamp};
-    struct sub *sub;
-    const char *why = missing_right(c, r);
+    struct subscribe_args args = {.filter       = r->topic,
+                                  .filter_count = r->topic_count,
+                                  .stamp        = r->options.stamp,
+                                  .is_early     = r->is_early};
+    struct sub           *sub;
+    const char           *why = missing_right(c, r);
 
     if (!why)
         why = where_from(j, r, &args);
@@ -380,17 +382,18 @@ take_simple(struct conn *c, struct json_conn *j, struct str in, bool *has_to_wai
         if (count == 1)
             r = (struct json_request){
                 .verb = JSON_VERB_PUBLISH, .topic_count = 1, .options = PUBLISH_OPTIONS_DEFAULT};
-        r.topic[0]          = simple.topic;
-        r.message           = simple.message;
-        r.ref               = simple.ref;
-        r.options.stamp     = simple.stamp;
-        r.ack               = simple.ack;
-        r.options.retain    = simple.retain;
-        r.options.expire_s  = simple.expire_s;
-        r.options.after     = simple.after;
-        r.options.has_after = simple.after.n > 0;
-        j->left             = rest.n;
-        *has_to_wait        = json_publish(c, j, &r) == ERR_BUSY;
+        r.topic[0]            = simple.topic;
+        r.message             = simple.message;
+        r.ref                 = simple.ref;
+        r.options.stamp       = simple.stamp;
+        r.ack                 = simple.ack;
+        r.options.retain      = simple.retain;
+        r.options.is_deferred = simple.is_deferred;
+        r.options.expire_s    = simple.expire_s;
+        r.options.after       = simple.after;
+        r.options.has_after   = simple.after.n > 0;
+        j->left               = rest.n;
+        *has_to_wait          = json_publish(c, j, &r) == ERR_BUSY;
         if (*has_to_wait)
             break;
         j->requests++;

@@ -130,9 +130,8 @@ json_publish(struct conn *c, struct json_conn *j, const struct json_request *r)
                                 .body    = r->message,
                                 .memory  = memory_of(j, r->message),
                                 .stamp   = o->stamp,
-                                .key     = o->key,
                                 .first   = &first};
-    enum err            e    = publish_options_submit(c, &args, item.publish_at, j->pending_next);
+    enum err            e = publish_options_submit(c, o, &args, item.publish_at, j->pending_next);
     if (e == ERR_BUSY || (e == ERR_STALE && json_pending_count(j) > 0))
         return ERR_BUSY; /* a duplicate is answered at once, so it waits for earlier answers */
     if (e != ERR_OK && e != ERR_STALE)
@@ -160,6 +159,7 @@ write_full_ack(struct conn *c, const struct json_conn *j, const struct outcome *
     const struct receipt       r = {.mark        = o->mark,
                                     .lamport     = o->lamport,
                                     .copies      = copies,
+                                    .is_deferred = o->is_deferred,
                                     .is_repeated = o->is_repeated,
                                     .due         = d->publish_at,
                                     .fewer       = !reached};
@@ -182,7 +182,7 @@ json_publish_answer(struct conn *c, struct json_conn *j, const struct outcome *o
         json_trace_refusal(c, d->request, json_engine_failure(c, o->err));
         render_error(conn_out(c), str_of(json_engine_failure(c, o->err)), o->mark,
                      json_pending_text(j));
-    } else if (d->ack && (o->is_repeated || d->publish_at.ms != 0)) {
+    } else if (d->ack && (o->is_deferred || o->is_repeated || d->publish_at.ms != 0)) {
         write_full_ack(c, j, o, true, 0);
     } else if (d->ack) {
         receipts_write_ack(c, o->mark, o->lamport, (enum causal)d->causal, json_pending_text(j));

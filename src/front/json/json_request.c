@@ -148,11 +148,22 @@ read_publish(const struct json_members *m, const struct publish_object *members,
     return why;
 }
 
+/* Accepts 1 and 0 as well, because that is how HTTP spells the same flag. */
+static bool
+read_early(const struct json_value *v, bool *is_early)
+{
+    *is_early = str_eq(v->raw, STR("1"));
+    return *is_early || str_eq(v->raw, STR("0")) || json_bool(v, is_early);
+}
+
 static const char *
 read_subscribe(const struct json_members *m, struct json_request *r, uint8_t *room)
 {
     const struct json_value *stamp  = json_given(m, STR("lamport_timestamp"));
     const struct json_value *cursor = json_given(m, STR("cursor"));
+    const struct json_value *early  = json_given(m, STR("early"));
+    if (early && !read_early(early, &r->is_early))
+        return "\"early\" must be true or false";
     if (stamp && !json_u64(stamp, &r->options.stamp))
         return publish_options_rule(PUBLISH_LAMPORT, PUBLISH_BY_SOCKET);
     if (cursor && !text(cursor, &room, &r->cursor))

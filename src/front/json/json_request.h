@@ -24,6 +24,7 @@ struct json_request {
     struct publish_options options; /* publish; of a subscription, only the stamp */
     struct str             cursor;  /* subscribe; not decoded */
     bool                   has_cursor;
+    bool                   is_early; /* subscribe: also get messages that are not on disk yet */
     bool                   ack;
     struct str             user, secret; /* login: without a user, a secret that was generated */
     struct str             group_call;   /* GROUP: its type; the rest is in ... */

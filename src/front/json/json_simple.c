@@ -16,7 +16,8 @@ enum member {
     RETAIN  = 64,
     EXPIRE  = 128,
     AFTER   = 256,
-    OTHER   = 512,
+    ACKS    = 512,
+    OTHER   = 1024,
 };
 
 static inline struct str
@@ -34,6 +35,10 @@ read_option(const struct json_member *m, uint8_t *room, struct json_simple *p)
     struct str               text;
     if (str_eq(m->key, name_of(PUBLISH_RETAIN)))
         return json_bool(v, &p->retain) ? RETAIN : OTHER;
+    if (str_eq(m->key, name_of(PUBLISH_ACKS))) {
+        p->is_deferred = str_eq(v->raw, STR("0"));
+        return p->is_deferred ? ACKS : OTHER;
+    }
     if (v->kind != JSON_KIND_STRING)
         return OTHER;
     if (str_eq(m->key, STR("message_base64")))

@@ -27,6 +27,7 @@ struct json_simple {
     uint64_t   stamp;
     uint32_t   expire_s;
     bool       ack, retain;
+    bool       is_deferred; /* "acks":0 */
 };
 
 /* Reads a simple publish from the start of `in` into *publish.  Returns the number of bytes used,

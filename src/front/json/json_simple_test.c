@@ -36,6 +36,8 @@ static const char *const member[] = {
     "\"message_base64\":\"/+8A\"",
     "\"message_base64\":\"\\/+8A\"",
     "\"message_base64\":\"AB\"",
+    "\"acks\":0",
+    "\"acks\":\"0\"",
     "\"other\":\"x\"",
 #define PUBLISH_MEMBER(id, kind, kept, header, line, socket, ...)                                  \
     "\"" socket "\":\"2s\"", "\"" line "\":2",
@@ -72,6 +74,7 @@ a_simple_publish_means_what_any_request_does(void **state)
             continue;
         assert_int_equal(json_request_decode(buf_str(&text), &room, &full, &why), ERR_OK);
         assert_true(full.verb == JSON_VERB_PUBLISH && quick.retain == full.options.retain);
+        assert_true(quick.is_deferred == full.options.is_deferred);
         assert_true(quick.expire_s == full.options.expire_s &&
                     str_eq(quick.after, full.options.after));
         assert_int_equal(quick.after.n > 0, full.options.has_after);

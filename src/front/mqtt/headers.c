@@ -7,6 +7,7 @@
 #include "codec/mqtt.h"
 #include "core/topics/filter.h"
 #include "core/types/types_retained.h"
+#include "front/publish.h"
 #include "front/render.h"
 
 #define HIDDEN "mqtt"
@@ -18,9 +19,6 @@ enum {
     BASE64_BYTES   = 3,
     WILL_BYTES     = sizeof HIDDEN ": 1pw\n" + 2 * DIGITS_HEX64,
 };
-
-/* The complete headers of a plain publish with QoS 0.  They are common enough for a fast path. */
-#define ONLY_QOS_0 HIDDEN ": 0\n"
 
 /* Properties that have a header of their own. */
 static const struct {
@@ -152,7 +150,7 @@ enum err
 headers_write(struct buf *out, const struct mqtt_meta *meta)
 {
     if (meta->qos == 0 && !meta->retain && meta->publisher == 0 && meta->properties.n == 0) {
-        render(out, STR(ONLY_QOS_0));
+        render(out, STR(QOS_0_HEADER));
         return ERR_OK;
     }
     size_t               begin = out->n;
@@ -274,16 +272,27 @@ read_visible(enum mqtt_property_id id, struct str value, struct buf *room, struc
     }
 }
 
+/* Returns true if the hidden header is the place of the message's user properties. */
+static bool
+hides_user_properties(struct str headers)
+{
+    struct str name, value;
+    while (render_next_header(&headers, &name, &value))
+        if (str_eq(name, STR(HIDDEN)))
+            return !str_eq(value, STR("0"));
+    return false;
+}
+
 void
 headers_read(struct str headers, struct buf *room, struct mqtt_meta *meta)
 {
-    if (headers.n == 0 || str_eq(headers, STR(ONLY_QOS_0))) {
+    if (headers.n == 0 || str_eq(headers, STR(QOS_0_HEADER))) {
         *meta = (struct mqtt_meta){.qos = headers.n == 0 ? QOS_DEFAULT : 0};
         return;
     }
     struct mqtt_writer w           = {.out = room, .version = MQTT_5};
     const struct str   meta_prefix = STR("meta-");
-    bool               is_hidden   = has_line(headers, STR(HIDDEN));
+    bool               is_hidden   = hides_user_properties(headers);
     struct str         name, value;
     *meta = (struct mqtt_meta){.qos = QOS_DEFAULT, .retain = headers_have_retain(headers)};
     buf_reset(room);

@@ -20,8 +20,9 @@
  * control characters, and has no blank at either end.
  *
  * The hidden header is omitted where it would only say "1", so a publish with QoS 1 and no other
- * attribute has no headers at all.  If a message has no hidden header, as when it came over HTTP,
- * each meta-* header that stands for no other property is read as a user property. */
+ * attribute has no headers at all.  A message that came over HTTP has no hidden header, or with
+ * acks=0 one that only says "0".  In both cases, each meta-* header that stands for no other
+ * property is read as a user property. */
 #ifndef FRONT_MQTT_HEADERS_H
 #define FRONT_MQTT_HEADERS_H
 
