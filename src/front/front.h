@@ -221,6 +221,8 @@ uint64_t             server_lsn(const struct server *s);    /* of what is stored
 bool server_has(const struct server *s, struct mark m);
 /* Take out of a cursor with this highest stamp what was retired here. */
 void server_drop_retired(const struct server *s, struct vector *cursor, uint64_t stamp);
+/* Raises *v to the heads that linked peers have announced, in streams where this broker lags. */
+void server_add_announced(const struct server *s, struct vector *v);
 /* May records (core/types/types_record.h) be written?  Not near a member of an older release. */
 bool server_may_promise(const struct server *s);
 /* Is what is published to this topic stored? */

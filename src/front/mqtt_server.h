@@ -41,6 +41,8 @@ struct mqtt_limits {
     /* The brokers that must have a message before it is acknowledged: a number above 1,
      * COPIES_MAJORITY or COPIES_ALL.  0 if the outcome of the publish is enough. */
     int copies;
+
+    bool skips_missed_qos0; /* mqtt-queue-qos0 = no; see mqtt/absence.h */
 };
 
 /* Figures for the metrics.  The first three are current numbers, and the others count from the

@@ -342,6 +342,7 @@ take_facts(struct server *s)
     };
     if (c->mqtt_acks != 1 && s->engine == &engine_embedded) /* NATS has copies before it answers */
         s->facts.mqtt.copies = c->mqtt_acks;
+    s->facts.mqtt.skips_missed_qos0 = !c->mqtt_queue_qos0;
 }
 
 void

@@ -2,6 +2,7 @@
 #include "server/access/access.h"
 
 #include "base/check.h"
+#include "core/gossip/gossip.h"
 #include "core/log/journal.h"
 #include "core/members/roster.h"
 #include "core/types/types_record.h"
@@ -393,6 +394,13 @@ void
 embedded_drop_retired(const struct server *s, struct vector *cursor, uint64_t stamp)
 {
     journal_drop_retired(broker_journal(s->embedded->broker), cursor, stamp);
+}
+
+void
+server_add_announced(const struct server *s, struct vector *v)
+{
+    if (server_broker(s))
+        gossip_known(broker_journal(server_broker(s)), v);
 }
 
 bool

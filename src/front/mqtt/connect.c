@@ -463,6 +463,8 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     }
     if (has_ended)
         mqtt_save_await_commit(s);
+    if (is_present)
+        mqtt_absence_on_connect(&m->absence, mqtt->server);
     mqtt_shares_on_connect(s);
     mqtt_history_on_connect(s);
     mqtt_resume_subscriptions(c, m);

@@ -379,6 +379,7 @@ send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
     bool has_awaited = m->session->flights.awaited_count > 0;
     s.qos            = lower_qos(&meta, mqtt->match.qos);
     bool is_skipped  = (has_awaited && resend_awaited(c, m, &s, false)) ||
+                      (s.qos == 0 && mqtt_absence_skips(&m->absence, e, meta.retain)) ||
                       (s.qos == 0 && e->live == 0 && e->lsn < m->session->qos0_from_lsn) ||
                       mqtt_will_is_false(mqtt, &meta);
     bool is_wanted = mqtt->match.is_matched && !is_skipped;
@@ -527,7 +528,8 @@ deliver_from_cache(struct conn *c, struct mqtt_conn *m)
 {
     if (!m->cache.is_known)
         m->cache = check_cache_eligibility(m);
-    if (!m->cache.is_eligible || m->is_resending || sub_lsn(m->sub) < m->cache.lsn)
+    if (!m->cache.is_eligible || m->is_resending || sub_lsn(m->sub) < m->cache.lsn ||
+        !mqtt_absence_is_passed(&m->absence, conn_server(c), m->sub))
         return false;
     if (server_deliver(c, m->sub, m->cache.format, write_for_cache) != 0)
         mqtt_save_later(m->session);

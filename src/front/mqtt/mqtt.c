@@ -458,6 +458,7 @@ front_close(struct conn *c)
     mqtt_copies_cancel(m);
     mem_free(m->acks);
     mem_free(m->resend.at);
+    mqtt_absence_fini(&m->absence);
     free_aliases(m->alias_in, MQTT_ALIASES_MAX);
     free_aliases(m->alias_out, m->alias_out_count);
     mem_free(m);

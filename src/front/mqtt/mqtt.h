@@ -31,6 +31,7 @@
 #include "codec/mqtt.h"
 #include "front/access.h"
 #include "front/front.h"
+#include "front/mqtt/absence.h"
 #include "front/mqtt/copies.h"
 #include "front/mqtt/deliver.h"
 #include "front/mqtt/flight.h"
@@ -412,6 +413,8 @@ struct mqtt_conn {
 
     struct id_release release;
     struct id_pause   pause;
+
+    struct mqtt_absence absence;
 
     /* Whether the conn can use the cache of encoded output. */
     struct cache_eligibility cache;

@@ -161,6 +161,10 @@ mqtt_retained_send(struct conn *c, struct mqtt_conn *m)
     struct subscription    *subscription;
     if (!r)
         return true;
+    if (mqtt_absence_delays_retained(&m->absence, m->sub)) {
+        schedule_retry(r);
+        return true;
+    }
     while ((subscription = next_subscription(r))) {
         if (r->is_requested || (r->repair_tries > 0 && r->timer.slot != 0))
             return false;

@@ -35,9 +35,10 @@ void mqtt_retained_request(struct mqtt_session *s, struct subscription *subscrip
                            uint64_t upto);
 
 /* Sends as many pending retained messages as the client can take, and returns true if none are
- * left.  mqtt_deliver() calls this function, and sends nothing newer while it returns false.  The
- * caller need not arrange a retry: mqtt_deliver() runs again when a page arrives, when the client
- * acknowledges a message, or when this module's retry timer fires. */
+ * left, or if they have to follow the backlog (absence.h).  mqtt_deliver() calls this function, and
+ * sends nothing newer while it returns false.  The caller need not arrange a retry: mqtt_deliver()
+ * runs again when a page arrives, when the client acknowledges a message, or when this module's
+ * retry timer fires. */
 bool mqtt_retained_send(struct conn *c, struct mqtt_conn *m);
 
 /* The callback `standing` of struct front, which receives a page that mqtt_retained_send() has

@@ -230,7 +230,9 @@ apply_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
         if (subscription && !is_shared &&
             (f.retain_handling == 0 || (f.retain_handling == 1 && is_new)))
             mqtt_retained_request(m->session, subscription,
-                                  is_new ? subscription->lsn : read_position(m));
+                                  is_new
+                                      ? subscription->lsn
+                                      : mqtt_absence_on_subscribe(&m->absence, read_position(m)));
         if (subscription) {
             subscription->is_record_stale = true;
             mqtt_save_subscription(m->session, subscription);

@@ -1,0 +1,54 @@
+#include "front/mqtt/absence.h"
+
+#include "core/types/vector.h"
+
+void
+mqtt_absence_on_connect(struct mqtt_absence *a, const struct server *s)
+{
+    if (!server_facts(s)->mqtt.skips_missed_qos0)
+        return;
+    a->end_lsn = server_lsn(s);
+    server_add_announced(s, &a->announced);
+}
+
+void
+mqtt_absence_fini(struct mqtt_absence *a)
+{
+    vector_fini(&a->announced);
+}
+
+/* A retained message that arrives after CONNECT is never skipped, because a SUBSCRIBE may have
+ * given the client its predecessor as the current state. */
+bool
+mqtt_absence_skips(const struct mqtt_absence *a, const struct entry *e, bool is_retained)
+{
+    if (a->end_lsn == 0 || e->live != 0)
+        return false;
+    return e->lsn < a->end_lsn || (!is_retained && vector_has(&a->announced, e->mark));
+}
+
+bool
+mqtt_absence_is_passed(struct mqtt_absence *a, const struct server *s, const struct sub *reader)
+{
+    if (a->announced.count == 0)
+        return a->end_lsn == 0 || sub_lsn(reader) >= a->end_lsn;
+    for (uint32_t i = 0; i < a->announced.count; i++)
+        if (!server_has(s, a->announced.at[i]))
+            return false;
+    if (a->arrived_lsn == 0)
+        a->arrived_lsn = server_lsn(s);
+    return sub_lsn(reader) >= a->arrived_lsn;
+}
+
+uint64_t
+mqtt_absence_on_subscribe(struct mqtt_absence *a, uint64_t lsn)
+{
+    a->has_subscribed_again = true;
+    return lsn > a->end_lsn ? lsn : a->end_lsn;
+}
+
+bool
+mqtt_absence_delays_retained(const struct mqtt_absence *a, const struct sub *reader)
+{
+    return a->has_subscribed_again && sub_lsn(reader) < a->end_lsn;
+}
