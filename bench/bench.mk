@@ -8,7 +8,7 @@ SOAK  ?=
 PARTS ?=
 # The T of make fuzz has a default of its own.
 SOAK_T = $(if $(filter command environment,$(firstword $(origin T))),$(T),30m)
-$(addprefix $(BUILD)/bench/,bare lagging sink): %: %.o $(BUILD)/libload.a
+$(addprefix $(BUILD)/bench/,bare lagging round_trip sink): %: %.o $(BUILD)/libload.a
 	$(CC) $(LDFLAGS) -o $@ $^
 DRIVERS = $(patsubst %.c,$(BUILD)/%.o,$(wildcard bench/driver*.c)) $(BUILD)/libload.a
 $(BUILD)/bench/generator: $(BUILD)/bench/generator.o $(DRIVERS)
@@ -50,6 +50,11 @@ bench-access: $(BUILD)/hearsay
 bench-sessions: $(BUILD)/hearsay
 	bench/sessions --build $(BUILD) $(BENCH)
 
+#   make bench-house           what the devices of a house cost a small disk; bench/house lists the questions
+bench-house: $(BUILD)/hearsay $(BUILD)/bench/round_trip
+	bench/house --build $(BUILD) $(BENCH)
+.PHONY: bench-house
+
 #   make bench-groups          the memory that a long backlog and a stuck message take
 bench-groups: $(BUILD)/hearsay $(BUILD)/src/core/groups/groups_busy_test
 	bench/groups --build $(BUILD)
@@ -79,6 +84,7 @@ bench-check bench-check-record: $(BUILD)/bench/paths
 #: make bench-tail          what the slowest deliveries wait for
 #: make bench-access        what TLS, logins and rules cost
 #: make bench-sessions      MQTT clients that return at once
+#: make bench-house         what the devices of a house cost a small disk
 #: make bench-groups        the memory that work groups take
 
 #: make bench-jetstream     brokers on NATS JetStream, beside clients of its own

@@ -7,6 +7,7 @@
  *   read-only      whatever writes fails with EROFS, and statvfs says so
  *   fsync-waits    fsync and fdatasync wait as long as that stands there; the first that does
  *                  makes the file $DISK_SHIM.waits, so that a test knows that one hangs there
+ *   fsync-slow     fsync and fdatasync take 100 ms more
  *   piece-eio      sync_file_range fails, and no sync says so again
  *   nfs smb fuse   fstatfs says that the folder lies on such a file system */
 #include <errno.h>
@@ -127,6 +128,8 @@ sync_fails(int fd)
     if (!is_ours(fd, ""))
         return 0;
     wait_while_told();
+    if (says("fsync-slow"))
+        usleep(100000);
     if (!says("fsync-eio"))
         return 0;
     errno = EIO;
