@@ -75,9 +75,13 @@ void store_after_commit(struct store *s);
 typedef void store_sleep(uint32_t us);
 void         store_copy_beside(struct store *s, store_sleep *sleep_us);
 
-/* Housekeeping between commits (checkpoint, topic snapshot); call when idle and
- * at least once a second.  `idle`: also give memory back, and what the WAL takes of the
- * disk; false: another program reads it, so that has to be tried again. */
+/* Lets housekeeping wait a little longer than `ms` for a commit that it can join, and lets an idle
+ * store keep a short WAL for reuse.  With 0, the initial value, and while disk space is scarce,
+ * housekeeping has transactions of its own, and an idle store truncates its WAL. */
+void store_set_sync_interval(struct store *s, uint64_t ms);
+/* Does the housekeeping between commits: checkpoints, the counts of topics, and the record of the
+ * clock.  Call it once a second.  With `idle`, it also gives back memory, and the disk space of a
+ * long WAL.  Returns store_is_tidy(). */
 bool store_tend(struct store *s, bool idle);
 /* False: a commit or a step of retention left something to tend. */
 bool store_is_tidy(const struct store *s);
@@ -101,15 +105,25 @@ struct store_disk {
     bool     is_scarce;  /* not much more than the reserve is free */
     bool     is_corrupt; /* the file was found broken in a way that only a new one mends */
     uint64_t free_bytes, file_bytes, wal_bytes;
-    uint64_t lack_bytes; /* so many more have to be free */
-    uint64_t too_large;  /* texts of so many bytes and more do not fit, others do; 0: all do */
-    uint64_t standing;   /* messages that stand for their topics */
+    uint64_t total_bytes; /* the size of the file system; 0: unknown */
+    uint64_t lack_bytes;  /* so many more have to be free */
+    uint64_t too_large;   /* texts of so many bytes and more do not fit, others do; 0: all do */
+    uint64_t standing;    /* messages that stand for their topics */
 };
 /* Instead of that of store_config, from the next look on. */
 void store_set_reserve(struct store *s, uint64_t bytes);
 /* Looks, after which store_disk() knows; each commit of a batch does too. */
 void                     store_look(struct store *s);
 const struct store_disk *store_disk(const struct store *s);
+/* Returns the bytes of the file's pages that are in use.  Call it on the store's thread. */
+uint64_t store_used_bytes(struct store *s);
+
+struct store_writes {
+    uint64_t bytes, syncs;
+};
+/* Returns what the store has written to the file and its WAL since store_open() returned.  Any
+ * thread may call it. */
+struct store_writes store_writes(const struct store *s);
 
 /* Of which topics only the newest message is kept whole, and the digest of others?  NULL: of none.
  * `ctx` is a blob, of which a reference is kept.  From the next message on. */

@@ -17,8 +17,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-enum { LSNS_TO_COUNT = 300000 }; /* by then, commits write the topics' rows themselves */
-
 /* ---- batches ---- */
 
 /* One row for all of it: seq is that of the last, there is no topic and no body. */
@@ -467,10 +465,8 @@ transact(struct store *s, const struct commit *commit, uint32_t count, struct wa
     }
     if (e == ERR_OK)
         e = streams_write(s);
-    if (e == ERR_OK && topics_are_due(s, LSNS_TO_COUNT) && !tally_begin(s))
-        e = topics_write(s);
     if (e == ERR_OK)
-        e = tally_step(s, s->lsn - before);
+        e = tend_within_commit(s, s->lsn - before);
     if (e == ERR_OK)
         e = record_table_save_if_changed(s);
     if (e == ERR_OK)

@@ -248,6 +248,7 @@ store_open(struct store **store, const struct store_config *config,
         free_store(s);
         return e;
     }
+    meter_attach(&s->meter, s->db, &s->files);
     store_look(s);
     *store     = s;
     *recovered = &s->recovered;
@@ -258,6 +259,12 @@ bool
 store_was_corrupt(const struct store *s)
 {
     return s->was_corrupt;
+}
+
+struct store_writes
+store_writes(const struct store *s)
+{
+    return (struct store_writes){s->meter.bytes, s->meter.syncs};
 }
 
 void

@@ -178,6 +178,14 @@ struct store {
     uint64_t          lsn_tended;            /* `lsn` at the last store_tend() */
     struct record_table *promises;           /* store_record_table.c */
 
+    uint32_t wal_peak;       /* the most frames in the WAL since it was last truncated */
+    uint32_t join_tends;     /* calls of store_tend() for which housekeeping waits for a commit */
+    uint32_t time_waited;    /* calls of store_tend() since the record of the clock changed */
+    bool     counts_are_due; /* the next commit of messages is to write the counts of topics */
+
+    struct meter         meter; /* shared with the copier */
+    struct metered_files files;
+
     uint32_t         retired_count;
     struct recovered recovered;
     struct buf       texts; /* of recovered */
@@ -248,7 +256,10 @@ enum err marks_read(struct str blob, struct mark_list **out);
 
 /* In the transaction of a commit, behind all that it wrote. */
 enum err time_write(struct store *s, struct wall now);
-/* Nothing is committed, or nothing more: notes now and then that the process runs. */
+/* Returns true if the record of the clock has changed, and the store could write it. */
+bool time_is_unsaved(const struct store *s);
+/* Writes a changed record of the clock in a transaction of its own.  With `ends`, which says that
+ * the store is closing, it also writes an unchanged one, so that the downtime begins now. */
 void time_tend(struct store *s, bool ends);
 
 /* ---- store_peers.c ---- */

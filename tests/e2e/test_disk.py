@@ -5,6 +5,7 @@ import http.client
 import itertools
 import json
 import os
+import signal
 import sqlite3
 import subprocess
 
@@ -230,6 +231,25 @@ def test_retention_makes_room(cluster, small):
     assert streams_of(a, a) == 1
     left = [int(i.split("-")[1]) for i in a.sqlite("select id from log where topic is not null")]
     assert left == list(range(min(left), max(left) + 1)) and min(left) > 1 and max(left) > newest
+
+
+@runs_as_root
+def test_retention_takes_a_share_of_the_file_system(cluster, small, tmp_path):
+    # Broken if a share is taken for bytes or for a share of the free space, or if SIGHUP does not change it.
+    conf = tmp_path / "share.conf"
+    conf.write_text("retention-bytes = 10%\n")
+    a = small(free_ports(1)[0], 40 * MiB, "--disk-reserve", "1M", "--config", str(conf)).start()
+
+    def used_mib():
+        pages, free = map(int, a.sqlite("pragma page_count; pragma freelist_count"))
+        return (pages - free) * 4096 / MiB
+
+    for _ in range(60):
+        a.publish("load", "x" * 100000)
+    wait_for(lambda: 3.7 < used_mib() <= 4, 10, "the file to use a tenth of the disk")
+    conf.write_text("retention-bytes = 5%\n")
+    a.signal(signal.SIGHUP)
+    wait_for(lambda: 1.7 < used_mib() <= 2, 10, "the file to use a twentieth of the disk")
 
 
 def lines(broker, count, bytes_each):

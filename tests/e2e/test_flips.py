@@ -364,6 +364,9 @@ def break_tree(broker):
             f.write(b"\xee")
 
 
+EMPTIES_THE_WAL = ["--sync-interval", "0"]  # when the broker is idle, so that it reads all pages from the file
+
+
 def fill(brokers, count=4000):
     """So much that the first of it is neither in memory nor in SQLite's cache."""
     for broker in brokers:
@@ -393,7 +396,7 @@ def read_until_it_ends(broker):
 def test_a_file_that_breaks_while_it_is_used(cluster):
     # Broken if a broker goes on with a broken file though another one has all of it; or what
     # was acknowledged is lost on the way to a new one.
-    a, b = cluster.make(2, args=["--tail-bytes", "1M"])
+    a, b = cluster.make(2, args=["--tail-bytes", "1M", *EMPTIES_THE_WAL])
     cluster.wait_linked()
     fill([a, b])
     settled(cluster)
@@ -414,7 +417,7 @@ def test_a_file_that_breaks_while_it_is_used(cluster):
 
 def test_a_file_that_breaks_and_is_the_only_one(cluster):
     # Broken if a broker throws away the only copy of what it has, or serves nothing any more.
-    a = cluster.make(1, args=["--tail-bytes", "1M"])[0]
+    a = cluster.make(1, args=["--tail-bytes", "1M", *EMPTIES_THE_WAL])[0]
     fill([a])
     wait_for(lambda: a.metric("wal_bytes") == 0, 10, "the WAL to be copied")
     break_tree(a)

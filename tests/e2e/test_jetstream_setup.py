@@ -106,6 +106,13 @@ def test_topics_that_are_not_stored(tmp_path):
         assert done.returncode == 1 and f"every message is stored with engine = jetstream: remove '{line}'" in done.stderr
 
 
+@needs_nats
+def test_a_share_of_the_file_system(tmp_path):
+    # Broken if a share becomes a stream's limit in bytes.
+    done = check_config(tmp_path, "retention-bytes = 25%\n", *ENGINE)
+    assert done.returncode == 1 and "give a size such as 10G instead of a share" in done.stderr
+
+
 # ---- reaching the servers
 
 

@@ -665,6 +665,7 @@ is_same(const struct config *a, const struct config *b, const struct config_row 
     case PORT:
         return memcmp(x, y, sizeof(config_PORT)) == 0;
     case SIZE:
+    case QUOTA:
     case COUNT:
     case TIME:
         return memcmp(x, y, sizeof(uint64_t)) == 0;
@@ -690,6 +691,7 @@ take_over(struct config *c, struct config *fresh, const struct config_row *r)
         [LEVELS] = sizeof(config_LEVELS), [FORMAT] = sizeof(config_FORMAT),
         [TIME] = sizeof(config_TIME),     [FLAG] = sizeof(config_FLAG),
         [COUNT] = sizeof(config_COUNT),   [COPIES] = sizeof(config_COPIES),
+        [QUOTA] = sizeof(config_QUOTA),
     };
     uint8_t kept[sizeof(uint64_t)];
     CHECK(bytes[r->kind] <= sizeof kept);

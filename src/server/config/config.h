@@ -15,6 +15,7 @@ typedef char               *config_TEXT;
 typedef char               *config_LIST; /* items joined by ',' */
 typedef uint16_t            config_PORT;
 typedef uint64_t            config_SIZE;
+typedef uint64_t            config_QUOTA; /* bytes, or CONFIG_PERCENT plus a percentage */
 typedef struct trace_levels config_LEVELS;
 typedef enum trace_format   config_FORMAT;
 typedef uint64_t            config_TIME; /* milliseconds */
@@ -24,6 +25,16 @@ typedef int                 config_COPIES; /* a number, COPIES_MAJORITY or COPIE
 
 /* Of a COUNT whose default is "auto". */
 #define CONFIG_AUTO UINT64_MAX
+
+/* Marks a QUOTA that is a share of the file system. */
+#define CONFIG_PERCENT (UINT64_C(1) << 63)
+
+/* Returns the quota in bytes, on a file system of `total_bytes`. */
+static inline uint64_t
+config_quota_bytes(config_QUOTA quota, uint64_t total_bytes)
+{
+    return quota & CONFIG_PERCENT ? total_bytes / 100 * (quota - CONFIG_PERCENT) : quota;
+}
 
 struct config {
 #define OPTION(field, kind, name, fallback, least, most, when, shape, help) config_##kind field;

@@ -349,6 +349,29 @@ test_what_can_change_does(void **state)
 }
 
 static void
+test_retention_takes_a_share(void **state)
+{
+    /* Broken if a share is taken for bytes, or a mistyped one is accepted and empties the log. */
+    (void)state;
+    static const char *const wrong[] = {"0%", "101%", "%", "2.5%", "-1%", "25%%", "%25", "1G%"};
+    char                    *argv[]  = {"broker", "--config", path};
+    write_file("retention-bytes = 25%\n");
+    config_free(&config);
+    assert_int_equal(config_load(&config, 3, argv, test_env, &problem), CONFIG_RUN);
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+        char line[64];
+        snprintf(line, sizeof line, "retention-bytes = %s\n", wrong[i]);
+        write_file(line);
+        assert_int_equal(reload(), ERR_INVALID);
+        assert_true(says("from 1% to 100%"));
+    }
+    assert_int_equal(config_quota_bytes(config.retention_bytes, 8000), 2000);
+    write_file("retention-bytes = 25\n");
+    assert_int_equal(reload(), ERR_OK);
+    assert_int_equal(config_quota_bytes(config.retention_bytes, 8000), 25);
+}
+
+static void
 test_a_faulty_file_changes_nothing(void **state)
 {
     /* Broken if a reload takes over the half of a file that is fine. */
@@ -505,6 +528,7 @@ main(void)
         TEST(test_bounds_are_told),
         TEST(test_what_can_change_does),
         TEST(test_a_faulty_file_changes_nothing),
+        TEST(test_retention_takes_a_share),
         TEST(test_mistyped_variables_are_told),
         TEST(test_the_example_is_of_the_table),
         TEST(test_rules_for_topics),

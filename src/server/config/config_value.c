@@ -181,6 +181,7 @@ parse_number(enum config_kind kind, const char *text, uint64_t *n)
     case COUNT:
         return str_to_u64(str_of(text), n);
     case SIZE:
+    case QUOTA:
         return text_to_bytes(str_of(text), n);
     case TIME:
         return parse_time(text, n);
@@ -204,6 +205,7 @@ set_number(const struct config_row *r, const char *text, uint64_t *n, struct con
         [PORT]  = "a port must be a number",
         [COUNT] = "it must be a number",
         [SIZE]  = "a size must be a number of bytes, or end in K, M or G",
+        [QUOTA] = "a size must be a number of bytes, or end in K, M or G, or be a share like 25%",
         [TIME]  = "a time must be 0, or a number with ms, s, m, h or d",
     };
     uint64_t least, most;
@@ -222,6 +224,18 @@ set_number(const struct config_row *r, const char *text, uint64_t *n, struct con
     else
         return NULL;
     return why->text;
+}
+
+/* Parses a share of the file system. Returns NULL, or an error message. */
+static const char *
+set_share(const char *text, config_QUOTA *quota)
+{
+    struct str all = str_of(text);
+    uint64_t   percent;
+    if (!str_to_u64(str_cut(all, 0, all.n - 1), &percent) || percent < 1 || percent > 100)
+        return "a share of the file system must be a whole number from 1% to 100%, such as 25%";
+    *quota = CONFIG_PERCENT + percent;
+    return NULL;
 }
 
 const char *
@@ -246,6 +260,8 @@ config_value_set(struct config *c, const struct config_row *r, bool append, cons
     case COUNT:
     case TIME:
         return set_number(r, text, value, why);
+    case QUOTA:
+        return strchr(text, '%') ? set_share(text, value) : set_number(r, text, value, why);
     case LEVELS:
         return parse_levels(text, value)
                    ? NULL

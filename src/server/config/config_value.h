@@ -6,6 +6,7 @@
  *
  *   PORT, COUNT  a decimal number
  *   SIZE         a number of bytes, with or without a unit, such as 64M (base/text.h)
+ *   QUOTA        a SIZE, or a share of the file system, such as 25%
  *   TIME         0, or a number with a unit, such as 10s; stored in milliseconds
  *   FLAG         yes or no, or one of their synonyms (base/text.h)
  *   TEXT, LIST   a text without control characters; commas separate the items of a LIST

@@ -77,6 +77,7 @@ struct embedded {
     struct loop_timer retain;           /* for the next step of retention */
     uint64_t          commits_retained; /* the count of commits at the last server_on_retain() */
     bool              retain_waits;     /* a step waits for a commit whose sync it can share */
+    bool              retain_is_urgent; /* retention has a backlog, or its limits are new */
     /* The next group of commits is to include a step.  Only the store's thread uses this member. */
     bool                retains;
     uint64_t            retire_ms;   /* from server_retire_ms() */
@@ -139,9 +140,10 @@ void server_on_tend(void *ctx);
 /* Requests a step of retention; `ctx` is the server.  This is the handler of the timer `retain`.
  * Call it only while the store's thread runs.  If commits were queued since the last call, the step
  * is left to the next group of commits, whose sync it shares.  Otherwise, or if the previous
- * request still waits for a group, the step gets its own transaction.
+ * request still waits for a group, the step gets its own transaction.  But a step that is not
+ * urgent first waits a whole sync interval for a group (retention.c).
  *
- * Further steps are scheduled automatically.  If no group has included the step after 20 ms, the
+ * Further steps are scheduled automatically.  If no group has included the step in time, the
  * timer fires again.  While more is left to remove, one step follows another.  When nothing is
  * left, or when a step in its own transaction has failed, the timer is set to between 100 ms and a
  * minute, depending on the limits of retention.  The store logs a failure. */

@@ -1,8 +1,12 @@
 /* retention.c - schedules the steps in which retention removes old messages.
  *
- * A step needs a transaction, and so an fsync. While clients publish, the next group of commits
- * includes the step, which then costs no extra fsync. The step gets a transaction of its own if
- * nothing is being published, or if no group has included it within RETAIN_WAIT_MS. */
+ * A step needs a transaction, and so an fsync. So it waits for the next group of commits, which
+ * includes it at no extra fsync. It gets a transaction of its own if no group has come within the
+ * sync interval.
+ *
+ * A step is urgent if the limits are new, the last step left a backlog, the retention period is
+ * short, the file is well over its limit, or disk space is scarce. An urgent step waits for only
+ * RETAIN_WAIT_MS, and not at all if nothing is being published. */
 #include "server/embedded/store_jobs.h"
 
 #include "base/blob.h"
@@ -17,7 +21,10 @@ enum {
     RETAIN_EVERY_MIN_MS = 100,
     RETAIN_EVERY_MAX_MS = 60000,
     RETAIN_BYTES_MS     = 1000,
-    RETAIN_WAIT_MS      = 20, /* longest wait for a group of commits to include a step */
+    RETAIN_WAIT_MS      = 20,   /* longest wait of an urgent step for a group of commits */
+    RETAIN_LATE_MS      = 1000, /* the commit of a sync interval may come so much later */
+    PERIOD_PARTS        = 20,   /* steps in a retention period, at least */
+    EXCESS_PARTS        = 64,   /* a file is well over its limit if it exceeds it by this part */
 };
 
 /* ---- topics that keep only their newest message ---- */
@@ -67,8 +74,9 @@ server_keep_newest(struct server *s, const struct topic_rules *rules)
 struct retention
 retention_of(struct server *s)
 {
-    return (struct retention){.age_ms    = s->embedded->retain_ms,
-                              .bytes     = s->embedded->retain_bytes,
+    uint64_t disk_bytes = store_disk(s->embedded->store)->total_bytes;
+    return (struct retention){.age_ms = s->embedded->retain_ms,
+                              .bytes  = config_quota_bytes(s->embedded->retain_bytes, disk_bytes),
                               .retire_ms = s->embedded->retire_ms};
 }
 
@@ -76,7 +84,12 @@ void
 run_retain(struct server *s, struct retain_job *j)
 {
     struct retention policy = retention_of(s);
-    s->embedded->retains    = !j->alone;
+    if (j->may_wait && policy.bytes > 0)
+        j->may_wait =
+            store_used_bytes(s->embedded->store) <= policy.bytes + policy.bytes / EXCESS_PARTS;
+    if (j->may_wait)
+        j->alone = false;
+    s->embedded->retains = !j->alone;
     if (!j->alone)
         return;
     enum err failed = store_retain(s->embedded->store, &policy, store_job_now(s), &j->retained);
@@ -92,8 +105,9 @@ static uint64_t
 retention_interval_ms(const struct config *c)
 {
     uint64_t ms = RETAIN_EVERY_MAX_MS;
-    if (c->retention > 0 && c->retention / 20 < ms)
-        ms = c->retention / 20 > RETAIN_EVERY_MIN_MS ? c->retention / 20 : RETAIN_EVERY_MIN_MS;
+    if (c->retention > 0 && c->retention / PERIOD_PARTS < ms)
+        ms = c->retention / PERIOD_PARTS > RETAIN_EVERY_MIN_MS ? c->retention / PERIOD_PARTS
+                                                               : RETAIN_EVERY_MIN_MS;
     if (c->retention_bytes > 0 && ms > RETAIN_BYTES_MS)
         ms = RETAIN_BYTES_MS;
     return ms;
@@ -106,12 +120,34 @@ schedule_retention(struct server *s, uint64_t ms)
         loop_timer_set(s->loop, &s->embedded->retain, mono_after(server_now(s), ms));
 }
 
+static bool
+is_disk_scarce(const struct server *s)
+{
+    return s->embedded->disk.is_scarce || !s->embedded->disk.has_room;
+}
+
+static bool
+is_step_urgent(const struct server *s)
+{
+    const struct config *c = s->config;
+    return s->embedded->retain_is_urgent || is_disk_scarce(s) || c->sync_interval == 0 ||
+           (c->retention > 0 && c->retention / PERIOD_PARTS < c->sync_interval);
+}
+
+void
+retention_review_wait(struct server *s)
+{
+    if (s->embedded->retain_waits && is_disk_scarce(s))
+        schedule_retention(s, 0);
+}
+
 /* Tells core what a step has removed, and drops `retained`, which may be NULL. Returns true if
  * there is more to remove. */
 static bool
 report_retention(struct server *s, struct retained *retained)
 {
     bool more = retained && retained->more;
+    s->embedded->retain_is_urgent |= more;
     if (retained && s->life != LIFE_CLOSED)
         server_step(s, &(struct fact){.kind = FACT_RETAINED, .retained = retained});
     retained_drop(retained);
@@ -123,16 +159,19 @@ void
 on_retain_carried(struct server *s, struct retained *retained)
 {
     s->embedded->retain_waits = false;
-    if (!report_retention(s, retained))
-        schedule_retention(s, retention_interval_ms(s->config));
+    bool more                 = report_retention(s, retained);
+    schedule_retention(s, more ? RETAIN_WAIT_MS : retention_interval_ms(s->config));
 }
 
 /* While there is more to remove and nothing is published, one step follows the other at once. */
 void
 on_retain_done(struct server *s, struct retain_job *j)
 {
-    bool more = report_retention(s, j->retained);
-    if (!j->alone)
+    bool more                 = report_retention(s, j->retained);
+    s->embedded->retain_waits = !j->alone;
+    if (j->may_wait && !is_step_urgent(s))
+        schedule_retention(s, s->config->sync_interval + RETAIN_LATE_MS);
+    else if (!j->alone)
         schedule_retention(s, RETAIN_WAIT_MS);
     else if (more && s->life != LIFE_CLOSED)
         server_on_retain(s);
@@ -140,8 +179,8 @@ on_retain_done(struct server *s, struct retain_job *j)
         schedule_retention(s, retention_interval_ms(s->config));
 }
 
-/* While commits arrive, they include the steps. A step runs alone if no commit has arrived since
- * the last call, or if no group has included the step, which happens when commits are refused. */
+/* While commits arrive, they include the steps. An urgent step runs alone if no commit has arrived
+ * since the last call. Any step does if it has waited for a group in vain. */
 void
 server_on_retain(void *ctx)
 {
@@ -149,7 +188,8 @@ server_on_retain(void *ctx)
     struct store_job *j           = store_job_new(JOB_RETAIN);
     bool              quiet       = s->counters.commits == s->embedded->commits_retained;
     j->retain.alone               = quiet || s->embedded->retain_waits;
-    s->embedded->retain_waits     = !j->retain.alone;
+    j->retain.may_wait            = !s->embedded->retain_waits && !is_step_urgent(s);
+    s->embedded->retain_is_urgent = false;
     s->embedded->commits_retained = s->counters.commits;
     store_job_submit(s, j);
 }
@@ -170,7 +210,8 @@ server_store_options(struct server *s)
     s->embedded->retain_bytes  = s->config->retention_bytes;
     s->embedded->reserve_bytes = s->config->disk_reserve;
     blob_drop(s->embedded->topic_rules);
-    s->embedded->topic_rules = copy_rules(&s->config->topics);
+    s->embedded->topic_rules      = copy_rules(&s->config->topics);
+    s->embedded->retain_is_urgent = true;
     if (s->embedded->store_worker)
         schedule_retention(s, 0);
 }

@@ -44,6 +44,7 @@ static void
 run_tend(struct server *s, struct tick_job *j)
 {
     store_job_now(s); /* a clock that was set is met within a second */
+    store_set_sync_interval(s->embedded->store, j->sync_interval_ms);
     if (!j->is_tidy || !store_is_tidy(s->embedded->store)) /* retention may have run since */
         j->is_tidy = store_tend(s->embedded->store, j->idle) && j->idle;
     store_set_reserve(s->embedded->store, s->embedded->reserve_bytes);
@@ -156,6 +157,7 @@ on_tend_done(struct server *s, struct tick_job *j)
     s->embedded->is_tidy =
         j->is_tidy && !is_read && s->counters.commits == s->embedded->commits_tended;
     server_looked(s, &j->disk);
+    retention_review_wait(s);
     if (s->life != LIFE_CLOSED)
         server_watch(s);
 }
@@ -260,6 +262,7 @@ server_on_tend(void *ctx)
     j->tend.is_tidy     = j->tend.idle && s->embedded->is_tidy;
     j->tend.rules       = s->embedded->topic_rules;
     blob_keep(s->embedded->topic_rules);
+    j->tend.sync_interval_ms    = s->config->sync_interval;
     s->embedded->commits_tended = s->counters.commits;
     loop_timer_set(s->loop, &s->embedded->tend, mono_after(server_now(s), TEND_MS));
     store_job_submit(s, j);

@@ -51,12 +51,16 @@ struct tick_job {
      * work, as after a retention step. After housekeeping, the job sets it to true if `idle` is set
      * and nothing is left to do, and to false otherwise. */
     bool                is_tidy;
+    uint64_t            sync_interval_ms;
     struct topic_rules *rules; /* one reference; the job passes them to server_keep_newest() */
     struct store_disk   disk;  /* result: the state of the disk */
 };
 
 /* Requests a retention step. */
 struct retain_job {
+    /* The step may wait a whole sync interval for a commit. The job clears this member if the file
+     * is well over its limit, and otherwise lets it override `alone`. */
+    bool may_wait;
     /* true: run the step now; false: leave it pending, for a group of commits to include */
     bool             alone;
     struct retained *retained; /* if `alone`: what the step removed, or NULL */
@@ -168,22 +172,24 @@ void on_commit_done(struct server *s, struct commit_job *j);
 
 /* ---- retention.c ---- */
 
-/* Returns the current limits of retention. It is safe to call on the store's thread. */
+/* Returns the current limits of retention. Call it on the store's thread. */
 struct retention retention_of(struct server *s);
+/* Ends the wait of a pending step if disk space has become scarce. Call it on the loop's thread. */
+void retention_review_wait(struct server *s);
 /* If `j->alone` is set, runs a step now in place of any pending one, and stores the result in
  * `j->retained`. A failure is only logged, and leaves NULL there. Without `j->alone`, it makes a
  * step pending, for commit_group_flush(). */
 void run_retain(struct server *s, struct retain_job *j);
 /* Tells core what was removed, if anything, and releases `j->retained`. It then arranges the next
- * JOB_RETAIN: at once if there is more to remove; after 20 ms if `j->alone` is false, in case no
- * group includes the pending step; and otherwise after 100 ms to 60 s, depending on the limits of
- * retention. Once the server has closed, it only releases `j->retained`. */
+ * JOB_RETAIN: at once if there is more to remove; after 20 ms or the sync interval if `j->alone` is
+ * false, in case no group includes the pending step; and otherwise after 100 ms to 60 s, depending
+ * on the limits of retention. Once the server has closed, it only releases `j->retained`. */
 void on_retain_done(struct server *s, struct retain_job *j);
 /* Handles the result of a retention step that a group of commits has "carried", that is, included
  * in its transaction. Takes over `retained`, which is NULL if the step had nothing to do, and tells
  * core what was removed. If `retained` is NULL or nothing more is to be removed, it schedules the
  * next JOB_RETAIN in 100 ms to 60 s. Otherwise commit_group_flush() has made another step pending
- * already, and the timer stays as it is. Once the server has closed, it only releases `retained`.
+ * already, and the timer is set to 20 ms. Once the server has closed, it only releases `retained`.
  * Call it on the loop's thread. */
 void on_retain_carried(struct server *s, struct retained *retained);
 

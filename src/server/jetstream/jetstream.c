@@ -156,6 +156,12 @@ check_options(struct server *s, struct buf *problem)
                           "remove the option, or ask for no more than a majority");
         return ERR_INVALID;
     }
+    if (c->retention_bytes & CONFIG_PERCENT) {
+        buf_sayf(problem,
+                 "retention-bytes: a broker does not know the size of the servers' disks" BUT
+                 "give a size such as 10G instead of a share");
+        return ERR_INVALID;
+    }
     enum err e = nats_link_check(problem);
     if (e == ERR_OK)
         e = check_servers(c, problem);

@@ -70,6 +70,12 @@ time_write(struct store *s, struct wall now)
     return ages_checkpoint(&s->ages, now, s->lsn) ? write_row(s) : ERR_OK;
 }
 
+bool
+time_is_unsaved(const struct store *s)
+{
+    return s->ages.is_dirty && s->ages.has_begun && s->lsn > 0 && s->is_loaded && !s->is_refusing;
+}
+
 void
 time_tend(struct store *s, bool ends)
 {

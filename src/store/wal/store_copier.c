@@ -38,15 +38,16 @@ enum {
 enum copier_state { COPIER_IDLE, COPIER_COPYING, COPIER_COPIED, COPIER_STOPPING };
 
 struct copier {
-    pthread_t       thread;
-    pthread_mutex_t lock;
-    pthread_cond_t  changed;
-    _Atomic int     state; /* enum copier_state; changed under the lock */
-    sqlite3        *db;
-    struct pace     pace;
-    uint32_t        rounds; /* since the copier was last idle */
-    uint32_t        began;  /* frames in the WAL when the first round began */
-    uint32_t        seen;   /* COPIED: frames in the WAL during the last round */
+    pthread_t            thread;
+    pthread_mutex_t      lock;
+    pthread_cond_t       changed;
+    _Atomic int          state; /* enum copier_state; changed under the lock */
+    sqlite3             *db;
+    struct metered_files files;
+    struct pace          pace;
+    uint32_t             rounds; /* since the copier was last idle */
+    uint32_t             began;  /* frames in the WAL when the first round began */
+    uint32_t             seen;   /* COPIED: frames in the WAL during the last round */
 };
 
 static void
@@ -147,6 +148,7 @@ store_copy_beside(struct store *s, store_sleep *sleep_us)
         mem_free(c);
         return;
     }
+    meter_attach(&s->meter, c->db, &c->files);
     /* Closing any descriptor of the file drops SQLite's locks, so close_db() closes it last. */
     s->file_fd = open(s->path, O_RDONLY | O_CLOEXEC);
     if (s->file_fd > 0)

@@ -92,15 +92,15 @@ gather_begin(struct gather *g, sqlite3 *db)
         return;
     if (g->bytes.cap == 0)
         buf_init(&g->bytes, 0);
-    g->wal               = wal;
-    g->real              = wal->pMethods;
-    g->methods           = *g->real;
-    g->methods.xWrite    = on_write;
-    g->methods.xRead     = on_read;
-    g->methods.xSync     = on_sync;
-    g->methods.xTruncate = on_truncate;
-    g->methods.xFileSize = on_file_size;
-    wal->pMethods        = &g->methods;
+    g->wal                  = wal;
+    g->real                 = wal->pMethods;
+    g->methods              = meter_copy_methods(wal);
+    g->methods.io.xWrite    = on_write;
+    g->methods.io.xRead     = on_read;
+    g->methods.io.xSync     = on_sync;
+    g->methods.io.xTruncate = on_truncate;
+    g->methods.io.xFileSize = on_file_size;
+    wal->pMethods           = &g->methods.io;
 }
 
 void

@@ -14,13 +14,14 @@
 #define STORE_WAL_STORE_GATHER_H
 
 #include "base/buf.h"
+#include "store/wal/store_meter.h"
 
 #include <sqlite3.h>
 
 /* A zeroed struct is ready for gather_begin(). */
 struct gather {
     /* The methods that replace `real`.  This member is first, so that they can find the struct. */
-    sqlite3_io_methods        methods;
+    struct metered_methods    methods;
     const sqlite3_io_methods *real;
     sqlite3_file             *wal;
     sqlite3_int64             offset; /* of `bytes` in the file */

@@ -36,11 +36,11 @@ pace_begin(struct pace *p, sqlite3 *db, int fd, store_sleep *sleep_us)
 {
     sqlite3_file *file = NULL;
     CHECK(sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &file) == SQLITE_OK);
-    p->real           = file->pMethods;
-    p->methods        = *p->real;
-    p->methods.xWrite = on_write;
-    p->fd             = fd;
-    p->sleep_us       = sleep_us;
-    p->piece_bytes    = PACE_NO_PAUSE;
-    file->pMethods    = &p->methods;
+    p->real              = file->pMethods;
+    p->methods           = meter_copy_methods(file);
+    p->methods.io.xWrite = on_write;
+    p->fd                = fd;
+    p->sleep_us          = sleep_us;
+    p->piece_bytes       = PACE_NO_PAUSE;
+    file->pMethods       = &p->methods.io;
 }

@@ -12,6 +12,7 @@
 #define STORE_WAL_STORE_PACE_H
 
 #include "store/store.h"
+#include "store/wal/store_meter.h"
 
 #include <sqlite3.h>
 #include <stdint.h>
@@ -21,7 +22,7 @@
 struct pace {
     /* A copy of *real, the file's original methods, with the write method replaced.  It must be the
      * first member, because that method finds the struct through it. */
-    sqlite3_io_methods        methods;
+    struct metered_methods    methods;
     const sqlite3_io_methods *real;
     int                       fd;
     store_sleep              *sleep_us;

@@ -244,6 +244,13 @@ store_disk(const struct store *s)
     return &s->disk;
 }
 
+uint64_t
+store_used_bytes(struct store *s)
+{
+    uint64_t pages = pragma(s, SQL_PAGES), unused = pragma(s, SQL_PAGES_FREE);
+    return pages > unused ? (pages - unused) * STORE_PAGE_BYTES : 0;
+}
+
 void
 store_set_reserve(struct store *s, uint64_t bytes)
 {
@@ -263,8 +270,10 @@ store_look(struct store *s)
         /* The folder was moved away: a commit finds that out and says so. */
         d.has_room = d.has_reserve = true;
         d.free_bytes               = s->disk.free_bytes;
+        d.total_bytes              = s->disk.total_bytes;
     } else {
         d.free_bytes   = (uint64_t)v.f_bavail * v.f_frsize;
+        d.total_bytes  = (uint64_t)v.f_blocks * v.f_frsize;
         d.is_read_only = v.f_flag & ST_RDONLY;
         d.has_reserve  = !d.is_read_only && d.free_bytes >= s->reserve_bytes / 4;
         judge(s, &d);

@@ -39,6 +39,9 @@ void copier_end(struct store *s);
 /* ---- store_tend.c: checkpoints ---- */
 
 void tend_watch_wal(struct store *s);
+/* Writes the counts of topics, or some of them, if they are due.  Call it in the transaction of a
+ * commit, after its `messages` are counted.  Errors are those of tally_step(). */
+MUST_USE enum err tend_within_commit(struct store *s, uint64_t messages);
 /* Of retention, by itself: the WAL is copied by the next commit or store_tend(), if it can wait. */
 void tend_after_step(struct store *s);
 /* What the WAL takes of the disk is given back, unless somebody reads in it. */

@@ -1,3 +1,10 @@
+/* store_tend.c - decides when the store makes checkpoints and does its housekeeping.
+ *
+ * Each transaction costs a sync, and each checkpoint writes the same few busy pages again.  So
+ * housekeeping joins a commit if one comes within the sync interval, and checkpoints follow the
+ * size of the WAL.  At a low rate, the WAL stays a little above 4 MiB and is overwritten in place.
+ *
+ * A "tend" is one call of store_tend(), and so about a second. */
 #include "store/wal/store_room.h"
 #include "store/records/store_record_table.h"
 #include "store/topics/store_retained.h"
@@ -9,12 +16,15 @@
 
 enum {
     PAGES_QUIET       = 1024, /* 4 MiB of WAL: copied by store_tend() */
+    PAGES_LONG        = 1536, /* 6 MiB: truncated when the store is idle */
     PAGES_BESIDE      = 4096, /* 16 MiB: copied beside commits, without waiting for that */
     PAGES_BUSY        = 8192, /* 32 MiB: copied between two commits, whatever waits */
     TENDS_TO_SNAPSHOT = 5,
     TOPICS_PER_TEND   = 10000, /* under heavy load, this many topics add one tend */
     TENDS_MORE_MAX    = 25,
     LSNS_TO_SNAPSHOT  = 100000,
+    LSNS_TO_COUNT     = 300000, /* by then, commits write the topics' rows unasked */
+    TENDS_LATE        = 2,      /* the commit of an interval may come so much later */
     FRAME_BYTES       = STORE_PAGE_BYTES + 24, /* in the WAL: a page and its header */
     LOCK_WAIT_MS      = 10000,     /* another program writes: rare, and better than failing */
     READER_WAIT_MS    = 25,        /* of another program */
@@ -25,6 +35,19 @@ enum {
     GROW_ROOM         = 4 << 20,                           /* of the disk; with less, no zeros */
     PINNED_WARN       = 2 * PAGES_BUSY * STORE_PAGE_BYTES, /* bytes of WAL that a reader holds */
 };
+
+void
+store_set_sync_interval(struct store *s, uint64_t ms)
+{
+    s->join_tends = ms > 0 ? (uint32_t)(ms / 1000) + TENDS_LATE : 0;
+}
+
+/* On a nearly full disk, space matters more than wear. */
+static bool
+is_saving_writes(const struct store *s)
+{
+    return s->join_tends > 0 && s->disk.has_room && !s->disk.is_scarce;
+}
 
 static int
 on_commit(void *ctx, sqlite3 *db, const char *name, int pages)
@@ -38,6 +61,8 @@ on_commit(void *ctx, sqlite3 *db, const char *name, int pages)
     }
     s->wal_last  = (uint32_t)pages - s->wal_pages;
     s->wal_pages = (uint32_t)pages;
+    if (s->wal_pages > s->wal_peak)
+        s->wal_peak = s->wal_pages;
     return SQLITE_OK;
 }
 
@@ -55,6 +80,7 @@ tend_watch_wal(struct store *s)
     s->wal_warned                = 0;
     if (n > 0 && (size_t)n < sizeof wal && stat(wal, &st) == 0)
         s->wal_pages = (uint32_t)(st.st_size / FRAME_BYTES);
+    s->wal_peak = s->wal_pages;
 }
 
 /* Pages behind the oldest reader's place cannot be copied, and so the WAL grows for as long
@@ -138,7 +164,7 @@ checkpoint(struct store *s, int mode)
         wait_less(s, rc == SQLITE_BUSY);
     watch_pinned(s, pages, copied);
     if (rc == SQLITE_OK && mode == SQLITE_CHECKPOINT_TRUNCATE)
-        s->wal_pages = s->wal_copied = 0, s->wal_bytes = 0, s->wal_next = PAGES_BUSY;
+        s->wal_pages = s->wal_copied = s->wal_peak = 0, s->wal_bytes = 0, s->wal_next = PAGES_BUSY;
 }
 
 /* How much ahead of use.  The next commit's sync waits for these zeros too: as much as a few
@@ -207,7 +233,7 @@ tend_under_load(struct store *s)
         checkpoint(s, mode_of(s));
     else if (uncopied >= PAGES_BESIDE)
         copier_begin(s);
-    if (!is_scarce)
+    if (!is_scarce && (s->commits > 1 || !is_saving_writes(s))) /* one commit is no load */
         grow_wal(s);
 }
 
@@ -239,44 +265,84 @@ tends_to_snapshot(const struct store *s, bool has_grown)
 }
 
 static bool
+has_unsaved_counts(const struct store *s)
+{
+    return s->is_loaded && !s->is_refusing &&
+           (s->topics.lsn < s->lsn || s->topics.has_ended || s->topics.tally.is_running);
+}
+
+static bool
 wants_snapshot(const struct store *s, bool has_grown)
 {
-    if (!s->is_loaded || s->is_refusing)
-        return false;
-    if (s->topics.tally.is_running)
-        return true;
-    return (s->topics.lsn < s->lsn || s->topics.has_ended) &&
-           (s->tends_waited >= tends_to_snapshot(s, has_grown) ||
+    return has_unsaved_counts(s) &&
+           (s->topics.tally.is_running || s->tends_waited >= tends_to_snapshot(s, has_grown) ||
             topics_are_due(s, LSNS_TO_SNAPSHOT));
+}
+
+enum err
+tend_within_commit(struct store *s, uint64_t messages)
+{
+    bool joins = s->counts_are_due && messages > 0 && is_saving_writes(s) && !s->wants_reload;
+    if (joins)
+        s->counts_are_due = false;
+    if ((joins || topics_are_due(s, LSNS_TO_COUNT)) && !tally_begin(s))
+        return topics_write(s);
+    return tally_step(s, messages);
+}
+
+/* A commit after a pause takes the counts along at once, since no other commit may follow it. */
+static void
+tend_counts(struct store *s, bool has_grown)
+{
+    s->tends_waited   = has_unsaved_counts(s) ? s->tends_waited + 1 : 0;
+    s->counts_are_due = !has_grown;
+    if (!wants_snapshot(s, has_grown) || (has_grown && tally_begin(s)))
+        return;
+    s->counts_are_due = true;
+    if (is_saving_writes(s) && (has_grown || s->tends_waited < s->join_tends))
+        return;
+    enum err e      = topics_snapshot(s);
+    s->tends_waited = 0;
+    if (e != ERR_OK)
+        tracef(TRACE_WARN, "store: topic counts were not written: %s", err_text(e));
+}
+
+static void
+tend_time(struct store *s)
+{
+    s->time_waited = time_is_unsaved(s) ? s->time_waited + 1 : 0;
+    if (!is_saving_writes(s) || s->time_waited >= s->join_tends)
+        time_tend(s, false);
+}
+
+static bool
+wants_truncation(const struct store *s)
+{
+    return is_saving_writes(s) ? s->wal_peak >= PAGES_LONG : s->wal_pages > 0;
 }
 
 bool
 store_tend(struct store *s, bool idle)
 {
-    bool is_quiet = s->commits == 0, has_grown = s->lsn != s->lsn_tended;
+    bool is_idle = idle && s->commits == 0, has_grown = s->lsn != s->lsn_tended;
     s->lsn_tended = s->lsn;
     s->commits    = 0;
-    s->tends_waited++;
-    if (wants_snapshot(s, has_grown) && (!has_grown || !tally_begin(s))) {
-        enum err e      = topics_snapshot(s);
-        s->tends_waited = 0;
-        if (e != ERR_OK)
-            tracef(TRACE_WARN, "store: topic counts were not written: %s", err_text(e));
-    }
-    time_tend(s, false);
+    tend_counts(s, has_grown);
+    tend_time(s);
     retained_msgs_tick(s);
     record_table_tick(s);
-    if (idle && is_quiet) {
-        if (s->wal_pages > 0)
-            checkpoint(s, SQLITE_CHECKPOINT_TRUNCATE);
-        sqlite3_db_release_memory(s->db);
-        buf_clear_free(&s->scratch);
-        gather_trim(&s->gather);
+    if (is_idle && wants_truncation(s)) {
+        checkpoint(s, SQLITE_CHECKPOINT_TRUNCATE);
     } else if (copier_has_copied(s)) {
         checkpoint(s, mode_of(s));
     } else if (s->wal_pages - s->wal_copied >= PAGES_QUIET) {
         if (s->disk.is_scarce || s->wal_pages >= s->wal_next || !copier_begin(s))
             checkpoint(s, mode_of(s));
+    }
+    if (is_idle) {
+        sqlite3_db_release_memory(s->db);
+        buf_clear_free(&s->scratch);
+        gather_trim(&s->gather);
     }
     return store_is_tidy(s);
 }
@@ -284,7 +350,10 @@ store_tend(struct store *s, bool idle)
 bool
 store_is_tidy(const struct store *s)
 {
-    return s->wal_pages == 0 && !s->topics.has_ended && !s->topics.tally.is_running;
+    if (wants_truncation(s) || s->topics.has_ended || s->topics.tally.is_running)
+        return false;
+    return !is_saving_writes(s) || (s->wal_pages - s->wal_copied < PAGES_QUIET &&
+                                    !has_unsaved_counts(s) && !time_is_unsaved(s));
 }
 
 void
