@@ -78,6 +78,7 @@ struct embedded {
     uint64_t          commits_retained; /* the count of commits at the last server_on_retain() */
     bool              retain_waits;     /* a step waits for a commit whose sync it can share */
     bool              retain_is_urgent; /* retention has a backlog, or its limits are new */
+    struct wall       retain_ran_at;    /* when the last step ended */
     /* The next group of commits is to include a step.  Only the store's thread uses this member. */
     bool                retains;
     uint64_t            retire_ms;   /* from server_retire_ms() */

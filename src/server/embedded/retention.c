@@ -4,9 +4,9 @@
  * includes it at no extra fsync. It gets a transaction of its own if no group has come within the
  * sync interval.
  *
- * A step is urgent if the limits are new, the last step left a backlog, the retention period is
- * short, the file is well over its limit, or disk space is scarce. An urgent step waits for only
- * RETAIN_WAIT_MS, and not at all if nothing is being published. */
+ * A step is urgent if it is overdue, the limits are new, the last step left a backlog, the
+ * retention period is short, the file is well over its limit, or disk space is scarce. An urgent
+ * step waits for only RETAIN_WAIT_MS, and not at all if nothing is being published. */
 #include "server/embedded/store_jobs.h"
 
 #include "base/blob.h"
@@ -120,25 +120,29 @@ schedule_retention(struct server *s, uint64_t ms)
         loop_timer_set(s->loop, &s->embedded->retain, mono_after(server_now(s), ms));
 }
 
+/* Timers stand still while the machine is suspended, but messages age. */
 static bool
-is_disk_scarce(const struct server *s)
+is_step_overdue(const struct server *s)
 {
-    return s->embedded->disk.is_scarce || !s->embedded->disk.has_room;
+    uint64_t usual_ms =
+        retention_interval_ms(s->config) + s->config->sync_interval + RETAIN_LATE_MS;
+    return s->wall.ms - s->embedded->retain_ran_at.ms > 2 * (int64_t)usual_ms;
 }
 
 static bool
 is_step_urgent(const struct server *s)
 {
     const struct config *c = s->config;
-    return s->embedded->retain_is_urgent || is_disk_scarce(s) || c->sync_interval == 0 ||
+    return s->embedded->retain_is_urgent || is_step_overdue(s) || s->embedded->disk.is_scarce ||
+           !s->embedded->disk.has_room || c->sync_interval == 0 ||
            (c->retention > 0 && c->retention / PERIOD_PARTS < c->sync_interval);
 }
 
 void
 retention_review_wait(struct server *s)
 {
-    if (s->embedded->retain_waits && is_disk_scarce(s))
-        schedule_retention(s, 0);
+    if (s->embedded->retain_waits && is_step_urgent(s))
+        schedule_retention(s, RETAIN_WAIT_MS);
 }
 
 /* Tells core what a step has removed, and drops `retained`, which may be NULL. Returns true if
@@ -148,6 +152,7 @@ report_retention(struct server *s, struct retained *retained)
 {
     bool more = retained && retained->more;
     s->embedded->retain_is_urgent |= more;
+    s->embedded->retain_ran_at = s->wall;
     if (retained && s->life != LIFE_CLOSED)
         server_step(s, &(struct fact){.kind = FACT_RETAINED, .retained = retained});
     retained_drop(retained);
@@ -167,7 +172,7 @@ on_retain_carried(struct server *s, struct retained *retained)
 void
 on_retain_done(struct server *s, struct retain_job *j)
 {
-    bool more                 = report_retention(s, j->retained);
+    bool more                 = j->alone && report_retention(s, j->retained);
     s->embedded->retain_waits = !j->alone;
     if (j->may_wait && !is_step_urgent(s))
         schedule_retention(s, s->config->sync_interval + RETAIN_LATE_MS);

@@ -174,7 +174,7 @@ void on_commit_done(struct server *s, struct commit_job *j);
 
 /* Returns the current limits of retention. Call it on the store's thread. */
 struct retention retention_of(struct server *s);
-/* Ends the wait of a pending step if disk space has become scarce. Call it on the loop's thread. */
+/* Ends the wait of a pending step if the step has become urgent. Call it on the loop's thread. */
 void retention_review_wait(struct server *s);
 /* If `j->alone` is set, runs a step now in place of any pending one, and stores the result in
  * `j->retained`. A failure is only logged, and leaves NULL there. Without `j->alone`, it makes a
