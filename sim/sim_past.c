@@ -373,6 +373,7 @@ past_commit(struct sim *s, uint32_t i, const struct commit *c)
     case COMMIT_ENDED:
     case COMMIT_NOTES:
     case COMMIT_RECORDS:
+    case COMMIT_CEILING:
     case COMMIT_WHOLE:
     case COMMIT_LEFT_OUT:
         return;

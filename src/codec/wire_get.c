@@ -316,6 +316,19 @@ get_head_gaps(struct wire_in *in, struct head *head, uint32_t heads)
     }
 }
 
+static void
+get_deferred_counts(struct wire_in *in, struct head *head, uint32_t heads)
+{
+    uint64_t any = 0;
+    for (uint32_t i = 0; i < heads && !in->problem; i++) {
+        uint64_t count = get_varint(in);
+        expect(in, count < head[i].head && count <= UINT32_MAX, "deferred count out of range");
+        head[i].deferred = (uint32_t)count;
+        any |= count;
+    }
+    expect(in, any > 0, "a flag announces deferred messages, but there are none");
+}
+
 void
 wire_get_heads(struct wire_in *in, struct frame *f)
 {
@@ -334,6 +347,7 @@ wire_get_heads(struct wire_in *in, struct frame *f)
         at->head        = get_varint(in);
         at->floor       = get_varint(in);
         at->gap         = 0;
+        at->deferred    = 0;
         expect(in, at->head > 0 && at->floor <= at->head, "head or floor out of range");
         expect(in, i == 0 || at[-1].stream < at->stream, "streams not sorted");
     }
@@ -344,7 +358,9 @@ wire_get_heads(struct wire_in *in, struct frame *f)
         h->hold_off.stream = get_stream(in);
         h->hold_off.seq    = get_varint(in);
     }
-    h->flags &= (uint8_t) ~(HEADS_GAPS | HEADS_HOLD_OFF);
+    if (h->flags & HEADS_DEFERRED)
+        get_deferred_counts(in, s->head, h->count);
+    h->flags &= (uint8_t) ~(HEADS_GAPS | HEADS_HOLD_OFF | HEADS_DEFERRED);
     h->head = s->head;
 }
 

@@ -197,12 +197,16 @@ void
 wire_put_heads(struct wire_out *o, const struct frame *f)
 {
     const struct frame_heads *h    = &f->heads;
-    uint32_t                  gaps = 0;
+    uint32_t                  gaps = 0, deferred = 0;
     if (h->count > STREAMS_MAX)
         o->err = ERR_INVALID;
-    for (uint32_t i = 0; i < h->count; i++)
+    for (uint32_t i = 0; i < h->count; i++) {
         gaps += h->head[i].gap > 0;
-    put(o, h->flags | (gaps > 0 ? HEADS_GAPS : 0) | (h->hold_off.stream > 0 ? HEADS_HOLD_OFF : 0),
+        deferred += h->head[i].deferred > 0;
+    }
+    put(o,
+        h->flags | (gaps > 0 ? HEADS_GAPS : 0) | (h->hold_off.stream > 0 ? HEADS_HOLD_OFF : 0) |
+            (deferred > 0 ? HEADS_DEFERRED : 0),
         1);
     put_token(o, &h->token);
     put_varint(o, h->count);
@@ -216,6 +220,8 @@ wire_put_heads(struct wire_out *o, const struct frame *f)
         put(o, h->hold_off.stream, 8);
         put_varint(o, h->hold_off.seq);
     }
+    for (uint32_t i = 0; deferred > 0 && i < h->count; i++)
+        put_varint(o, h->head[i].deferred);
 }
 
 void

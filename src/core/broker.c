@@ -67,6 +67,9 @@ broker_new(const struct broker_config *config, struct mono now)
     rules_init(&b->rules, config->options.rule, config->options.rule_count);
     queue_init(&b->live);
     gossip_init(&b->gossip);
+    b->gossip.deferral      = &b->deferral;
+    b->deferral.interval_ms = config->options.sync_interval_ms;
+    log_recover(b, config->recovered);
     gossip_recover(&b->gossip, &b->journal, config->recovered);
     compare_init(&b->compare);
     takeover_init(&b->takeover);
@@ -126,21 +129,6 @@ broker_intake(struct broker *b)
 
 /* ---- publishing ---- */
 
-static void
-answer(struct broker *b, uint64_t serial, uint32_t count, enum err err, const struct batch *batch)
-{
-    if (count == 0)
-        return;
-    struct effect e = {.kind   = EFFECT_ANSWER,
-                       .answer = {.serial = serial, .count = count, .err = err}};
-    if (batch) {
-        e.answer.mark    = (struct mark){batch->stream, batch->first};
-        e.answer.lamport = batch->lamport_first;
-    }
-    b->answered = serial + count - 1;
-    out_add(&b->out, &e);
-}
-
 static enum err
 on_publish(struct broker *b, const struct fact *f)
 {
@@ -157,6 +145,8 @@ on_publish(struct broker *b, const struct fact *f)
     if (e != ERR_OK)
         return e;
     b->answer.live = !stored;
+    if (stored && (!f->publish.is_deferred || f->publish.keep))
+        b->urgent_serial = b->answer.serial;
     stamp_client(&b->clock, f->publish.stamp);
     b->live_published += !stored;
     return ERR_OK;
@@ -168,7 +158,7 @@ refuse_queue(struct broker *b)
 {
     uint64_t serial;
     uint32_t count = queue_drop(&b->own.queue, &serial);
-    answer(b, serial, count, ERR_FULL, NULL);
+    log_answer(b, serial, count, ERR_FULL, NULL);
 }
 
 static bool
@@ -197,17 +187,20 @@ seal_batches(struct broker *b)
         b->sealed = b->now;
         /* The first batch of a stream goes out only once it is durable: if its commit
          * failed, nobody would ever have heard of the stream. */
-        const struct stream *s      = journal_find(&b->journal, sealed.batch->stream);
-        bool                 pushed = s->visible > 0;
+        const struct stream *s           = journal_find(&b->journal, sealed.batch->stream);
+        bool                 pushed      = s->visible > 0;
+        bool                 is_deferred = sealed.serial > b->urgent_serial &&
+                           deferral_admit(&b->deferral, &b->commits, &b->out, sealed.batch);
         if (pushed)
-            gossip_push(&b->gossip, &b->out, sealed.batch);
+            gossip_push(&b->gossip, &b->out, sealed.batch, is_deferred);
         cluster_save(b);
         commits_add(&b->commits, &b->out,
-                    &(struct pending){.commit = {.kind = COMMIT_BATCH},
-                                      .batch  = sealed.batch,
-                                      .own    = true,
-                                      .pushed = pushed,
-                                      .serial = sealed.serial});
+                    &(struct pending){.commit      = {.kind = COMMIT_BATCH},
+                                      .batch       = sealed.batch,
+                                      .own         = true,
+                                      .pushed      = pushed,
+                                      .serial      = sealed.serial,
+                                      .is_deferred = is_deferred});
     }
     return true;
 }
@@ -215,7 +208,14 @@ seal_batches(struct broker *b)
 static void
 seal(struct broker *b)
 {
-    if (seal_batches(b) || b->commits.own > 0) /* first those that were sealed are answered */
+    bool has_room;
+    if (log_is_recovering(b))
+        return;
+    do {
+        has_room = seal_batches(b);
+        log_show_deferred(b);
+    } while (has_room && b->commits.own == 0 && b->own.queue.count > 0 && broker_disk_works(b));
+    if (has_room || b->commits.own > 0) /* first those that were sealed are answered */
         return;
     tracef(TRACE_ERROR, "publishes refused: no room for another stream or stamp. "
                         "Restart brokers less often, or lower --retention");
@@ -272,6 +272,8 @@ disk_failed(struct broker *b, enum err err)
     b->probe_at   = mono_after(b->now, b->probe_ms);
     own_burn(&b->own, &b->journal);
     journal_roll_back(&b->journal);
+    commits_flush(&b->commits, &b->out); /* the store refuses them, too, in their order */
+    sessions_on_commit(&b->sessions, UINT64_MAX);
     tell_disk(b);
 }
 
@@ -286,28 +288,21 @@ probed(struct broker *b, enum err err)
     b->disk_worked = b->now;
     tracef(TRACE_INFO, "the disk works again");
     b->disk_works = true;
+    commits_retry(&b->commits, &b->out);
     tell_disk(b);
 }
 
 static void
 batch_persisted(struct broker *b, const struct pending *p, uint64_t lsn)
 {
-    journal_persist(&b->journal, p->batch, lsn, p->commit.late);
-    if (p->whole)
-        tail_mend(&b->journal.tail, p->whole);
-    sessions_wake(&b->sessions, &b->journal, p->whole ? p->whole : p->batch, lsn);
-    if (p->own) {
-        if (!p->pushed)
-            gossip_push(&b->gossip, &b->out, p->batch);
-        /* The store gets its next batch first, or it would be idle while we answer and deliver
-         * this one.  Burning a stream and refusing publishes are left to the turn. */
-        if (b->commits.own == 0 && !is_quiet(b))
-            seal_batches(b);
-        answer(b, p->serial, p->batch->count, ERR_OK, p->batch);
-    } else {
-        stamp_merge(&b->clock, batch_stamp(p->batch));
-        gossip_stored(&b->gossip, p->batch, lsn, b->now);
-    }
+    log_on_stored(b, p, lsn);
+    if (!p->own || p->is_visible)
+        return;
+    /* The store gets its next batch first, or it would be idle while we answer and deliver this
+     * one.  Burning a stream and refusing publishes are left to the turn. */
+    if (b->commits.own == 0 && !is_quiet(b))
+        seal_batches(b);
+    log_answer(b, p->serial, p->batch->count, ERR_OK, p);
 }
 
 static void
@@ -330,9 +325,12 @@ on_persisted(struct broker *b, const struct fact *f)
     case COMMIT_BATCH:
         if (err == ERR_OK)
             batch_persisted(b, &p, f->persisted.lsn_first);
+        else if (p.is_visible)
+            commits_set_aside(&b->commits, &p);
         else if (p.own)
-            answer(b, p.serial, p.batch->count, ERR_UNKNOWN, p.batch);
-        gossip_persisted(&b->gossip, &p, err != ERR_OK, b->now);
+            log_answer(b, p.serial, p.batch->count, ERR_UNKNOWN, &p);
+        if (!p.is_visible)
+            gossip_persisted(&b->gossip, &p, err != ERR_OK, b->now);
         break;
     case COMMIT_REPAIR:
         if (err == ERR_OK)
@@ -355,6 +353,9 @@ on_persisted(struct broker *b, const struct fact *f)
         if (err == ERR_OK)
             journal_waiver_persist(&b->journal, p.commit.mark);
         break;
+    case COMMIT_CEILING:
+        deferral_on_ceiling(&b->deferral, &p.commit, err);
+        break;
     case COMMIT_FROZEN:
     case COMMIT_KNOWN:
     case COMMIT_ENDED:
@@ -370,6 +371,7 @@ on_persisted(struct broker *b, const struct fact *f)
     records_persisted(b, &p, err);
     if (err != ERR_OK && p.commit.kind != COMMIT_PROBE)
         disk_failed(b, err);
+    log_show_deferred(b);
     /* Answers leave in the order of the publishes: what was sealed comes before what
      * still waited when the disk failed. */
     if (!broker_disk_works(b) && b->commits.own == 0)
@@ -451,8 +453,11 @@ on_frame(struct broker *b, const struct fact *f)
     const struct frame *frame        = f->frame.frame;
     bool                is_announced = readiness_is_announced(b, f->frame.link, frame);
     link_frame(b, f->frame.link, frame);
-    if (is_announced)
+    if (is_announced) {
         ready_on_heads(&b->ready, &b->journal, &frame->heads, b->now);
+        repeats_on_heads(&b->repeats, &b->journal, b->link[f->frame.link].member, &frame->heads);
+    }
+    log_show_deferred(b);
     return ERR_OK;
 }
 
@@ -519,7 +524,7 @@ trim_tail(struct broker *b)
     struct tail *t    = &b->journal.tail;
     size_t       left = t->bytes > TAIL_STEP_BYTES ? t->bytes - TAIL_STEP_BYTES : 0;
     tail_trim(t, left > TAIL_IDLE_BYTES ? left : TAIL_IDLE_BYTES);
-    b->is_trimming = t->bytes > TAIL_IDLE_BYTES;
+    b->is_trimming = t->bytes > TAIL_IDLE_BYTES && t->lsn_first < t->lsn_pinned;
 }
 
 static enum err
@@ -531,6 +536,7 @@ on_turn(struct broker *b, const struct fact *f)
     const struct intake     in   = broker_intake(b); /* at the new time */
     if (b->is_trimming)                              /* before any effect points to what is there */
         trim_tail(b);
+    log_begin_turn(b);
     burn_when_quiet(b);
     if (b->commits.own == 0 || b->commits.bytes <= COMMITS_BYTES_MAX) /* long messages */
         seal(b);
@@ -545,12 +551,14 @@ on_turn(struct broker *b, const struct fact *f)
     side.gathered   = gossip_has_offers(&b->gossip) && cluster_is_gathered(b);
     side.all_linked = cluster_is_linked(b);
     gossip_turn(&in, &side);
+    log_show_deferred(b); /* a waiver or a gap may have released some */
     compare_turn(&b->compare, &in);
     deliver_repaired(b);
     awaits_check(&b->awaits, &view, &b->out, b->now);
     takeover_tick(b);
     sessions_tidy(&b->sessions);
     deliver_read(b);
+    log_end_turn(b);
     if (b->stopping && !b->said_goodbye && broker_is_drained(b))
         cluster_goodbye(b);
     return e;
@@ -591,6 +599,7 @@ static enum err
 on_room(struct broker *b, const struct fact *f)
 {
     gossip_room(&b->gossip, f->room.too_large > 0 ? f->room.too_large : SIZE_MAX, b->now);
+    b->deferral.is_disk_scarce = f->room.is_scarce;
     if (b->has_room == f->room.enough)
         return ERR_OK;
     b->has_room = f->room.enough;
@@ -608,6 +617,9 @@ on_options(struct broker *b, const struct fact *f)
     gossip_set_causal_wait(&b->gossip, f->options->causal_wait_ms);
     rules_fini(&b->rules);
     rules_init(&b->rules, f->options->rule, f->options->rule_count);
+    if (b->deferral.interval_ms != f->options->sync_interval_ms)
+        b->deferral.refilled_at = b->now;
+    b->deferral.interval_ms = f->options->sync_interval_ms;
     ready_accept_empty(&b->ready, f->options->accept_empty);
     return ERR_OK;
 }
@@ -651,6 +663,7 @@ static on_fact *const on[] = {
     [FACT_PLACE]       = broker_tell_place,
     [FACT_SPARE]       = broker_spare,
     [FACT_GROUP]       = broker_group,
+    [FACT_COMMIT]      = broker_commit,
     [FACT_STOP]        = on_stop,
 };
 
@@ -665,7 +678,7 @@ broker_step(struct broker *b, struct mono now, struct wall wall, const struct fa
         b->wall = journal_time(&b->journal, now, wall);
     if (mono_since(now, b->now) > TAKE_MS) /* there is something to do each second */
         takeover_stalled(b, now);
-    b->now = now;
+    b->now = b->commits.now = now;
     /* Before anything is heard: what was queued while we slept proves nothing about
      * who was alive meanwhile. */
     if (roster_stalled(&b->roster, now)) {
@@ -692,5 +705,6 @@ broker_deadline(const struct broker *b)
     at = mono_min(at, mono_min(compare_deadline(&b->compare), takeover_deadline(b)));
     at = mono_min(at, mono_min(b->awaits.deadline, ready_deadline(&b->ready)));
     at = mono_min(at, newcomer_deadline(&b->newcomer));
+    at = mono_min(at, mono_min(deferral_deadline(&b->deferral, &b->commits), b->recovery_ends));
     return mono_min(at, mono_min(b->probe_at, mono_min(b->retry_at, b->mended_at)));
 }

@@ -66,6 +66,8 @@ enum fact_kind {
     FACT_PLACE,     /* the clients here have all that lies before it: see takeover.h */
     FACT_SPARE,     /* out: OK; NOTFOUND: no peer is there to keep it */
     FACT_GROUP,     /* to another broker; out: OK, or NOTFOUND: there is no way to it */
+    FACT_COMMIT,    /* somebody needs deferred messages on disk; out: OK, they are at the store;
+    NOTFOUND, none waits that matches; FULL, the disk has refused them */
     FACT_STOP,      /* say goodbye: seal, AWAY; publishes get REFUSED from now on */
 };
 
@@ -76,7 +78,8 @@ struct fact {
             struct str  topic, headers, body; /* valid by filter.h and limits.h */
             uint64_t    stamp;                /* the client's Lamport time; 0: none */
             bool        keep;                 /* stored, whatever the rules say of its topic */
-            struct buf *memory; /* NULL, or where `body` lies: taken over if that is long */
+            struct buf *memory;      /* NULL, or where `body` lies: taken over if that is long */
+            bool        is_deferred; /* nobody waits for the disk: see log/commits.h */
         } publish;
         struct {
             const struct str   *filter; /* valid */
@@ -91,6 +94,7 @@ struct fact {
             bool                counts;       /* as in struct read */
             uint64_t            before; /* a session of the same client and filters: what is live
                                            and waits for it comes to this one; 0: none */
+            bool is_early;              /* it reads up to the visible end of the log */
         } subscribe;
         struct {
             uint64_t session;
@@ -155,7 +159,11 @@ struct fact {
         struct {
             bool   enough;
             size_t too_large; /* texts of so many bytes and more do not fit; 0: all do */
+            bool   is_scarce; /* little more than the reserve is free */
         } room;
+        struct {
+            struct str filter; /* valid; empty: any message */
+        } commit;
     };
 };
 
@@ -197,10 +205,11 @@ struct effect {
         struct {
             uint64_t    serial;
             uint32_t    count;
-            enum err    err;     /* OK; UNKNOWN: 503 */
-            struct mark mark;    /* of the first; the next ones follow by seq */
-            uint64_t    lamport; /* of the first; likewise */
-            bool        live;    /* they were delivered, and are stored nowhere: no mark */
+            enum err    err;         /* OK; UNKNOWN: 503 */
+            struct mark mark;        /* of the first; the next ones follow by seq */
+            uint64_t    lamport;     /* of the first; likewise */
+            bool        live;        /* they were delivered, and are stored nowhere: no mark */
+            bool        is_deferred; /* they are visible, and not on disk yet */
         } answer;
         struct {
             uint64_t ref;
@@ -293,6 +302,13 @@ bool broker_all_know_runs(const struct broker *b, struct mono now); /* ... of CA
 bool broker_can_publish(const struct broker *b);                    /* else BUSY, FULL or REFUSED */
 bool broker_disk_works(const struct broker *b); /* and has room; else no publishes and no pulls */
 bool broker_is_drained(const struct broker *b); /* nothing of ours waits for the store */
+
+/* Is a commit of deferred messages due, which the caller's own housekeeping can join? */
+bool broker_is_commit_due(const struct broker *b, struct mono now);
+/* Returns the memory of the batches that are visible and not on disk. */
+size_t broker_deferred_bytes(const struct broker *b);
+/* May subscribers have had this message before a crash?  See delivery/repeats.h. */
+bool broker_may_repeat(const struct broker *b, const struct entry *e);
 
 /* May clients be sent here?  See ready.h.  A full disk matters only beside an able member. */
 struct readiness broker_readiness(const struct broker *b, struct mono now);

@@ -314,7 +314,8 @@ known_of(const struct broker *b, uint32_t link)
     for (uint32_t i = 0; i < visible->count; i++) {
         const struct stream *s = journal_find(&b->journal, visible->at[i].stream);
         if (s->known[b->link[link].member] > 0)
-            known->at[known->count++] = (struct mark){s->id, s->known[b->link[link].member]};
+            known->at[known->count++] =
+                (struct mark){s->id, stream_durable_at(s, b->link[link].member)};
     }
     return known;
 }
@@ -335,7 +336,8 @@ save_known(struct broker *b)
         if (!has_news(b, i))
             continue;
         const struct commit c = {.kind = COMMIT_KNOWN, .known = known_of(b, i)};
-        commits_add(&b->commits, &b->out, &(struct pending){.commit = c});
+        commits_add(&b->commits, &b->out,
+                    &(struct pending){.commit = c, .is_deferred = b->deferral.is_allowed});
         b->gossip.link[i].news = false;
         b->known_at            = mono_after(b->now, KNOWN_MS);
     }

@@ -39,6 +39,18 @@ start(struct broker *b, struct session *s, const struct fact *f)
     return e;
 }
 
+/* Only the store knows when a message arrived, so a start by time waits for it even if the session
+ * is early.  A durable reader that starts at the visible end gets a cursor that names that end. */
+static bool
+must_await_commit(const struct broker *b, const struct session *s, enum subscribe_from from)
+{
+    if (b->journal.durable_lsn == b->journal.lsn || !b->disk_works)
+        return false;
+    if (from == FROM_SINCE)
+        return true;
+    return !s->is_early && (from == FROM_LATEST || log_has_deferred_match(b, s->filters));
+}
+
 enum err
 broker_subscribe(struct broker *b, const struct fact *f)
 {
@@ -50,11 +62,15 @@ broker_subscribe(struct broker *b, const struct fact *f)
     stamp_client(&b->clock, f->subscribe.stamp);
     stamp_tick(&b->clock);
     s->counts = f->subscribe.counts;
-    e         = start(b, s, f);
+    if (f->subscribe.is_early)
+        session_make_early(&b->sessions, s);
+    e = start(b, s, f);
     if (e != ERR_OK) {
         session_close(&b->sessions, s);
         return e;
     }
+    if (must_await_commit(b, s, f->subscribe.from))
+        session_await_commit(&b->sessions, s, &b->journal);
     struct session *before = sessions_find(&b->sessions, f->subscribe.before);
     if (before)
         session_take_live(&b->sessions, before, s);

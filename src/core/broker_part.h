@@ -2,6 +2,7 @@
  * simulator, which looks into running brokers.
  *
  *   broker.c          facts and their order, publishing, the disk
+ *   broker_log.c      when batches become visible, and when deferred ones are committed
  *   broker_view.c     what the caller may ask between two steps
  *   broker_deliver.c  delivery: what there is for whom
  *   broker_link.c     links: shaking hands, duplicates, liveness; frames by kind
@@ -32,6 +33,7 @@
 #include "core/members/report.h"
 #include "core/members/roster.h"
 #include "core/topics/rules.h"
+#include "core/delivery/repeats.h"
 #include "core/delivery/session.h"
 #include "core/types/stamp.h"
 #include "core/takeover/takeover.h"
@@ -46,6 +48,7 @@ enum {
     FLAPPING_MS    = 60000, /* it fails again so soon: twice as long until the next probe */
     RETRY_READ_MS  = 1000,
     KNOWN_MS       = 5000, /* what a peer has is written down at most so often */
+    RECOVERY_MS = 3000, /* the longest wait for the messages that a crash has left with the peers */
 
     TAIL_IDLE_BYTES = 1 << 20,
     TAIL_STEP_BYTES = 8 << 20, /* of it, given back in a turn: the system takes its time */
@@ -100,6 +103,10 @@ struct broker {
     struct rules      rules;
     struct queue      live; /* what is published to topics that are not stored */
     struct commits    commits;
+    struct deferral   deferral;
+    struct repeats    repeats;
+    struct mono       recovery_ends; /* no batch is sealed until then; MONO_NEVER: that is over */
+    uint64_t          urgent_serial; /* of the last publish that may not be deferred */
     struct gossip     gossip;
     struct compare    compare;
     struct takeover   takeover;
@@ -141,6 +148,27 @@ struct broker {
 /* ---- broker.c ---- */
 
 struct intake broker_intake(struct broker *b);
+
+/* ---- broker_log.c ---- */
+
+/* Takes over the ceiling of the previous process; `was` may be NULL. */
+void log_recover(struct broker *b, const struct recovered *was);
+/* Returns true while publishes wait for the messages that a crash has left with the peers. */
+bool log_is_recovering(const struct broker *b);
+/* Checks whether batches may be deferred; call it at the beginning of a turn. */
+void log_begin_turn(struct broker *b);
+/* Makes the deferred batches visible that no urgent batch holds up. */
+void log_show_deferred(struct broker *b);
+/* Starts a commit if one is due or a session waits for it. */
+void log_end_turn(struct broker *b);
+/* Handles a batch that the store has written at `lsn`.  The caller answers an urgent batch. */
+void log_on_stored(struct broker *b, const struct pending *p, uint64_t lsn);
+/* Answers `count` publishes from `serial` on.  `p` has their batch, or is NULL if there is none. */
+void log_answer(struct broker *b, uint64_t serial, uint32_t count, enum err err,
+                const struct pending *p);
+/* Returns true if the filters may match a visible message that is not on disk. */
+bool     log_has_deferred_match(const struct broker *b, const struct filters *filters);
+enum err broker_commit(struct broker *b, const struct fact *f);
 
 /* ---- broker_deliver.c ---- */
 
@@ -190,6 +218,7 @@ void cluster_goodbye(struct broker *b);
 
 /* ---- broker_records.c ---- */
 
+bool broker_may_defer(const struct broker *b, struct mono now); /* all in reach know CAN_DEFER */
 void records_link_up(struct broker *b, uint32_t link);
 void records_retained(struct broker *b, const struct retained *r);
 void records_frame(struct broker *b, uint32_t link, const struct frame *f); /* SUMS, RECORDS */

@@ -115,9 +115,9 @@ broker_takes_long(const struct broker *b, uint8_t slot)
 static bool
 all_reachable_can(const struct broker *b, struct mono now, uint32_t what)
 {
-    uint32_t reachable = roster_reachable(&b->roster, now) | roster_linked(&b->roster);
     for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++)
-        if (reachable & 1u << slot && !member_can(b, (uint8_t)slot, what))
+        if (b->release[slot].nonce != 0 && !member_can(b, (uint8_t)slot, what) &&
+            (roster_reachable(&b->roster, now) | roster_linked(&b->roster)) & 1u << slot)
             return false;
     return true;
 }
@@ -144,6 +144,12 @@ bool
 broker_all_know_runs(const struct broker *b, struct mono now)
 {
     return all_reachable_can(b, now, CAN_RUNS);
+}
+
+bool
+broker_may_defer(const struct broker *b, struct mono now)
+{
+    return all_reachable_can(b, now, CAN_DEFER);
 }
 
 bool

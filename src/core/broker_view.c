@@ -5,13 +5,13 @@
 const struct vector *
 broker_vector(const struct broker *b)
 {
-    return &b->journal.visible;
+    return &b->journal.durable;
 }
 
 uint64_t
 broker_stamp(const struct broker *b)
 {
-    return b->journal.stamp;
+    return b->journal.durable_stamp;
 }
 
 uint64_t
@@ -91,5 +91,6 @@ broker_disk_works(const struct broker *b)
 bool
 broker_is_drained(const struct broker *b)
 {
-    return b->own.queue.count == 0 && b->commits.own == 0;
+    return b->own.queue.count == 0 && b->commits.own == 0 &&
+           (!b->stopping || b->commits.visible_bytes == 0 || !b->disk_works);
 }

@@ -216,8 +216,12 @@ MUST_USE enum err server_caught_up(struct conn *c, struct sub *sub, struct vecto
 
 const struct vector *server_vector(const struct server *s); /* on disk, borrowed for the turn */
 uint64_t             server_stamp(const struct server *s);  /* the highest on disk */
-uint64_t             server_lsn(const struct server *s);    /* of what is stored next */
-/* Is it on disk, or was its stream retired here? */
+uint64_t             server_lsn(const struct server *s);    /* of the next visible message */
+/* Returns server_vector() with the deferred messages that are not on disk yet. */
+const struct vector *server_visible_vector(const struct server *s);
+/* May subscribers have had this message before a crash?  See core/delivery/repeats.h. */
+bool server_may_repeat(const struct server *s, const struct entry *e);
+/* Is it visible, or was its stream retired here? */
 bool server_has(const struct server *s, struct mark m);
 /* Take out of a cursor with this highest stamp what was retired here. */
 void server_drop_retired(const struct server *s, struct vector *cursor, uint64_t stamp);

@@ -219,7 +219,7 @@ read_start(const struct server *s, const struct group_request *request,
     uint64_t   ms;
     made->start = &nothing;
     if (str_eq(start, STR("latest")))
-        made->start = server_vector(s);
+        made->start = server_visible_vector(s);
     else if (str_to_ms(start, &ms) && ms <= UINT64_C(100000) * DAY_MS)
         made->since.ms = server_wall(s).ms - (int64_t)ms;
     else if (!str_eq(start, STR("earliest")) &&

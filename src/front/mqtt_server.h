@@ -38,6 +38,8 @@ struct mqtt_limits {
     /* Expiry of a persistent session before MQTT 5.0, where the client cannot choose it. */
     uint32_t session_s;
 
+    uint64_t sync_interval_ms; /* the longest wait of housekeeping for a commit that it can join */
+
     /* The brokers that must have a message before it is acknowledged: a number above 1,
      * COPIES_MAJORITY or COPIES_ALL.  0 if the outcome of the publish is enough. */
     int copies;
@@ -146,6 +148,9 @@ void mqtt_server_finish_restore(struct mqtt_server *mqtt);
 
 /* ---- events while the broker runs and stops ---- */
 
+/* Called just before a commit of deferred messages.  Passes the changes that wait for such a commit
+ * to server_save_state(). */
+void mqtt_server_join_commit(struct mqtt_server *mqtt);
 /* Called at shutdown, before the store closes.  Passes all unsaved changes to server_save_state(),
  * and does not wait for the result.  Later changes are not saved. */
 void mqtt_server_save_all(struct mqtt_server *mqtt);

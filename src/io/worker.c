@@ -30,6 +30,7 @@ struct worker {
     struct jobs          finished;
     atomic_bool          has_given; /* a hint for who lingers: something was given, or stop */
     struct loop_waker   *waker;
+    struct jobs          staged;    /* the loop's: see worker_stage() */
     struct jobs          returning; /* the loop's, like `finished` emptied */
     uint32_t             returned;  /* of them */
     bool                 is_late;   /* they were left to the next turn */
@@ -171,6 +172,7 @@ free_worker(struct worker *w)
     loop_waker_free(w->waker);
     pthread_mutex_destroy(&w->lock);
     pthread_cond_destroy(&w->given);
+    mem_free(w->staged.at);
     mem_free(w->waiting.at);
     mem_free(w->finished.at);
     mem_free(w->returning.at);
@@ -209,6 +211,12 @@ worker_start(const struct worker_config *config)
     return w;
 }
 
+void
+worker_stage(struct worker *w, void *job)
+{
+    add(&w->staged, &job, 1);
+}
+
 enum err
 worker_give(struct worker *w, void *job)
 {
@@ -222,6 +230,9 @@ worker_offer(struct worker *w, void *job, uint32_t waiting_max)
     enum err e = ERR_BUSY;
     pthread_mutex_lock(&w->lock);
     if (w->waiting.count < waiting_max) {
+        if (w->staged.count > 0)
+            add(&w->waiting, w->staged.at, w->staged.count);
+        w->staged.count = 0;
         add(&w->waiting, &job, 1);
         atomic_store_explicit(&w->has_given, true, memory_order_relaxed);
         e = ERR_OK;

@@ -34,6 +34,9 @@ struct worker *worker_start(const struct worker_config *config);
 struct worker *worker_try_start(const struct worker_config *config);
 /* BUSY: the queue is full, the job stays the caller's. */
 MUST_USE enum err worker_give(struct worker *w, void *job);
+/* Keeps the job back until the next worker_give(), which has to follow, so that the thread gets
+ * both in one call of run(). */
+void worker_stage(struct worker *w, void *job);
 /* For a job that the caller can do without.  Returns BUSY if `waiting_max` jobs of any kind wait,
  * so such jobs never take more than that many slots of the queue. */
 MUST_USE enum err worker_offer(struct worker *w, void *job, uint32_t waiting_max);

@@ -306,11 +306,12 @@ static struct broker_options
 core_options(const struct config *c)
 {
     return (struct broker_options){
-        .tail_bytes     = size_of_cache(c->tail_bytes),
-        .causal_wait_ms = c->causal_wait,
-        .rule           = c->topics.rule,
-        .rule_count     = c->topics.count,
-        .accept_empty   = c->accept_empty,
+        .tail_bytes       = size_of_cache(c->tail_bytes),
+        .causal_wait_ms   = c->causal_wait,
+        .rule             = c->topics.rule,
+        .rule_count       = c->topics.count,
+        .accept_empty     = c->accept_empty,
+        .sync_interval_ms = c->sync_interval,
     };
 }
 
@@ -332,13 +333,14 @@ take_facts(struct server *s)
     s->facts.cors          = str_of(c->cors);
     s->facts.allowed_hosts = str_of(c->allowed_hosts);
     s->facts.mqtt          = (struct mqtt_limits){
-                 .packet_bytes  = (size_t)c->mqtt_packet_size,
-                 .connect_bytes = (size_t)c->mqtt_connect_size,
-                 .clients       = (uint32_t)c->mqtt_clients,
-                 .filters       = (uint32_t)c->mqtt_filters,
-                 .in_flight     = (uint32_t)c->mqtt_in_flight,
-                 .connect_ms    = c->mqtt_connect_time,
-                 .session_s     = (uint32_t)(c->mqtt_session_time / 1000),
+                 .packet_bytes     = (size_t)c->mqtt_packet_size,
+                 .connect_bytes    = (size_t)c->mqtt_connect_size,
+                 .clients          = (uint32_t)c->mqtt_clients,
+                 .filters          = (uint32_t)c->mqtt_filters,
+                 .in_flight        = (uint32_t)c->mqtt_in_flight,
+                 .connect_ms       = c->mqtt_connect_time,
+                 .session_s        = (uint32_t)(c->mqtt_session_time / 1000),
+                 .sync_interval_ms = c->sync_interval,
     };
     if (c->mqtt_acks != 1 && s->engine == &engine_embedded) /* NATS has copies before it answers */
         s->facts.mqtt.copies = c->mqtt_acks;

@@ -28,14 +28,15 @@ is_too_early(const struct server *s, const struct publish_args *args)
 static struct fact_answer
 publish(struct server *s, const struct publish_args *args, struct asker asker)
 {
-    struct fact fact     = {.kind = FACT_PUBLISH};
-    fact.publish.topic   = args->topic;
-    fact.publish.headers = args->headers;
-    fact.publish.body    = args->body;
-    fact.publish.stamp   = args->stamp;
-    fact.publish.keep    = args->keep;
-    fact.publish.memory  = args->memory;
-    s->embedded->asking  = asker;
+    struct fact fact         = {.kind = FACT_PUBLISH};
+    fact.publish.topic       = args->topic;
+    fact.publish.headers     = args->headers;
+    fact.publish.body        = args->body;
+    fact.publish.stamp       = args->stamp;
+    fact.publish.keep        = args->keep;
+    fact.publish.memory      = args->memory;
+    fact.publish.is_deferred = args->is_deferred && args->key.n == 0;
+    s->embedded->asking      = asker;
     return server_step(s, &fact);
 }
 
@@ -377,6 +378,18 @@ embedded_vector(const struct server *s)
     return broker_vector(s->embedded->broker);
 }
 
+const struct vector *
+server_visible_vector(const struct server *s)
+{
+    return server_broker(s) ? &broker_journal(server_broker(s))->visible : server_vector(s);
+}
+
+bool
+server_may_repeat(const struct server *s, const struct entry *e)
+{
+    return server_broker(s) && broker_may_repeat(server_broker(s), e);
+}
+
 uint64_t
 embedded_stamp(const struct server *s)
 {
@@ -386,7 +399,7 @@ embedded_stamp(const struct server *s)
 bool
 embedded_has(const struct server *s, struct mark m)
 {
-    return vector_has(broker_vector(s->embedded->broker), m) ||
+    return vector_has(server_visible_vector(s), m) ||
            journal_retired(broker_journal(s->embedded->broker), m.stream);
 }
 

@@ -304,6 +304,9 @@ write_one(struct store *s, const struct commit *c, struct wall received)
         return repair_batch(s, c->batch, received);
     case COMMIT_WHOLE:
         return sql_meta_put(s, "whole", c->lsn);
+    case COMMIT_CEILING:
+        e = sql_meta_put(s, "ceiling", c->ceiling.stamp);
+        return e == ERR_OK ? sql_meta_put(s, "ceiling_is_open", c->ceiling.is_open) : e;
     case COMMIT_LEFT_OUT:
         return latest_write_left_out(s, c->left_out);
     }

@@ -351,6 +351,10 @@ take_meta(struct store *s, sqlite3_stmt *q)
     uint64_t          n    = sql_u64(q, 1);
     if (str_eq(name, STR("epoch")))
         r->epoch = n;
+    else if (str_eq(name, STR("ceiling")))
+        r->ceiling.stamp = n <= STAMP_MAX ? n : 0;
+    else if (str_eq(name, STR("ceiling_is_open")))
+        r->ceiling.is_open = n != 0;
     else if (str_eq(name, STR("token_epoch")))
         r->token.epoch = n;
     else if (str_eq(name, STR("token_family")))

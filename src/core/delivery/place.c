@@ -50,11 +50,12 @@ place_take(struct place *p, struct sessions *all, const struct session *s, const
     if ((!at_head && !is_plain(s)) || s->seen.more.count > PLACE_STREAMS_MAX)
         return false;
     seen_copy(&p->seen, &s->seen);
-    p->lsn   = s->lsn;
-    p->stamp = s->stamp;
+    p->is_early = s->is_early;
+    p->lsn      = s->lsn;
+    p->stamp    = s->stamp;
     if (at_head) {
-        p->lsn   = j->lsn + 1;
-        p->stamp = s->stamp > j->stamp ? s->stamp : j->stamp;
+        p->lsn   = session_end_lsn(s, j) + 1;
+        p->stamp = s->stamp > session_end_stamp(s, j) ? s->stamp : session_end_stamp(s, j);
         seen_share(&p->seen, sessions_below(all, j, p->lsn));
     }
     keep_filters(p, s);
@@ -84,7 +85,8 @@ place_is(const struct place *p, const struct sessions *all, const struct session
         return s->state == SESSION_HEAD && p->live == session_next_live(all, s) &&
                filters_are_same(p->filters, s->filters);
     return p->filters && p->lsn == s->lsn && p->stamp == s->stamp && is_plain(s) &&
-           seen_is_same(&p->seen, &s->seen) && filters_are_same(p->filters, s->filters);
+           p->is_early == s->is_early && seen_is_same(&p->seen, &s->seen) &&
+           filters_are_same(p->filters, s->filters);
 }
 
 void

@@ -20,7 +20,8 @@ struct place {
     struct filters   *filters; /* one reference; NULL: no place */
     uint64_t          lsn, stamp;
     struct seen_marks seen;
-    uint64_t live; /* session_next_live() of a session that needs nothing from the log; or 0 */
+    uint64_t live;     /* session_next_live() of a session that needs nothing from the log; or 0 */
+    bool     is_early; /* the output may go beyond the durable end of the log */
 };
 
 void place_init(struct place *p);

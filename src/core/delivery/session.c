@@ -47,6 +47,7 @@ sessions_init(struct sessions *all)
     list_init(&all->failed);
     list_init(&all->stalled);
     list_init(&all->leaving);
+    list_init(&all->awaiting);
     sweep_init(&all->sweep);
     shelf_init(&all->shelf);
 }
@@ -220,7 +221,7 @@ retired_stamp(const struct journal *j)
 static void
 forget_durable(struct session *s, const struct journal *j)
 {
-    const struct vector *d    = &j->visible;
+    const struct vector *d    = session_end_vector(s, j);
     struct vector       *seen = &s->seen.more;
     uint32_t             n = 0, k = 0;
     for (uint32_t i = 0; i < seen->count; i++) {
@@ -238,7 +239,7 @@ forget_durable(struct session *s, const struct journal *j)
 static void
 enter_head(struct session *s, const struct journal *j)
 {
-    s->stamp = highest(s->stamp, j->stamp);
+    s->stamp = highest(s->stamp, session_end_stamp(s, j));
     seen_unshare(&s->seen);
     journal_drop_retired(j, &s->seen.more, s->stamp);
     forget_durable(s, j);
@@ -257,7 +258,7 @@ session_start_at(struct sessions *all, struct session *s, const struct journal *
     journal_drop_retired(j, &s->seen.more, s->stamp);
     pass_streams_retired_elsewhere(s, j);
     bool lacks_retired = next_retired(s, j, &(uint32_t){0});
-    if (vector_covers(&s->seen.more, &j->visible) && !lacks_retired) {
+    if (vector_covers(&s->seen.more, session_end_vector(s, j)) && !lacks_retired) {
         enter_head(s, j);
         return ERR_OK;
     }
@@ -302,7 +303,7 @@ session_lsn(const struct session *s, const struct journal *j)
 {
     const struct page *p = s->page;
     if (s->state == SESSION_HEAD)
-        return j->lsn + 1;
+        return session_end_lsn(s, j) + 1;
     if (!p)
         return s->lsn;
     return s->page_at < p->count ? p->entry[s->page_at].lsn : p->lsn_next;
@@ -318,6 +319,7 @@ leave(struct sessions *all, struct session *s)
         return;
     list_remove(&s->ready);
     blob_drop(s->filters);
+    all->early_count -= s->is_early;
     pool_give(&all->pool, s);
 }
 
@@ -416,6 +418,71 @@ sessions_wake(struct sessions *all, const struct journal *j, const struct batch 
     }
 }
 
+/* Wakes the early sessions that a deferred batch concerns, or the others.  Such a batch has neither
+ * gaps nor digests. */
+static void
+wake_for_deferred(struct sessions *all, const struct journal *j, const struct batch *b,
+                  uint64_t lsn, bool is_early)
+{
+    for (uint32_t i = 0; i < b->count; i++) {
+        if (i > 0 && str_eq(b->msg[i].topic, b->msg[i - 1].topic))
+            continue;
+        subs_match(&all->subs, b->msg[i].topic, &all->hits);
+        for (uint32_t k = 0; k < all->hits.count; k++) {
+            struct session *s = all->hits.at[k];
+            if (s->is_early == is_early)
+                wake(all, s, j, b, lsn, i);
+            else
+                all->wants_commit |= is_early;
+        }
+    }
+}
+
+void
+sessions_wake_early(struct sessions *all, const struct journal *j, const struct batch *b,
+                    uint64_t lsn)
+{
+    if (all->pool.used > 0)
+        wake_for_deferred(all, j, b, lsn, true);
+}
+
+void
+sessions_wake_durable(struct sessions *all, const struct journal *j, const struct batch *b,
+                      uint64_t lsn)
+{
+    if (all->pool.used > all->early_count)
+        wake_for_deferred(all, j, b, lsn, false);
+}
+
+void
+session_make_early(struct sessions *all, struct session *s)
+{
+    s->is_early = true;
+    all->early_count++;
+}
+
+void
+session_await_commit(struct sessions *all, struct session *s, const struct journal *j)
+{
+    s->awaited_lsn = j->lsn;
+    list_push_back(&all->awaiting, &s->wants_disk);
+    all->wants_commit = true;
+}
+
+void
+sessions_on_commit(struct sessions *all, uint64_t lsn)
+{
+    LIST_EACH(node, &all->awaiting)
+    {
+        struct session *s = LIST_OF(node, struct session, wants_disk);
+        if (s->awaited_lsn > lsn)
+            return;
+        s->awaited_lsn = 0;
+        list_remove(node);
+        session_make_ready(all, s);
+    }
+}
+
 void
 sessions_retired(struct sessions *all, const struct journal *j, uint64_t stream)
 {
@@ -427,7 +494,7 @@ sessions_retired(struct sessions *all, const struct journal *j, uint64_t stream)
     for (uint32_t at = 0; (s = pool_next(&all->pool, &at));) {
         struct mark head = {r->id, r->head};
         if (s->state == SESSION_HEAD) /* it may have seen more of it elsewhere */
-            journal_drop_retired(j, &s->seen.more, highest(s->stamp, j->stamp));
+            journal_drop_retired(j, &s->seen.more, highest(s->stamp, session_end_stamp(s, j)));
         if (s->state == SESSION_HEAD || s->by_time || seen_seq(&s->seen, head.stream) >= head.seq)
             continue;
         /* LIMIT: thousands of streams were retired while this client read nothing. */
@@ -443,7 +510,7 @@ sessions_told_retired(struct sessions *all, const struct journal *j)
     drop_below(all);
     for (uint32_t at = 0; (s = pool_next(&all->pool, &at));)
         if (s->state == SESSION_HEAD) /* what it has seen of them elsewhere */
-            journal_drop_retired(j, &s->seen.more, highest(s->stamp, j->stamp));
+            journal_drop_retired(j, &s->seen.more, highest(s->stamp, session_end_stamp(s, j)));
 }
 
 /* ---- pulling ---- */
@@ -597,7 +664,7 @@ waits_for_repair(const struct session *s)
 static enum err
 pull_log(struct sessions *all, struct session *s, const struct journal *j, struct entry *entry)
 {
-    while (s->state != SESSION_READING) {
+    while (s->state != SESSION_READING && s->awaited_lsn == 0) {
         if (s->page) {
             if (!pull_page(all, s, entry))
                 continue;
@@ -608,7 +675,7 @@ pull_log(struct sessions *all, struct session *s, const struct journal *j, struc
             return ERR_MORE;
         if (pull_retired(s, j, entry))
             return ERR_OK;
-        if (s->lsn > j->lsn) {
+        if (s->lsn > session_end_lsn(s, j)) {
             enter_head(s, j);
             return ERR_MORE;
         }
@@ -678,7 +745,7 @@ sessions_next_read(struct sessions *all, const struct journal *j, struct read *r
                                    : s->by_time ? READ_SINCE
                                                 : READ_AT_VECTOR,
                   .lsn           = s->lsn,
-                  .lsn_last      = s->until > 0 ? s->until - 1 : j->lsn,
+                  .lsn_last      = s->until > 0 ? s->until - 1 : j->durable_lsn,
                   .have          = s->seen.more,
                   .since         = s->since,
                   .want          = wants,
@@ -774,10 +841,10 @@ session_cursor(const struct session *s, const struct journal *j, struct vector *
         (void)e; /* as in seen_flatten() */
         return !s->by_time;
     }
-    enum err e = vector_copy(cursor, &j->visible);
+    enum err e = vector_copy(cursor, session_end_vector(s, j));
     CHECK(e == ERR_OK);
     e = vector_merge(cursor, &s->seen.more);
     (void)e; /* likewise */
-    *stamp = highest(*stamp, j->stamp);
+    *stamp = highest(*stamp, session_end_stamp(s, j));
     return true;
 }

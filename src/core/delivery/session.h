@@ -1,12 +1,15 @@
 /* session.h - one subscription: where it is in the log, and its next message.
  *
- *   HEAD    all that is durable was scanned; a message that matches wakes it
+ *   HEAD    the log was scanned to its end; a message that matches wakes it
  *   BEHIND  the next lsn to scan lies in memory or on disk
  *   READING a page of history is on its way from the disk
  *   LEAVING it is closed; thousands of filters take some turns to go
  *
+ * The log ends at its visible end for an early session, and at its durable end for any other
+ * (journal.h).  Such a session asks for a commit when a deferred message matches.
+ *
  * `seen` is what the client has: in BEHIND everything scanned and the cursor it came
- * with; in HEAD only what goes beyond the durable vector (it saw it at another
+ * with; in HEAD only what goes beyond the end of the log (it saw it at another
  * broker), so a session that waits takes next to no memory.
  *
  * What is gone before it was read is named by a gap, whatever the filters, and counts as
@@ -73,9 +76,23 @@ void session_close(struct sessions *all, struct session *s);
 /* Each turn, as long as `leaving` is not empty. */
 void sessions_tidy(struct sessions *all);
 
-/* A batch is durable at lsn and in the tail: wake whom it concerns. */
+/* An urgent batch is durable at lsn and in the tail: wake whom it concerns. */
 void sessions_wake(struct sessions *all, const struct journal *j, const struct batch *b,
                    uint64_t lsn);
+/* A deferred batch has become visible.  Wakes the early sessions that it concerns, and sets
+ * `wants_commit` if it concerns another one. */
+void sessions_wake_early(struct sessions *all, const struct journal *j, const struct batch *b,
+                         uint64_t lsn);
+/* That batch is on disk now.  Wakes the other sessions that it concerns. */
+void sessions_wake_durable(struct sessions *all, const struct journal *j, const struct batch *b,
+                           uint64_t lsn);
+/* Makes the session an early one.  Call it before the session is started. */
+void session_make_early(struct sessions *all, struct session *s);
+/* Pulls of this new session return BUSY until all that is visible now is on disk, or until
+ * sessions_on_commit() says that it will not be.  Sets `wants_commit`. */
+void session_await_commit(struct sessions *all, struct session *s, const struct journal *j);
+/* Wakes the sessions that wait for no more than `lsn`; UINT64_MAX ends all waits. */
+void sessions_on_commit(struct sessions *all, uint64_t lsn);
 /* A live batch came, or was published: whom it concerns has it to pull, from now on and once.
  * Borrowed; what stays has references of its own. */
 void sessions_live(struct sessions *all, struct batch *b);
@@ -143,23 +160,28 @@ struct session {
     struct wall   since;
     struct page  *page;
     uint32_t      page_at;
-    uint32_t      missed;              /* scanned since the last that its filters want */
-    bool          counts;              /* as in struct read */
-    bool          is_alone;            /* sweeps cannot help it now */
+    uint32_t      missed;   /* scanned since the last that its filters want */
+    bool          counts;   /* as in struct read */
+    bool          is_alone; /* sweeps cannot help it now */
+    bool          is_early;
+    uint64_t      awaited_lsn;         /* see session_await_commit(); 0: it does not wait */
     struct sweep_member *sweep_member; /* READING, as a member of a sweep */
     bool                 live_next;    /* live messages and those of the log take turns */
     struct live_runs    *live;         /* live messages that wait for it; NULL: none ever did */
 };
 struct sessions {
-    struct pool       pool;
-    struct subs       subs;
-    struct subs_hits  hits;
-    struct list       ready, wants_disk, failed, leaving;
-    struct list       stalled; /* with a page that nobody takes: the oldest first */
-    struct sweep      sweep;
-    uint32_t          reads;      /* under way, also for sessions that are gone */
-    size_t            page_bytes; /* of all pages that sessions hold */
-    uint64_t          deliveries;
+    struct pool      pool;
+    struct subs      subs;
+    struct subs_hits hits;
+    struct list      ready, wants_disk, failed, leaving;
+    struct list      stalled;  /* with a page that nobody takes: the oldest first */
+    struct list      awaiting; /* those with an `awaited_lsn`, linked by their `wants_disk` */
+    uint32_t         early_count;
+    bool             wants_commit; /* a session waits for deferred messages; the broker clears it */
+    struct sweep     sweep;
+    uint32_t         reads;      /* under way, also for sessions that are gone */
+    size_t           page_bytes; /* of all pages that sessions hold */
+    uint64_t         deliveries;
     struct mark_list *below;     /* what lies below an lsn, for all that are woken there ... */
     uint64_t          below_lsn; /* ... which is this one; 0: none */
     struct tail_item  borrowed;  /* see sessions_lend(); lsn 0: none */
@@ -173,6 +195,25 @@ session_make_ready(struct sessions *all, struct session *s)
 {
     if (list_is_empty(&s->ready))
         list_push_back(&all->ready, &s->ready);
+}
+
+/* The last lsn, the vector and the highest stamp at the end of the log that the session reads. */
+static inline uint64_t
+session_end_lsn(const struct session *s, const struct journal *j)
+{
+    return s->is_early ? j->lsn : j->durable_lsn;
+}
+
+static inline const struct vector *
+session_end_vector(const struct session *s, const struct journal *j)
+{
+    return s->is_early ? &j->visible : &j->durable;
+}
+
+static inline uint64_t
+session_end_stamp(const struct session *s, const struct journal *j)
+{
+    return s->is_early ? j->stamp : j->durable_stamp;
 }
 
 /* The only place where `state` is written. */

@@ -53,7 +53,7 @@ sweep_fini(struct sweep *w)
 bool
 sweep_join(struct sessions *all, struct session *s, const struct journal *j)
 {
-    if (s->missed < SWEEP_MISSED || j->lsn < s->lsn + SWEEP_LEFT || s->until > 0)
+    if (s->missed < SWEEP_MISSED || j->durable_lsn < s->lsn + SWEEP_LEFT || s->until > 0)
         return false;
     if (list_is_empty(&s->wants_disk))
         list_push_back(&all->sweep.waiting, &s->wants_disk);
@@ -225,11 +225,12 @@ scan_tail(struct sessions *all, const struct journal *j, struct mono now)
     struct sweep *w    = &all->sweep;
     uint32_t      left = SCANNED_AT_ONCE;
     while (left > 0) {
-        bool is_over = w->lsn > j->lsn || list_is_empty(&w->members) || w->bytes > FOUND_BYTES;
+        bool is_over =
+            w->lsn > j->durable_lsn || list_is_empty(&w->members) || w->bytes > FOUND_BYTES;
         const struct tail_item *t = is_over ? NULL : tail_at(&j->tail, w->lsn);
         if (!is_over && !t)
             return true;
-        if (w->lsn > j->lsn)
+        if (w->lsn > j->durable_lsn)
             w->rest_ends = mono_min(mono_after(now, 2 * mono_since(now, w->began)),
                                     mono_after(now, SWEEP_REST_MS_MAX));
         if (is_over || !scan_batch(all, j, t, &left)) {
@@ -316,7 +317,7 @@ sweep_turn(struct sessions *all, const struct journal *j, struct mono now, struc
     w->state = SWEEP_READING;
     *read    = (struct read){.start     = READ_AT_LSN,
                              .lsn       = w->lsn,
-                             .lsn_last  = j->lsn,
+                             .lsn_last  = j->durable_lsn,
                              .bytes_max = READ_BYTES,
                              .count_max = READ_COUNT};
     return true;

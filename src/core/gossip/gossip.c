@@ -183,11 +183,13 @@ gossip_on_heads(struct gossip *g, struct journal *j, uint32_t link, const struct
         struct stream *s = journal_stream(j, heads->head[i].stream);
         if (!s) /* retired here; or no room for it: counted where its batches are refused */
             continue;
+        l->news |= heads->head[i].head - heads->head[i].deferred > stream_durable_at(s, l->member);
         if (heads->head[i].head > s->known[l->member]) {
             s->known[l->member] = heads->head[i].head;
-            l->news             = true;
             g->own_news |= s->id == g->own && g->carrier < LINKS_MAX;
         }
+        if (heads->head[i].head == s->known[l->member])
+            s->known_deferred[l->member] = heads->head[i].deferred;
         if (heads->head[i].floor > s->known_floor[l->member])
             s->known_floor[l->member] = heads->head[i].floor;
         /* Where messages came without their text, that may have come since. */
@@ -205,12 +207,13 @@ count_copies(const struct gossip *g, const struct journal *j, struct mark m, boo
     const struct stream *s = journal_find(j, m.stream);
     if (!s || m.seq <= s->floor)
         return 0; /* gone here: who shows it may well hold the gap that we offered */
-    uint32_t n = s->visible >= m.seq;
+    uint32_t n = s->durable >= m.seq;
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         uint32_t member = g->link[i].member;
         if (is_long && !link_takes_long(&g->link[i]))
             continue;
-        n += g->link[i].up && s->known[member] >= m.seq && s->known_floor[member] < m.seq &&
+        n += g->link[i].up && stream_durable_at(s, member) >= m.seq &&
+             s->known_floor[member] < m.seq &&
              s->known_gap[member] < m.seq; /* below it there may be messages: who knows */
     }
     return n;
@@ -324,7 +327,7 @@ gossip_persisted(struct gossip *g, const struct pending *p, bool failed, struct 
         l->credit_due += latest ? latest_cost(p->batch->msg) : batch_cost(p->batch);
         l->storing--;
     }
-    if (!failed && !latest)
+    if (!failed && !latest && !p->is_visible)
         l->heads_now = true; /* the durable ack */
 }
 
@@ -359,11 +362,13 @@ head_of(const struct gossip_link *l, const struct stream *s)
 {
     uint64_t gap = s->gap > s->floor ? s->gap : s->floor;
     if (link_takes_long(l) && s->bare > gap)
-        gap = s->bare < s->visible ? s->bare : s->visible;
-    return (struct head){.stream = s->id,
-                         .head   = s->visible,
-                         .floor  = s->floor_told,
-                         .gap    = gap > s->floor_told ? gap : 0};
+        gap = s->bare < s->durable ? s->bare : s->durable;
+    uint64_t head = l->peer.capabilities & CAN_DEFER ? s->visible : s->durable;
+    return (struct head){.stream   = s->id,
+                         .head     = head,
+                         .floor    = s->floor_told,
+                         .gap      = gap > s->floor_told ? gap : 0,
+                         .deferred = (uint32_t)(head - s->durable)};
 }
 
 /* Frames want them sorted by stream; what changed since the last time is few. */

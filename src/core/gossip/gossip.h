@@ -19,6 +19,7 @@
 #define CORE_GOSSIP_GOSSIP_H
 
 #include "core/log/commits.h"
+#include "core/log/deferral.h"
 #include "core/gossip/gossip_latest.h"
 #include "core/gossip/gossip_repair.h"
 #include "core/log/journal.h"
@@ -86,7 +87,7 @@ void gossip_hold_heads(struct gossip *g, uint32_t link, bool hold);
 void gossip_link_down(struct gossip *g, struct journal *j, uint32_t link, struct mono now);
 
 /* Send an own batch once to every live peer. */
-void gossip_push(struct gossip *g, struct out *out, struct batch *b);
+void gossip_push(struct gossip *g, struct out *out, struct batch *b, bool is_deferred);
 
 /* Send a live batch once to every linked peer; who does not keep up misses it. */
 void gossip_push_live(struct gossip *g, struct out *out, struct batch *b);
@@ -121,7 +122,7 @@ void gossip_damaged(const struct intake *in, const struct page *page);
  * gossip_repair.h describes; a time in the past means that it gets a gap now. */
 struct mono repair_hope(const struct intake *in, const struct damage *d);
 
-/* A peer's batch or message, or gaps, are durable, or (`failed`) were dropped by the store. */
+/* A peer's batch or message, or gaps, are visible, or (`failed`) were dropped by the store. */
 void gossip_persisted(struct gossip *g, const struct pending *p, bool failed, struct mono now);
 /* A peer's batch is on disk at this lsn. */
 void gossip_stored(struct gossip *g, const struct batch *b, uint64_t lsn, struct mono now);
@@ -129,7 +130,7 @@ void gossip_stored(struct gossip *g, const struct batch *b, uint64_t lsn, struct
 void gossip_recover(struct gossip *g, struct journal *j, const struct recovered *was);
 /* From this lsn on some messages may be digests alone; 0: none is. */
 void gossip_look_for_bare(struct gossip *g, struct journal *j, uint64_t from);
-/* Some durable head moved: tell the others soon. */
+/* Some head moved: tell the others soon. */
 void gossip_changed(struct gossip *g, struct mono now);
 /* The disk failed: nothing is asked for until it works. */
 void gossip_disk(struct gossip *g, struct journal *j, bool works, struct mono now);
@@ -161,7 +162,7 @@ uint32_t gossip_copies(const struct gossip *g, const struct journal *j, struct m
 uint32_t gossip_long_copies(const struct gossip *g, const struct journal *j, struct mark m);
 /* The heads known of linked peers, merged into v. */
 void gossip_known(const struct journal *j, struct vector *v);
-/* The highest of it that some linked member has on disk. */
+/* The highest of it that is visible at some linked member. */
 uint64_t stream_shown(const struct stream *s);
 /* Some linked member has on disk all that we have; `but_live`: but for the last of what was
  * published here. */
@@ -253,6 +254,7 @@ struct bares {
     uint64_t    whole; /* up to this lsn there are none, and the store knows it */
 };
 struct gossip {
+    struct deferral   *deferral; /* set by the broker */
     struct gossip_link link[LINKS_MAX];
     uint64_t           up; /* a bit for each link that is */
     struct cuts        cuts[MEMBERS_MAX];

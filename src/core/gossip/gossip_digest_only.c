@@ -45,7 +45,7 @@ void
 gossip_look_for_bare(struct gossip *g, struct journal *j, uint64_t from)
 {
     struct stream *s;
-    g->bares.whole = from > 0 ? from - 1 : j->lsn;
+    g->bares.whole = from > 0 ? from - 1 : j->durable_lsn;
     if (from == 0)
         return;
     for (uint32_t at = 0; (s = pool_next(&j->streams, &at));)
@@ -131,7 +131,7 @@ read_next_page(struct gossip *g, const struct journal *j, struct out *out)
     struct bares *all  = &g->bares;
     struct read   read = {.start     = READ_BARE,
                           .lsn       = all->from > j->lsn_first ? all->from : j->lsn_first,
-                          .lsn_last  = j->lsn,
+                          .lsn_last  = j->durable_lsn,
                           .bytes_max = SIZE_MAX,
                           .count_max = REPAIRS_MAX};
     uint64_t      id   = GOSSIP_READER | GOSSIP_REPAIR | ++g->ids;
@@ -203,10 +203,10 @@ static void
 store_whole_lsn(const struct intake *in)
 {
     struct bares *all = &in->g->bares;
-    if (all->from > 0 || in->j->lsn < all->whole + WHOLE_STEP || !in->g->disk_works ||
+    if (all->from > 0 || in->j->durable_lsn < all->whole + WHOLE_STEP || !in->g->disk_works ||
         !repair_is_over(&in->g->repairs))
         return;
-    all->whole = in->j->lsn;
+    all->whole = in->j->durable_lsn;
     commits_add(in->c, in->out,
                 &(struct pending){.commit = {.kind = COMMIT_WHOLE, .lsn = all->whole}});
 }
@@ -218,7 +218,7 @@ bare_turn(const struct intake *in)
     struct journal *j   = in->j;
     struct mono     now = in->now;
     struct bares   *all = &g->bares;
-    if (all->from > j->lsn) {
+    if (all->from > j->durable_lsn) {
         all->from        = 0;
         g->repairs.fewer = true;
     }

@@ -17,7 +17,7 @@ has_room(const struct gossip_link *l, size_t cost, size_t bytes_max)
 }
 
 void
-gossip_push(struct gossip *g, struct out *out, struct batch *b)
+gossip_push(struct gossip *g, struct out *out, struct batch *b, bool is_deferred)
 {
     narrow_own(g, b->stream);
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
@@ -25,8 +25,10 @@ gossip_push(struct gossip *g, struct out *out, struct batch *b)
         if (!l->up || !narrow_pushes(g, i) || l->push_off ||
             l->their_flags & (HEADS_CATCHING_UP | HEADS_NO_STORE))
             continue;
-        const struct frame frame = {.kind = FRAME_PUSH, .push = {.batch = link_fit(g, l, out, b)}};
-        size_t             cost  = batch_cost(frame.push.batch);
+        const struct frame frame = {
+            .kind = FRAME_PUSH,
+            .push = {link_deferred_flag(l, is_deferred), link_fit(g, l, out, b)}};
+        size_t cost = batch_cost(frame.push.batch);
         if (!has_room(l, cost, LINK_QUEUE_BYTES_MAX)) {
             l->push_off = true; /* it pulls the rest; see gossip_on_sent() */
             continue;
@@ -180,13 +182,17 @@ store(const struct intake *in, const struct arrival *it, bool late)
     journal_hand_over(in->j, b);
     s->progress = in->now;
     l->storing += it->pulled;
+    /* A late batch must not outlive a failed commit of the waiver that has let it in. */
+    bool is_deferred =
+        it->is_deferred && !late && deferral_admit(in->g->deferral, in->c, in->out, b);
     commits_add(in->c, in->out,
-                &(struct pending){.commit  = {.kind = COMMIT_BATCH, .late = late},
-                                  .batch   = b,
-                                  .whole   = b != it->batch ? it->batch : NULL,
-                                  .pulled  = it->pulled,
-                                  .link    = it->link,
-                                  .link_id = l->id});
+                &(struct pending){.commit      = {.kind = COMMIT_BATCH, .late = late},
+                                  .batch       = b,
+                                  .whole       = b != it->batch ? it->batch : NULL,
+                                  .pulled      = it->pulled,
+                                  .link        = it->link,
+                                  .link_id     = l->id,
+                                  .is_deferred = is_deferred});
     gossip_judge_lack(in->g, s, in->now);
     stream_released(in->g, s);
 }
@@ -275,10 +281,12 @@ release(const struct intake *in)
 static void
 wait_anew(struct gossip *g, struct stream *s, uint32_t member, struct mono now)
 {
-    uint64_t known   = s->known[member];
-    s->known[member] = UINT64_MAX;
+    uint64_t known    = s->known[member];
+    uint32_t deferred = s->known_deferred[member];
+    s->known[member]  = UINT64_MAX;
     wait_lost(g, s, member, now);
-    s->known[member] = known;
+    s->known[member]          = known;
+    s->known_deferred[member] = deferred;
 }
 
 /* What is on its way is not asked for again.  Not so behind a hole: more may come for ever
@@ -305,7 +313,7 @@ gossip_on_push(const struct intake *in, uint32_t link, const struct frame_push *
 {
     struct gossip       *g      = in->g;
     bool                 pulled = push->flags & PUSH_PULLED;
-    const struct arrival it     = {push->batch, link, pulled, in->now};
+    const struct arrival it     = {push->batch, link, pulled, in->now, push->flags & PUSH_DEFERRED};
     CHECK(g->link[link].up);
     if (!batch_is_valid(push->batch) || !batch_digests(push->batch)) {
         g->refused++;

@@ -22,7 +22,7 @@ publish(struct desk *d, struct writer *w)
     clear(d);
     blob_keep(b);
     journal_put(&d->j, b);
-    gossip_push(&d->g, &d->out, b);
+    gossip_push(&d->g, &d->out, b, false);
     gossip_changed(&d->g, d->now);
     out_drop(&d->out, b);
 }

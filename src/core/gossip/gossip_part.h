@@ -12,6 +12,7 @@ struct arrival {
     uint32_t      link;
     bool          pulled; /* it used up credit */
     struct mono   at;
+    bool          is_deferred; /* the sender has marked it so */
 };
 
 /* A batch that came too early, in its stream's or a dep's `waiting` list. */
@@ -28,6 +29,12 @@ struct held_back {
 
 /* Does the peer take bodies of more than BATCH_BODY_BYTES_MAX? */
 bool link_takes_long(const struct gossip_link *l);
+/* Returns the flag with which a batch goes to this peer: PUSH_DEFERRED or 0. */
+static inline uint8_t
+link_deferred_flag(const struct gossip_link *l, bool is_deferred)
+{
+    return is_deferred && l->peer.capabilities & CAN_DEFER ? PUSH_DEFERRED : 0;
+}
 /* The batch as the peer takes it; good until the next step. */
 struct batch *link_fit(const struct gossip *g, struct gossip_link *l, struct out *out,
                        struct batch *b);

@@ -469,7 +469,7 @@ read_one(struct gossip *g, struct journal *j, struct out *out, struct repair *r)
 {
     struct read read = {.start     = READ_AT_LSN,
                         .lsn       = r->what.lsn,
-                        .lsn_last  = j->lsn,
+                        .lsn_last  = j->durable_lsn,
                         .batches   = true,
                         .bytes_max = 1,
                         .count_max = 1};

@@ -305,13 +305,14 @@ send_latest(struct serving *v, const struct entry *e)
 }
 
 static void
-send_batch(struct serving *v, struct batch *b)
+send_batch(struct serving *v, struct batch *b, uint64_t lsn)
 {
-    b = link_fit(v->g, v->l, v->out, b);
+    uint8_t flags = PUSH_PULLED | link_deferred_flag(v->l, lsn > v->j->durable_lsn);
+    b             = link_fit(v->g, v->l, v->out, b);
     /* Behind a hole lies what retention took a moment ago: the GAP for that comes yet. */
     if (b->first <= vector_seq(&v->l->have, b->stream) + 1)
         raise(v->l, b->stream, batch_last(b));
-    send(v, &(struct frame){.kind = FRAME_PUSH, .push = {.flags = PUSH_PULLED, .batch = b}},
+    send(v, &(struct frame){.kind = FRAME_PUSH, .push = {.flags = flags, .batch = b}},
          batch_cost(b));
     v->l->pushes_out++;
 }
@@ -379,7 +380,7 @@ send_logged(struct serving *v, struct batch *b, uint64_t lsn)
         return true;
     }
     if (!batch_is_gap(b)) {
-        send_batch(v, b);
+        send_batch(v, b, lsn);
         return true;
     }
     if (!floors_are_told(v) || (has_kept(v, b, lsn) && keep_have(v)))
@@ -450,7 +451,7 @@ ask_page(struct serving *v)
     struct read         read = {
                 .start     = l->lsn > 0 ? READ_AT_LSN : READ_AT_VECTOR,
                 .lsn       = l->lsn,
-                .lsn_last  = v->j->lsn,
+                .lsn_last  = v->j->durable_lsn,
                 .have      = l->have,
                 .batches   = true,
                 .bytes_max = CREDIT_BYTES / 4,

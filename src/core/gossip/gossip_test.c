@@ -16,13 +16,13 @@ an_own_batch_is_pushed_once_to_each_live_link(void **state)
     get_heads(&d, 2, HEADS_CATCHING_UP, 0, 0);
     get_heads(&d, 3, HEADS_NO_STORE, 0, 0);
     struct batch *b = write_one(&w);
-    gossip_push(&d.g, &d.out, b);
+    gossip_push(&d.g, &d.out, b, false);
     assert_int_equal(d.out.count, 1);
     assert_ptr_equal(sent(&d, 0, FRAME_PUSH, 0)->push.batch, b);
     assert_int_equal(sent(&d, 0, FRAME_PUSH, 0)->push.flags, 0);
     clear(&d);
     get_heads(&d, 2, 0, 0, 0); /* it is live again */
-    gossip_push(&d.g, &d.out, b);
+    gossip_push(&d.g, &d.out, b, false);
     assert_int_equal(count_sent(&d, 0, FRAME_PUSH), 1);
     assert_int_equal(count_sent(&d, 2, FRAME_PUSH), 1);
     assert_int_equal(count_sent(&d, 3, FRAME_PUSH), 0);
@@ -63,7 +63,7 @@ a_full_queue_turns_a_peer_to_catch_up(void **state)
     uint32_t pushed = 0;
     for (int i = 0; i < 10; i++) {
         struct batch *b = write_batch(&w, (struct writing){.body_n = BATCH_BODY_BYTES_MAX});
-        gossip_push(&d.g, &d.out, b);
+        gossip_push(&d.g, &d.out, b, false);
         pushed += count_sent(&d, 0, FRAME_PUSH);
         clear(&d);
         gossip_on_sent(&d.g, 1, 0); /* the other one is quick */
@@ -72,7 +72,7 @@ a_full_queue_turns_a_peer_to_catch_up(void **state)
     assert_int_equal(pushed, 7); /* 8 MiB, with what is around the bodies */
     assert_int_equal(d.g.link[1].pushes_out, 10);
     struct batch *b = write_one(&w);
-    gossip_push(&d.g, &d.out, b); /* small enough, but there is a gap before it */
+    gossip_push(&d.g, &d.out, b, false); /* small enough, but there is a gap before it */
     assert_int_equal(count_sent(&d, 0, FRAME_PUSH), 0);
     gossip_on_sent(&d.g, 0, 4000);
     turn(&d);
@@ -81,7 +81,7 @@ a_full_queue_turns_a_peer_to_catch_up(void **state)
     turn(&d);
     assert_int_equal(sent(&d, 0, FRAME_HEADS, 0)->heads.flags, HEADS_FULL);
     assert_int_equal(count_sent(&d, 1, FRAME_HEADS), 0);
-    gossip_push(&d.g, &d.out, b);
+    gossip_push(&d.g, &d.out, b, false);
     assert_int_equal(count_sent(&d, 0, FRAME_PUSH), 1);
     blob_drop(b);
     close_desk(&d);

@@ -84,9 +84,9 @@ wait_goes_on(const struct stream *s, uint64_t seq)
 void
 wait_lost(struct gossip *g, struct stream *s, uint32_t member, struct mono now)
 {
-    uint64_t had      = s->known[member];
-    s->known[member]  = 0;
-    uint64_t is_shown = stream_shown(s);
+    uint64_t had     = s->known[member];
+    s->known[member] = s->known_deferred[member] = 0;
+    uint64_t is_shown                            = stream_shown(s);
     if (had <= is_shown)
         return;
     s->lost = now;

@@ -181,6 +181,7 @@ recover_stream(struct journal *j, const struct stream_state *from)
     struct stream *s = journal_stream(j, from->stream);
     CHECK(s); /* the store holds no more than STREAMS_MAX */
     s->held = s->visible = from->head;
+    s->durable           = from->head;
     s->held_chain = s->visible_chain = from->chain;
     s->held_stamp = s->visible_stamp = from->stamp;
     s->floor                         = from->floor;
@@ -225,6 +226,10 @@ journal_init(struct journal *j, const struct recovered *recovered, size_t tail_b
     }
     if (j->lsn_first == 0)
         j->lsn_first = 1;
+    j->durable_lsn   = j->lsn;
+    j->durable_stamp = j->stamp;
+    vector_init(&j->durable);
+    CHECK(vector_copy(&j->durable, &j->visible) == ERR_OK);
     tail_init(&j->tail, j->lsn + 1, tail_bytes);
 }
 
@@ -240,6 +245,7 @@ journal_fini(struct journal *j)
     map_fini(&j->by_id);
     map_fini(&j->retired_by_id);
     vector_fini(&j->visible);
+    vector_fini(&j->durable);
 }
 
 /* How long ago something was is nothing that a clock tells which may be set. */
@@ -458,12 +464,11 @@ owe_above(struct stream *s, const struct batch *b)
             s->owed_at == batch_last(b) ? kept(s->owed) : marks_list(b->deps, b->deps_count);
 }
 
-void
-journal_persist(struct journal *j, struct batch *b, uint64_t lsn, bool late)
+uint64_t
+journal_show(struct journal *j, struct batch *b, bool late)
 {
     struct stream *s = journal_find(j, b->stream);
     CHECK(s && b->first == s->visible + 1 && batch_last(b) <= s->held);
-    CHECK(lsn == j->lsn + 1);
     bool jumps = batch_is_gap(b) && s->floor == s->visible;
     owe_above(s, b);
     if (jumps) {
@@ -493,11 +498,35 @@ journal_persist(struct journal *j, struct batch *b, uint64_t lsn, bool late)
     if (list_is_empty(&s->deps_dirty))
         list_push_back(&j->deps_dirty, &s->deps_dirty);
 
-    j->lsn = lsn + batch_lsns(b) - 1;
+    uint64_t lsn = j->lsn + 1;
+    j->lsn += batch_lsns(b);
+    j->tail.lsn_pinned = j->durable_lsn + 1;
     tail_push(&j->tail, b, late);
+    return lsn;
 }
 
-/* How many durable messages `have` does not hold. */
+void
+journal_stored(struct journal *j, const struct batch *b, uint64_t lsn)
+{
+    struct stream *s = journal_find(j, b->stream);
+    CHECK(s && lsn == j->durable_lsn + 1 && lsn <= j->lsn);
+    s->durable = batch_last(b);
+    CHECK(vector_set(&j->durable, (struct mark){s->id, s->durable}) == ERR_OK);
+    if (batch_stamp(b) > j->durable_stamp)
+        j->durable_stamp = batch_stamp(b);
+    j->durable_lsn += batch_lsns(b);
+    j->tail.lsn_pinned = j->durable_lsn + 1;
+    journal_note_change(j, s);
+}
+
+void
+journal_persist(struct journal *j, struct batch *b, uint64_t lsn, bool late)
+{
+    journal_show(j, b, late);
+    journal_stored(j, b, lsn);
+}
+
+/* How many visible messages `have` does not hold. */
 static uint64_t
 missing_count(const struct journal *j, const struct vector *have)
 {
@@ -618,6 +647,7 @@ retire(struct journal *j, uint64_t id)
     (void)add_retired(j, r);
     enum err e = vector_set(&j->visible, (struct mark){id, 0});
     CHECK(e == ERR_OK);
+    CHECK(vector_set(&j->durable, (struct mark){id, 0}) == ERR_OK);
 }
 
 /* Nothing of it ever came, and what waits for it, if anything, waits anew.  What depends on it

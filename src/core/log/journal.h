@@ -1,10 +1,12 @@
 /* journal.h - the replicated messages, as core knows them: every stream's head, the
  * rule by which a batch is stored, and the newest batches in memory.
  *
- * held    = durable plus what was handed to the store; the store rule uses it
- * durable = on disk; deps, heads, cursors and delivery use it alone
+ * durable = on disk; copies, reads from the disk and most HTTP and JSON readers use it
+ * visible = durable plus the deferred batches that follow (commits.h); it never falls back while
+ *           the process runs, and deps, pulls and MQTT subscribers use it
+ * held    = visible plus the batches that wait to become visible; the store rule uses it
  *
- * Invariant: both are causally closed cuts, since a batch is handed over only when
+ * Invariant: all three are causally closed cuts, since a batch is handed over only when
  * it is the next of its stream and `held` covers its deps; so lsn order is a causal
  * order.  The store commits in the order of handing over, or fails all of it.
  *
@@ -36,16 +38,17 @@ enum verdict {
 struct stream {
     /* what HEADS of thousands of streams need, side by side */
     uint64_t    id;
-    uint64_t    held, visible;
+    uint64_t    held, visible, durable;
     uint64_t    over_at, over_stamp; /* where a peer retired it; 0: none did, or it went on */
     bool        live;                /* minted by this process: ours alone to append to */
     bool        frozen;
     struct list lacking; /* gossip: some peer has more than we hold */
     uint64_t    in_hand; /* gossip: all above held up to here is held back, if above held */
-    uint64_t    known[MEMBERS_MAX];       /* gossip: durable at the peer in that slot */
+    uint64_t    known[MEMBERS_MAX];       /* gossip: visible at the peer in that slot */
     uint64_t    known_floor[MEMBERS_MAX]; /* ... and what is gone there */
     uint64_t    known_gap[MEMBERS_MAX];   /* ... up to where some of it may be */
     /* the rest */
+    uint32_t          known_deferred[MEMBERS_MAX]; /* so many of `known` are not durable there */
     struct hash128    held_chain, visible_chain;
     uint64_t          held_stamp, visible_stamp; /* lamport at that seq */
     struct str        origin;                    /* owned */
@@ -58,13 +61,13 @@ struct stream {
     uint64_t          owed_at;             /* `owed` is for what comes above this seq */
     uint64_t          next_at, next_stamp; /* what comes above next_at has at least this stamp */
     struct mark_list *owed;                /* one reference, or NULL; as are the next two */
-    struct mark_list *visible_owed;        /* for what comes above `durable` */
+    struct mark_list *visible_owed;        /* for what comes above `visible` */
     struct mark_list *floor_owed;          /* for what comes above the floor */
     struct wall       came;                /* when its newest came here, or to who told of a gap:
                                             * by journal.passed */
     uint64_t    gap;                       /* end of the highest that is durable; 0: none */
     uint64_t    bare;                      /* gossip: up to here messages may lack their text */
-    uint64_t    changed;                   /* journal.changes when `durable` last moved */
+    uint64_t    changed;                   /* journal.changes when one of its ends last moved */
     struct list by_change;                 /* journal.by_change: oldest change first */
     struct list deps_dirty;                /* moved since the last own batch was sealed */
     struct list waiting;                   /* held-back batches that want more of it, by seq */
@@ -116,9 +119,13 @@ bool stream_is_past(const struct stream *s, uint64_t stamp);
 bool journal_covers(const struct journal *j, struct mark m, bool *late);
 /* It goes to the store: held moves.  A gap begins right above what is held. */
 void journal_hand_over(struct journal *j, const struct batch *b);
-/* It is on disk at lsn: durable moves, the tail takes a reference of its own. */
+/* Appends the batch at the visible end, and returns its lsn.  The tail takes a reference. */
+uint64_t journal_show(struct journal *j, struct batch *b, bool late);
+/* Moves the durable end past a visible batch, which the store has written at `lsn`. */
+void journal_stored(struct journal *j, const struct batch *b, uint64_t lsn);
+/* Does both, for a batch that had to be on disk before anybody saw it. */
 void journal_persist(struct journal *j, struct batch *b, uint64_t lsn, bool late);
-/* What was handed over is not on disk: held falls back to durable. */
+/* What was handed over is not on disk: held falls back to visible. */
 void journal_roll_back(struct journal *j);
 /* Peers are to be told of the stream again. */
 void journal_note_change(struct journal *j, struct stream *s);
@@ -136,6 +143,13 @@ uint32_t journal_deps(struct journal *j, bool all, struct mark *deps, uint32_t d
 uint64_t journal_first_missing(const struct journal *j, const struct vector *have);
 /* The vector just before `lsn`, which is in memory or lsn + 1. */
 void journal_vector_before(const struct journal *j, uint64_t lsn, struct vector *v);
+
+/* Returns the highest seq that the member in this slot has on its disk, as far as we know. */
+static inline uint64_t
+stream_durable_at(const struct stream *s, uint32_t slot)
+{
+    return s->known[slot] - s->known_deferred[slot];
+}
 
 /* Is no more of it taken? */
 static inline bool
@@ -165,10 +179,11 @@ void journal_retain(struct journal *j, const struct retained *r);
 struct journal {
     struct pool   streams;
     struct map    by_id;
-    struct vector visible;
-    uint64_t      lsn;         /* last durable one */
-    uint64_t      stamp;       /* highest durable */
-    uint64_t      changes;     /* counts moves of durable */
+    struct vector visible, durable; /* they list the same streams */
+    uint64_t      durable_lsn, durable_stamp;
+    uint64_t      lsn;         /* last visible one */
+    uint64_t      stamp;       /* highest visible */
+    uint64_t      changes;     /* counts moves of both ends */
     uint64_t      floor_moves; /* counts moves of floors, from 1 on */
     struct wall   wall;        /* now */
     struct wall   passed;      /* what it was at the start, and the time that passed since */

@@ -11,7 +11,8 @@ enum { CAP_MIN = 64 };
 void
 tail_init(struct tail *t, uint64_t lsn_end, size_t bytes_max)
 {
-    *t = (struct tail){.lsn_first = lsn_end, .lsn_end = lsn_end, .bytes_max = bytes_max};
+    *t = (struct tail){
+        .lsn_first = lsn_end, .lsn_end = lsn_end, .lsn_pinned = UINT64_MAX, .bytes_max = bytes_max};
 }
 
 static struct tail_item *
@@ -41,7 +42,7 @@ drop_oldest(struct tail *t)
 void
 tail_trim(struct tail *t, size_t bytes)
 {
-    while (t->count > 0 && t->bytes > bytes)
+    while (t->count > 0 && t->bytes > bytes && t->lsn_first < t->lsn_pinned)
         drop_oldest(t);
     if (t->count == 0) {
         mem_free(t->ring);
@@ -53,13 +54,14 @@ tail_trim(struct tail *t, size_t bytes)
 void
 tail_fini(struct tail *t)
 {
+    t->lsn_pinned = UINT64_MAX;
     tail_trim(t, 0);
 }
 
 static void
 fit(struct tail *t)
 {
-    while (t->bytes > t->bytes_max && t->count > 1)
+    while (t->bytes > t->bytes_max && t->count > 1 && t->lsn_first < t->lsn_pinned)
         drop_oldest(t);
 }
 

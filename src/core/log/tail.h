@@ -1,5 +1,5 @@
 /* tail.h - the newest batches of the log, in memory: [lsn_first, lsn_end).  Older ones are on
- * disk alone. */
+ * disk alone.  The batches from `lsn_pinned` on are not on disk yet, and stay beyond any limit. */
 #ifndef CORE_LOG_TAIL_H
 #define CORE_LOG_TAIL_H
 
@@ -39,6 +39,7 @@ struct tail {
     struct tail_item *ring;
     uint32_t          first, count, cap;
     uint64_t          lsn_first, lsn_end; /* equal when it is empty */
+    uint64_t          lsn_pinned;         /* set by the journal; UINT64_MAX: none is */
     size_t            bytes, bytes_max;
 };
 

@@ -101,7 +101,8 @@ broker_tell_place(struct broker *b, const struct fact *f)
     vector_init(&v);
     journal_vector_before(&b->journal, f->place, &v);
     blob_drop(b->takeover.own_checkpoint);
-    b->takeover.own_checkpoint = new_checkpoint(b->origin, b->journal.stamp, v.at, v.count);
+    /* A stamp beyond the disk would make that disk look like an old backup after a crash. */
+    b->takeover.own_checkpoint = new_checkpoint(b->origin, b->journal.durable_stamp, v.at, v.count);
     vector_fini(&v);
     /* A slow client holds the checkpoint back, so it may lie before the record of another client.
      */

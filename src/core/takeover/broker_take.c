@@ -487,7 +487,7 @@ start_lookup(struct broker *b, uint64_t *reader, const struct lookup *w)
     *reader         = TAKEOVER_READER | ++all->readers;
     e.read.reader   = *reader;
     e.read.read     = (struct read){
-            .start = READ_PLACES, .lsn = w->lsn, .lsn_last = b->journal.lsn, .want_ctx = list};
+            .start = READ_PLACES, .lsn = w->lsn, .lsn_last = b->journal.durable_lsn, .want_ctx = list};
     out_add(&b->out, &e);
     out_drop(&b->out, list);
     all->reads++;
@@ -495,13 +495,13 @@ start_lookup(struct broker *b, uint64_t *reader, const struct lookup *w)
 }
 
 /* Translates the give's lsn into a vector without reading the store.  Returns false if that part of
- * the log is no longer in memory, or if the store must be read for the messages anyway. */
+ * the log is no longer in memory.  The store could not translate an lsn beyond its own end. */
 static bool
 find_seen(struct broker *b, struct give *g)
 {
     struct vector   v;
     struct handover h = *g->what;
-    if (g->lsn < b->journal.tail.lsn_first || g->is_unlocated)
+    if (g->lsn < b->journal.tail.lsn_first)
         return false;
     vector_init(&v);
     journal_vector_before(&b->journal, g->lsn, &v);
@@ -533,7 +533,9 @@ locate_give(struct broker *b, struct give *g)
         g->lsn = b->journal.lsn + 1;
     if (g->lsn > 0)
         h->seen_stamp = b->journal.stamp;
-    if ((g->lsn == 0 && !g->is_unlocated) || find_seen(b, g)) {
+    if (find_seen(b, g))
+        g->lsn = 0;
+    if (g->lsn == 0 && !g->is_unlocated) {
         send_give(b, g);
         return;
     }

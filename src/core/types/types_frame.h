@@ -72,14 +72,14 @@ enum capability {
     CAN_NEWCOMER = 8192,    /* reads and sends the flags of RECORDS (newcomer.h) */
     CAN_OWNER    = 16384,   /* knows TAKE_USER, TAKE_ADMIN and HANDOVER_DENIED */
     CAN_RELAY    = 32768,   /* knows the `nonce` of PLACE */
-    CAN_DEFER    = 1048576, /* knows deferred batches (core/log/commits.h) */
     CAN_SHARE    = 131072,  /* answers the statuses of shared subscriptions in GROUP frames */
+    CAN_DEFER    = 1048576, /* knows deferred batches (core/log/commits.h) */
 };
 /* Ours. */
 enum {
     CAPABILITIES = CAN_PART | CAN_HOLD_OFF | CAN_RECORDS | CAN_LONG | CAN_USERS | CAN_COMPLETE |
                    CAN_LATER | CAN_TAKE | CAN_SPARE | CAN_GROUP | CAN_RUNS | CAN_NEWCOMER |
-                   CAN_OWNER | CAN_RELAY | CAN_SHARE
+                   CAN_OWNER | CAN_RELAY | CAN_SHARE | CAN_DEFER
 };
 
 struct frame_hello {
@@ -108,19 +108,21 @@ struct frame_members {
     uint32_t                  member_count, row_count; /* MEMBERS_MAX + TOMBSTONES_MAX at most */
 };
 
-/* GAPS and HOLD_OFF: the wire alone, when there are any. */
+/* GAPS, HOLD_OFF and DEFERRED: the wire alone, when there are any. */
 enum {
     HEADS_FULL        = 1,
     HEADS_CATCHING_UP = 2,
     HEADS_NO_STORE    = 4,
     HEADS_GAPS        = 8,
     HEADS_HOLD_OFF    = 16,
-    HEADS_LATER       = 32 /* large messages come as digests for now, and whole later */
+    HEADS_LATER       = 32, /* large messages come as digests for now, and whole later */
+    HEADS_DEFERRED    = 64,
 };
 
 struct head {
-    uint64_t stream, head, floor; /* durable; floor: highest seq that retention took */
+    uint64_t stream, head, floor; /* visible; floor: highest seq that retention took */
     uint64_t gap;                 /* end of its highest gap, when that is above floor; else 0 */
+    uint32_t deferred; /* so many messages up to `head` are not durable; only for CAN_DEFER */
 };
 struct frame_heads {
     uint8_t            flags;
@@ -130,7 +132,10 @@ struct frame_heads {
     struct mark        hold_off; /* do not pull more of this stream from me: it is on its way.
                                     Only for CAN_HOLD_OFF; stream 0: pull what you lack */
 };
-enum { PUSH_PULLED = 1 }; /* answers a PULL: it uses up credit */
+enum {
+    PUSH_PULLED   = 1, /* answers a PULL: it uses up credit */
+    PUSH_DEFERRED = 2, /* nobody waits for its copies; only for CAN_DEFER */
+};
 struct frame_push {
     uint8_t       flags;
     struct batch *batch; /* decode: a new blob with one reference, the receiver's */

@@ -21,6 +21,8 @@ struct broker_options {
      * messages and records of its peers: see ready.h and newcomer.h.  Clearing it later does not
      * resume the wait. */
     bool accept_empty;
+    /* The interval of deferred commits (log/deferral.h); 0 means that nothing is deferred. */
+    uint64_t sync_interval_ms;
 };
 
 #endif

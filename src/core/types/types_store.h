@@ -57,6 +57,12 @@ struct member_info {
     uint8_t     flags;
 };
 
+/* No message that the broker has shown has a higher stamp: see core/log/deferral.h. */
+struct stamp_ceiling {
+    uint64_t stamp;
+    bool     is_open; /* its process has not stopped in good order, so it may have lost messages */
+};
+
 struct recovered {
     const struct stream_state *stream;
     uint32_t                   stream_count;
@@ -71,6 +77,7 @@ struct recovered {
     uint64_t                   stamp;     /* highest stored */
     uint64_t                   bare_from; /* from here on some may be digests alone; 0: none is */
     const struct mark_list    *left_out;  /* as COMMIT_LEFT_OUT says; NULL: none is */
+    struct stamp_ceiling       ceiling;
 };
 
 /* ---- to be committed, in this order ---- */
@@ -92,6 +99,7 @@ enum commit_kind {
     COMMIT_WHOLE,    /* up to `lsn` no message is a digest alone: no start looks for such there */
     COMMIT_LEFT_OUT, /* of these streams not all newest messages came, from a seq on: the list,
                         whole */
+    COMMIT_CEILING,  /* `ceiling` replaces the stored one */
 };
 
 /* The roster as it is to be stored; a blob (hosts lie in the same blob). */
@@ -123,21 +131,23 @@ struct ended_list {
 struct commit {
     uint64_t                 id; /* rises by one with each commit */
     enum commit_kind         kind;
-    struct batch            *batch;     /* BATCH, LATEST, REPAIR: one reference, passed along */
-    bool                     late;      /* BATCH: a waiver let it in */
-    uint32_t                 waited_ms; /* BATCH: how long it has waited in memory */
-    struct gap_list         *gaps;      /* GAPS: passed along */
-    struct mark              mark;      /* WAIVED */
-    struct known_vector     *known;     /* KNOWN: one reference, passed along */
-    struct token             token;     /* ELECTION */
-    uint64_t                 epoch;     /* ELECTION */
-    uint64_t                 stream;    /* FROZEN */
-    uint64_t                 lsn;       /* WHOLE */
-    struct member_list      *members;   /* MEMBERS: one reference, passed along */
-    struct ended_list       *ended;     /* ENDED: one reference, passed along */
-    struct local_state_list *notes;     /* NOTES, and BATCH or NULL: likewise */
-    struct record_set       *records;   /* RECORDS: one reference, passed along */
-    struct mark_list        *left_out;  /* LEFT_OUT: likewise */
+    struct batch            *batch;       /* BATCH, LATEST, REPAIR: one reference, passed along */
+    bool                     late;        /* BATCH: a waiver let it in */
+    uint32_t                 waited_ms;   /* BATCH: how long it has waited in memory */
+    struct gap_list         *gaps;        /* GAPS: passed along */
+    struct mark              mark;        /* WAIVED */
+    struct known_vector     *known;       /* KNOWN: one reference, passed along */
+    struct token             token;       /* ELECTION */
+    uint64_t                 epoch;       /* ELECTION */
+    uint64_t                 stream;      /* FROZEN */
+    uint64_t                 lsn;         /* WHOLE */
+    struct member_list      *members;     /* MEMBERS: one reference, passed along */
+    struct ended_list       *ended;       /* ENDED: one reference, passed along */
+    struct local_state_list *notes;       /* NOTES, and BATCH or NULL: likewise */
+    struct record_set       *records;     /* RECORDS: one reference, passed along */
+    struct mark_list        *left_out;    /* LEFT_OUT: likewise */
+    struct stamp_ceiling     ceiling;     /* CEILING */
+    bool                     is_followed; /* another commit follows in the same step */
 };
 
 /* ---- retention ---- */

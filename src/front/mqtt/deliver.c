@@ -343,8 +343,10 @@ send_new(struct conn *c, struct mqtt_conn *m, struct sending *s)
          * is sent. */
         mqtt_save_now(m->session);
         mqtt_replica_mark_outdated(m->session);
-    } else {
+    } else if (s->qos == 1) {
         mqtt_save_later(m->session);
+    } else {
+        mqtt_save_lazily(m->session);
     }
     if (flight && is_sent)
         take_quota(m, flight);
@@ -353,6 +355,15 @@ send_new(struct conn *c, struct mqtt_conn *m, struct sending *s)
     if (2 * f->count >= f->id_count && f->id_first > 1)
         mqtt_packet_ids_release(m->session);
     return is_sent;
+}
+
+/* Wills and births are urgent, so no client can have had them before they were on disk. */
+static bool
+skips_repeat(const struct mqtt_session *s, const struct entry *e, const struct mqtt_meta *meta)
+{
+    if (s->crash_repeats == REPEATS_SENT || str_starts(e->headers, STR(MQTT_STATE_LINE)))
+        return false;
+    return s->crash_repeats == REPEATS_SKIPPED || !meta->retain;
 }
 
 /* Sends, resends or skips an entry that was pulled from the log.  Returns false if the output must
@@ -378,9 +389,11 @@ send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
         advance_resend(c, m, m->resend.until);
     bool has_awaited = m->session->flights.awaited_count > 0;
     s.qos            = lower_qos(&meta, mqtt->match.qos);
+    bool may_repeat  = meta.qos == 0 && server_may_repeat(mqtt->server, e);
     bool is_skipped  = (has_awaited && resend_awaited(c, m, &s, false)) ||
                       (s.qos == 0 && mqtt_absence_skips(&m->absence, e, meta.retain)) ||
                       (s.qos == 0 && e->live == 0 && e->lsn < m->session->qos0_from_lsn) ||
+                      (may_repeat && skips_repeat(m->session, e, &meta)) ||
                       mqtt_will_is_false(mqtt, &meta);
     bool is_wanted = mqtt->match.is_matched && !is_skipped;
     if (is_wanted && is_fresh)
@@ -388,7 +401,7 @@ send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
     mqtt->counts.expired += is_wanted && !is_fresh;
     if (has_awaited)
         resend_awaited(c, m, &s, true);
-    return !is_skipped && !meta.expires;
+    return !is_skipped && !may_repeat && !meta.expires;
 }
 
 const struct flight *
@@ -532,7 +545,7 @@ deliver_from_cache(struct conn *c, struct mqtt_conn *m)
         !mqtt_absence_is_passed(&m->absence, conn_server(c), m->sub))
         return false;
     if (server_deliver(c, m->sub, m->cache.format, write_for_cache) != 0)
-        mqtt_save_later(m->session);
+        mqtt_save_lazily(m->session);
     return true;
 }
 

@@ -133,8 +133,9 @@ open_reader(struct conn *c, struct mqtt_history *p, struct str history, struct s
     const char *why;
     enum err    e = ERR_OK;
     vector_init(&args->cursor);
-    args->lsn  = p->lsn;
-    args->from = p->lsn > 0 ? FROM_LSN : FROM_EARLIEST;
+    args->is_early = true;
+    args->lsn      = p->lsn;
+    args->from     = p->lsn > 0 ? FROM_LSN : FROM_EARLIEST;
     if (p->lsn == 0 && parse_since(history, &args->since)) {
         args->from = FROM_SINCE;
     } else if (p->lsn == 0 && !str_eq(history, STR("earliest"))) {

@@ -162,6 +162,14 @@ struct mqtt_session {
     /* QoS 0 messages before this lsn are skipped, because the previous process may have sent
      * them. */
     uint64_t qos0_from_lsn;
+    /* Which of the QoS 0 messages does the client get that the broker may have delivered before a
+     * crash, and has fetched back (core/delivery/repeats.h)? */
+    enum {
+        REPEATS_ONLY_RETAINED, /* it has subscribed since, and may have got older retained ones */
+        REPEATS_SKIPPED,       /* it was connected at the crash */
+        REPEATS_SENT,          /* it was not connected here, so all of them are new to it */
+    } crash_repeats;
+    bool is_save_lazy; /* save_link is in mqtt_saver.lazy, unless it is in no list */
 
     /* Used at startup: awaiting_pubrel, as it was saved, already reflects the client's QoS 2
      * publishes before this lsn.  The scan of the log adds only the packet ids of publishes from

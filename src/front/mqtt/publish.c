@@ -179,7 +179,7 @@ mqtt_on_publish_outcome(struct conn *c, uint64_t ref, const struct outcome *o)
     a->is_large = o->is_large;
     if (o->err != ERR_OK)
         fail_ack(m, a, MQTT_UNSPECIFIED);
-    else if (!o->live)
+    else if (!o->live && !o->is_deferred)
         mqtt_server_of(c)->copies.newest = *o;
     flush_and_resume(c, m);
 }
@@ -289,14 +289,18 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
         fail_ack(m, ack, MQTT_NOT_ACCEPTED);
         return ERR_UNAVAILABLE;
     }
-    struct publish_args args = {.topic   = topic,
-                                .headers = buf_str(text),
-                                .body    = p->publish.payload,
-                                .memory  = m->large_in};
+    struct publish_args args = {.topic       = topic,
+                                .headers     = buf_str(text),
+                                .body        = p->publish.payload,
+                                .memory      = m->large_in,
+                                .is_deferred = p->publish.qos == 0};
     args.may_be_repeat       = records_id && p->publish.dup && server_has_others(conn_server(c));
-    bool     is_birth        = m->session->will && str_eq(topic, m->session->will->topic);
-    enum err e               = is_birth ? mqtt_birth_publish(c, &args, &meta, m->ack_next)
-                                        : server_publish(c, &args, m->ack_next);
+    bool is_birth            = m->session->will && str_eq(topic, m->session->will->topic);
+    /* Brokers compare the births and wills on their disks (cluster/last_state.h). */
+    args.keep = is_birth && server_has_others(conn_server(c)) &&
+                (p->publish.retain || server_stores(conn_server(c), topic));
+    enum err e = is_birth ? mqtt_birth_publish(c, &args, &meta, m->ack_next)
+                          : server_publish(c, &args, m->ack_next);
     if (e == ERR_OK || e == ERR_BUSY)
         return e;
     if (e == ERR_LIMIT)

@@ -309,7 +309,7 @@ mqtt_session_update_seen(struct mqtt_session *s)
     if (!s->resumes_by_vector || !m || m->resend.at || m->resubscribe)
         return;
     bool is_at_end = !m->sub || sub_lsn(m->sub) >= server_lsn(s->server);
-    if (is_at_end && vector_covers(server_vector(s->server), &s->seen)) {
+    if (is_at_end && vector_covers(server_visible_vector(s->server), &s->seen)) {
         vector_fini(&s->seen);
         s->resumes_by_vector = false;
     } else if (m->sub && !server_cursor(s->conn, m->sub, &s->seen, &s->seen_stamp)) {

@@ -150,6 +150,8 @@ add_filter(struct conn *c, struct mqtt_conn *m, struct filter_request *a, struct
     struct subscription *subscription =
         subscriptions_add(is_shared ? &s->shared : &s->subscriptions, text);
     subscription->lsn = server_lsn(conn_server(c));
+    if (m->session->crash_repeats == REPEATS_SKIPPED)
+        m->session->crash_repeats = REPEATS_ONLY_RETAINED;
     if (is_shared)
         return 0;
     a->code_at[a->count] = a->code_count;
@@ -251,6 +253,7 @@ add_to_server(struct conn *c, struct mqtt_conn *m, const struct filter_request *
     const struct subscribe_args args   = {
           .filter       = a->text,
           .filter_count = a->count,
+          .is_early     = true,
           .from         = FROM_LSN,
           /* Start at the end of the local log, not after the messages that peers have announced,
            * because the retained messages also come from the local store. */
@@ -428,7 +431,8 @@ mqtt_resubscribe_step(struct conn *c, struct mqtt_conn *m)
                                              .from         = by_vector ? FROM_CURSOR : FROM_LSN,
                                              .cursor       = s->seen,
                                              .cursor_stamp = s->seen_stamp,
-                                             .lsn          = j->lsn};
+                                             .lsn          = j->lsn,
+                                             .is_early     = true};
     if (m->sub)
         e = server_change_filters(c, m->sub, &(struct filter_change){.add = add, .add_count = n});
     else if (n > 0)

@@ -4,6 +4,8 @@
  * writes them as one group. The loop's thread then reports the result of each commit. */
 #include "server/embedded/store_jobs.h"
 
+#include "base/blob.h"
+#include "base/mem.h"
 #include "core/types/page.h"
 #include "io/clock.h"
 #include "server/keys.h"
@@ -45,10 +47,10 @@ commit_retain(struct server *s, const struct commit *commit, uint32_t count,
 void
 commit_group_flush(struct server *s, struct commit_group *g)
 {
-    struct commit        commit[COMMIT_GROUP_MAX];
-    struct commit_result result[COMMIT_GROUP_MAX];
     if (g->count == 0)
         return;
+    struct commit        *commit = mem_new(g->count * sizeof *commit);
+    struct commit_result *result = mem_new(g->count * sizeof *result);
     for (uint32_t i = 0; i < g->count; i++)
         commit[i] = g->job[i]->commit;
     uint64_t began = mono_us_now();
@@ -67,6 +69,8 @@ commit_group_flush(struct server *s, struct commit_group *g)
     g->job[0]->is_first = true;
     g->job[0]->disk     = *store_disk(s->embedded->store);
     g->count = g->messages = 0;
+    mem_free(commit);
+    mem_free(result);
 }
 
 /* ---- on the loop's thread ---- */
@@ -84,12 +88,33 @@ server_persist(struct server *s, const struct commit *commit)
     buf_init(&j->commit.records, 0);
     s->counters.commits++;
     s->embedded->is_tidy = false;
-    store_job_submit(s, j);
+    if (commit->is_followed || s->embedded->is_saving_state)
+        worker_stage(s->embedded->store_worker, j);
+    else
+        store_job_submit(s, j);
 }
 
+enum err
+server_commit_deferred(struct server *s, struct str filter)
+{
+    if (broker_deferred_bytes(s->embedded->broker) == 0)
+        return ERR_NOTFOUND;
+    return server_step(s, &(struct fact){.kind = FACT_COMMIT, .commit = {filter}}).err;
+}
+
+/* Local state names positions in the log, which other messages would take after a crash.  So it is
+ * written behind the deferred messages, and fails if those cannot be written. */
 void
 embedded_save_state(struct server *s, struct local_state_list *list)
 {
+    s->embedded->is_saving_state = true;
+    enum err e                   = server_commit_deferred(s, STR(""));
+    s->embedded->is_saving_state = false;
+    if (e == ERR_FULL) {
+        blob_drop(list);
+        mqtt_server_on_saved(s->mqtt, e);
+        return;
+    }
     server_persist(s, &(struct commit){.kind = COMMIT_NOTES, .notes = list});
 }
 

@@ -7,6 +7,7 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "core/log/journal.h"
+#include "core/members/roster.h"
 #include "core/types/vector.h"
 #include "io/lockdir.h"
 #include "server/dispatch/delays.h"
@@ -97,6 +98,8 @@ discover_peers(struct server *s, bool is_reload)
 static void
 run_turn(struct server *s)
 {
+    if (broker_is_commit_due(s->embedded->broker, server_now(s)))
+        mqtt_server_join_commit(s->mqtt);
     server_step(s, &(struct fact){.kind = FACT_TURN});
 }
 
@@ -106,17 +109,20 @@ next_deadline(const struct server *s)
     return broker_deadline(s->embedded->broker);
 }
 
+/* It is enough that the last message is visible at the peers.  If a publisher has waited for it,
+ * that means that it is on their disks. */
 static enum publish_progress
 find_progress(const struct server *s)
 {
     const struct embedded *e      = s->embedded;
-    uint32_t               linked = server_broker_counts(s).linked, copies;
-    struct copies_ask      ask    = {.mark = e->last_stored, .wanted = (int)linked};
+    const struct stream   *own    = journal_find(broker_journal(e->broker), e->last_stored.stream);
+    uint32_t               linked = roster_linked(broker_roster(e->broker));
     if (!broker_is_drained(e->broker))
         return PUBLISHES_PENDING;
-    return e->last_stored.stream == 0 || linked == 1 || broker_has_copies(e->broker, &ask, &copies)
-               ? PUBLISHES_REPLICATED
-               : PUBLISHES_STORED;
+    for (uint32_t slot = 0; own && slot < MEMBERS_MAX; slot++)
+        if (linked >> slot & 1 && own->known[slot] < e->last_stored.seq)
+            return PUBLISHES_STORED;
+    return PUBLISHES_REPLICATED;
 }
 
 static void
@@ -177,6 +183,7 @@ open_session(struct conn *c, struct sub *sub, const struct subscribe_args *args,
                 .stamp        = args->stamp,
                 .ref          = pool_handle(sub),
                 .before       = parked ? parked->session : 0,
+                .is_early     = args->is_early,
             },
     };
     struct fact_answer a = server_step(c->server, &fact);

@@ -39,9 +39,10 @@ struct embedded {
     struct worker       *store_worker;
     int                  lock_fd; /* holds the lock of the data folder; -1: not taken */
 
-    bool          in_effects;   /* effects are being carried out, so core must get no new fact */
-    struct asker  asking;       /* set before FACT_PUBLISH; server_step() adds it to a ring */
-    struct askers askers;       /* publishes that are stored */
+    bool          in_effects;      /* effects are being carried out, so core must get no new fact */
+    bool          is_saving_state; /* commits are staged, because one of local state follows */
+    struct asker  asking;          /* set before FACT_PUBLISH; server_step() adds it to a ring */
+    struct askers askers;          /* publishes that are stored */
     struct askers live_askers;  /* publishes that are not stored; they have serials of their own */
     struct buf    live_answers; /* a struct effect for each answer that server_answer_live() owes */
     struct mark   last_stored;  /* the newest message that was published here; 0: none yet */
@@ -129,6 +130,10 @@ void server_start_workers(struct server *s);
  * keys there.  When the commit has succeeded or failed, core gets FACT_PERSISTED, unless the server
  * has closed.  The result of a COMMIT_NOTES goes to mqtt_server_on_saved() instead. */
 void server_persist(struct server *s, const struct commit *commit);
+/* Starts a commit if the filter matches a deferred message; an empty filter matches all.  A job
+ * that is queued for the store's thread afterwards sees that commit.  Returns as FACT_COMMIT does.
+ * Do not call it from an effect. */
+enum err server_commit_deferred(struct server *s, struct str filter);
 /* Queues a read for the reader's thread.  It copies `read` with its vector `have`, and keeps its
  * own reference to `want_ctx`, which is a blob or NULL.  Unless the server has closed, core later
  * gets FACT_PAGE with the number `reader`; the page is NULL if the read failed. */

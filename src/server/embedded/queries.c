@@ -140,6 +140,7 @@ embedded_latest(struct conn *c, struct str topic, uint64_t ref)
     struct server *s = c->server;
     if (s->embedded->latest_waiting >= LATEST_JOBS_MAX || s->conns.unsent > UNSENT_BYTES_MAX)
         return ERR_BUSY;
+    server_commit_deferred(s, topic);
     struct store_job *j = store_job_new(JOB_LATEST);
     j->latest.conn      = pool_handle(c);
     j->latest.ref       = ref;

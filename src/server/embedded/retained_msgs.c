@@ -65,14 +65,20 @@ run_retained_msgs(struct server *s, struct read_job *j)
 }
 
 static void
-submit_job(struct server *s, const struct retained_msg_job *job)
+submit_job(struct server *s, const struct retained_msg_job *job, bool follows_commit)
 {
     struct read_job *j = mem_new(sizeof *j);
     j->kind            = READS_RETAINED_MSGS;
     j->retained_msgs   = *job;
     s->embedded->standing_waiting++;
     s->counters.reads++;
-    CHECK(worker_give(s->read_worker, j) == ERR_OK);
+    if (!follows_commit) {
+        CHECK(worker_give(s->read_worker, j) == ERR_OK);
+        return;
+    }
+    struct store_job *barrier = store_job_new(JOB_READ_AFTER);
+    barrier->read             = j;
+    store_job_submit(s, barrier);
 }
 
 /* The store examines a limited number of topics in one call, and may stop at any of them. If the
@@ -98,7 +104,7 @@ on_retained_msgs_done(struct server *s, struct read_job *j)
         buf_reset(&of->from);
         CHECK(buf_add(&of->from, next) == ERR_OK);
         page_drop(j->page);
-        submit_job(s, of);
+        submit_job(s, of, false);
         return;
     }
     if (j->err == ERR_OK && is_hidden) {
@@ -136,6 +142,6 @@ embedded_standing(struct conn *c, struct str filter, struct str from, size_t byt
     buf_init(&job.next, 0);
     CHECK(buf_add(&job.filter, filter) == ERR_OK);
     CHECK(buf_add(&job.from, from) == ERR_OK);
-    submit_job(s, &job);
+    submit_job(s, &job, server_commit_deferred(s, filter) == ERR_OK);
     return ERR_OK;
 }

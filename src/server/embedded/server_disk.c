@@ -16,6 +16,7 @@ void
 server_looked(struct server *s, const struct store_disk *disk)
 {
     bool turned = disk->has_room != s->embedded->disk.has_room ||
+                  disk->is_scarce != s->embedded->disk.is_scarce ||
                   disk->too_large != s->embedded->disk.too_large;
     s->embedded->disk           = *disk;
     s->counters.disk_free_bytes = disk->free_bytes;
@@ -23,8 +24,9 @@ server_looked(struct server *s, const struct store_disk *disk)
     s->counters.file_bytes      = disk->file_bytes;
     s->counters.wal_bytes       = disk->wal_bytes;
     if (turned)
-        server_step(s, &(struct fact){.kind = FACT_ROOM,
-                                      .room = {disk->has_room, (size_t)disk->too_large}});
+        server_step(
+            s, &(struct fact){.kind = FACT_ROOM,
+                              .room = {disk->has_room, (size_t)disk->too_large, disk->is_scarce}});
 }
 
 /* ---- a file that is broken ---- */

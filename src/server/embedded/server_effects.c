@@ -117,7 +117,8 @@ answer(struct server *s, const struct effect *e)
         s->embedded->last_stored = (struct mark){o.mark.stream, o.mark.seq + n - 1};
     if (!o.live && o.err != ERR_OK)
         keys_fail(s->keys, e->answer.serial, n);
-    o.lamport = e->answer.lamport;
+    o.lamport     = e->answer.lamport;
+    o.is_deferred = e->answer.is_deferred;
     for (uint64_t i = 0; i < n; i++) {
         struct asker who = a->at[a->first++ & (a->cap - 1)];
         o.is_large       = who.is_long;

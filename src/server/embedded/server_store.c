@@ -61,7 +61,7 @@ run_store(void *ctx, void *const *job, uint32_t count)
     group.count = group.messages = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct store_job *j = job[i];
-        if (j->kind != JOB_COMMIT && j->kind != JOB_LATEST)
+        if (j->kind != JOB_COMMIT && j->kind != JOB_LATEST && j->kind != JOB_READ_AFTER)
             commit_group_flush(s, &group);
         switch (j->kind) {
         case JOB_COMMIT:
@@ -77,6 +77,7 @@ run_store(void *ctx, void *const *job, uint32_t count)
             run_retain(s, &j->retain);
             break;
         case JOB_LATEST: /* behind the commits */
+        case JOB_READ_AFTER:
             break;
         }
     }
@@ -163,6 +164,21 @@ on_tend_done(struct server *s, struct tick_job *j)
 }
 
 static void
+on_read_job_done(void *ctx, void *job)
+{
+    struct read_job *j = job;
+    if (j->kind == READS_LOG)
+        on_read_done(ctx, j);
+    else if (j->kind == READS_RETAINED_MSGS)
+        on_retained_msgs_done(ctx, j);
+    else if (j->kind == READS_TRIM_HEAP)
+        ((struct server *)ctx)->embedded->heap_is_trimmed = false;
+    else if (j->kind == READS_WORK)
+        j->work->done(j->work);
+    mem_free(j);
+}
+
+static void
 on_store_job_done(void *ctx, void *job)
 {
     struct server    *s = ctx;
@@ -184,22 +200,14 @@ on_store_job_done(void *ctx, void *job)
         if (!on_latest_done(s, j))
             return;
         break;
+    case JOB_READ_AFTER:
+        j->read->err = ERR_BUSY;
+        if (s->life == LIFE_CLOSED) /* the reader's thread has ended */
+            on_read_job_done(s, j->read);
+        else
+            CHECK(worker_give(s->read_worker, j->read) == ERR_OK);
+        break;
     }
-    mem_free(j);
-}
-
-static void
-on_read_job_done(void *ctx, void *job)
-{
-    struct read_job *j = job;
-    if (j->kind == READS_LOG)
-        on_read_done(ctx, j);
-    else if (j->kind == READS_RETAINED_MSGS)
-        on_retained_msgs_done(ctx, j);
-    else if (j->kind == READS_TRIM_HEAP)
-        ((struct server *)ctx)->embedded->heap_is_trimmed = false;
-    else if (j->kind == READS_WORK)
-        j->work->done(j->work);
     mem_free(j);
 }
 

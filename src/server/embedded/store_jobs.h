@@ -24,7 +24,7 @@
 /* Reads of retained messages that may be under way at once; a further request gets BUSY. */
 enum { RETAINED_MSG_JOBS_MAX = 1024 };
 
-enum job_kind { JOB_COMMIT, JOB_TICK, JOB_TOPICS, JOB_RETAIN, JOB_LATEST };
+enum job_kind { JOB_COMMIT, JOB_TICK, JOB_TOPICS, JOB_RETAIN, JOB_LATEST, JOB_READ_AFTER };
 
 /* Writes one commit. The commits of one transaction are called a group. */
 struct commit_job {
@@ -92,6 +92,8 @@ struct store_job {
         struct retain_job retain;
         struct topics_job topics;
         struct latest_job latest;
+        /* JOB_READ_AFTER: goes to the reader's thread when the commits before it are done. */
+        struct read_job *read;
     };
 };
 
@@ -144,7 +146,7 @@ struct wall store_job_now(struct server *s);
 
 /* ---- commits.c ---- */
 
-enum { COMMIT_GROUP_MAX = 256 }; /* commits in one transaction */
+enum { COMMIT_GROUP_MAX = 4096 }; /* commits in one transaction */
 
 /* The commits that are collected for one transaction. To make an empty group, set `count` and
  * `messages` to 0. */

@@ -85,6 +85,7 @@ store_mem_copy(const struct store_mem *m)
     c->ended_count                  = m->ended_count;
     c->token                        = m->token;
     c->epoch                        = m->epoch;
+    c->ceiling                      = m->ceiling;
     c->lsn                          = m->lsn;
     c->ages_row                     = m->ages_row;
     c->left_out                     = m->left_out;
@@ -175,6 +176,7 @@ store_mem_recover(struct store_mem *m)
                                 .ended_count  = m->ended_count,
                                 .token        = m->token,
                                 .epoch        = m->epoch,
+                                .ceiling      = m->ceiling,
                                 .lsn          = m->lsn,
                                 .lsn_first    = m->count > 0 ? m->at[0].lsn : m->lsn + 1,
                                 .left_out     = m->left_out,
@@ -378,6 +380,9 @@ apply(struct store_mem *m, const struct commit *c, struct wall received)
         return;
     case COMMIT_RECORDS:
         mem_records_apply(m, c->records);
+        return;
+    case COMMIT_CEILING:
+        m->ceiling = c->ceiling;
         return;
     case COMMIT_WHOLE:
         m->whole = c->lsn;

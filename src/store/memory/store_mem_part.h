@@ -43,24 +43,25 @@ struct mem_record {
     uint64_t           lsn;
 };
 struct store_mem {
-    struct kept_batch  *at; /* by lsn */
-    uint32_t            count, cap;
-    struct mem_stream  *stream; /* by id */
-    uint32_t            stream_count, stream_cap;
-    struct mem_topic   *topic;
-    uint32_t            topic_count, topic_cap;
-    struct map          topic_by_name; /* value: number, as a pointer */
-    struct mem_record  *record;        /* by key */
-    uint32_t            record_count, record_cap;
-    struct missed_set   missed;
-    struct member_list *members; /* one reference; NULL: never stored */
-    struct ended       *ended;
-    uint32_t            ended_count;
-    struct token        token;
-    uint64_t            epoch, lsn;
-    uint64_t            whole;    /* COMMIT_WHOLE */
-    struct mark_list   *left_out; /* one reference, or NULL */
-    struct ages         ages_row; /* as the last commit wrote it */
+    struct kept_batch   *at; /* by lsn */
+    uint32_t             count, cap;
+    struct mem_stream   *stream; /* by id */
+    uint32_t             stream_count, stream_cap;
+    struct mem_topic    *topic;
+    uint32_t             topic_count, topic_cap;
+    struct map           topic_by_name; /* value: number, as a pointer */
+    struct mem_record   *record;        /* by key */
+    uint32_t             record_count, record_cap;
+    struct missed_set    missed;
+    struct member_list  *members; /* one reference; NULL: never stored */
+    struct ended        *ended;
+    uint32_t             ended_count;
+    struct token         token;
+    uint64_t             epoch, lsn;
+    uint64_t             whole; /* COMMIT_WHOLE */
+    struct stamp_ceiling ceiling;
+    struct mark_list    *left_out; /* one reference, or NULL */
+    struct ages          ages_row; /* as the last commit wrote it */
 
     /* Of the process, not of the disk. */
     struct recovered recovered;

@@ -406,8 +406,9 @@ unpack_last_fields(struct mqtt_session *s, struct str *body, const struct taken 
     struct mark after = taken->session->after;
     s->dedup_stamp    = mqtt_field_get(body);
     mqtt_field_get_text(body); /* the owner */
-    mqtt_dedup_get_digests(
-        s, body, is_sure || after.stream == 0 || vector_has(server_vector(s->server), after));
+    mqtt_dedup_get_digests(s, body,
+                           is_sure || after.stream == 0 ||
+                               vector_has(server_visible_vector(s->server), after));
     if (!s->is_dedup_inherited)
         s->dedup_stamp = taken->stamp;
     if (!is_sure)

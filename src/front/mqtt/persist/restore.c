@@ -283,6 +283,7 @@ start_session_timers(struct mqtt_session *s)
     bool        was_connected = s->left_at.ms == 0;
     resolve_flight_shares(s);
     s->qos0_from_lsn = was_connected ? server_lsn(s->server) : 0;
+    s->crash_repeats = was_connected ? REPEATS_SKIPPED : REPEATS_SENT;
     if (was_connected) {
         s->left_at = server_wall(s->server);
         mqtt_position_pin(s);

@@ -3,6 +3,7 @@
  *
  * A session passes through the lists of struct mqtt_saver:
  *
+ *     mqtt_save_lazily()  lazy -> later, when `lazy_at` is reached or deferred messages are written
  *     mqtt_save_later()   later -> its row is added to a batch when `later_at` is reached
  *     mqtt_save_now()     now -> writing -> its output is released when the batch is on disk
  *
@@ -104,6 +105,15 @@ schedule_later(struct mqtt_server *mqtt)
 }
 
 static void
+schedule_lazily(struct mqtt_server *mqtt)
+{
+    uint64_t wait_ms = server_facts(mqtt->server)->mqtt.sync_interval_ms + LATER_MS;
+    if (mqtt->saver.lazy_at.ms == MONO_NEVER.ms)
+        mqtt->saver.lazy_at = mono_after(server_now(mqtt->server), wait_ms);
+    set_timer(mqtt, mqtt->saver.lazy_at);
+}
+
+static void
 add_row(struct mqtt_server *mqtt, enum local_state_kind kind, struct str key, struct str body)
 {
     struct mqtt_saver *n = &mqtt->saver;
@@ -126,10 +136,23 @@ void
 mqtt_save_later(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
-    if (s->expiry_s == 0 || !list_is_empty(&s->save_link))
+    if (s->expiry_s == 0 || (!list_is_empty(&s->save_link) && !s->is_save_lazy))
         return;
+    s->is_save_lazy = false;
+    list_remove(&s->save_link);
     list_push_back(&mqtt->saver.later, &s->save_link);
     schedule_later(mqtt);
+}
+
+void
+mqtt_save_lazily(struct mqtt_session *s)
+{
+    struct mqtt_server *mqtt = server_mqtt(s->server);
+    if (s->expiry_s == 0 || !list_is_empty(&s->save_link))
+        return;
+    s->is_save_lazy = true;
+    list_push_back(&mqtt->saver.lazy, &s->save_link);
+    schedule_lazily(mqtt);
 }
 
 void
@@ -139,6 +162,7 @@ mqtt_save_await_commit(struct mqtt_session *s)
     if (s->is_save_urgent || mqtt->saver.has_failed)
         return;
     s->is_save_urgent = true;
+    s->is_save_lazy   = false;
     list_remove(&s->save_link);
     list_push_back(&mqtt->saver.now, &s->save_link);
     set_timer(mqtt, server_now(mqtt->server));
@@ -397,7 +421,12 @@ mqtt_save_drop_share(struct mqtt_server *mqtt, struct str name)
 void
 mqtt_save_checkpoint(struct mqtt_server *mqtt, struct str name, struct str row)
 {
-    add_row(mqtt, LOCAL_STATE_PUT, make_key(&mqtt->saver, SAVED_CHECKPOINT, name, STR("")), row);
+    struct str key = make_key(&mqtt->saver, SAVED_CHECKPOINT, name, STR(""));
+    local_state_add(&mqtt->saver.next, &(struct local_state){LOCAL_STATE_PUT, key, row});
+    if (mqtt->saver.next.n > NEXT_BYTES_MAX)
+        schedule_later(mqtt);
+    else
+        schedule_lazily(mqtt);
 }
 
 void
@@ -491,13 +520,29 @@ hold_until_commit(struct mqtt_session *s)
     m->held_saving_bytes = m->held.n;
 }
 
+static void
+make_lazy_sessions_due(struct mqtt_server *mqtt)
+{
+    struct mqtt_saver *n = &mqtt->saver;
+    LIST_EACH(at, &n->lazy)
+    {
+        LIST_OF(at, struct mqtt_session, save_link)->is_save_lazy = false;
+        list_remove(at);
+        list_push_back(&n->later, at);
+    }
+    n->lazy_at  = MONO_NEVER;
+    n->later_at = server_now(mqtt->server);
+}
+
 /* Adds the rows of the urgent sessions to `next`, and those of the others if they are due. */
 static void
 gather_batch(struct mqtt_server *mqtt)
 {
     struct mqtt_saver *n = &mqtt->saver;
-    bool     is_later    = n->is_stopping || mono_reached(server_now(mqtt->server), n->later_at);
-    uint32_t left        = n->is_stopping ? UINT32_MAX : NOW_MAX;
+    if (n->is_stopping || mono_reached(server_now(mqtt->server), n->lazy_at))
+        make_lazy_sessions_due(mqtt);
+    bool     is_later = n->is_stopping || mono_reached(server_now(mqtt->server), n->later_at);
+    uint32_t left     = n->is_stopping ? UINT32_MAX : NOW_MAX;
     save_shares(mqtt); /* a share's row may never be older than the rows of its members */
     LIST_EACH(at, &n->now)
     {
@@ -554,12 +599,24 @@ write_batch(struct mqtt_server *mqtt)
         gather_batch(mqtt);
         if (n->next.n == 0) { /* an earlier batch has written everything */
             release_all(n);
+            set_timer(mqtt, mono_min(n->lazy_at, n->later_at));
             return;
         }
         n->sent = take_batch(n);
     }
     blob_keep(n->sent);
     server_save_state(mqtt->server, n->sent);
+}
+
+void
+mqtt_server_join_commit(struct mqtt_server *mqtt)
+{
+    struct mqtt_saver *n = &mqtt->saver;
+    if (n->sent || n->is_stopping || n->lazy_at.ms == MONO_NEVER.ms)
+        return;
+    server_timer(mqtt->server, &n->timer, MONO_NEVER);
+    make_lazy_sessions_due(mqtt);
+    write_batch(mqtt);
 }
 
 void
@@ -744,8 +801,11 @@ mqtt_server_on_saved(struct mqtt_server *mqtt, enum err err)
     n->sent = NULL;
     if (!list_is_empty(&n->now))
         set_timer(mqtt, now);
-    else if (n->next.n > 0 || !list_is_empty(&n->later) || !list_is_empty(&n->shares))
+    else if ((n->next.n > 0 && n->later_at.ms != MONO_NEVER.ms) || !list_is_empty(&n->later) ||
+             !list_is_empty(&n->shares))
         schedule_later(mqtt);
+    else if (n->next.n > 0 || n->lazy_at.ms != MONO_NEVER.ms)
+        schedule_lazily(mqtt);
 }
 
 /* ---- setup ---- */
@@ -755,14 +815,15 @@ mqtt_saver_init(struct mqtt_server *mqtt)
 {
     struct mqtt_saver *n = &mqtt->saver;
     list_init(&n->later);
+    list_init(&n->lazy);
     list_init(&n->now);
     list_init(&n->writing);
     list_init(&n->shares);
     buf_init(&n->next, 0);
     buf_init(&n->key, 0);
     buf_init(&n->body, 0);
-    n->later_at = MONO_NEVER;
-    n->timer    = (struct loop_timer){.fire = on_due, .ctx = mqtt};
+    n->later_at = n->lazy_at = MONO_NEVER;
+    n->timer                 = (struct loop_timer){.fire = on_due, .ctx = mqtt};
 }
 
 void

@@ -107,6 +107,7 @@ enum {
 
 struct mqtt_saver {
     struct list later, now; /* sessions changed by mqtt_save_later() and by mqtt_save_now() */
+    struct list lazy;       /* sessions changed by mqtt_save_lazily() */
     struct list writing;   /* sessions whose clients wait for the current batch, or for a replica */
     struct list shares;    /* shares whose position has changed */
     struct buf  next;      /* rows for the next batch; the sessions' main rows are added last */
@@ -116,9 +117,10 @@ struct mqtt_saver {
     /* The batch that is being written or retried, with one reference. */
     struct local_state_list *sent;
     /* Where the next start scans for QoS 2 publishes; 0: no scan. */
-    uint64_t          received_lsn;
-    struct mono       received_at; /* time of the last QoS 2 publish */
-    struct mono       later_at;    /* time at which the list `later` is due */
+    uint64_t    received_lsn;
+    struct mono received_at; /* time of the last QoS 2 publish */
+    struct mono later_at;    /* time at which the list `later` is due */
+    struct mono lazy_at; /* the same for `lazy` and for checkpoints, if no commit comes earlier */
     struct loop_timer timer;
     /* `has_failed`: the disk refused the last batch.  `is_stopping`: the broker is stopping, and
      * writes its last batch. */
@@ -143,6 +145,9 @@ bool mqtt_save_is_full(const struct mqtt_server *mqtt);
 /* Schedules the session's main row to be written soon, with the state that the session has then.
  * The client does not wait.  The function does nothing if the session's expiry interval is 0. */
 void mqtt_save_later(struct mqtt_session *s);
+/* Saves the session with the next commit of deferred messages, or after the sync interval.  This is
+ * for a position that has passed only QoS 0 messages, which a restart does not repeat anyway. */
+void mqtt_save_lazily(struct mqtt_session *s);
 /* Schedules the session's main row to be written at once, and holds back the output to its client
  * until the row is on disk.  The function does nothing if the session's expiry interval is 0.
  * While the disk refuses writes, it acts like mqtt_save_later(). */

@@ -88,8 +88,9 @@ bool
 share_open_reader(struct mqtt_share *s, struct conn *c)
 {
     struct share_reader  *r    = &s->reader;
-    struct subscribe_args args = {.filter = &s->filter, .filter_count = 1, .from = FROM_LATEST};
-    struct sub           *sub;
+    struct subscribe_args args = {
+        .filter = &s->filter, .filter_count = 1, .from = FROM_LATEST, .is_early = true};
+    struct sub *sub;
     if (r->owner != c)
         share_close_reader(s);
     share_update_progress(s);

@@ -212,7 +212,7 @@ add_member(struct mqtt_session *member, struct str name)
      * share, the session's own position is the best that is known. */
     bool is_arriving = !member->conn && member->resumes_by_vector;
     if (!s->is_work && s->life.state == SHARE_UNKNOWN)
-        share_propose(s, is_arriving ? &member->seen : server_vector(s->server));
+        share_propose(s, is_arriving ? &member->seen : server_visible_vector(s->server));
     return s;
 }
 

@@ -97,7 +97,7 @@ check_work_group(struct mqtt_share *s)
     for (uint32_t i = 0; i < s->count && !s->is_work; i++)
         mqtt_work_quit(s->member[i], s->name);
     if (!s->is_work && s->life.state == SHARE_UNKNOWN)
-        share_propose(s, server_vector(s->server));
+        share_propose(s, server_visible_vector(s->server));
 }
 
 /* Ends a share that has had no session at any broker for SHARE_FORGET_TICKS seconds.  Returns true
