@@ -148,6 +148,34 @@ open_two(const struct paper *a, const struct paper *b)
 
 static const struct hearsay_publish up = {.topic = "t", .body = "up", .body_bytes = 2};
 
+/* Broken if `hearsay pub -q 0` failed at a broker of an earlier release, or lost its order there.
+ */
+static void
+publishes_with_acks_1_where_acks_0_is_unknown(void **state)
+{
+    (void)state;
+    const char *const      refusal = "400 {\"code\":\"bad_parameter\",\"detail\":\"acks must be a "
+                                     "number from 1 to 16, majority or all\"}";
+    const char *const      answers[] = {refusal, refusal, RECEIPT_1, RECEIPT_2};
+    struct paper           a;
+    struct hearsay_receipt r;
+    struct hearsay_publish quick = up;
+    quick.acks                   = "0";
+    begin(&a, answers, 4);
+    struct hearsay *h = open_two(&a, &a);
+    assert_int_equal(hearsay_publish_begin(h, &quick), HEARSAY_OK);
+    assert_int_equal(hearsay_publish_begin(h, &quick), HEARSAY_OK);
+    assert_int_equal(hearsay_publish_end(h, &r), HEARSAY_OK);
+    assert_string_equal(r.id, "s-1");
+    assert_int_equal(hearsay_publish_end(h, &r), HEARSAY_OK);
+    assert_string_equal(r.id, "s-2");
+    assert_false(r.again);
+    hearsay_close(h);
+    pthread_join(a.thread, NULL);
+    assert_non_null(strstr(a.heard[1], "acks=0"));
+    assert_null(strstr(a.heard[2], "acks"));
+}
+
 static void
 publishes_at_the_next_broker_when_no_answer_began(void **state)
 {
@@ -776,6 +804,7 @@ int
 main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(publishes_with_acks_1_where_acks_0_is_unknown),
         cmocka_unit_test(publishes_at_the_next_broker_when_no_answer_began),
         cmocka_unit_test(says_what_it_has_seen),
         cmocka_unit_test(a_refusal_for_good_is_asked_for_once),

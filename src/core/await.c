@@ -49,6 +49,15 @@ is_covered(const struct misses *misses, const struct journal *j, const struct ve
     return true;
 }
 
+static bool
+is_durable(const struct journal *j, const struct vector *v)
+{
+    for (uint32_t i = 0; i < v->count; i++)
+        if (vector_has(&j->visible, v->at[i]) && !vector_has(&j->durable, v->at[i]))
+            return false;
+    return true;
+}
+
 /* Every member is linked, and has told all that it has for as long as this waits: what none has
  * shown by now is lost.  Only what a client said speaks of it, so no gap comes into the log. */
 static void
@@ -65,6 +74,8 @@ find_lost(struct awaits *a, const struct await_view *view, const struct await *w
 static bool
 is_reached(struct awaits *a, const struct await_view *view, struct await *w, struct mono now)
 {
+    if (w->kind == AWAIT_DURABLE)
+        return is_durable(view->journal, &w->vector);
     if (is_covered(&a->misses, view->journal, &w->vector))
         return true;
     if (w->kind != AWAIT_COVERED)

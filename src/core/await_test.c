@@ -87,6 +87,29 @@ heads(struct desk *d, uint32_t link, uint64_t seq)
     gossip_on_heads(&d->g, &d->j, link, &(struct frame_heads){.head = &h, .count = 1}, d->now);
 }
 
+/* Broken if covered=1 were answered while a crash could still lose a message of the cursor. */
+static void
+a_deferred_message_is_covered_before_it_is_durable(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_desk(&d, 0);
+    struct batch *b = write_batch(&d.seven, (struct writing){.count = 1});
+    journal_hand_over(&d.j, b);
+    uint64_t lsn = journal_show(&d.j, b, false);
+    wait_for(&d, AWAIT_COVERED, (struct mark){7, 4}, 0, 1000);
+    assert_int_equal(check(&d), 1);
+    wait_for(&d, AWAIT_DURABLE, (struct mark){9, 1}, 0, 1000); /* of a retired or lost stream */
+    assert_int_equal(check(&d), 1);
+    wait_for(&d, AWAIT_DURABLE, (struct mark){7, 4}, 0, 1000);
+    assert_int_equal(check(&d), 0);
+    journal_stored(&d.j, b, lsn);
+    assert_int_equal(check(&d), 1);
+    assert_awaited(&d, 410, true, 0);
+    blob_drop(b);
+    close_desk(&d);
+}
+
 /* Broken when acks=N is answered with fewer than N disks, or waits for one too many. */
 static void
 copies_count_disks(void **state)
@@ -389,6 +412,7 @@ int
 main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_deferred_message_is_covered_before_it_is_durable),
         cmocka_unit_test(copies_count_disks),
         cmocka_unit_test(covered_waits_for_the_disk),
         cmocka_unit_test(what_is_retired_is_covered),

@@ -219,6 +219,7 @@ uint64_t             server_stamp(const struct server *s);  /* the highest on di
 uint64_t             server_lsn(const struct server *s);    /* of the next visible message */
 /* Returns server_vector() with the deferred messages that are not on disk yet. */
 const struct vector *server_visible_vector(const struct server *s);
+uint64_t             server_visible_stamp(const struct server *s);
 /* May subscribers have had this message before a crash?  See core/delivery/repeats.h. */
 bool server_may_repeat(const struct server *s, const struct entry *e);
 /* Is it visible, or was its stream retired here? */
@@ -266,8 +267,9 @@ MUST_USE enum err server_topics_part(struct conn *c, const struct topics_ask *as
                                      uint64_t *number);
 void              server_topics_found(struct conn *c, uint64_t number, struct topic_list *list);
 MUST_USE enum err server_topics(struct conn *c, uint64_t ref);
-/* latest(ref) follows, of a valid topic.  BUSY: too many questions wait. */
-MUST_USE enum err server_latest(struct conn *c, struct str topic, uint64_t ref);
+/* latest(ref) follows, of a valid topic.  With `is_early`, a deferred message comes from memory;
+ * otherwise it is written first.  BUSY: too many questions wait. */
+MUST_USE enum err server_latest(struct conn *c, struct str topic, bool is_early, uint64_t ref);
 /* standing(ref) follows, with what stands for topics that the valid filter matches, by name from
  * `from` on: about `bytes` of it.  BUSY: too many questions wait. */
 MUST_USE enum err server_standing(struct conn *c, struct str filter, struct str from, size_t bytes,

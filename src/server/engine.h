@@ -127,7 +127,7 @@ struct engine {
     /* Implements server_latest(), which has checked the client's rights already. After OK, the
      * front's latest() follows with `ref`, unless the connection closes first. BUSY means that too
      * many lookups or unsent bytes are waiting, and UNAVAILABLE the same as for subscribe(). */
-    enum err (*latest)(struct conn *c, struct str topic, uint64_t ref);
+    enum err (*latest)(struct conn *c, struct str topic, bool is_early, uint64_t ref);
 
     /* Appends the metrics that only this engine has. This member may be NULL. */
     void (*render_metrics)(const struct server *s, struct buf *out);
@@ -167,7 +167,7 @@ void embedded_options(struct server *s);
 enum err embedded_publish(struct server *s, struct conn *c, const struct publish_args *args,
                           const struct asker *who);
 /* Implements latest(): copies `topic`, and queues the lookup for the store's thread. */
-enum err embedded_latest(struct conn *c, struct str topic, uint64_t ref);
+enum err embedded_latest(struct conn *c, struct str topic, bool is_early, uint64_t ref);
 
 /* ---- services of the server for engines ---- */
 

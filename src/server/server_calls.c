@@ -341,15 +341,18 @@ server_begin_await(struct conn *c, const struct await_args *args, uint64_t ref, 
 enum err
 embedded_await(struct conn *c, const struct await_args *args, uint64_t ref)
 {
+    if (args->kind == AWAIT_DURABLE)
+        server_commit_deferred(c->server, STR(""));
     return server_begin_await(c, args, ref, false);
 }
 
 /* ---- the rest ---- */
 
 enum err
-server_latest(struct conn *c, struct str topic, uint64_t ref)
+server_latest(struct conn *c, struct str topic, bool is_early, uint64_t ref)
 {
-    return conn_may_read(c, topic) ? c->server->engine->latest(c, topic, ref) : ERR_DENIED;
+    return conn_may_read(c, topic) ? c->server->engine->latest(c, topic, is_early, ref)
+                                   : ERR_DENIED;
 }
 
 enum err
@@ -407,6 +410,12 @@ void
 embedded_drop_retired(const struct server *s, struct vector *cursor, uint64_t stamp)
 {
     journal_drop_retired(broker_journal(s->embedded->broker), cursor, stamp);
+}
+
+uint64_t
+server_visible_stamp(const struct server *s)
+{
+    return server_broker(s) ? broker_journal(server_broker(s))->stamp : server_stamp(s);
 }
 
 void

@@ -420,6 +420,8 @@ def test_copy_moves_a_cluster_while_both_run(world, a, b, cluster):
 
 
 def test_acks(a):
+    assert a.publish("acks0", "x", "?acks=0")["copies"] == 1
+    assert bodies(a.poll("acks0", extra="&early=1")[0]) == ["x"]
     assert [a.publish("acks", "x", f"?acks={n}")["copies"] for n in ("majority", "2")] == [2, 2]
     assert json.loads(a.http("POST", "/topics/acks?acks=2", b"x\n", LINES).body)["copies"] == 2
     for n in ("3", "all"):

@@ -11,6 +11,7 @@ import pytest
 import mqtt
 from browser_page import Page
 from cluster import ROOT, curl, wait_for
+from test_deferred_fronts import LONG_INTERVAL, defer, on_disk, use_up_commits
 
 HOSTILE = "<img src=x onerror=alert(1)>"
 VIEWS = ("overview", "history", "clients", "users")
@@ -325,3 +326,18 @@ def test_all_sessions_in_parts(broker):
     assert sorted(found) == sorted(names)
     one = broker.http("GET", "/sessions?client=sensor-7").json()["sessions"]
     assert [(s["client"], s["connected"], s["filters"]) for s in one] == [("sensor-7", False, 0)]
+
+
+def test_an_open_page_causes_no_commit(cluster):
+    """Broken if a forgotten tab made the broker sync for each QoS 0 message."""
+    broker = cluster.make(1, args=LONG_INTERVAL)[0]
+    cluster.wait_coordinator(broker)  # the election causes a commit
+    use_up_commits(broker)
+    broker.publish("t", "stored")
+    defer(broker, "before")
+    with Page(broker.url("/")) as page:
+        page.wait("#tree [role=treeitem]", "before")
+        page.wait("#tail td", "before")
+        defer(broker, "after")
+        page.wait("#tail td", "after")
+    assert on_disk(broker) == ["stored"]

@@ -51,8 +51,8 @@ deliver_page(struct page *p, struct str answer, retained_handler *handler, void 
 }
 
 enum hearsay_status
-retained_read(struct hearsay *h, const char *filter, retained_handler *handler, void *data,
-              struct buf *cursor)
+retained_read(struct hearsay *h, const char *filter, bool is_early, retained_handler *handler,
+              void *data, struct buf *cursor)
 {
     char                path[PATH_BYTES];
     struct page         page;
@@ -67,8 +67,9 @@ retained_read(struct hearsay *h, const char *filter, retained_handler *handler, 
     buf_init(&next, 0);
     set_text(cursor, "");
     do {
-        struct hearsay_pair from = {"from", (const char *)buf_str(&next).p};
-        status                   = hearsay_get(h, path, &from, next.n > 0, &body, &n);
+        const struct hearsay_pair param[] = {{"early", is_early ? "1" : "0"},
+                                             {"from", (const char *)buf_str(&next).p}};
+        status = hearsay_get(h, path, param, next.n > 0 ? 2 : 1, &body, &n);
         if (status != HEARSAY_OK)
             break;
         struct str answer = {(const uint8_t *)body, n};

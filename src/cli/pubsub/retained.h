@@ -18,7 +18,7 @@ typedef bool retained_handler(void *data, const struct hearsay_message *m);
 
 /* Fetches the retained messages page by page, and calls `handler` with `data` for each before it
  * returns.  `data` may be NULL.  `cursor` must be initialised and have no limit; its content is
- * replaced.
+ * replaced.  `is_early` is the parameter early=1 of HTTP.
  *
  * On HEARSAY_OK, `cursor` holds the zero-terminated cursor from which to read the messages that
  * were published since the first page.  The result is also HEARSAY_OK if the handler stops the
@@ -30,7 +30,7 @@ typedef bool retained_handler(void *data, const struct hearsay_message *m);
  * Returns HEARSAY_INVALID, without a request and without changing `cursor`, if the filter has more
  * than 521 bytes.  Any other failure is the status of hearsay_get(), and hearsay_text() has the
  * reason.  The handler may have received some messages by then. */
-enum hearsay_status retained_read(struct hearsay *h, const char *filter, retained_handler *handler,
-                                  void *data, struct buf *cursor);
+enum hearsay_status retained_read(struct hearsay *h, const char *filter, bool is_early,
+                                  retained_handler *handler, void *data, struct buf *cursor);
 
 #endif

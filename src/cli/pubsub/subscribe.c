@@ -363,8 +363,8 @@ show_retained(struct listen *l)
     l->is_past      = true;
     buf_init(&cursor, 0);
     for (unsigned i = 0; code == EXIT_OK && i < l->topic_count && l->left > 0;) {
-        enum hearsay_status status =
-            retained_read(l->h, l->topic[i], take_retained, l, i == 0 ? &l->from : &cursor);
+        enum hearsay_status status = retained_read(l->h, l->topic[i], options_flag(l->o, "early"),
+                                                   take_retained, l, i == 0 ? &l->from : &cursor);
         if (l->retained_ended)
             code = EXIT_ERROR;
         else if (status == HEARSAY_OK)

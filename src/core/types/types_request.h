@@ -36,13 +36,14 @@ struct copies_ask {
 /* The conditions for which the server can wait with the fact FACT_AWAIT (broker.h).  `vector`,
  * `copies` and `mark` are fields of that fact. */
 enum await_kind {
-    /* This broker's disk has all messages that `vector` covers, except for those of retired streams
+    /* This broker's log has all messages that `vector` covers, except for those of retired streams
      * and those that the broker has found to be lost, because no member has them. */
     AWAIT_COVERED,
     /* The same condition, but the broker remembers for which messages a wait has timed out.  While
      * it remembers them (core/missed.h), later waits skip them and end as "not reached". */
     AWAIT_AFTER,
-    AWAIT_COPIES, /* `copies` members, counting this broker, have `mark` on disk */
+    AWAIT_DURABLE, /* no message that `vector` covers is visible without being on disk */
+    AWAIT_COPIES,  /* `copies` members, counting this broker, have `mark` on disk */
 };
 /* Numbers of copies that depend on the roster: a majority of its members, or all of them, whether
  * reachable or not. */

@@ -86,6 +86,7 @@ struct http_conn {
     bool                 is_body_of_stranger; /* BODY: it may have only LOGIN_BYTES_MAX */
     enum http_timer      timer;
     uint64_t             granted_ms; /* HEAD, BODY: besides their time, for what came of it */
+    bool                 is_early;   /* the current read has early=1 */
     enum http_after      after;
     struct vector        after_vector;
     uint64_t             after_stamp;
@@ -197,8 +198,8 @@ void     http_after_awaited(struct conn *c, struct http_conn *h, bool reached);
  * besides what is here.  By vector_init() in any case. */
 bool http_after_take(struct http_conn *h, struct vector *after, uint64_t *stamp);
 /* Of a receipt that is written now; borrowed as http_cursor_text(). */
-struct str http_receipt_cursor(struct conn *c, struct http_conn *h, struct vector *after,
-                               uint64_t after_stamp);
+struct str http_receipt_cursor(struct conn *c, struct http_conn *h, const struct outcome *o,
+                               struct vector *after, uint64_t after_stamp);
 /* Do If-Match and If-None-Match forbid a publish (RFC 9110 13.1)?  status 0: no. */
 struct http_problem http_condition_problem(const struct http_request *r);
 /* What a publish that failed is answered. */

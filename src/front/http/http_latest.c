@@ -6,6 +6,7 @@
 
 #include "core/types/types_text.h"
 #include "front/http/http_feature.h"
+#include "front/http/http_param.h"
 #include "front/render.h"
 
 /* The entity tags in all headers of this name, which may be none. */
@@ -26,7 +27,9 @@ http_latest(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     uint8_t    room[HTTP_HEAD_BYTES_MAX];
     struct str topic;
 
-    const struct http_problem p = http_read_topic(ask->param, room, &topic);
+    const char *wrong           = http_param_read_early(ask->request->query, STR(""), &h->is_early);
+    const struct http_problem p = wrong ? (struct http_problem){400, "bad_parameter", wrong}
+                                        : http_read_topic(ask->param, room, &topic);
     if (p.status) {
         http_reply_problem(c, h, p.status, p.code, p.detail);
         return ERR_OK;
@@ -36,7 +39,7 @@ http_latest(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     keep_tags(&h->text, &ask->request->headers, STR("If-None-Match"));
     render(&h->text, STR("\n"));
     keep_tags(&h->text, &ask->request->headers, STR("If-Match"));
-    enum err            e      = server_latest(c, topic, 0);
+    enum err            e      = server_latest(c, topic, h->is_early, 0);
     struct http_problem denied = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
     if (e == ERR_DENIED)
         http_reply_problem_with(c, h, &denied, NULL);
@@ -54,7 +57,9 @@ static struct http_header
 place(struct conn *c, struct http_conn *h)
 {
     const struct server *s      = conn_server(c);
-    struct str           cursor = http_cursor_text(h, server_vector(s), server_stamp(s));
+    struct str           cursor = h->is_early
+                                      ? http_cursor_text(h, server_visible_vector(s), server_visible_stamp(s))
+                                      : http_cursor_text(h, server_vector(s), server_stamp(s));
     return (struct http_header){STR("Hearsay-Cursor"), cursor};
 }
 

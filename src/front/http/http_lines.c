@@ -240,7 +240,7 @@ say_answer(struct conn *c, struct http_conn *h, const struct outcome *o, bool en
             .lamport = o->lamport,
             .origin =
                 o->is_repeated ? server_origin_of(conn_server(c), o->mark) : buf_str(&h->origin),
-            .cursor      = http_receipt_cursor(c, h, &l->after, l->after_stamp),
+            .cursor      = http_receipt_cursor(c, h, o, &l->after, l->after_stamp),
             .copies      = copies,
             .causal      = causal,
             .is_repeated = o->is_repeated,

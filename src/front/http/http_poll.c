@@ -364,13 +364,19 @@ end(struct conn *c, struct http_conn *h)
 }
 
 static void
+answer_too_slow(struct conn *c, struct http_conn *h)
+{
+    end(c, h);
+    http_reply_problem(c, h, 503, "too_slow", "the disk did not answer in time: try again");
+}
+
+static void
 answer(struct conn *c, struct http_conn *h)
 {
     struct http_poll *p = h->poll;
     struct str        cursor;
     if (!http_poll_cursor(c, h, &cursor)) {
-        end(c, h);
-        http_reply_problem(c, h, 503, "too_slow", "the disk did not answer in time: try again");
+        answer_too_slow(c, h);
         return;
     }
     struct http_header extra = {STR("Hearsay-Cursor"), cursor};
@@ -537,6 +543,19 @@ go(struct conn *c, struct http_conn *h)
 
 /* ---- the calls ---- */
 
+/* Waits for the messages of the request's cursor; http_poll_resume() continues. */
+static void
+await_cursor(struct conn *c, struct http_conn *h, enum await_kind kind, struct mono deadline)
+{
+    const struct await_args args = {.kind = kind, .vector = h->after_vector, .deadline = deadline};
+    h->poll->uncovered           = true; /* the answer may come within the call */
+    h->poll->awaits_disk         = kind == AWAIT_DURABLE;
+    if (server_await(c, &args, HTTP_REF_POLL) != ERR_OK) {
+        end(c, h);
+        http_reply_problem(c, h, 503, "too_many", server_limit_text(c, LIMIT_AWAITS));
+    }
+}
+
 static void
 start(struct conn *c, struct http_conn *h, struct wish *w)
 {
@@ -575,21 +594,13 @@ start(struct conn *c, struct http_conn *h, struct wish *w)
     p->patient  = w->wait_ms > 0;
     p->deadline = mono_after(server_now(conn_server(c)), w->wait_ms);
     h->poll     = p;
+    h->is_early = w->from.is_early;
 
     /* A place other than a cursor is always covered. */
-    if (w->covered && w->from.from == FROM_CURSOR) {
-        struct await_args args = {
-            .kind = AWAIT_COVERED, .vector = h->after_vector, .deadline = p->deadline};
-        p->uncovered = true; /* the answer may come within the call */
-        if (server_await(c, &args, HTTP_REF_POLL) != ERR_OK) {
-            end(c, h);
-            http_reply_problem(c, h, 503, "too_many", server_limit_text(c, LIMIT_AWAITS));
-            return;
-        }
-    }
-    if (p->uncovered || p->settled)
-        return; /* resume() goes on, at the wait's own deadline at the latest */
-    go(c, h);
+    if (w->covered && w->from.from == FROM_CURSOR)
+        await_cursor(c, h, AWAIT_COVERED, p->deadline);
+    else
+        go(c, h);
 }
 
 /* What the client likes best; JSON where it names nothing that we have. */
@@ -713,9 +724,14 @@ http_poll_resume(struct conn *c, struct http_conn *h)
     struct http_poll *p = h->poll;
     if (!p->settled)
         return;
-    p->settled = false;
-    if (p->uncovered)
+    p->settled             = false;
+    const struct server *s = conn_server(c);
+    if (p->uncovered && p->awaits_disk)
+        answer_too_slow(c, h);
+    else if (p->uncovered)
         answer_not_covered(c, h);
+    else if (!h->is_early && !p->awaits_disk && !vector_covers(server_vector(s), &h->after_vector))
+        await_cursor(c, h, AWAIT_DURABLE, mono_after(server_now(s), SCAN_MS_MAX));
     else
         go(c, h);
 }

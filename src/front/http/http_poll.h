@@ -49,6 +49,8 @@ struct http_poll {
     uint64_t skipped; /* the number of messages that `skips` has left out */
     /* The request has covered=1, and this broker lacks messages that the client's cursor covers. */
     bool uncovered;
+    /* The wait for covered=1 is in its second step: the messages are here, but not on disk yet. */
+    bool awaits_disk;
     /* The wait for covered=1 has ended, and http_poll_resume() has not continued yet. */
     bool settled;
     /* The page has content, and more is being read from the disk.  The timer has been set to answer

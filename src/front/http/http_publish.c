@@ -80,7 +80,7 @@ http_after_settle(struct conn *c, struct http_conn *h, struct str text, const ch
         return ERR_OK;
     if (cursor_decode(text, h->tag, &h->after_vector, &h->after_stamp, why) != ERR_OK)
         return ERR_INVALID;
-    if (vector_covers(server_vector(conn_server(c)), &h->after_vector)) {
+    if (vector_covers(server_visible_vector(conn_server(c)), &h->after_vector)) {
         h->after = HTTP_AFTER_COVERED;
         return ERR_OK;
     }
@@ -116,12 +116,16 @@ http_after_take(struct http_conn *h, struct vector *after, uint64_t *stamp)
     return causal;
 }
 
+/* The cursor has to cover the message and all that the client has published before.  Those are on
+ * disk only if this publish has waited for a commit. */
 struct str
-http_receipt_cursor(struct conn *c, struct http_conn *h, struct vector *after, uint64_t after_stamp)
+http_receipt_cursor(struct conn *c, struct http_conn *h, const struct outcome *o,
+                    struct vector *after, uint64_t after_stamp)
 {
-    const struct server *s     = conn_server(c);
-    const struct vector *v     = server_vector(s);
-    uint64_t             stamp = server_stamp(s);
+    const struct server *s          = conn_server(c);
+    bool                 has_waited = outcome_copies(o) > 0 && !o->is_repeated;
+    const struct vector *v          = has_waited ? server_vector(s) : server_visible_vector(s);
+    uint64_t             stamp      = has_waited ? server_stamp(s) : server_visible_stamp(s);
     server_drop_retired(s, after, after_stamp);
     if (after->count > 0 && vector_merge(after, v) == ERR_OK) {
         v     = after;
@@ -285,7 +289,7 @@ write_receipt(struct conn *c, struct http_conn *h, struct http_due *d)
         .mark        = d->outcome.mark,
         .lamport     = d->outcome.lamport,
         .origin      = origin,
-        .cursor      = http_receipt_cursor(c, h, &d->after, d->after_stamp),
+        .cursor      = http_receipt_cursor(c, h, &d->outcome, &d->after, d->after_stamp),
         .copies      = outcome_copies(&d->outcome) > 0 ? d->copies : 0,
         .causal      = d->causal,
         .is_repeated = d->outcome.is_repeated,

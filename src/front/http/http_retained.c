@@ -5,13 +5,15 @@
  *
  * Each page also has a cursor, which is taken before the page is read.  A client that subscribes
  * from that cursor therefore misses no change, but may receive a message of the page a second
- * time. */
+ * time.  The cursor is that of the visible end of the log, unless the page lacks deferred messages
+ * because they were neither asked for with early=1 nor written. */
 #include "front/http/http.h"
 
 #include "base/check.h"
 #include "codec/http_url.h"
 #include "core/topics/filter.h"
 #include "core/types/types_expiry.h"
+#include "core/types/vector.h"
 #include "front/access.h"
 #include "front/http/http_feature.h"
 #include "front/http/http_param.h"
@@ -61,12 +63,16 @@ http_retained(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
     uint8_t              room[HTTP_HEAD_BYTES_MAX];
     struct str           filter, from;
-    const struct server *s = conn_server(c);
-    struct http_problem  p = read_request(c, ask, room, &filter, &from);
+    const struct server *s     = conn_server(c);
+    const char          *wrong = http_param_read_early(ask->request->query, STR(""), &h->is_early);
+    struct http_problem  p     = wrong ? (struct http_problem){400, "bad_parameter", wrong}
+                                       : read_request(c, ask, room, &filter, &from);
     if (p.status) {
         http_reply_problem(c, h, p.status, p.code, p.detail);
         return ERR_OK;
     }
+    CHECK(vector_copy(&h->after_vector, server_visible_vector(s)) == ERR_OK);
+    h->after_stamp = server_visible_stamp(s);
     buf_reset(&h->text);
     render(&h->text, http_cursor_text(h, server_vector(s), server_stamp(s)));
     enum err e = server_standing(c, filter, from, RETAINED_BYTES, 0);
@@ -118,7 +124,10 @@ http_retained_answer(struct conn *c, struct http_conn *h, enum err err, const st
         render(&body, STR(","));
     }
     render(&body, STR("\"cursor\":\""));
-    render(&body, buf_str(&h->text));
+    if (h->is_early || vector_covers(server_vector(conn_server(c)), &h->after_vector))
+        render(&body, http_cursor_text(h, &h->after_vector, h->after_stamp));
+    else
+        render(&body, buf_str(&h->text));
     render(&body, STR("\"}\n"));
     said.body = buf_str(&body);
     http_reply(c, h, &said);

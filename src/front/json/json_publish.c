@@ -62,7 +62,7 @@ settle_after(struct conn *c, struct json_conn *j, struct str text, const char **
     }
     if (cursor_decode(text, j->tag, &j->vector, &stamp, why) != ERR_OK)
         return ERR_INVALID;
-    if (vector_covers(server_vector(conn_server(c)), &j->vector)) {
+    if (vector_covers(server_visible_vector(conn_server(c)), &j->vector)) {
         buf_reset(&j->after_covered);
         if (text.n <= AFTER_TEXT_KEPT)
             render(&j->after_covered, text);

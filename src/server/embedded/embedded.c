@@ -238,7 +238,11 @@ enum err
 embedded_caught_up(struct conn *c, struct sub *sub, struct vector *scratch)
 {
     uint64_t stamp;
-    bool     is = embedded_cursor(c, sub, scratch, &stamp) &&
+    /* The cursor may cover the disk although the pull has not reached the deferred messages. */
+    if (broker_deferred_bytes(c->server->embedded->broker) > 0 &&
+        (sub->is_reading || !conn_has_room(c)))
+        return ERR_MORE;
+    bool is = embedded_cursor(c, sub, scratch, &stamp) &&
               vector_covers(scratch, embedded_vector(c->server));
     return is ? ERR_OK : ERR_MORE;
 }

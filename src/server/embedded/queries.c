@@ -8,6 +8,8 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
+#include "core/log/batch.h"
+#include "core/log/journal.h"
 #include "core/types/page.h"
 #include "core/types/types_expiry.h"
 #include "front/access.h"
@@ -110,6 +112,36 @@ run_latest(struct server *s, void *const *job, uint32_t count)
     }
 }
 
+/* Replaces *newest, which may be zeroed, if the topic has a newer deferred message, and returns
+ * true then.  Jobs finish in their order, so a message that is no longer deferred now was in the
+ * store at the time of the lookup. */
+static bool
+find_newer_deferred(const struct journal *journal, struct str topic, struct entry *newest)
+{
+    bool is_found = false;
+    for (uint64_t lsn = journal->durable_lsn + 1; lsn <= journal->lsn;) {
+        const struct tail_item *item = tail_at(&journal->tail, lsn);
+        const struct batch     *b    = item->batch;
+        for (uint32_t i = 0; i < b->count; i++, lsn++) {
+            uint64_t lamport = b->lamport_first + i;
+            if (!str_eq(b->msg[i].topic, topic) || lamport < newest->lamport ||
+                (lamport == newest->lamport && b->stream < newest->mark.stream))
+                continue;
+            is_found = true;
+            *newest  = (struct entry){.lsn     = lsn,
+                                      .mark    = {b->stream, b->first + i},
+                                      .lamport = lamport,
+                                      .wall    = b->wall,
+                                      .origin  = journal_find(journal, b->stream)->origin,
+                                      .topic   = b->msg[i].topic,
+                                      .headers = b->msg[i].headers,
+                                      .body    = b->msg[i].body,
+                                      .blob    = item->batch};
+        }
+    }
+    return is_found;
+}
+
 bool
 on_latest_done(struct server *s, struct store_job *of)
 {
@@ -120,13 +152,17 @@ on_latest_done(struct server *s, struct store_job *of)
         store_job_submit(s, of);
         return false;
     }
-    if (j->err == ERR_OK && entry_is_expired(j->page->entry, server_wall(s)))
+    struct entry newest = j->err == ERR_OK ? *j->page->entry : (struct entry){0};
+    if (wants && j->is_early && (j->err == ERR_OK || j->err == ERR_NOTFOUND) &&
+        find_newer_deferred(broker_journal(s->embedded->broker), buf_str(&j->topic), &newest))
+        j->err = ERR_OK;
+    if (j->err == ERR_OK && entry_is_expired(&newest, server_wall(s)))
         j->err = ERR_NOTFOUND;
     if (j->err == ERR_OK && s->conns.unsent > UNSENT_BYTES_MAX)
         j->err = ERR_BUSY;
     s->embedded->latest_waiting--;
     if (wants) {
-        c->front->latest(c, j->ref, j->err, j->err == ERR_OK ? j->page->entry : NULL);
+        c->front->latest(c, j->ref, j->err, j->err == ERR_OK ? &newest : NULL);
         conn_count_unsent(c);
     }
     page_drop(j->page);
@@ -135,15 +171,17 @@ on_latest_done(struct server *s, struct store_job *of)
 }
 
 enum err
-embedded_latest(struct conn *c, struct str topic, uint64_t ref)
+embedded_latest(struct conn *c, struct str topic, bool is_early, uint64_t ref)
 {
     struct server *s = c->server;
     if (s->embedded->latest_waiting >= LATEST_JOBS_MAX || s->conns.unsent > UNSENT_BYTES_MAX)
         return ERR_BUSY;
-    server_commit_deferred(s, topic);
+    if (!is_early)
+        server_commit_deferred(s, topic);
     struct store_job *j = store_job_new(JOB_LATEST);
     j->latest.conn      = pool_handle(c);
     j->latest.ref       = ref;
+    j->latest.is_early  = is_early;
     buf_init(&j->latest.topic, TOPIC_BYTES_MAX);
     CHECK(buf_add(&j->latest.topic, topic) == ERR_OK);
     s->embedded->latest_waiting++;

@@ -79,8 +79,9 @@ struct topics_job {
 struct latest_job {
     uint64_t     conn, ref;
     struct buf   topic;
-    enum err     err;  /* BUSY: no answer yet; on_latest_done() queues the job again */
-    struct page *page; /* if `err` is OK: a page with one entry */
+    bool         is_early; /* on_latest_done() also looks at the deferred messages */
+    enum err     err;      /* BUSY: no answer yet; on_latest_done() queues the job again */
+    struct page *page;     /* if `err` is OK: a page with one entry */
 };
 
 /* A job for the store's thread. `kind` selects the member of the union; JOB_TICK uses `tend`. */

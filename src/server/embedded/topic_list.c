@@ -24,6 +24,8 @@ embedded_topics_part(struct conn *c, const struct topics_ask *ask, uint64_t *num
         memcpy(part.text, ask->prefix.p, ask->prefix.n);
     if (ask->after.n > 0)
         memcpy(part.text + ask->prefix.n, ask->after.p, ask->after.n);
+    if (ask->at == 0 && !ask->is_early)
+        server_commit_deferred(c->server, STR(""));
     *number    = store_queue_part(c->server->embedded->store, &part);
     enum err e = server_topics(c, *number);
     if (e != ERR_OK)

@@ -437,7 +437,7 @@ enum err js_caught_up(struct conn *c, struct sub *sub, struct vector *scratch);
  * callback receives the result with `ref`, unless the connection closes first.  Returns UNAVAILABLE
  * while any log is UNKNOWN, or BUSY if too many queries are open or clients have too much unread
  * output. */
-enum err js_query_latest(struct conn *c, struct str topic, uint64_t ref);
+enum err js_query_latest(struct conn *c, struct str topic, bool is_early, uint64_t ref);
 /* Starts to look up one page of the retained messages that match `filter` and that the client may
  * read.  The page is sorted by topic, begins at the topic `from`, and holds about `bytes` bytes.
  * After OK, the front's callback for retained messages receives it.  Errors are as for

@@ -346,8 +346,9 @@ new_query(struct conn *c, uint64_t ref, struct query **out)
 }
 
 enum err
-js_query_latest(struct conn *c, struct str topic, uint64_t ref)
+js_query_latest(struct conn *c, struct str topic, bool is_early, uint64_t ref)
 {
+    (void)is_early; /* this engine defers nothing */
     struct query *q = NULL;
     enum err      e = new_query(c, ref, &q);
     if (!q)
