@@ -86,6 +86,9 @@ bool store_tend(struct store *s, bool idle);
 /* False: a commit or a step of retention left something to tend. */
 bool store_is_tidy(const struct store *s);
 
+/* While the file exceeds its limit by no more than this part, retention may wait for a commit. */
+enum { STORE_EXCESS_PARTS = 64 };
+
 /* One step of retention: takes whole batches off the front, for no more than a few
  * milliseconds, in a transaction of its own.  The newest message of a topic moves to `kept`.
  * Also while commits are refused.  *out is NULL when nothing was to be done, which costs next

@@ -19,6 +19,13 @@ read_metric(uint32_t broker, const char *name)
     return value;
 }
 
+/* Returns the number of syncs that no commit of the server has caused. */
+static int64_t
+count_extra_syncs(void)
+{
+    return read_metric(A, "disk_syncs_total") - read_metric(A, "commit_groups_total");
+}
+
 /* Starts one broker with this option, and lets the writes of its start pass. */
 static void
 start_with(const char *option, const char *value)
@@ -61,6 +68,23 @@ SCENARIO(housekeeping_joins_the_commits)
     expect_number(read_metric(A, "disk_syncs_total") - syncs, 40);
     expect_text(query(A, "SELECT count FROM topics WHERE name = 't'"), "40");
     expect_that(count_stored() >= 23 && count_stored() <= 27);
+}
+
+/* A step that frees a page less than it expected would be followed by one with its own sync. */
+SCENARIO(retention_at_the_size_limit_needs_no_syncs)
+{
+    start_with("retention-bytes", "2M");
+    struct actor *sensor = connects(A, "client=sensor");
+    int64_t       syncs  = 0;
+    for (uint32_t i = 0; i < 18000; i++) {
+        if (i == 12000)
+            syncs = count_extra_syncs();
+        sends(sensor, "PUBLISH topic=t payload=%0150u", i);
+        world_run_for(INTERVAL_MS / 250);
+    }
+    expect_that(count_stored() < 12000);
+    /* 24 intervals have passed, with at most two checkpoints of four syncs each. */
+    expect_that(count_extra_syncs() - syncs <= 8);
 }
 
 /* Housekeeping would wait for ever if no commit follows. */

@@ -24,7 +24,6 @@ enum {
     RETAIN_WAIT_MS      = 20,   /* longest wait of an urgent step for a group of commits */
     RETAIN_LATE_MS      = 1000, /* the commit of a sync interval may come so much later */
     PERIOD_PARTS        = 20,   /* steps in a retention period, at least */
-    EXCESS_PARTS        = 64,   /* a file is well over its limit if it exceeds it by this part */
 };
 
 /* ---- topics that keep only their newest message ---- */
@@ -85,8 +84,8 @@ run_retain(struct server *s, struct retain_job *j)
 {
     struct retention policy = retention_of(s);
     if (j->may_wait && policy.bytes > 0)
-        j->may_wait =
-            store_used_bytes(s->embedded->store) <= policy.bytes + policy.bytes / EXCESS_PARTS;
+        j->may_wait = store_used_bytes(s->embedded->store) <=
+                      policy.bytes + policy.bytes / STORE_EXCESS_PARTS;
     if (j->may_wait)
         j->alone = false;
     s->embedded->retains = !j->alone;

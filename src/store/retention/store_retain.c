@@ -574,7 +574,10 @@ write_step(struct step *t)
     uint64_t over = 0;
     if (e == ERR_OK)
         e = bytes_over(t->s, t->policy->bytes, &over); /* `freed` was a guess */
-    t->more |= over > 0 && t->next <= t->s->lsn;
+    /* A small rest is no backlog, and can wait for the next commit. */
+    bool may_wait =
+        t->is_carried && t->s->join_tends > 0 && over <= t->policy->bytes / STORE_EXCESS_PARTS;
+    t->more |= over > 0 && !may_wait && t->next <= t->s->lsn;
     if (e == ERR_OK && !t->is_carried)
         e = room_hold(t->s);
     return e == ERR_OK ? sql_run(t->s->db, t->s->sql[t->is_carried ? SQL_SAVE_END : SQL_COMMIT])
