@@ -80,7 +80,7 @@ come_live(struct desk *d, const char *topic, uint32_t count)
     const struct batch_parts p = {
         .lamport_first = 50, .origin = STR("o:1"), .msg = m, .count = count};
     struct batch *b = batch_make_live(&p);
-    sessions_live(&d->all, b);
+    sessions_live(&d->all, &d->j, b, LIVE_ALL);
     blob_drop(b);
 }
 

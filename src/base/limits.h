@@ -49,6 +49,7 @@ enum {
     LIVE_WAITING_BYTES_MAX = 32 << 20, /* live messages that clients do not take: the oldest go */
     LIVE_RUNS_MAX          = 1024,     /* runs of them for one subscription: likewise */
     LIVE_RUNS_ALL_MAX      = 1 << 20,  /* ... and for all */
+    LIVE_DEPS_MAX          = 64,       /* streams that a live batch follows: no order with others */
     CLIENT_HEAD_MS         = 10000,    /* from first byte to the end of a head: closed */
 };
 

@@ -448,15 +448,25 @@ wire_get_push(struct wire_in *in, struct frame *f)
 void
 wire_get_live(struct wire_in *in, struct frame *f)
 {
-    struct batch head  = {0};
-    head.count         = (uint32_t)get(in, 4);
-    head.lamport_first = get_stamp(in);
-    head.wall          = get_wall(in);
-    head.origin        = get_text(in, 1, WIRE_ORIGIN_BYTES_MAX);
+    struct batch head      = {0};
+    struct str   followers = {0};
+    f->live.flags          = get_flags(in, LIVE_ORDERED);
+    head.count             = (uint32_t)get(in, 3);
+    head.lamport_first     = get_stamp(in);
+    head.wall              = get_wall(in);
+    head.origin            = get_text(in, 1, WIRE_ORIGIN_BYTES_MAX);
     expect(in, head.origin.n > 0, "no origin");
+    if (f->live.flags & LIVE_ORDERED) {
+        head.deps_count = get_marks_up_to(in, LIVE_DEPS_MAX);
+        followers       = get_bytes(in, head.count);
+    }
     get_messages(in, &f->live.batch, &head);
     for (uint32_t i = 0; i < head.count && !in->problem; i++)
         expect(in, f->live.batch->msg[i].flags == 0, "a live message without its body");
+    for (size_t i = 0; i < followers.n && !in->problem; i++) {
+        expect(in, followers.p[i] <= 1, "follower neither 0 nor 1");
+        ((struct msg *)(uintptr_t)f->live.batch->msg)[i].is_follower = followers.p[i];
+    }
 }
 
 void

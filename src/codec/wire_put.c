@@ -319,10 +319,16 @@ wire_put_live(struct wire_out *o, const struct frame *f)
     const struct batch *b = f->live.batch;
     if (b->count == 0 || b->count > BATCH_MESSAGES_MAX)
         o->err = ERR_INVALID;
-    put(o, b->count, 4);
+    put(o, f->live.flags, 1);
+    put(o, b->count, 3);
     put(o, b->lamport_first, 8);
     put(o, (uint64_t)b->wall.ms, 8);
     put_text(o, b->origin, 1, WIRE_ORIGIN_BYTES_MAX);
+    if (f->live.flags & LIVE_ORDERED) {
+        put_marks_up_to(o, b->deps, b->deps_count, LIVE_DEPS_MAX);
+        for (uint32_t i = 0; i < b->count; i++)
+            put(o, b->msg[i].is_follower, 1);
+    }
     for (uint32_t i = 0; i < b->count && o->err == ERR_OK; i++)
         put_msg(o, &b->msg[i]);
 }

@@ -655,6 +655,41 @@ records_carry_runs(void **state)
     }
 }
 
+/* A peer would not learn which live messages follow which stored ones. */
+static void
+a_live_frame_names_its_followers(void **state)
+{
+    (void)state;
+    const struct mark dep   = {5, 9};
+    const struct msg  msg[] = {{.topic = STR("a")}, {.topic = STR("b"), .is_follower = true}};
+    struct batch      b     = {.count         = 2,
+                               .lamport_first = 1,
+                               .origin        = STR("o:1"),
+                               .deps          = &dep,
+                               .deps_count    = 1,
+                               .msg           = msg};
+    struct frame      f     = {.kind = FRAME_LIVE, .live = {&b, LIVE_ORDERED}};
+    struct buf        bytes;
+    size_t            used;
+    buf_init(&bytes, 0);
+    assert_int_equal(wire_encode(&bytes, &f), ERR_OK);
+    assert_int_equal(wire_decode(buf_str(&bytes), &scratch, &f, &used), ERR_OK);
+    assert_int_equal(f.live.batch->deps_count, 1);
+    assert_memory_equal(f.live.batch->deps, &dep, sizeof dep);
+    assert_true(!f.live.batch->msg[0].is_follower && f.live.batch->msg[1].is_follower);
+    blob_drop(f.live.batch);
+
+    enum { FOLLOWERS_AT = 34 };
+    struct str payload = str_cut(buf_str(&bytes), WIRE_HEAD_BYTES, used);
+    for (size_t n = 0; n < payload.n; n++)
+        assert_int_equal(wire_decode_payload(FRAME_LIVE, str_cut(payload, 0, n), &scratch, &f),
+                         ERR_PROTO);
+    ((uint8_t *)(uintptr_t)payload.p)[FOLLOWERS_AT] = 2;
+    assert_int_equal(wire_decode_payload(FRAME_LIVE, payload, &scratch, &f), ERR_PROTO);
+    assert_string_equal(scratch.problem, "follower neither 0 nor 1");
+    buf_fini(&bytes);
+}
+
 int
 main(void)
 {
@@ -674,6 +709,7 @@ main(void)
         cmocka_unit_test(unknown_fields_are_skipped),
         cmocka_unit_test(lengths_are_judged_at_once),
         cmocka_unit_test(records_carry_runs),
+        cmocka_unit_test(a_live_frame_names_its_followers),
     };
     wire_scratch_init(&scratch);
     int failed = cmocka_run_group_tests_name("wire", test, NULL, NULL);

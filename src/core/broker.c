@@ -109,7 +109,7 @@ broker_free(struct broker *b)
     takeover_fini(&b->takeover);
     compare_fini(&b->compare);
     gossip_fini(&b->gossip);
-    queue_fini(&b->live);
+    live_fini(b);
     rules_fini(&b->rules);
     own_fini(&b->own);
     journal_fini(&b->journal);
@@ -137,6 +137,9 @@ on_publish(struct broker *b, const struct fact *f)
     if (b->stopping)
         return ERR_REFUSED;
     bool stored = rules_apply(&b->rules, &m) || f->publish.keep || headers_have_retain(m.headers);
+    b->answer.live = !stored;
+    if (!stored && f->publish.after_serial > b->answered)
+        return ERR_BUSY;
     if (stored && (!broker_disk_works(b) || m.body.n >= b->gossip.too_large))
         return ERR_FULL;
     struct queue *q = stored ? &b->own.queue : &b->live;
@@ -144,10 +147,11 @@ on_publish(struct broker *b, const struct fact *f)
                                    : queue_add(q, &m, &b->answer.serial);
     if (e != ERR_OK)
         return e;
-    b->answer.live = !stored;
     if (stored && (!f->publish.is_deferred || f->publish.keep))
         b->urgent_serial = b->answer.serial;
     stamp_client(&b->clock, f->publish.stamp);
+    if (!stored && f->publish.after)
+        followers_add(&b->followers, b->answer.serial, f->publish.after, &b->journal.visible);
     b->live_published += !stored;
     return ERR_OK;
 }
@@ -156,6 +160,7 @@ on_publish(struct broker *b, const struct fact *f)
 static void
 refuse_queue(struct broker *b)
 {
+    live_spread(b);
     uint64_t serial;
     uint32_t count = queue_drop(&b->own.queue, &serial);
     log_answer(b, serial, count, ERR_FULL, NULL);
@@ -179,6 +184,7 @@ burn_when_quiet(struct broker *b)
 static bool
 seal_batches(struct broker *b)
 {
+    live_spread(b);
     while (b->own.queue.count > 0 && broker_disk_works(b) && b->commits.own < OWN_BATCHES_MAX &&
            (b->commits.own == 0 || queue_has_full_batch(&b->own.queue))) {
         struct sealed sealed;
@@ -222,35 +228,14 @@ seal(struct broker *b)
     refuse_queue(b);
 }
 
-/* Of topics that are not stored: to whoever listens now, here and at each peer. */
-static void
-spread_live(struct broker *b)
-{
-    while (b->live.count > 0) {
-        struct sealed sealed;
-        struct effect e = {.kind = EFFECT_ANSWER, .answer = {.live = true}};
-        if (live_seal(&b->live, b->origin, &b->clock, b->wall, &sealed) != ERR_OK) {
-            e.answer.count = queue_drop(&b->live, &e.answer.serial);
-            e.answer.err   = ERR_FULL; /* no stamps are left, for ever */
-            out_add(&b->out, &e);
-            return;
-        }
-        e.answer.serial  = sealed.serial;
-        e.answer.count   = sealed.batch->count;
-        e.answer.lamport = sealed.batch->lamport_first;
-        gossip_push_live(&b->gossip, &b->out, sealed.batch);
-        sessions_live(&b->sessions, sealed.batch);
-        out_add(&b->out, &e);
-        out_drop(&b->out, sealed.batch);
-    }
-}
-
 /* ---- the disk ---- */
 
 static void
 tell_disk(struct broker *b)
 {
     gossip_disk(&b->gossip, &b->journal, broker_disk_works(b), b->now);
+    sessions_set_disk_failing(&b->sessions, !b->disk_works);
+    live_release(b);
     readiness_tell(b);
 }
 
@@ -296,6 +281,7 @@ static void
 batch_persisted(struct broker *b, const struct pending *p, uint64_t lsn)
 {
     log_on_stored(b, p, lsn);
+    live_release(b);
     if (!p->own || p->is_visible)
         return;
     /* The store gets its next batch first, or it would be idle while we answer and deliver this
@@ -537,10 +523,11 @@ on_turn(struct broker *b, const struct fact *f)
     if (b->is_trimming)                              /* before any effect points to what is there */
         trim_tail(b);
     log_begin_turn(b);
+    live_release(b);
+    live_spread(b);
     burn_when_quiet(b);
     if (b->commits.own == 0 || b->commits.bytes <= COMMITS_BYTES_MAX) /* long messages */
         seal(b);
-    spread_live(b);
     links_tick(b);
     newcomer_tick(b);
     readiness_tick(b);
@@ -704,7 +691,7 @@ broker_deadline(const struct broker *b)
     at = mono_min(at, mono_min(gossip_deadline(&b->gossip), sweep_deadline(&b->sessions.sweep)));
     at = mono_min(at, mono_min(compare_deadline(&b->compare), takeover_deadline(b)));
     at = mono_min(at, mono_min(b->awaits.deadline, ready_deadline(&b->ready)));
-    at = mono_min(at, newcomer_deadline(&b->newcomer));
+    at = mono_min(at, mono_min(newcomer_deadline(&b->newcomer), live_deadline(b)));
     at = mono_min(at, mono_min(deferral_deadline(&b->deferral, &b->commits), b->recovery_ends));
     return mono_min(at, mono_min(b->probe_at, mono_min(b->retry_at, b->mended_at)));
 }

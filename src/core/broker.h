@@ -80,6 +80,11 @@ struct fact {
             bool        keep;                 /* stored, whatever the rules say of its topic */
             struct buf *memory;      /* NULL, or where `body` lies: taken over if that is long */
             bool        is_deferred; /* nobody waits for the disk: see log/commits.h */
+            /* These two matter only if the message turns out to be live (broker_live.c).  It gets
+             * BUSY until the stored publish `after_serial` is answered.  It follows the stored
+             * messages `after`, which is borrowed, and NULL if the connection has none. */
+            uint64_t             after_serial;
+            const struct vector *after;
         } publish;
         struct {
             const struct str   *filter; /* valid */

@@ -384,7 +384,7 @@ on_live(struct broker *b, uint32_t i, const struct frame *f)
     enum err      e     = gossip_on_live(&b->gossip, i, batch);
     if (e == ERR_OK) {
         stamp_client(&b->clock, batch_stamp(batch));
-        sessions_live(&b->sessions, batch);
+        live_receive(b, b->link[i].member, batch);
     }
     blob_drop(batch);
     if (e == ERR_PROTO)

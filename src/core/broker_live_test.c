@@ -3,6 +3,7 @@
 
 #include "base/blob.h"
 #include "base/mem.h"
+#include "core/broker_part.h"
 #include "core/gossip/gossip.h"
 #include "core/log/journal.h"
 #include "core/types/types_retained.h"
@@ -286,7 +287,7 @@ only_what_is_live_is_valid(void **state)
     assert_true(live_is_valid(b))
     ASSERT_BAD(stream, 1);
     ASSERT_BAD(first, 1);
-    ASSERT_BAD(deps_count, 1);
+    ASSERT_BAD(deps_count, LIVE_DEPS_MAX + 1);
     ASSERT_BAD(origin.n, 0);
     ASSERT_BAD(count, 0);
     ASSERT_BAD(count, BATCH_MESSAGES_MAX + 1);
@@ -468,6 +469,126 @@ what_is_to_stay_is_stored(void **state)
     close_desk(&d);
 }
 
+/* Takes all that is ready, and compares the first letters of the topics. */
+static void
+expect_topics(struct desk *d, const char *expected)
+{
+    char         got[16] = "";
+    uint64_t     session, ref;
+    struct entry e;
+    for (size_t n = 0; broker_ready(d->b, &session, &ref);)
+        while (n + 1 < sizeof got && broker_pull(d->b, session, &e) == ERR_OK)
+            got[n++] = (char)e.topic.p[0];
+    assert_string_equal(got, expected);
+}
+
+/* A live message would overtake a stored one, or an older peer would get a frame that it refuses.
+ */
+static void
+a_follower_waits_for_the_answer_before_it(void **state)
+{
+    (void)state;
+    struct desk  d;
+    struct frame hello       = hello_of(B, 8);
+    hello.hello.capabilities = CAN_DEFER;
+    open_ruled(&d, NULL);
+    link_up(&d, 0, A, 7);
+    open_link(&d, 1, 0);
+    get(&d, 1, &hello);
+    settle(&d);
+    subscribe(&d, "#");
+    assert_int_equal(publish_to(&d, "a", "on"), ERR_OK);
+    struct fact f = {.kind    = FACT_PUBLISH,
+                     .publish = {.topic = STR("live/a"), .after_serial = d.last.serial}};
+    assert_int_equal(step(&d, &f), ERR_BUSY);
+    turn(&d);
+    store_answers_all(&d, ERR_OK);
+    f.publish.after = broker_vector(d.b);
+    assert_int_equal(step(&d, &f), ERR_OK);
+    assert_int_equal(publish_to(&d, "b", "on"), ERR_OK);
+    turn(&d);
+    assert_int_equal(d.last.at[0].send.frame.live.flags, 0);
+    assert_int_equal(d.last.at[1].send.frame.live.flags, LIVE_ORDERED);
+    store_answers_all(&d, ERR_OK);
+    assert_int_equal(publish_to(&d, "live/b", "no follower"), ERR_OK);
+    expect_topics(&d, "alb");
+    turn(&d);
+    assert_int_equal(d.last.at[1].send.frame.live.flags, 0);
+    close_desk(&d);
+}
+
+enum { STREAM = 5 };
+
+/* Link 0 brings a follower of message `seq`, with topic f, and another message, with topic o. */
+static void
+get_follower(struct desk *d, uint64_t seq, size_t body_bytes)
+{
+    static uint8_t    body[BATCH_BODY_BYTES_MAX];
+    static uint64_t   lamport = 100;
+    const struct msg  msg[] = {{.topic = STR("f"), .body = {body, body_bytes}, .is_follower = true},
+                               {.topic = STR("o")}};
+    const struct mark dep   = {STREAM, seq};
+    const struct batch_parts p = {.lamport_first = lamport += 2,
+                                  .origin        = STR("a:1"),
+                                  .deps          = &dep,
+                                  .deps_count    = 1,
+                                  .msg           = msg,
+                                  .count         = 2};
+    get_live(d, 0, batch_make_live(&p));
+}
+
+static void
+open_linked(struct desk *d)
+{
+    open_ruled(d, NULL);
+    link_up(d, 0, A, 7);
+    settle(d);
+    subscribe(d, "#");
+}
+
+/* A peer would deliver a follower too early or too late, or hold up other live messages. */
+static void
+a_peer_holds_only_the_followers(void **state)
+{
+    (void)state;
+    struct desk   d;
+    struct writer w = writer_of(STREAM);
+    open_linked(&d);
+    get_follower(&d, 1, 0);
+    get_push(&d, 0, write_one(&w));
+    get_follower(&d, 1, 0);
+    get_push(&d, 0, write_one(&w));
+    get_live(&d, 0, foreign("p", 1, 9999));
+    expect_topics(&d, "oop");
+    store_answers_all(&d, ERR_OK);
+    expect_topics(&d, "tfft");
+    close_desk(&d);
+}
+
+/* A stored message that never comes would block live messages, or let them fill the memory. */
+static void
+a_peer_holds_followers_within_limits(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_linked(&d);
+    get_follower(&d, 1, 0);
+    assert_true(broker_deadline(d.b).ms <= live_deadline(d.b).ms);
+    pass(&d, LIVE_HOLD_MS - 500);
+    expect_topics(&d, "o");
+    pass(&d, 500);
+    expect_topics(&d, "f");
+    for (int i = 0; i < LIVE_HELD_BYTES_MAX / BATCH_BODY_BYTES_MAX; i++)
+        get_follower(&d, 1, BATCH_BODY_BYTES_MAX);
+    expect_topics(&d, "oooof");
+    step(&d, &(struct fact){.kind = FACT_ROOM, .room = {.enough = false}});
+    expect_topics(&d, "fff");
+    step(&d, &(struct fact){.kind = FACT_ROOM, .room = {.enough = true}});
+    get_follower(&d, 1, 0);
+    expect_topics(&d, "o");
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -486,6 +607,9 @@ main(void)
         cmocka_unit_test(a_slow_peer_misses_some),
         cmocka_unit_test(over_a_narrow_uplink_each_peer_gets_it),
         cmocka_unit_test(what_is_to_stay_is_stored),
+        cmocka_unit_test(a_follower_waits_for_the_answer_before_it),
+        cmocka_unit_test(a_peer_holds_only_the_followers),
+        cmocka_unit_test(a_peer_holds_followers_within_limits),
     };
     return cmocka_run_group_tests_name("broker_live", test, NULL, NULL);
 }

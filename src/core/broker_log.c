@@ -84,6 +84,7 @@ log_show_deferred(struct broker *b)
     struct pending p;
     while (b->disk_works && commits_show_next(&b->commits, &p)) {
         sessions_wake_early(&b->sessions, &b->journal, p.batch, show_batch(b, &p));
+        live_release(b);
         gossip_persisted(&b->gossip, &p, false, b->now);
         if (p.own)
             log_answer(b, p.serial, p.batch->count, ERR_OK, &p);

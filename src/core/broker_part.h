@@ -3,6 +3,7 @@
  *
  *   broker.c          facts and their order, publishing, the disk
  *   broker_log.c      when batches become visible, and when deferred ones are committed
+ *   broker_live.c     live messages, and their order among the stored ones
  *   broker_view.c     what the caller may ask between two steps
  *   broker_deliver.c  delivery: what there is for whom
  *   broker_link.c     links: shaking hands, duplicates, liveness; frames by kind
@@ -50,6 +51,10 @@ enum {
     KNOWN_MS       = 5000, /* what a peer has is written down at most so often */
     RECOVERY_MS = 3000, /* the longest wait for the messages that a crash has left with the peers */
 
+    /* Beyond one of these, a peer's live messages stop waiting for the stored ones before them. */
+    LIVE_HOLD_MS        = 3000,
+    LIVE_HELD_BYTES_MAX = 4 << 20, /* for each peer */
+
     TAIL_IDLE_BYTES = 1 << 20,
     TAIL_STEP_BYTES = 8 << 20, /* of it, given back in a turn: the system takes its time */
 
@@ -88,6 +93,12 @@ struct complaint {
 struct release {
     uint64_t nonce; /* of the instance; 0: no HELLO came */
     uint32_t capabilities;
+};
+
+/* The live batches of one peer whose followers wait, oldest first. */
+struct held_queue {
+    struct held_live *first, *last;
+    size_t            bytes;
 };
 
 struct broker {
@@ -141,6 +152,10 @@ struct broker {
     uint64_t          live_published;       /* messages */
     struct release    release[MEMBERS_MAX]; /* of the member in this slot */
 
+    struct followers  followers;         /* among the publishes in `live` */
+    struct held_queue held[MEMBERS_MAX]; /* by slot in the roster */
+    uint32_t          held_count;        /* batches in all of these queues */
+
     struct complaint complaint[COMPLAINTS_MAX]; /* ring */
     uint32_t         complaint_next;
 };
@@ -169,6 +184,17 @@ void log_answer(struct broker *b, uint64_t serial, uint32_t count, enum err err,
 /* Returns true if the filters may match a visible message that is not on disk. */
 bool     log_has_deferred_match(const struct broker *b, const struct filters *filters);
 enum err broker_commit(struct broker *b, const struct fact *f);
+
+/* ---- broker_live.c ---- */
+
+/* Delivers the queued live publishes, sends them to the peers, and answers them. */
+void live_spread(struct broker *b);
+/* Delivers a peer's live batch, which is borrowed.  Its followers may have to wait. */
+void live_receive(struct broker *b, uint8_t member, struct batch *batch);
+/* Delivers the followers whose wait is over.  Call it after each batch that becomes visible. */
+void        live_release(struct broker *b);
+struct mono live_deadline(const struct broker *b);
+void        live_fini(struct broker *b);
 
 /* ---- broker_deliver.c ---- */
 

@@ -63,6 +63,9 @@ struct publish_args {
      * recognise.  The result is BUSY until this broker has stored the messages that peers have
      * announced, for about a second at most. */
     bool may_be_repeat;
+    /* For a will, the hash of its MQTT client id, or else 0.  The messages of that client's next
+     * connection follow the will, even if they are live. */
+    uint64_t will_of;
     /* An idempotency key of at most PUBLISH_KEY_BYTES_MAX bytes, or empty.  The server stores a
      * message only once if the same user sends it again with the same key.  The embedded engine
      * remembers a key for up to a day (server/keys.h), and `jetstream` for up to 2 minutes. */
@@ -79,7 +82,8 @@ enum { PUBLISH_KEY_BYTES_MAX = 255 };
  *   OK           The server will call the front's answer(ref).
  *   BUSY         Keep the request, stop parsing, and try again after resume() (front.h).  This is
  *                also the result while an earlier publish with the same key is being stored, or
- *                may be among the messages that a peer has announced.
+ *                may be among the messages that a peer has announced.  A live message also waits
+ *                for the answers to the connection's stored messages.
  *   DENIED       The user may not publish to this topic.
  *   FULL         The disk is full (HTTP 507).
  *   REFUSED      The broker is shutting down.

@@ -26,17 +26,19 @@ is_too_early(const struct server *s, const struct publish_args *args)
 }
 
 static struct fact_answer
-publish(struct server *s, const struct publish_args *args, struct asker asker)
+publish(struct server *s, struct conn *c, const struct publish_args *args, struct asker asker)
 {
-    struct fact fact         = {.kind = FACT_PUBLISH};
-    fact.publish.topic       = args->topic;
-    fact.publish.headers     = args->headers;
-    fact.publish.body        = args->body;
-    fact.publish.stamp       = args->stamp;
-    fact.publish.keep        = args->keep;
-    fact.publish.memory      = args->memory;
-    fact.publish.is_deferred = args->is_deferred && args->key.n == 0;
-    s->embedded->asking      = asker;
+    struct fact fact          = {.kind = FACT_PUBLISH};
+    fact.publish.topic        = args->topic;
+    fact.publish.headers      = args->headers;
+    fact.publish.body         = args->body;
+    fact.publish.stamp        = args->stamp;
+    fact.publish.keep         = args->keep;
+    fact.publish.memory       = args->memory;
+    fact.publish.is_deferred  = args->is_deferred && args->key.n == 0;
+    fact.publish.after        = c ? order_after(c) : NULL;
+    fact.publish.after_serial = c ? c->serial : 0;
+    s->embedded->asking       = asker;
     return server_step(s, &fact);
 }
 
@@ -83,7 +85,9 @@ embedded_publish(struct server *s, struct conn *c, const struct publish_args *ar
 {
     struct fact_answer a = {.err = ERR_BUSY};
     if (!c) {
-        a = publish(s, args, *who);
+        a = publish(s, NULL, args, *who);
+        if (a.err == ERR_OK && args->will_of != 0)
+            order_on_will(s, args->will_of, a.id);
         s->counters.own_taken += a.err == ERR_OK && !a.live;
         return a.err;
     }
@@ -93,13 +97,15 @@ embedded_publish(struct server *s, struct conn *c, const struct publish_args *ar
     struct key          key;
     enum err            e = args->key.n > 0 ? use_key(c, &keyed, &key) : ERR_OK;
     if (e == ERR_OK && !is_too_early(s, args))
-        a = publish(s, &keyed, *who);
+        a = publish(s, c, &keyed, *who);
     if (e == ERR_OK)
         e = a.err;
     if (e == ERR_OK && args->key.n > 0 && !a.live)
         keys_begin(s->keys, &key, a.id);
     if (e == ERR_OK)
         c->serial = a.live ? c->serial : a.id;
+    if (e == ERR_BUSY && a.live)
+        order_wait(c);
     return e;
 }
 
@@ -113,7 +119,7 @@ server_publish(struct conn *c, const struct publish_args *args, uint64_t ref)
         return ERR_DENIED;
     if (s->lifecycle.phase != STOP_NONE && !topic_is_internal(args->topic))
         return ERR_REFUSED;
-    const struct asker who = {pool_handle(c), ref, c->serial, is_long, came};
+    const struct asker who = {pool_handle(c), ref, is_long, came};
     enum err           e   = s->engine->publish(s, c, args, &who);
     if (e == ERR_OK) {
         s->counters.publishes++;

@@ -31,7 +31,6 @@ struct server_counters {
 struct asker {
     uint64_t conn; /* handle */
     uint64_t ref;
-    uint64_t behind; /* serial of the conn's last publish before it that is stored; 0: none */
     bool     is_long;
     uint32_t came_us; /* a monotonic clock, of which this is the end */
 };

@@ -1,4 +1,5 @@
-/* The messages of one connection keep their order when a broker stops or cannot store them. */
+/* The messages of one connection keep their order when a broker stops or cannot store them, and
+ * when only some of them are stored. */
 #include "sim/whole/scenarios/kit.h"
 
 #include <string.h>
@@ -99,6 +100,137 @@ SCENARIO(no_packet_overtakes_output_that_is_dropped)
     sends(meter, "PUBREL id=2");
     sends(meter, "CONNECT client=meter"); /* a protocol error, which ends the connection */
     receives(meter, "DISCONNECT reason=0x82");
+}
+
+/* ---- live and stored messages ---- */
+
+static struct actor *lamps[3];
+
+/* Topic t is live, so only its retained messages and wills are stored.  Each broker has a lamp. */
+static void
+start_lamps(uint32_t brokers)
+{
+    open_cluster(brokers, false);
+    machine_set_option(ALL_BROKERS, "[topic \"t\"]\nstore", "no");
+    start_cluster(brokers);
+    for (uint32_t i = 0; i < brokers; i++) {
+        lamps[i] = connects(i, "client=lamp%u", i);
+        subscribes(lamps[i], "filter=t qos=0");
+        acknowledges(lamps[i], true);
+        expect_http(201, i, "POST /topics/other", "begins the stream");
+    }
+    world_run_for(1000);
+}
+
+static void
+expect_at_lamps(const char *expected)
+{
+    world_run_for(8000);
+    for (uint32_t i = 0; i < 3 && lamps[i]; i++)
+        expect_text(payloads(lamps[i]), expected);
+}
+
+/* A plain OFF would overtake a retained ON, or the other way round, here or at a slower peer. */
+SCENARIO(live_and_stored_messages_keep_their_order)
+{
+    start_lamps(3);
+    struct actor *hub = connects(A, "client=hub");
+    disk_set_slow(A, 20, 0);
+    disk_set_slow(C, 400, 0);
+    for (int i = 0; i < 12; i++)
+        sends(hub, "PUBLISH topic=t payload=%d retain=%d qos=%d", i, i % 2, i % 4 == 3);
+    sends(hub, "PUBLISH topic=t payload=12");
+    expect_at_lamps("0 1 2 3 4 5 6 7 8 9 10 11 12");
+}
+
+/* A sensor that publishes and hangs up at once would lose the messages that had to wait. */
+SCENARIO(a_live_message_that_waits_survives_the_end_of_its_connection)
+{
+    start_lamps(1);
+    struct actor *sensor = connects(A, "client=sensor will_topic=t will_payload=offline");
+    disk_set_slow(A, 1500, 0);
+    http_begin(A, "POST /topics/other", "keeps the disk busy");
+    world_run_for(10);
+    for (int i = 1; i <= 4; i++)
+        sends(sensor, "PUBLISH topic=t payload=%d retain=%d", i, i % 2);
+    sends(sensor, "DISCONNECT");
+    closes(sensor);
+    expect_at_lamps("1 2 3 4");
+}
+
+/* Prices would wait for a disk because another client mixes live and stored messages. */
+SCENARIO(a_connection_with_only_live_messages_waits_for_no_disk)
+{
+    start_lamps(2);
+    struct actor *hub = connects(A, "client=hub"), *ticker = connects(A, "client=ticker");
+    disk_set_slow(A, 300, 0);
+    disk_set_slow(B, 1500, 0);
+    sends(hub, "PUBLISH topic=t payload=on retain=1 qos=1");
+    sends(hub, "PUBLISH topic=t payload=off");
+    world_run_for(10);
+    sends(ticker, "PUBLISH topic=t payload=1");
+    receives(hub, "PUBACK");
+    sends(ticker, "PUBLISH topic=t payload=2");
+    world_run_for(50);
+    expect_text(payloads(lamps[A]), "1 on off 2");
+    expect_text(payloads(lamps[B]), "1 2");
+    expect_within(2000, is_text(payloads(lamps[B]), "1 2 on off"));
+}
+
+/* A peer would hold live messages for a message that it cannot store. */
+SCENARIO(a_peer_with_a_failing_disk_delivers_live_messages)
+{
+    start_lamps(2);
+    struct actor *hub = connects(A, "client=hub");
+    disk_set_failing(B, 100);
+    publishes(hub, "topic=other payload=on qos=1");
+    sends(hub, "PUBLISH topic=t payload=off");
+    expect_within(200, is_text(payloads(lamps[B]), "off"));
+}
+
+static void
+expect_will_before_birth(uint32_t next_broker, bool is_reset_first)
+{
+    start_lamps(3);
+    struct actor *old = connects(A, "client=door will_topic=t will_payload=offline");
+    world_run_for(1000);
+    disk_set_slow(A, 100, 0);
+    disk_set_slow(C, 900, 0);
+    if (is_reset_first)
+        resets(old);
+    world_run_for(10);
+    sends(dials(next_broker, "client=door clean=1"), "PUBLISH topic=t payload=online");
+    expect_at_lamps("offline online");
+}
+
+/* In these three, a connected device would look offline. */
+SCENARIO(a_will_precedes_a_live_birth_at_the_same_broker)
+{
+    expect_will_before_birth(A, false);
+}
+
+SCENARIO(a_will_precedes_a_live_birth_at_another_broker)
+{
+    expect_will_before_birth(B, false);
+}
+
+SCENARIO(a_will_precedes_a_live_birth_after_a_reset)
+{
+    expect_will_before_birth(A, true);
+}
+
+/* A new subscription would get messages that its own client had published before. */
+SCENARIO(a_subscription_begins_after_earlier_publishes)
+{
+    start_lamps(1);
+    struct actor *hub = connects(A, "client=hub");
+    sends(hub, "PUBLISH topic=other payload=1");
+    sends(hub, "PUBLISH topic=t payload=2");
+    sends(hub, "SUBSCRIBE filter=# qos=0");
+    sends(hub, "PUBLISH topic=t payload=3");
+    receives(hub, "SUBACK");
+    receives(hub, "PUBLISH payload=3");
+    receives_nothing(hub, 1000);
 }
 
 SCENARIOS_MAIN

@@ -430,10 +430,14 @@ wake_for_deferred(struct sessions *all, const struct journal *j, const struct ba
         subs_match(&all->subs, b->msg[i].topic, &all->hits);
         for (uint32_t k = 0; k < all->hits.count; k++) {
             struct session *s = all->hits.at[k];
-            if (s->is_early == is_early)
+            if (s->is_early == is_early) {
                 wake(all, s, j, b, lsn, i);
-            else
-                all->wants_commit |= is_early;
+                if (s->deferred_lsn <= j->durable_lsn)
+                    s->deferred_lsn = 0;
+            } else if (is_early) {
+                all->wants_commit = true;
+                s->deferred_lsn   = j->lsn;
+            }
         }
     }
 }
@@ -630,12 +634,15 @@ pull_tail(struct session *s, const struct journal *j, const struct tail_item *t,
     return false;
 }
 
-/* The next message or gap of a page from disk; false: the page is done with. */
+/* The next message or gap of a page from disk; false: the page is done with, or its next entry is
+ * not before `end_lsn`. */
 static bool
-pull_page(struct sessions *all, struct session *s, struct entry *entry)
+pull_page(struct sessions *all, struct session *s, uint64_t end_lsn, struct entry *entry)
 {
     const struct page *p = s->page;
     while (s->page_at < p->count) {
+        if (p->entry[s->page_at].lsn >= end_lsn)
+            return false;
         *entry = p->entry[s->page_at++];
         if (entry->gap_to != 0) {
             if (take_gap(s, entry, entry->lamport))
@@ -661,17 +668,17 @@ waits_for_repair(const struct session *s)
     return s->until > 0 && s->lsn >= s->until;
 }
 
+/* Returns MORE at `end_lsn`, where a batch begins, as it does at the end of the log. */
 static enum err
-pull_log(struct sessions *all, struct session *s, const struct journal *j, struct entry *entry)
+pull_log(struct sessions *all, struct session *s, const struct journal *j, uint64_t end_lsn,
+         struct entry *entry)
 {
     while (s->state != SESSION_READING && s->awaited_lsn == 0) {
-        if (s->page) {
-            if (!pull_page(all, s, entry))
-                continue;
+        if (s->page && pull_page(all, s, end_lsn, entry)) {
             all->deliveries += entry->gap_to == 0;
             return ERR_OK;
         }
-        if (s->state == SESSION_HEAD)
+        if (s->page || s->state == SESSION_HEAD)
             return ERR_MORE;
         if (pull_retired(s, j, entry))
             return ERR_OK;
@@ -684,7 +691,7 @@ pull_log(struct sessions *all, struct session *s, const struct journal *j, struc
             t        = &all->borrowed;
             s->until = s->missed = 0; /* and a sweep would not find the text */
         }
-        if (waits_for_repair(s))
+        if (s->lsn >= end_lsn || waits_for_repair(s))
             return ERR_MORE;
         if (!t || lacks_text(t, s->lsn)) {
             if (list_is_empty(&s->wants_disk))
@@ -702,18 +709,28 @@ pull_log(struct sessions *all, struct session *s, const struct journal *j, struc
     return ERR_BUSY;
 }
 
-/* In turns, so that neither waits for the end of the other. */
+static bool
+has_read(const struct session *s, const struct journal *j, uint64_t lsn)
+{
+    return lsn == 0 || session_lsn(s, j) > lsn;
+}
+
+/* Where their order is free, live and stored messages take turns, so that neither kind waits for
+ * the end of the other. */
 enum err
 session_pull(struct sessions *all, struct session *s, const struct journal *j, struct entry *entry)
 {
     list_remove(&s->stalled);
-    s->live_next = !s->live_next;
-    if (s->live_next && session_pull_live(all, s, entry))
-        return ERR_OK;
-    enum err e = pull_log(all, s, j, entry);
-    if (e != ERR_OK && !s->live_next && session_pull_live(all, s, entry))
-        return ERR_OK;
-    return e;
+    struct live_position at;
+    bool                 has_live = s->live && session_peek_live(all, s, &at);
+    s->live_next                  = !s->live_next;
+    if (!has_live || !s->live_next || !has_read(s, j, at.after_lsn)) {
+        enum err e = pull_log(all, s, j, has_live ? at.before_lsn : UINT64_MAX, entry);
+        if (e == ERR_OK || !has_live || !(has_read(s, j, at.after_lsn) || all->is_disk_failing))
+            return e;
+    }
+    session_pull_live(all, s, entry);
+    return ERR_OK;
 }
 
 void
@@ -722,7 +739,7 @@ session_stall(struct sessions *all, struct session *s)
     struct entry none;
     CHECK(s);
     bool is_done = s->page && s->page_at == s->page->count;
-    if (is_done && !pull_page(all, s, &none))
+    if (is_done && !pull_page(all, s, UINT64_MAX, &none))
         return;
     list_remove(&s->stalled);
     if (s->page)

@@ -95,7 +95,10 @@ void session_await_commit(struct sessions *all, struct session *s, const struct 
 void sessions_on_commit(struct sessions *all, uint64_t lsn);
 /* A live batch came, or was published: whom it concerns has it to pull, from now on and once.
  * Borrowed; what stays has references of its own. */
-void sessions_live(struct sessions *all, struct batch *b);
+void sessions_live(struct sessions *all, const struct journal *j, struct batch *b,
+                   enum live_part part);
+/* While the disk fails, live messages do not wait for stored ones that need the disk. */
+void sessions_set_disk_failing(struct sessions *all, bool is_failing);
 /* What waits for one comes to the other, if they have the same filters. */
 void session_take_live(struct sessions *all, struct session *from, struct session *to);
 /* A stream was retired just now: no page will name what was not read of it. */
@@ -164,7 +167,8 @@ struct session {
     bool          counts;   /* as in struct read */
     bool          is_alone; /* sweeps cannot help it now */
     bool          is_early;
-    uint64_t      awaited_lsn;         /* see session_await_commit(); 0: it does not wait */
+    uint64_t      awaited_lsn;  /* see session_await_commit(); 0: it does not wait */
+    uint64_t      deferred_lsn; /* of the last matching batch that it may not read yet, or 0 */
     struct sweep_member *sweep_member; /* READING, as a member of a sweep */
     bool                 live_next;    /* live messages and those of the log take turns */
     struct live_runs    *live;         /* live messages that wait for it; NULL: none ever did */
@@ -178,6 +182,7 @@ struct sessions {
     struct list      awaiting; /* those with an `awaited_lsn`, linked by their `wants_disk` */
     uint32_t         early_count;
     bool             wants_commit; /* a session waits for deferred messages; the broker clears it */
+    bool             is_disk_failing;
     struct sweep     sweep;
     uint32_t         reads;      /* under way, also for sessions that are gone */
     size_t           page_bytes; /* of all pages that sessions hold */
@@ -227,10 +232,18 @@ struct mark_list *sessions_below(struct sessions *all, const struct journal *j, 
 /* ---- session_live.c ---- */
 
 bool session_has_live(const struct session *s);
-/* The next that waits; false: none does. */
-bool session_pull_live(struct sessions *all, struct session *s, struct entry *entry);
+/* Where a live message belongs among the stored ones. */
+struct live_position {
+    uint64_t after_lsn;  /* the log up to this lsn comes first; 0: the message need not wait */
+    uint64_t before_lsn; /* the log from this lsn on comes later */
+};
+/* Finds the position of the next live message; s->live must not be NULL.  Returns false if none
+ * waits. */
+bool session_peek_live(struct sessions *all, struct session *s, struct live_position *at);
+/* Takes the message that session_peek_live() has found. */
+void session_pull_live(struct sessions *all, struct session *s, struct entry *entry);
 /* Number of the next that it will be given, as in entry.live; 0: none, or some before it were
- * lost, of which it has to be told. */
+ * lost, of which it has to be told, or it waits for a commit. */
 uint64_t session_next_live(const struct sessions *all, const struct session *s);
 /* So many were delivered to it, by another's copy. */
 void session_skip_live(struct sessions *all, struct session *s, uint32_t count);

@@ -2,7 +2,11 @@
  *
  * It goes to a session in whatever state it is, beside what it reads of the log, and moves no
  * cursor.  A session keeps runs of messages that lie behind one another in a batch; the
- * batches lie on the shelf that all sessions share. */
+ * batches lie on the shelf that all sessions share.
+ *
+ * Each run has a position in the log, by which session_pull() merges the two.  No stored message
+ * overtakes an earlier live one.  A live message may overtake stored ones, such as a long history,
+ * unless it is a follower (log/live.h). */
 #include "core/delivery/session.h"
 
 #include "base/check.h"
@@ -14,8 +18,9 @@ _Static_assert(BATCH_MESSAGES_MAX <= 1 << PLACE_SHIFT, "a place and a message ma
 
 /* Messages first..first + count - 1 of the batch at a place. */
 struct run {
-    uint64_t place;
-    uint32_t first, count;
+    uint64_t             place;
+    uint32_t             first, count;
+    struct live_position at;
 };
 struct live_runs {
     uint32_t   cap, first, count; /* a ring */
@@ -77,9 +82,18 @@ make_room(struct sessions *all, struct session *s)
         s->live = grow(r);
 }
 
+/* Returns the lsn up to which the session has to read before it gets a follower that arrives now.
+ */
+static uint64_t
+owed_lsn(const struct session *s, const struct journal *j)
+{
+    uint64_t deferred = s->deferred_lsn > s->awaited_lsn ? s->deferred_lsn : s->awaited_lsn;
+    return deferred > session_end_lsn(s, j) ? deferred : session_end_lsn(s, j);
+}
+
 /* Message i of the batch at `place`, the newest, is for this session. */
 static void
-want(struct sessions *all, struct session *s, uint64_t place, uint32_t i)
+want(struct sessions *all, struct session *s, const struct journal *j, uint64_t place, uint32_t i)
 {
     struct run *last = s->live && s->live->count > 0 ? run_at(s->live, s->live->count - 1) : NULL;
     if (last && last->place == place) {
@@ -93,7 +107,7 @@ want(struct sessions *all, struct session *s, uint64_t place, uint32_t i)
         }
     }
     make_room(all, s);
-    *run_at(s->live, s->live->count) = (struct run){place, i, 1};
+    *run_at(s->live, s->live->count) = (struct run){place, i, 1, {0, j->lsn + 1}};
     shelf_use(&all->shelf, place);
     shelf_want(&all->shelf, place, 1);
     all->live_runs++;
@@ -102,7 +116,7 @@ want(struct sessions *all, struct session *s, uint64_t place, uint32_t i)
 }
 
 void
-sessions_live(struct sessions *all, struct batch *b)
+sessions_live(struct sessions *all, const struct journal *j, struct batch *b, enum live_part part)
 {
     if (subs_count(&all->subs) == 0)
         return;
@@ -110,11 +124,29 @@ sessions_live(struct sessions *all, struct batch *b)
     for (uint32_t i = 0; i < b->count; i++) {
         if (i == 0 || !str_eq(b->msg[i].topic, b->msg[i - 1].topic))
             subs_match(&all->subs, b->msg[i].topic, &all->hits);
-        for (uint32_t k = 0; k < all->hits.count; k++)
-            if (((const struct session *)all->hits.at[k])->state != SESSION_LEAVING)
-                want(all, all->hits.at[k], place, i);
+        bool is_follower = b->msg[i].is_follower;
+        if (part == (is_follower ? LIVE_OTHERS : LIVE_FOLLOWERS))
+            continue;
+        for (uint32_t k = 0; k < all->hits.count; k++) {
+            struct session *s = all->hits.at[k];
+            if (s->state == SESSION_LEAVING)
+                continue;
+            want(all, s, j, place, i);
+            if (is_follower)
+                run_at(s->live, s->live->count - 1)->at.after_lsn = owed_lsn(s, j);
+        }
     }
     shelf_done(&all->shelf, place); /* our own use, while it was looked through */
+}
+
+void
+sessions_set_disk_failing(struct sessions *all, bool is_failing)
+{
+    struct session *s;
+    all->is_disk_failing = is_failing;
+    for (uint32_t at = 0; is_failing && (s = pool_next(&all->pool, &at));)
+        if (session_has_live(s))
+            session_make_ready(all, s);
 }
 
 bool
@@ -132,7 +164,7 @@ number_of(const struct run *run)
 uint64_t
 session_next_live(const struct sessions *all, const struct session *s)
 {
-    if (!session_has_live(s) || s->live->lost > 0)
+    if (!session_has_live(s) || s->live->lost > 0 || s->deferred_lsn > 0 || s->awaited_lsn > 0)
         return 0;
     const struct run *run = run_at(s->live, 0);
     return shelf_at(&all->shelf, run->place) ? number_of(run) : 0;
@@ -156,40 +188,44 @@ session_skip_live(struct sessions *all, struct session *s, uint32_t count)
 }
 
 bool
-session_pull_live(struct sessions *all, struct session *s, struct entry *entry)
+session_peek_live(struct sessions *all, struct session *s, struct live_position *at)
 {
     struct live_runs *r = s->live;
-    while (r && r->count > 0) {
-        struct run         *run = run_at(r, 0);
-        const struct batch *b   = shelf_at(&all->shelf, run->place);
-        if (!b) {
-            lose_run(all, r);
-            continue;
-        }
-        uint64_t          number = number_of(run);
-        uint32_t          i      = run->first++;
-        const struct msg *m      = &b->msg[i];
-        *entry                   = (struct entry){.lamport = b->lamport_first + i,
-                                                  .wall    = b->wall,
-                                                  .origin  = b->origin,
-                                                  .topic   = m->topic,
-                                                  .headers = m->headers,
-                                                  .body    = m->body,
-                                                  .blob    = (void *)(uintptr_t)b,
-                                                  .live    = number,
-                                                  .lost    = r->lost};
-        r->lost                  = 0;
-        shelf_want(&all->shelf, run->place, -1);
-        if (--run->count == 0)
-            end_run(all, r);
-        all->live_deliveries++;
-        return true;
+    for (; r->count > 0; lose_run(all, r)) {
+        *at = run_at(r, 0)->at;
+        if (shelf_at(&all->shelf, run_at(r, 0)->place))
+            return true;
     }
-    if (r && r->cap > RUNS_KEPT && r->lost == 0) {
+    if (r->cap > RUNS_KEPT && r->lost == 0) {
         mem_free(r);
         s->live = NULL;
     }
     return false;
+}
+
+void
+session_pull_live(struct sessions *all, struct session *s, struct entry *entry)
+{
+    struct live_runs   *r      = s->live;
+    struct run         *run    = run_at(r, 0);
+    const struct batch *b      = shelf_at(&all->shelf, run->place);
+    uint64_t            number = number_of(run);
+    uint32_t            i      = run->first++;
+    const struct msg   *m      = &b->msg[i];
+    *entry                     = (struct entry){.lamport = b->lamport_first + i,
+                                                .wall    = b->wall,
+                                                .origin  = b->origin,
+                                                .topic   = m->topic,
+                                                .headers = m->headers,
+                                                .body    = m->body,
+                                                .blob    = (void *)(uintptr_t)b,
+                                                .live    = number,
+                                                .lost    = r->lost};
+    r->lost                    = 0;
+    shelf_want(&all->shelf, run->place, -1);
+    if (--run->count == 0)
+        end_run(all, r);
+    all->live_deliveries++;
 }
 
 void

@@ -22,7 +22,7 @@ static void
 come(struct desk *d, const char *topic, uint32_t count, uint64_t lamport)
 {
     struct batch *b = live_batch(topic, count, lamport);
-    sessions_live(&d->all, b);
+    sessions_live(&d->all, &d->j, b, LIVE_ALL);
     blob_drop(b);
 }
 
@@ -263,6 +263,77 @@ what_waits_goes_to_who_asks_for_the_same(void **state)
     close_desk(&d);
 }
 
+static void
+come_follower(struct desk *d, uint64_t lamport)
+{
+    struct batch *b                                = live_batch("t", 1, lamport);
+    ((struct msg *)(uintptr_t)b->msg)->is_follower = true;
+    sessions_live(&d->all, &d->j, b, LIVE_ALL);
+    blob_drop(b);
+}
+
+/* A subscriber that lags would get live and stored messages in another order than they came. */
+static void
+followers_keep_their_position_in_the_log(void **state)
+{
+    (void)state;
+    for (int is_on_disk = 0; is_on_disk < 2; is_on_disk++) {
+        struct desk   d;
+        struct writer w = writer_of(1);
+        open_desk(&d, 1 << 20);
+        struct session *s = subscribe(&d, "t", 1);
+        store(&d, write_batch(&w, (struct writing){.count = 3}));
+        come_follower(&d, 10);
+        come_follower(&d, 11);
+        store(&d, write_one(&w));
+        if (is_on_disk) {
+            tail_trim(&d.j.tail, 0);
+            sessions_page(&d.all, pool_handle(s), assert_reads(&d, s, READ_AT_LSN));
+        }
+        for (uint64_t seq = 1; seq <= 3; seq++)
+            expect_stored(&d, s, (struct mark){1, seq});
+        expect_live(&d, s, 10, 0);
+        expect_live(&d, s, 11, 0);
+        expect_stored(&d, s, (struct mark){1, 4});
+        close_desk(&d);
+    }
+}
+
+/* A reader of the durable log would get a follower before a deferred message, also from the cache
+ * of encoded output, or would wait for a disk that has failed. */
+static void
+a_follower_waits_for_the_commit_of_a_deferred_message(void **state)
+{
+    (void)state;
+    struct desk   d;
+    struct writer w   = writer_of(1);
+    struct batch *b[] = {NULL, NULL};
+    open_desk(&d, 1 << 20);
+    struct session *s = subscribe(&d, "t", 1);
+    subscribe(&d, "other", 2);
+    for (uint64_t i = 0; i < 2; i++) {
+        b[i] = write_one(&w);
+        assert_non_null(journal_stream(&d.j, 1));
+        journal_hand_over(&d.j, b[i]);
+        sessions_wake_early(&d.all, &d.j, b[i], journal_show(&d.j, b[i], false));
+        come_follower(&d, 10 + i);
+    }
+    expect_nothing(&d, s);
+    assert_int_equal(session_next_live(&d.all, s), 0);
+    journal_stored(&d.j, b[0], 1);
+    sessions_wake_durable(&d.all, &d.j, b[0], 1);
+    assert_ptr_equal(sessions_next_ready(&d.all), s);
+    expect_stored(&d, s, (struct mark){1, 1});
+    expect_live(&d, s, 10, 0);
+    expect_nothing(&d, s);
+    sessions_set_disk_failing(&d.all, true);
+    assert_ptr_equal(sessions_next_ready(&d.all), s);
+    expect_live(&d, s, 11, 0);
+    blob_drop(b[0]);
+    blob_drop(b[1]);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -274,6 +345,8 @@ main(void)
         cmocka_unit_test(who_takes_nothing_loses_the_oldest_and_hears_it),
         cmocka_unit_test(the_shelf_is_bounded_for_all),
         cmocka_unit_test(what_waits_goes_to_who_asks_for_the_same),
+        cmocka_unit_test(followers_keep_their_position_in_the_log),
+        cmocka_unit_test(a_follower_waits_for_the_commit_of_a_deferred_message),
     };
     return cmocka_run_group_tests_name("session_live", test, NULL, NULL);
 }

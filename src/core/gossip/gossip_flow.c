@@ -61,8 +61,8 @@ gossip_on_sent(struct gossip *g, uint32_t link, size_t bytes_queued)
 void
 gossip_push_live(struct gossip *g, struct out *out, struct batch *b)
 {
-    const struct frame frame = {.kind = FRAME_LIVE, .live = {.batch = b}};
-    size_t             cost  = batch_cost(b);
+    struct frame frame = {.kind = FRAME_LIVE, .live = {.batch = b}};
+    size_t       cost  = batch_cost(b);
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         struct gossip_link *l = &g->link[i];
         if (!l->up)
@@ -72,6 +72,8 @@ gossip_push_live(struct gossip *g, struct out *out, struct batch *b)
             continue;
         }
         l->queued += cost;
+        frame.live.flags =
+            l->peer.capabilities & CAN_DEFER && batch_has_followers(b) ? LIVE_ORDERED : 0;
         out_send(out, i, &frame);
     }
 }

@@ -85,6 +85,7 @@ assemble(const struct batch_parts *p)
         msg[i].headers      = str_copy(&at, m->headers);
         msg[i].body         = i == 0 && p->memory ? m->body : str_copy(&at, m->body);
         msg[i].flags        = m->flags;
+        msg[i].is_follower  = m->is_follower;
         msg[i].digest       = m->digest;
     }
     b->stream        = p->stream;
@@ -122,6 +123,15 @@ batch_make(const struct batch_parts *p)
 }
 
 bool
+batch_has_followers(const struct batch *b)
+{
+    for (uint32_t i = 0; i < b->count; i++)
+        if (b->msg[i].is_follower)
+            return true;
+    return false;
+}
+
+bool
 batch_is_long(const struct batch *b)
 {
     return b->count == 1 && body_is_large(b->msg->body.n);
@@ -154,7 +164,7 @@ batch_without_long(const struct batch *b)
 struct batch *
 batch_make_live(const struct batch_parts *p)
 {
-    CHECK(p->stream == 0 && p->first == 0 && p->deps_count == 0 && p->origin.n > 0);
+    CHECK(p->stream == 0 && p->first == 0 && p->origin.n > 0);
     return assemble(p);
 }
 
@@ -269,7 +279,7 @@ batch_is_valid(const struct batch *b)
 bool
 live_is_valid(const struct batch *b)
 {
-    if (b->stream != 0 || b->first != 0 || b->deps_count != 0 || b->origin.n == 0)
+    if (b->stream != 0 || b->first != 0 || b->deps_count > LIVE_DEPS_MAX || b->origin.n == 0)
         return false;
     if (b->count == 0 || b->count > BATCH_MESSAGES_MAX)
         return false;

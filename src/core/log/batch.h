@@ -42,6 +42,8 @@ bool batch_is_long(const struct batch *b);
 /* The same of messages that are never stored: neither digests nor chain.  stream is 0, and no deps
  * are given. */
 struct batch *batch_make_live(const struct batch_parts *parts);
+/* Does a message of this live batch follow a stored one?  See live.h. */
+bool batch_has_followers(const struct batch *b);
 
 /* A new blob with one reference: the gap from `first` on, up to where the frame's ends. */
 struct batch *batch_gap(const struct frame_gap *gap, uint64_t first, struct wall wall);

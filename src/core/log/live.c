@@ -4,25 +4,56 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "core/log/batch.h"
+#include "core/types/vector.h"
+
+void
+followers_add(struct followers *f, uint64_t serial, const struct vector *after,
+              const struct vector *visible)
+{
+    f->at[serial % QUEUE_MESSAGES_MAX] = true;
+    f->count++;
+    for (uint32_t i = 0; i < after->count && f->deps.count < LIVE_DEPS_MAX; i++)
+        if (vector_has(visible, after->at[i]))
+            CHECK(vector_raise(&f->deps, after->at[i]) == ERR_OK);
+}
+
+static void
+mark_followers(struct followers *f, const struct sealed *sealed)
+{
+    struct msg *msg = (struct msg *)(uintptr_t)sealed->batch->msg; /* the batch is not shared yet */
+    for (uint32_t i = 0; i < sealed->batch->count; i++) {
+        bool *at           = &f->at[(sealed->serial + i) % QUEUE_MESSAGES_MAX];
+        msg[i].is_follower = *at;
+        f->count -= *at;
+        *at = false;
+    }
+    if (f->count == 0)
+        vector_reset(&f->deps);
+}
 
 enum err
-live_seal(struct queue *q, struct str origin, struct stamp *clock, struct wall wall,
-          struct sealed *sealed)
+live_seal(struct queue *q, struct followers *followers, struct str origin, struct stamp *clock,
+          struct wall wall, struct sealed *sealed)
 {
-    uint32_t          count;
-    uint64_t          lamport;
-    const struct msg *msg = queue_front(q, origin.n, &count);
-    enum err          e   = stamp_seal(clock, count, &lamport);
+    uint32_t            count;
+    uint64_t            lamport;
+    const struct vector deps = followers ? followers->deps : (struct vector){0};
+    const struct msg   *msg  = queue_front(q, origin.n + deps.count * sizeof *deps.at, &count);
+    enum err            e    = stamp_seal(clock, count, &lamport);
     if (e != ERR_OK)
         return e;
     const struct batch_parts parts = {.lamport_first = lamport,
                                       .wall          = wall,
                                       .origin        = origin,
+                                      .deps          = deps.at,
+                                      .deps_count    = deps.count,
                                       .msg           = msg,
                                       .count         = count,
                                       .memory        = queue_release_body(q)};
     sealed->batch                  = batch_make_live(&parts);
     sealed->serial                 = queue_take(q, count);
+    if (followers && followers->count > 0)
+        mark_followers(followers, sealed);
     return ERR_OK;
 }
 

@@ -4,7 +4,11 @@
  * which are stamped and have neither stream nor seq.  The shelf holds the batches, of clients
  * and of peers, that some subscription has yet to take; each subscription knows which messages
  * of them it wants (session_live.c).  What nobody takes is on the shelf for as long as there is
- * room: LIVE_WAITING_BYTES_MAX, then the oldest goes. */
+ * room: LIVE_WAITING_BYTES_MAX, then the oldest goes.
+ *
+ * A live message is a follower if its connection has published a stored message before.  The deps
+ * of a live batch name the stored messages that its followers must not overtake.
+ * core/broker_live.c explains how the order is kept. */
 #ifndef CORE_LOG_LIVE_H
 #define CORE_LOG_LIVE_H
 
@@ -13,9 +17,25 @@
 #include "core/types/stamp.h"
 #include "core/types/types.h"
 
-/* Cut a batch off the queue (there must be something).  LIMIT: no stamps are left. */
-MUST_USE enum err live_seal(struct queue *q, struct str origin, struct stamp *clock,
-                            struct wall wall, struct sealed *sealed);
+/* Which messages in a queue are followers, and what they follow.  Zeroed, it has none. */
+struct followers {
+    struct vector deps;
+    uint32_t      count;
+    bool          at[QUEUE_MESSAGES_MAX]; /* by serial, as a ring */
+};
+
+/* A choice among the messages of a live batch. */
+enum live_part { LIVE_ALL, LIVE_FOLLOWERS, LIVE_OTHERS };
+
+/* Makes the queued publish `serial` a follower of the messages `after`.  Messages that `visible`
+ * lacks, such as those of retired streams, are left out, because peers might wait in vain. */
+void followers_add(struct followers *f, uint64_t serial, const struct vector *after,
+                   const struct vector *visible);
+
+/* Cuts a batch off the queue, which must not be empty, and takes its messages out of `followers`,
+ * which may be NULL.  LIMIT: no stamps are left. */
+MUST_USE enum err live_seal(struct queue *q, struct followers *followers, struct str origin,
+                            struct stamp *clock, struct wall wall, struct sealed *sealed);
 
 /* ---- what waits to be taken ---- */
 

@@ -2,6 +2,7 @@
 
 #include "base/blob.h"
 #include "core/log/batch.h"
+#include "core/types/vector.h"
 #include "tests/unit.h"
 
 #include <stdio.h>
@@ -20,7 +21,7 @@ static struct batch *
 seal(struct queue *q, struct stamp *clock, uint64_t *serial)
 {
     struct sealed sealed;
-    assert_int_equal(live_seal(q, STR("me:1"), clock, (struct wall){77}, &sealed), ERR_OK);
+    assert_int_equal(live_seal(q, NULL, STR("me:1"), clock, (struct wall){77}, &sealed), ERR_OK);
     assert_true(live_is_valid(sealed.batch));
     *serial = sealed.serial;
     return sealed.batch;
@@ -76,7 +77,8 @@ without_stamps_nothing_is_sealed(void **state)
     queue_init(&q);
     stamp_init(&clock, STAMP_MAX);
     assert_int_equal(add(&q, "x", &serial), ERR_OK);
-    assert_int_equal(live_seal(&q, STR("me:1"), &clock, (struct wall){0}, &sealed), ERR_LIMIT);
+    assert_int_equal(live_seal(&q, NULL, STR("me:1"), &clock, (struct wall){0}, &sealed),
+                     ERR_LIMIT);
     assert_null(sealed.batch);
     assert_int_equal(queue_drop(&q, &serial), 1);
     assert_int_equal(serial, 1);
@@ -186,6 +188,41 @@ memory_goes_when_nothing_waits(void **state)
     queue_fini(&q);
 }
 
+/* A batch would name the wrong followers, too many deps, or deps that no peer can get. */
+static void
+batches_name_their_followers(void **state)
+{
+    (void)state;
+    struct followers followers = {0};
+    struct vector    after = {0}, visible = {0};
+    struct queue     q;
+    struct stamp     clock;
+    struct sealed    sealed;
+    uint64_t         serial;
+    queue_init(&q);
+    stamp_init(&clock, 0);
+    for (uint64_t stream = 1; stream < 2 * LIVE_DEPS_MAX; stream++) {
+        assert_int_equal(vector_raise(&after, (struct mark){stream, 2}), ERR_OK);
+        assert_int_equal(vector_raise(&visible, (struct mark){stream, stream}), ERR_OK);
+    }
+    for (int i = 0; i <= BATCH_MESSAGES_MAX; i++)
+        assert_int_equal(queue_add(&q, &(struct msg){.topic = STR("t")}, &serial), ERR_OK);
+    followers_add(&followers, serial, &after, &visible);
+    while (q.count > 0) {
+        assert_int_equal(live_seal(&q, &followers, STR("me:1"), &clock, (struct wall){0}, &sealed),
+                         ERR_OK);
+        assert_int_equal(batch_has_followers(sealed.batch), q.count == 0);
+        assert_int_equal(sealed.batch->deps_count, LIVE_DEPS_MAX);
+        assert_int_equal(sealed.batch->deps[0].stream, 2);
+        blob_drop(sealed.batch);
+    }
+    assert_int_equal(followers.deps.count, 0);
+    vector_fini(&followers.deps);
+    vector_fini(&visible);
+    vector_fini(&after);
+    queue_fini(&q);
+}
+
 int
 main(void)
 {
@@ -196,6 +233,7 @@ main(void)
         cmocka_unit_test(it_stays_as_long_as_it_is_used),
         cmocka_unit_test(the_oldest_goes),
         cmocka_unit_test(so_do_small_ones_when_there_are_many),
+        cmocka_unit_test(batches_name_their_followers),
     };
     return cmocka_run_group_tests_name("live", test, NULL, NULL);
 }

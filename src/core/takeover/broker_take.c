@@ -94,8 +94,11 @@ answer_take(struct broker *b, struct take *t, enum err err, struct record_set *r
 {
     if (t->best && t->best->stamp >= t->stamp)
         t->stamp = stamp_tick(&b->clock);
-    struct effect e = {.kind  = EFFECT_TAKEN,
-                       .taken = {t->ref, err, t->stamp, 0, t->is_alone, t->best, records}};
+    struct mark *after = memcpy(blob_new(sizeof t->after), t->after, sizeof t->after);
+    out_drop(&b->out, after);
+    struct effect e = {
+        .kind  = EFFECT_TAKEN,
+        .taken = {t->ref, err, t->stamp, 0, t->is_alone, t->best, records, after, t->after_count}};
     if (err == ERR_OK) {
         const struct owned client = {t->key, t->stamp, t->user};
         e.taken.take              = owned_add(&b->takeover, &client);

@@ -51,6 +51,7 @@ struct msg {
     struct str     body;
     struct hash128 digest; /* over topic, headers and body: see batch.h */
     uint8_t        flags;
+    bool           is_follower; /* only in a live batch: see core/log/live.h */
 };
 
 /* A sealed batch; immutable; a blob (base/blob.h), shared by reference counts.

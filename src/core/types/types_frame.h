@@ -179,8 +179,10 @@ struct frame_forget {
     uint64_t    version, nonce;
 };
 
+enum { LIVE_ORDERED = 1 }; /* the frame names the deps and the followers; only for CAN_DEFER */
 struct frame_live {
     struct batch *batch; /* stream 0; as that of a PUSH */
+    uint8_t       flags;
 };
 
 /* Nothing more of this frame comes, and what came counts for nothing.  Core sends such a one of

@@ -106,6 +106,9 @@ struct client_taken {
      * have their marks and their lsns in this log, or lsn 0 if they are not here. */
     const struct handover   *what;
     const struct record_set *records; /* the records that were found; NULL: none were read */
+    /* The last messages of the brokers that may have published the client's will. */
+    const struct mark *after;
+    uint32_t           after_count;
 };
 
 /* EFFECT_ASKED: a client has connected to another broker.  The front closes the client's connection

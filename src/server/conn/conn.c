@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/trace.h"
+#include "core/types/vector.h"
 #include "front/access.h"
 #include "server/access/access.h"
 #include "server/dispatch/dispatch.h"
@@ -76,10 +77,7 @@ unmake(struct conn *c)
     list_remove(&c->login_wait);
     access_drop_user(c);
     s->counters.conns_open--;
-    for (; c->kept.count > 0; c->kept.count--) /* messages to live topics */
-        mqtt_server_on_late_answer(s->mqtt, c->kept.at[c->kept.first++ & (c->kept.cap - 1)].ref,
-                                   ERR_OK);
-    mem_free(c->kept.at);
+    vector_fini(&c->after);
     pool_give(&s->conns.pool, c);
 }
 

@@ -26,16 +26,6 @@ enum conn_brake {
     BRAKE_LOGIN  = 16
 };
 
-/* Of publishes that are not stored, behind one that is and has no answer yet: a ring. */
-struct kept_answer {
-    uint64_t       ref, serial; /* it leaves behind the answer to `serial` */
-    struct outcome outcome;
-};
-struct kept_answers {
-    struct kept_answer *at;
-    uint32_t            cap, first, count;
-};
-
 /* Whether publishes with a new key have to wait for announced messages (embedded/key_wait.c). */
 enum key_wait {
     KEY_WAIT_UNCHECKED,
@@ -67,8 +57,10 @@ struct conn {
     bool                 owes;  /* resume() is called when a long body left */
     uint32_t             longs; /* such that were written */
     struct loop_timer    deadline;
-    uint64_t             serial; /* of its last publish that is stored; 0: none */
-    struct kept_answers  kept;
+    uint64_t             serial;         /* of its last publish that is stored; 0: none */
+    struct mark          stored;         /* a stored message that is not in `after` yet */
+    struct vector        after;          /* what its live messages follow (embedded/order.c) */
+    uint64_t             will_key;       /* hash of its MQTT client id, until its first publish */
     struct user         *user;           /* with a reference; NULL: nobody, who may do everything */
     struct filters      *may[2];         /* enum user_list; see server/access/users.h */
     uint64_t             login_hash;     /* by which it became that user; 0: none */

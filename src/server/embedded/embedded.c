@@ -24,6 +24,7 @@ embedded_new(struct server *s)
     e->tend            = (struct loop_timer){.fire = server_on_tend, .ctx = s};
     e->retain          = (struct loop_timer){.fire = server_on_retain, .ctx = s};
     buf_init(&e->live_answers, 0);
+    list_init(&e->order_waits);
     vector_init(&e->keys_given_up);
     return e;
 }

@@ -30,6 +30,13 @@ struct askers {
     uint64_t      first, next; /* the ring holds the serials from `first` up to before `next` */
 };
 
+enum { RECENT_WILLS = 1024 };
+
+struct recent_will {
+    uint64_t    serial;
+    struct mono forget_at;
+};
+
 struct embedded {
     struct broker *broker; /* core */
     /* While the store's thread runs, the loop uses `store` only for the marker files beside
@@ -55,6 +62,11 @@ struct embedded {
      * messages and retained messages, and each has a limit.  `copies_waiting` counts the awaits for
      * copies on peers, which delay a stop. */
     uint32_t topics_waiting, latest_waiting, standing_waiting, copies_waiting;
+
+    /* order.c: the conns whose live publish waits for a stored one, linked by their `busy`; and the
+     * wills that this broker has published lately, indexed by the hash of the client id. */
+    struct list        order_waits;
+    struct recent_will recent_wills[RECENT_WILLS];
 
     /* The announced heads that were missing at the last timeout in key_wait.c. */
     struct vector keys_given_up;
@@ -101,13 +113,25 @@ void embedded_free(struct embedded *e);
  * Answers to live publishes are kept for server_answer_live(). */
 void server_carry_out(struct server *s, const struct effects *fx);
 /* Calls the fronts' answer() for the live publishes that core has answered, unless the connection
- * is closing or gone.  An answer is held back while an earlier stored publish of the same
- * connection is unanswered.  The server calls this after each round of deliveries, even one that
+ * is closing or gone.  The server calls this after each round of deliveries, even one that
  * ran out of time, so an answer may precede the delivery of its message. */
 void server_answer_live(struct server *s);
 /* Remembers whom to answer for `serial`.  Unless the ring is empty, a CHECK requires that `serial`
  * equals a->next.  The ring grows as needed; a zeroed ring is empty. */
 void askers_add(struct askers *a, uint64_t serial, struct asker who);
+
+/* ---- order.c ---- */
+
+/* Notes that the will of the MQTT client with this hash is the stored publish `serial`. */
+void order_on_will(struct server *s, uint64_t key, uint64_t serial);
+/* Returns the stored messages that the connection's next publish follows if it is live, or NULL.
+ * It may raise c->serial. */
+const struct vector *order_after(struct conn *c);
+/* Call this after BUSY.  If the connection has an unanswered stored publish, it is not resumed
+ * before order_resume(). */
+void order_wait(struct conn *c);
+/* Lets those connections try again, after stored publishes have been answered. */
+void order_resume(struct server *s);
 
 /* ---- key_wait.c ---- */
 

@@ -39,38 +39,8 @@ askers_add(struct askers *a, uint64_t serial, struct asker who)
     a->at[a->next++ & (a->cap - 1)] = who;
 }
 
-/* A front has at most so many publishes without an answer as it allows itself. */
 static void
-keep(struct kept_answers *k, struct kept_answer it)
-{
-    if (k->count == k->cap) {
-        uint32_t            cap = k->cap > 0 ? 2 * k->cap : 16;
-        struct kept_answer *at  = mem_new(cap * sizeof *at);
-        for (uint32_t i = 0; i < k->count; i++)
-            at[i] = k->at[(k->first + i) & (k->cap - 1)];
-        mem_free(k->at);
-        *k = (struct kept_answers){at, cap, 0, k->count};
-    }
-    k->at[(k->first + k->count++) & (k->cap - 1)] = it;
-}
-
-/* Those that stood behind a publish that is answered now. */
-static void
-answer_kept(struct conn *c, uint64_t serial)
-{
-    struct kept_answers *k = &c->kept;
-    while (k->count > 0 && k->at[k->first].serial <= serial && !conn_is_closing(c)) {
-        struct kept_answer it = k->at[k->first];
-        k->first              = (k->first + 1) & (k->cap - 1);
-        k->count--;
-        c->front->answer(c, it.ref, &it.outcome);
-    }
-}
-
-/* Answers leave a conn in the order of its publishes, and those that are stored wait for the
- * disk. */
-static void
-answer_one(struct server *s, struct asker who, uint64_t serial, const struct outcome *o)
+answer_one(struct server *s, struct asker who, const struct outcome *o)
 {
     struct conn *c = pool_find(&s->conns.pool, who.conn);
     if (who.conn == 0 && !o->live) {
@@ -84,14 +54,9 @@ answer_one(struct server *s, struct asker who, uint64_t serial, const struct out
         c->front->missed(c, who.ref, o);
     if (!c || conn_is_closing(c))
         return;
-    if (o->live && who.behind >= s->embedded->askers.first &&
-        s->embedded->askers.first < s->embedded->askers.next) {
-        keep(&c->kept, (struct kept_answer){who.ref, who.behind, *o});
-        return;
-    }
+    if (!o->live && o->err == ERR_OK)
+        c->stored = o->mark;
     c->front->answer(c, who.ref, o);
-    if (!o->live)
-        answer_kept(c, serial);
     if (s->embedded->receipts++ < RECEIPTS_MAX)
         sock_overtake(c->sock);
 }
@@ -99,7 +64,7 @@ answer_one(struct server *s, struct asker who, uint64_t serial, const struct out
 void
 server_answer(struct server *s, const struct asker *who, const struct outcome *o)
 {
-    answer_one(s, *who, 0, o);
+    answer_one(s, *who, o);
     s->answered = true;
 }
 
@@ -122,7 +87,7 @@ answer(struct server *s, const struct effect *e)
     for (uint64_t i = 0; i < n; i++) {
         struct asker who = a->at[a->first++ & (a->cap - 1)];
         o.is_large       = who.is_long;
-        answer_one(s, who, e->answer.serial + i, &o);
+        answer_one(s, who, &o);
         o.mark.seq++;
         o.lamport++;
     }
@@ -145,6 +110,16 @@ server_answer_live(struct server *s)
         memcpy(&e, buf_str(&s->embedded->live_answers).p, sizeof e);
         answer(s, &e);
     }
+}
+
+/* A connection gets its answers in the order of its publishes.  Its unanswered live publishes are
+ * always the earlier ones (core/broker_live.c). */
+static void
+answer_stored(struct server *s, const struct effect *e)
+{
+    server_answer_live(s);
+    answer(s, e);
+    order_resume(s);
 }
 
 static void
@@ -196,7 +171,7 @@ carry_out(struct server *s, const struct effect *e)
         if (e->answer.live)
             answer_later(s, e);
         else
-            answer(s, e);
+            answer_stored(s, e);
         return;
     case EFFECT_AWAITED:
         awaited(s, e);

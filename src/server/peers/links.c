@@ -583,7 +583,7 @@ encode_batch(struct server *s, const struct frame *frame)
     struct push_cache *cache = &s->peers->cache;
     bool               push  = frame->kind == FRAME_PUSH;
     struct batch      *batch = push ? frame->push.batch : frame->live.batch;
-    uint8_t            flags = push ? frame->push.flags : 0;
+    uint8_t            flags = push ? frame->push.flags : frame->live.flags;
     if (cache->batch == batch && cache->flags == flags)
         return true;
     push_cache_clear(cache);

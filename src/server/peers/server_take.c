@@ -36,6 +36,7 @@ embedded_take(struct conn *c, const struct take_args *args, uint64_t *stamp)
     struct fact_answer a = server_step(c->server, &fact);
     *stamp               = a.stamp;
     c->take              = a.id;
+    c->will_key          = args->key;
     return a.err;
 }
 
@@ -47,6 +48,8 @@ server_taken(struct server *s, const struct effect *e)
     if (!c)
         return;
     c->take = e->taken.take;
+    for (uint32_t i = 0; i < e->taken.after_count; i++)
+        CHECK(vector_raise(&c->after, e->taken.after[i]) == ERR_OK);
     if (!conn_is_closing(c))
         mqtt_taken(c, e->taken.err, &taken);
 }

@@ -396,7 +396,9 @@ struct publish_args
 mqtt_last_state_will_args(struct mqtt_server *mqtt, uint64_t client, const struct stored_will *will)
 {
     const struct stored_will message = will_message(will);
-    return args_of(mqtt, client, &message);
+    struct publish_args      args    = args_of(mqtt, client, &message);
+    args.will_of                     = client;
+    return args;
 }
 
 static void
