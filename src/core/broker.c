@@ -111,6 +111,7 @@ broker_free(struct broker *b)
     gossip_fini(&b->gossip);
     live_fini(b);
     rules_fini(&b->rules);
+    retained_table_fini(&b->unstored.retained);
     own_fini(&b->own);
     journal_fini(&b->journal);
     commits_fini(&b->commits);
@@ -137,6 +138,9 @@ on_publish(struct broker *b, const struct fact *f)
     if (b->stopping)
         return ERR_REFUSED;
     bool stored = rules_apply(&b->rules, &m) || f->publish.keep || headers_have_retain(m.headers);
+    bool bypasses_disk =
+        stored && f->publish.is_deferred && !broker_disk_works(b) && unstored_mark(b, &m);
+    stored &= !bypasses_disk;
     b->answer.live = !stored;
     if (!stored && f->publish.after_serial > b->answered)
         return ERR_BUSY;
@@ -152,7 +156,12 @@ on_publish(struct broker *b, const struct fact *f)
     stamp_client(&b->clock, f->publish.stamp);
     if (!stored && f->publish.after)
         followers_add(&b->followers, b->answer.serial, f->publish.after, &b->journal.visible);
-    b->live_published += !stored;
+    if (stored)
+        unstored_on_queued(b, &m, b->answer.serial, f->publish.is_deferred);
+    else if (bypasses_disk)
+        unstored_count(b, 1);
+    else
+        b->live_published++;
     return ERR_OK;
 }
 
@@ -162,7 +171,7 @@ refuse_queue(struct broker *b)
 {
     live_spread(b);
     uint64_t serial;
-    uint32_t count = queue_drop(&b->own.queue, &serial);
+    uint32_t count = unstored_drain_queue(b, &serial);
     log_answer(b, serial, count, ERR_FULL, NULL);
 }
 
@@ -233,6 +242,7 @@ seal(struct broker *b)
 static void
 tell_disk(struct broker *b)
 {
+    unstored_on_disk(b);
     gossip_disk(&b->gossip, &b->journal, broker_disk_works(b), b->now);
     sessions_set_disk_failing(&b->sessions, !b->disk_works);
     live_release(b);
@@ -324,6 +334,8 @@ on_persisted(struct broker *b, const struct fact *f)
         gossip_persisted(&b->gossip, &p, err != ERR_OK, b->now);
         break;
     case COMMIT_LATEST:
+        if (err == ERR_OK)
+            unstored_on_visible(b, p.batch);
         gossip_persisted(&b->gossip, &p, err != ERR_OK, b->now);
         break;
     case COMMIT_GAPS:
@@ -357,6 +369,8 @@ on_persisted(struct broker *b, const struct fact *f)
     records_persisted(b, &p, err);
     if (err != ERR_OK && p.commit.kind != COMMIT_PROBE)
         disk_failed(b, err);
+    if (err != ERR_OK && p.commit.kind == COMMIT_BATCH && !p.is_visible)
+        unstored_on_failed(b, &p);
     log_show_deferred(b);
     /* Answers leave in the order of the publishes: what was sealed comes before what
      * still waited when the disk failed. */

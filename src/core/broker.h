@@ -100,6 +100,7 @@ struct fact {
             uint64_t            before; /* a session of the same client and filters: what is live
                                            and waits for it comes to this one; 0: none */
             bool is_early;              /* it reads up to the visible end of the log */
+            bool takes_relayed;         /* see delivery/relayed.h */
         } subscribe;
         struct {
             uint64_t session;

@@ -61,7 +61,8 @@ broker_subscribe(struct broker *b, const struct fact *f)
         return e;
     stamp_client(&b->clock, f->subscribe.stamp);
     stamp_tick(&b->clock);
-    s->counts = f->subscribe.counts;
+    s->counts        = f->subscribe.counts;
+    s->takes_relayed = f->subscribe.takes_relayed;
     if (f->subscribe.is_early)
         session_make_early(&b->sessions, s);
     e = start(b, s, f);

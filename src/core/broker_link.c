@@ -299,9 +299,17 @@ on_heads(struct broker *b, uint32_t i, const struct frame *f)
 static void
 on_push(struct broker *b, uint32_t i, const struct frame *f)
 {
-    const struct intake in = broker_intake(b);
+    const struct intake in      = broker_intake(b);
+    struct batch       *relayed = NULL;
+    if (!broker_disk_works(b) && !(f->push.flags & PUSH_PULLED)) {
+        relayed = f->push.batch;
+        blob_keep(relayed);
+    }
     if (gossip_on_push(&in, i, &f->push) != ERR_OK)
         link_refuse(b, i, REFUSE_PROTOCOL);
+    else if (relayed)
+        unstored_on_push(b, relayed);
+    blob_drop(relayed);
 }
 
 static void

@@ -67,6 +67,7 @@ static uint64_t
 show_batch(struct broker *b, const struct pending *p)
 {
     uint64_t lsn = journal_show(&b->journal, p->batch, p->commit.late);
+    unstored_on_visible(b, p->batch);
     if (p->whole)
         tail_mend(&b->journal.tail, p->whole);
     if (!p->own) {

@@ -35,6 +35,7 @@
 #include "core/members/roster.h"
 #include "core/topics/rules.h"
 #include "core/delivery/repeats.h"
+#include "core/unstored.h"
 #include "core/delivery/session.h"
 #include "core/types/stamp.h"
 #include "core/takeover/takeover.h"
@@ -116,6 +117,7 @@ struct broker {
     struct commits    commits;
     struct deferral   deferral;
     struct repeats    repeats;
+    struct unstored   unstored;
     struct mono       recovery_ends; /* no batch is sealed until then; MONO_NEVER: that is over */
     uint64_t          urgent_serial; /* of the last publish that may not be deferred */
     struct gossip     gossip;

@@ -170,11 +170,12 @@ struct subscribe_args {
     enum subscribe_from from;
     struct vector       cursor; /* FROM_CURSOR */
     uint64_t            cursor_stamp;
-    struct wall         since;    /* FROM_SINCE */
-    uint64_t            lsn;      /* FROM_LSN */
-    uint64_t            stamp;    /* the client's Lamport time; 0: none */
-    uint64_t            parked;   /* by server_park(): it ends; 0: none */
-    bool                is_early; /* it gets deferred messages before they are on disk */
+    struct wall         since;         /* FROM_SINCE */
+    uint64_t            lsn;           /* FROM_LSN */
+    uint64_t            stamp;         /* the client's Lamport time; 0: none */
+    uint64_t            parked;        /* by server_park(): it ends; 0: none */
+    bool                is_early;      /* it gets deferred messages before they are on disk */
+    bool                takes_relayed; /* the front obeys server_was_relayed() */
 };
 /* LIMIT: SUBSCRIPTIONS_PER_CONN or SESSIONS_MAX.  UNAVAILABLE: see feature.h. */
 MUST_USE enum err server_subscribe(struct conn *c, const struct subscribe_args *args, uint64_t ref,
@@ -222,6 +223,8 @@ const struct vector *server_visible_vector(const struct server *s);
 uint64_t             server_visible_stamp(const struct server *s);
 /* May subscribers have had this message before a crash?  See core/delivery/repeats.h. */
 bool server_may_repeat(const struct server *s, const struct entry *e);
+/* Did subscriptions with `takes_relayed` get this message while a disk was full? */
+bool server_was_relayed(const struct server *s, const struct entry *e);
 /* Is it visible, or was its stream retired here? */
 bool server_has(const struct server *s, struct mark m);
 /* Take out of a cursor with this highest stamp what was retired here. */
@@ -271,9 +274,10 @@ MUST_USE enum err server_topics(struct conn *c, uint64_t ref);
  * otherwise it is written first.  BUSY: too many questions wait. */
 MUST_USE enum err server_latest(struct conn *c, struct str topic, bool is_early, uint64_t ref);
 /* standing(ref) follows, with what stands for topics that the valid filter matches, by name from
- * `from` on: about `bytes` of it.  BUSY: too many questions wait. */
+ * `from` on: about `bytes` of it.  With `is_early`, that includes messages that are not on disk.
+ * BUSY: too many questions wait. */
 MUST_USE enum err server_standing(struct conn *c, struct str filter, struct str from, size_t bytes,
-                                  uint64_t ref);
+                                  bool is_early, uint64_t ref);
 /* The conn's request was GET /peer with Upgrade: hearsay-peer/1: it is a link from now on, and this
  * front's close() was called.  `rest` came behind the head.  LIMIT: no slot, the front answers 503.
  * REFUSED: it was told why, and ends. */

@@ -7,6 +7,7 @@
 #include "core/members/roster.h"
 #include "core/types/types_record.h"
 #include "core/types/vector.h"
+#include "core/unstored.h"
 #include "front/access.h"
 #include "front/take.h"
 #include "io/clock.h"
@@ -22,7 +23,9 @@
 static bool
 is_too_early(const struct server *s, const struct publish_args *args)
 {
-    return s->live_is_late && !args->keep && !server_stores(s, args->topic);
+    return s->live_is_late && !args->keep &&
+           (!server_stores(s, args->topic) ||
+            (args->is_deferred && !broker_disk_works(server_broker(s))));
 }
 
 static struct fact_answer
@@ -391,6 +394,12 @@ const struct vector *
 server_visible_vector(const struct server *s)
 {
     return server_broker(s) ? &broker_journal(server_broker(s))->visible : server_vector(s);
+}
+
+bool
+server_was_relayed(const struct server *s, const struct entry *e)
+{
+    return server_broker(s) && unstored_was_relayed(server_broker(s), e);
 }
 
 bool

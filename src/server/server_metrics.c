@@ -7,6 +7,7 @@
 #include "core/gossip/gossip.h"
 #include "core/log/journal.h"
 #include "core/members/roster.h"
+#include "core/unstored.h"
 #include "front/render.h"
 #include "server/embedded/embedded.h"
 

@@ -255,6 +255,29 @@ def test_a_full_disk_does_not_matter(cluster, listen):
         assert [w.read(), w.read()] == [(0x40, b"\0\1"), (0x40, b"\0\2\x97")]
 
 
+def test_qos_0_passes_a_full_disk(cluster):
+    # Broken if a full disk stopped a command, or hid the newest state from a new subscriber.
+    a = ruled(cluster, free_ports(1)[0], RULES, "--disk-reserve", "16000G").start(ready=False)
+    wait_for(lambda: a.stderr().count("listening"), 10, "it to listen")
+    wait_for(lambda: send(a, "kept", "x")[0] == 507, 10, "a full disk")
+    state = text(b"lamp") + b"ON"
+    subscription = packet(0x82, b"\0\1" + text(b"lamp") + b"\0")
+    with Wire(a) as w:
+        w.connect(b"me", version=4)
+        w.send(subscription)
+        assert w.read()[0] == 0x90
+        w.send(packet(0x31, state))
+        assert w.read() == (0x30, state)
+        w.send(subscription)
+        assert w.read()[0] == 0x90
+        assert w.read() == (0x31, state)
+    with Http(a.port) as http:
+        assert http("GET", "/retained/lamp").json()["messages"] == []
+        assert [m["body"] for m in http("GET", "/retained/lamp?early=1").json()["messages"]] == ["ON"]
+        assert http("GET", "/retained/lamp?early=2").status == 400
+    assert a.stderr().count("QoS 0 messages are delivered without being stored") == 1
+
+
 def test_who_does_not_read_is_told_what_it_lost(alone):
     # Broken if a subscriber that stands still held up the others or took memory without end, or
     # were not told that it lost something.

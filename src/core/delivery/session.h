@@ -167,8 +167,9 @@ struct session {
     bool          counts;   /* as in struct read */
     bool          is_alone; /* sweeps cannot help it now */
     bool          is_early;
-    uint64_t      awaited_lsn;  /* see session_await_commit(); 0: it does not wait */
-    uint64_t      deferred_lsn; /* of the last matching batch that it may not read yet, or 0 */
+    bool          takes_relayed; /* see relayed.h */
+    uint64_t      awaited_lsn;   /* see session_await_commit(); 0: it does not wait */
+    uint64_t      deferred_lsn;  /* of the last matching batch that it may not read yet, or 0 */
     struct sweep_member *sweep_member; /* READING, as a member of a sweep */
     bool                 live_next;    /* live messages and those of the log take turns */
     struct live_runs    *live;         /* live messages that wait for it; NULL: none ever did */

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "core/log/live.h"
+#include "core/types/types_retained.h"
 
 enum { RUNS_FIRST = 4, RUNS_KEPT = 64, PLACE_SHIFT = 10 };
 _Static_assert(BATCH_MESSAGES_MAX <= 1 << PLACE_SHIFT, "a place and a message make one number");
@@ -124,12 +125,14 @@ sessions_live(struct sessions *all, const struct journal *j, struct batch *b, en
     for (uint32_t i = 0; i < b->count; i++) {
         if (i == 0 || !str_eq(b->msg[i].topic, b->msg[i - 1].topic))
             subs_match(&all->subs, b->msg[i].topic, &all->hits);
-        bool is_follower = b->msg[i].is_follower;
+        bool is_follower = b->msg[i].is_follower || part == LIVE_RELAYED;
+        bool is_for_all  = !headers_have_line(b->msg[i].headers, STR(BYPASS_HEADER));
         if (part == (is_follower ? LIVE_OTHERS : LIVE_FOLLOWERS))
             continue;
         for (uint32_t k = 0; k < all->hits.count; k++) {
             struct session *s = all->hits.at[k];
-            if (s->state == SESSION_LEAVING)
+            bool is_wanted    = part == LIVE_RELAYED ? s->takes_relayed : is_for_all || s->is_early;
+            if (s->state == SESSION_LEAVING || !is_wanted)
                 continue;
             want(all, s, j, place, i);
             if (is_follower)

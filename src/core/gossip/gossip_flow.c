@@ -16,14 +16,22 @@ has_room(const struct gossip_link *l, size_t cost, size_t bytes_max)
     return l->queued == 0 || l->queued + cost <= bytes_max;
 }
 
+/* A peer that cannot store a batch still relays its QoS 0 messages, and learns its stamps. */
+static bool
+wants_pushes(const struct gossip_link *l)
+{
+    if (l->their_flags & HEADS_NO_STORE)
+        return l->peer.capabilities & CAN_DEFER;
+    return !(l->their_flags & HEADS_CATCHING_UP);
+}
+
 void
 gossip_push(struct gossip *g, struct out *out, struct batch *b, bool is_deferred)
 {
     narrow_own(g, b->stream);
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         struct gossip_link *l = &g->link[i];
-        if (!l->up || !narrow_pushes(g, i) || l->push_off ||
-            l->their_flags & (HEADS_CATCHING_UP | HEADS_NO_STORE))
+        if (!l->up || !narrow_pushes(g, i) || l->push_off || !wants_pushes(l))
             continue;
         const struct frame frame = {
             .kind = FRAME_PUSH,

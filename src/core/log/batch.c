@@ -122,6 +122,18 @@ batch_make(const struct batch_parts *p)
     return b;
 }
 
+struct entry
+batch_entry(const struct batch *b, uint32_t i, struct str origin)
+{
+    return (struct entry){.mark    = {b->stream, b->stream != 0 ? b->first + i : 0},
+                          .lamport = b->lamport_first + i,
+                          .wall    = b->wall,
+                          .origin  = origin,
+                          .topic   = b->msg[i].topic,
+                          .headers = b->msg[i].headers,
+                          .body    = b->msg[i].body};
+}
+
 bool
 batch_has_followers(const struct batch *b)
 {

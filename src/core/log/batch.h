@@ -57,6 +57,9 @@ size_t batch_cost(const struct batch *b);
 /* What a LATEST with this message counts. */
 size_t latest_cost(const struct msg *m);
 
+/* Returns message `i` as an entry without an lsn.  Its texts are borrowed. */
+struct entry batch_entry(const struct batch *b, uint32_t i, struct str origin);
+
 /* Memory it takes, for budgets. */
 size_t batch_bytes(const struct batch *b);
 

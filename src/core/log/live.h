@@ -24,8 +24,9 @@ struct followers {
     bool          at[QUEUE_MESSAGES_MAX]; /* by serial, as a ring */
 };
 
-/* A choice among the messages of a live batch. */
-enum live_part { LIVE_ALL, LIVE_FOLLOWERS, LIVE_OTHERS };
+/* A choice among the messages of a live batch.  LIVE_RELAYED chooses all of them, as followers, but
+ * only for the sessions that take relayed messages (delivery/relayed.h). */
+enum live_part { LIVE_ALL, LIVE_FOLLOWERS, LIVE_OTHERS, LIVE_RELAYED };
 
 /* Makes the queued publish `serial` a follower of the messages `after`.  Messages that `visible`
  * lacks, such as those of retired streams, are left out, because peers might wait in vain. */

@@ -14,19 +14,27 @@
 #include "base/str.h"
 
 #define RETAIN_HEADER "retain: 1\n"
+/* Marks a message that has bypassed a full disk, and its later copy if it is retained; see
+ * core/unstored.h. */
+#define BYPASS_HEADER "bypass: 1\n"
 
-/* Returns true if one of the lines in `headers` is RETAIN_HEADER.  `headers` are the stored lines
+/* Returns true if one of the lines in `headers` begins with `line`.  `headers` are the stored lines
  * of a message, each of which ends with a newline, and may be empty. */
 static inline bool
-headers_have_retain(struct str headers)
+headers_have_line(struct str headers, struct str line)
 {
-    const struct str line = STR(RETAIN_HEADER);
     while (headers.n >= line.n) {
         if (str_starts(headers, line))
             return true;
         headers = str_cut(headers, str_index(headers, '\n') + 1, headers.n);
     }
     return false;
+}
+
+static inline bool
+headers_have_retain(struct str headers)
+{
+    return headers_have_line(headers, STR(RETAIN_HEADER));
 }
 
 /* To find retained messages, the store walks through their topic names in sorted order.  A callback

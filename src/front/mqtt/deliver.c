@@ -18,6 +18,7 @@
 #include "base/check.h"
 #include "base/digits.h"
 #include "base/mem.h"
+#include "core/types/types_retained.h"
 #include "front/mqtt/cluster/awaited.h"
 #include "front/mqtt/cluster/old_disk.h"
 #include "front/mqtt/draft.h"
@@ -394,7 +395,7 @@ send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
                       (s.qos == 0 && mqtt_absence_skips(&m->absence, e, meta.retain)) ||
                       (s.qos == 0 && e->live == 0 && e->lsn < m->session->qos0_from_lsn) ||
                       (may_repeat && skips_repeat(m->session, e, &meta)) ||
-                      mqtt_will_is_false(mqtt, &meta);
+                      server_was_relayed(mqtt->server, e) || mqtt_will_is_false(mqtt, &meta);
     bool is_wanted = mqtt->match.is_matched && !is_skipped;
     if (is_wanted && is_fresh)
         send_new(c, m, &s);
@@ -416,6 +417,8 @@ mqtt_send_shared(struct conn *c, const struct entry *e, const struct subscriptio
     s.qos = lower_qos(&meta, subscription->qos);
     if (mqtt_will_is_false(mqtt, &meta))
         return NULL;
+    if (meta.retain && e->live == 0 && headers_have_line(e->headers, STR(BYPASS_HEADER)))
+        return NULL; /* the share has had it as a live message */
     if (!is_unexpired(mqtt->server, e, &meta, &s.expiry_s)) {
         mqtt->counts.expired++;
         return NULL;

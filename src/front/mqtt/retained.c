@@ -137,7 +137,10 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
         const struct entry *e = &r->page->entry[r->next];
         if (!mqtt_may_send(c, m))
             return false; /* until the client acknowledges a message */
-        if (e->lsn < subscription->retained_upto && !mqtt_history_covers(subscription, e))
+        bool comes_from_log = e->lsn < subscription->retained_upto
+                                  ? e->live == 0 && mqtt_history_covers(subscription, e)
+                                  : !server_was_relayed(conn_server(c), e);
+        if (!comes_from_log)
             mqtt_send_retained(c, m, e, subscription);
     }
     return true;
@@ -147,8 +150,9 @@ static void
 request_page(struct conn *c, struct retained_sender *r)
 {
     /* The serial is unique in the process, so a late answer to an earlier sender is ignored. */
-    r->serial  = ++mqtt_server_of(c)->retained_read_count;
-    enum err e = server_standing(c, buf_str(&r->filter), buf_str(&r->from), PAGE_BYTES, r->serial);
+    r->serial = ++mqtt_server_of(c)->retained_read_count;
+    enum err e =
+        server_standing(c, buf_str(&r->filter), buf_str(&r->from), PAGE_BYTES, true, r->serial);
     r->is_requested = e == ERR_OK;
     if (e != ERR_OK)
         schedule_retry(r);

@@ -251,10 +251,11 @@ add_to_server(struct conn *c, struct mqtt_conn *m, const struct filter_request *
 {
     const struct filter_change  change = {.add = a->text, .add_count = a->count};
     const struct subscribe_args args   = {
-          .filter       = a->text,
-          .filter_count = a->count,
-          .is_early     = true,
-          .from         = FROM_LSN,
+          .filter        = a->text,
+          .filter_count  = a->count,
+          .takes_relayed = true,
+          .is_early      = true,
+          .from          = FROM_LSN,
           /* Start at the end of the local log, not after the messages that peers have announced,
            * because the retained messages also come from the local store. */
           .lsn = server_lsn(conn_server(c))};
@@ -426,13 +427,14 @@ mqtt_resubscribe_step(struct conn *c, struct mqtt_conn *m)
     enum err                    e    = ERR_OK;
     const struct mqtt_session  *s    = m->session;
     bool                        by_vector = s->resumes_by_vector && j->lsn == m->resend.until;
-    const struct subscribe_args first     = {.filter       = add,
-                                             .filter_count = n,
-                                             .from         = by_vector ? FROM_CURSOR : FROM_LSN,
-                                             .cursor       = s->seen,
-                                             .cursor_stamp = s->seen_stamp,
-                                             .lsn          = j->lsn,
-                                             .is_early     = true};
+    const struct subscribe_args first     = {.filter        = add,
+                                             .filter_count  = n,
+                                             .from          = by_vector ? FROM_CURSOR : FROM_LSN,
+                                             .cursor        = s->seen,
+                                             .cursor_stamp  = s->seen_stamp,
+                                             .lsn           = j->lsn,
+                                             .takes_relayed = true,
+                                             .is_early      = true};
     if (m->sub)
         e = server_change_filters(c, m->sub, &(struct filter_change){.add = add, .add_count = n});
     else if (n > 0)

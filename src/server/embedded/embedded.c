@@ -9,6 +9,7 @@
 #include "core/log/journal.h"
 #include "core/members/roster.h"
 #include "core/types/vector.h"
+#include "core/unstored.h"
 #include "io/lockdir.h"
 #include "server/dispatch/delays.h"
 #include "server/dispatch/dispatch.h"
@@ -96,9 +97,25 @@ discover_peers(struct server *s, bool is_reload)
     buf_fini(&problem);
 }
 
+/* Publishes the retained messages that have waited for room on the disk. */
+static void
+store_waiting_retained(struct server *s)
+{
+    struct buf headers;
+    struct msg m;
+    buf_init(&headers, 0);
+    for (uint32_t i = 0; unstored_next_due(s->embedded->broker, &i, &headers, &m);) {
+        const struct publish_args args = {.topic = m.topic, .headers = m.headers, .body = m.body};
+        enum err                  e    = server_publish_own(s, &args);
+        (void)e; /* a message that is refused stays due */
+    }
+    buf_fini(&headers);
+}
+
 static void
 run_turn(struct server *s)
 {
+    store_waiting_retained(s);
     if (broker_is_commit_due(s->embedded->broker, server_now(s)))
         mqtt_server_join_commit(s->mqtt);
     server_step(s, &(struct fact){.kind = FACT_TURN});
@@ -174,17 +191,18 @@ open_session(struct conn *c, struct sub *sub, const struct subscribe_args *args,
         .kind = FACT_SUBSCRIBE,
         .subscribe =
             {
-                .filter       = args->filter,
-                .filter_count = args->filter_count,
-                .from         = args->from,
-                .cursor       = args->cursor,
-                .cursor_stamp = args->cursor_stamp,
-                .since        = args->since,
-                .lsn          = args->lsn,
-                .stamp        = args->stamp,
-                .ref          = pool_handle(sub),
-                .before       = parked ? parked->session : 0,
-                .is_early     = args->is_early,
+                .filter        = args->filter,
+                .filter_count  = args->filter_count,
+                .from          = args->from,
+                .cursor        = args->cursor,
+                .cursor_stamp  = args->cursor_stamp,
+                .since         = args->since,
+                .lsn           = args->lsn,
+                .stamp         = args->stamp,
+                .ref           = pool_handle(sub),
+                .before        = parked ? parked->session : 0,
+                .is_early      = args->is_early,
+                .takes_relayed = args->takes_relayed,
             },
     };
     struct fact_answer a = server_step(c->server, &fact);

@@ -14,6 +14,7 @@
 #include "core/types/page.h"
 #include "front/access.h"
 #include "server/access/users.h"
+#include "server/embedded/retained_merge.h"
 
 static bool
 is_readable(const struct retained_msg_job *job, struct str topic)
@@ -62,17 +63,25 @@ run_retained_msgs(struct server *s, struct read_job *j)
     j->err = store_standing(s->embedded->reader, &read, &j->page, &j->retained_msgs.next);
     if (j->err != ERR_OK)
         j->page = NULL;
+    else
+        j->page = retained_merge(j->page, &j->retained_msgs.snapshot, read.bytes_max,
+                                 &j->retained_msgs.next);
 }
 
 static void
-submit_job(struct server *s, const struct retained_msg_job *job, bool follows_commit)
+submit_job(struct server *s, const struct retained_msg_job *job)
 {
     struct read_job *j = mem_new(sizeof *j);
     j->kind            = READS_RETAINED_MSGS;
     j->retained_msgs   = *job;
     s->embedded->standing_waiting++;
     s->counters.reads++;
-    if (!follows_commit) {
+    const struct retained_query query = {buf_str(&job->filter), buf_str(&job->from), job->readable,
+                                         job->bytes_max};
+    if (job->is_early)
+        j->retained_msgs.snapshot = retained_snapshot_take(server_broker(s), &query);
+    bool needs_commit = !job->is_early || j->retained_msgs.snapshot.needs_commit;
+    if (!needs_commit || server_commit_deferred(s, query.filter) != ERR_OK) {
         CHECK(worker_give(s->read_worker, j) == ERR_OK);
         return;
     }
@@ -94,6 +103,7 @@ on_retained_msgs_done(struct server *s, struct read_job *j)
     struct str               next      = buf_str(&of->next);
     bool                     is_hidden = is_asked && next.n > 0 && !conn_may_read(c, next);
     s->embedded->standing_waiting--;
+    retained_table_fini(&of->snapshot.table);
     if (j->err == ERR_CORRUPT)
         server_on_broken_file(s);
     if (j->err == ERR_OK && j->page->damage_count > 0 && s->life != LIFE_CLOSED) {
@@ -104,7 +114,7 @@ on_retained_msgs_done(struct server *s, struct read_job *j)
         buf_reset(&of->from);
         CHECK(buf_add(&of->from, next) == ERR_OK);
         page_drop(j->page);
-        submit_job(s, of, false);
+        submit_job(s, of);
         return;
     }
     if (j->err == ERR_OK && is_hidden) {
@@ -123,13 +133,15 @@ on_retained_msgs_done(struct server *s, struct read_job *j)
 }
 
 enum err
-embedded_standing(struct conn *c, struct str filter, struct str from, size_t bytes, uint64_t ref)
+embedded_standing(struct conn *c, struct str filter, struct str from, size_t bytes, bool is_early,
+                  uint64_t ref)
 {
     struct server *s = c->server;
     if (s->embedded->standing_waiting >= RETAINED_MSG_JOBS_MAX ||
         s->conns.unsent > UNSENT_BYTES_MAX)
         return ERR_BUSY;
-    struct retained_msg_job job = {.conn = pool_handle(c), .ref = ref, .bytes_max = bytes};
+    struct retained_msg_job job = {
+        .conn = pool_handle(c), .ref = ref, .bytes_max = bytes, .is_early = is_early};
     if (!conn_may_read_all(c, filter)) {
         job.readable = c->may[MAY_SUBSCRIBE];
         if (job.readable)
@@ -142,6 +154,6 @@ embedded_standing(struct conn *c, struct str filter, struct str from, size_t byt
     buf_init(&job.next, 0);
     CHECK(buf_add(&job.filter, filter) == ERR_OK);
     CHECK(buf_add(&job.from, from) == ERR_OK);
-    submit_job(s, &job, server_commit_deferred(s, filter) == ERR_OK);
+    submit_job(s, &job);
     return ERR_OK;
 }

@@ -18,6 +18,7 @@
 #ifndef SERVER_EMBEDDED_STORE_JOBS_H
 #define SERVER_EMBEDDED_STORE_JOBS_H
 
+#include "core/retained_snapshot.h"
 #include "front/background_work.h"
 #include "server/embedded/embedded.h"
 
@@ -108,7 +109,9 @@ struct retained_msg_job {
     size_t     bytes_max;
     /* The filters that the client may read, with one reference. NULL: the client may read all
      * topics that `filter` matches. */
-    struct filters *readable;
+    struct filters          *readable;
+    bool                     is_early;
+    struct retained_snapshot snapshot; /* empty unless the reader is early */
 };
 
 enum read_kind {

@@ -1,0 +1,40 @@
+/* retained_table.h - retained messages in memory: one for each topic, sorted by topic.
+ *
+ * The table holds copies, so it keeps no batch alive and can be handed to another thread.  A
+ * message with an empty body is kept like any other, because it hides an older one on disk.  The
+ * table's owner limits `count` and `bytes`. */
+#ifndef CORE_LOG_RETAINED_TABLE_H
+#define CORE_LOG_RETAINED_TABLE_H
+
+#include "core/types/types.h"
+
+/* The flags belong to the table's owner, and are false in a new item. */
+struct retained_item {
+    struct entry entry;
+    bool         is_own;       /* this broker has to store the message */
+    bool         is_queued;    /* the message, or a newer one, is on its way to the disk */
+    bool         is_overtaken; /* subscribers got an older message of the topic after this one */
+    uint8_t      text[];
+};
+
+/* A zeroed struct is empty. */
+struct retained_table {
+    struct retained_item **at;
+    uint32_t               count, cap;
+    size_t                 bytes;
+};
+
+void retained_table_fini(struct retained_table *t);
+/* Returns the topic's item, or NULL. */
+struct retained_item *retained_table_find(const struct retained_table *t, struct str topic);
+/* Copies the message into the table, where it replaces any other of its topic. */
+struct retained_item *retained_table_put(struct retained_table *t, const struct entry *e);
+/* Frees an item of the table. */
+void retained_table_remove(struct retained_table *t, struct retained_item *item);
+
+/* Returns what the message adds to a table's `bytes`. */
+size_t retained_bytes(const struct entry *e);
+/* Returns true if `a` loses against `b` in the order of core/types/types_retained.h. */
+bool retained_is_older(const struct entry *a, const struct entry *b);
+
+#endif

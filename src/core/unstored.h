@@ -1,0 +1,77 @@
+/* unstored.h - delivers QoS 0 messages that the disk does not take.
+ *
+ * Lamps and doors have to work on a full disk.  So a broker that cannot store a deferred publish
+ * treats it like one to a live topic.  It adds BYPASS_HEADER, and brokers give such a message only
+ * to early readers, because the others rely on the disk.  Its peers go on pushing their batches,
+ * and it relays the QoS 0 messages in them to its MQTT subscribers (delivery/relayed.h).  Its other
+ * readers get those messages from the log, when it has fetched them.
+ *
+ * Every broker keeps the newest retained message of each topic that reached it in one of these
+ * ways, for new subscribers.  The message waits until the log has it, or a newer one.  The broker
+ * at which it was published stores it as soon as it has room.  That copy gets a new stamp, so the
+ * broker first catches up, in case a peer has a newer message.  The copy carries BYPASS_HEADER, and
+ * the brokers that have delivered the original hide it from their MQTT subscribers.
+ *
+ * None of this survives a restart. */
+#ifndef CORE_UNSTORED_H
+#define CORE_UNSTORED_H
+
+#include "core/delivery/relayed.h"
+#include "core/log/commits.h"
+#include "core/log/queue.h"
+#include "core/log/retained_table.h"
+
+enum {
+    /* Beyond these two limits, a retained message is delivered but not kept. */
+    UNSTORED_RETAINED_MAX       = 16384,
+    UNSTORED_RETAINED_BYTES_MAX = 16 << 20,
+    /* So many publishes can be queued, or sealed and not yet visible. */
+    UNSTORED_SERIALS = QUEUE_MESSAGES_MAX + OWN_BATCHES_MAX * BATCH_MESSAGES_MAX,
+};
+
+/* A zeroed struct is the initial state. */
+struct unstored {
+    struct retained_table retained;
+    struct relayed        relayed;
+    uint64_t              count;            /* messages that have bypassed the disk */
+    uint64_t              retained_dropped; /* retained messages beyond the limits */
+    bool                  is_logged;        /* since the disk last worked */
+    bool                  may_have_due;     /* false: no own retained message has to be queued */
+    bool is_deferred[UNSTORED_SERIALS]; /* by serial; a will may have QoS 0 and still be urgent */
+};
+
+struct broker;
+
+/* ---- for the server ---- */
+
+const struct unstored *broker_unstored(const struct broker *b);
+/* Returns true if MQTT subscribers have to skip this message of the log. */
+bool unstored_was_relayed(const struct broker *b, const struct entry *e);
+/* Sets *m to the next retained message that the caller should publish now, or returns false.  Begin
+ * with *index at 0.  The headers of *m lie in `headers`, a buffer without a limit. */
+bool unstored_next_due(struct broker *b, uint32_t *index, struct buf *headers, struct msg *m);
+
+/* ---- for core ---- */
+
+/* Adds BYPASS_HEADER to the message; the new headers last until the next step.  Returns false, and
+ * changes nothing, if the line does not fit. */
+bool unstored_mark(struct broker *b, struct msg *m);
+/* Counts messages that bypass the disk. */
+void unstored_count(struct broker *b, uint32_t count);
+/* A publish has joined the queue of those that are to be stored. */
+void unstored_on_queued(struct broker *b, const struct msg *m, uint64_t serial, bool is_deferred);
+/* Empties that queue, and delivers the deferred publishes in it.  The result is as of queue_drop().
+ */
+uint32_t unstored_drain_queue(struct broker *b, uint64_t *serial);
+/* A live batch is being delivered. */
+void unstored_on_live(struct broker *b, const struct batch *batch, bool is_own);
+/* A peer has pushed a valid batch, which the disk does not take. */
+void unstored_on_push(struct broker *b, const struct batch *batch);
+/* The commit of a batch that was not visible has failed, and the journal is rolled back. */
+void unstored_on_failed(struct broker *b, const struct pending *p);
+/* A batch has become visible, or the message of a LATEST is stored. */
+void unstored_on_visible(struct broker *b, const struct batch *batch);
+/* The result of broker_disk_works() may have changed. */
+void unstored_on_disk(struct broker *b);
+
+#endif
