@@ -490,7 +490,7 @@ as_many_streams_as_there_may_be(void **state)
     assert_true(mark && head);
     for (uint64_t i = 0; i <= STREAMS_MAX; i++) {
         mark[i] = (struct mark){INT64_MAX - STREAMS_MAX + i, INT64_MAX};
-        head[i] = (struct head){mark[i].stream, INT64_MAX, INT64_MAX - 1, INT64_MAX};
+        head[i] = (struct head){mark[i].stream, INT64_MAX, INT64_MAX - 1, INT64_MAX, UINT32_MAX};
     }
     struct frame pull  = {.kind = FRAME_PULL, .pull = {.have = {mark, STREAMS_MAX, 0}}};
     struct frame heads = {.kind = FRAME_HEADS, .heads = {.head = head, .count = STREAMS_MAX}};

@@ -217,8 +217,8 @@ sample_log(struct frame *f)
     struct token       token = {7, addr4, nonce};
     mark[0]                  = (struct mark){stream1, 1};
     mark[1]                  = (struct mark){stream2, 300};
-    head[0]                  = (struct head){stream1, 128, 0, 0};
-    head[1]                  = (struct head){stream2, INT64_MAX, 16383, 0};
+    head[0]                  = (struct head){stream1, 128, 0, 0, 0};
+    head[1]                  = (struct head){stream2, INT64_MAX, 16383, 0, 0};
     static struct retired retired[2];
     retired[0] = (struct retired){.id = stream2, .head = 300, .stamp = 42};
     retired[1] = (struct retired){.id = stream1, .head = 1, .stamp = 0};

@@ -28,6 +28,7 @@ extern struct cast cast;
 
 void troupe_sessions(void); /* talkers.c */
 void troupe_shares(void);
+void troupe_house(void);
 void troupe_devices(void); /* devices.c */
 void troupe_jobs(void);    /* workers.c */
 void troupe_posts(void);   /* posters.c */
@@ -42,6 +43,8 @@ uint32_t workers_count_backlog(struct caller *c);
 bool workers_succeed(const struct message *job);
 /* Starts a client that publishes messages of this kind over HTTP, one after the other. */
 void posters_add(enum message_kind kind, uint32_t lane, uint32_t pause_ms);
+/* Starts a client that reads all lanes over HTTP. */
+void posters_add_reader(void);
 
 int64_t cast_now(void);
 /* Returns a random number from `low` to `high`. */

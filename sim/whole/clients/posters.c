@@ -172,17 +172,22 @@ on_page(void *reader)
 }
 
 void
+posters_add_reader(void)
+{
+    struct reader *r = mem_new(sizeof *r);
+    r->client        = cast_add_client("reader", ROLE_READER);
+    snprintf(r->cursor, sizeof r->cursor, "earliest");
+    cast_init_caller(&r->caller, r->client, on_page, r);
+    read_on(r);
+}
+
+void
 troupe_posts(void)
 {
     posters_add(MESSAGE_DATA, 0, 500);
     posters_add(MESSAGE_KEYED, 0, 500);
     posters_add(MESSAGE_KEYED, 1, 1000);
     posters_add(MESSAGE_DELAYED, 0, 600);
-    for (uint32_t i = 0; i < 2; i++) {
-        struct reader *r = mem_new(sizeof *r);
-        r->client        = cast_add_client("reader", ROLE_READER);
-        snprintf(r->cursor, sizeof r->cursor, "earliest");
-        cast_init_caller(&r->caller, r->client, on_page, r);
-        read_on(r);
-    }
+    posters_add_reader();
+    posters_add_reader();
 }

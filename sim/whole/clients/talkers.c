@@ -96,6 +96,34 @@ troupe_sessions(void)
     cast_repeat(300, 4000, end_connection, a);
 }
 
+/* ---- a house ---- */
+
+/* Acknowledged messages are rare, because each of them ends the wait of the deferred ones. */
+static void
+report_reading(void *agent)
+{
+    if (cast.phase == PHASE_BUSY)
+        agent_publish(agent, MESSAGE_DATA, CAST_ONE_OF(0, 1), world_chance(1));
+}
+
+void
+troupe_house(void)
+{
+    for (uint32_t i = 0; i < 5; i++) {
+        struct agent *a = agent_new(i < 2 ? "sensor" : "lamp", ROLE_SUBSCRIBER);
+        if (world_chance(70))
+            a->way = WAY_STICKY;
+        if (i < 2) {
+            cast_repeat(10, 300, report_reading, a);
+            cast_on_stir(report_reading, a);
+        } else {
+            subscribe_to_lane(a, i % 2, "", 1);
+        }
+    }
+    if (world_chance(25))
+        posters_add_reader();
+}
+
 /* ---- shares ---- */
 
 static void

@@ -27,7 +27,7 @@ struct troupe {
 static const struct troupe troupes[] = {
     {"sessions", troupe_sessions, 5}, {"shares", troupe_shares, 4}, {"devices", troupe_devices, 4},
     {"jobs", troupe_jobs, 3},         {"posts", troupe_posts, 2},   {"logins", troupe_logins, 2},
-    {"probes", troupe_probes, 1},
+    {"probes", troupe_probes, 1},     {"house", troupe_house, 4},
 };
 enum { TROUPE_COUNT = sizeof troupes / sizeof *troupes };
 
@@ -54,7 +54,7 @@ choose_troupes(const struct plan *plan)
         if (i == TROUPE_COUNT)
             world_violation("preparation",
                             "there are no clients \"%.*s\"; use sessions, shares, "
-                            "devices, jobs, posts, logins or probes",
+                            "devices, jobs, posts, logins, probes or house",
                             STR_ARG(name));
         chosen |= 1u << i;
     }

@@ -29,6 +29,7 @@ judge_history(const struct history *h, struct verdict *verdict)
         judge_publishes(&j);
         judge_connections(&j);
         judge_sessions(&j);
+        judge_deferred(&j);
         judge_shares(&j);
         judge_wills(&j);
         judge_states(&j);

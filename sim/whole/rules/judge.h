@@ -47,6 +47,7 @@ struct judge {
 void judge_publishes(struct judge *j);
 void judge_connections(struct judge *j);
 void judge_sessions(struct judge *j);
+void judge_deferred(struct judge *j);
 void judge_shares(struct judge *j);
 void judge_wills(struct judge *j);
 void judge_states(struct judge *j);

@@ -252,7 +252,7 @@ leave_out(struct desk *d, uint64_t stream, uint64_t seq)
 static void
 open_behind_gaps(struct desk *d)
 {
-    const struct head h[] = {{7, 40, 40, 0}, {8, 40, 40, 0}};
+    const struct head h[] = {{7, 40, 40, 0, 0}, {8, 40, 40, 0, 0}};
     open_desk(d);
     for (uint32_t i = 0; i < 3; i += 2) {
         link_up(d, i);

@@ -18,8 +18,8 @@ cross(struct desk *d)
     c.s100                = write_one(&c.s);
     c.t51                 = write_one(&c.t);
     c.t52                 = write_one(&c.t);
-    const struct head x[] = {{7, 100, 100, 0}, {9, 52, 50, 0}},
-                      y[] = {{7, 100, 99, 0}, {9, 52, 52, 0}};
+    const struct head x[] = {{7, 100, 100, 0, 0}, {9, 52, 50, 0, 0}},
+                      y[] = {{7, 100, 99, 0, 0}, {9, 52, 52, 0, 0}};
     gossip_on_heads(&d->g, &d->j, 0, &(struct frame_heads){HEADS_FULL, {0}, x, 2, {0}}, d->now);
     gossip_on_heads(&d->g, &d->j, 1, &(struct frame_heads){HEADS_FULL, {0}, y, 2, {0}}, d->now);
     return c;
@@ -108,7 +108,7 @@ what_a_gap_owes_holds_back_the_next_batch(void **state)
     struct writer s = gone_upto(7, 40), t = writer_of(9);
     open_with(&d, 2);
     struct batch     *t1  = write_one(&t);
-    const struct head x[] = {{7, 41, 40, 0}, {9, 1, 1, 0}}, y[] = {{9, 1, 0, 0}};
+    const struct head x[] = {{7, 41, 40, 0, 0}, {9, 1, 1, 0, 0}}, y[] = {{9, 1, 0, 0, 0}};
     gossip_on_heads(&d.g, &d.j, 0, &(struct frame_heads){HEADS_FULL, {0}, x, 2, {0}}, d.now);
     gossip_on_heads(&d.g, &d.j, 1, &(struct frame_heads){HEADS_FULL, {0}, y, 1, {0}}, d.now);
     struct frame_gap gap = gap_upto(&s, 1, &VECTOR({11, 3}));
@@ -144,7 +144,7 @@ what_is_owed_is_all_that_is_not_below_our_floors(void **state)
     struct writer a = writer_of(3), s = gone_upto(7, 40), t = gone_upto(9, 5);
     open_with(&d, 2);
     journal_put(&d.j, write_one(&a)); /* ours, in full */
-    const struct head x[] = {{3, 1, 1, 0}, {7, 41, 40, 0}, {9, 5, 5, 0}, {11, 2, 2, 0}};
+    const struct head x[] = {{3, 1, 1, 0, 0}, {7, 41, 40, 0, 0}, {9, 5, 5, 0, 0}, {11, 2, 2, 0, 0}};
     gossip_on_heads(&d.g, &d.j, 0, &(struct frame_heads){HEADS_FULL, {0}, x, 4, {0}}, d.now);
     get_floor(&d, 1, 11, 0, 2);
     struct frame_gap gap_s = gap_upto(&s, 1, &nothing), gap_t = gap_upto(&t, 1, &nothing);
@@ -167,7 +167,7 @@ who_has_told_some_floors_is_no_witness(void **state)
     struct desk   d;
     struct writer s = gone_upto(7, 40);
     open_with(&d, 2);
-    const struct head x[] = {{7, 41, 40, 0}, {9, 1, 1, 0}}, y[] = {{7, 41, 40, 0}};
+    const struct head x[] = {{7, 41, 40, 0, 0}, {9, 1, 1, 0, 0}}, y[] = {{7, 41, 40, 0, 0}};
     gossip_on_heads(&d.g, &d.j, 0, &(struct frame_heads){HEADS_FULL, {0}, x, 2, {0}}, d.now);
     gossip_on_heads(&d.g, &d.j, 1, &(struct frame_heads){0, {0}, y, 1, {0}}, d.now);
     struct frame_gap gap = gap_upto(&s, 1, &nothing);
@@ -191,7 +191,7 @@ two_thousand_gaps_are_taken_at_once(void **state)
     struct head *head = mem_new(MANY * sizeof *head);
     open_with(&d, 2);
     for (uint32_t i = 0; i < MANY; i++)
-        head[i] = (struct head){1000 + i, 4, 4, 0};
+        head[i] = (struct head){1000 + i, 4, 4, 0, 0};
     gossip_on_heads(&d.g, &d.j, 0, &(struct frame_heads){HEADS_FULL, {0}, head, MANY, {0}}, d.now);
     gossip_on_heads(&d.g, &d.j, 1, &(struct frame_heads){HEADS_FULL, {0}, head, MANY, {0}}, d.now);
     for (uint32_t i = 0; i < MANY; i++) {
@@ -224,14 +224,14 @@ what_is_in_hand_may_show_that_nothing_is_owed(void **state)
     struct desk   d;
     struct writer s = gone_upto(7, 40), t = gone_upto(9, 30);
     open_with(&d, 2);
-    const struct head x[] = {{7, 41, 40, 0}, {9, 50, 50, 0}};
+    const struct head x[] = {{7, 41, 40, 0, 0}, {9, 50, 50, 0, 0}};
     gossip_on_heads(&d.g, &d.j, 0, &(struct frame_heads){HEADS_FULL, {0}, x, 2, {0}}, d.now);
     struct frame_gap gap = gap_upto(&s, 1, &nothing);
     assert_int_equal(get_gap(&d, 0, &gap), ERR_OK);
     get_floor(&d, 1, 9, 30, 31);
     judge(&d);
     assert_owed(taken(&d, 0), &VECTOR({9, 50}));
-    const struct head y[] = {{7, 41, 41, 0}, {9, 31, 30, 0}, {11, 1, 0, 0}};
+    const struct head y[] = {{7, 41, 41, 0, 0}, {9, 31, 30, 0, 0}, {11, 1, 0, 0, 0}};
     gossip_on_heads(&d.g, &d.j, 1, &(struct frame_heads){HEADS_FULL, {0}, y, 3, {0}}, d.now);
     gap = gap_upto(&t, 1, &VECTOR({7, 41}));
     gossip_link_down(&d.g, &d.j, 0, d.now);

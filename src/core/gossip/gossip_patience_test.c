@@ -38,7 +38,8 @@ a_blocked_offer_is_no_reason_for_patience(void **state)
     struct desk   d;
     struct writer s = gone_upto(7, 40);
     open_with(&d, 2);
-    const struct head x[] = {{7, 40, 40, 0}, {9, 5, 0, 0}}, y[] = {{7, 40, 39, 0}, {9, 5, 0, 0}};
+    const struct head x[] = {{7, 40, 40, 0, 0}, {9, 5, 0, 0, 0}},
+                      y[] = {{7, 40, 39, 0, 0}, {9, 5, 0, 0, 0}};
     gossip_on_heads(&d.g, &d.j, 0, &(struct frame_heads){HEADS_FULL, {0}, x, 2, {0}}, d.now);
     wait_ms(&d, LACK_MS);
     turn(&d);
@@ -61,7 +62,8 @@ an_offer_behind_a_hole_is_no_reason_for_patience(void **state)
     (void)state;
     struct desk       d;
     struct writer     s = gone_upto(7, 40), behind = gone_upto(9, 5);
-    const struct head x[] = {{7, 40, 40, 0}, {9, 9, 0, 0}}, y[] = {{7, 40, 39, 0}, {9, 9, 0, 0}};
+    const struct head x[] = {{7, 40, 40, 0, 0}, {9, 9, 0, 0, 0}},
+                      y[] = {{7, 40, 39, 0, 0}, {9, 9, 0, 0, 0}};
     open_with(&d, 2);
     gossip_on_heads(&d.g, &d.j, 0, &(struct frame_heads){HEADS_FULL, {0}, x, 2, {0}}, d.now);
     wait_ms(&d, LACK_MS);

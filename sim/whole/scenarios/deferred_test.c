@@ -1,0 +1,332 @@
+/* Messages with QoS 0 reach subscribers before the disk, and a crash loses no more than it may. */
+#include "sim/whole/scenarios/kit.h"
+
+#include "codec/wire.h"
+#include "core/log/deferral.h"
+
+enum { INTERVAL_MS = 10000, DELIVERY_MS = 20 };
+
+static void
+publish_at_most_once(struct actor *a, const char *fields)
+{
+    sends(a, "PUBLISH qos=0 %s", fields);
+    world_run_for(DELIVERY_MS);
+}
+
+/* Returns a publisher that has used up the saved commits of all linked brokers.  Their next commit
+ * is about nine seconds away. */
+static struct actor *
+connect_busy_sensor(uint32_t broker)
+{
+    struct actor *sensor = connects(broker, "client=sensor%u clean", broker);
+    world_run_for(1000); /* the rows of new sessions would cause a commit */
+    for (uint32_t i = 0; i < SAVED_COMMITS_MAX + 10; i++)
+        publish_at_most_once(sensor, "topic=noise payload=n");
+    return sensor;
+}
+
+static struct actor *
+connect_lamp(uint32_t broker, const char *fields)
+{
+    struct actor *lamp = connects(broker, "%s", fields);
+    subscribes(lamp, "filter=t qos=1");
+    acknowledges(lamp, true);
+    return lamp;
+}
+
+/* SQL would lag by ten seconds at a broker that has next to nothing to do. */
+SCENARIO(a_quiet_broker_stores_at_once)
+{
+    start_cluster(1);
+    struct actor *sensor = connect_busy_sensor(A);
+    world_run_for(5 * (uint64_t)INTERVAL_MS);
+    publish_at_most_once(sensor, "topic=t payload=1");
+    publish_at_most_once(sensor, "topic=t payload=2");
+    expect_text(stored(A, "t"), "1 2");
+}
+
+/* A light switch would wait for a slow card, at its own broker or at the lamp's. */
+SCENARIO(a_slow_disk_delays_no_deferred_message)
+{
+    start_cluster(2);
+    struct actor *lamp   = connect_lamp(B, "client=lamp expiry=3600");
+    struct actor *sensor = connect_busy_sensor(A);
+    disk_set_slow(A, 400, 0);
+    disk_set_slow(B, 400, 0);
+    for (uint32_t ms = 0; ms < 2 * INTERVAL_MS; ms += DELIVERY_MS) {
+        publish_at_most_once(sensor, "topic=t payload=on");
+        expect_text(payloads(lamp), "on");
+        forgets_payloads(lamp);
+    }
+}
+
+/* An operator could not turn deferral off. */
+SCENARIO(without_an_interval_each_message_is_stored_first)
+{
+    start_cluster(1);
+    struct actor *lamp   = connect_lamp(A, "client=lamp clean");
+    struct actor *sensor = connect_busy_sensor(A);
+    publish_at_most_once(sensor, "topic=t payload=1");
+    machine_set_option(A, "sync-interval", "0");
+    machine_reload(A);
+    expect_within(100, is_text(stored(A, "t"), "1"));
+    disk_set_slow(A, 400, 0);
+    publish_at_most_once(sensor, "topic=t payload=2");
+    expect_text(payloads(lamp), "1");
+    expect_within(1000, is_text(payloads(lamp), "1 2"));
+}
+
+/* A power cut would lose an acknowledged message, or one that was sent before it. */
+SCENARIO(an_acknowledged_message_takes_deferred_ones_along)
+{
+    start_cluster(1);
+    struct actor *sensor = connect_busy_sensor(A);
+    publish_at_most_once(sensor, "topic=t payload=1");
+    expect_text(stored(A, "t"), "");
+    publishes(sensor, "topic=t payload=2 qos=1");
+    machine_cut_power(A);
+    expect_text(stored(A, "t"), "1 2");
+}
+
+/* An HTTP reader would wait for the interval, or get a message that a power cut loses. */
+SCENARIO(an_http_reader_gets_only_what_is_on_disk)
+{
+    start_cluster(1);
+    struct actor   *sensor = connect_busy_sensor(A);
+    struct request *poll   = http_begin(A, "GET /topics/t?cursor=earliest&wait=30", "");
+    publish_at_most_once(sensor, "topic=other payload=0");
+    expect_text(stored(A, "other"), "");
+    publish_at_most_once(sensor, "topic=t payload=1");
+    expect_that(is_answered(poll));
+    expect_text(stored(A, "t"), "1");
+    publish_at_most_once(sensor, "topic=t payload=2");
+    poll = expect_http(200, A, "GET /topics/t?cursor=earliest&wait=0", "");
+    expect_text(member_of(poll, "messages.1.body"), "2");
+    machine_cut_power(A);
+    expect_text(stored(A, "t"), "1 2");
+}
+
+/* A broker would store an answer before the deferred question, which has not reached it. */
+SCENARIO(no_disk_has_an_effect_without_its_cause)
+{
+    start_cluster(3);
+    struct actor *lamp = connect_lamp(B, "client=lamp clean");
+    publishes(lamp, "topic=other payload=hello qos=1");
+    struct actor *sensor = connect_busy_sensor(A);
+    net_cut(A, C);
+    publish_at_most_once(sensor, "topic=t payload=question");
+    expect_text(payloads(lamp), "question");
+    machine_cut_power(A);
+    publishes(lamp, "topic=t payload=answer qos=1");
+    expect_text(stored(B, "t"), "question answer");
+    expect_within(2000, !is_text(stored(C, "t"), ""));
+    expect_within(100, is_text(stored(C, "t"), "question answer"));
+}
+
+/* A message would stay in memory for longer than the interval. */
+SCENARIO(a_power_cut_loses_only_the_last_interval)
+{
+    start_cluster(1);
+    struct actor *sensor = connect_busy_sensor(A);
+    publish_at_most_once(sensor, "topic=t payload=old");
+    world_run_for(INTERVAL_MS);
+    publish_at_most_once(sensor, "topic=t payload=new");
+    machine_cut_power(A);
+    start_broker(A);
+    expect_http(201, A, "POST /topics/t", "next");
+    expect_text(stored(A, "t"), "old next");
+}
+
+/* An orderly stop would lose deferred messages, or wait for the interval of a peer. */
+SCENARIO(a_stop_stores_deferred_messages)
+{
+    start_cluster(2);
+    publish_at_most_once(connect_busy_sensor(A), "topic=t payload=1");
+    uint64_t began_ms = world_now_ms();
+    stop_broker(A);
+    expect_that(world_now_ms() - began_ms < 500);
+    expect_text(stored(A, "t"), "1");
+    expect_text(query(A, "SELECT value FROM meta WHERE name = 'ceiling_is_open'"), "0");
+}
+
+/* After a crash, an older ON that only the peer has would follow a newer OFF. */
+SCENARIO(a_crash_loses_nothing_that_a_peer_has)
+{
+    start_cluster(2);
+    publish_at_most_once(connect_busy_sensor(A), "topic=t payload=on");
+    machine_kill(A);
+    expect_text(stored(A, "t"), "");
+    expect_text(stored(B, "t"), "");
+    start_broker(A);
+    expect_http(201, A, "POST /topics/t", "off");
+    expect_text(stored(A, "t"), "on off");
+}
+
+static void
+crash_after_toggle(bool is_cut)
+{
+    start_cluster(2);
+    struct actor *absent = connect_lamp(A, "client=absent expiry=3600");
+    struct actor *lamp   = connect_lamp(A, "client=lamp expiry=3600");
+    disconnects(absent);
+    struct actor *near = connect_busy_sensor(A), *far = connect_busy_sensor(B);
+    publish_at_most_once(near, "topic=t payload=near");
+    publish_at_most_once(far, "topic=t payload=far");
+    expect_text(payloads(lamp), "near far");
+    machine_kill(A);
+    expect_text(stored(A, "t"), "");
+    if (is_cut)
+        net_isolate(1 << A);
+    start_broker(A);
+    struct actor *clean = connect_lamp(A, "client=clean clean");
+    reconnects(lamp, A, "present=1");
+    net_heal_all();
+    await_cluster();
+    reconnects(absent, A, "present=1");
+    publish_at_most_once(far, "topic=t payload=next");
+    world_run_for(5000);
+    expect_text(payloads(lamp), "near far next");
+    expect_text(payloads(clean), "next");
+    expect_text(payloads(absent), "near far next");
+}
+
+/* A lamp would toggle again when its broker fetches the command back from a peer. */
+SCENARIO(a_crash_repeats_no_deferred_message)
+{
+    crash_after_toggle(false);
+}
+
+/* The same would happen if the broker meets its peer only after the lamp has returned. */
+SCENARIO(a_crash_in_a_cut_repeats_no_deferred_message)
+{
+    crash_after_toggle(true);
+}
+
+/* The clock would run backwards, so that the older state wins when the cut heals. */
+SCENARIO(a_newer_retained_message_wins_after_a_crash_in_a_cut)
+{
+    start_cluster(2);
+    struct actor *sensor = connect_busy_sensor(A);
+    for (uint32_t i = 0; i < 100; i++)
+        publish_at_most_once(sensor, "topic=t payload=on retain");
+    net_isolate(1 << A);
+    machine_cut_power(A);
+    start_broker(A);
+    reconnects(sensor, A, "present=0");
+    publishes(sensor, "topic=t payload=off qos=1 retain");
+    net_heal_all();
+    await_cluster();
+    world_run_for(2 * (uint64_t)INTERVAL_MS);
+    expect_text(retained(A, "t"), "off");
+    expect_text(retained(B, "t"), "off");
+}
+
+/* A session would skip the messages that take the positions of lost ones after a crash. */
+SCENARIO(a_saved_position_is_never_beyond_the_disk)
+{
+    start_cluster(1);
+    struct actor *lamp = connect_lamp(A, "client=lamp expiry=3600");
+    connect_busy_sensor(A);
+    disconnects(lamp);
+    world_run_for(1000);
+    machine_cut_power(A);
+    start_broker(A);
+    expect_http(201, A, "POST /topics/t", "on");
+    reconnects(lamp, A, "present=1");
+    expect_within(1000, is_text(payloads(lamp), "on"));
+}
+
+/* A message that subscribers have seen would vanish from the log although the broker runs on. */
+SCENARIO(a_visible_message_outlasts_a_failed_commit)
+{
+    start_cluster(1);
+    struct actor *lamp = connect_lamp(A, "client=lamp expiry=3600");
+    publish_at_most_once(connect_busy_sensor(A), "topic=t payload=1");
+    disk_set_full(A, true);
+    world_run_for(2 * (uint64_t)INTERVAL_MS);
+    expect_text(stored(A, "t"), "");
+    disk_set_full(A, false);
+    expect_within(5000, is_text(stored(A, "t"), "1"));
+    world_run_for(2000);
+    expect_http(201, A, "POST /topics/t", "2");
+    expect_text(stored(A, "t"), "1 2");
+    expect_within(100, is_text(payloads(lamp), "1 2"));
+}
+
+/* A client that returns would miss the messages that are neither on disk nor in a small tail. */
+SCENARIO(history_reaches_the_visible_end)
+{
+    open_cluster(1, false);
+    machine_set_option(A, "tail-bytes", "0");
+    start_cluster(1);
+    struct actor *lamp = connect_lamp(A, "client=lamp expiry=3600");
+    disconnects(lamp);
+    expect_http(201, A, "POST /topics/t", "1");
+    struct actor *sensor = connect_busy_sensor(A);
+    publish_at_most_once(sensor, "topic=t payload=2");
+    publish_at_most_once(sensor, "topic=t payload=3");
+    reconnects(lamp, A, "present=1");
+    expect_within(100, is_text(payloads(lamp), "1 2 3"));
+    expect_text(stored(A, "t"), "1");
+}
+
+/* A client that moves would miss or repeat messages that no disk has yet. */
+SCENARIO(a_session_moves_at_the_visible_end)
+{
+    start_cluster(2);
+    struct actor *lamp   = connect_lamp(A, "client=lamp expiry=3600");
+    struct actor *sensor = connect_busy_sensor(A);
+    publish_at_most_once(sensor, "topic=t payload=1");
+    uint64_t began_ms = world_now_ms();
+    reconnects(lamp, B, "present=1");
+    expect_that(world_now_ms() - began_ms < 100);
+    publish_at_most_once(sensor, "topic=t payload=2");
+    world_run_for(1000);
+    expect_text(payloads(lamp), "1 2");
+}
+
+static void
+ignore_bytes(void *ctx, struct str bytes)
+{
+    (void)ctx;
+    (void)bytes;
+}
+
+static void
+fail_on_close(void *ctx, enum line_end why)
+{
+    (void)ctx;
+    kit_fail("the broker has closed the link of the older release (%d)", why);
+}
+
+/* An older broker, which hears only of durable messages, would take deferred ones for lost.  The
+ * end-to-end tests run the real older program; this peer only says its HELLO. */
+SCENARIO(nothing_is_deferred_beside_an_older_release)
+{
+    static const struct line_events events = {.bytes = ignore_bytes, .closed = fail_on_close};
+    const struct frame              hello  = {
+                      .kind  = FRAME_HELLO,
+                      .hello = {.version_min = PROTOCOL_VERSION,
+                                .version_max = PROTOCOL_VERSION,
+                                .cluster     = STR("hearsay"),
+                                .addr  = {.family = 4, .ip = {192, 0, 2, 1}, .port = WORLD_PORT},
+                                .host  = STR("older"),
+                                .nonce = 7,
+                                .capabilities = CAN_PART}};
+    struct buf bytes;
+    start_cluster(1);
+    struct actor *sensor = connect_busy_sensor(A);
+    buf_init(&bytes, 0);
+    buf_sayf(
+        &bytes,
+        "GET /peer HTTP/1.1\r\nHost: %s\r\nConnection: Upgrade\r\nUpgrade: hearsay-peer/1\r\n\r\n",
+        machine_name(A));
+    expect_number(wire_encode(&bytes, &hello), ERR_OK);
+    line_send(line_open(SITE_OUTSIDE, A, &events, NULL), buf_str(&bytes));
+    buf_fini(&bytes);
+    world_run_for(500);
+    publish_at_most_once(sensor, "topic=t payload=1");
+    expect_text(stored(A, "t"), "1");
+}
+
+SCENARIOS_MAIN
