@@ -188,6 +188,22 @@ SCENARIO(a_peer_with_a_failing_disk_delivers_live_messages)
     expect_within(200, is_text(payloads(lamps[B]), "off"));
 }
 
+/* QoS 0 messages that bypass a full disk would change places with live ones. */
+SCENARIO(the_order_holds_while_disks_fill_up)
+{
+    start_lamps(3);
+    struct actor *hub = connects(A, "client=hub");
+    disk_set_slow(C, 400, 0);
+    for (int i = 0; i < 12; i++) {
+        if (i == 2 || i == 7) {
+            disk_set_full(i == 2 ? B : A, true);
+            world_run_for(3000);
+        }
+        sends(hub, "PUBLISH topic=t payload=%d retain=%d", i, i % 2);
+    }
+    expect_at_lamps("0 1 2 3 4 5 6 7 8 9 10 11");
+}
+
 static void
 expect_will_before_birth(uint32_t next_broker, bool is_reset_first)
 {
