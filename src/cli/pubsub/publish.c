@@ -26,8 +26,8 @@ static const struct command_line usage = {
     .name         = NAME,
     .operands     = "[MESSAGE]",
     .about        = "Publishes MESSAGE, or all of standard input, and exits when it is on disk.\n"
-                    "With --acks 0, it exits when the broker has delivered the message; a crash of\n"
-                    "the broker before its next commit may then lose it.\n\n"
+                    "With --acks 0, it exits when the broker has delivered the message. A crash\n"
+                    "of the broker before its next commit may then lose it.\n\n"
                     "If the broker fails before it answers, the message is sent again, to the\n"
                     "next broker or to the same one when it is back. It may then be stored\n"
                     "twice, and a line on standard error says so. With --once, the message is\n"

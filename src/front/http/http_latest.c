@@ -56,11 +56,10 @@ http_latest(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 static struct http_header
 place(struct conn *c, struct http_conn *h)
 {
-    const struct server *s      = conn_server(c);
-    struct str           cursor = h->is_early
-                                      ? http_cursor_text(h, server_visible_vector(s), server_visible_stamp(s))
-                                      : http_cursor_text(h, server_vector(s), server_stamp(s));
-    return (struct http_header){STR("Hearsay-Cursor"), cursor};
+    const struct server *s     = conn_server(c);
+    const struct vector *v     = h->is_early ? server_visible_vector(s) : server_vector(s);
+    uint64_t             stamp = h->is_early ? server_visible_stamp(s) : server_stamp(s);
+    return (struct http_header){STR("Hearsay-Cursor"), http_cursor_text(h, v, stamp)};
 }
 
 /* If-Match and If-None-Match (RFC 9110 13.1); for the latter weak tags match too.  The id says
