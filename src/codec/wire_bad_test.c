@@ -38,6 +38,10 @@ judge(const char *name, unsigned kind, struct str payload, const char *problem)
     "0000000000000002"                                                                             \
     "0a00" gaps
 
+/* HEADS of one stream, with the count of its deferred messages. */
+#define DEFERRED_OF(head, count)                                                                   \
+    "400000000000000000000000000000000000010000000000000001" head "00" count
+
 static const struct {
     const char *name;
     unsigned    kind;
@@ -122,7 +126,12 @@ static const struct {
      "unknown flag"},
     {"counts without entries", 3, "50", "too short"},
     {"empty", 4, "00000000000000000000000000000000000000", NULL},
-    {"unknown heads flag", 4, "40000000000000000000000000000000000000", "unknown flag"},
+    {"deferred messages", 4, DEFERRED_OF("0a", "09"), NULL},
+    {"no deferred message", 4, DEFERRED_OF("0a", "00"), "there are none"},
+    {"a deferred first message", 4, DEFERRED_OF("0a", "0a"), "out of range"},
+    {"too many deferred messages", 4, DEFERRED_OF("8080808020", "8080808010"), "out of range"},
+    {"deferred messages without a head", 4, DEFERRED_OF("00", "01"), "out of range"},
+    {"unknown heads flag", 4, "80000000000000000000000000000000000000", "unknown flag"},
     {"a stream to hold off from", 4,
      "10000000000000000000000000000000000000"
      "0000000000000001"
@@ -170,7 +179,7 @@ static const struct {
      "708090a0b0c0d0e0f000000000000000100000000000000000000000000000000016100000000",
      NULL},
     {"flag of a push", 5,
-     "020000000000000001000000000000000100000001000102030405060708090a0b0c0d0e0f000102030405060"
+     "040000000000000001000000000000000100000001000102030405060708090a0b0c0d0e0f000102030405060"
      "708090a0b0c0d0e0f000000000000000100000000000000000000000000000000016100000000",
      "unknown flag"},
     {"stream 0", 5,
