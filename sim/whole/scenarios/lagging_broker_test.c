@@ -2,6 +2,16 @@
  */
 #include "sim/whole/scenarios/kit.h"
 
+#include <string.h>
+
+static void
+fill_disk_of_b(void)
+{
+    world_run_for(1000);
+    disk_set_full(B, true);
+    expect_within(PATIENCE_MS, status_of(http_begin(B, "POST /topics/u", "x")) == 507);
+}
+
 /* The client takes three messages at A, which hears no PUBREC.  B lags because its disk is full.
  * Unlike the backlog after a restart, that ends at a moment which the scenario chooses. */
 static struct actor *
@@ -14,9 +24,7 @@ lamp_ahead_of_b(uint32_t brokers, const char *filter)
     struct actor *lamp   = connects(A, "client=lamp expiry=3600");
     subscribes(lamp, "filter=%s qos=2", filter);
     acknowledges(lamp, true);
-    world_run_for(1000);
-    disk_set_full(B, true);
-    expect_within(PATIENCE_MS, status_of(http_begin(B, "POST /topics/u", "x")) == 507);
+    fill_disk_of_b();
     line_hold(line_of(lamp), true, false);
     for (int i = 1; i <= 3; i++)
         publishes(source, "topic=t payload=%d qos=2", i);
@@ -100,6 +108,55 @@ SCENARIO(flights_do_not_wait_for_a_dead_broker)
     machine_kill(A);
     for (int i = 0; i < 3; i++)
         receives(lamp, "PUBREL");
+}
+
+/* The client has not answered a message of its share, but has finished a later message of an
+ * ordinary subscription.  It would get the finished message again, or miss the unfinished one. */
+SCENARIO(a_missing_message_of_a_share_repeats_no_others)
+{
+    start_cluster(2);
+    struct actor *source = connects(A, "client=source");
+    struct actor *lamp   = connects(A, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=$share/g/t qos=2");
+    subscribes(lamp, "filter=v qos=2");
+    fill_disk_of_b();
+    publishes(source, "topic=t payload=shared qos=2");
+    uint16_t id = receives(lamp, "PUBLISH payload=shared");
+    publishes(source, "topic=v payload=finished qos=2");
+    accepts(lamp, "payload=finished");
+    publishes(source, "topic=v payload=unfinished qos=1");
+    receives(lamp, "PUBLISH payload=unfinished");
+
+    move_to_b(lamp);
+    disk_set_full(B, false);
+    receives(lamp, "PUBLISH payload=shared dup=1 id=%u", id);
+    receives(lamp, "PUBLISH payload=unfinished");
+    receives_nothing(lamp, 3000);
+}
+
+/* A client with as many messages in flight as a broker allows would get some of them twice. */
+SCENARIO(a_full_table_of_flights_is_awaited)
+{
+    enum { MESSAGES = 4100 };
+    start_cluster(2);
+    struct actor *source = connects(A, "client=source");
+    struct actor *lamp   = connects(A, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=t qos=2");
+    acknowledges(lamp, true);
+    fill_disk_of_b();
+    line_hold(line_of(lamp), true, false);
+    for (int i = 0; i < MESSAGES; i++)
+        sends(source, "PUBLISH topic=t payload=m qos=2");
+    world_run_for(5000);
+    size_t taken = (strlen(payloads(lamp)) + 1) / 2;
+    expect_that(taken > 4000 && taken < MESSAGES);
+    forgets_payloads(lamp);
+
+    move_to_b(lamp);
+    disk_set_full(B, false);
+    publishes(connects(A, "client=last"), "topic=t payload=z qos=2");
+    expect_within(PATIENCE_MS, strchr(payloads(lamp), 'z'));
+    expect_number(taken + strlen(payloads(lamp)) / 2, MESSAGES);
 }
 
 SCENARIOS_MAIN

@@ -320,4 +320,54 @@ SCENARIO(a_publish_is_stored_once_after_two_crashes)
     expect_text(stored(A, "t"), "first second");
 }
 
+/* The device finishes a message at A during a cut.  It then gets that message again from B's stale
+ * replica, and holds its id.  A does not notice that the device has left. */
+static struct actor *
+holds_an_id_of_a_stale_replica(void)
+{
+    start_cluster(2);
+    struct actor *device = subscriber_at(A);
+    publish_at(A, "old");
+    receives(device, "PUBLISH payload=old id=1");
+    net_isolate(1 << A);
+    sends(device, "PUBREC id=1");
+    sends(device, "PUBCOMP id=%u", receives(device, "PUBREL"));
+    world_run_for(10);
+    vanishes(device);
+    reconnects(device, B, "present=1");
+    receives(device, "PUBLISH payload=old id=1");
+    resets(device);
+    return device;
+}
+
+/* The ids up to 32767 wrap around to 1, so A must have left that range. */
+static void
+expect_an_id_of_the_own_range(struct actor *device)
+{
+    acknowledges(device, true);
+    world_run_for(5000);
+    acknowledges(device, false);
+    publish_at(A, "new");
+    expect_that(receives(device, "PUBLISH payload=new") > 32767);
+}
+
+/* A client would drop a message when the ids wrap around to one that a stale replica gave it. */
+SCENARIO(a_session_forks_when_its_client_returns_in_a_cut)
+{
+    struct actor *device = holds_an_id_of_a_stale_replica();
+    world_run_for(15000);
+    reconnects(device, A, "present=1");
+    expect_an_id_of_the_own_range(device);
+}
+
+/* The same would happen if the client returned before its broker had noticed the cut. */
+SCENARIO(a_connected_session_follows_a_fork_at_another_broker)
+{
+    struct actor *device = holds_an_id_of_a_stale_replica();
+    reconnects(device, A, "present=1");
+    net_heal_all();
+    world_run_for(5000);
+    expect_an_id_of_the_own_range(device);
+}
+
 SCENARIOS_MAIN

@@ -108,10 +108,10 @@ resume_without(struct desk *d, const struct located *in_flight)
     return e->taken.what->seen[0].seq;
 }
 
-/* Broken when a client gets messages again because retention has removed an earlier one that was in
- * flight, or when it skips a message that can still arrive. */
+/* Broken when the front does not learn how far the client has come, because a message in flight is
+ * missing.  Only the front knows which messages it has to deliver again. */
 static void
-a_removed_message_does_not_rewind_the_session(void **state)
+a_missing_message_does_not_change_the_position(void **state)
 {
     (void)state;
     struct desk d;
@@ -120,7 +120,7 @@ a_removed_message_does_not_rewind_the_session(void **state)
     remove_messages(&d, 2);
     assert_int_equal(resume_without(&d, NULL), 3);
     assert_int_equal(resume_without(&d, &(struct located){.mark = {STREAM, 2}}), 3);
-    assert_int_equal(resume_without(&d, &(struct located){.mark = {STREAM, 3}}), 2);
+    assert_int_equal(resume_without(&d, &(struct located){.mark = {STREAM, 3}}), 3);
     close_desk(&d);
 }
 
@@ -206,7 +206,7 @@ main(void)
         cmocka_unit_test(the_stamp_decides_between_rivals_before_the_address),
         cmocka_unit_test(the_oldest_take_sets_the_deadline),
         cmocka_unit_test(a_single_broker_reads_the_records_of_foreign_sessions),
-        cmocka_unit_test(a_removed_message_does_not_rewind_the_session),
+        cmocka_unit_test(a_missing_message_does_not_change_the_position),
         cmocka_unit_test(a_take_does_not_wait_for_a_retired_stream),
         cmocka_unit_test(a_client_beyond_the_limit_of_registrations_connects),
         cmocka_unit_test(repeated_answers_do_not_overflow_a_take),

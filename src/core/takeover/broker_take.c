@@ -559,46 +559,14 @@ give_on_page(struct broker *b, struct give *g, const struct page *page)
     send_give(b, g);
 }
 
-/* Removes the message `m`, and the later ones of its stream, from `seen`. The message has not
- * reached this broker yet, and must be delivered when it does. */
-static void
-lower_seen(struct mark *seen, uint32_t *count, struct mark m)
-{
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < *count; i++) {
-        struct mark at = seen[i];
-        if (at.stream == m.stream && at.seq >= m.seq)
-            at.seq = m.seq - 1;
-        if (at.seq > 0)
-            seen[n++] = at;
-    }
-    *count = n;
-}
-
-/* Has retention removed this message here?  It will never arrive, and the client must not get the
- * later messages of its stream again because of it. */
-static bool
-is_removed(const struct broker *b, struct mark m)
-{
-    const struct stream *s = journal_find(&b->journal, m.stream);
-    return s && s->floor >= m.seq;
-}
-
 static void
 locate_sent(struct broker *b, struct take *t, const struct page *page)
 {
     struct handover h    = *t->best;
     struct located *sent = arena_take(&b->out.arena, (h.sent_count + 1) * sizeof *sent);
-    struct mark    *seen = arena_take(&b->out.arena, (h.seen_count + 1) * sizeof *seen);
-    for (uint32_t i = 0; i < h.seen_count; i++)
-        seen[i] = h.seen[i];
-    for (uint32_t i = 0; i < h.sent_count; i++) {
+    for (uint32_t i = 0; i < h.sent_count; i++)
         sent[i] = (struct located){page->entry[i].lsn, h.sent[i].mark};
-        if (sent[i].lsn == 0 && sent[i].mark.stream != 0 && !is_removed(b, sent[i].mark))
-            lower_seen(seen, &h.seen_count, sent[i].mark);
-    }
     h.sent               = sent;
-    h.seen               = seen;
     struct handover *all = handover_copy(&h); /* copy before the drop: h.body points into `best` */
     blob_drop(t->best);
     t->best = all;

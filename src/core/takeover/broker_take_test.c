@@ -238,8 +238,8 @@ what_is_in_flight_is_looked_up(void **state)
     assert_true(str_eq(e->taken.what->body, STR("identifiers")));
     assert_int_equal(e->taken.what->sent[0].lsn, 12);
     assert_int_equal(e->taken.what->sent[1].lsn, 0);
-    assert_int_equal(e->taken.what->seen_count, 1); /* those that are missing will come */
-    assert_int_equal(e->taken.what->seen[0].seq, 5);
+    assert_int_equal(e->taken.what->seen_count, 2);
+    assert_int_equal(e->taken.what->seen[1].seq, 8);
     close_desk(&d);
 }
 

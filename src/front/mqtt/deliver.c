@@ -18,6 +18,7 @@
 #include "base/check.h"
 #include "base/digits.h"
 #include "base/mem.h"
+#include "core/types/vector.h"
 #include "front/mqtt/cluster/awaited.h"
 #include "front/mqtt/cluster/old_disk.h"
 #include "front/mqtt/draft.h"
@@ -355,6 +356,13 @@ send_new(struct conn *c, struct mqtt_conn *m, struct sending *s)
     return is_sent;
 }
 
+/* Has the client finished this message at its former broker?  See mqtt_awaited_rewind(). */
+static bool
+is_finished(const struct mqtt_session *s, const struct entry *e)
+{
+    return s->finished.count > 0 && e->live == 0 && vector_has(&s->finished, e->mark);
+}
+
 /* Sends, resends or skips an entry that was pulled from the log.  Returns false if the output must
  * not be cached for other clients. */
 static bool
@@ -380,7 +388,7 @@ send_entry(struct conn *c, struct mqtt_conn *m, const struct entry *e)
     s.qos            = lower_qos(&meta, mqtt->match.qos);
     bool is_skipped  = (has_awaited && resend_awaited(c, m, &s, false)) ||
                       (s.qos == 0 && e->live == 0 && e->lsn < m->session->qos0_from_lsn) ||
-                      mqtt_will_is_false(mqtt, &meta);
+                      is_finished(m->session, e) || mqtt_will_is_false(mqtt, &meta);
     bool is_wanted = mqtt->match.is_matched && !is_skipped;
     if (is_wanted && is_fresh)
         send_new(c, m, &s);
@@ -482,9 +490,11 @@ bool
 mqtt_may_send(const struct conn *c, const struct mqtt_conn *m)
 {
     const struct flights *f = &m->session->flights;
+    /* In a cluster, the next broker needs one free flight while it awaits all the others. */
+    bool keeps_one_free = f->id_first != 0 && m->session->replica.is_used && f->awaited_count == 0;
     return m->quota > 0 && m->held.n < MQTT_HELD_BYTES && !m->held_large.blob &&
-           f->count < mqtt_flights_max(c) + f->awaited_count && f->count < FLIGHTS_MAX &&
-           flights_have_id(f);
+           f->count < mqtt_flights_max(c) + f->awaited_count &&
+           f->count + keeps_one_free < FLIGHTS_MAX && flights_have_id(f);
 }
 
 bool

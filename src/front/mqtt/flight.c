@@ -47,12 +47,28 @@ flight_put(struct flights *f, uint16_t id, uint64_t lsn, bool wants_pubrec)
     return flight;
 }
 
+uint16_t
+flights_find_free_id(const struct flights *f)
+{
+    for (uint32_t i = 1; i <= f->id_count; i++) {
+        uint32_t offset = ((uint16_t)(f->id_last - f->id_first) + i) % f->id_count;
+        uint16_t id     = (uint16_t)(f->id_first + offset);
+        if (!flight_find(f, id))
+            return id;
+    }
+    return 0;
+}
+
 struct flight *
 flight_add(struct flights *f, uint64_t lsn, bool wants_pubrec)
 {
     uint16_t first = f->id_first > 0 ? f->id_first : 1;
     uint16_t last  = f->id_first > 0 ? (uint16_t)(first + f->id_count - 1) : UINT16_MAX;
     CHECK(f->count < FLIGHTS_MAX && flights_have_id(f));
+    if (f->id_first > 0 && f->count >= f->id_count) { /* other ids may fill the window's slots */
+        f->id_last = flights_find_free_id(f);
+        return flight_put(f, f->id_last, lsn, wants_pubrec);
+    }
     while (SLOTS_PER_FLIGHT * f->count >= f->cap)
         grow_table(f);
     do {

@@ -60,11 +60,16 @@ struct flights {
  * where they stopped. */
 void flights_free(struct flights *f);
 
-/* Returns true if the window is certain to have an id for one more flight. */
+/* Searches the window for an id that is not in flight.  Returns 0 if there is none. */
+uint16_t flights_find_free_id(const struct flights *f);
+
+/* Returns true if the window is certain to have an id for one more flight.  Awaited flights may
+ * outnumber the window, but most of them have ids outside of it. */
 static inline bool
 flights_have_id(const struct flights *f)
 {
-    return f->id_first == 0 || f->count < f->id_count;
+    return f->id_first == 0 || f->count < f->id_count ||
+           (f->awaited_count > 0 && flights_find_free_id(f) != 0);
 }
 
 /* Does this QoS 2 flight wait for its message to reach the broker (cluster/awaited.h)? */

@@ -44,12 +44,33 @@ flights_keep_their_order(void **state)
     flights_free(&f);
 }
 
+/* Broken if awaited flights with the ids of another range keep new messages from a client. */
+static void
+awaited_flights_leave_the_window_free(void **state)
+{
+    (void)state;
+    struct flights f = {.id_first = 32768, .id_count = 2, .id_last = 32769};
+    for (uint16_t id = 1; id <= 8; id++)
+        flight_put(&f, id, 0, true);
+    assert_false(flights_have_id(&f));
+    f.awaited_count = 8;
+    assert_int_equal(flight_add(&f, 1, true)->id, 32768);
+    assert_int_equal(flight_add(&f, 2, true)->id, 32769);
+    assert_false(flights_have_id(&f));
+    flight_end(&f, flight_find(&f, 32769));
+    assert_int_equal(flight_add(&f, 3, true)->id, 32769);
+    for (uint16_t id = 1; id <= 8; id++)
+        assert_non_null(flight_find(&f, id));
+    flights_free(&f);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(identifiers_pass_over_those_in_flight),
         cmocka_unit_test(flights_keep_their_order),
+        cmocka_unit_test(awaited_flights_leave_the_window_free),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -140,6 +140,9 @@ struct mqtt_session {
     struct vector seen;
     uint64_t      seen_stamp;
 
+    /* Normally empty.  The ordinary subscriptions skip these messages (cluster/awaited.h). */
+    struct vector finished;
+
     /* Lamport time at which the client connected; 0 if unknown. */
     uint64_t stamp;
 

@@ -61,6 +61,7 @@ free_session(struct mqtt_session *s)
     subscriptions_free(&s->shared);
     subscriptions_free(&s->resend_filters);
     vector_fini(&s->seen);
+    vector_fini(&s->finished);
     flights_free(&s->flights);
     mem_free(s->history.flight);
     mem_free(s->awaiting_pubrel);

@@ -159,6 +159,7 @@ rewind_to_other_session(struct mqtt_session *s, const struct record *other)
     if (s->resumes_by_vector && json_parse(other->body, &m, &why) == ERR_OK &&
         !has_expired(s->server, other, &m) && find_position(s->server, other, &m, &seen, &stamp)) {
         vector_lower(&s->seen, &seen);
+        vector_lower(&s->finished, &seen);
         s->seen_stamp = stamp < s->seen_stamp ? stamp : s->seen_stamp;
     }
     vector_fini(&seen);
@@ -461,6 +462,7 @@ unpack_session(struct conn *c, struct str client, const struct taken *taken, boo
     for (uint32_t i = 0; i < handover->seen_count; i++)
         if (vector_raise(&s->seen, handover->seen[i]) != ERR_OK)
             break; /* LIMIT: the client may get messages of the remaining streams again */
+    mqtt_awaited_rewind(s, handover);
     if (!is_sure)
         advance_copy(s, taken->records);
     add_subscriptions(c, s, taken->records);

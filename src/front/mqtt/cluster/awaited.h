@@ -17,12 +17,14 @@
 #include "core/types/types.h"
 
 struct flight;
+struct handover;
 struct mqtt_session;
 
-/* The most awaited flights of one session.  It leaves room for new messages in the window of a
- * forked session (packet_ids.h), without which the delivery could not advance. */
-enum { AWAITED_MAX = 1000 };
-
+/* Call this when `s` has the position and the flights of `handover`.  It moves the position back
+ * before the messages in flight that this broker lacks.  If one of them belongs to a share, the
+ * client may have finished later messages of its ordinary subscriptions; s->finished then keeps
+ * the delivery from repeating those. */
+void mqtt_awaited_rewind(struct mqtt_session *s, const struct handover *handover);
 /* Call this when a session has come from another broker, and has its vector.  Of the flights whose
  * messages this broker lacks, it gives up those that cannot be awaited. */
 void mqtt_awaited_on_arrival(struct mqtt_session *s);

@@ -29,6 +29,12 @@ has_qos2(const struct subscriptions *all)
     return false;
 }
 
+static bool
+receives_qos2(const struct mqtt_session *s)
+{
+    return has_qos2(&s->subscriptions) || has_qos2(&s->shared);
+}
+
 static void
 enter_own_range(struct mqtt_session *s)
 {
@@ -46,11 +52,13 @@ mqtt_packet_ids_on_connect(struct mqtt_session *s, bool forks, bool is_complete)
         s->flights.id_count = 0;
     if (!server_has_others(s->server) || s->expiry_s == 0 || uses_own_range(s))
         return;
+    /* Likewise, the client may hold an id of the shared range, whose ids wrap around. */
+    forks |= !is_complete && receives_qos2(s);
     s->is_first_fork |= forks && !s->is_forked;
     s->is_forked |= forks;
     s->flights.id_first = 1;
     s->flights.id_count = OWN_IDS_FIRST - 1;
-    if (s->is_forked && (has_qos2(&s->subscriptions) || has_qos2(&s->shared)))
+    if (s->is_forked && receives_qos2(s))
         enter_own_range(s);
 }
 
@@ -61,6 +69,12 @@ mqtt_packet_ids_on_qos2(struct mqtt_session *s)
         return;
     enter_own_range(s);
     mqtt_packet_ids_release(s);
+}
+
+bool
+mqtt_packet_ids_is_in_window(const struct mqtt_session *s, uint16_t id)
+{
+    return uses_own_range(s) && id >= s->flights.id_first && id < s->flights.id_first + WINDOW_MAX;
 }
 
 void
@@ -132,6 +146,9 @@ mqtt_packet_ids_tick(struct mqtt_session *s)
     struct mqtt_conn *m = conn_state(s->conn);
     if (conn_is_closing(s->conn))
         return;
+    /* Another broker's record may have revealed a fork since the client connected. */
+    if (s->is_forked && s->replica.is_used && !uses_own_range(s) && receives_qos2(s))
+        mqtt_packet_ids_on_qos2(s);
     if (m->pause.is_on) {
         m->pause = (struct id_pause){.ticks = (uint8_t)(m->pause.ticks + 1)};
         mqtt_deliver(s->conn, m);

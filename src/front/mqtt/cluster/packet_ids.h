@@ -53,6 +53,8 @@ void mqtt_packet_ids_on_connect(struct mqtt_session *s, bool forks, bool is_comp
 /* Call this when the connected client has got a subscription with QoS 2.  A forked session then
  * changes to this broker's own range. */
 void mqtt_packet_ids_on_qos2(struct mqtt_session *s);
+/* Does the session use this broker's own range, and is `id` in its window at the largest size? */
+bool mqtt_packet_ids_is_in_window(const struct mqtt_session *s, uint16_t id);
 /* Sends PUBREL for further ids if the window is empty or half full.  The client must be connected,
  * and must have been sent CONNACK. */
 void mqtt_packet_ids_release(struct mqtt_session *s);
