@@ -297,4 +297,53 @@ SCENARIO(a_replica_does_not_vouch_for_a_lost_publish)
     expect_text(stored(B, "t"), "x");
 }
 
+/* A broker that is killed during a cut cannot ask its peer, and would store the repeat although
+ * the first message is on its own disk. */
+static void
+repeat_after_kill_in_cut(uint32_t commits)
+{
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    publishes(meter, "topic=u payload=y qos=2");
+    world_run_for(2000);
+    net_isolate(1 << B);
+    crash_during_publish(meter, commits);
+    expect_text(stored(A, "t"), "x");
+    repeats_publish(meter, A, "present=1");
+    net_heal_all();
+    await_cluster();
+    expect_text(stored(A, "t"), "x");
+    expect_within(PATIENCE_MS, is_text(stored(B, "t"), "x"));
+}
+
+SCENARIO(a_kill_in_a_cut_after_the_first_commit_stores_once)
+{
+    repeat_after_kill_in_cut(1);
+}
+
+SCENARIO(a_kill_in_a_cut_after_the_second_commit_stores_once)
+{
+    repeat_after_kill_in_cut(2);
+}
+
+/* PUBCOMP would overtake the saved release, so an equal new message would count as a repeat. */
+SCENARIO(an_equal_publish_is_new_after_pubcomp_and_a_power_cut)
+{
+    start_cluster(1);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    receives(meter, "PUBREC id=7 reason=0");
+    world_run_for(1000);
+    disk_set_slow(A, 400, 0);
+    sends(meter, "PUBREL id=7");
+    receives(meter, "PUBCOMP id=7");
+    machine_cut_power(A);
+    disk_set_slow(A, 0, 0);
+    restart_after_crash(A);
+    reconnects(meter, A, "present=1");
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    receives(meter, "PUBREC id=7 reason=0");
+    expect_text(stored(A, "t"), "x x");
+}
+
 SCENARIOS_MAIN
