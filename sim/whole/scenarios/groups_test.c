@@ -116,6 +116,23 @@ SCENARIO(a_settled_job_is_not_given_back)
     expect_text(member_of(asks(B), "messages.0.attempt"), "2");
 }
 
+/* A job would be handed out again after its last lease had expired, because its broker gave it back
+ * after waiting a minute for the disk. */
+SCENARIO(an_expired_job_is_not_given_back_after_a_read_timeout)
+{
+    start_cluster(2);
+    make_group("&lease=10s&attempts=1");
+    asks(A);
+    disk_set_slow(A, 63000, 0);
+    add_job(B, "one");
+    disk_set_slow(A, 0, 0);
+    world_run_for(59000);
+    struct request *second = asks(B);
+    world_run_for(10000);
+    expect_that(!is_answered(second));
+    expect_text(member_of(expect_http(200, B, "GET /groups/g", ""), "dead"), "1");
+}
+
 /* ---- the records of progress ---- */
 
 /* A job would count as done because the two before it were finished in one call. */
