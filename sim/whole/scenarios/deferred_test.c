@@ -202,6 +202,41 @@ SCENARIO(a_crash_in_a_cut_repeats_no_deferred_message)
     crash_after_toggle(true);
 }
 
+/* A client that subscribes again right after a crash would get neither the retained message on the
+ * disk, nor the newer one that the broker fetches back. */
+SCENARIO(a_repeated_subscription_gets_the_state_after_a_crash)
+{
+    start_cluster(2);
+    struct actor *lamp   = connect_lamp(A, "client=lamp expiry=3600");
+    struct actor *sensor = connect_busy_sensor(A);
+    publish_at_most_once(sensor, "topic=t payload=on retain");
+    publishes(sensor, "topic=other payload=commit qos=1");
+    publish_at_most_once(sensor, "topic=t payload=off retain");
+    net_isolate(1 << A);
+    machine_kill(A);
+    start_broker(A);
+    forgets_payloads(lamp);
+    reconnects(lamp, A, NULL);
+    sends(lamp, "SUBSCRIBE filter=t qos=1");
+    receives(lamp, "CONNACK present=1");
+    receives(lamp, "SUBACK");
+    expect_within(1000, is_text(payloads(lamp), "on"));
+    net_heal_all();
+    expect_within(PATIENCE_MS, is_text(payloads(lamp), "on off"));
+}
+
+/* A start by time would go by the commit, and return messages that are up to an interval older. */
+SCENARIO(a_deferred_message_keeps_its_time_of_arrival)
+{
+    start_cluster(1);
+    struct actor *sensor = connect_busy_sensor(A);
+    publish_at_most_once(sensor, "topic=t payload=old");
+    world_run_for(5000);
+    publish_at_most_once(sensor, "topic=t payload=new");
+    struct request *poll = expect_http(200, A, "GET /topics/t?since=2s&wait=0", "");
+    expect_text(member_of(poll, "messages.0.body"), "new");
+}
+
 /* The clock would run backwards, so that the older state wins when the cut heals. */
 SCENARIO(a_newer_retained_message_wins_after_a_crash_in_a_cut)
 {

@@ -486,11 +486,11 @@ start_lookup(struct broker *b, uint64_t *reader, const struct lookup *w)
     list->below                = str_copy(&text, w->records);
     if (count > 0)
         memcpy(list->at, w->sent->sent, bytes);
-    struct effect e = {.kind = EFFECT_READ};
-    *reader         = TAKEOVER_READER | ++all->readers;
-    e.read.reader   = *reader;
-    e.read.read     = (struct read){
-            .start = READ_PLACES, .lsn = w->lsn, .lsn_last = b->journal.durable_lsn, .want_ctx = list};
+    struct effect e      = {.kind = EFFECT_READ};
+    *reader              = TAKEOVER_READER | ++all->readers;
+    e.read.reader        = *reader;
+    e.read.read          = (struct read){.start = READ_PLACES, .lsn = w->lsn, .want_ctx = list};
+    e.read.read.lsn_last = b->journal.durable_lsn;
     out_add(&b->out, &e);
     out_drop(&b->out, list);
     all->reads++;

@@ -41,14 +41,14 @@ mqtt_absence_is_passed(struct mqtt_absence *a, const struct server *s, const str
 }
 
 uint64_t
-mqtt_absence_on_subscribe(struct mqtt_absence *a, uint64_t lsn)
+mqtt_absence_on_subscribe(struct mqtt_absence *a, uint64_t lsn, uint64_t qos0_from_lsn)
 {
-    a->has_subscribed_again = true;
-    return lsn > a->end_lsn ? lsn : a->end_lsn;
+    a->retained_wait_lsn = a->end_lsn > qos0_from_lsn ? a->end_lsn : qos0_from_lsn;
+    return lsn > a->retained_wait_lsn ? lsn : a->retained_wait_lsn;
 }
 
 bool
 mqtt_absence_delays_retained(const struct mqtt_absence *a, const struct sub *reader)
 {
-    return a->has_subscribed_again && sub_lsn(reader) < a->end_lsn;
+    return sub_lsn(reader) < a->retained_wait_lsn;
 }

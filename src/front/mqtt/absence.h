@@ -20,7 +20,7 @@ struct mqtt_absence {
     uint64_t      end_lsn;     /* the first lsn after CONNECT */
     struct vector announced;   /* the heads at CONNECT of the streams in which this broker lagged */
     uint64_t      arrived_lsn; /* the announced messages are all below this lsn; 0: not known yet */
-    bool          has_subscribed_again;
+    uint64_t retained_wait_lsn; /* retained messages wait until the connection reads at this lsn */
 };
 
 /* Call this when a CONNECT resumes a session.  It does nothing with mqtt-queue-qos0 = yes. */
@@ -34,8 +34,9 @@ bool mqtt_absence_is_passed(struct mqtt_absence *a, const struct server *s,
                             const struct sub *reader);
 
 /* Call this when a repeated subscription asks for retained messages while the connection reads at
- * `lsn`.  Returns the lsn below which they have to come from the store, and not through the log. */
-uint64_t mqtt_absence_on_subscribe(struct mqtt_absence *a, uint64_t lsn);
+ * `lsn`.  Returns the lsn below which they have to come from the store, and not through the log.
+ * The session also skips the QoS 0 messages below `qos0_from_lsn`, because of a crash. */
+uint64_t mqtt_absence_on_subscribe(struct mqtt_absence *a, uint64_t lsn, uint64_t qos0_from_lsn);
 /* Returns true while these retained messages have to wait, because an older message with QoS 1 or 2
  * could follow them from the log. */
 bool mqtt_absence_delays_retained(const struct mqtt_absence *a, const struct sub *reader);

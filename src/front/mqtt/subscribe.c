@@ -150,8 +150,6 @@ add_filter(struct conn *c, struct mqtt_conn *m, struct filter_request *a, struct
     struct subscription *subscription =
         subscriptions_add(is_shared ? &s->shared : &s->subscriptions, text);
     subscription->lsn = server_lsn(conn_server(c));
-    if (m->session->crash_repeats == REPEATS_SKIPPED)
-        m->session->crash_repeats = REPEATS_ONLY_RETAINED;
     if (is_shared)
         return 0;
     a->code_at[a->count] = a->code_count;
@@ -199,6 +197,18 @@ read_position(const struct mqtt_conn *m)
     return lsn > 0 ? lsn : server_lsn(m->session->server);
 }
 
+static void
+request_retained(struct mqtt_conn *m, struct subscription *subscription, bool is_new)
+{
+    struct mqtt_session *s = m->session;
+    uint64_t             upto =
+        is_new ? subscription->lsn
+                           : mqtt_absence_on_subscribe(&m->absence, read_position(m), s->qos0_from_lsn);
+    if (s->crash_repeats == REPEATS_SKIPPED)
+        s->crash_repeats = REPEATS_ONLY_RETAINED;
+    mqtt_retained_request(s, subscription, upto);
+}
+
 /* Applies this turn's filters to the session, and records their reason codes.  Collects the new
  * filters in a->text for add_to_server(). */
 static void
@@ -231,10 +241,7 @@ apply_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
                                       buf_str(&mqtt_server_of(c)->text));
         if (subscription && !is_shared &&
             (f.retain_handling == 0 || (f.retain_handling == 1 && is_new)))
-            mqtt_retained_request(m->session, subscription,
-                                  is_new
-                                      ? subscription->lsn
-                                      : mqtt_absence_on_subscribe(&m->absence, read_position(m)));
+            request_retained(m, subscription, is_new);
         if (subscription) {
             subscription->is_record_stale = true;
             mqtt_save_subscription(m->session, subscription);
