@@ -119,6 +119,21 @@ def test_both_in_one_cluster(cluster, earlier, old_first):
     assert b.poll("x", cursor=cursor)[0] == []
 
 
+def test_qos_0_beside_a_broker_that_does_not_defer(cluster):
+    # Broken if the earlier broker gets a flag that it does not know, or a message that our disk lacks.
+    new, old = group(cluster, BIN, build("6bad1acc"))
+    with Client(new, "near") as near, Client(old, "far") as far:
+        near.subscribe("x")
+        far.subscribe("x")
+        sent = [str(i) for i in range(80)]  # more than the commits that a broker saves up
+        for i, body in enumerate(sent):
+            (near if i % 2 else far).publish("x", body, qos=0)
+            assert near.next().payload == far.next().payload == body.encode()
+        new.kill()
+    query = "SELECT body FROM log WHERE topic = 'x' ORDER BY lsn"
+    assert new.sqlite(query) == old.sqlite(query) == sent
+
+
 def test_all_versions_in_one_cluster(cluster):
     # Broken if all generations cannot work together while a slow upgrade lasts, or if a broker
     # whose program is replaced loses its place among them.
