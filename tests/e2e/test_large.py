@@ -519,9 +519,11 @@ def test_a_link_that_never_lets_it_through(cluster):
     before = sum(relay.bytes for relay in cluster.relays)
     a.publish("cam", picture(MOST))
     a.publish("x", "small")
-    wait_for(lambda: [m["body"] for m in b.read_all("x")] == ["small"], 30, "what follows it")
+    # A reader may wait through the next attempts to send the large message, so the file tells when to count.
+    wait_for(lambda: b.sqlite("SELECT body FROM log WHERE topic = 'x'") == ["small"], 30, "what follows it")
     sent = sum(relay.bytes for relay in cluster.relays) - before
     assert sent < 6 * 7 * MiB, f"{sent >> 20} MiB were sent"
+    wait_for(lambda: [m["body"] for m in b.read_all("x")] == ["small"], 30, "a reader to pass the large one")
     for relay in cluster.relays:
         relay.most = None
     wait_for(lambda: [body_of(m) for m in b.read_all("cam")] == [picture(MOST)], 60, "the large one")
