@@ -109,6 +109,9 @@ judge_find_repeat(struct judge *j, const struct delivery *first,
                   bool (*may_repeat)(struct judge *j, const struct delivery *earlier,
                                      const struct delivery *again),
                   const struct delivery **previous);
+/* Did the broker's disk refuse writes from about `at` until the broker went down?  A change of a
+ * session at that time was then in memory only. */
+bool judge_was_not_saved(const struct judge *j, uint32_t broker, int64_t at);
 /* Did the client take its session to a broker that this subscription had not reached? */
 bool judge_left_interest_behind(const struct judge *j, const struct interest *i);
 

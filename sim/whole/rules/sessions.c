@@ -3,10 +3,8 @@
 
 #include "base/mem.h"
 
-/* Did the broker's disk refuse writes from about `at` until the broker went down?  A change of a
- * session at that time was then in memory only. */
-static bool
-was_not_saved(const struct judge *j, uint32_t broker, int64_t at)
+bool
+judge_was_not_saved(const struct judge *j, uint32_t broker, int64_t at)
 {
     const struct timeline *t       = j->timeline;
     uint32_t               refuses = 1 << INCIDENT_FULL_DISK | 1 << INCIDENT_FAILING_DISK;
@@ -26,7 +24,7 @@ static bool
 is_interest_not_saved(struct judge *j, const struct interest *i)
 {
     return judge_excuses(j, EXCEPTION_session_not_saved,
-                         was_not_saved(j, i->connection->broker, i->granted_at));
+                         judge_was_not_saved(j, i->connection->broker, i->granted_at));
 }
 
 /* ---- presence ---- */
@@ -217,8 +215,8 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
         return true;
     return judge_excuses(
         j, EXCEPTION_session_not_saved,
-        was_not_saved(j, first->connection->broker,
-                      earlier_of(first->finished_at, first->connection->ended_at)));
+        judge_was_not_saved(j, first->connection->broker,
+                            earlier_of(first->finished_at, first->connection->ended_at)));
 }
 
 static bool

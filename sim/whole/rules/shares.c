@@ -147,6 +147,12 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
                       was_hit_by_crash(j, first, again->at) ||
                           (may_be_swapped && was_hit_by_crash(j, again, first->at))))
         return true;
+    /* A broker without peers is apart from nobody while its disk fails. */
+    if (judge_excuses(
+            j, EXCEPTION_session_not_saved,
+            judge_was_not_saved(j, first->connection->broker,
+                                earlier_of(first->finished_at, first->connection->ended_at))))
+        return true;
 
     /* Both sides may have taken the message for theirs long before a member had room for it. */
     int64_t from  = first->message->attempts->sent_at;
