@@ -1,4 +1,4 @@
--- schema.sql - the tables of broker.db, version 3; views.sql has the views.  docs/STORE.md
+-- schema.sql - the tables of broker.db, version 4; views.sql has the views.  docs/STORE.md
 -- gives an overview.  store_schema.c upgrades older files to this version.
 --
 -- All 64-bit numbers are SQLite integers.  A stream is below 2^63; a nonce or a version
@@ -72,6 +72,7 @@ CREATE TABLE batches (
     prev          BLOB    NOT NULL, -- chain of the batch before, and of this one
     chain         BLOB    NOT NULL,
     deps          BLOB    NOT NULL, -- marks
+    pack          BLOB,             -- not NULL: the row holds several batches; see store_pack.h
     PRIMARY KEY (stream, first)
 ) WITHOUT ROWID;
 -- Few batches are gaps, and a start looks for the highest gap of each stream.

@@ -13,6 +13,7 @@
 #include "store/store_marks.h"
 #include "store/wal/store_room.h"
 #include "store/retention/store_step.h"
+#include "store/store_pack.h"
 
 #include <string.h>
 #include <sys/stat.h>
@@ -187,17 +188,6 @@ commit_bind_batch(struct store *s, sqlite3_stmt *q, const struct batch *b)
 }
 
 static enum err
-append_row(struct store *s, const struct commit *c, struct wall received)
-{
-    sqlite3_stmt *q = s->sql[SQL_BATCH];
-    commit_bind_batch(s, q, c->batch);
-    sql_bind_u64(q, 4, s->lsn + 1);
-    sql_bind_u64(q, 7, (uint64_t)received.ms);
-    sql_bind_u64(q, 8, (c->late ? ROW_LATE : 0) | (batch_is_gap(c->batch) ? ROW_GAP : 0));
-    return sql_run(s->db, q);
-}
-
-static enum err
 append_batch(struct store *s, const struct commit *c, struct wall received)
 {
     const struct batch *b  = c->batch;
@@ -205,7 +195,7 @@ append_batch(struct store *s, const struct commit *c, struct wall received)
     if (!st)
         st = streams_add(&s->streams, b->stream);
     CHECK(b->first == st->head + 1); /* the store rule: core's promise */
-    enum err e = append_row(s, c, received);
+    enum err e = pack_add(s, c, received);
     sql_bind_u64(s->sql[SQL_MESSAGE], 2, b->stream);
     sql_bind_u64(s->sql[SQL_MESSAGE], 6, (uint64_t)b->wall.ms);
     if (e == ERR_OK && batch_is_gap(b))
@@ -299,9 +289,11 @@ write_one(struct store *s, const struct commit *c, struct wall received)
         e = streams_write(s); /* an origin may be asked for */
         return e == ERR_OK ? record_table_merge(s, c->records) : e;
     case COMMIT_LATEST:
-        return latest_take(s, c->batch);
+        e = pack_flush(s);
+        return e == ERR_OK ? latest_take(s, c->batch) : e;
     case COMMIT_REPAIR:
-        return repair_batch(s, c->batch, received);
+        e = pack_flush(s);
+        return e == ERR_OK ? repair_batch(s, c->batch, received) : e;
     case COMMIT_WHOLE:
         return sql_meta_put(s, "whole", c->lsn);
     case COMMIT_CEILING:

@@ -138,6 +138,8 @@ take_message(struct store *s, sqlite3_stmt *q)
 void
 load_forget(struct store *s)
 {
+    mem_free(s->packer); /* a failed transaction may have left batches in it */
+    s->packer = NULL;
     streams_fini(&s->streams);
     topics_fini(&s->topics);
     segment_fini(&s->segment);

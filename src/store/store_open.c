@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/trace.h"
+#include "store/store_pack.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -133,6 +134,9 @@ open_db(struct store *s, struct buf *problem)
     if (rc != SQLITE_OK)
         return sql_failed(s->db, rc, s->path);
     sqlite3_extended_result_codes(s->db, 1);
+    s->unpacker = unpack_register(s->db);
+    if (!s->unpacker)
+        return sql_failed(s->db, SQLITE_NOMEM, "open");
     sqlite3_db_config(s->db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
     if (sqlite3_db_readonly(s->db, "main") == 1) {
         explain(s, "", ERR_IO, EACCES, problem);

@@ -190,6 +190,9 @@ struct store {
     struct recovered recovered;
     struct buf       texts; /* of recovered */
 
+    struct packer   *packer; /* store_pack.h */
+    struct unpacker *unpacker;
+
     struct topics_queue parts; /* of listings of topics */
 };
 

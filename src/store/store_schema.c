@@ -47,8 +47,11 @@ static const char to_3[] = "CREATE INDEX batches_gaps ON batches(stream, last)"
                            "CREATE INDEX IF NOT EXISTS streams_live ON streams(stream)"
                            " WHERE flags & 2 = 0;";
 
+/* In version 3 each batch had its own row.  Those rows stay as they are. */
+static const char to_4[] = "ALTER TABLE batches ADD COLUMN pack BLOB;";
+
 /* step[i] brings a file from version i to i + 1, but for its views. */
-static const char *const step[] = {NULL, to_2, to_3};
+static const char *const step[] = {NULL, to_2, to_3, to_4};
 enum { SCHEMA_VERSION = sizeof step / sizeof *step };
 
 static enum err

@@ -148,6 +148,7 @@ a_file_of_early_version_2_is_taken_over(void **state)
             "ALTER TABLE topics ADD COLUMN removed INTEGER NOT NULL DEFAULT 0;"
             "CREATE UNIQUE INDEX topics_name ON topics(name);"
             "CREATE TABLE removals (lsn INTEGER PRIMARY KEY, topics BLOB NOT NULL);"
+            "ALTER TABLE batches DROP COLUMN pack;"
             "ALTER TABLE segments ADD COLUMN postings BLOB; PRAGMA user_version = 2");
     sqlite3_close(db);
     disk_start(&d);
@@ -201,12 +202,38 @@ a_migration_that_fails_changes_nothing(void **state)
     kit_folder_gone(d.dir);
 }
 
+/* Broken if the upgrade to packs loses the rows of older batches, or leaves no column for packs. */
+static void
+a_file_of_version_3_is_taken_over(void **state)
+{
+    struct disk   d;
+    struct writer w = kit_writer(5);
+    (void)state;
+    disk_open(&d, false);
+    struct batch *kept = kit_batch(&w, 5, "a/");
+    blob_keep(kept);
+    disk_put(&d, kept, 1);
+    disk_stop(&d);
+    disk_execute(&d, "ALTER TABLE batches DROP COLUMN pack; PRAGMA user_version = 3");
+    disk_start(&d);
+    assert_int_equal(disk_put(&d, kit_batch(&w, 1, "new"), 2), 6);
+    disk_restart(&d);
+    assert_int_equal(disk_number(&d, "SELECT count(*) FROM batches WHERE pack IS NULL"), 2);
+    struct page *p =
+        disk_read(&d, &(struct read){.lsn_last = 6, .bytes_max = TAIL, .batches = true});
+    assert_true(p->count == 2 && kit_same(p->batch[0], kept));
+    page_drop(p);
+    blob_drop(kept);
+    disk_close(&d);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest test[] = {
         cmocka_unit_test(a_file_of_version_1_is_taken_over),
         cmocka_unit_test(a_file_of_early_version_2_is_taken_over),
+        cmocka_unit_test(a_file_of_version_3_is_taken_over),
         cmocka_unit_test(a_migration_that_fails_changes_nothing),
     };
     return cmocka_run_group_tests_name("store schema", test, NULL, NULL);

@@ -31,8 +31,8 @@ static const char *const text_of[SQL_COUNT] = {
                     " headers, body) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)",
     [SQL_MESSAGES] = messages_text,
     [SQL_BATCH]    = "INSERT INTO batches(stream, first, last, lsn, lamport_first, wall_ms,"
-                     " received_ms, flags, prev, chain, deps)"
-                     " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)",
+                     " received_ms, flags, prev, chain, deps, pack)"
+                     " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)",
     [SQL_STREAM]   = "INSERT INTO streams(stream, origin, head, head_chain, head_stamp, head_lsn,"
                      " head_ms, floor, flags) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, 0, 0)"
                      " ON CONFLICT(stream) DO UPDATE SET head = ?3, head_chain = ?4,"
@@ -72,17 +72,15 @@ static const char *const text_of[SQL_COUNT] = {
     [SQL_HEADERS]     = "SELECT headers FROM messages WHERE lsn = ?1",
     [SQL_LATEST_LOG]  = "SELECT m.lsn, m.stream, m.seq, m.lamport, m.wall_ms, m.flags, s.origin,"
                         " m.headers, m.body, m.digest FROM messages m"
-                        " JOIN streams s ON s.stream = m.stream JOIN batches b ON"
-                        " b.stream = m.stream AND b.first = (SELECT max(first) FROM batches WHERE"
-                        " stream = m.stream AND first <= m.seq) AND b.lsn + m.seq - b.first = m.lsn"
+                        " JOIN streams s ON s.stream = m.stream JOIN batch_at(m.stream, m.seq) b"
+                        " ON b.lsn + m.seq - b.first = m.lsn"
                         " AND b.lamport_first + m.seq - b.first = m.lamport WHERE m.lsn = ?1",
     [SQL_LATEST_KEPT] = "SELECT 0, stream, seq, lamport, wall_ms, flags, origin, headers, body,"
                         " digest FROM kept WHERE topic = ?1",
     [SQL_FRONT]       = "SELECT lsn, stream, seq, lamport FROM messages WHERE lsn >= ?1"
                         " ORDER BY lsn LIMIT 1",
     [SQL_FRONT_BATCH] = "SELECT first, last, lsn, lamport_first, received_ms, flags, chain"
-                        " FROM batches WHERE stream = ?1 AND first <= ?2"
-                        " ORDER BY first DESC LIMIT 1",
+                        " FROM batch_at(?1, ?2)",
     [SQL_FRONT_DEPS]  = "SELECT deps FROM batches WHERE stream = ?1 AND first = ?2",
     [SQL_FRONT_ROWS] = "SELECT lsn, stream, seq, topic, length(headers), length(body) FROM messages"
                        " WHERE lsn >= ?1 AND lsn <= ?2",

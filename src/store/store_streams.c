@@ -8,6 +8,7 @@
 #include "store/retention/store_expired.h"
 #include "core/types/types_marks.h"
 #include "store/store_marks.h"
+#include "store/store_pack.h"
 
 #include <string.h>
 
@@ -166,7 +167,7 @@ streams_write_floor(struct store *s, const struct stream_floor *f)
 enum err
 streams_write(struct store *s)
 {
-    enum err e = ERR_OK;
+    enum err e = pack_flush(s);
     for (uint32_t i = 0; i < s->streams.dirty_count && e == ERR_OK; i++) {
         struct stream *st = s->streams.dirty[i];
 

@@ -11,13 +11,13 @@
 #include "base/trace.h"
 #include "store/store_marks.h"
 
-#define COLUMNS                                                                                    \
-    "SELECT first, last, lsn, lamport_first, wall_ms, flags, prev, chain, deps FROM batches "
+#define COLUMNS "SELECT first, last, lsn, lamport_first, wall_ms, flags, prev, chain, deps FROM "
 
 static const char all_streams[] = "SELECT stream, head, head_chain, head_stamp, head_lsn, floor,"
                                   " floor_chain, flags FROM streams ORDER BY stream";
-static const char last_batch[]  = COLUMNS "WHERE stream = ?1 ORDER BY first DESC LIMIT 1";
-static const char front_batch[] = COLUMNS "WHERE stream = ?1 AND first > ?2 ORDER BY first LIMIT 1";
+static const char last_batch[]  = COLUMNS "batch_at(?1, 0x7fffffffffffffff)";
+static const char front_batch[] = COLUMNS "batch_at(?1, (SELECT min(first) FROM batches"
+                                          " WHERE stream = ?1 AND first > ?2))";
 static const char digests[]     = "SELECT digest FROM messages WHERE lsn >= ?1 AND lsn <= ?2"
                                   " ORDER BY lsn";
 static const char origin[]      = "SELECT origin FROM streams WHERE stream = ?1";
@@ -31,8 +31,8 @@ static const char head_row[]    = "SELECT 1 FROM messages WHERE lsn = ?1 AND str
                                   " AND seq = ?3";
 static const char has_stream[]  = "SELECT 1 FROM streams WHERE stream = ?1";
 static const char back_down[] =
-    "UPDATE OR IGNORE messages SET lsn = (SELECT b.lsn + messages.seq - b.first FROM batches b"
-    " WHERE b.stream = messages.stream AND b.first <= messages.seq ORDER BY b.first DESC LIMIT 1)"
+    "UPDATE OR IGNORE messages SET lsn = (SELECT b.lsn + messages.seq - b.first"
+    " FROM batch_at(messages.stream, messages.seq) b)"
     " WHERE lsn > (SELECT max(head_lsn) FROM streams) AND (SELECT count(*) FROM messages m"
     " WHERE m.lsn > (SELECT max(head_lsn) FROM streams)) <= 16";
 static const char put_stream[] = "UPDATE streams SET stream = ?2 WHERE stream = ?1";

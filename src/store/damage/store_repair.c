@@ -10,10 +10,13 @@
 #include "core/types/types_replaced.h"
 #include "store/store_marks.h"
 #include "store/topics/store_retained.h"
+#include "store/store_pack.h"
 
 enum { SEARCH_MAX = 65536 }; /* rows of messages that are looked through */
 
-#define COLUMNS "SELECT first, last, lsn, flags, received_ms, prev, chain FROM batches "
+#define COLUMNS                                                                                    \
+    "SELECT first, last, lsn, flags, received_ms, prev, chain, lamport_first, wall_ms FROM "       \
+    "batches "
 
 static const char at_seq[] = COLUMNS "WHERE stream = ?1 AND first = ?2";
 static const char below_seq[] =
@@ -40,8 +43,8 @@ static const char no_index[]   = "UPDATE segments SET hash = NULL"
 /* A row of batches as far as it can be read. */
 struct row {
     bool           is_there;
-    uint64_t       first, last, lsn, flags;
-    struct wall    received;
+    uint64_t       first, last, lsn, flags, stamp;
+    struct wall    received, wall;
     struct hash128 prev, chain;
 };
 
@@ -69,6 +72,8 @@ find_row(const struct repair *r, const char *text, struct row *row)
                             .last     = sql_u64(q, 1),
                             .lsn      = sql_u64(q, 2),
                             .flags    = sql_u64(q, 3) & ROW_LATE,
+                            .stamp    = sql_u64(q, 7),
+                            .wall     = {sqlite3_column_int64(q, 8)},
                             .received = {sqlite3_column_int64(q, 4)}};
         if (!sql_hash(q, 5, &row->prev))
             row->prev = (struct hash128){0};
@@ -89,6 +94,12 @@ is_known(const struct repair *r)
         return false;
     if (r->own.is_there && hash128_eq(r->own.chain, r->b->chain))
         return true;
+    /* A pack that has lost several messages has no inner chains, but still knows its batches. */
+    static const struct hash128 unknown;
+    if (r->own.is_there && r->above.is_there && hash128_eq(r->own.chain, unknown) &&
+        hash128_eq(r->above.prev, unknown))
+        return r->own.last == batch_last(r->b) && r->own.stamp == r->b->lamport_first &&
+               r->own.wall.ms == r->b->wall.ms;
     if (r->above.is_there)
         return hash128_eq(r->above.prev, r->b->chain);
     return batch_last(r->b) == st->head && hash128_eq(st->chain, r->b->chain);
@@ -386,7 +397,9 @@ drop_index(struct repair *r)
 static enum err
 mend(struct repair *r, struct wall received)
 {
-    enum err e = find_row(r, at_seq, &r->own);
+    enum err e = unpack_split(r->s, (struct mark){r->b->stream, r->b->first});
+    if (e == ERR_OK)
+        e = find_row(r, at_seq, &r->own);
     if (e == ERR_OK)
         e = find_row(r, below_seq, &r->below);
     if (e == ERR_OK)

@@ -44,7 +44,7 @@ verify_place(struct store_reader *r, const struct entry *e, bool is_gap)
         return ERR_OK;
     /* Another batch may claim to have this lsn: the one that the row names goes first. */
     struct batch_row row;
-    enum err         err = read_batch_row(r, e->mark, &row);
+    enum err         err = read_batch_position(r, e->mark, &row);
     r->work += WORK_LOOKUP;
     if (err == ERR_OK && has_lsn(&row, e->lsn))
         r->now = row;
@@ -60,6 +60,10 @@ verify_find(struct store_reader *r, uint64_t lsn)
     sqlite3_stmt     *q   = r->sql[READ_STREAMS];
     enum err          e   = ERR_OK;
     bool              hit = has_lsn(row, lsn);
+    struct batch_row  chained; /* verify_place() leaves out the chains of a packed batch */
+    if (hit && hash128_eq(row->chain, (struct hash128){0}) &&
+        read_batch_row(r, row_mark(row, lsn), &chained) == ERR_OK && has_lsn(&chained, lsn))
+        *row = chained;
     while (!hit && sql_next(r->db, q, &e)) {
         struct mark head = {sql_u64(q, 0), sql_u64(q, 1)};
         r->work += WORK_LOOKUP;
@@ -174,7 +178,7 @@ verify_stray(struct store_reader *r, uint64_t lsn, struct mark said, uint64_t ls
 {
     struct batch_row row;
     struct mark      there;
-    if (read_batch_row(r, said, &row) != ERR_OK || has_lsn(&row, lsn) || row.last < said.seq)
+    if (read_batch_position(r, said, &row) != ERR_OK || has_lsn(&row, lsn) || row.last < said.seq)
         return false;
     uint64_t place = row.is_gap ? row.lsn : row.lsn + (said.seq - row.first), at = place;
     if (place <= lsn || place > lsn_last)

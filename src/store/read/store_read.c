@@ -6,6 +6,7 @@
 #include "base/trace.h"
 #include "store/retention/store_expired.h"
 #include "store/store_marks.h"
+#include "store/store_pack.h"
 
 #include <string.h>
 
@@ -40,8 +41,9 @@ static const char *const text_of[READING_COUNT] = {
         " JOIN topics t ON t.id = m.topic AND t.name = r.name WHERE r.topic = ?1",
     [READ_FLOOR] = "SELECT floor FROM streams WHERE stream = ?1",
     [READ_BATCH] =
-        "SELECT first, last, lsn, lamport_first, wall_ms, received_ms, flags, prev,"
-        " chain, deps FROM batches WHERE stream = ?1 AND first <= ?2 ORDER BY first DESC LIMIT 1",
+        "SELECT first, last, lsn, lamport_first, wall_ms, received_ms, flags,"
+        " iif(?3 AND packed, zeroblob(16), prev), iif(?3 AND packed, zeroblob(16), chain),"
+        " deps FROM batch_at(?1, ?2)",
     [READ_BATCH_UP]  = "SELECT lsn, CASE WHEN flags & 4 THEN last ELSE first END"
                        " FROM batches WHERE stream = ?1 AND first >= ?2"
                        " ORDER BY first LIMIT 1",
@@ -68,16 +70,16 @@ static const char *const text_of[READING_COUNT] = {
                       " WHERE lsn_first >= (SELECT ifnull(max(lsn_first), 0) FROM segments"
                       " WHERE lsn_first <= ?1) ORDER BY lsn_first",
     [READ_POSTINGS] = "SELECT id, hash, topics FROM postings WHERE id >= ?1 AND id <= ?2",
-    [READ_NEXT_BATCH] = "SELECT first, prev, lsn, lamport_first FROM batches WHERE stream = ?1"
-                        " AND first > ?2 ORDER BY first",
+    [READ_NEXT_BATCH] = "SELECT first, prev, lsn, lamport_first FROM batch_behind(?1, ?2)"
+                        " UNION ALL SELECT first, prev, lsn, lamport_first FROM batches"
+                        " WHERE stream = ?1 AND first > ?2 ORDER BY first",
     [READ_HEAD]       = "SELECT head, head_chain, head_stamp, floor, floor_chain, floor_stamp"
                         " FROM streams WHERE stream = ?1",
-    [READ_FRONT] =
-        "SELECT min(b.lsn), b.stream, b.first, b.last, b.flags FROM streams s JOIN batches b"
-        " ON b.stream = s.stream AND b.first = s.floor + 1"
-        " WHERE s.flags & 2 = 0 AND b.lsn < ?1 AND b.lsn > 0"
-        " AND b.lsn + CASE WHEN b.flags & 4 THEN 1 ELSE b.last - b.first + 1 END"
-        " >= ?1",
+    [READ_FRONT]      = "SELECT min(b.lsn), b.stream, b.first, b.last, b.flags FROM streams s"
+                        " JOIN batch_at(s.stream, s.floor + 1) b ON b.first = s.floor + 1"
+                        " WHERE s.flags & 2 = 0 AND b.lsn < ?1 AND b.lsn > 0"
+                        " AND b.lsn + CASE WHEN b.flags & 4 THEN 1 ELSE b.last - b.first + 1 END"
+                        " >= ?1",
 };
 
 /* ---- opening ---- */
@@ -105,7 +107,9 @@ store_reader_open(struct store_reader **reader, const struct store *s)
     r->turns               = s->turns;
     buf_init(&r->deps, 0);
     buf_init(&r->bytes, 0);
-    int rc     = sqlite3_open_v2(s->path, &r->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX, NULL);
+    int rc = sqlite3_open_v2(s->path, &r->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX, NULL);
+    if (rc == SQLITE_OK && !unpack_register(r->db))
+        rc = SQLITE_NOMEM;
     enum err e = rc == SQLITE_OK ? ERR_OK : sql_failed(r->db, rc, "open for reading");
     if (e == ERR_OK) {
         sqlite3_extended_result_codes(r->db, 1);
@@ -135,13 +139,14 @@ read_first(struct store_reader *r, sqlite3_stmt *q)
     return e == ERR_OK ? ERR_NOTFOUND : e;
 }
 
-enum err
-read_batch_row(struct store_reader *r, struct mark at, struct batch_row *row)
+static enum err
+find_batch_row(struct store_reader *r, struct mark at, bool skips_chains, struct batch_row *row)
 {
     sqlite3_stmt *q = r->sql[READ_BATCH];
     sqlite3_reset(q);
     sql_bind_u64(q, 1, at.stream);
     sql_bind_u64(q, 2, at.seq);
+    sql_bind_u64(q, 3, skips_chains);
     enum err e = read_first(r, q);
     if (e != ERR_OK)
         return e;
@@ -163,6 +168,18 @@ read_batch_row(struct store_reader *r, struct mark at, struct batch_row *row)
     CHECK(e == ERR_OK);
     sqlite3_reset(q);
     return whole ? ERR_OK : ERR_CORRUPT;
+}
+
+enum err
+read_batch_row(struct store_reader *r, struct mark at, struct batch_row *row)
+{
+    return find_batch_row(r, at, false, row);
+}
+
+enum err
+read_batch_position(struct store_reader *r, struct mark at, struct batch_row *row)
+{
+    return find_batch_row(r, at, true, row);
 }
 
 enum err
@@ -218,7 +235,7 @@ read_seq_below(struct store_reader *r, struct mark head, uint64_t below, uint64_
     while (low < high) {
         struct batch_row row;
         uint64_t         mid = low + (high - low + 1) / 2;
-        enum err         e   = read_batch_row(r, (struct mark){head.stream, mid}, &row);
+        enum err         e   = read_batch_position(r, (struct mark){head.stream, mid}, &row);
         if (e == ERR_NOTFOUND) { /* retention took it: it was below all that is left */
             low = mid;
             continue;
@@ -293,7 +310,7 @@ lsn_above(struct store_reader *r, struct mark have, uint64_t *lsn)
 {
     struct batch_row row;
     struct mark      want = {have.stream, have.seq + 1};
-    enum err         e    = read_batch_row(r, want, &row);
+    enum err         e    = read_batch_position(r, want, &row);
     if (e == ERR_OK && row.last >= want.seq) {
         *lsn = row.lsn + (row.is_gap ? 0 : want.seq - row.first);
         return check_place(r, (struct mark){want.stream, row.is_gap ? row.last : want.seq}, lsn);

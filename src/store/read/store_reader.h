@@ -141,6 +141,8 @@ row_stamp(const struct batch_row *row)
 }
 /* The batch that holds `at`, or the last one before it.  NOTFOUND: none. */
 enum err read_batch_row(struct store_reader *r, struct mark at, struct batch_row *row);
+/* The same, but leaves the chains of a packed batch zero, which saves reading its whole pack. */
+enum err read_batch_position(struct store_reader *r, struct mark at, struct batch_row *row);
 enum err read_origin(struct store_reader *r, uint64_t stream, struct buf *out);
 /* 0: none. */
 enum err read_floor(struct store_reader *r, uint64_t stream, uint64_t *floor);

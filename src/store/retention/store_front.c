@@ -91,7 +91,8 @@ run_of(struct store *s, const struct row *row, struct front *f)
 static enum err
 end_of(struct store *s, const struct stream *st, struct front *f)
 {
-    static const char above[] = "SELECT first, prev FROM batches WHERE stream = ?1 AND first > ?2"
+    static const char above[] = "SELECT first, prev FROM batch_behind(?1, ?2) UNION ALL"
+                                " SELECT first, prev FROM batches WHERE stream = ?1 AND first > ?2"
                                 " ORDER BY first LIMIT 1";
     sqlite3_stmt     *q       = NULL;
     uint64_t          last    = st->head;

@@ -16,6 +16,7 @@
 #include "store/records/store_record_table.h"
 #include "store/wal/store_room.h"
 #include "store/retention/store_step.h"
+#include "store/store_pack.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -238,6 +239,8 @@ take_batch(struct step *t, const struct front *f)
 {
     sqlite3_stmt *q = t->s->sql[SQL_FRONT_DROP];
     enum err      e = take_messages(t, f);
+    if (e == ERR_OK) /* the rest of a pack cannot be proved without these messages */
+        e = unpack_split(t->s, (struct mark){f->stream, f->last});
     if (e == ERR_OK)
         e = raise_floor(t, f);
     if (e == ERR_OK) {

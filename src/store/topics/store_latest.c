@@ -25,9 +25,7 @@ enum { LOOK_BACK = 65536, LOOK_ON = 4096 }; /* lsns, from one that is damaged */
 static const char near[]    = COLUMNS "FROM messages m WHERE lsn >= ?2 AND lsn <= ?3 AND topic = ?1"
                                       " AND (SELECT b.lsn + m.seq - b.first = m.lsn"
                                       " AND b.lamport_first + m.seq - b.first = m.lamport"
-                                      " FROM batches b WHERE b.stream = m.stream"
-                                      " AND b.first <= m.seq"
-                                      " ORDER BY b.first DESC LIMIT 1)";
+                                      " FROM batch_at(m.stream, m.seq) b)";
 static const char in_kept[] = "SELECT 0, stream, seq, lamport, 0, 0, 0, headers, body, digest"
                               " FROM kept WHERE topic = ?1";
 static const char drop_kept[] = "DELETE FROM kept WHERE topic = ?1";

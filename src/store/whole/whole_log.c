@@ -14,6 +14,7 @@
 #include "core/types/types_record.h"
 #include "store/store_marks.h"
 #include "store/store_private.h"
+#include "store/store_pack.h"
 
 #include <string.h>
 
@@ -177,6 +178,10 @@ open_batch(struct walk *k, struct mark at, uint64_t lsn)
     n->is_gap   = gap;
     n->is_late  = flags & ROW_LATE;
     k->batches++;
+    if (sql_u64(q, 9))
+        check_fault(k->c,
+                    "the row that holds batch " ID " has a flipped bit, which readers correct",
+                    ID_ARG(b.stream, b.first));
     return true;
 }
 
@@ -453,10 +458,11 @@ static bool
 prepare_walk(struct walk *k)
 {
     static const char batch[] =
-        "SELECT first, last, lsn, lamport_first, wall_ms, flags, prev, chain, deps FROM batches"
-        " WHERE stream = ?1 AND first <= ?2 ORDER BY first DESC LIMIT 1";
+        "SELECT first, last, lsn, lamport_first, wall_ms, flags, prev, chain, deps, corrected"
+        " FROM batch_at(?1, ?2)";
     static const char origin[] = "SELECT origin FROM streams WHERE stream = ?1";
-    return sqlite3_prepare_v2(k->w->db, batch, -1, &k->find_batch, NULL) == SQLITE_OK &&
+    return unpack_register(k->w->db) &&
+           sqlite3_prepare_v2(k->w->db, batch, -1, &k->find_batch, NULL) == SQLITE_OK &&
            sqlite3_prepare_v2(k->w->db, origin, -1, &k->find_origin, NULL) == SQLITE_OK &&
            read_streams(k);
 }
