@@ -203,6 +203,32 @@ damaged_messages_are_repaired(void **state)
     }
 }
 
+/* Broken if the gap for a lost pack hides the batches of another stream that lie in between. */
+static void
+a_lost_pack_costs_only_its_batches(void **state)
+{
+    struct log_fixture f;
+    uint32_t           intact = 0;
+    (void)state;
+    open_log(&f, 20);
+    disk_execute(&f.disk, "DELETE FROM batches" THE_PACK);
+    for (uint64_t lsn = 1; lsn <= f.lsn_last;) {
+        struct page *p = disk_read(&f.disk, &(struct read){.lsn       = lsn,
+                                                           .lsn_last  = f.lsn_last,
+                                                           .bytes_max = 1 << 20,
+                                                           .batches   = true});
+        for (uint32_t i = 0; i < p->count; i++)
+            if (batch_is_gap(p->batch[i]))
+                assert_true(p->batch[i]->first == 66 && p->batch[i]->gap_last == 129);
+            else
+                intact++;
+        lsn = p->lsn_next;
+        page_drop(p);
+    }
+    assert_int_equal(intact, BATCHES - 64);
+    close_log(&f);
+}
+
 /* Broken if the batches that retention leaves of a pack can no longer be proved. */
 static void
 retention_stops_inside_a_pack(void **state)
@@ -262,6 +288,7 @@ main(void)
         cmocka_unit_test(interleaved_batches_are_read_back),
         cmocka_unit_test(a_flipped_bit_in_a_pack_costs_nothing),
         cmocka_unit_test(damaged_messages_are_repaired),
+        cmocka_unit_test(a_lost_pack_costs_only_its_batches),
         cmocka_unit_test(retention_stops_inside_a_pack),
         cmocka_unit_test(a_reading_takes_little_room),
     };

@@ -523,7 +523,15 @@ take_proved(struct scan *s, uint64_t lsn, struct mark at)
     }
     struct damage damage = damage_of(&row, false);
     page_damage(s->page, &damage);
+    /* The gap for a lost pack stands for batches between which other streams may lie. */
+    bool is_lost = batch_is_gap(b) && !row.is_gap;
+    if (is_lost && page_seq(&s->page->scanned, row.stream) >= row.last) {
+        blob_drop(b);
+        b = NULL;
+    }
     put_batch(s, &row, b);
+    if (is_lost)
+        s->page->lsn_next = end_of_damaged(s, lsn, &row);
     return ERR_OK;
 }
 
