@@ -148,7 +148,6 @@ a_file_of_early_version_2_is_taken_over(void **state)
             "ALTER TABLE topics ADD COLUMN removed INTEGER NOT NULL DEFAULT 0;"
             "CREATE UNIQUE INDEX topics_name ON topics(name);"
             "CREATE TABLE removals (lsn INTEGER PRIMARY KEY, topics BLOB NOT NULL);"
-            "ALTER TABLE batches DROP COLUMN pack;"
             "ALTER TABLE segments ADD COLUMN postings BLOB; PRAGMA user_version = 2");
     sqlite3_close(db);
     disk_start(&d);
