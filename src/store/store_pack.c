@@ -11,7 +11,7 @@
 enum {
     DRAFTS_MAX      = 32, /* streams whose batches are collected at the same time */
     DEPS_MAX        = 16, /* of a packed batch */
-    ENTRY_BYTES_MAX = 6 * VARINT_BYTES_MAX + DEPS_MAX * (8 + VARINT_BYTES_MAX),
+    ENTRY_BYTES_MAX = 7 * VARINT_BYTES_MAX + DEPS_MAX * (8 + VARINT_BYTES_MAX),
 };
 
 /* The batches of one stream whose rows are not written yet. */
@@ -21,22 +21,23 @@ struct draft {
     size_t              bytes; /* of the entries in the image */
     const struct batch *batch[PACK_MESSAGES_MAX];
     uint64_t            lsn[PACK_MESSAGES_MAX];
+    struct wall         arrived[PACK_MESSAGES_MAX];
     uint8_t             image[IMAGE_BYTES_MAX];
 };
 
 struct packer {
-    struct wall  received;
+    struct wall  arrived; /* of the batch that was added last */
     uint32_t     count;
     struct draft draft[DRAFTS_MAX];
 };
 
 static enum err
-write_single(struct store *s, const struct batch *b, uint64_t lsn, bool late)
+write_single(struct store *s, const struct batch *b, uint64_t lsn, struct wall arrived, bool late)
 {
     sqlite3_stmt *q = s->sql[SQL_BATCH];
     commit_bind_batch(s, q, b);
     sql_bind_u64(q, 1 + COLUMN_LSN, lsn);
-    sql_bind_u64(q, 1 + COLUMN_RECEIVED, (uint64_t)s->packer->received.ms);
+    sql_bind_u64(q, 1 + COLUMN_RECEIVED, (uint64_t)arrived.ms);
     sql_bind_u64(q, 1 + COLUMN_FLAGS, (late ? ROW_LATE : 0) | (batch_is_gap(b) ? ROW_GAP : 0));
     sqlite3_bind_null(q, 1 + COLUMN_PACK);
     return sql_run(s->db, q);
@@ -55,7 +56,7 @@ write_pack(struct store *s, struct draft *d)
               [COLUMN_LSN]      = d->lsn[0],
               [COLUMN_STAMP]    = first->lamport_first,
               [COLUMN_WALL]     = (uint64_t)first->wall.ms,
-              [COLUMN_RECEIVED] = (uint64_t)s->packer->received.ms,
+              [COLUMN_RECEIVED] = (uint64_t)d->arrived[0].ms,
     };
     uint8_t *out = d->image;
     for (int i = 0; i < PACK_NUMBERS; i++) {
@@ -88,7 +89,7 @@ write_draft(struct store *s, struct draft *d)
         e = write_pack(s, d);
     else
         for (uint32_t i = 0; i < d->count && e == ERR_OK; i++)
-            e = write_single(s, d->batch[i], d->lsn[i], false);
+            e = write_single(s, d->batch[i], d->lsn[i], d->arrived[i], false);
     d->count = d->messages = 0;
     d->bytes               = 0;
     return e;
@@ -105,6 +106,8 @@ append_entry(struct store *s, struct draft *d, const struct batch *b)
     n += varint_put(entry + n, before ? lsn - d->lsn[d->count - 1] - before->count : 0);
     n += varint_put(entry + n, before ? b->lamport_first - batch_stamp(before) - 1 : 0);
     n += varint_put(entry + n, before ? (uint64_t)b->wall.ms - (uint64_t)before->wall.ms : 0);
+    n += varint_put(entry + n,
+                    before ? (uint64_t)(s->packer->arrived.ms - d->arrived[d->count - 1].ms) : 0);
     if (b->deps_count > 0) {
         buf_reset(&s->scratch);
         marks_encode(&s->scratch, b->deps, b->deps_count);
@@ -120,8 +123,9 @@ append_entry(struct store *s, struct draft *d, const struct batch *b)
     memcpy(d->image + IMAGE_PACK_AT + PACK_HASH_BYTES + d->bytes, entry, n);
     d->bytes += n;
     d->messages += b->count;
-    d->batch[d->count] = b;
-    d->lsn[d->count++] = lsn;
+    d->arrived[d->count] = s->packer->arrived;
+    d->batch[d->count]   = b;
+    d->lsn[d->count++]   = lsn;
     return true;
 }
 
@@ -138,13 +142,26 @@ claim_draft(struct packer *p, uint64_t stream)
     return &p->draft[p->count++];
 }
 
+/* A deferred batch has arrived before its commit.  A read by time searches the log by halves, so
+ * the result is not before the previous arrival, nor before the time that the messages show. */
+static struct wall
+find_arrival(const struct commit *c, struct wall previous, struct wall now)
+{
+    int64_t ms = now.ms - c->waited_ms;
+    if (ms < previous.ms)
+        ms = previous.ms;
+    if (ms < c->batch->wall.ms)
+        ms = c->batch->wall.ms;
+    return ms < now.ms ? (struct wall){ms} : now;
+}
+
 enum err
 pack_add(struct store *s, const struct commit *c, struct wall received)
 {
     const struct batch *b = c->batch;
     if (!s->packer)
         s->packer = mem_new(sizeof *s->packer);
-    s->packer->received = received;
+    s->packer->arrived = find_arrival(c, s->packer->arrived, received);
 
     struct draft *d           = claim_draft(s->packer, b->stream);
     bool          is_packable = d && !c->late && !batch_is_gap(b) && b->first > 1 &&
@@ -155,7 +172,7 @@ pack_add(struct store *s, const struct commit *c, struct wall received)
     enum err e = d ? write_draft(s, d) : ERR_OK;
     if (e != ERR_OK || (is_packable && append_entry(s, d, b)))
         return e;
-    return write_single(s, b, s->lsn + 1, c->late);
+    return write_single(s, b, s->lsn + 1, s->packer->arrived, c->late);
 }
 
 enum err

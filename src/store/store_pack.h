@@ -1,7 +1,7 @@
 /* store_pack.h - packs: rows of the table `batches` that hold several small batches.
  *
  * At a low rate each message is a batch, and a row for it would take 80 bytes.  A pack holds
- * consecutive batches of one stream from one transaction in about 6 bytes each, plus their deps.
+ * consecutive batches of one stream from one transaction in about 7 bytes each, plus their deps.
  * Other streams may lie between them in the log.  Gaps, late batches and the first batch of a
  * stream are never packed.
  *
@@ -9,9 +9,10 @@
  * other columns are those of the first batch.  The column `pack` holds:
  *
  *   16 bytes   the parity: the XOR of the digests of all messages
- *   per batch  four varints: 2 * messages + (1 if it has deps); the lsns and the stamps skipped
- *              since the previous batch; the time since that batch (all modulo 2^64).
- *              If the batch has deps, their length and their marks follow
+ *   per batch  five varints: 2 * messages + (1 if it has deps); the lsns and the stamps skipped
+ *              since the previous batch; the time since that batch, by its origin's clock and by
+ *              its arrival here (all modulo 2^64).  If the batch has deps, their length and their
+ *              marks follow
  *   8 bytes    the checksum of the row's image, which is all columns but `deps` in one string
  *
  * The inner chains are computed from the digests in `messages`, and the last chain proves them.

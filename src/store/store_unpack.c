@@ -110,16 +110,17 @@ decode_parts(struct pack *p)
     for (size_t i = 0; i < PACK_NUMBERS; i++)
         part.number[i] = get_number(p->image, i);
     for (p->count = 0; rest.n > 0; room -= part.messages) {
-        uint64_t head, lsns, stamps, ms, bytes = 0;
+        uint64_t head, lsns, stamps, ms, arrival_ms, bytes = 0;
         if (!take_varint(&rest, &head) || !take_varint(&rest, &lsns) ||
             !take_varint(&rest, &stamps) || !take_varint(&rest, &ms) ||
-            (head % 2 && !take_varint(&rest, &bytes)) || bytes > rest.n || head / 2 == 0 ||
-            head / 2 > room)
+            !take_varint(&rest, &arrival_ms) || (head % 2 && !take_varint(&rest, &bytes)) ||
+            bytes > rest.n || head / 2 == 0 || head / 2 > room)
             return false;
         part.number[COLUMN_FIRST] += part.messages;
         part.number[COLUMN_LSN] += part.messages + lsns;
         part.number[COLUMN_STAMP] += part.messages + stamps;
         part.number[COLUMN_WALL] += ms;
+        part.number[COLUMN_RECEIVED] += arrival_ms;
         part.messages            = (uint32_t)(head / 2);
         part.number[COLUMN_LAST] = part.number[COLUMN_FIRST] + part.messages - 1;
         part.deps                = bytes > 0 ? str_cut(rest, 0, (size_t)bytes) : STR("\0");
