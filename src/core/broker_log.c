@@ -114,6 +114,8 @@ log_begin_turn(struct broker *b)
 {
     b->deferral.is_allowed = b->deferral.interval_ms > 0 && !b->stopping && broker_disk_works(b) &&
                              broker_may_defer(b, b->now);
+    if (b->stopping && log_is_recovering(b))
+        b->deferral.next_ceiling = 0; /* the ceiling stays open, so the next process recovers */
     if (b->stopping || mono_reached(b->now, b->recovery_ends))
         b->recovery_ends = MONO_NEVER;
 }

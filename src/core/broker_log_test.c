@@ -319,6 +319,20 @@ test_a_start_after_a_crash(void **state)
     close_desk(d);
 }
 
+/* The next process would not wait for the messages that this one has not fetched yet. */
+static void
+test_a_stop_during_recovery_leaves_the_ceiling_open(void **state)
+{
+    (void)state;
+    open_after(&(struct recovered){.ceiling = {5000, true}});
+    step(d, &(struct fact){.kind = FACT_STOP});
+    turn(d);
+    while (d->commit_count > 0)
+        assert_int_not_equal(store_answers(d, ERR_OK), COMMIT_CEILING);
+    assert_true(broker_is_drained(d->b));
+    close_desk(d);
+}
+
 int
 main(void)
 {
@@ -333,6 +347,7 @@ main(void)
         cmocka_unit_test(test_deferral_ends),
         cmocka_unit_test(test_peers_defer_too),
         cmocka_unit_test(test_a_start_after_a_crash),
+        cmocka_unit_test(test_a_stop_during_recovery_leaves_the_ceiling_open),
     };
     return cmocka_run_group_tests_name("broker_log", tests, NULL, NULL);
 }

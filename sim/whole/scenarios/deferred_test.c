@@ -149,6 +149,20 @@ SCENARIO(a_stop_stores_deferred_messages)
     expect_text(query(A, "SELECT value FROM meta WHERE name = 'ceiling_is_open'"), "0");
 }
 
+/* An operator who presses Ctrl-C twice would lose the messages of a whole interval. */
+SCENARIO(a_second_signal_stores_deferred_messages)
+{
+    start_cluster(2);
+    struct actor *sensor = connect_busy_sensor(A);
+    net_isolate(1 << A); /* the first stop waits for the peer */
+    publish_at_most_once(sensor, "topic=t payload=1");
+    machine_stop(A);
+    world_run_for(100);
+    expect_that(machine_state(A) == MACHINE_STOPPING);
+    stop_broker(A);
+    expect_text(stored(A, "t"), "1");
+}
+
 /* After a crash, an older ON that only the peer has would follow a newer OFF. */
 SCENARIO(a_crash_loses_nothing_that_a_peer_has)
 {
@@ -159,6 +173,23 @@ SCENARIO(a_crash_loses_nothing_that_a_peer_has)
     expect_text(stored(B, "t"), "");
     start_broker(A);
     expect_http(201, A, "POST /topics/t", "off");
+    expect_text(stored(A, "t"), "on off");
+}
+
+/* A broker that is stopped before it has fetched the ON would forget that it has crashed. */
+SCENARIO(a_stop_does_not_end_the_recovery_from_a_crash)
+{
+    start_cluster(2);
+    publish_at_most_once(connect_busy_sensor(A), "topic=t payload=on");
+    machine_kill(A);
+    net_isolate(1 << A);
+    start_broker(A);
+    stop_broker(A);
+    start_broker(A);
+    struct request *off = http_begin(A, "POST /topics/t", "off");
+    world_run_for(1200); /* longer than a login waits for the peers */
+    net_heal_all();
+    expect_number(status_of(off), 201);
     expect_text(stored(A, "t"), "on off");
 }
 

@@ -203,4 +203,43 @@ SCENARIO(a_deferred_retained_message_is_read_without_a_commit)
     expect_text(retained(A, "s"), "old");
 }
 
+static void
+count_lines(void *ctx, struct str bytes)
+{
+    for (size_t i = 0; i < bytes.n; i++)
+        *(uint32_t *)ctx += bytes.p[i] == '\n';
+}
+
+static void
+fail_on_close(void *ctx, enum line_end why)
+{
+    (void)ctx;
+    kit_fail("the broker has closed the connection of a JSON subscriber (%d)", why);
+}
+
+/* Two readers with the same filter would share their output, although only the early one gets the
+ * messages that bypass the disk.  The broker would abort. */
+SCENARIO(early_and_durable_readers_share_no_live_output)
+{
+    static const struct line_events events = {.bytes = count_lines, .closed = fail_on_close};
+    static uint32_t                 lines[3];
+    open_cluster(1, false);
+    machine_set_option(A, "[topic \"t/live\"]\nstore", "no");
+    start_cluster(1);
+    struct actor *hub = connects(A, "client=hub");
+    for (uint32_t i = 0; i < 3; i++) {
+        line_send(
+            line_open(SITE_OUTSIDE, A, &events, &lines[i]),
+            str_of(text_of("{\"type\":\"subscribe\",\"topic\":\"t/#\",\"early\":%d}\n", i != 1)));
+        world_run_for(100);
+        lines[i] = 0;
+    }
+    set_full(A, true);
+    sends(hub, "PUBLISH topic=t/live payload=1 qos=0");
+    says(hub, "topic=t/stored payload=2 qos=0");
+    expect_number(lines[0], 2);
+    expect_number(lines[1], 1);
+    expect_number(lines[2], 2);
+}
+
 SCENARIOS_MAIN

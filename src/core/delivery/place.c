@@ -41,6 +41,7 @@ bool
 place_take(struct place *p, struct sessions *all, const struct session *s, const struct journal *j)
 {
     bool at_head = s->state == SESSION_HEAD;
+    p->is_early  = s->is_early;
     p->live      = at_head ? session_next_live(all, s) : 0;
     if (p->live > 0) {
         keep_filters(p, s);
@@ -50,9 +51,8 @@ place_take(struct place *p, struct sessions *all, const struct session *s, const
     if ((!at_head && !is_plain(s)) || s->seen.more.count > PLACE_STREAMS_MAX)
         return false;
     seen_copy(&p->seen, &s->seen);
-    p->is_early = s->is_early;
-    p->lsn      = s->lsn;
-    p->stamp    = s->stamp;
+    p->lsn   = s->lsn;
+    p->stamp = s->stamp;
     if (at_head) {
         p->lsn   = session_end_lsn(s, j) + 1;
         p->stamp = s->stamp > session_end_stamp(s, j) ? s->stamp : session_end_stamp(s, j);
@@ -81,12 +81,13 @@ place_number_of(const struct sessions *all, const struct session *s)
 bool
 place_is(const struct place *p, const struct sessions *all, const struct session *s)
 {
+    if (p->is_early != s->is_early)
+        return false;
     if (p->live > 0)
         return s->state == SESSION_HEAD && p->live == session_next_live(all, s) &&
                filters_are_same(p->filters, s->filters);
     return p->filters && p->lsn == s->lsn && p->stamp == s->stamp && is_plain(s) &&
-           p->is_early == s->is_early && seen_is_same(&p->seen, &s->seen) &&
-           filters_are_same(p->filters, s->filters);
+           seen_is_same(&p->seen, &s->seen) && filters_are_same(p->filters, s->filters);
 }
 
 void

@@ -21,7 +21,7 @@ struct place {
     uint64_t          lsn, stamp;
     struct seen_marks seen;
     uint64_t live;     /* session_next_live() of a session that needs nothing from the log; or 0 */
-    bool     is_early; /* the output may go beyond the durable end of the log */
+    bool     is_early; /* the output may have messages that are deferred, or that bypass the disk */
 };
 
 void place_init(struct place *p);

@@ -151,6 +151,8 @@ who_waits_for_the_same_live_message_goes_on_alike(void **state)
     struct session *one   = subscribe_at(&d, "t", &VECTOR({7, 2}));
     struct session *two   = subscribe_at(&d, "t", &VECTOR({7, 2}));
     struct session *other = subscribe_at(&d, "#", &VECTOR({7, 2}));
+    struct session *early = subscribe_at(&d, "t", &VECTOR({7, 2}));
+    session_make_early(&d.all, early);
     place_init(&from);
     place_init(&to);
     come_live(&d, "t", 2);
@@ -161,6 +163,8 @@ who_waits_for_the_same_live_message_goes_on_alike(void **state)
     assert_true(place_is(&from, &d.all, two));
     assert_int_equal(place_number_of(&d.all, two), place_number(&from));
     assert_false(place_is(&from, &d.all, other));
+    assert_false(place_is(&from, &d.all, early));
+    session_close(&d.all, early);
     assert_false(place_is(&from, &d.all, late));
     for (uint64_t i = 0; i < 2; i++)
         assert_live(&d, one, first + i);

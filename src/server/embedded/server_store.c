@@ -324,8 +324,10 @@ server_start_workers(struct server *s)
 void
 server_stop_workers(struct server *s)
 {
-    if (s->embedded->store_worker)
+    if (s->embedded->store_worker) {
         mqtt_server_save_all(s->mqtt);
+        server_commit_deferred(s, STR("")); /* a second signal skips the phase that does this */
+    }
     life_enter(&s->life, LIFE_CLOSED);
     if (s->embedded->reader)
         store_reader_end(s->embedded->reader);
