@@ -164,7 +164,7 @@ uint32_t gossip_long_copies(const struct gossip *g, const struct journal *j, str
 void gossip_known(const struct journal *j, struct vector *v);
 /* The highest of it that is visible at some linked member. */
 uint64_t stream_shown(const struct stream *s);
-/* Some linked member has on disk all that we have; `but_live`: but for the last of what was
+/* All that we have is visible at some linked member; `but_live`: but for the last of what was
  * published here. */
 bool gossip_is_covered(const struct gossip *g, const struct journal *j, bool but_live);
 /* Some linked member told all that it has, and we hold what all of them have. */
