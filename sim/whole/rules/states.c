@@ -101,47 +101,25 @@ check_is_seen(struct judge *j, const struct client *device, const struct client 
                       SECONDS(last ? last->at : NEVER));
 }
 
-/* Has a flipped bit destroyed the broker's only copy of the state?  Peers repair messages of the
- * log, but not a retained message whose original retention has removed. */
-static bool
-is_beyond_repair(const struct judge *j, const struct message *state, uint32_t broker)
-{
-    if (!state || !j->history->has_retention ||
-        (state->copies && state->copies->holders >> broker & 1))
-        return false;
-    int64_t from = state->attempts ? state->attempts->sent_at : 0;
-    return timeline_began(j->timeline, 1 << INCIDENT_FLIPPED_BIT, 1u << broker, from, NEVER);
-}
-
 static void
 check_device(struct judge *j, const struct client *device)
 {
     const struct history    *h     = j->history;
+    const struct message    *state = device->state_at[0];
     const struct connection *c     = device->last;
-    uint32_t                 first = 0, damaged = 0;
-    while (first < WORLD_BROKERS_MAX - 1 && !device->state_at[first])
-        first++;
-    const struct message *state = device->state_at[first];
-    for (uint32_t broker = 0; broker < WORLD_BROKERS_MAX; broker++) {
-        const struct message *other = device->state_at[broker];
-        if (h->started_at[broker] == NEVER || other == state)
-            continue;
-        if (!judge_excuses(j, EXCEPTION_damaged_state_not_repaired,
-                           !other && is_beyond_repair(j, state, broker))) {
-            judge_violate(j, RULE_states_are_equal, "%s has %s at %c, and %s at %c", device->name,
-                          text_or_none(state), LETTER(first), text_or_none(other), LETTER(broker));
+    for (uint32_t broker = 1; broker < WORLD_BROKERS_MAX; broker++)
+        if (h->started_at[broker] != NEVER && device->state_at[broker] != state) {
+            judge_violate(j, RULE_states_are_equal, "%s has %s at A, and %s at %c", device->name,
+                          text_or_none(state), text_or_none(device->state_at[broker]),
+                          LETTER(broker));
             return;
         }
-        damaged |= 1u << broker;
-    }
     if (c && c->accepted_at == NEVER)
         c = judge_previous_accepted(c);
     if (c)
         check_is_true(j, c, state);
     EACH_ROW(client, watcher, h, clients)
-        if (watcher->role == ROLE_WATCHER ||
-            (watcher->role == ROLE_NEWCOMER &&
-             !(watcher->last && damaged >> watcher->last->broker & 1)))
+        if (watcher->role == ROLE_WATCHER || watcher->role == ROLE_NEWCOMER)
             check_is_seen(j, device, watcher, state);
 }
 

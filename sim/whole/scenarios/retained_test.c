@@ -29,6 +29,47 @@ SCENARIO(a_damaged_retained_message_is_repaired)
     expect_that(is_connected(board));
 }
 
+/* The damage would be permanent once retention has removed the original from the logs. */
+SCENARIO(a_retained_message_is_repaired_without_its_original)
+{
+    open_cluster(2, false);
+    machine_set_option(A, "retention", "15s");
+    machine_set_option(B, "retention", "15s");
+    damage_retained_message(2);
+    expect_within(120000, (world_run_for(1000), is_text(stored(A, "state"), "")));
+    expect_within(120000, (world_run_for(1000), is_text(stored(B, "state"), "")));
+    expect_text(retained(A, "state"), "onlind");
+    struct actor *board = connects(A, "client=board clean");
+    subscribes(board, "filter=state qos=0");
+    receives(board, "PUBLISH payload=online retain=1");
+    expect_text(retained(A, "state"), "online");
+}
+
+/* A peer with a longer retention would be of no help.  The message is not the first of its batch.
+ */
+SCENARIO(a_retained_message_is_repaired_from_the_log_of_a_peer)
+{
+    open_cluster(2, false);
+    machine_set_option(A, "retention", "15s");
+    start_cluster(2);
+    struct actor *lamp = connects(A, "client=lamp clean");
+    for (int i = 0; i < 3; i++)
+        sends(lamp, "PUBLISH topic=empty qos=0");
+    publishes(lamp, "topic=state payload=online qos=1 retain");
+    disconnects(lamp);
+    stop_broker(A);
+    disk_flip_bit(A);
+    start_broker(A);
+    expect_within(120000, (world_run_for(1000), is_text(stored(A, "state"), "")));
+    expect_text(retained(A, "state"), "onlind");
+    expect_text(query(B, "SELECT count(*) FROM batches b, standing s WHERE b.stream = s.stream"
+                         " AND b.first < s.seq AND s.seq <= b.last"),
+                "1");
+    struct actor *board = connects(A, "client=board clean");
+    subscribes(board, "filter=state qos=0");
+    receives(board, "PUBLISH payload=online retain=1");
+}
+
 /* A retained message that no broker can repair would hold up all other messages of a subscriber. */
 SCENARIO(a_subscriber_does_not_wait_long_for_a_repair)
 {

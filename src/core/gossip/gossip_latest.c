@@ -16,6 +16,7 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/trace.h"
 #include "core/log/batch.h"
 #include "core/gossip/gossip_part.h"
 #include "core/types/types_large.h"
@@ -103,6 +104,27 @@ latest_leave_out(struct gossip *g, struct mark from, size_t too_large, struct mo
     e->is_asked = e->is_here = false;
     e->at                    = at;
     all->next                = mono_min(all->next, at);
+}
+
+void
+latest_repair(struct gossip *g, struct mark damaged, struct mono now)
+{
+    struct left_outs      *all = &g->left_out;
+    const struct left_out *e   = find(all, damaged.stream);
+    if (e && e->from.seq <= damaged.seq)
+        return;
+    if (all->repair_at.ms < now.ms) {
+        char text[MARK_TEXT_BYTES];
+        mark_text(damaged, text);
+        tracef(TRACE_WARN,
+               "the retained message %s is damaged. The broker fetches it from another broker, "
+               "if it can. Check the disk if this repeats",
+               text);
+        all->repair_at = mono_after(all->repair_at, LATEST_REPAIR_MS);
+        if (mono_reached(now, all->repair_at))
+            all->repair_at = now;
+    }
+    latest_leave_out(g, damaged, 0, all->repair_at);
 }
 
 void

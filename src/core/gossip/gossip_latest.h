@@ -27,6 +27,9 @@ enum {
      * broker asks again after CUT_WAIT_MAX_MS (10 minutes).  A message that was too large for the
      * disk is instead asked for when the disk has room for it. */
     LEFT_OUT_MS = 60000,
+    /* Shortest time between two PULLs for damaged retained messages.  Each read finds the damage
+     * again if the peer has no intact copy, and each PULL may bring many other kept messages. */
+    LATEST_REPAIR_MS = 10000,
 };
 
 /* One stream with missing LATEST messages. */
@@ -55,6 +58,8 @@ struct left_outs {
     bool     has_here; /* entries may have `is_here`; they are removed once stored */
     /* Kept messages of retired streams may be missing, too: see gossip_retired.c. */
     bool lacks_retired;
+    /* When the newest PULL for damaged retained messages was or will be due. */
+    struct mono repair_at;
 };
 
 #endif

@@ -589,6 +589,40 @@ what_no_link_brings_waits_for_the_next_one(void **state)
     close_desk(&d);
 }
 
+static void
+read_damaged_retained(struct desk *d, uint64_t seq)
+{
+    gossip_damaged(IN(d), &(struct page){.damage = &(struct damage){.stream = 7, .first = seq},
+                                         .damage_count = 1});
+}
+
+/* Broken when a damaged retained message is not fetched, or when each read of it costs a PULL. */
+static void
+a_damaged_retained_message_is_fetched(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_behind_gaps(&d);
+    wait_ms(&d, LATEST_REPAIR_MS);
+    read_damaged_retained(&d, 30);
+    read_damaged_retained(&d, 20);
+    turn(&d);
+    assert_vector(&sent(&d, 2, FRAME_PULL, 0)->pull.have, &VECTOR({7, 19}, {8, 40}));
+    read_damaged_retained(&d, 20);
+    gossip_on_complete(&d.g, 2, d.now);
+    turn(&d);
+    assert_int_equal(d.g.left_out.count, 0);
+
+    wait_ms(&d, 1000);
+    read_damaged_retained(&d, 20);
+    turn(&d);
+    assert_null(sent(&d, 2, FRAME_PULL, 0));
+    wait_ms(&d, LATEST_REPAIR_MS - 1000);
+    turn(&d);
+    assert_vector(&sent(&d, 2, FRAME_PULL, 0)->pull.have, &VECTOR({7, 19}, {8, 40}));
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -597,6 +631,7 @@ main(void)
         cmocka_unit_test(links_that_break_each_time_keep_nobody_up),
         cmocka_unit_test(a_link_that_broke_too_early_is_made_up_for),
         cmocka_unit_test(what_was_left_out_is_asked_for_at_once),
+        cmocka_unit_test(a_damaged_retained_message_is_fetched),
         cmocka_unit_test(a_restart_asks_again),
         cmocka_unit_test(what_is_kept_of_retired_streams_is_noted),
         cmocka_unit_test(other_pulls_do_not_disturb_it),

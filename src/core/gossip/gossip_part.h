@@ -126,6 +126,8 @@ void offers_judge(const struct intake *in, const struct gossip_side *side);
 
 /* The gap of `from.stream` is taken, or will be, without what is kept from there on. */
 void latest_leave_out(struct gossip *g, struct mark from, size_t too_large, struct mono at);
+/* Fetches a peer's copy of a damaged retained message whose original is not in the log. */
+void latest_repair(struct gossip *g, struct mark damaged, struct mono now);
 /* The store is told what is left out; before it gets a gap of such a stream. */
 void latest_note(const struct intake *in);
 void latest_turn(struct gossip *g);

@@ -419,6 +419,15 @@ is_gone(const struct journal *j, const struct damage *d)
     return !s || s->floor >= d->last || s->held < d->first;
 }
 
+/* Returns true if retention has removed the messages here, but not at some linked member. */
+static bool
+is_only_at_peers(const struct gossip *g, const struct journal *j, const struct damage *d)
+{
+    uint32_t link;
+    return holder_of(g, j, &(struct repair){.what = *d}, &link) &&
+           journal_find(j, d->stream)->floor >= d->last;
+}
+
 /* Does its answer still come?  A pull for other things takes the place of ours at a peer. */
 static bool
 is_awaited(const struct gossip *g, const struct repair *r, struct mono now)
@@ -537,6 +546,8 @@ repair_turn(struct gossip *g, struct journal *j, struct out *out, struct mono no
     for (uint32_t i = 0; i < all->count && all->asked == REPAIRS_MAX; i++) {
         struct repair *r    = &all->at[i];
         bool           busy = r->state == REPAIR_STORING || r->state == REPAIR_READING;
+        if (r->is_retained && is_only_at_peers(g, j, &r->what))
+            continue;
         if (!busy && is_gone(j, &r->what))
             forget(all, i--);
     }
@@ -604,10 +615,28 @@ take_proved(const struct intake *in, struct batch *b)
     store(in, r, b);
 }
 
+/* A peer sends a retained message as LATEST only once its own retention has removed the original.
+ * Until then, it can send the batch, from which the store takes the message. */
+static void
+repair_retained(const struct intake *in, struct mark m)
+{
+    const struct damage d = {.stream = m.stream, .first = m.seq, .last = m.seq};
+    latest_repair(in->g, m, in->now);
+    if (!is_only_at_peers(in->g, in->j, &d) || find(&in->g->repairs, &d))
+        return;
+    struct repair *r = note(in->g, &d, false, in->now);
+    if (r)
+        r->is_retained = true;
+}
+
 void
 gossip_damaged(const struct intake *in, const struct page *page)
 {
     for (uint32_t i = 0; i < page->damage_count; i++) {
+        if (page->damage[i].last == 0) {
+            repair_retained(in, (struct mark){page->damage[i].stream, page->damage[i].first});
+            continue;
+        }
         struct repair *r = find(&in->g->repairs, &page->damage[i]);
         if (r)
             found_again(&in->g->repairs, r, &page->damage[i], in->now);

@@ -58,6 +58,8 @@ struct repair {
     uint64_t          wait_ms;
     struct mono       since; /* it was found, or read first */
     struct mono       at;    /* WANTED: not before; ASKED: not longer; MENDED: since */
+    /* The batch has left our log, and is wanted only for a damaged retained message. */
+    bool is_retained;
 };
 
 struct repairs {

@@ -537,11 +537,59 @@ subscribers_wait_while_the_repair_is_stored(void **state)
     log_close(&l);
 }
 
+static void
+find_damaged_retained(struct log *l, uint64_t seq)
+{
+    const struct damage d = {.stream = 7, .first = seq};
+    gossip_damaged(IN(&l->d), &(struct page){.damage = &d, .damage_count = 1});
+}
+
+/* Without it, a retained message stays damaged until the peer's retention has removed it too. */
+static void
+a_retained_message_is_fetched_from_the_log_of_a_peer(void **state)
+{
+    struct log l;
+    uint32_t   pulls[3];
+    (void)state;
+    log_open(&l, 1);
+    find_damaged_retained(&l, 4); /* retention has not removed its batch */
+    assert_int_equal(l.d.g.repairs.count, 0);
+    journal_retain(&l.d.j, &(struct retained){.count = 1,
+                                              .floor = &(struct stream_floor){7, 4, l.b[1]->chain,
+                                                                              4, .owed = NULL}});
+    for (uint64_t i = 0; i < REPAIRS_MAX; i++) {
+        const struct damage d = {.stream = 100 + i, .first = 1, .last = 1};
+        gossip_damaged(IN(&l.d), &(struct page){.damage = &d, .damage_count = 1});
+    }
+    find_damaged_retained(&l, 4); /* the table is full until the next turn */
+    pass(&l, 1000, pulls);
+    assert_int_equal(pulls[0], 0);
+
+    find_damaged_retained(&l, 4);
+    turn(&l.d);
+    assert_asks(&l, 0, 3);
+    clear(&l.d);
+    assert_int_equal(get(&l.d, 0, again(l.b[1]), PUSH_PULLED), ERR_OK);
+    assert_int_equal(commit_asked(&l)->kind, COMMIT_REPAIR);
+    commit_all(&l.d);
+    pass(&l, 5000, pulls);
+    find_damaged_retained(&l, 4);
+    pass(&l, 5000, pulls);
+    assert_int_equal(pulls[0], 0);
+    assert_false(l.d.g.repairs.futile);
+
+    get_floor(&l.d, 0, 7, 4, 2 * BATCHES);
+    turn(&l.d);
+    assert_int_equal(l.d.g.repairs.count, 0);
+    log_close(&l);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest test[] = {
         cmocka_unit_test(a_damaged_batch_is_fetched_and_mended),
+        cmocka_unit_test(a_retained_message_is_fetched_from_the_log_of_a_peer),
         cmocka_unit_test(each_holder_is_asked_and_then_ever_more_seldom),
         cmocka_unit_test(nobody_has_it_at_first),
         cmocka_unit_test(a_digest_that_came_is_asked_of_the_others),

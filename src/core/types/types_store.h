@@ -214,9 +214,9 @@ struct read {
 
 /* A stored batch that cannot be read as it was sealed. */
 struct damage {
-    uint64_t       stream, first, last;
-    struct hash128 chain;   /* zero: not known either */
-    uint64_t       lsn;     /* of its first message; 0: not known, or not stored yet */
+    uint64_t       stream, first, last; /* last 0: no batch, but the retained message `first` */
+    struct hash128 chain;               /* zero: not known either */
+    uint64_t       lsn;                 /* of its first message; 0: not known, or not stored yet */
     bool           is_bare; /* only digests came of what is missing: the disk is not at fault */
     bool           is_late; /* with is_bare: the batch was stored before one of its causes */
 };

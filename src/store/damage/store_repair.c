@@ -413,6 +413,33 @@ mend(struct repair *r, struct wall received)
     return e == ERR_OK ? drop_index(r) : e;
 }
 
+/* Retention has removed the batch, so only the copies of its retained messages are left. */
+static enum err
+mend_retained(struct store *s, const struct batch *b)
+{
+    sqlite3_stmt *q = NULL;
+    enum err      e = sql_prepare(s->db,
+                                  "UPDATE standing SET name = ?4, digest = ?5, headers = ?6, body = ?7"
+                                       " WHERE topic = ?1 AND stream = ?2 AND seq = ?3",
+                                  &q);
+    for (uint32_t i = 0; e == ERR_OK && i < b->count; i++) {
+        const struct msg   *m     = &b->msg[i];
+        const struct topic *topic = m->headers.n > 0 ? topics_find(&s->topics, m->topic) : NULL;
+        if (!topic)
+            continue;
+        sql_bind_u64(q, 1, topic->id);
+        sql_bind_u64(q, 2, b->stream);
+        sql_bind_u64(q, 3, b->first + i);
+        sql_bind_text(q, 4, m->topic);
+        sql_bind_blob(q, 5, m->digest.b, sizeof m->digest.b);
+        sql_bind_text(q, 6, m->headers);
+        sql_bind_blob(q, 7, m->body.p, m->body.n);
+        e = sql_run(s->db, q);
+    }
+    sqlite3_finalize(q);
+    return e;
+}
+
 /* A file that cannot even be mended must not take the commits along that come with this. */
 enum err
 repair_batch(struct store *s, const struct batch *b, struct wall received)
@@ -421,14 +448,16 @@ repair_batch(struct store *s, const struct batch *b, struct wall received)
     enum err      e = sql_exec(s->db, "SAVEPOINT repair");
     if (e != ERR_OK)
         return e;
-    e = mend(&r, received);
+    const struct stream *st         = streams_find(&s->streams, b->stream);
+    bool                 is_removed = st && st->floor >= batch_last(b);
+    e                               = is_removed ? mend_retained(s, b) : mend(&r, received);
     if (e == ERR_CORRUPT) {
         s->disk.is_corrupt = s->wants_reload = true;
         e                                    = sql_exec(s->db, "ROLLBACK TO repair");
     }
     if (e == ERR_OK)
         e = sql_exec(s->db, "RELEASE repair");
-    if (e == ERR_OK && r.lsn == 0)
+    if (e == ERR_OK && r.lsn == 0 && !is_removed)
         tracef(TRACE_WARN, "store: %016llx-%llu cannot be mended by what a peer has of it",
                (unsigned long long)b->stream, (unsigned long long)b->first);
     return e;

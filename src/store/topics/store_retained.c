@@ -17,6 +17,7 @@ enum { AT_ONCE = 1000000, AT_A_TIME = 50000 }; /* lsns scanned at the start, and
     " headers, body) "
 #define IF_NEWER                                                                                   \
     " ON CONFLICT(topic) DO UPDATE SET lsn = excluded.lsn, stream = excluded.stream,"              \
+    " name = excluded.name,"                                                                       \
     " seq = excluded.seq, lamport = excluded.lamport, wall_ms = excluded.wall_ms,"                 \
     " origin = excluded.origin, digest = excluded.digest, headers = excluded.headers,"             \
     " body = excluded.body WHERE (excluded.lamport, excluded.stream, excluded.seq)"                \
