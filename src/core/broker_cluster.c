@@ -157,9 +157,28 @@ come_back(struct broker *b, uint32_t from, const struct member_info *info)
     introduce_to_all(b);
 }
 
+/* Closes our link with an address at which a peer lists another instance with a higher version.  We
+ * may have missed the tombstone between the two.  The linked instance may then have moved, and its
+ * disk would count as a copy at both addresses.  If it still runs there, it dials again. */
+static void
+close_superseded(struct broker *b, const struct member_info *listed)
+{
+    int slot = roster_find(&b->roster, &listed->addr);
+    if (slot <= ROSTER_SELF || listed->flags & MEMBER_FORGOTTEN)
+        return;
+    const struct roster_member *m = roster_member(&b->roster, (uint8_t)slot);
+    if (listed->version <= m->version || listed->nonce == m->nonce)
+        return;
+    uint32_t link = link_of(b, (uint8_t)slot);
+    if (link < LINKS_MAX)
+        link_refuse(b, link, REFUSE_DUPLICATE);
+}
+
 void
 cluster_members(struct broker *b, uint32_t from, const struct frame_members *m)
 {
+    for (uint32_t i = 0; i < m->member_count; i++)
+        close_superseded(b, &m->member[i]);
     struct roster_news news = roster_merge_frame(&b->roster, b->now, m);
     if (news.forgotten)
         lament();

@@ -183,6 +183,31 @@ a_link_with_a_forgotten_address_begins_anew(void **state)
     close_desk(&d);
 }
 
+/* Broken when a link stays up although another instance has taken its address, so that the disk of
+ * a moved broker counts twice; or when an outdated entry closes a link. */
+static void
+a_link_with_a_superseded_instance_is_closed(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_moved_desk(&d);
+    link_up(&d, 1, PEER, 7);
+    link_up(&d, 2, THIRD, 8);
+    get_member(&d, 2, &(struct member_info){at_port(PEER), STR("p"), 3, 7, 0});
+    get_member(&d, 2, &(struct member_info){at_port(PEER), STR("p"), 3, 6, 0});
+    assert_true(is_linked(&d, PEER));
+    get_member(&d, 2, &(struct member_info){at_port(PEER), STR("q"), 5, 9, 0});
+    assert_true(is_closed(&d, 1));
+    assert_false(is_linked(&d, PEER));
+    get_member(&d, 2, &(struct member_info){at_port(PEER), STR("r"), 7, 10, 0});
+    assert_true(is_linked(&d, THIRD));
+
+    /* The entry may be about its own sender. */
+    get_member(&d, 2, &(struct member_info){at_port(THIRD), STR("s"), 7, 11, 0});
+    assert_false(is_linked(&d, THIRD));
+    close_desk(&d);
+}
+
 /* Broken when a MEMBERS frame has a host name whose memory was reused: the peer cannot decode the
  * frame, and closes the link. */
 static void
@@ -217,6 +242,7 @@ main(void)
         cmocka_unit_test(an_old_address_is_forgotten_although_another_broker_has_it),
         cmocka_unit_test(who_was_forgotten_and_runs_tells_all),
         cmocka_unit_test(a_link_with_a_forgotten_address_begins_anew),
+        cmocka_unit_test(a_link_with_a_superseded_instance_is_closed),
         cmocka_unit_test(names_outlast_what_happens_in_a_step),
     };
     return cmocka_run_group_tests_name("broker_moved", tests, NULL, NULL);

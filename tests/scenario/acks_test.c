@@ -98,6 +98,55 @@ a_restart_is_no_second_copy(void **state)
     story_ends(s, "acks_restart");
 }
 
+/* B stores a message and moves, while A keeps its silent link to B's old address.  B has forgotten
+ * that address by the time it reaches A.  The disk of C is too slow to hold a third copy. */
+static void
+move_behind_a_cut(bool is_address_taken, const char *story)
+{
+    struct sim *s = sim_new(&(struct sim_config){.seed = 1, .brokers = 3, .names = true});
+    sim_start_all(s);
+    story_settle(s, 10000);
+    sim_run(s, 2000);
+    sim_slow_disk(s, 2, 10000);
+    uint32_t three = sim_publish_acks(s, 0, "t", "three", 3, 8000);
+    sim_run(s, 500);
+    sim_cut(s, 0, 1);
+    sim_cut(s, 0, 2);
+    sim_crash(s, 1);
+    sim_readdress(s, 1, false);
+    sim_start(s, 1);
+    sim_run(s, 500);
+    if (is_address_taken) {
+        sim_crash(s, 2);
+        sim_readdress(s, 2, true);
+        sim_start(s, 2);
+    }
+    sim_run(s, 1000);
+    sim_heal(s, 0, 1);
+    sim_run(s, 7000);
+    assert_answered(s, three, false, 2);
+    sim_slow_disk(s, 2, 2);
+    sim_heal_all(s);
+    story_settle(s, 60000);
+    story_ends(s, story);
+}
+
+/* The disk of a broker would count once for its old address and once for its new one. */
+static void
+a_move_is_no_second_copy(void **state)
+{
+    (void)state;
+    move_behind_a_cut(false, "acks_move");
+}
+
+/* The same would happen if another broker has taken the old address, which ends its tombstone. */
+static void
+a_move_from_a_reused_address_is_no_second_copy(void **state)
+{
+    (void)state;
+    move_behind_a_cut(true, "acks_move_reused");
+}
+
 /* Who joins while somebody waits would never count, or before it has anything. */
 static void
 a_newcomer_counts_once_it_has_it(void **state)
@@ -157,6 +206,8 @@ main(void)
         cmocka_unit_test(forget_changes_the_majority),
         cmocka_unit_test(who_answered_and_died_is_no_copy),
         cmocka_unit_test(a_restart_is_no_second_copy),
+        cmocka_unit_test(a_move_is_no_second_copy),
+        cmocka_unit_test(a_move_from_a_reused_address_is_no_second_copy),
         cmocka_unit_test(a_newcomer_counts_once_it_has_it),
         cmocka_unit_test(a_gap_is_no_copy),
     };
