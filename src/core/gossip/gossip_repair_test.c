@@ -584,12 +584,31 @@ a_retained_message_is_fetched_from_the_log_of_a_peer(void **state)
     log_close(&l);
 }
 
+/* Without it, a peer that always answers after the timeout repairs nothing. */
+static void
+an_answer_after_the_timeout_is_stored(void **state)
+{
+    struct log l;
+    uint32_t   pulls[3];
+    (void)state;
+    log_open(&l, 1);
+    find_damage(&l, 1);
+    pass(&l, REPAIR_WAIT_MS + 500, pulls);
+    assert_int_equal(l.d.g.repairs.at[0].state, REPAIR_WANTED);
+    clear(&l.d);
+    assert_int_equal(get(&l.d, 0, again(l.b[1]), PUSH_PULLED), ERR_OK);
+    commit_all(&l.d);
+    assert_int_equal(l.d.g.repairs.mended, 1);
+    log_close(&l);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest test[] = {
         cmocka_unit_test(a_damaged_batch_is_fetched_and_mended),
         cmocka_unit_test(a_retained_message_is_fetched_from_the_log_of_a_peer),
+        cmocka_unit_test(an_answer_after_the_timeout_is_stored),
         cmocka_unit_test(each_holder_is_asked_and_then_ever_more_seldom),
         cmocka_unit_test(nobody_has_it_at_first),
         cmocka_unit_test(a_digest_that_came_is_asked_of_the_others),
