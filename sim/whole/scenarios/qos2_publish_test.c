@@ -326,8 +326,26 @@ SCENARIO(a_kill_in_a_cut_after_the_second_commit_stores_once)
     repeat_after_kill_in_cut(2);
 }
 
-/* PUBCOMP would overtake the saved release, so an equal new message would count as a repeat. */
-SCENARIO(an_equal_publish_is_new_after_pubcomp_and_a_power_cut)
+/* The handover would hide the fetched publish from a peer that has it in its log. */
+SCENARIO(a_fetched_publish_is_stored_once_at_another_broker)
+{
+    repeats_publish(restart_after_fetch(), B, "present=1");
+    expect_text(stored(B, "t"), "x");
+}
+
+/* A peer that has restarted since it stored the publish would learn nothing from the handover. */
+SCENARIO(a_fetched_publish_is_stored_once_at_a_restarted_broker)
+{
+    struct actor *meter = restart_after_fetch();
+    machine_kill(B);
+    restart_after_crash(B);
+    await_cluster();
+    repeats_publish(meter, B, "present=1");
+    expect_text(stored(B, "t"), "x");
+}
+
+static void
+reuse_id_after_power_cut(uint32_t failing_percent)
 {
     start_cluster(1);
     struct actor *meter = connects(A, "client=meter expiry=3600");
@@ -335,7 +353,15 @@ SCENARIO(an_equal_publish_is_new_after_pubcomp_and_a_power_cut)
     receives(meter, "PUBREC id=7 reason=0");
     world_run_for(1000);
     disk_set_slow(A, 400, 0);
+    disk_set_failing(A, failing_percent);
     sends(meter, "PUBREL id=7");
+    if (failing_percent > 0) {
+        receives_nothing(meter, 3000);
+        reconnects(meter, A, "present=1");
+        sends(meter, "PUBREL id=7"); /* only the disk still has the identifier */
+        receives_nothing(meter, 3000);
+        disk_set_failing(A, 0);
+    }
     receives(meter, "PUBCOMP id=7");
     machine_cut_power(A);
     disk_set_slow(A, 0, 0);
@@ -344,6 +370,44 @@ SCENARIO(an_equal_publish_is_new_after_pubcomp_and_a_power_cut)
     sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
     receives(meter, "PUBREC id=7 reason=0");
     expect_text(stored(A, "t"), "x x");
+}
+
+/* PUBCOMP would overtake the saved release, so an equal new message would count as a repeat. */
+SCENARIO(an_equal_publish_is_new_after_pubcomp_and_a_power_cut)
+{
+    reuse_id_after_power_cut(0);
+}
+
+/* The same would happen if PUBCOMP did not wait for a disk that refuses to save the release. */
+SCENARIO(an_equal_publish_is_new_after_an_unsaved_pubrel)
+{
+    reuse_id_after_power_cut(100);
+}
+
+/* A stale session with a higher stamp would replace the one that knows of the publish. */
+SCENARIO(a_publish_is_stored_once_after_a_stale_session_has_won)
+{
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    subscribes(meter, "filter=u qos=1");
+    world_run_for(2000);
+    stop_broker(A);
+    for (int i = 0; i < 30; i++)
+        expect_http(201, B, "POST /topics/other", "advances the clock of B");
+    reconnects(meter, B, "present=1");
+    publishes(meter, "topic=other payload=y qos=2");
+    stop_broker(B);
+    start_broker(A);
+    reconnects(meter, A, "present=1");
+    line_hold(line_of(meter), false, true);
+    sends(meter, "PUBLISH topic=t payload=x qos=2 id=7");
+    expect_within(PATIENCE_MS, is_text(stored(A, "t"), "x"));
+    stop_broker(A);
+    start_broker(A);
+    start_broker(B);
+    await_cluster();
+    repeats_publish(meter, A, "present=1");
+    expect_text(stored(A, "t"), "x");
 }
 
 SCENARIOS_MAIN

@@ -248,4 +248,27 @@ SCENARIO(a_restored_deletion_spares_a_newer_subscription)
     expect_text(payloads(lamp), "wanted");
 }
 
+/* A session that was resumed in one cut would survive a Clean Start behind a later cut. */
+SCENARIO(a_clean_start_behind_a_later_cut_ends_the_session)
+{
+    start_cluster(2);
+    struct actor *meter = connects(A, "client=meter expiry=3600");
+    subscribes(meter, "filter=u qos=1");
+    world_run_for(2000);
+    net_isolate(1 << B);
+    reconnects(meter, A, "present=1");
+    net_heal_all();
+    await_cluster();
+    world_run_for(20000);
+    disconnects(meter);
+    world_run_for(2000);
+    net_isolate(1 << B);
+    disconnects(connects(B, "client=meter clean=1"));
+    world_run_for(60000);
+    net_heal_all();
+    await_cluster();
+    world_run_for(10000);
+    reconnects(meter, A, "present=0");
+}
+
 SCENARIOS_MAIN

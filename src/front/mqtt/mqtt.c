@@ -268,6 +268,7 @@ front_open(struct conn *c)
     const struct mqtt_limits *limits = mqtt_limits_of(c);
     buf_init(&m->in, limits->packet_bytes + limits->connect_bytes + READ_SLACK_BYTES);
     buf_init(&m->held, 0);
+    buf_init(&m->pubcomps.queue, 0);
     m->ack_first = m->ack_next = mqtt_dedup_first_ref(mqtt_server_of(c));
     conn_deadline(c, mono_after(server_now(conn_server(c)), limits->connect_ms));
     conn_set_state(c, m);
@@ -323,7 +324,8 @@ static void
 front_end(struct conn *c)
 {
     struct mqtt_conn *m = conn_state(c);
-    if (mqtt_queued_ack_count(m) == 0 && !m->is_paused && m->held.n == 0)
+    bool awaits_commit  = m->held.n > 0 || (m->pubcomps.queue.n > 0 && mqtt_is_holding(m));
+    if (mqtt_queued_ack_count(m) == 0 && !m->is_paused && !awaits_commit)
         conn_finish(c);
 }
 
@@ -451,6 +453,7 @@ front_close(struct conn *c)
     struct mqtt_conn *m = conn_state(c);
     buf_fini(&m->in);
     buf_fini(&m->held);
+    buf_fini(&m->pubcomps.queue);
     websocket_free(m->web);
     mqtt_filter_request_free(m);
     mem_free(m->resubscribe);

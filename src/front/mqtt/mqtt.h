@@ -242,6 +242,9 @@ struct mqtt_session {
     /* Some broker may not know of the client's latest connection (cluster/rival.h). */
     bool connected_in_partition;
 
+    /* While that flag is set: for how many ticks in a row all brokers have been in touch. */
+    uint8_t healed_tick_count;
+
     /* The session had its id before the client's latest connection. */
     bool has_older_id;
 
@@ -331,6 +334,8 @@ struct mqtt_conn {
 
     /* Bytes at the start of `held` that the current commit will release. */
     size_t held_saving_bytes;
+
+    struct owed_pubcomps pubcomps;
 
     /* Points to `in` while a large PUBLISH is handled from that buffer, so that the message can
      * take over the memory; otherwise NULL. */

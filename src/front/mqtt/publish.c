@@ -42,18 +42,22 @@ mqtt_set_awaiting_pubrel(struct mqtt_session *s, uint16_t id, bool on)
 void
 mqtt_pubrel(struct conn *c, struct mqtt_conn *m, uint16_t id)
 {
-    bool is_known = mqtt_is_awaiting_pubrel(m->session, id);
+    const struct mqtt_saver *saver    = &mqtt_server_of(c)->saver;
+    bool                     is_known = mqtt_is_awaiting_pubrel(m->session, id);
+    bool                     is_diskless =
+        is_known && saver->has_failed && m->pubcomps.diskless_batch == saver->batch_count;
     mqtt_set_awaiting_pubrel(m->session, id, false);
     m->incoming_in_flight -= is_known && m->incoming_in_flight > 0;
     is_known |= mqtt_dedup_release(m->session, id);
-    /* After PUBCOMP the client may reuse the id (MQTT-4.3.3-12), so its release must be on disk
-     * first. */
-    if (is_known) {
-        mqtt_save_now(m->session);
+    if (is_known)
         mqtt_replica_mark_outdated(m->session);
-    }
-    mqtt_put_ack(conn_out(c), m->version, MQTT_PUBCOMP, id,
-                 is_known ? MQTT_SUCCESS : MQTT_PACKET_ID_UNKNOWN);
+    /* After PUBCOMP the client may reuse the id (MQTT-4.3.3-12), so its release must be on disk
+     * first.  An unknown id may have been released by an earlier PUBREL that is not saved yet. */
+    uint8_t reason = is_known ? MQTT_SUCCESS : MQTT_PACKET_ID_UNKNOWN;
+    if (m->session->expiry_s == 0 || is_diskless)
+        mqtt_put_ack(conn_out(c), m->version, MQTT_PUBCOMP, id, reason);
+    else
+        mqtt_save_before_pubcomp(c, m, id, reason);
 }
 
 /* ---- the queue of acknowledgements ---- */
@@ -176,6 +180,8 @@ mqtt_on_publish_outcome(struct conn *c, uint64_t ref, const struct outcome *o)
         m->session->replica.after = o->mark;
     if (a->type == MQTT_PUBREC && m->session)
         mqtt_dedup_on_outcome(m->session, a->id, o->err);
+    if (a->type == MQTT_PUBREC && o->err == ERR_OK && !o->live)
+        m->pubcomps.diskless_batch = 0;
     a->is_large = o->is_large;
     if (o->err != ERR_OK)
         fail_ack(m, a, MQTT_UNSPECIFIED);
@@ -353,6 +359,8 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         /* If the original is not on disk yet, the acknowledgement waits for it. */
         ack.is_repeated = mqtt_dedup_is_pending(m->session, p->id);
         ack.is_known    = !ack.is_repeated;
+
+        m->pubcomps.diskless_batch = 0;
         mqtt_queue_ack(m, ack);
         flush_acks(c, m);
         return ERR_OK;
@@ -369,6 +377,8 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (e == ERR_BUSY)
         return e;
     m->incoming_in_flight += p->publish.qos > 0;
+    if (p->publish.qos == 2 && m->session->awaiting_pubrel_count == 0)
+        m->pubcomps.diskless_batch = mqtt_server_of(c)->saver.batch_count;
     if (p->publish.qos == 2 && !ack.has_failed)
         mqtt_set_awaiting_pubrel(m->session, p->id, true);
     if (e != ERR_OK) {

@@ -413,6 +413,8 @@ unpack_last_fields(struct mqtt_session *s, struct str *body, const struct taken 
         s->dedup_stamp = taken->stamp;
     if (!is_sure)
         mqtt_dedup_free_unknown_ids(s);
+    else
+        mqtt_dedup_get_fetched(s, body);
 }
 
 /* Completes a session that has come to this broker. */

@@ -481,11 +481,12 @@ mqtt_server_tick(struct mqtt_server *mqtt)
     mqtt_records_tick(mqtt);
     if (server_has_others(mqtt->server)) {
         struct mqtt_session *some[PREFETCH_COUNT];
+        enum cluster_contact contact       = mqtt_rival_contact(mqtt->server);
         bool                 has_caught_up = server_has_caught_up(mqtt->server);
         for (uint32_t count; (count = prefetch_sessions(mqtt, &at, some)) > 0;) {
             for (uint32_t i = 0; i < count; i++) {
                 struct mqtt_session *s = some[i];
-                mqtt_rival_settle(s);
+                mqtt_rival_tick(s, contact);
                 if (s->is_lent || s->expiry_s == 0)
                     continue;
                 if (has_caught_up)

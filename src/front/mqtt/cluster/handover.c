@@ -53,6 +53,7 @@ put_last_fields(struct buf *b, struct mqtt_session *s)
     mqtt_field_put(b, mqtt_dedup_known_stamp(s));
     mqtt_field_put_text(b, mqtt_owner_name(&s->owner));
     mqtt_dedup_put_digests(b, s);
+    mqtt_dedup_put_fetched(b, s);
 }
 
 /* Writes the rest of the body, which begins with two lists of filters: those needed to send the

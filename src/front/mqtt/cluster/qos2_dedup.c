@@ -274,6 +274,12 @@ mqtt_server_on_qos2_fetched(struct mqtt_server *mqtt, const struct msg *m, uint6
     if (!p || p->lamport != lamport || !s || !s->is_restored)
         return;
     add_fetched(&mqtt->dedup, p);
+    /* The session lacks this identifier, so its next broker has to look in the log.  The stamp
+     * avoids that of the connection, which has a meaning for mqtt_dedup_stamp_limit(). */
+    if (!s->is_dedup_inherited) {
+        s->dedup_stamp        = lamport > 1 && lamport - 1 == s->stamp ? lamport - 2 : lamport - 1;
+        s->is_dedup_inherited = true;
+    }
     mqtt_save_later(s);
 }
 
@@ -427,7 +433,7 @@ mqtt_dedup_get_digests(struct mqtt_session *s, struct str *from, bool is_stored)
 void
 mqtt_dedup_put_fetched(struct buf *b, const struct mqtt_session *s)
 {
-    if (s->is_restored) {
+    if (s->is_restored || s->is_dedup_inherited) {
         LIST_EACH(at, &server_mqtt(s->server)->dedup.fetched)
         {
             const struct stored_publish *p = LIST_OF(at, struct stored_publish, in);
@@ -447,9 +453,12 @@ mqtt_dedup_get_fetched(struct mqtt_session *s, struct str *from)
     struct mqtt_server   *mqtt = server_mqtt(s->server);
     struct stored_publish what = {.client = s->hash};
     while ((what.id = (uint16_t)mqtt_field_get(from)) != 0) {
-        what.digest  = mqtt_field_get(from);
-        what.lamport = mqtt_field_get(from);
-        add_fetched(&mqtt->dedup, remember_stored(mqtt, what));
+        what.digest                        = mqtt_field_get(from);
+        what.lamport                       = mqtt_field_get(from);
+        const struct stored_publish *known = find_stored(mqtt, s->hash, what.id);
+        /* After a handover, this broker may know of a later publish with the identifier. */
+        if (s->is_restored || !known || known->lamport <= what.lamport)
+            add_fetched(&mqtt->dedup, remember_stored(mqtt, what));
     }
 }
 

@@ -26,12 +26,13 @@
  * PUBREL there may have been released at another broker, and may now belong to a new message.  So
  * in a cluster, an identifier from an earlier connection marks only a message with the same digest
  * as a duplicate.  The digests travel with the session, and are saved with it.  The row of a
- * broker without peers can be stale too, if the disk was full at PUBREL and the broker restarted.
+ * broker without peers can be stale too, if a client gave up waiting for PUBCOMP at a full disk.
  *
  * A crash may leave a publish only with the peers, and the next process fetches it back.  Until its
  * client returns, the session's row has the digest of such a "fetched" publish, so that a further
  * restart does not forget it.  Its identifier does not wait for PUBREL, because the client may have
- * released it at another broker: the rule for a message that came by replication applies.
+ * released it at another broker: the rule for a message that came by replication applies.  A
+ * handover carries these digests too, because the next broker may have restarted and lost its own.
  *
  * A parameter named `id` is an MQTT packet identifier. */
 #ifndef FRONT_MQTT_CLUSTER_QOS2_DEDUP_H
@@ -130,15 +131,15 @@ void mqtt_dedup_put_digests(struct buf *b, struct mqtt_session *s);
 /* Reads what mqtt_dedup_put_digests() wrote, and advances *from past it.  The digests are
  * remembered only with `is_stored`, which says that their messages are safe. */
 void mqtt_dedup_get_digests(struct mqtt_session *s, struct str *from, bool is_stored);
-/* Appends the identifier, digest and stamp of each fetched publish of a restored session, and then
- * a zero.  For any other session it appends only the zero. */
+/* Appends the identifier, digest and stamp of each fetched publish that the client may still
+ * repeat, and then a zero. */
 void mqtt_dedup_put_fetched(struct buf *b, const struct mqtt_session *s);
 /* Reads what mqtt_dedup_put_fetched() wrote, and advances *from past it.  *from may be empty. */
 void mqtt_dedup_get_fetched(struct mqtt_session *s, struct str *from);
 /* Returns the dedup_stamp that another broker may assume if it continues the session. */
 uint64_t mqtt_dedup_known_stamp(const struct mqtt_session *s);
-/* Call this when a late TAKE wins against the session.  The winning connection may be one that the
- * client had abandoned, and its session then knows nothing of the publishes at this broker. */
+/* Call this when a late TAKE or record wins against the session.  The winning connection may be an
+ * earlier one, and its session then knows nothing of the publishes at this broker. */
 void mqtt_dedup_on_late_takeover(struct mqtt_session *s);
 /* Returns the highest dedup_stamp that a session may have if it replaces `s`, which may be NULL. */
 uint64_t mqtt_dedup_stamp_limit(const struct mqtt_session *s);

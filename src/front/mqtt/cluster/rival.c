@@ -4,6 +4,11 @@
 #include "front/mqtt/cluster/old_disk.h"
 #include "front/mqtt/mqtt.h"
 
+enum {
+    HEALED_TICKS = 10,   /* time for the brokers to compare their records after a cut */
+    HEARD_MS     = 3000, /* a longer silence of a broker may be a cut that is not noticed yet */
+};
+
 /* ---- reading the verdict ---- */
 
 static enum rival
@@ -29,9 +34,14 @@ judge_record(struct mqtt_session *s, const struct record *r)
 void
 mqtt_rival_note(struct mqtt_session *s, const struct record *r)
 {
-    enum rival verdict = judge_record(s, r);
+    bool       was_forked = s->is_forked;
+    enum rival verdict    = judge_record(s, r);
     if (verdict == RIVAL_NONE || verdict < s->rival)
         return;
+    /* If this broker resumed the session without its rival's answer, the client may have been here
+     * last, although the rival's stamp is higher. */
+    if (verdict == RIVAL_NEWER && s->rival != RIVAL_NEWER && was_forked && !s->conn)
+        mqtt_dedup_on_late_takeover(s);
     s->rival = (uint8_t)verdict;
     if (s->conn)
         ((struct mqtt_conn *)conn_state(s->conn))->rival_at = server_now(s->server);
@@ -129,4 +139,33 @@ mqtt_rival_on_disconnect(struct mqtt_session *s)
 {
     if (has_spoken(s) || mqtt_rival_ended_unawares(s))
         reclaim_session(s, false);
+}
+
+/* ---- the end of a cut ---- */
+
+enum cluster_contact
+mqtt_rival_contact(struct server *server)
+{
+    struct cluster_view view;
+    server_cluster(server, &view);
+    for (uint32_t i = 0; i < view.member_count; i++) {
+        const struct cluster_member *member = &view.member[i];
+        if (!member->able || (!member->self && (!member->reachable || member->heard_ms > HEARD_MS)))
+            return CONTACT_PARTIAL;
+    }
+    return view.lack > 0 ? CONTACT_LAGGING : CONTACT_CURRENT;
+}
+
+void
+mqtt_rival_tick(struct mqtt_session *s, enum cluster_contact contact)
+{
+    mqtt_rival_settle(s);
+    if (!s->connected_in_partition)
+        return;
+    if (contact == CONTACT_PARTIAL)
+        s->healed_tick_count = 0;
+    else if (s->healed_tick_count < HEALED_TICKS)
+        s->healed_tick_count++;
+    else if (contact == CONTACT_CURRENT && s->rival == RIVAL_NONE)
+        s->connected_in_partition = false;
 }

@@ -19,7 +19,9 @@
  *
  * There is one exception.  The other side of a cut may have ended the session before the client
  * came here, or only because its stale copy expired.  So a session whose client last resumed it
- * here during a cut is reclaimed, not ended, unless the client is connected to another broker. */
+ * here during a cut is reclaimed, not ended, unless the client is connected to another broker.
+ * The exception ends when all brokers have been in touch for 10 s, and this one lacks none of their
+ * messages: an end that arrives after that is later than the connection. */
 #ifndef FRONT_MQTT_CLUSTER_RIVAL_H
 #define FRONT_MQTT_CLUSTER_RIVAL_H
 
@@ -28,6 +30,7 @@
 
 struct mqtt_session;
 struct record;
+struct server;
 
 /* What the records of other brokers say about a session.  A later value overrides an earlier. */
 enum rival { RIVAL_NONE, RIVAL_OLDER, RIVAL_NEWER, RIVAL_ENDED };
@@ -44,5 +47,16 @@ void mqtt_rival_settle(struct mqtt_session *s);
 /* Call this when the connection ends, while s->conn is still set.  It reclaims the session if the
  * client has sent a packet since the rival record arrived, or if the exception above applies. */
 void mqtt_rival_on_disconnect(struct mqtt_session *s);
+
+enum cluster_contact {
+    CONTACT_PARTIAL, /* some broker is silent, is not ready, or cannot write */
+    CONTACT_LAGGING, /* all brokers are in touch, but this one lacks some of their messages */
+    CONTACT_CURRENT,
+};
+
+/* Returns how well this broker is informed about the others now. */
+enum cluster_contact mqtt_rival_contact(struct server *server);
+/* Call this once a second.  It calls mqtt_rival_settle(), and ends the exception above when due. */
+void mqtt_rival_tick(struct mqtt_session *s, enum cluster_contact contact);
 
 #endif

@@ -29,6 +29,12 @@ enum {
     DELETION_BYTES_MAX = 16 << 20, /* see mqtt_save_is_full() */
 };
 
+struct owed_pubcomp {
+    uint64_t held_at; /* its position in the held output, counted like owed_pubcomps.passed_bytes */
+    uint16_t id;
+    uint8_t  reason;
+};
+
 /* ---- keys and fields ---- */
 
 static struct str
@@ -488,7 +494,8 @@ hold_until_commit(struct mqtt_session *s)
         return;
     struct mqtt_conn *m = conn_state(s->conn);
     mqtt_hold(s->conn, m);
-    m->held_saving_bytes = m->held.n;
+    m->held_saving_bytes     = m->held.n;
+    m->pubcomps.saving_count = (uint32_t)(m->pubcomps.queue.n / sizeof(struct owed_pubcomp));
 }
 
 /* Adds the rows of the urgent sessions to `next`, and those of the others if they are due. */
@@ -557,6 +564,7 @@ write_batch(struct mqtt_server *mqtt)
             return;
         }
         n->sent = take_batch(n);
+        n->batch_count++;
     }
     blob_keep(n->sent);
     server_save_state(mqtt->server, n->sent);
@@ -621,6 +629,20 @@ mqtt_write_large(struct conn *c, struct mqtt_conn *m, const struct large_body *b
     m->held_large_at = m->held.n;
 }
 
+void
+mqtt_save_before_pubcomp(struct conn *c, struct mqtt_conn *m, uint16_t id, uint8_t reason)
+{
+    mqtt_save_now(m->session);
+    mqtt_hold(c, m);
+    const struct owed_pubcomp owed = {m->pubcomps.passed_bytes + m->held.n, id, reason};
+    if (m->pubcomps.queue.n / sizeof owed == UINT16_MAX) {
+        m->fail_reason = MQTT_QUOTA_EXCEEDED;
+        conn_again(c);
+        return;
+    }
+    CHECK(buf_add(&m->pubcomps.queue, (struct str){(const uint8_t *)&owed, sizeof owed}) == ERR_OK);
+}
+
 static void
 drop_held_large(struct mqtt_conn *m)
 {
@@ -638,6 +660,8 @@ mqtt_held_drop(struct conn *c, struct mqtt_conn *m)
     }
     buf_clear_free(&m->held);
     m->held_saving_bytes = 0;
+    buf_clear_free(&m->pubcomps.queue);
+    m->pubcomps.saving_count = 0;
 }
 
 static void
@@ -654,6 +678,27 @@ write_held(struct conn *c, struct mqtt_conn *m, size_t bytes)
     conn_write(c, held);
     m->released_bytes += held.n;
     m->held_large_at -= m->held_large.blob ? bytes : 0;
+    m->pubcomps.passed_bytes += bytes;
+    buf_consume(&m->held, bytes);
+}
+
+/* Writes the PUBCOMPs whose releases are saved, each behind the held output that precedes it. */
+static void
+write_saved_pubcomps(struct conn *c, struct mqtt_conn *m)
+{
+    struct owed_pubcomps *all = &m->pubcomps;
+    for (; all->saving_count > 0; all->saving_count--) {
+        struct owed_pubcomp owed;
+        memcpy(&owed, buf_str(&all->queue).p, sizeof owed);
+        buf_consume(&all->queue, sizeof owed);
+        if (owed.held_at > all->passed_bytes)
+            write_held(c, m, (size_t)(owed.held_at - all->passed_bytes));
+        size_t before = conn_out(c)->n;
+        mqtt_put_ack(conn_out(c), m->version, MQTT_PUBCOMP, owed.id, owed.reason);
+        m->released_bytes += conn_out(c)->n - before;
+    }
+    if (all->queue.n == 0)
+        buf_clear_free(&all->queue);
 }
 
 static void
@@ -665,9 +710,9 @@ release_output(struct mqtt_session *s)
     if (!m || m->resubscribe || conn_is_closing(c))
         return;
     mqtt_hold(c, m); /* keep the order: newer output goes behind the held bytes */
-    size_t sure = s->is_save_urgent ? m->held_saving_bytes : m->held.n;
-    write_held(c, m, sure);
-    buf_consume(&m->held, sure);
+    size_t unsaved_bytes = s->is_save_urgent ? m->held.n - m->held_saving_bytes : 0;
+    write_saved_pubcomps(c, m);
+    write_held(c, m, m->held.n - unsaved_bytes);
     conn_hold(c, m->held.n);
     m->held_saving_bytes = 0;
     if (m->held.n == 0)
@@ -688,7 +733,9 @@ release_all(struct mqtt_saver *n)
     LIST_EACH(at, &n->writing)
     {
         struct mqtt_session *s = LIST_OF(at, struct mqtt_session, commit_link);
-        s->is_saving           = false;
+        if (n->has_failed && s->is_saving && s->conn)
+            ((struct mqtt_conn *)conn_state(s->conn))->pubcomps.saving_count = 0;
+        s->is_saving = false;
         if (s->replica.serial == 0)
             release_output(s);
     }
@@ -720,6 +767,16 @@ release_unsaved(struct mqtt_saver *n)
     }
 }
 
+/* The disk works again: saves the sessions whose clients still wait for PUBCOMP. */
+static void
+save_owed_releases(struct mqtt_server *mqtt)
+{
+    size_t at = 0;
+    for (struct mqtt_session *s; (s = map_next(&mqtt->sessions, &at));)
+        if (s->conn && ((struct mqtt_conn *)conn_state(s->conn))->pubcomps.queue.n > 0)
+            mqtt_save_now(s);
+}
+
 void
 mqtt_server_on_saved(struct mqtt_server *mqtt, enum err err)
 {
@@ -733,7 +790,8 @@ mqtt_server_on_saved(struct mqtt_server *mqtt, enum err err)
                "If the broker restarts before that, clients lose the messages that they did not "
                "acknowledge",
                err_text(err));
-    n->has_failed = err != ERR_OK;
+    bool had_failed = n->has_failed;
+    n->has_failed   = err != ERR_OK;
     release_all(n);
     if (err != ERR_OK) {
         release_unsaved(n);
@@ -742,6 +800,8 @@ mqtt_server_on_saved(struct mqtt_server *mqtt, enum err err)
     }
     blob_drop(n->sent);
     n->sent = NULL;
+    if (had_failed)
+        save_owed_releases(mqtt);
     if (!list_is_empty(&n->now))
         set_timer(mqtt, now);
     else if (n->next.n > 0 || !list_is_empty(&n->later) || !list_is_empty(&n->shares))

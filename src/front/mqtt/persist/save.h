@@ -24,7 +24,9 @@
  *
  * While the disk refuses writes, clients are served without waiting, sessions exist only in memory,
  * and the broker retries the batch every second.  Of the rows that wait meanwhile, it keeps only
- * the newest of each key (compact.h).
+ * the newest of each key (compact.h).  Only PUBCOMP still waits, and other output passes it.  It
+ * allows the client to reuse an identifier, so after a restart with the old row, the broker would
+ * drop an equal new message as a repeat.
  *
  * The mqtt_save_*() functions never write or block.  They queue rows, with copies of their
  * arguments, and a timer starts the batch. "Soon" below means within about 250 ms, and "at once"
@@ -105,6 +107,16 @@ enum {
     LENT_MS         = 60000, /* time for which the old broker keeps its copy of the session */
 };
 
+/* The PUBCOMPs of a connection that wait until the release of their identifiers is on disk. */
+struct owed_pubcomps {
+    struct buf queue;        /* items of struct owed_pubcomp (save.c), the oldest first */
+    uint64_t   passed_bytes; /* all held output that the connection has released so far */
+    uint32_t   saving_count; /* how many of them the current commit releases */
+    /* While this equals mqtt_saver.batch_count, neither a row nor a stored message has any of the
+     * identifiers that wait for PUBREL.  So QoS 2 on live topics goes on without a disk. */
+    uint64_t diskless_batch;
+};
+
 struct mqtt_saver {
     struct list later, now; /* sessions changed by mqtt_save_later() and by mqtt_save_now() */
     struct list writing;   /* sessions whose clients wait for the current batch, or for a replica */
@@ -115,6 +127,7 @@ struct mqtt_saver {
     size_t compacted_bytes, deletion_bytes;
     /* The batch that is being written or retried, with one reference. */
     struct local_state_list *sent;
+    uint64_t                 batch_count; /* batches so far, without their retries */
     /* Where the next start scans for QoS 2 publishes; 0: no scan. */
     uint64_t          received_lsn;
     struct mono       received_at; /* time of the last QoS 2 publish */
@@ -147,6 +160,9 @@ void mqtt_save_later(struct mqtt_session *s);
  * until the row is on disk.  The function does nothing if the session's expiry interval is 0.
  * While the disk refuses writes, it acts like mqtt_save_later(). */
 void mqtt_save_now(struct mqtt_session *s);
+/* Saves the session of `c` at once, and sends PUBCOMP when its row is on disk, however long the
+ * disk refuses writes.  A connection that is owed more than 65,535 PUBCOMPs is closed. */
+void mqtt_save_before_pubcomp(struct conn *c, struct mqtt_conn *m, uint16_t id, uint8_t reason);
 /* Holds back the output to the session's client until all rows queued so far are on disk, such as
  * the deletion of the client's previous session.  This works for any expiry interval.  While the
  * disk refuses writes, it does nothing. */
