@@ -245,6 +245,9 @@ struct mqtt_session {
     /* While that flag is set: for how many ticks in a row all brokers have been in touch. */
     uint8_t healed_tick_count;
 
+    /* mqtt_dedup_on_late_takeover() has set dedup_stamp since the client's latest connection. */
+    bool limits_dedup_stamp;
+
     /* The session had its id before the client's latest connection. */
     bool has_older_id;
 

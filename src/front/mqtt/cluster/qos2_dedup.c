@@ -478,13 +478,17 @@ mqtt_dedup_on_late_takeover(struct mqtt_session *s)
         return;
     s->dedup_stamp        = s->stamp;
     s->is_dedup_inherited = true;
+    s->limits_dedup_stamp = true;
 }
 
-/* Only the function above leaves an inherited stamp that equals that of the connection. */
+/* The row lacks the flag, but only the function above leaves an inherited stamp that equals that of
+ * the connection.  The flag covers a session that took a higher stamp as its connection closed. */
 uint64_t
 mqtt_dedup_stamp_limit(const struct mqtt_session *s)
 {
-    return s && s->is_dedup_inherited && s->dedup_stamp == s->stamp ? s->stamp : UINT64_MAX;
+    if (!s || !s->is_dedup_inherited)
+        return UINT64_MAX;
+    return s->limits_dedup_stamp || s->dedup_stamp == s->stamp ? s->dedup_stamp : UINT64_MAX;
 }
 
 void

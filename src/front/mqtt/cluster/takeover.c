@@ -91,6 +91,7 @@ finish_accepted(struct mqtt_conn *m, struct mqtt_session *s, const struct mqtt_t
     if (s->rival != RIVAL_ENDED) /* this connection is the latest, whatever the records said */
         s->rival = s->rival != RIVAL_NONE ? RIVAL_OLDER : RIVAL_NONE;
     m->rival_at               = server_now(s->server);
+    s->limits_dedup_stamp     = false;
     s->healed_tick_count      = 0;
     s->position.has_old_stamp = s->has_moved;
     s->replica.link_ups       = 0; /* the replicas at the peers have the old stamp */
