@@ -84,6 +84,29 @@ SCENARIO(a_stop_stores_the_will_once)
     expect_text(stored(A, "state"), "online offline online");
 }
 
+/* A broker with an empty disk fetches the log while it compares its records.  It would take the
+ * will's record from the log, and then skip the deletion because the comparison has covered it. */
+SCENARIO(a_broker_with_an_empty_disk_does_not_revive_a_sent_will)
+{
+    enum { LAMPS = 40 };
+    struct actor *lamp[LAMPS];
+    start_cluster(2);
+    /* Large births spread the records over the log, so that some arrive at the critical moment. */
+    for (int i = 0; i < LAMPS; i++) {
+        lamp[i] =
+            connects(B, "client=lamp%d expiry=3600 will_topic=state/%d will_payload=off", i, i);
+        publishes(lamp[i], "topic=state/%d payload=on pad=200000 qos=1", i);
+    }
+    stop_broker(B);
+    disk_erase(B);
+    start_broker(B);
+    for (int i = 0; i < LAMPS; i++)
+        reconnects(lamp[i], B, NULL);
+    heal_and_settle();
+    expect_text(query(A, "SELECT count(*) FROM log WHERE CAST(body AS TEXT) = 'off'"),
+                text_of("%d", LAMPS));
+}
+
 /* A restarted broker would publish a will from its disk that another broker has published. */
 SCENARIO(a_restarted_broker_compares_records_before_it_sends_a_will)
 {

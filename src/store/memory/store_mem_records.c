@@ -89,7 +89,7 @@ mem_record_take(struct store_mem *m, const struct batch *b, uint32_t i, uint64_t
     enum record_kind kind       = record_of(b->msg[i].headers, &r.key);
     if (kind == RECORD_NONE)
         return;
-    if (missed_is_from_peer(&m->missed, r.mark))
+    if (b->msg[i].body.n > 0 && missed_is_from_peer(&m->missed, r.mark))
         return;
     r.ended = kind == RECORD_ENDS;
     r.body  = r.ended ? (struct str){0} : b->msg[i].body;
@@ -124,10 +124,6 @@ head_of(const struct store_mem *m, uint64_t stream)
 void
 mem_records_apply(struct store_mem *m, const struct record_set *set)
 {
-    for (uint32_t i = 0; set->ends && i < set->seens; i++)
-        missed_adopt_peer_rows(&m->missed, set->seen[i], head_of(m, set->seen[i].stream));
-    for (uint32_t i = 0; set->ends && i < set->runs; i++)
-        missed_remove(&m->missed, &set->run[i]);
     for (uint32_t i = m->record_count; i-- > 0;) {
         const struct record *own   = row_at(m, i);
         bool                 is_in = false;
@@ -140,6 +136,11 @@ mem_records_apply(struct store_mem *m, const struct record_set *set)
         if (set->row[i].ended ||
             !missed_is_reflected(&m->missed, set->row[i].mark, head_of(m, set->row[i].mark.stream)))
             put_record(m, &set->row[i], m->lsn);
+    bool is_complete = set->ends || (set->after.n == 0 && set->upto.n == 0);
+    for (uint32_t i = 0; is_complete && i < set->seens; i++)
+        missed_adopt_peer_rows(&m->missed, set->seen[i], head_of(m, set->seen[i].stream));
+    for (uint32_t i = 0; is_complete && i < set->runs; i++)
+        missed_remove(&m->missed, &set->run[i]);
 }
 
 struct cursor {

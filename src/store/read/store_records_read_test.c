@@ -125,6 +125,39 @@ what_was_deleted_stays_so(void **state)
     disk_close(&c);
 }
 
+/* Broken when a deleted record comes back, because the log brings it during a comparison. */
+static void
+the_log_revives_no_record_during_a_comparison(void **state)
+{
+    struct disk   peer, early, late;
+    struct writer w = kit_writer(5);
+    disk_open(&peer, *state != NULL);
+    disk_open(&early, *state != NULL);
+    disk_open(&late, *state != NULL);
+    struct batch *old = record(&w, 1, "record: x", "old");
+    struct batch *end = record(&w, 2, "record: x", "");
+    blob_keep(old);
+    blob_keep(end);
+    disk_put(&peer, old, 1000);
+    disk_put(&peer, end, 1000);
+    struct record_set *ask    = read_records(&early, READ_SUMS, &(struct record_set){0});
+    struct record_set *answer = read_records(&peer, READ_RECORDS, ask);
+    /* One broker gets the record after the answer, and the other one before it. */
+    store_records(&late, answer);
+    put_both(&early, &late, old);
+    assert_records(&late, "", "");
+    store_records(&early, answer);
+    answer->ends = true;
+    store_records(&early, answer);
+    disk_put(&early, end, 1000);
+    assert_records(&early, "", "");
+    blob_drop(ask);
+    blob_drop(answer);
+    disk_close(&peer);
+    disk_close(&early);
+    disk_close(&late);
+}
+
 /* Broken when a deleted record stays at one broker for ever, because an earlier message of its
  * stream is lost at all brokers. */
 static void
@@ -214,8 +247,11 @@ main(void)
 #test " (memory)", test, NULL, NULL, &memory                                               \
     }
     const struct CMUnitTest test[] = {
-        ON_BOTH(what_lay_in_a_gap_comes),          ON_BOTH(what_was_deleted_stays_so),
-        ON_BOTH(a_lost_message_hides_no_deletion), ON_BOTH(many_are_compared_in_parts),
+        ON_BOTH(what_lay_in_a_gap_comes),
+        ON_BOTH(what_was_deleted_stays_so),
+        ON_BOTH(a_lost_message_hides_no_deletion),
+        ON_BOTH(many_are_compared_in_parts),
+        ON_BOTH(the_log_revives_no_record_during_a_comparison),
         cmocka_unit_test(a_damaged_row_is_mended),
     };
     kit_quiet();

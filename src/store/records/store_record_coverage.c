@@ -174,8 +174,6 @@ enum err
 record_table_merge(struct store *s, const struct record_set *set)
 {
     enum err e = ERR_OK;
-    if (set->ends)
-        adopt_coverage(s, set);
     for (uint32_t i = 0; i < set->spans && e == ERR_OK; i++) {
         bool has_damage = false;
         buf_reset(&s->scratch);
@@ -189,5 +187,7 @@ record_table_merge(struct store *s, const struct record_set *set)
                                       head_of(s, set->row[k].mark.stream))))
                 e = record_table_put(s, &set->row[k], s->lsn);
     }
+    if (e == ERR_OK && (set->ends || (set->after.n == 0 && set->upto.n == 0)))
+        adopt_coverage(s, set);
     return e;
 }

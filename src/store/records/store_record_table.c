@@ -78,7 +78,7 @@ record_table_apply_msg(struct store *s, const struct batch *b, uint32_t i, uint6
                                  .wall    = b->wall,
                                  .origin  = b->origin.n > 0 || !st ? b->origin : st->origin};
     enum record_kind     kind = record_of(m->headers, &r.key);
-    if (kind == RECORD_NONE || record_coverage_has(s, r.mark))
+    if (kind == RECORD_NONE || (m->body.n > 0 && record_coverage_has(s, r.mark)))
         return ERR_OK;
     r.ended                  = kind == RECORD_ENDS;
     r.body                   = r.ended ? (struct str){0} : m->body;

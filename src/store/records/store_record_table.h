@@ -61,8 +61,11 @@ void record_table_tick(struct store *s);
 void record_table_close(struct store *s);
 
 /* Passes the record in b->msg[i], which was stored at `lsn` on RECORD_TOPIC, to record_table_put().
- * Ignores the message and returns OK if it is no record, or if record_coverage_has() is true for
- * it.  Call it inside a transaction, and call record_table_save_if_changed() before the commit, so
+ * Ignores the message and returns OK if it is no record, or if it has a body and
+ * record_coverage_has() is true for it.  A deletion always counts, because the log may have brought
+ * the deleted record during the comparison, after the rows of its key had been compared.
+ *
+ * Call it inside a transaction, and call record_table_save_if_changed() before the commit, so
  * that the next record_table_open() does not apply the message again. */
 enum err record_table_apply_msg(struct store *s, const struct batch *b, uint32_t i, uint64_t lsn);
 /* Deletes the tombstones that were stored with an lsn below `lsn_first`, the oldest lsn that
@@ -110,8 +113,8 @@ enum err record_coverage_load(struct store *s);
 void record_coverage_add_missed(struct store *s, uint64_t stream, uint64_t first, uint64_t last);
 /* Marks the messages of *m as reflected, in memory, and returns true if some were missed. */
 bool record_coverage_remove_missed(struct store *s, const struct missed *m);
-/* Returns true if rows that were merged from a peer reflect the message, which then must not be
- * applied.  Despite its name, the function checks only that part of the coverage: it returns false
+/* Returns true if rows that were merged from a peer reflect the message, which then must not set
+ * a value.  Despite its name, the function checks only that part of the coverage: it returns false
  * for a message that the rows reflect only because the store applied it from its own log. */
 bool record_coverage_has(const struct store *s, struct mark m);
 /* Writes the coverage of the streams that changed.  Call it inside a transaction. */
@@ -123,7 +126,9 @@ enum err record_coverage_write(struct store *s);
  * It may overwrite s->scratch.
  *
  * If set->ends is true, the comparison is complete, and the function adds the messages in set->seen
- * and set->run to the coverage.  The caller saves that with record_table_save_if_changed(). */
+ * and set->run to the coverage.  The caller saves that with record_table_save_if_changed().  An
+ * answer that covers all keys has the same effect at once, so that no deleted record can come from
+ * the log between the two commits. */
 enum err record_table_merge(struct store *s, const struct record_set *set);
 
 #endif
