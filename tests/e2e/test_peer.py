@@ -262,7 +262,7 @@ UP = {
         MALFORMED, lambda h: heads((1, 9, 0), flags=8, gaps=[(1, 4)])),
     "HEADS with gaps unsorted": (
         MALFORMED, lambda h: heads((1, 9, 0), (2, 9, 0), flags=8, gaps=[(1, 4), (0, 4)])),
-    "PUSH flag 2": (MALFORMED, lambda h: push(fresh(), flags=2)),
+    "PUSH flag 4": (MALFORMED, lambda h: push(fresh(), flags=4)),
     "message flag 2": (MALFORMED, lambda h: push(fresh({**message("x"), "flags": 2}))),
     "member flag 4": (MALFORMED, lambda h: members({"flags": 4})),
     "a row able 2": (MALFORMED, lambda h: members({}, rows=[{"able": 2}])),
