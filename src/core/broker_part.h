@@ -204,6 +204,9 @@ void     group_frame(struct broker *b, uint32_t link, const struct frame *f);
 
 /* To a member with which there may be no link.  False: there is no way. */
 bool route_send(struct broker *b, const struct addr *to, const struct frame *f);
+/* Like route_send(), for a reply to a TAKE that arrived on `link`.  If no path to the member is
+ * known, the reply goes back on that link. */
+bool route_reply(struct broker *b, uint32_t link, const struct addr *to, const struct frame *f);
 /* Is it for this broker?  If not, it was passed on, or there is no way. */
 bool route_ends(struct broker *b, uint32_t link, const struct frame *f);
 /* Sends it on this link, in a form that the peer understands. */

@@ -92,6 +92,26 @@ SCENARIO(the_old_will_is_stored_before_connack)
     expect_text(stored(A, "state"), "offline online");
 }
 
+/* C would not answer a TAKE that A relays before C has heard of the link between A and B.  B would
+ * then send the will from its record, while C keeps the old connection and its will. */
+SCENARIO(a_broker_that_has_just_started_takes_a_client_through_a_neighbour)
+{
+    start_cluster(3);
+    stop_broker(B);
+    world_run_for(200);
+    struct actor *old = connects(C, "client=lamp expiry=3600 " WILL);
+    world_run_for(200);
+    net_delay(B, C, 100);
+    start_broker(B);
+    world_run_for(30);
+    struct actor *lamp = dials(B, "client=lamp expiry=3600");
+    world_run_for(700);
+    closes(lamp);
+    is_disconnected(old);
+    world_run_for(3000);
+    expect_text(stored(A, "state"), "offline");
+}
+
 /* A client would wait for a broker that hangs, which would later send its will a second time. */
 SCENARIO(a_paused_owner_delays_a_client_by_a_second)
 {

@@ -54,7 +54,7 @@ confirm_ask(struct broker *b, struct give *g, uint64_t doubted_stamp)
     g->doubted_stamp            = doubted_stamp;
     g->until                    = mono_after(b->now, CONFIRM_MS);
     list_push_back(&b->takeover.doubted, &g->in);
-    if (!route_send(b, &g->to, &question))
+    if (!route_reply(b, g->link, &g->to, &question))
         dismiss_give(b, g);
 }
 

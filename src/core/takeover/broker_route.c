@@ -69,6 +69,22 @@ route_send(struct broker *b, const struct addr *to, const struct frame *f)
     return send_avoiding_link(b, LINKS_MAX, to, f);
 }
 
+/* The TAKE of a broker that has just started may arrive before the news of that broker's links.
+ * The roster then shows no path back, but the neighbour that has relayed the TAKE has one. */
+bool
+route_reply(struct broker *b, uint32_t link, const struct addr *to, const struct frame *f)
+{
+    if (route_send(b, to, f))
+        return true;
+    /* The link may have closed since, and another peer may have got its number. */
+    if (b->link[link].state != LINK_UP || !(b->link[link].capabilities & CAN_TAKE))
+        return false;
+    if (roster_find(&b->roster, to) <= ROSTER_SELF)
+        return false;
+    route_send_on(b, link, f);
+    return true;
+}
+
 /* Answers a TAKE with an empty GIVE in the name of its addressee.  That broker has probably just
  * died, and its clients should not wait for it. */
 static void

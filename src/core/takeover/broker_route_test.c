@@ -87,6 +87,68 @@ a_refusal_that_cannot_be_retried_counts_as_no_answer(void **state)
     close_desk(&d);
 }
 
+/* HIGHER relays a TAKE of FAR. */
+static void
+get_relayed_take(struct desk *d, uint64_t stamp)
+{
+    get(d, 1, &(struct frame){.kind = FRAME_TAKE, .take = take_from(FAR, stamp)});
+}
+
+/* Broken when a broker that has just started gets no question, answer or refusal, because its TAKE
+ * was faster than the news of its links.  Both brokers would then send the client's will. */
+static void
+replies_go_back_through_the_relay_if_no_path_is_known(void **state)
+{
+    (void)state;
+    struct desk d;
+    open_with_peers(&d);
+    get_paths(&d, 0, 1);
+    get_relayed_take(&d, 9);
+    turn(&d);
+    uint64_t give = last_effect(&d, EFFECT_ASKED, 0)->asked.give;
+    step(&d, &(struct fact){.kind = FACT_GIVE, .give = {.give = give, .doubted_stamp = 5}});
+    const struct frame *question = last_frame(&d, 1, FRAME_TAKE);
+    assert_non_null(question);
+    assert_int_equal(question->take.route.to.port, FAR);
+
+    get_give(&d, FAR, question->take.id, &no_session);
+    turn(&d);
+    const struct frame *answer = last_frame(&d, 1, FRAME_GIVE);
+    assert_non_null(answer);
+    assert_int_equal(answer->give.route.to.port, FAR);
+
+    get_relayed_take(&d, start_take(&d).stamp - 1);
+    const struct frame *refusal = last_frame(&d, 1, FRAME_GIVE);
+    assert_non_null(refusal);
+    assert_int_equal(refusal->give.what.kind, HANDOVER_NEWER);
+    close_desk(&d);
+}
+
+/* Broken when a reply is sent to a broker that is no member, on a closed link, or to a peer that
+ * does not know the frame. */
+static void
+a_reply_needs_a_member_and_a_link_that_can_relay(void **state)
+{
+    (void)state;
+    struct desk        d;
+    const struct addr  far   = at_port(FAR);
+    const struct frame reply = {.kind = FRAME_GIVE};
+    open_with_peers(&d);
+    assert_false(route_reply(d.b, 1, &far, &reply));
+
+    get_paths(&d, 0, 1);
+    close_link(&d, 1);
+    assert_false(route_reply(d.b, 1, &far, &reply));
+
+    struct frame hello       = hello_of(HIGHER + 1, PEER_NONCE);
+    hello.hello.capabilities = CAN_RECORDS;
+    open_link(&d, 1, 0);
+    get(&d, 1, &hello);
+    assert_int_equal(d.b->link[1].state, LINK_UP);
+    assert_false(route_reply(d.b, 1, &far, &reply));
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -94,6 +156,8 @@ main(void)
         cmocka_unit_test(a_take_is_not_relayed_back),
         cmocka_unit_test(a_take_does_not_wait_for_a_broker_without_a_path),
         cmocka_unit_test(a_refusal_that_cannot_be_retried_counts_as_no_answer),
+        cmocka_unit_test(replies_go_back_through_the_relay_if_no_path_is_known),
+        cmocka_unit_test(a_reply_needs_a_member_and_a_link_that_can_relay),
     };
     return cmocka_run_group_tests_name("broker_route", tests, NULL, NULL);
 }

@@ -295,8 +295,8 @@ static void
 send_give(struct broker *b, struct give *g)
 {
     if (g->id != 0) /* a TAKE with id 0 is an announcement, and expects no answer */
-        route_send(
-            b, &g->to,
+        route_reply(
+            b, g->link, &g->to,
             &(struct frame){.kind = FRAME_GIVE,
                             .give = {.route = {g->to, b->self, 0}, .id = g->id, .what = *g->what}});
     out_drop(&b->out, g->what);
@@ -306,26 +306,26 @@ send_give(struct broker *b, struct give *g)
 
 /* Answers a TAKE with HANDOVER_NEWER: the client connected to this broker later. */
 static void
-refuse_take(struct broker *b, const struct frame_take *t, uint64_t stamp)
+refuse_take(struct broker *b, uint32_t link, const struct frame_take *t, uint64_t stamp)
 {
     const struct addr *to = &t->route.from;
-    route_send(b, to,
-               &(struct frame){.kind = FRAME_GIVE,
-                               .give = {.route = {*to, b->self, 0},
-                                        .id    = t->id,
-                                        .what  = {.kind = HANDOVER_NEWER, .stamp = stamp}}});
+    route_reply(b, link, to,
+                &(struct frame){.kind = FRAME_GIVE,
+                                .give = {.route = {*to, b->self, 0},
+                                         .id    = t->id,
+                                         .what  = {.kind = HANDOVER_NEWER, .stamp = stamp}}});
 }
 
 /* Decides between our take and another broker's TAKE for the same client.  Returns false if our
  * take wins.  Otherwise our take ends with STALE, and *best gets a reference to the handover that
  * it had received, if any, which now goes to the other broker. */
 static bool
-yield_to_rival(struct broker *b, struct take *ours, const struct frame_take *t,
+yield_to_rival(struct broker *b, uint32_t link, struct take *ours, const struct frame_take *t,
                struct handover **best)
 {
     int order = addr_cmp(&t->route.from, &b->self);
     if (t->stamp < ours->stamp || (t->stamp == ours->stamp && order < 0)) {
-        refuse_take(b, t, ours->stamp);
+        refuse_take(b, link, t, ours->stamp);
         return false;
     }
     *best = ours->best;
@@ -357,7 +357,7 @@ mark_late(const struct list *gives, const struct frame_take *t)
 }
 
 static void
-on_take(struct broker *b, const struct frame_take *t)
+on_take(struct broker *b, uint32_t link, const struct frame_take *t)
 {
     struct takeover *all  = &b->takeover;
     struct take     *ours = find_rival(all, t->key, t->user);
@@ -370,7 +370,7 @@ on_take(struct broker *b, const struct frame_take *t)
             return;
     }
     /* Stamp 0 asks whether the client is still here, which only the front knows. */
-    if (ours && t->stamp != 0 && !yield_to_rival(b, ours, t, &best))
+    if (ours && t->stamp != 0 && !yield_to_rival(b, link, ours, t, &best))
         return;
     /* A client that is connecting now gets even a replica with a higher stamp, because the clock of
      * a broker that has just started may be behind. */
@@ -383,6 +383,7 @@ on_take(struct broker *b, const struct frame_take *t)
         return;
     }
     g->to       = t->route.from;
+    g->link     = link;
     g->id       = t->id;
     g->key      = t->key;
     g->stamp    = t->stamp;
@@ -453,7 +454,7 @@ takeover_frame(struct broker *b, uint32_t link, const struct frame *f)
     if (!route_ends(b, link, f))
         return;
     if (f->kind == FRAME_TAKE)
-        on_take(b, &f->take);
+        on_take(b, link, &f->take);
     else
         on_give(b, &f->give);
 }

@@ -151,6 +151,7 @@ enum give_state { GIVE_ASKED, GIVE_DOUBTED, GIVE_STORES, GIVE_READS };
 struct give {
     enum give_state state;
     struct addr     to;
+    uint32_t        link; /* the link on which the TAKE arrived */
     /* Copied from the TAKE, as are `user`, `is_clean` and `is_late`. */
     uint64_t           id, key, stamp;
     struct client_user user;
