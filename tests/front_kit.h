@@ -304,6 +304,20 @@ server_vector(const struct server *s)
     return &s->has;
 }
 
+const struct vector *
+server_visible_vector(const struct server *s)
+{
+    return &s->has;
+}
+
+/* No peer has announced anything. */
+void
+server_add_announced(const struct server *s, struct vector *v)
+{
+    (void)s;
+    (void)v;
+}
+
 uint64_t
 server_stamp(const struct server *s)
 {
@@ -619,8 +633,10 @@ server_read_records(struct server *s, struct str prefix, records_found *found, v
 
 /* No topic has a retained message. */
 enum err
-server_standing(struct conn *c, struct str filter, struct str from, size_t bytes, uint64_t ref)
+server_standing(struct conn *c, struct str filter, struct str from, size_t bytes, bool is_early,
+                uint64_t ref)
 {
+    (void)is_early;
     (void)filter;
     (void)from;
     (void)bytes;
@@ -716,6 +732,8 @@ server_timer(struct server *s, struct loop_timer *t, struct mono at)
     }
 #define UNUSED __attribute__((unused))
 LAB_ALWAYS(conn_has_room, true, UNUSED const struct conn *c)
+LAB_ALWAYS(server_may_repeat, false, UNUSED const struct server *s, UNUSED const struct entry *e)
+LAB_ALWAYS(server_was_relayed, false, UNUSED const struct server *s, UNUSED const struct entry *e)
 LAB_ALWAYS(conn_has_ended, false, UNUSED const struct conn *c)
 LAB_ALWAYS(conn_is_hung_up, false, UNUSED const struct conn *c)
 LAB_ALWAYS(conn_is_late, false, UNUSED struct conn *c)

@@ -74,7 +74,7 @@ ALWAYS(struct wall, server_wall, (struct wall){1000}, UNUSED const struct server
 ALWAYS(struct mono, server_now, (struct mono){1000}, UNUSED const struct server *s)
 ALWAYS(enum err, server_subscribe, ERR_LIMIT, UNUSED struct conn *c,
        UNUSED const struct subscribe_args *a, UNUSED uint64_t ref, UNUSED struct sub **sub)
-ALWAYS(const struct vector *, server_vector, NULL, UNUSED const struct server *s)
+ALWAYS(const struct vector *, server_visible_vector, NULL, UNUSED const struct server *s)
 ALWAYS(uint64_t, sub_ref, 0, UNUSED const struct sub *s)
 NOTHING(server_start_background_work, UNUSED struct server *s, UNUSED struct background_work *w)
 
