@@ -310,6 +310,12 @@ server_visible_vector(const struct server *s)
     return &s->has;
 }
 
+uint64_t
+server_last_urgent(const struct server *s, uint64_t stream)
+{
+    return vector_seq(&s->has, stream);
+}
+
 /* No peer has announced anything. */
 void
 server_add_announced(const struct server *s, struct vector *v)

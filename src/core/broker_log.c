@@ -97,6 +97,7 @@ log_on_stored(struct broker *b, const struct pending *p, uint64_t lsn)
 {
     if (!p->is_visible) {
         show_batch(b, p);
+        journal_find(&b->journal, p->batch->stream)->urgent = batch_last(p->batch);
         journal_stored(&b->journal, p->batch, lsn);
         sessions_wake(&b->sessions, &b->journal, p->whole ? p->whole : p->batch, lsn);
         return;

@@ -221,6 +221,8 @@ uint64_t             server_lsn(const struct server *s);    /* of the next visib
 /* Returns server_vector() with the deferred messages that are not on disk yet. */
 const struct vector *server_visible_vector(const struct server *s);
 uint64_t             server_visible_stamp(const struct server *s);
+/* Returns the seq above which all messages of the stream were deferred.  Only for a cluster. */
+uint64_t server_last_urgent(const struct server *s, uint64_t stream);
 /* May subscribers have had this message before a crash?  See core/delivery/repeats.h. */
 bool server_may_repeat(const struct server *s, const struct entry *e);
 /* Did subscriptions with `takes_relayed` get this message while a disk was full? */

@@ -211,6 +211,12 @@ lose_disk(void)
 }
 
 static void
+fill_disk(void)
+{
+    add_fault(INCIDENT_FULL_DISK, A, T - 100, T + 400);
+}
+
+static void
 crash_with_failing_disk(void)
 {
     add_fault(INCIDENT_FAILING_DISK, A, T - 100, T + 400);
@@ -772,6 +778,30 @@ reader_skips(void)
 }
 
 static void
+read_message_is_missing(void)
+{
+    history_add_reading(h, (struct reading){add_client(ROLE_READER), {1, 1}, 0, T});
+}
+
+static void
+delivered_message_is_missing(void)
+{
+    struct message *m = history_add_message(h, MESSAGE_DATA, add_client(ROLE_POSTER), 0, 0);
+    history_add_attempt(h, m, A, T);
+    deliver(m, subscribe_as(ROLE_SUBSCRIBER, A), T + 5);
+}
+
+static void
+qos0_comes_again_after_a_short_connection(void)
+{
+    struct connection *c              = connect_at(add_client(ROLE_SUBSCRIBER), A, T - 100);
+    struct message    *m              = publish(MESSAGE_DATA, 0, T);
+    deliver(m, c, T + 5)->finished_at = NEVER;
+    end_at(c, ENDING_DROPPED, T + 10);
+    deliver(m, connect_at(c->client, A, T + 30000), T + 30005);
+}
+
+static void
 reader_gets_twice(void)
 {
     struct reading r = {add_client(ROLE_READER), publish(MESSAGE_DATA, 1, T)->copies->id, 0, T + 5};
@@ -920,6 +950,11 @@ static const struct damage damages[] = {
     EXCUSED(delayed_is_late, delay_is_kept, crash, delay_waits_for_cluster),
     EXCUSED(delayed_comes_twice, delayed_is_published_once, cut, delayed_published_by_two),
     FORBIDDEN(reader_skips, reader_gets_each_once),
+    EXCUSED(read_message_is_missing, read_is_stored, lose_disk, lost_with_disk),
+    EXCUSED(delivered_message_is_missing, delivered_is_stored, crash, deferred_lost_in_crash),
+    EXCUSED(delivered_message_is_missing, delivered_is_stored, fill_disk, delivered_without_disk),
+    EXCUSED(qos0_comes_again_after_a_short_connection, crash_repeats_no_qos0, crash,
+            connection_not_saved),
     FORBIDDEN(reader_gets_twice, reader_gets_each_once),
     EXCUSED(user_is_refused, user_is_accepted, cut, user_change_not_replicated),
     EXCUSED(removed_user_logs_in, removed_user_is_refused, cut, user_change_not_replicated),

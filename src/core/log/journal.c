@@ -182,6 +182,7 @@ recover_stream(struct journal *j, const struct stream_state *from)
     CHECK(s); /* the store holds no more than STREAMS_MAX */
     s->held = s->visible = from->head;
     s->durable           = from->head;
+    s->urgent            = from->head;
     s->held_chain = s->visible_chain = from->chain;
     s->held_stamp = s->visible_stamp = from->stamp;
     s->floor                         = from->floor;

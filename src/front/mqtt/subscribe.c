@@ -200,10 +200,10 @@ read_position(const struct mqtt_conn *m)
 static void
 request_retained(struct mqtt_conn *m, struct subscription *subscription, bool is_new)
 {
-    struct mqtt_session *s = m->session;
-    uint64_t             upto =
-        is_new ? subscription->lsn
-                           : mqtt_absence_on_subscribe(&m->absence, read_position(m), s->qos0_from_lsn);
+    struct mqtt_session *s    = m->session;
+    uint64_t             upto = subscription->lsn;
+    if (!is_new)
+        upto = mqtt_absence_on_subscribe(&m->absence, read_position(m), s->qos0_from_lsn);
     if (s->crash_repeats == REPEATS_SKIPPED)
         s->crash_repeats = REPEATS_ONLY_RETAINED;
     mqtt_retained_request(s, subscription, upto);

@@ -24,12 +24,12 @@ retained_merge(struct page *stored, const struct retained_snapshot *snapshot, si
         return stored;
     page_maker_init(&page);
     for (uint32_t i = 0, k = 0; i < stored->count || k < memory->count;) {
-        int  order            = i == stored->count ? 1
-                                : k == memory->count
-                                    ? -1
-                                    : str_compare(stored->entry[i].topic, memory->at[k]->entry.topic);
-        bool is_from_memory   = order > 0 || (order == 0 && retained_is_older(&stored->entry[i],
-                                                                              &memory->at[k]->entry));
+        int order = i == stored->count ? 1 : -1;
+        if (i < stored->count && k < memory->count)
+            order = str_compare(stored->entry[i].topic, memory->at[k]->entry.topic);
+        bool is_from_memory = order > 0;
+        if (order == 0)
+            is_from_memory = retained_is_older(&stored->entry[i], &memory->at[k]->entry);
         const struct entry *e = is_from_memory ? &memory->at[k]->entry : &stored->entry[i];
         i += order <= 0;
         k += order >= 0;

@@ -146,6 +146,13 @@ server_can_get(const struct server *s, struct mark m)
     return stream && stream->held >= m.seq;
 }
 
+uint64_t
+server_last_urgent(const struct server *s, uint64_t stream)
+{
+    const struct stream *found = journal_find(broker_journal(server_broker(s)), stream);
+    return found ? found->urgent : 0;
+}
+
 bool
 server_has_removed(const struct server *s, struct mark m)
 {
@@ -285,8 +292,8 @@ server_dispatch_records(struct server *s, const struct commit *c, struct str ind
     const struct batch  *b = c->batch;
     const struct stream *st =
         indexes.n > 0 ? journal_find(broker_journal(server_broker(s)), b->stream) : NULL;
-    if (c->kind == COMMIT_BATCH)
-        mqtt_server_on_batch_stored(s->mqtt, b->wall);
+    if (c->kind == COMMIT_BATCH) /* the wait for a deferred commit is no delay of the network */
+        mqtt_server_on_batch_stored(s->mqtt, (struct wall){b->wall.ms + c->waited_ms});
     for (size_t at = 0; at < indexes.n; at += sizeof(uint32_t)) {
         uint32_t      i;
         struct record r = {0};

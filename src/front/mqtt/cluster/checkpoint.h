@@ -77,6 +77,7 @@ struct mqtt_position {
 /* Says which checkpoint of a peer a row on the disk holds (saved_checkpoints.h). */
 struct checkpoint_slot {
     uint64_t nonce, stamp, message_count;
+    uint64_t urgent_count; /* message_count without the deferred messages at the streams' ends */
 };
 /* The checkpoint of this broker. */
 struct mqtt_checkpoint {

@@ -9,11 +9,14 @@
 enum { FIRST_NAME = 'a' };
 
 static struct checkpoint_slot
-describe_checkpoint(const struct frame_place *p)
+describe_checkpoint(const struct server *s, const struct frame_place *p)
 {
     struct checkpoint_slot slot = {.nonce = p->nonce, .stamp = p->stamp};
-    for (uint32_t i = 0; i < p->count; i++)
-        slot.message_count += p->seen[i].seq;
+    for (uint32_t i = 0; i < p->count; i++) {
+        uint64_t seq = p->seen[i].seq, urgent = server_last_urgent(s, p->seen[i].stream);
+        slot.message_count += seq;
+        slot.urgent_count += seq < urgent ? seq : urgent;
+    }
     return slot;
 }
 
@@ -48,14 +51,16 @@ get_mark(struct str *row)
 static void
 save_checkpoint(void *ctx, const struct frame_place *p)
 {
-    struct mqtt_server    *mqtt = ctx;
-    struct buf            *row  = &mqtt->payload;
-    struct checkpoint_slot next = describe_checkpoint(p), *slot = find_slot(mqtt, p->nonce);
+    struct mqtt_server    *mqtt  = ctx;
+    struct buf            *row   = &mqtt->payload;
+    struct checkpoint_slot next  = describe_checkpoint(mqtt->server, p),
+                           *slot = find_slot(mqtt, p->nonce);
     /* While a client catches up and no message arrives, a checkpoint advances under one stamp. */
     if (next.stamp < slot->stamp ||
         (next.stamp == slot->stamp && next.message_count <= slot->message_count))
         return;
-    *slot = next;
+    bool is_lazy = next.urgent_count == slot->urgent_count;
+    *slot        = next;
     buf_reset(row);
     mqtt_field_put(row, p->nonce);
     mqtt_field_put(row, p->stamp);
@@ -64,7 +69,7 @@ save_checkpoint(void *ctx, const struct frame_place *p)
     for (uint32_t i = 0; i < p->count; i++)
         put_mark(row, p->seen[i]);
     uint8_t name = (uint8_t)(FIRST_NAME + (slot - mqtt->checkpoint.slots));
-    mqtt_save_checkpoint(mqtt, (struct str){&name, 1}, buf_str(row));
+    mqtt_save_checkpoint(mqtt, (struct str){&name, 1}, buf_str(row), is_lazy);
 }
 
 void
@@ -92,7 +97,7 @@ mqtt_checkpoints_restore(struct mqtt_server *mqtt, struct str name, struct str r
     p.seen  = seen.at;
     p.count = seen.count;
     if (is_sound && p.nonce != 0) {
-        mqtt->checkpoint.slots[name.p[0] - FIRST_NAME] = describe_checkpoint(&p);
+        mqtt->checkpoint.slots[name.p[0] - FIRST_NAME] = describe_checkpoint(mqtt->server, &p);
         server_restore_checkpoint(mqtt->server, &p);
     }
     vector_fini(&seen);

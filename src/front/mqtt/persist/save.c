@@ -425,14 +425,15 @@ mqtt_save_drop_share(struct mqtt_server *mqtt, struct str name)
 }
 
 void
-mqtt_save_checkpoint(struct mqtt_server *mqtt, struct str name, struct str row)
+mqtt_save_checkpoint(struct mqtt_server *mqtt, struct str name, struct str row, bool is_lazy)
 {
     struct str key = make_key(&mqtt->saver, SAVED_CHECKPOINT, name, STR(""));
+    if (!is_lazy || mqtt->saver.next.n > NEXT_BYTES_MAX) {
+        add_row(mqtt, LOCAL_STATE_PUT, key, row);
+        return;
+    }
     local_state_add(&mqtt->saver.next, &(struct local_state){LOCAL_STATE_PUT, key, row});
-    if (mqtt->saver.next.n > NEXT_BYTES_MAX)
-        schedule_later(mqtt);
-    else
-        schedule_lazily(mqtt);
+    schedule_lazily(mqtt);
 }
 
 void

@@ -203,8 +203,9 @@ void mqtt_save_drop_session(struct mqtt_session *s);
 /* Schedules the row of a share that has ended to be deleted soon.  `name` is
  * "$share/NAME/FILTER". */
 void mqtt_save_drop_share(struct mqtt_server *mqtt, struct str name);
-/* Saves the row of a peer's checkpoint soon. */
-void mqtt_save_checkpoint(struct mqtt_server *mqtt, struct str name, struct str row);
+/* Saves the row of a peer's checkpoint soon.  With `is_lazy`, the checkpoint has passed only
+ * deferred messages, and the row waits for their commit. */
+void mqtt_save_checkpoint(struct mqtt_server *mqtt, struct str name, struct str row, bool is_lazy);
 /* Schedules the deletion of the row SAVED_MEMBERSHIP of the share "$share/NAME/FILTER". */
 void mqtt_save_drop_membership(struct mqtt_server *mqtt, struct str share);
 /* Remembers on the local disk that a replicated record has to be deleted
