@@ -351,12 +351,14 @@ save_known(struct broker *b)
 {
     if (!broker_disk_works(b) || !mono_reached(b->now, b->known_at))
         return;
+    /* While deferred messages flow, the vectors join their commits. */
+    bool is_saving_commits = !mono_reached(b->now, b->deferral.refilled_at);
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         if (!has_news(b, i))
             continue;
         const struct commit c = {.kind = COMMIT_KNOWN, .known = known_of(b, i)};
         commits_add(&b->commits, &b->out,
-                    &(struct pending){.commit = c, .is_deferred = b->deferral.is_allowed});
+                    &(struct pending){.commit = c, .is_deferred = is_saving_commits});
         b->gossip.link[i].news = false;
         b->known_at            = mono_after(b->now, KNOWN_MS);
     }

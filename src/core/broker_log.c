@@ -20,6 +20,10 @@
 /* With more deferred messages than this, a commit is cheaper than a search for each new reader. */
 enum { SEARCHED_MESSAGES_MAX = 4096 };
 
+/* Once the broker has a peer's records, it hands MQTT sessions over.  A GIVE follows the publishes
+ * of its client, so they have to be sealed before the asking broker gives up. */
+enum { RECOVERY_LINKED_MS = TAKE_MS / 2 };
+
 /* ---- the start after a crash ---- */
 
 void
@@ -124,6 +128,8 @@ log_begin_turn(struct broker *b)
 void
 log_end_turn(struct broker *b)
 {
+    if (log_is_recovering(b) && b->ready.has_records)
+        b->recovery_ends = mono_min(b->recovery_ends, mono_after(b->now, RECOVERY_LINKED_MS));
     if (log_is_recovering(b) && b->ready.is_ready)
         b->recovery_ends = b->now; /* which asks for another turn */
     if (b->sessions.wants_commit || broker_is_commit_due(b, b->now))

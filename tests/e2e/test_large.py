@@ -380,6 +380,9 @@ def test_back_to_an_older_release(cluster):
     broker.publish("x", "small")
     for binary in (build("6f0c75f"), BIN):
         assert broker.stop() == 0
+        with closing(sqlite3.connect(broker.db)) as db:  # without packs, the file is one of schema 3
+            if binary != BIN:
+                db.executescript("ALTER TABLE batches DROP COLUMN pack; PRAGMA user_version = 3")
         broker.binary = binary
         broker.start()
         assert body_of(broker.read_all("cam")[0]) == body

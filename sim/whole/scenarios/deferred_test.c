@@ -193,6 +193,22 @@ SCENARIO(a_stop_does_not_end_the_recovery_from_a_crash)
     expect_text(stored(A, "t"), "on off");
 }
 
+/* A broker that waits for a dead peer after its crash would hand its clients over too late, so that
+ * their messages arrive out of order. */
+SCENARIO(a_recovering_broker_hands_over_in_time)
+{
+    start_cluster(3);
+    struct actor *sensor = connect_busy_sensor(A);
+    machine_cut_power(C);
+    machine_kill(A);
+    start_broker(A);
+    reconnects(sensor, A, "present=0");
+    publish_at_most_once(sensor, "topic=t payload=on");
+    reconnects(sensor, B, "present=0");
+    publishes(sensor, "topic=t payload=off qos=1");
+    expect_text(stored(B, "t"), "on off");
+}
+
 static void
 crash_after_toggle(bool is_cut)
 {
