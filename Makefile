@@ -177,7 +177,8 @@ test: $(TESTS)
 
 test-short: $(SHORT_TESTS)
 	tools/run-tests $^
-.PHONY: test-short
+test-programs: $(TESTS)
+.PHONY: test-short test-programs
 
 # ./run and ./test quick in a new Debian of its own, as root and as a user.
 fresh:
