@@ -370,7 +370,7 @@ a_session_is_given_when_all_is_on_disk(void **state)
     tell(&d, &h, &(struct fact){.kind = FACT_PAGE, .page = {h.reader, p}});
     assert_int_equal(h.gives, 1);
     assert_int_equal(h.give.sent[0].mark.seq, 4);
-    assert_int_equal(h.give.seen[0].stream, STREAM);
+    assert_int_equal(h.give.seen[0].stream, h.give.after.stream); /* from the log in memory */
     assert_true(h.give.after.stream != 0 && h.give.after.seq == 1);
     close_desk(&d);
 }
