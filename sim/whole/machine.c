@@ -22,8 +22,8 @@ static struct broker_life {
     struct {
         char *name, *value;
     } option[OPTIONS_MAX];
-    uint32_t start_count;
     uint64_t started_ms;
+    uint32_t start_count;
     bool     is_stopping, is_listening;
     bool     cuts_power; /* at its kill point */
 } lives[WORLD_BROKERS_MAX];

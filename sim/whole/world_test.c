@@ -66,8 +66,8 @@ publish(uint32_t broker, const char *body)
 static int
 count_stored(uint32_t broker, const char *body)
 {
-    sqlite3      *db = disk_open_database(broker);
-    sqlite3_stmt *query;
+    sqlite3      *db    = disk_open_database(broker);
+    sqlite3_stmt *query = NULL;
     EXPECT(db &&
            sqlite3_prepare_v2(db, "SELECT count(*) FROM messages WHERE CAST(body AS TEXT) = ?1", -1,
                               &query, NULL) == SQLITE_OK);

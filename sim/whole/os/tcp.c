@@ -137,10 +137,11 @@ answer_with_reset(const struct packet *cause)
     const struct machine *m               = machine_at(cause->to_ip);
     struct packet        *p               = mem_new(sizeof *p);
     uint64_t              last_arrival_us = cause->to ? cause->to->last_arrival_us : 0;
-    p->kind                               = PACKET_RST;
-    p->to                                 = cause->from;
-    p->to_ip                              = cause->from->local.ip;
-    p->from_site                          = m ? m->number : cause->from->peer->site;
+    CHECK(m || cause->from->peer);
+    p->kind      = PACKET_RST;
+    p->to        = cause->from;
+    p->to_ip     = cause->from->local.ip;
+    p->from_site = m ? m->number : cause->from->peer->site;
     launch_packet(p, &last_arrival_us, 0);
 }
 

@@ -847,18 +847,18 @@ removed_user_is_back(void)
 struct damage {
     const char *name;
     void (*anomaly)(void);
-    enum rule rule;
     void (*fault)(void);
+    enum rule      rule;
     enum exception exception; /* EXCEPTION_END: the fault excuses nothing */
 };
 
 #define FORBIDDEN(anomaly, rule)                                                                   \
     {                                                                                              \
-#anomaly, anomaly, RULE_##rule, NULL, EXCEPTION_END                                        \
+#anomaly, anomaly, NULL, RULE_##rule, EXCEPTION_END                                        \
     }
 #define EXCUSED(anomaly, rule, fault, exception)                                                   \
     {                                                                                              \
-#anomaly, anomaly, RULE_##rule, fault, EXCEPTION_##exception                               \
+#anomaly, anomaly, fault, RULE_##rule, EXCEPTION_##exception                               \
     }
 #define NOT_EXCUSED(anomaly, rule, fault) EXCUSED(anomaly, rule, fault, END)
 

@@ -1,6 +1,7 @@
 /* The rules about MQTT sessions: whether they are present, and what they deliver. */
 #include "sim/whole/rules/judge.h"
 
+#include "base/check.h"
 #include "base/mem.h"
 
 bool
@@ -291,6 +292,7 @@ check_overtaking(struct judge *j, const struct delivery *late, const struct mess
     if (!connection || connection != sole_connection(overtaker)) {
         EACH_LINKED(attempt, second, overtaker->attempts)
             EACH_LINKED(attempt, first, m->attempts) {
+                CHECK(first->connection && second->connection);
                 /* Order is kept within a session, and a refused message has no place in it. */
                 if (first->connection->session != second->connection->session ||
                     first->answer == ANSWER_REFUSED)

@@ -192,7 +192,7 @@ mqtt_position_sent(struct mqtt_session *s, struct vector *seen, uint64_t *stamp)
     *stamp = s->seen_stamp;
     if (s->resumes_by_vector)
         return vector_copy(seen, &s->seen) == ERR_OK;
-    if (conn_with_cursor(s))
+    if (m && conn_with_cursor(s))
         return server_cursor(s->conn, m->sub, seen, stamp);
     uint64_t lsn = !m                               ? s->lsn
                    : m->resend.at || m->resubscribe ? m->resend.until
