@@ -417,11 +417,10 @@ mend(struct repair *r, struct wall received)
 static enum err
 mend_retained(struct store *s, const struct batch *b)
 {
-    sqlite3_stmt *q = NULL;
-    enum err      e = sql_prepare(s->db,
-                                  "UPDATE standing SET name = ?4, digest = ?5, headers = ?6, body = ?7"
-                                       " WHERE topic = ?1 AND stream = ?2 AND seq = ?3",
-                                  &q);
+    static const char update[] = "UPDATE standing SET name = ?4, digest = ?5, headers = ?6,"
+                                 " body = ?7 WHERE topic = ?1 AND stream = ?2 AND seq = ?3";
+    sqlite3_stmt     *q        = NULL;
+    enum err          e        = sql_prepare(s->db, update, &q);
     for (uint32_t i = 0; e == ERR_OK && i < b->count; i++) {
         const struct msg   *m     = &b->msg[i];
         const struct topic *topic = m->headers.n > 0 ? topics_find(&s->topics, m->topic) : NULL;
