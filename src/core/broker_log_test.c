@@ -2,6 +2,7 @@
 #include "tests/broker_kit.h"
 
 #include "core/broker_part.h"
+#include "core/delivery/place.h"
 
 #include <stdlib.h>
 
@@ -296,6 +297,7 @@ test_peers_defer_too(void **state)
     assert_int_equal(find_frame(FRAME_HEADS)->heads.head[0].deferred, 1);
     const struct head head = {.stream = PEER_STREAM, .head = 2, .deferred = 1};
     get(d, PEER, &(struct frame){.kind = FRAME_HEADS, .heads = {.head = &head, .count = 1}});
+    get_heads(d, PEER, PEER_STREAM, 1); /* a lower head says nothing about the later messages */
     assert_int_equal(gossip_copies(&d->b->gossip, &d->b->journal, (struct mark){PEER_STREAM, 1}),
                      2);
     assert_int_equal(gossip_copies(&d->b->gossip, &d->b->journal, (struct mark){PEER_STREAM, 2}),
@@ -333,6 +335,40 @@ test_a_stop_during_recovery_leaves_the_ceiling_open(void **state)
     close_desk(d);
 }
 
+/* A broker whose peer says nothing would accept no publish after a crash. */
+static void
+test_the_recovery_gives_up(void **state)
+{
+    (void)state;
+    open_after(&(struct recovered){.ceiling = {5000, true}});
+    link_peer(CAPABILITIES);
+    defer("t");
+    pass(d, RECOVERY_MS - 1);
+    assert_int_equal(d->b->own.queue.count, 1);
+    pass(d, 1);
+    assert_int_equal(d->b->own.queue.count, 0);
+    close_desk(d);
+}
+
+/* Cached output would lower the stamp of a cursor that is ahead of this broker. */
+static void
+test_a_position_keeps_a_stamp_beyond_the_log(void **state)
+{
+    const struct str filter = STR("t");
+    struct fact  f = {.kind = FACT_SUBSCRIBE, .subscribe = {.filter = &filter, .filter_count = 1}};
+    struct place place;
+    (void)state;
+    open_after(NULL);
+    f.subscribe.from         = FROM_CURSOR;
+    f.subscribe.cursor_stamp = 77;
+    step(d, &f);
+    place_init(&place);
+    assert_true(broker_place(d->b, d->last.session, &place));
+    assert_int_equal(place.stamp, 77);
+    place_fini(&place);
+    close_desk(d);
+}
+
 int
 main(void)
 {
@@ -347,6 +383,8 @@ main(void)
         cmocka_unit_test(test_deferral_ends),
         cmocka_unit_test(test_peers_defer_too),
         cmocka_unit_test(test_a_start_after_a_crash),
+        cmocka_unit_test(test_the_recovery_gives_up),
+        cmocka_unit_test(test_a_position_keeps_a_stamp_beyond_the_log),
         cmocka_unit_test(test_a_stop_during_recovery_leaves_the_ceiling_open),
     };
     return cmocka_run_group_tests_name("broker_log", tests, NULL, NULL);

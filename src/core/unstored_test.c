@@ -442,6 +442,34 @@ a_snapshot_leaves_doubtful_messages_to_the_disk(void **state)
     assert_string_equal(list_states(f), "n");
 }
 
+/* A waiting message would reach the wrong filter, lose its lifetime, or outlast a newer one. */
+static void
+a_waiting_message_ends_with_a_stored_one(void **state)
+{
+    struct unstored_fixture    *f     = *state;
+    const struct retained_query other = {.filter = STR("other"), .bytes_max = SIZE_MAX};
+    set_room(f, false);
+    publish_deferred(f, "t", STATE, "1");
+    publish_deferred(f, "u", STATE "meta-message-expiry: 60\n", "");
+    turn(&f->d);
+    assert_string_equal(take_snapshot(f, other), "");
+    set_room(f, true);
+    get_push(&f->d, 0, seal_at_peer(f, 1000, STATE, "2"));
+    commit_all(f);
+    assert_int_equal(publish_due(f), 1);
+    assert_non_null(strstr(f->text, "meta-message-expiry: 60\n"));
+}
+
+/* Brokers would choose different retained messages among two with the same stamp. */
+static void
+the_stream_decides_between_equal_stamps(void **state)
+{
+    const struct entry a = {.mark = {1, 9}, .lamport = 5}, b = {.mark = {2, 1}, .lamport = 5};
+    (void)state;
+    assert_true(retained_is_older(&a, &b));
+    assert_false(retained_is_older(&b, &a));
+}
+
 int
 main(void)
 {
@@ -451,6 +479,9 @@ main(void)
         cmocka_unit_test_setup_teardown(a_peer_without_room_gets_pushes, open_fixture,
                                         close_fixture),
         cmocka_unit_test_setup_teardown(pushes_are_relayed_once, open_fixture, close_fixture),
+        cmocka_unit_test_setup_teardown(a_waiting_message_ends_with_a_stored_one, open_fixture,
+                                        close_fixture),
+        cmocka_unit_test(the_stream_decides_between_equal_stamps),
         cmocka_unit_test_setup_teardown(a_push_whose_commit_fails_is_relayed, open_fixture,
                                         close_fixture),
         cmocka_unit_test_setup_teardown(own_retained_messages_are_stored_after_catching_up,
