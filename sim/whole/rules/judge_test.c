@@ -203,6 +203,28 @@ restart_during_stop(void)
     add_fault(INCIDENT_STOP, B, T - 340, T - 290);
 }
 
+/* The backup is from the beginning of the run. */
+static void
+restore_peer(void)
+{
+    add_fault(INCIDENT_STOP, B, T - 5000, T - 4000);
+    add_fault(INCIDENT_OLD_DISK, B, T - 4500, T - 4500);
+}
+
+static void
+restore_peer_to_full_disk(void)
+{
+    restore_peer();
+    add_fault(INCIDENT_FULL_DISK, B, T - 4500, T + 5000);
+}
+
+static void
+restore_peer_before_full_disk(void)
+{
+    restore_peer();
+    add_fault(INCIDENT_FULL_DISK, B, T - 2000, T + 5000);
+}
+
 static void
 lose_disk(void)
 {
@@ -894,6 +916,10 @@ static const struct damage damages[] = {
     EXCUSED(old_qos2_comes_again, delivered_once, crash_while_peer_is_down,
             qos2_repeated_without_replica),
     NOT_EXCUSED(old_qos2_comes_again, delivered_once, crash_both),
+    EXCUSED(old_qos2_comes_again, delivered_once, restore_peer_to_full_disk,
+            qos2_repeated_without_replica),
+    NOT_EXCUSED(old_qos2_comes_again, delivered_once, restore_peer),
+    NOT_EXCUSED(old_qos2_comes_again, delivered_once, restore_peer_before_full_disk),
     EXCUSED(qos2_comes_again_here, delivered_once, crash_with_failing_disk, session_not_saved),
     NOT_EXCUSED(qos2_comes_again_here, delivered_once, crash_after_failing_disk),
     NOT_EXCUSED(qos2_comes_again_here, delivered_once, cut),

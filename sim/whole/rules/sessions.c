@@ -188,6 +188,21 @@ were_out_of_reach(const struct timeline *t, int64_t from, int64_t to)
     return timeline_were_apart(t, from, to) || timeline_were_two_down(t, from, to);
 }
 
+/* A broker that starts from a backup knows as much as one that has been down since the backup.  Has
+ * a fault kept it from learning of the time `at` again, ever since it was restored? */
+static bool
+is_stuck_at_backup(const struct judge *j, const struct connection *c, int64_t at)
+{
+    EACH_ROW(incident, i, j->history, incidents) {
+        int64_t restored_at = (int64_t)i->began_ms;
+        if (i->kind == INCIDENT_OLD_DISK && i->broker == c->broker && restored_at <= c->opened_at &&
+            i->amount <= at &&
+            timeline_was_isolated(j->timeline, c->broker, restored_at, c->opened_at))
+            return true;
+    }
+    return false;
+}
+
 static bool
 may_repeat(struct judge *j, const struct delivery *first, const struct delivery *again)
 {
@@ -206,9 +221,9 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
                      has_changed_brokers(first->connection, again->connection) || rival_at != NEVER;
     /* A broker that is down learns nothing.  So a fault begins when the first broker went down, and
      * lasts until the client's former broker has heard of its move. */
-    bool lacks_replica =
-        has_moved && were_out_of_reach(t, earlier_of(from, rival_at),
-                                       earlier_of(all_running_at(j->history, to), again->at));
+    int64_t known_at   = earlier_of(all_running_at(j->history, to), again->at);
+    bool lacks_replica = has_moved && (were_out_of_reach(t, earlier_of(from, rival_at), known_at) ||
+                                       is_stuck_at_backup(j, again->connection, known_at));
     if (first->qos == 2
             ? judge_excuses(j, EXCEPTION_qos2_repeated_without_replica, lacks_replica)
             : judge_excuses(j, EXCEPTION_qos1_repeated_after_fault,

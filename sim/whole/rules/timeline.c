@@ -382,6 +382,15 @@ timeline_were_apart(const struct timeline *t, int64_t from, int64_t to)
 }
 
 bool
+timeline_was_isolated(const struct timeline *t, uint32_t broker, int64_t from, int64_t to)
+{
+    EACH_STEP(s, t, from + STEP_MS, to > from + STEP_MS ? to : from + STEP_MS)
+        if (contacts_of(s, broker) != 0)
+            return false;
+    return timeline_were_apart(t, from, to);
+}
+
+bool
 timeline_were_two_down(const struct timeline *t, int64_t from, int64_t to)
 {
     uint32_t members = 0, went_down = 0, lost_disks = 0;
