@@ -223,8 +223,9 @@ void mqtt_server_on_qos2_fetched(struct mqtt_server *mqtt, const struct msg *m, 
  * clock of the broker at which they were published. */
 void mqtt_server_on_batch_stored(struct mqtt_server *mqtt, struct wall published_at);
 
-/* Sends the acknowledgements whose messages have reached other brokers (front/mqtt/copies.h).  The
- * server calls this in each turn, after the engine's turn. */
+/* Sends the acknowledgements whose messages have reached other brokers (front/mqtt/copies.h), and
+ * deletes the rows of wills that are stored.  The server calls this in each turn, after the
+ * engine's turn. */
 void mqtt_server_turn(struct mqtt_server *mqtt);
 
 /* Does the periodic work for wills, shares, records, QoS 2 replicas and this broker's checkpoint.

@@ -141,4 +141,19 @@ SCENARIO(a_client_that_gives_up_its_wait_leaves_no_deadline)
     world_run_for(60000);
 }
 
+/* A device that has gone would stay online for as long as its last message waits for copies. */
+SCENARIO(a_will_does_not_wait_for_the_copies_of_its_client)
+{
+    start_with_majority();
+    struct actor *early = connects(A, "client=early will_topic=state will_payload=early");
+    struct actor *late  = connects(A, "client=late will_topic=state will_payload=late");
+    delay_links_from_a(3000);
+    sends(late, "PUBLISH topic=t payload=1 qos=1");
+    sends(early, "PUBLISH topic=t payload=2 qos=1");
+    closes(early);
+    receives_nothing(late, 100);
+    closes(late);
+    expect_within(500, is_text(stored(A, "state"), "early late"));
+}
+
 SCENARIOS_MAIN

@@ -639,4 +639,27 @@ SCENARIO(a_will_that_is_too_large_is_refused)
     expect_within(1000, !is_text(stored(A, "state"), ""));
 }
 
+/* The deletion of a will's row would reach the disk before the will, which waits behind another
+ * commit, and a crash between the two would lose the will. */
+SCENARIO(the_row_of_a_will_stays_until_the_will_is_stored)
+{
+    start_cluster(1);
+    for (uint32_t syncs = 1; syncs <= 3; syncs++) {
+        struct actor *lamp = connects(A, "client=lamp will_topic=state/%u will_payload=off", syncs);
+        struct actor *meter = connects(A, "client=meter expiry=3600");
+        world_run_for(5000);
+        disk_set_slow(A, 400, 0);
+        machine_kill_at(A, KILL_AFTER_SYNC, syncs, false);
+        sends(meter, "PUBLISH topic=t payload=1 qos=1");
+        world_run_for(10);
+        resets(lamp);
+        world_run_for(10);
+        sends(meter, "SUBSCRIBE filter=other/%u qos=1", syncs);
+        expect_within(PATIENCE_MS, machine_state(A) == MACHINE_DOWN);
+        disk_set_slow(A, 0, 0);
+        start_broker(A);
+        expect_within(PATIENCE_MS, stored(A, text_of("state/%u", syncs))[0] != '\0');
+    }
+}
+
 SCENARIOS_MAIN

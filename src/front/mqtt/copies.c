@@ -130,7 +130,7 @@ is_idle(void *ctx)
 }
 
 void
-mqtt_server_turn(struct mqtt_server *mqtt)
+mqtt_copies_turn(struct mqtt_server *mqtt)
 {
     struct mqtt_copies *all = &mqtt->copies;
     struct mono         next;
@@ -148,7 +148,7 @@ mqtt_server_turn(struct mqtt_server *mqtt)
 static void
 on_timeout(void *ctx)
 {
-    mqtt_server_turn(ctx);
+    mqtt_copies_turn(ctx);
 }
 
 void

@@ -48,6 +48,8 @@ bool mqtt_copies_are_possible(const struct conn *c);
 /* Starts the wait for the conn's first queued acknowledgement, unless the conn is waiting already.
  * mqtt_on_wait_over() follows, but never inside this call. */
 void mqtt_copies_wait(struct conn *c, struct mqtt_conn *m);
+/* Begins the waits that were requested in this turn, and ends those that are over. */
+void mqtt_copies_turn(struct mqtt_server *mqtt);
 /* Cancels the conn's wait, if it has one.  Call it before the conn's state is freed. */
 void mqtt_copies_cancel(struct mqtt_conn *m);
 

@@ -145,7 +145,7 @@ flush_and_resume(struct conn *c, struct mqtt_conn *m)
 {
     flush_acks(c, m);
     if ((m->is_paused && mqtt_queued_ack_count(m) < ACKS_MAX / 2) ||
-        (conn_has_ended(c) && mqtt_queued_ack_count(m) == 0))
+        (conn_has_ended(c) && (mqtt_queued_ack_count(m) == 0 || m->copies_wait)))
         conn_again(c);
 }
 

@@ -211,6 +211,7 @@ mqtt_session_on_will_sent(struct mqtt_session *s, enum err err)
 {
     mqtt_last_state_on_will(server_mqtt(s->server), s->client, s->will, err);
     mqtt_will_delete_record(s, err == ERR_OK);
+    mqtt_last_state_adopt_will_row(s);
     mqtt_save_drop_will(s, err == ERR_OK);
     mqtt_session_drop_will(s);
 }
@@ -289,6 +290,13 @@ static void
 on_due(void *ctx)
 {
     mqtt_session_run_timers(ctx);
+}
+
+void
+mqtt_server_turn(struct mqtt_server *mqtt)
+{
+    mqtt_last_states_save_stored(mqtt);
+    mqtt_copies_turn(mqtt);
 }
 
 /* Gives up the flights that will never have a position in the log, and so cannot be resent. */

@@ -45,12 +45,13 @@ struct last_state {
     struct str          client;  /* in the same allocation */
     struct stored_will *message; /* a will or a birth; its `rank` is that of the message itself */
     uint64_t            will_id; /* of a will that is held; otherwise 0 */
-    /* The message's number in struct own_publishes until it is on disk; otherwise 0. */
+    /* The message's number in struct own_publishes while the state is in the list `storing`. */
     uint64_t    publish_count;
     enum repair repair;
     bool        is_saved;
+    bool        owns_will_row; /* see mqtt_last_state_adopt_will_row() */
     struct mono due_at, kept_since;
-    struct list in_all, in_active;
+    struct list in_all, in_active, in_storing;
 };
 
 static void
@@ -168,14 +169,26 @@ bytes_of(const struct last_state *state)
 }
 
 static void
+release_will_row(struct mqtt_server *mqtt, struct last_state *state)
+{
+    const struct mqtt_session *s = mqtt_session_find_by_hash(mqtt, state->hash);
+    /* The will of a later connection may have replaced the row. */
+    if (state->owns_will_row && !(s && s->has_saved_will))
+        mqtt_save_drop_will_of(mqtt, state->client);
+    state->owns_will_row = false;
+}
+
+static void
 forget_state(struct mqtt_server *mqtt, struct last_state *state)
 {
+    release_will_row(mqtt, state);
     if (state->is_saved)
         mqtt_save_last_state(mqtt, state->client, STR(""));
     mqtt->last_states.bytes -= bytes_of(state);
     map_remove(&mqtt->last_states.by_client, state->hash, state);
     list_remove(&state->in_all);
     list_remove(&state->in_active);
+    list_remove(&state->in_storing);
     mem_free(state->message);
     mem_free(state);
 }
@@ -199,6 +212,7 @@ add_state(struct mqtt_server *mqtt, struct str client, const struct stored_will 
     state->message           = mqtt_will_new(message);
     state->kept_since        = server_now(mqtt->server);
     list_init(&state->in_active);
+    list_init(&state->in_storing);
     list_push_back(&table->all, &state->in_all);
     map_add(&table->by_client, state->hash, state);
     table->bytes += bytes_of(state);
@@ -406,8 +420,35 @@ on_published(struct mqtt_server *mqtt, struct last_state *state)
 {
     state->will_id       = 0;
     state->publish_count = server_own_publishes(mqtt->server).taken;
-    set_repair(mqtt, state, REPAIR_NONE);
+    state->repair        = REPAIR_NONE;
+    list_push_back(&mqtt->last_states.storing, &state->in_storing);
     activate_state(mqtt, state);
+}
+
+void
+mqtt_last_states_save_stored(struct mqtt_server *mqtt)
+{
+    LIST_EACH(at, &mqtt->last_states.storing)
+    {
+        const struct own_publishes own   = server_own_publishes(mqtt->server);
+        struct last_state         *state = LIST_OF(at, struct last_state, in_storing);
+        if (state->publish_count > own.answered)
+            return;
+        bool is_lost = own.lost != 0 && own.lost >= state->publish_count;
+        list_remove(at);
+        set_repair(mqtt, state, is_lost ? REPAIR_DUE : state->repair);
+        release_will_row(mqtt, state);
+    }
+}
+
+void
+mqtt_last_state_adopt_will_row(struct mqtt_session *s)
+{
+    struct last_state *state = find_state(server_mqtt(s->server), s->hash);
+    if (!state || list_is_empty(&state->in_storing))
+        return;
+    state->owns_will_row |= s->has_saved_will;
+    s->has_saved_will = false;
 }
 
 void
@@ -629,15 +670,11 @@ repair_sessions(struct mqtt_server *mqtt, uint32_t *budget)
 static void
 repair_states(struct mqtt_server *mqtt, uint32_t *budget)
 {
-    const struct own_publishes own = server_own_publishes(mqtt->server);
     LIST_EACH(at, &mqtt->last_states.active)
     {
         struct last_state *state = LIST_OF(at, struct last_state, in_active);
-        if (state->publish_count > own.answered)
+        if (!list_is_empty(&state->in_storing))
             continue;
-        if (state->publish_count != 0 && own.lost >= state->publish_count)
-            set_repair(mqtt, state, REPAIR_DUE);
-        state->publish_count = 0;
         if (state->repair == REPAIR_NONE && state->message->rank == 0) {
             forget_state(mqtt, state);
         } else if (state->repair == REPAIR_NONE) {
@@ -676,6 +713,7 @@ mqtt_last_states_init(struct mqtt_server *mqtt)
     map_init(&table->by_client);
     list_init(&table->all);
     list_init(&table->active);
+    list_init(&table->storing);
     buf_init(&table->headers, 0);
     table->timer = (struct loop_timer){.fire = on_due, .ctx = mqtt};
 }

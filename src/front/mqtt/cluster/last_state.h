@@ -58,6 +58,7 @@ struct mqtt_last_states {
     struct map  by_client; /* each struct last_state, by the hash of its client id */
     struct list all;       /* the same structs, the oldest first */
     struct list active;    /* those that are to be published, or are not on disk yet */
+    struct list storing;   /* those that are not on disk yet, in the order of their publishes */
     size_t      bytes;     /* the size of all of them */
     /* Some connected client needs a repair, or its connection is outranked. */
     bool              has_active_sessions;
@@ -119,6 +120,12 @@ struct publish_args mqtt_last_state_will_args(struct mqtt_server *mqtt, uint64_t
  * commit fails, the broker publishes the will later. */
 void mqtt_last_state_on_will(struct mqtt_server *mqtt, struct str client,
                              const struct stored_will *will, enum err err);
+/* Call this when the session's will was published.  A row can reach the disk before a message that
+ * was published earlier, so the last state deletes the will's row only when the message is stored.
+ */
+void mqtt_last_state_adopt_will_row(struct mqtt_session *s);
+/* Called in each turn.  Updates the rows of the last states whose publishes have been answered. */
+void mqtt_last_states_save_stored(struct mqtt_server *mqtt);
 /* Returns true if this broker knows that the connection with this rank was followed by another
  * one, or has seen it end and has dealt with its will. */
 bool mqtt_last_state_is_over(const struct mqtt_server *mqtt, uint64_t client, uint64_t rank);

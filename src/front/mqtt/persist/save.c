@@ -390,14 +390,19 @@ mqtt_save_will(struct mqtt_session *s)
 }
 
 void
+mqtt_save_drop_will_of(struct mqtt_server *mqtt, struct str client)
+{
+    add_row(mqtt, LOCAL_STATE_DROP, make_key(&mqtt->saver, SAVED_WILL, client, STR("")), STR(""));
+}
+
+void
 mqtt_save_drop_will(struct mqtt_session *s, bool is_sent)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
     if (!s->has_saved_will)
         return;
     s->has_saved_will = false;
-    add_row(mqtt, LOCAL_STATE_DROP, make_key(&mqtt->saver, SAVED_WILL, s->client, STR("")),
-            STR(""));
+    mqtt_save_drop_will_of(mqtt, s->client);
     if (!is_sent)
         set_timer(mqtt, server_now(mqtt->server));
 }
@@ -632,6 +637,7 @@ void
 mqtt_server_save_all(struct mqtt_server *mqtt)
 {
     mqtt->saver.is_stopping = true;
+    mqtt_last_states_save_stored(mqtt);
     gather_batch(mqtt);
     if (mqtt->saver.next.n > 0)
         server_save_state(mqtt->server, take_batch(&mqtt->saver));

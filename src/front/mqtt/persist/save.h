@@ -186,9 +186,10 @@ void mqtt_save_drop_subscription(struct mqtt_session *s, struct str filter);
 void mqtt_save_will(struct mqtt_session *s);
 /* Schedules the deletion of the will's row, if there is one.  If the will was discarded (`is_sent`
  * is false), the row is deleted at once, because a start after a crash would publish it
- * (MQTT-3.1.2-10).  The row of a will that was sent is only deleted soon, so that the message
- * reaches the disk first. */
+ * (MQTT-3.1.2-10).  The row of a will that was sent is deleted soon. */
 void mqtt_save_drop_will(struct mqtt_session *s, bool is_sent);
+/* Schedules the will's row of a client to be deleted soon.  The client needs no session. */
+void mqtt_save_drop_will_of(struct mqtt_server *mqtt, struct str client);
 /* Schedules the row of a client's last state (front/mqtt/cluster/last_state.h) to be written soon,
  * or to be deleted if `row` is empty.  Both strings are copied. */
 void mqtt_save_last_state(struct mqtt_server *mqtt, struct str client, struct str row);
