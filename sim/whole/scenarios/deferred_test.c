@@ -171,6 +171,7 @@ SCENARIO(a_crash_loses_nothing_that_a_peer_has)
     machine_kill(A);
     expect_text(stored(A, "t"), "");
     expect_text(stored(B, "t"), "");
+    disk_set_slow(B, 5000, 0); /* the message stays in the peer's memory */
     start_broker(A);
     expect_http(201, A, "POST /topics/t", "off");
     expect_text(stored(A, "t"), "on off");

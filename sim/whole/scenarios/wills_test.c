@@ -646,15 +646,17 @@ SCENARIO(the_row_of_a_will_stays_until_the_will_is_stored)
     start_cluster(1);
     for (uint32_t syncs = 1; syncs <= 3; syncs++) {
         struct actor *lamp = connects(A, "client=lamp will_topic=state/%u will_payload=off", syncs);
-        struct actor *meter = connects(A, "client=meter expiry=3600");
+        struct actor *meter = connects(A, "client=meter");
+        struct actor *other = connects(A, "client=other will_topic=other will_payload=off");
         world_run_for(5000);
         disk_set_slow(A, 400, 0);
         machine_kill_at(A, KILL_AFTER_SYNC, syncs, false);
+        disconnects(other); /* the deletion of its will keeps the disk busy */
         sends(meter, "PUBLISH topic=t payload=1 qos=1");
         world_run_for(10);
         resets(lamp);
         world_run_for(10);
-        sends(meter, "SUBSCRIBE filter=other/%u qos=1", syncs);
+        dials(A, "client=new%u expiry=3600", syncs); /* its row is written without a delay */
         expect_within(PATIENCE_MS, machine_state(A) == MACHINE_DOWN);
         disk_set_slow(A, 0, 0);
         start_broker(A);
