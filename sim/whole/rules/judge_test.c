@@ -203,6 +203,19 @@ restart_during_stop(void)
     add_fault(INCIDENT_STOP, B, T - 340, T - 290);
 }
 
+static void
+restart_earlier(void)
+{
+    add_fault(INCIDENT_KILL, A, T - 3000, T - 2000);
+}
+
+static void
+restart_both_earlier(void)
+{
+    restart_earlier();
+    add_fault(INCIDENT_KILL, B, T - 3000, T - 2000);
+}
+
 /* The backup is from the beginning of the run. */
 static void
 restore_peer(void)
@@ -941,6 +954,8 @@ static const struct damage damages[] = {
     NOT_EXCUSED(share_repeats_old_message, share_delivers_once, stop),
     EXCUSED(will_is_lost, will_is_sent, crash, will_not_saved),
     EXCUSED(will_is_skipped, will_is_sent, crash, will_dropped_on_return),
+    EXCUSED(will_is_skipped, will_is_sent, restart_both_earlier, will_dropped_on_return),
+    NOT_EXCUSED(will_is_skipped, will_is_sent, restart_earlier),
     EXCUSED(will_is_late, will_is_prompt, crash, will_waits_for_cluster),
     EXCUSED(will_is_false, will_is_not_early, cut, false_will),
     EXCUSED(will_follows_disconnect, will_is_not_early, crash, false_will),
