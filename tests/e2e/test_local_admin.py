@@ -3,6 +3,7 @@
 Each story runs in a network namespace that has nothing but loopback."""
 
 import os
+import pathlib
 import select
 import socket
 import stat
@@ -134,7 +135,10 @@ def a_folder_that_cannot_hold_the_socket(cluster):
 
 def an_earlier_broker(cluster, earlier):
     # Broken if the command cannot administer a broker without a socket, or looks for it at localhost.
-    LocalBroker(cluster).start().kill()  # leaves a stale socket, as before a downgrade
+    newer = LocalBroker(cluster).start()
+    newer.kill()  # leaves a stale socket, as before a downgrade
+    for file in pathlib.Path(newer.data).glob("broker.db*"):  # the earlier broker refuses this schema
+        file.unlink()
     broker = LocalBroker(cluster, binary=earlier).start()
     with listen_at_localhost() as other:
         administer(broker, "ada")

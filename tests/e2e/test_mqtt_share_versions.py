@@ -33,7 +33,7 @@ def publish(broker, *bodies):
         broker.publish("t/a", body)
 
 
-def test_a_share_survives_an_upgrade_and_the_way_back(cluster):
+def test_a_share_survives_an_upgrade(cluster):
     # Broken if another release lost the backlog or the unacknowledged messages of a share.
     broker = Versioned(build(OLDER), cluster.folder, free_ports(1)[0])
     cluster.brokers.append(broker.start())
@@ -49,7 +49,6 @@ def test_a_share_survives_an_upgrade_and_the_way_back(cluster):
         assert w.connect(b"worker", clean=False) == (1, 0)
         assert work(w, "5", skip=["5"]) == ["2", "4", "5"]
     broker.stop()
-    broker.binary = build(OLDER)
     publish(broker.start(), "6")
     with Wire(broker) as w:
         assert w.connect(b"worker", clean=False) == (1, 0)

@@ -113,8 +113,8 @@ def test_a_peer_that_asks_is_answered(broker):
 
 
 def test_records_outlive_an_earlier_broker(cluster):
-    # Broken if the way back to 6f0c75f loses a promise, or what comes while it runs.
-    broker = Versioned(BIN, cluster.folder, free_ports(1)[0])
+    # Broken if a file that went from 6bad1acc back to 6f0c75f loses a record of either release.
+    broker = Versioned(build("6bad1acc"), cluster.folder, free_ports(1)[0])
     stream = Stream()
     cluster.brokers.append(broker)
     broker.start()

@@ -134,7 +134,7 @@ def test_a_broker_that_joins_late_has_it(cluster):
 
 def test_beside_and_before_an_earlier_release(cluster):
     # Broken if an upgrade, broker by broker, loses what was retained while one was still to come, or
-    # if the way back does.
+    # if the file went from 6bad1acc back to 6f0c75f.
     old = Versioned(build("6f0c75f"), cluster.folder, free_ports(1)[0])
     cluster.brokers.append(old)
     old.start()
@@ -144,7 +144,7 @@ def test_beside_and_before_an_earlier_release(cluster):
     new.publish("b", "1", headers=RETAIN)
     cluster.wait_equal()
     assert old.stop() == 0
-    earlier, old.binary = old.binary, BIN
+    earlier, old.binary = old.binary, build("6bad1acc")
     old.start()
     assert retained(old) == {"a": "1", "b": "1"}
     assert old.stop() == 0
