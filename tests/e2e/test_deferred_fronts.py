@@ -88,7 +88,7 @@ def test_each_way_to_publish_defers(busy):
             *by_socket(busy, {"acks": 0}, {"acks": "0", **meta}),
             by_command(busy, "publish", "--acks", "0", "x"),
             by_command(busy, "publish", "--acks", "0", "--lines", stdin="x\n"),
-            by_command(busy, "pub", "-q", "0", "-m", "x"),
+            by_command(busy, "pub", "--acks", "0", "-m", "x"),
         ]
         got = [client.next() for _ in receipts]
     assert [r["copies"] for r in receipts] == [m.qos for m in got] == [0] * 11
@@ -109,7 +109,7 @@ def test_other_publishes_stay_urgent(busy):
         lambda: by_socket(busy, {"acks": 0, "topic": "u"}, {})[1],
         lambda: by_command(busy, "publish", "--acks", "0", "--lines", "--key", "d", stdin="x\n"),
         lambda: by_command(busy, "pub", "-m", "x"),
-        lambda: by_command(busy, "pub", "-q", "0", "--acks", "1", "-m", "x"),
+        lambda: by_command(busy, "pub", "-q", "0", "-m", "x"),
     ), 1):
         assert publish().get("copies", 1) == 1 and len(on_disk(busy)) == count
     assert busy.publish("t", "x", "?acks=0", {"Hearsay-Delay": "1h"})["copies"] == 1

@@ -3,7 +3,7 @@
  *
  * Command lines written for Mosquitto's tools should keep working, although Hearsay's commands
  * speak HTTP and not MQTT.  Some options, such as -h and -P, are aliases for Hearsay's options.
- * The others have no equivalent.  They are ignored where that does no harm (-i, -k), and are
+ * The others have no equivalent.  They are ignored where that does no harm (-q, -k), and are
  * otherwise refused with a hint on what to do instead (--will-topic).
  *
  * The macros expand to entries of the tables in options.h. */
@@ -39,9 +39,10 @@
     {"-d", false, NULL}, {"--debug", false, NULL}, {"-i", true, NULL}, {"--id", true, NULL},       \
         {"-I", true, NULL}, {"--id-prefix", true, NULL}, {"-k", true, NULL},                       \
         {"--keepalive", true, NULL}, {"-M", true, NULL}, {"--max-inflight", true, NULL},           \
-        {"--nodelay", false, NULL}, {"-V", true, NULL}, {"--protocol-version", true, NULL},        \
-        {"-x", true, NULL}, {"--session-expiry-interval", true, NULL},                             \
-        {"--tls-version", true, NULL}, {"-A", true, "the system chooses the address"},             \
+        {"--nodelay", false, NULL}, {"-q", true, NULL}, {"--qos", true, NULL}, {"-V", true, NULL}, \
+        {"--protocol-version", true, NULL}, {"-x", true, NULL},                                    \
+        {"--session-expiry-interval", true, NULL}, {"--tls-version", true, NULL},                  \
+        {"-A", true, "the system chooses the address"},                                            \
         {"-S", false, "name the broker's host with -h"},                                           \
         {"-D", true, "--type TYPE is the content type; other properties need an MQTT client"},     \
         {"--property", true, "--type TYPE is the content type; others need an MQTT client"},       \

@@ -18,8 +18,6 @@ static const struct option_row rows[] = {
     {"file", OPTION_TEXT, NULL, "FILE", "publish what is in FILE"},
     {"null-message", OPTION_FLAG, NULL, "", "publish an empty message"},
     {"stdin-file", OPTION_FLAG, NULL, "", "publish all of standard input as one message"},
-    {"qos", OPTION_TEXT, NULL, "N",
-     "0 is --acks 0: do not wait for the disk; 1 and 2 change nothing"},
     PUBLISH_ROWS,
 #define PUBLISH_MEMBER PUBLISH_MEMBER_ROW
 #include "base/publish.def"
@@ -29,7 +27,7 @@ static const struct option_row rows[] = {
 static const struct option_alias alias[] = {
     MOSQUITTO_ALIASES,         {"-m", "message"},    {"-f", "file"},
     {"-n", "null-message"},    {"-s", "stdin-file"}, {"-l", "lines"},
-    {"--stdin-line", "lines"}, {"-r", "retain"},     {"-q", "qos"},
+    {"--stdin-line", "lines"}, {"-r", "retain"},
 };
 static const struct option_foreign foreign[] = {
     MOSQUITTO_FOREIGN,
@@ -108,16 +106,6 @@ choose_message(struct options *o)
     return !file || read_from_file(file) ? EXIT_OK : EXIT_ERROR;
 }
 
-/* Only the flag gives up the wait for the disk, because a script may have HEARSAY_QOS for another
- * purpose.  A value of --acks takes precedence. */
-static void
-apply_qos(struct options *o)
-{
-    if (options_value(o, "qos")->flags > 0 && strcmp(options_text(o, "qos"), "0") == 0 &&
-        !options_text(o, "acks"))
-        options_set(o, "acks", "0");
-}
-
 int
 cli_pub(int argc, char **argv)
 {
@@ -131,7 +119,6 @@ cli_pub(int argc, char **argv)
         fprintf(stderr, "hearsay " NAME ": name a topic: -t TOPIC\n");
         return EXIT_USAGE;
     }
-    apply_qos(&o);
     code = choose_message(&o);
     return code != EXIT_OK ? code : publish_run(&o);
 }

@@ -21,8 +21,6 @@ static const struct option_alias alias[] = {
 };
 static const struct option_foreign foreign[] = {
     MOSQUITTO_FOREIGN,
-    {"-q", true, NULL},
-    {"--qos", true, NULL},
     {"--pretty", false, NULL},
     {"--retain-as-published", false, NULL},
     {"--retain-handling", true, NULL},
