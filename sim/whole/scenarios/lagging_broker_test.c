@@ -159,4 +159,18 @@ SCENARIO(a_full_table_of_flights_is_awaited)
     expect_number(taken + strlen(payloads(lamp)) / 2, MESSAGES);
 }
 
+/* A broker drops the frames of a new link while it checks its link to the peer's former process. It
+ * would learn only five seconds later what the peer has. */
+SCENARIO(a_broker_catches_up_at_once_after_the_power_cut_of_its_peer)
+{
+    start_cluster(2);
+    net_isolate(1 << B);
+    expect_http(201, B, "POST /topics/t", "1");
+    machine_cut_power(B);
+    world_run_for(3500);
+    net_heal_all();
+    start_broker(B);
+    expect_within(3000, is_text(stored(A, "t"), "1"));
+}
+
 SCENARIOS_MAIN

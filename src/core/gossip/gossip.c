@@ -176,6 +176,8 @@ gossip_on_heads(struct gossip *g, struct journal *j, uint32_t link, const struct
     if (l->their_flags & ~heads->flags & HEADS_LATER)
         repair_link_up(g, l->member, now); /* now they come */
     l->their_flags = heads->flags;
+    /* A peer that still had a link to our former process has dropped our frames until now. */
+    l->heads_full |= !l->told_all && heads->flags & HEADS_FULL;
     l->told_all |= (heads->flags & HEADS_FULL) != 0;
     l->hold_off = heads->hold_off;
     for (uint32_t i = 0; i < heads->count; i++) {
