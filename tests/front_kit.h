@@ -738,6 +738,7 @@ server_timer(struct server *s, struct loop_timer *t, struct mono at)
     }
 #define UNUSED __attribute__((unused))
 LAB_ALWAYS(conn_has_room, true, UNUSED const struct conn *c)
+LAB_ALWAYS(server_awaits_repeats, false, UNUSED const struct server *s)
 LAB_ALWAYS(server_may_repeat, false, UNUSED const struct server *s, UNUSED const struct entry *e)
 LAB_ALWAYS(server_was_relayed, false, UNUSED const struct server *s, UNUSED const struct entry *e)
 LAB_ALWAYS(conn_has_ended, false, UNUSED const struct conn *c)

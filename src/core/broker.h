@@ -315,6 +315,8 @@ bool broker_is_commit_due(const struct broker *b, struct mono now);
 size_t broker_deferred_bytes(const struct broker *b);
 /* May subscribers have had this message before a crash?  See delivery/repeats.h. */
 bool broker_may_repeat(const struct broker *b, const struct entry *e);
+/* May further such messages arrive from the peers? */
+bool broker_awaits_repeats(const struct broker *b);
 
 /* May clients be sent here?  See ready.h.  A full disk matters only beside an able member. */
 struct readiness broker_readiness(const struct broker *b, struct mono now);

@@ -48,6 +48,21 @@ broker_may_repeat(const struct broker *b, const struct entry *e)
     return repeats_have(&b->repeats, e);
 }
 
+bool
+broker_awaits_repeats(const struct broker *b)
+{
+    uint32_t peers = roster_members(&b->roster) & ~(1u << ROSTER_SELF);
+    return repeats_are_awaited(&b->repeats, &b->journal, peers);
+}
+
+static struct stamp_ceiling
+find_last_ceiling(const struct broker *b)
+{
+    if (broker_awaits_repeats(b))
+        return (struct stamp_ceiling){b->repeats.ceiling, true};
+    return (struct stamp_ceiling){b->clock.now, false};
+}
+
 /* ---- the two ends ---- */
 
 void
@@ -119,8 +134,6 @@ log_begin_turn(struct broker *b)
 {
     b->deferral.is_allowed = b->deferral.interval_ms > 0 && !b->stopping && broker_disk_works(b) &&
                              broker_may_defer(b, b->now);
-    if (b->stopping && log_is_recovering(b))
-        b->deferral.next_ceiling = 0; /* the ceiling stays open, so the next process recovers */
     if (b->stopping || mono_reached(b->now, b->recovery_ends))
         b->recovery_ends = MONO_NEVER;
 }
@@ -136,7 +149,7 @@ log_end_turn(struct broker *b)
         deferral_commit(&b->deferral, &b->commits, &b->out);
     b->sessions.wants_commit = false;
     if (b->stopping && b->disk_works)
-        deferral_close(&b->deferral, &b->commits, &b->out, b->clock.now);
+        deferral_close(&b->deferral, &b->commits, &b->out, find_last_ceiling(b));
 }
 
 bool

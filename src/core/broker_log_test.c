@@ -321,17 +321,21 @@ test_a_start_after_a_crash(void **state)
     close_desk(d);
 }
 
-/* The next process would not wait for the messages that this one has not fetched yet. */
+/* The next process would repeat the messages that it fetches from a peer that is silent now. */
 static void
-test_a_stop_during_recovery_leaves_the_ceiling_open(void **state)
+test_a_stop_keeps_the_ceiling_of_the_crash_for_a_silent_peer(void **state)
 {
     (void)state;
     open_after(&(struct recovered){.ceiling = {5000, true}});
+    link_peer(CAPABILITIES);
+    pass(d, RECOVERY_MS);
+    defer("t");
+    store_answers_all(d, ERR_OK);
+    d->b->deferral.ceiling = 0;
     step(d, &(struct fact){.kind = FACT_STOP});
     turn(d);
-    while (d->commit_count > 0)
-        assert_int_not_equal(store_answers(d, ERR_OK), COMMIT_CEILING);
-    assert_true(broker_is_drained(d->b));
+    store_answers_all(d, ERR_OK);
+    assert_int_equal(d->b->deferral.ceiling, 5000);
     close_desk(d);
 }
 
@@ -383,9 +387,9 @@ main(void)
         cmocka_unit_test(test_deferral_ends),
         cmocka_unit_test(test_peers_defer_too),
         cmocka_unit_test(test_a_start_after_a_crash),
+        cmocka_unit_test(test_a_stop_keeps_the_ceiling_of_the_crash_for_a_silent_peer),
         cmocka_unit_test(test_the_recovery_gives_up),
         cmocka_unit_test(test_a_position_keeps_a_stamp_beyond_the_log),
-        cmocka_unit_test(test_a_stop_during_recovery_leaves_the_ceiling_open),
     };
     return cmocka_run_group_tests_name("broker_log", tests, NULL, NULL);
 }

@@ -408,6 +408,12 @@ server_may_repeat(const struct server *s, const struct entry *e)
     return server_broker(s) && broker_may_repeat(server_broker(s), e);
 }
 
+bool
+server_awaits_repeats(const struct server *s)
+{
+    return server_broker(s) && broker_awaits_repeats(server_broker(s));
+}
+
 uint64_t
 embedded_stamp(const struct server *s)
 {

@@ -250,6 +250,74 @@ SCENARIO(a_crash_in_a_cut_repeats_no_deferred_message)
     crash_after_toggle(true);
 }
 
+/* Returns a lamp that has got a command which only the peer has.  Its broker A is down. */
+static struct actor *
+toggle_and_crash(void)
+{
+    start_cluster(2);
+    struct actor *lamp = connect_lamp(A, "client=lamp expiry=3600");
+    publish_at_most_once(connect_busy_sensor(A), "topic=t payload=toggle");
+    machine_kill(A);
+    return lamp;
+}
+
+static void
+expect_one_toggle(struct actor *lamp)
+{
+    await_cluster();
+    reconnects(lamp, A, "present=1");
+    expect_http(201, B, "POST /topics/t", "next");
+    world_run_for(5000);
+    expect_text(payloads(lamp), "toggle next");
+}
+
+/* A broker would forget its crash if it is restarted before it has met its peer. */
+SCENARIO(a_restart_before_the_peer_returns_repeats_no_deferred_message)
+{
+    struct actor *lamp = toggle_and_crash();
+    stop_broker(B);
+    start_broker(A);
+    world_run_for(12000);
+    reconnects(lamp, A, "present=1");
+    stop_broker(A);
+    start_broker(A);
+    start_broker(B);
+    expect_one_toggle(lamp);
+}
+
+/* A session would forget the crash if the broker is restarted before the client has returned. */
+SCENARIO(a_restart_before_the_client_returns_repeats_no_deferred_message)
+{
+    struct actor *lamp = toggle_and_crash();
+    start_broker(A);
+    world_run_for(12000);
+    stop_broker(A);
+    start_broker(A);
+    expect_one_toggle(lamp);
+}
+
+/* The same would happen to a client that has returned, but has not read as far as the command. */
+SCENARIO(a_restart_before_the_client_catches_up_repeats_no_deferred_message)
+{
+    start_cluster(1);
+    struct actor *lamp   = connect_lamp(A, "client=lamp expiry=3600 receive_maximum=1");
+    struct actor *sensor = connect_busy_sensor(A);
+    publishes(sensor, "topic=t payload=first qos=1");
+    publish_at_most_once(sensor, "topic=t payload=toggle");
+    publishes(sensor, "topic=other payload=commit qos=1");
+    expect_text(payloads(lamp), "first toggle");
+    machine_kill(A);
+    start_broker(A);
+    acknowledges(lamp, false);
+    reconnects(lamp, A, "present=1");
+    receives(lamp, "PUBLISH payload=first");
+    stop_broker(A);
+    start_broker(A);
+    reconnects(lamp, A, "present=1");
+    accepts(lamp, "payload=first");
+    receives_nothing(lamp, 5000);
+}
+
 /* A client that subscribes again right after a crash would get neither the retained message on the
  * disk, nor the newer one that the broker fetches back. */
 SCENARIO(a_repeated_subscription_gets_the_state_after_a_crash)

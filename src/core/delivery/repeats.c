@@ -24,3 +24,14 @@ repeats_have(const struct repeats *r, const struct entry *e)
             return true;
     return false;
 }
+
+bool
+repeats_are_awaited(const struct repeats *r, const struct journal *j, uint32_t peers)
+{
+    for (uint32_t i = 0; i < r->count; i++) {
+        const struct stream *s = journal_find(j, r->range[i].stream);
+        if (s && s->visible < r->range[i].last)
+            return true;
+    }
+    return r->ceiling != 0 && (peers & ~r->heard) != 0;
+}

@@ -6,7 +6,8 @@
  *
  * The broker cannot know which messages its earlier process has delivered.  It suspects those that
  * it lacks when a member first announces them, unless their stamps are above that process's ceiling
- * (core/log/deferral.h). */
+ * (core/log/deferral.h).  If it stops before it has fetched them, it leaves that ceiling on the
+ * disk for its next process. */
 #ifndef CORE_DELIVERY_REPEATS_H
 #define CORE_DELIVERY_REPEATS_H
 
@@ -31,5 +32,7 @@ void repeats_on_heads(struct repeats *r, const struct journal *j, uint32_t slot,
                       const struct frame_heads *heads);
 /* Returns true if the earlier process may have delivered this message without storing it. */
 bool repeats_have(const struct repeats *r, const struct entry *e);
+/* Returns true if such messages may still arrive.  `peers` has a bit for each other member. */
+bool repeats_are_awaited(const struct repeats *r, const struct journal *j, uint32_t peers);
 
 #endif

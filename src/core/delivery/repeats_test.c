@@ -61,12 +61,35 @@ test_the_ranges_are_bounded(void **state)
     journal_fini(&j);
 }
 
+/* A stop would forget the crash too early, or never. */
+static void
+test_repeats_are_awaited_until_they_are_fetched(void **state)
+{
+    (void)state;
+    struct head    head = {.stream = 1, .head = 2};
+    struct repeats r    = {.ceiling = 100};
+    struct writer  w    = writer_of(1);
+    struct journal j;
+    journal_init(&j, NULL, 0);
+    journal_put(&j, write_one(&w));
+    assert_false(repeats_are_awaited(&(struct repeats){0}, &j, 1 << 1));
+    assert_true(repeats_are_awaited(&r, &j, 1 << 1));
+    repeats_on_heads(&r, &j, 1, &(struct frame_heads){.head = &head, .count = 1});
+    assert_true(repeats_are_awaited(&r, &j, 1 << 1));
+    journal_put(&j, write_one(&w));
+    assert_false(repeats_are_awaited(&r, &j, 1 << 1));
+    r.range[0].stream = 2; /* as if the stream had been retired */
+    assert_false(repeats_are_awaited(&r, &j, 1 << 1));
+    journal_fini(&j);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_only_what_was_missing_at_first_is_suspected),
         cmocka_unit_test(test_the_ranges_are_bounded),
+        cmocka_unit_test(test_repeats_are_awaited_until_they_are_fetched),
     };
     return cmocka_run_group_tests_name("repeats", tests, NULL, NULL);
 }

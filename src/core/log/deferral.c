@@ -23,7 +23,7 @@ add_ceiling(struct commits *c, struct out *out, struct stamp_ceiling ceiling)
 {
     commits_add(c, out,
                 &(struct pending){.commit      = {.kind = COMMIT_CEILING, .ceiling = ceiling},
-                                  .is_deferred = ceiling.is_open});
+                                  .is_deferred = true});
 }
 
 bool
@@ -52,10 +52,12 @@ deferral_on_ceiling(struct deferral *d, const struct commit *commit, enum err er
 }
 
 void
-deferral_close(struct deferral *d, struct commits *c, struct out *out, uint64_t clock)
+deferral_close(struct deferral *d, struct commits *c, struct out *out, struct stamp_ceiling last)
 {
-    if (d->next_ceiling > 0)
-        add_ceiling(c, out, (struct stamp_ceiling){clock, false});
+    if (d->next_ceiling == 0)
+        return;
+    add_ceiling(c, out, last);
+    commits_flush(c, out);
     d->next_ceiling = 0;
 }
 

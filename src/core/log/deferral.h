@@ -45,9 +45,10 @@ struct deferral {
 bool deferral_admit(struct deferral *d, struct commits *c, struct out *out, const struct batch *b);
 /* Reports the result of a COMMIT_CEILING. */
 void deferral_on_ceiling(struct deferral *d, const struct commit *commit, enum err err);
-/* Replaces the ceiling with the clock's last value, so that the next process knows that no message
+/* Replaces the ceiling with `last`.  A closed one tells the next process that no message
  * was lost.  Call it when the broker stops.  Does nothing if there is no ceiling. */
-void deferral_close(struct deferral *d, struct commits *c, struct out *out, uint64_t clock);
+void deferral_close(struct deferral *d, struct commits *c, struct out *out,
+                    struct stamp_ceiling last);
 /* Returns the time at which the waiting commits are due, or MONO_NEVER. */
 struct mono deferral_deadline(const struct deferral *d, const struct commits *c);
 /* Hands the waiting commits to the store, whether they are due or not. */

@@ -99,6 +99,8 @@ restore_session(struct mqtt_session *s, struct str row)
     if (s->is_dedup_inherited)
         s->dedup_stamp = mqtt_field_get(&row);
     mqtt_dedup_get_fetched(s, &row);
+    s->qos0_from_lsn = flags & SESSION_SKIPS_QOS0 ? server_lsn(s->server) : 0;
+    s->crash_repeats = flags & SESSION_SKIPS_REPEATS ? REPEATS_SKIPPED : REPEATS_SENT;
 }
 
 static void
@@ -282,10 +284,10 @@ start_session_timers(struct mqtt_session *s)
     struct mono now           = server_now(s->server);
     bool        was_connected = s->left_at.ms == 0;
     resolve_flight_shares(s);
-    s->qos0_from_lsn = was_connected ? server_lsn(s->server) : 0;
-    s->crash_repeats = was_connected ? REPEATS_SKIPPED : REPEATS_SENT;
     if (was_connected) {
-        s->left_at = server_wall(s->server);
+        s->qos0_from_lsn = server_lsn(s->server);
+        s->crash_repeats = REPEATS_SKIPPED;
+        s->left_at       = server_wall(s->server);
         mqtt_position_pin(s);
     } else { /* mqtt_records_reconcile() checks that its record has a cursor */
         s->position = (struct mqtt_position){.state = POSITION_PINNED, .lsn = s->lsn};

@@ -278,6 +278,14 @@ save_seen(struct mqtt_server *mqtt, struct mqtt_session *s)
                                           s->has_saved_seen ? buf_str(b) : STR("")});
 }
 
+static uint32_t
+find_crash_flags(const struct mqtt_session *s)
+{
+    bool skips_repeats = s->crash_repeats != REPEATS_SENT && server_awaits_repeats(s->server);
+    bool skips_qos0 = s->qos0_from_lsn > 0 && (s->is_restored || resume_lsn(s) < s->qos0_from_lsn);
+    return (skips_repeats ? SESSION_SKIPS_REPEATS : 0u) | (skips_qos0 ? SESSION_SKIPS_QOS0 : 0u);
+}
+
 static void
 save_session(struct mqtt_server *mqtt, struct mqtt_session *s)
 {
@@ -296,7 +304,7 @@ save_session(struct mqtt_server *mqtt, struct mqtt_session *s)
     mqtt_field_put(b, (s->has_no_local ? SESSION_NO_LOCAL : 0u) |
                           (s->subscriptions.retained_count > 0 ? SESSION_RESENDS_RETAINED : 0u) |
                           (s->is_lent ? SESSION_LENT : 0u) | (s->is_forked ? SESSION_FORKED : 0u) |
-                          (s->has_moved ? SESSION_MOVED : 0u) |
+                          (s->has_moved ? SESSION_MOVED : 0u) | find_crash_flags(s) |
                           (s->is_dedup_inherited ? SESSION_DEDUP_INHERITED : 0u));
     put_received(b, s);
     put_flights(b, s);

@@ -76,6 +76,10 @@ enum {
     SESSION_FORKED           = 16,
     SESSION_MOVED            = 32,
     SESSION_DEDUP_INHERITED  = 64, /* a row then has the session's dedup_stamp */
+    /* Before an earlier crash, the client may have got QoS 0 messages that the broker has not
+     * fetched back yet, or that lie beyond the session's position. */
+    SESSION_SKIPS_REPEATS = 128,
+    SESSION_SKIPS_QOS0    = 256,
 };
 
 /* The field after the user in a will's row.  Older releases do not write this field, and they leave
