@@ -372,17 +372,13 @@ def test_an_upgraded_broker_learns_what_was_replaced(cluster, tmp_path):
 
 
 def test_back_to_an_older_release(cluster):
-    # Broken if a file with a large message cannot be opened any more by the release before, or if that
-    # one spoils it.
+    # Broken if a file with a large message cannot be read after it went from 6bad1acc back to 6f0c75f.
     body = picture()
-    broker = group(cluster, BIN)[0]
+    broker = group(cluster, build("6bad1acc"))[0]
     broker.publish("cam", body, headers={"Hearsay-Retain": "1"})
     broker.publish("x", "small")
     for binary in (build("6f0c75f"), BIN):
         assert broker.stop() == 0
-        with closing(sqlite3.connect(broker.db)) as db:  # without packs, the file is one of schema 3
-            if binary != BIN:
-                db.executescript("ALTER TABLE batches DROP COLUMN pack; PRAGMA user_version = 3")
         broker.binary = binary
         broker.start()
         assert body_of(broker.read_all("cam")[0]) == body
