@@ -173,4 +173,24 @@ SCENARIO(a_broker_catches_up_at_once_after_the_power_cut_of_its_peer)
     expect_within(3000, is_text(stored(A, "t"), "1"));
 }
 
+/* A broker that was cut off takes its full queues for a narrow uplink, and pushes to one peer only.
+ * If that peer stays cut off, the other one would get nothing for ten seconds. */
+SCENARIO(a_carrier_that_is_cut_off_is_replaced)
+{
+    start_cluster(3);
+    struct actor *camera = connects(C, "client=camera");
+    for (uint32_t peer = A; peer <= B; peer++) {
+        net_isolate(1 << C);
+        for (int i = 0; i < 20; i++)
+            publishes(camera, "topic=picture payload=x pad=60000 qos=1");
+        world_run_for(500);
+        net_heal(C, peer);
+        net_heal(peer, C);
+        publishes(camera, "topic=t/%u payload=1 qos=1", peer);
+        expect_within(5000, is_text(stored(peer, text_of("t/%u", peer)), "1"));
+        net_heal_all();
+        world_run_for(30000);
+    }
+}
+
 SCENARIOS_MAIN

@@ -47,6 +47,8 @@ enum {
     NARROW_REST_MS  = 10000, /* no such thing for so long: all get it again */
     NARROW_HEADS_MS = 1000,  /* meanwhile in place of HEADS_SOON_MS */
     CARRIER_MS      = 10000, /* without progress: then another one */
+
+    SILENT_CARRIER_MS = 1000, /* replaces CARRIER_MS for a carrier that may be cut off */
 };
 
 /* Readers of links have this bit; handles of sessions never do. */
@@ -254,7 +256,8 @@ struct bares {
     uint64_t    whole; /* up to this lsn there are none, and the store knows it */
 };
 struct gossip {
-    struct deferral   *deferral; /* set by the broker */
+    struct deferral   *deferral;       /* set by the broker */
+    uint32_t           silent_members; /* likewise, while there is a carrier: a bit for each slot */
     struct gossip_link link[LINKS_MAX];
     uint64_t           up; /* a bit for each link that is */
     struct cuts        cuts[MEMBERS_MAX];

@@ -78,6 +78,27 @@ a_slow_carrier_stays_when_there_is_no_other(void **state)
     close_desk(&d);
 }
 
+/* A carrier that is cut off would keep this broker's messages from all other peers for ten seconds.
+ */
+static void
+a_silent_carrier_is_replaced_soon(void **state)
+{
+    (void)state;
+    struct desk   d;
+    struct writer w = writer_of(OWN);
+    open_narrow(&d);
+    publish(&d, &w);
+    turn_in(&d, 0);
+    turn_in(&d, NARROW_MS);
+    uint32_t first = d.g.carrier, heard = (first + 2) % LINKS;
+    d.g.silent_members = ~(1u << d.g.link[heard].member);
+    turn_in(&d, SILENT_CARRIER_MS - 1);
+    assert_int_equal(d.g.carrier, first);
+    turn_in(&d, 1);
+    assert_int_equal(d.g.carrier, heard);
+    close_desk(&d);
+}
+
 /* Broken when a peer of an older version, which cannot be told to wait, gets nothing. */
 static void
 who_does_not_know_parts_is_pushed_to(void **state)
@@ -140,6 +161,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(who_takes_nothing_does_not_carry),
         cmocka_unit_test(a_slow_carrier_stays_when_there_is_no_other),
+        cmocka_unit_test(a_silent_carrier_is_replaced_soon),
         cmocka_unit_test(who_does_not_know_parts_is_pushed_to),
         cmocka_unit_test(all_data_of_a_pull_is_progress),
         cmocka_unit_test(strange_origins_are_nobodys),

@@ -9,6 +9,7 @@
  *
  *   push to all -> carrier       data has been queued for two peers for NARROW_MS
  *   carrier -> another carrier   the carrier made no progress for CARRIER_MS, or takes no pushes
+ *                                (for SILENT_CARRIER_MS, if nothing is heard from it either)
  *   carrier -> push to all       for NARROW_REST_MS no data was queued as long as NARROW_MS, and
  *                                every peer has everything; or no peer can be the carrier
  *
@@ -24,6 +25,12 @@ supports_carrier(const struct gossip_link *l)
 {
     const uint32_t both = CAN_PART | CAN_HOLD_OFF;
     return l->up && (l->peer.capabilities & both) == both;
+}
+
+static bool
+is_silent(const struct gossip *g, const struct gossip_link *l)
+{
+    return g->silent_members >> l->member & 1;
 }
 
 static bool
@@ -111,7 +118,7 @@ pick_carrier(const struct gossip *g, uint32_t except)
     uint32_t best = LINKS_MAX;
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         const struct gossip_link *l = &g->link[i];
-        if (i == except || !supports_carrier(l) ||
+        if (i == except || !supports_carrier(l) || is_silent(g, l) ||
             l->their_flags & (HEADS_CATCHING_UP | HEADS_NO_STORE))
             continue;
         if (best == LINKS_MAX || l->queued < g->link[best].queued)
@@ -211,9 +218,11 @@ narrow_turn(const struct intake *in)
         g->carried = in->now;
     l->got_on      = false;
     g->carrier_has = has;
+
+    uint64_t patience_ms = is_silent(g, l) ? SILENT_CARRIER_MS : CARRIER_MS;
     if (is_done && mono_reached(in->now, g->narrow_until) && is_everywhere(g, own)) {
         clear_carrier(g);
-    } else if (!accepts_pushes(l) || mono_reached(in->now, mono_after(g->carried, CARRIER_MS))) {
+    } else if (!accepts_pushes(l) || mono_since(in->now, g->carried) >= patience_ms) {
         uint32_t other = pick_carrier(g, g->carrier);
         if (other < LINKS_MAX)
             set_carrier(in, other);

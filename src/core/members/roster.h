@@ -120,6 +120,8 @@ bool roster_alias(struct roster *r, const struct addr *dialled, const struct add
 
 /* Any frame came over the link of this member. */
 void roster_heard(struct roster *r, struct mono now, uint8_t slot);
+/* Returns a bit for each slot whose member was heard within ROSTER_HEARD_MS. */
+uint32_t roster_heard_members(const struct roster *r, struct mono now);
 /* AWAY came over its link: not reachable until a newer row or instance, so who says AWAY
  * sends no row after it. */
 void roster_away(struct roster *r, uint8_t slot);

@@ -68,9 +68,8 @@ lives(const struct roster *r, struct mono now, uint32_t slot)
     return !mono_reached(now, r->slot[slot].row.until);
 }
 
-/* Whom I heard within 3 s. */
-static uint32_t
-own_heard(const struct roster *r, struct mono now)
+uint32_t
+roster_heard_members(const struct roster *r, struct mono now)
 {
     uint32_t set = 0;
     for (uint32_t i = 1; i < MEMBERS_MAX; i++)
@@ -88,7 +87,7 @@ find_edges(const struct roster *r, struct mono now, uint32_t edges[MEMBERS_MAX])
         const struct roster_member *m = &r->slot[i];
         heard[i]                      = m->used && !m->away && lives(r, now, i) ? m->row.heard : 0;
     }
-    heard[ROSTER_SELF] = own_heard(r, now);
+    heard[ROSTER_SELF] = roster_heard_members(r, now);
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
         edges[i] = 0;
         for (uint32_t rest = heard[i] & ~BIT(i); rest != 0; rest &= rest - 1) {
@@ -191,7 +190,7 @@ roster_tick(struct roster *r, struct mono now)
         return false;
     row->count++;
     row->able  = able;
-    row->heard = own_heard(r, now);
+    row->heard = roster_heard_members(r, now);
     r->row_due = mono_after(now, ROSTER_ROW_MS);
     return true;
 }
