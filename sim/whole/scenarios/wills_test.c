@@ -664,4 +664,34 @@ SCENARIO(the_row_of_a_will_stays_until_the_will_is_stored)
     }
 }
 
+/* A crash would leave the row of a delayed will without its session, and the will would be sent
+ * although its client returns in time. */
+SCENARIO(a_delayed_will_is_saved_with_its_session)
+{
+    start_cluster(1);
+    struct actor *lamp = connects(A, LAMP " expiry=3600 will_delay=60");
+    subscribes(connects(A, "client=other expiry=3600"), "filter=other qos=1");
+    machine_kill(A);
+    start_broker(A);
+    reconnects(lamp, A, "present=1");
+    world_run_for(70000);
+    expect_text(stored(A, "state"), "");
+}
+
+/* A second broker knows no stamps of the first one, so an old will would stay the retained state.
+ */
+SCENARIO(a_will_of_a_lone_broker_yields_to_a_birth_at_a_new_one)
+{
+    start_cluster(1);
+    struct actor *lamp = lamp_connects(A, "clean");
+    for (int i = 0; i < 20; i++)
+        publishes(lamp, "topic=other payload=x qos=1");
+    stop_broker(A);
+    start_broker(B);
+    lamp_connects(B, "clean");
+    start_broker(A);
+    heal_and_settle();
+    expect_state("online");
+}
+
 SCENARIOS_MAIN

@@ -19,8 +19,10 @@ enum {
     RANK_MS_BITS    = 20, /* a rank is the wall clock in milliseconds, shifted by this many bits */
     RANK_LINE_BYTES = sizeof MQTT_STATE_LINE + 2 * DIGITS_HEX64 + 1,
     BIRTH_BYTES_MAX = 4096,
-    REPAIR_MS       = 500,
-    REPAIRS_AT_ONCE = 2000,
+    /* The will of a broker without peers ranks below all connections at brokers that join later. */
+    RANK_OF_LONE_WILL = 1,
+    REPAIR_MS         = 500,
+    REPAIRS_AT_ONCE   = 2000,
     /* The time that another broker gets to show that it has the client's latest connection. */
     HOLD_MS = 5000,
     /* A last state is kept until all brokers have been reachable for this long. */
@@ -101,7 +103,7 @@ mqtt_rank_next(struct mqtt_server *mqtt)
 }
 
 /* Returns a copy of the headers, preceded by the line with the rank.  The line is left out if the
- * rank is 0, as on a broker without peers, or if the headers have no room for it. */
+ * rank is 0, as for a birth on a broker without peers, or if the headers have no room for it. */
 static struct str
 add_rank(struct mqtt_server *mqtt, struct str headers, uint64_t client, uint64_t rank)
 {
@@ -409,9 +411,11 @@ mqtt_last_state_hold_will(struct mqtt_session *s)
 struct publish_args
 mqtt_last_state_will_args(struct mqtt_server *mqtt, uint64_t client, const struct stored_will *will)
 {
-    const struct stored_will message = will_message(will);
-    struct publish_args      args    = args_of(mqtt, client, &message);
-    args.will_of                     = client;
+    struct stored_will message = will_message(will);
+    if (message.rank == 0 && !server_has_others(mqtt->server))
+        message.rank = RANK_OF_LONE_WILL;
+    struct publish_args args = args_of(mqtt, client, &message);
+    args.will_of             = client;
     return args;
 }
 

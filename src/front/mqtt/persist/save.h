@@ -186,7 +186,8 @@ void mqtt_save_subscription(struct mqtt_session *s, const struct subscription *w
  * so the client waits.  It does nothing if the expiry interval is 0. */
 void mqtt_save_drop_subscription(struct mqtt_session *s, struct str filter);
 /* Schedules s->will, which must not be NULL, to be written soon, so that the broker can publish it
- * after a crash.  This works for any expiry interval, and the client does not wait. */
+ * after a crash.  This works for any expiry interval.  The client waits only if the will has a
+ * delay and the session has no row yet. */
 void mqtt_save_will(struct mqtt_session *s);
 /* Schedules the deletion of the will's row, if there is one.  If the will was discarded (`is_sent`
  * is false), the row is deleted at once, because a start after a crash would publish it
