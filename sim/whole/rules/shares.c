@@ -162,7 +162,8 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
                          timeline_were_apart(t, from - BOUND_share_repeats_while_apart, to) ||
                              timeline_were_two_down(t, from, to) || was_share_unknown(j, first) ||
                              timeline_spread(t, first->connection->broker, until,
-                                             again->connection->broker, again->at,
+                                             again->connection->broker,
+                                             again->at - again->unread_ms,
                                              BOUND_share_repeats_while_apart) == SPREAD_HELD_UP);
 }
 
