@@ -101,6 +101,7 @@ struct fact {
                                            and waits for it comes to this one; 0: none */
             bool is_early;              /* it reads up to the visible end of the log */
             bool takes_relayed;         /* see delivery/relayed.h */
+            bool ignores_gaps;          /* its client is not told of gaps */
         } subscribe;
         struct {
             uint64_t session;

@@ -63,6 +63,7 @@ broker_subscribe(struct broker *b, const struct fact *f)
     stamp_tick(&b->clock);
     s->counts        = f->subscribe.counts;
     s->takes_relayed = f->subscribe.takes_relayed;
+    s->ignores_gaps  = f->subscribe.ignores_gaps;
     if (f->subscribe.is_early)
         session_make_early(&b->sessions, s);
     e = start(b, s, f);

@@ -176,6 +176,7 @@ struct subscribe_args {
     uint64_t            parked;        /* by server_park(): it ends; 0: none */
     bool                is_early;      /* it gets deferred messages before they are on disk */
     bool                takes_relayed; /* the front obeys server_was_relayed() */
+    bool                ignores_gaps;  /* the client is not told of gaps */
 };
 /* LIMIT: SUBSCRIPTIONS_PER_CONN or SESSIONS_MAX.  UNAVAILABLE: see feature.h. */
 MUST_USE enum err server_subscribe(struct conn *c, const struct subscribe_args *args, uint64_t ref,

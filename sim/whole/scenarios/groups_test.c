@@ -542,4 +542,22 @@ SCENARIO(a_dead_letter_does_not_occupy_the_packet_id_of_its_message)
     expect_text(stored(A, "job/x"), "one two");
 }
 
+/* A broker that starts with its clock months ahead would take a stream for retired, and skip its
+ * jobs. */
+SCENARIO(a_wrong_clock_at_the_start_loses_no_job)
+{
+    start_cluster(1);
+    make_group("");
+    add_job(A, "one");
+    expect_http(200, A, result("done", takes(A, "one")), "");
+    world_run_for(SNAPSHOT_MS);
+    stop_broker(A);
+    start_broker(A);
+    add_job(A, "two");
+    stop_broker(A);
+    machine_step_clock(A, INT64_C(70) * 24 * 3600 * 1000);
+    start_broker(A);
+    takes(A, "two");
+}
+
 SCENARIOS_MAIN

@@ -172,7 +172,8 @@ highest(uint64_t a, uint64_t b)
 
 /* The cursor may lack a stream because the client's last broker has retired it, although this one
  * has not yet.  If a peer has said so, the stream counts as read.  If only its age suggests so, the
- * client may as well never have met it: a gap neither repeats its messages nor hides them. */
+ * client may as well never have met it: a gap neither repeats its messages nor hides them.  A
+ * reader that ignores gaps gets the messages instead, since the age may come from a wrong clock. */
 static void
 pass_streams_retired_elsewhere(struct session *s, const struct journal *j)
 {
@@ -184,7 +185,7 @@ pass_streams_retired_elsewhere(struct session *s, const struct journal *j)
             continue;
         if (st->over_at > 0 && st->over_stamp <= s->stamp)
             e = seen_raise(&s->seen, head);
-        else if (journal_may_be_retired(j, st))
+        else if (!s->ignores_gaps && journal_may_be_retired(j, st))
             e = vector_raise(&s->gone, head);
         (void)e; /* LIMIT: the client reads the stream like any other */
     }

@@ -168,6 +168,7 @@ struct session {
     bool          is_alone; /* sweeps cannot help it now */
     bool          is_early;
     bool          takes_relayed; /* see relayed.h */
+    bool          ignores_gaps;  /* its client is not told of gaps */
     uint64_t      awaited_lsn;   /* see session_await_commit(); 0: it does not wait */
     uint64_t      deferred_lsn;  /* of the last matching batch that it may not read yet, or 0 */
     struct sweep_member *sweep_member; /* READING, as a member of a sweep */

@@ -2,6 +2,7 @@
  * are forgotten. */
 #include "core/log/journal.h"
 
+#include "core/delivery/session.h"
 #include "core/types/page.h"
 
 #include "tests/core_kit.h"
@@ -176,6 +177,31 @@ what_may_be_retired_elsewhere(void **state)
     close_lab(&l);
 }
 
+/* A reader that ignores gaps would lose the messages of a stream that only looks retired. */
+static void
+an_overdue_stream_is_a_gap_only_for_readers_of_gaps(void **state)
+{
+    (void)state;
+    const struct str filter = STR("#");
+    struct lab       l;
+    struct sessions  all;
+    struct session  *s;
+    struct entry     e;
+    open_lab(&l, false);
+    sessions_init(&all);
+    l.j.passed.ms += 1000;
+    for (int ignores_gaps = 0; ignores_gaps <= 1; ignores_gaps++) {
+        assert_int_equal(session_open(&all, &filter, 1, 1, &s), ERR_OK);
+        s->ignores_gaps = ignores_gaps;
+        assert_int_equal(session_start_at(&all, s, &l.j, &(struct vector){0}, l.j.stamp), ERR_OK);
+        assert_int_equal(session_pull(&all, s, &l.j, &e), ERR_OK);
+        assert_int_equal(e.gap_to, ignores_gaps ? 0 : HEAD);
+        session_close(&all, s);
+    }
+    sessions_fini(&all);
+    close_lab(&l);
+}
+
 /* Broken when a waiver for a stream of which nothing ever came stays for ever, or goes with a
  * stream that is held. */
 static void
@@ -243,6 +269,7 @@ main(void)
         cmocka_unit_test(what_goes_on_is_not_retired),
         cmocka_unit_test(only_time_that_passed_counts),
         cmocka_unit_test(what_may_be_retired_elsewhere),
+        cmocka_unit_test(an_overdue_stream_is_a_gap_only_for_readers_of_gaps),
         cmocka_unit_test(waivers_are_forgotten),
         cmocka_unit_test(retired_streams_are_limited),
     };

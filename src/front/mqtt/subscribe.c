@@ -439,6 +439,7 @@ mqtt_resubscribe_step(struct conn *c, struct mqtt_conn *m)
                                              .from          = by_vector ? FROM_CURSOR : FROM_LSN,
                                              .cursor        = s->seen,
                                              .cursor_stamp  = s->seen_stamp,
+                                             .ignores_gaps  = true,
                                              .lsn           = j->lsn,
                                              .takes_relayed = true,
                                              .is_early      = true};

@@ -220,6 +220,7 @@ reader_subscribe(struct server *s, struct reader *r, const struct vector *from, 
     fact.subscribe.counts        = r->kind == READER_BACKLOG;
     fact.subscribe.cursor        = *from;
     fact.subscribe.cursor_stamp  = server_stamp(s);
+    fact.subscribe.ignores_gaps  = true;
     if (from->count == 0) {
         fact.subscribe.from  = since.ms != 0 ? FROM_SINCE : FROM_EARLIEST;
         fact.subscribe.since = since;

@@ -203,6 +203,7 @@ open_session(struct conn *c, struct sub *sub, const struct subscribe_args *args,
                 .before        = parked ? parked->session : 0,
                 .is_early      = args->is_early,
                 .takes_relayed = args->takes_relayed,
+                .ignores_gaps  = args->ignores_gaps,
             },
     };
     struct fact_answer a = server_step(c->server, &fact);

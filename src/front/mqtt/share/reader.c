@@ -101,6 +101,7 @@ share_open_reader(struct mqtt_share *s, struct conn *c)
     } else if (s->claims.active != 0) {
         args.from         = FROM_CURSOR;
         args.cursor_stamp = server_stamp(s->server);
+        args.ignores_gaps = true;
         share_progress_floor(&s->progress, s->claims.active, false, &args.cursor);
     }
     /* The new reader inherits the live messages that wait for the old one. */
