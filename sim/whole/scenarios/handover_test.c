@@ -206,4 +206,29 @@ SCENARIO(the_first_checkpoint_waits_for_a_slow_client)
     accepts(lamp, "payload=one");
 }
 
+/* After a restart, the cursor of a client that lags would lack the streams that it had finished
+ * before, and the next broker would send all their messages again. */
+SCENARIO(the_cursor_of_a_lagging_client_keeps_finished_streams)
+{
+    start_cluster(2);
+    struct actor *lamp = connects(A, "client=lamp expiry=3600 receive_maximum=1");
+    subscribes(lamp, "filter=t qos=1");
+    post(B, "old");
+    accepts(lamp, "payload=old");
+    post(A, "one");
+    post(A, "two");
+    post(A, "three");
+    receives(lamp, "PUBLISH payload=one");
+    stop_broker(A);
+    start_broker(A);
+    reconnects(lamp, A, "present=1");
+    accepts(lamp, "payload=one");
+    receives(lamp, "PUBLISH payload=two");
+    stop_broker(A);
+    reconnects(lamp, B, "present=1");
+    acknowledges(lamp, true);
+    world_run_for(5000);
+    expect_text(payloads(lamp), "old one two three");
+}
+
 SCENARIOS_MAIN

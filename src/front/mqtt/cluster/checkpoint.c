@@ -143,6 +143,26 @@ conn_with_cursor(const struct mqtt_session *s)
     return m && m->sub && !m->resend.at && !m->resubscribe ? m : NULL;
 }
 
+/* Finds the position of a connected client.  A subscription that has started at an lsn knows only
+ * the streams that it has read since, so an earlier position of the session supplies the others. */
+static bool
+find_read_position(const struct mqtt_session *s, struct sub *sub, struct vector *seen,
+                   uint64_t *stamp)
+{
+    struct str    text     = s->position.cursor ? str_of(s->position.cursor)
+                                                : buf_str(&server_mqtt(s->server)->checkpoint.cursor);
+    uint32_t      tag      = cursor_cluster_tag(server_facts(s->server)->cluster);
+    bool          is_found = server_cursor(s->conn, sub, seen, stamp);
+    struct vector earlier;
+    uint64_t      earlier_stamp;
+    const char   *why;
+    vector_init(&earlier);
+    if (is_found && cursor_decode(text, tag, &earlier, &earlier_stamp, &why) == ERR_OK)
+        is_found = vector_merge(seen, &earlier) == ERR_OK;
+    vector_fini(&earlier);
+    return is_found;
+}
+
 static void
 write_position(const struct mqtt_session *s, uint64_t lsn, struct buf *out)
 {
@@ -155,7 +175,7 @@ write_position(const struct mqtt_session *s, uint64_t lsn, struct buf *out)
         write_seen(s, out);
     } else if (server_vector_at(s->server, lsn, &v, &stamp)) {
         write_cursor(s->server, out, &v, stamp);
-    } else if (m && server_cursor(s->conn, m->sub, &v, &stamp)) {
+    } else if (m && find_read_position(s, m->sub, &v, &stamp)) {
         leave_out_flights(s, &v, false);
         write_cursor(s->server, out, &v, stamp);
     }
@@ -193,7 +213,7 @@ mqtt_position_sent(struct mqtt_session *s, struct vector *seen, uint64_t *stamp)
     if (s->resumes_by_vector)
         return vector_copy(seen, &s->seen) == ERR_OK;
     if (m && conn_with_cursor(s))
-        return server_cursor(s->conn, m->sub, seen, stamp);
+        return find_read_position(s, m->sub, seen, stamp);
     uint64_t lsn = !m                               ? s->lsn
                    : m->resend.at || m->resubscribe ? m->resend.until
                                                     : server_lsn(s->server);
