@@ -694,4 +694,20 @@ SCENARIO(a_will_of_a_lone_broker_yields_to_a_birth_at_a_new_one)
     expect_state("online");
 }
 
+/* A restarted broker would forget that a peer's clock is ahead.  A new connection would rank below
+ * an earlier one at that peer, whose will would then replace the new state. */
+SCENARIO(a_restart_keeps_the_rank_of_a_clock_that_is_ahead)
+{
+    start_cluster(2);
+    machine_step_clock(B, 3600000);
+    resets(lamp_connects(B, "clean"));
+    world_run_for(1000);
+    stop_broker(A);
+    start_broker(A);
+    await_cluster();
+    lamp_connects(A, "clean");
+    world_run_for(5000);
+    expect_text(stored(A, "state"), "online offline online");
+}
+
 SCENARIOS_MAIN

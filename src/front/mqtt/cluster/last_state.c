@@ -10,6 +10,7 @@
 #include "base/digits.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/varint.h"
 #include "core/types/types_retained.h"
 #include "front/mqtt/mqtt.h"
 #include "front/render.h"
@@ -21,6 +22,7 @@ enum {
     BIRTH_BYTES_MAX = 4096,
     /* The will of a broker without peers ranks below all connections at brokers that join later. */
     RANK_OF_LONE_WILL = 1,
+    RANK_AHEAD_MS     = 100, /* clocks that are synchronised differ by less */
     REPAIR_MS         = 500,
     REPAIRS_AT_ONCE   = 2000,
     /* The time that another broker gets to show that it has the client's latest connection. */
@@ -66,11 +68,17 @@ schedule_repairs(struct mqtt_server *mqtt)
 
 /* ---- ranks ---- */
 
+/* After a restart, the wall clock alone would give ranks below one that is ahead of it.  So such a
+ * rank is saved, in a row without a client id. */
 void
 mqtt_rank_observe(struct mqtt_server *mqtt, uint64_t rank)
 {
-    if (rank > mqtt->last_states.clock && rank < RANK_MAX)
-        mqtt->last_states.clock = rank;
+    uint8_t row[VARINT_BYTES_MAX];
+    if (rank <= mqtt->last_states.clock || rank >= RANK_MAX)
+        return;
+    mqtt->last_states.clock = rank;
+    if ((int64_t)(rank >> RANK_MS_BITS) > server_wall(mqtt->server).ms + RANK_AHEAD_MS)
+        mqtt_save_last_state(mqtt, STR(""), (struct str){row, varint_put(row, rank)});
 }
 
 static uint64_t
@@ -269,6 +277,10 @@ mqtt_last_state_restore(struct mqtt_server *mqtt, struct str client, struct str 
     m.headers                  = mqtt_field_get_text(&row);
     m.body                     = mqtt_field_get_text(&row);
     m.user                     = mqtt_field_get_text(&row);
+    if (client.n == 0) {
+        mqtt_rank_observe(mqtt, m.rank);
+        return;
+    }
     if (mqtt_topic_refusal(m.topic) != 0 || m.headers.n > HEADERS_BYTES_MAX) {
         mqtt_save_last_state(mqtt, client, STR("")); /* the row is damaged */
         return;
