@@ -56,29 +56,26 @@ check_delivered_is_stored(struct judge *j, const struct delivery *d)
                   d->message->text, d->connection->client->name, LETTER(broker), SECONDS(d->at));
 }
 
-/* A session also changes brokers if a copy of its broker's disk is started elsewhere. */
 static bool
-has_one_broker(const struct history *h, const struct client *client)
+has_one_broker(const struct client *client)
 {
-    EACH_ROW(incident, i, h, incidents)
-        if (i->kind == INCIDENT_OLD_DISK && i->other == client->first->broker &&
-            i->broker != i->other)
-            return false;
     EACH_LINKED(connection, c, client->first)
         if (c->broker != client->first->broker)
             return false;
     return true;
 }
 
-/* The rule delivered_once covers a client that moves, and a disk that is lost or in trouble. */
+/* The rule delivered_once covers a client that moves, and a disk that is lost, cloned or in
+ * trouble. */
 static void
 check_no_repeat(struct judge *j, const struct delivery *first)
 {
     const struct connection *c = first->connection;
-    if (c->client->role != ROLE_SUBSCRIBER || !has_one_broker(j->history, c->client))
+    if (c->client->role != ROLE_SUBSCRIBER || !has_one_broker(c->client))
         return;
     EACH_LINKED(delivery, again, first->next) {
         if (again->connection->client != c->client ||
+            timeline_was_cloned(j->timeline, c->broker, 0, again->at) ||
             timeline_lasted(j->timeline, DISK_LOSSES | DISK_TROUBLES, 1u << c->broker, 0,
                             again->at))
             continue;

@@ -75,7 +75,10 @@ check_is_gone(struct judge *j, const struct connection *last, const struct conne
     if (last->ending != ENDING_DISCONNECT || c->opened_at < last->ended_at + LATENCY_MS ||
         judge_was_disturbed(j, last, last->ended_at, last->ended_at + LATENCY_MS))
         return;
+    /* After a power cut, the client may have sent its DISCONNECT to a connection that was dead. */
     bool is_held_up = timeline_began(t, CRASHES, 1u << last->broker, ended_at, ended_at + bound) ||
+                      timeline_began(t, CRASHES, 1u << last->broker, last->accepted_at,
+                                     last->accepted_at + bound) ||
                       timeline_spread(t, last->broker, ended_at, c->broker, c->opened_at, bound) ==
                           SPREAD_HELD_UP;
     /* A broker cannot end a session of which it has not heard. */
@@ -203,6 +206,20 @@ is_stuck_at_backup(const struct judge *j, const struct connection *c, int64_t at
     return false;
 }
 
+/* A broker that has started empty while all others are down gives a client a second session.  When
+ * the two are merged, the client goes back to the position of the older one. */
+static bool
+is_from_second_session(const struct judge *j, const struct delivery *d)
+{
+    EACH_ROW(incident, i, j->history, incidents)
+        if (i->kind == INCIDENT_EMPTY_DISK && i->broker == d->connection->broker &&
+            (int64_t)i->began_ms <= d->at &&
+            timeline_was_isolated(j->timeline, i->broker, (int64_t)i->began_ms,
+                                  d->connection->opened_at))
+            return true;
+    return false;
+}
+
 static bool
 may_repeat(struct judge *j, const struct delivery *first, const struct delivery *again)
 {
@@ -224,6 +241,7 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
     int64_t known_at   = earlier_of(all_running_at(j->history, to), again->at);
     bool lacks_replica = has_moved && (were_out_of_reach(t, earlier_of(from, rival_at), known_at) ||
                                        is_stuck_at_backup(j, again->connection, known_at));
+    lacks_replica |= is_from_second_session(j, first);
     if (first->qos == 2
             ? judge_excuses(j, EXCEPTION_qos2_repeated_without_replica, lacks_replica)
             : judge_excuses(j, EXCEPTION_qos1_repeated_after_fault,

@@ -387,7 +387,20 @@ timeline_was_isolated(const struct timeline *t, uint32_t broker, int64_t from, i
     EACH_STEP(s, t, from + STEP_MS, to > from + STEP_MS ? to : from + STEP_MS)
         if (contacts_of(s, broker) != 0)
             return false;
-    return timeline_were_apart(t, from, to);
+    EACH_BROKER(other)
+        if (other != broker && t->history->started_at[other] <= from)
+            return true;
+    return false;
+}
+
+bool
+timeline_was_cloned(const struct timeline *t, uint32_t broker, int64_t from, int64_t to)
+{
+    EACH_ROW(incident, i, t->history, incidents)
+        if (i->kind == INCIDENT_OLD_DISK && i->other == broker && i->broker != broker &&
+            i->amount >= from && i->amount <= to)
+            return true;
+    return false;
 }
 
 bool

@@ -48,8 +48,10 @@ bool timeline_lasted(const struct timeline *t, uint32_t kinds, uint32_t brokers,
 bool timeline_has_changed(const struct timeline *t, int64_t from, int64_t to);
 /* Were two running brokers apart, as rules.def defines it, at some time in the span? */
 bool timeline_were_apart(const struct timeline *t, int64_t from, int64_t to);
-/* Were brokers apart, so that this one had no contact with any other during the whole span? */
+/* Did the broker have peers, but no contact with any of them during the whole span? */
 bool timeline_was_isolated(const struct timeline *t, uint32_t broker, int64_t from, int64_t to);
+/* Was this broker's disk copied in the span, to become the disk of another broker? */
+bool timeline_was_cloned(const struct timeline *t, uint32_t broker, int64_t from, int64_t to);
 /* Were two brokers down at once, or had one lost its disk and another one its memory?  In a
  * cluster of one, the loss of the disk is enough.  What they both knew is then out of reach. */
 bool timeline_were_two_down(const struct timeline *t, int64_t from, int64_t to);

@@ -200,10 +200,15 @@ check_is_sent_once(struct judge *j, const struct connection *c)
         bool was_false =
             c->heard_at > first->stored_at + LATENCY_MS &&
             timeline_were_apart(j->timeline, first->stored_at - PROMPT_MS, first->stored_at);
+        /* A broker and its clone both have the will, and may send it at the same moment. */
+        bool is_from_clone =
+            first->origin != second->origin && second->stored_at <= first->stored_at + LATENCY_MS &&
+            timeline_was_cloned(j->timeline, c->broker, c->accepted_at, first->stored_at);
         if (!judge_excuses(j, EXCEPTION_false_will, was_false) &&
             !judge_excuses(j, EXCEPTION_will_repairs_state, repairs_state(j, first, second)) &&
             !judge_excuses(j, EXCEPTION_will_sent_by_two,
-                           judge_was_unaware(j, first, second, BOUND_will_sent_by_two)))
+                           is_from_clone ||
+                               judge_was_unaware(j, first, second, BOUND_will_sent_by_two)))
             judge_violate(j, RULE_will_is_sent_once,
                           "%s of %s, which was at %c, was sent by %c at %.3f and by %c at %.3f",
                           c->will->text, c->client->name, LETTER(c->broker), LETTER(first->origin),
