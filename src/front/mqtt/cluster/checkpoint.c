@@ -382,7 +382,7 @@ check_connected(struct mqtt_session *s, uint64_t limit)
     bool     follows = s->position.state == POSITION_FOLLOWS,
          stays       = s->position.state == POSITION_PINNED;
     bool is_new      = stays && lsn > s->position.lsn && is_renewed_now(p, s, RENEW_TICKS);
-    if (stays && lsn >= p->announced && lsn >= old && lsn > 0 && !s->is_handed_over) {
+    if (stays && p->announced > 0 && lsn >= p->announced && lsn >= old && !s->is_handed_over) {
         enter(s, POSITION_FOLLOWS);
         mem_free(s->position.cursor);
         s->position.cursor = NULL;
