@@ -281,4 +281,20 @@ SCENARIO(no_disconnect_precedes_connack)
     expect_text(next_packet(first), "");
 }
 
+/* A client that returns to the broker at which it has left a connection open would lose the
+ * subscription that it has made elsewhere, although that broker has the records. */
+SCENARIO(an_open_connection_does_not_hide_a_newer_session)
+{
+    start_cluster(3);
+    connects(A, "client=lamp expiry=3600");
+    world_run_for(2000);
+    net_cut(A, B);
+    net_cut(B, A);
+    disconnects(lamp_at(B));
+    world_run_for(1000);
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    acknowledges(lamp, true);
+    expect_subscription(lamp, A);
+}
+
 SCENARIOS_MAIN

@@ -345,14 +345,29 @@ check_owner_here(struct conn *c, struct mqtt_conn *m, struct str client)
                                     : ERR_OK;
 }
 
+/* A client that has left its connection here open may have been at another broker since.  While
+ * that connection lasts, the takeover would resume the stale session without asking anybody. */
+static void
+close_outdated_connection(struct conn *c, const struct mqtt_connect *k)
+{
+    struct mqtt_session *s = mqtt_session_find(mqtt_server_of(c), k->client);
+    if (!s || !s->conn || conn_is_hung_up(c))
+        return;
+    mqtt_rival_settle(s);
+    if (s->rival == RIVAL_NEWER)
+        close_old_connection(s, k->clean);
+}
+
 /* Brings the client's session to this broker, if the caller may have it.  The results are those of
  * mqtt_connect(). */
 static enum err
 find_session(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, bool *is_clean)
 {
     enum err e = check_owner_here(c, m, k->client);
-    if (e == ERR_OK)
+    if (e == ERR_OK) {
+        close_outdated_connection(c, k);
         e = mqtt_takeover_run(c, m, k, is_clean);
+    }
     if (e == ERR_OK || e == ERR_BUSY)
         return e;
     if (e == ERR_DENIED)
