@@ -38,6 +38,13 @@ has_record(const struct batch *b)
     return false;
 }
 
+void
+records_on_push(struct broker *b, const struct batch *batch)
+{
+    if (gossip_has_offers(&b->gossip) && has_record(batch))
+        compare_repeat(&b->compare, mono_after(b->now, COMPARE_HELD_MS));
+}
+
 static void
 raise_gone_stamp(struct broker *b, uint64_t stamp)
 {

@@ -174,6 +174,35 @@ a_digest_and_its_late_text_are_compared(void **state)
     close_desk(&d);
 }
 
+/* A removed user would be served for as long as the removal waits behind a gap. */
+static void
+a_record_behind_an_offered_gap_is_compared(void **state)
+{
+    (void)state;
+    const struct frame_gap gap = {
+        .stream = 9, .from = 5, .to = 6, .chain = {{1}}, .stamp = 9, .origin = STR("other:1")};
+    const struct head        head  = {.stream = 9, .head = 8};
+    struct msg               m     = {.topic = STR("t"), .body = STR("x")};
+    const struct batch_parts parts = {
+        .stream = 9, .first = 7, .prev = {{1}}, .lamport_first = 10, .msg = &m, .count = 1};
+    for (int is_record = 0; is_record < 2; is_record++) {
+        struct desk d;
+        open_desk(&d);
+        settle(&d);
+        link_of_release(&d, 0, 3000, 7, CAN_RECORDS);
+        turn(&d);
+        step(&d,
+             &(struct fact){.kind = FACT_PAGE, .page = {seen_nth(&d, EFFECT_READ, 0)->a, NULL}});
+        get(&d, 0,
+            &(struct frame){.kind  = FRAME_HEADS,
+                            .heads = {.flags = HEADS_FULL, .head = &head, .count = 1}});
+        get(&d, 0, &(struct frame){.kind = FRAME_GAP, .gap = gap});
+        m.topic = is_record ? STR(RECORD_TOPIC) : STR("t");
+        assert_int_equal(is_compared_after(&d, batch_make(&parts), 0), is_record);
+        close_desk(&d);
+    }
+}
+
 int
 main(void)
 {
@@ -183,6 +212,7 @@ main(void)
         cmocka_unit_test(a_record_that_was_pulled_is_compared),
         cmocka_unit_test(a_record_older_than_what_is_gone_is_compared),
         cmocka_unit_test(a_digest_and_its_late_text_are_compared),
+        cmocka_unit_test(a_record_behind_an_offered_gap_is_compared),
     };
     return cmocka_run_group_tests_name("broker_records", test, NULL, NULL);
 }

@@ -223,8 +223,9 @@ SCENARIO(the_cursor_of_a_lagging_client_keeps_finished_streams)
     start_broker(A);
     reconnects(lamp, A, "present=1");
     accepts(lamp, "payload=one");
-    receives(lamp, "PUBLISH payload=two");
-    stop_broker(A);
+    accepts(lamp, "payload=two");
+    world_run_for(12000); /* the broker renews the cursor */
+    machine_kill(A);
     reconnects(lamp, B, "present=1");
     acknowledges(lamp, true);
     world_run_for(5000);

@@ -111,4 +111,27 @@ SCENARIO(a_broker_gives_up_on_its_peers)
     expect_that(world_now_ms() - started_ms < 10100);
 }
 
+/* A new broker takes a gap only when it has heard from all members, or after five seconds.  It
+ * would serve a removed user for that long, because the removal waits behind the gap. */
+SCENARIO(a_removal_does_not_wait_behind_a_gap)
+{
+    open_cluster(3, false);
+    machine_set_option(ALL_BROKERS, "retention", "10s");
+    start_closed_cluster(3);
+    for (int i = 0; i < 15; i++) {
+        expect_http(201, A, "POST /topics/t", "x");
+        world_run_for(1000);
+    }
+    stop_broker(B);
+    disk_erase(B);
+    net_cut(B, C);
+    net_cut(C, B);
+    start_broker(B);
+    world_run_for(1000);
+    expect_http(200, A, "DELETE /users/guest", "");
+    world_run_for(1000);
+    log_in(GUEST);
+    expect_http(401, B, "GET /users", "");
+}
+
 SCENARIOS_MAIN

@@ -31,6 +31,7 @@
 
 enum {
     COMPARE_SOON_MS   = 2000,   /* delay after a gap, a digest, or a record that may be old */
+    COMPARE_HELD_MS   = 500,    /* delay after a record that may be held up behind a gap */
     COMPARE_AGAIN_MS  = 5000,   /* first delay after a difference or a failure; it then doubles */
     COMPARE_MAX_MS    = 600000, /* limit of that delay */
     COMPARE_ANSWER_MS = 60000,  /* timeout for an answer; then another peer may be asked */
