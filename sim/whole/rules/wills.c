@@ -204,8 +204,13 @@ check_is_sent_once(struct judge *j, const struct connection *c)
         bool is_from_clone =
             first->origin != second->origin && second->stored_at <= first->stored_at + LATENCY_MS &&
             timeline_was_cloned(j->timeline, c->broker, c->accepted_at, first->stored_at);
+        /* The will also replaces the birth of a later connection that seems to be earlier. */
+        const struct connection *next = judge_next_accepted(c);
+        bool                     is_misordered =
+            next && next->accepted_at <= second->stored_at && judge_may_seem_earlier(j, next);
         if (!judge_excuses(j, EXCEPTION_false_will, was_false) &&
             !judge_excuses(j, EXCEPTION_will_repairs_state, repairs_state(j, first, second)) &&
+            !judge_excuses(j, EXCEPTION_clocks_order_connections, is_misordered) &&
             !judge_excuses(j, EXCEPTION_will_sent_by_two,
                            is_from_clone ||
                                judge_was_unaware(j, first, second, BOUND_will_sent_by_two)))
