@@ -286,6 +286,12 @@ enum hearsay_status hearsay_call(struct hearsay *h, const char *method, const ch
 enum hearsay_status hearsay_get(struct hearsay *h, const char *path,
                                 const struct hearsay_pair *param, size_t param_count,
                                 const char **body, size_t *body_bytes);
+/* DELETE of such a path with parameters, such as "/retained/lamps/#" with dry-run.  UNCERTAIN: the
+ * connection failed before the answer; the request is not sent again, and may have been carried
+ * out. */
+enum hearsay_status hearsay_delete(struct hearsay *h, const char *path,
+                                   const struct hearsay_pair *param, size_t param_count,
+                                   const char **body, size_t *body_bytes);
 
 struct hearsay_request {
     const char *method, *path; /* as above */

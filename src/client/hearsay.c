@@ -298,7 +298,7 @@ handle_refusal_is_local(const struct hearsay *h, enum hearsay_status status)
 static bool
 may_be_done(const struct line *l, const struct request_call *what, bool asked)
 {
-    return asked && what->type && l->unsent == 0;
+    return asked && (what->type || what->is_once) && l->unsent == 0;
 }
 
 /* What may be asked twice without harm is asked elsewhere after any failure. */
@@ -368,6 +368,20 @@ hearsay_get(struct hearsay *h, const char *path, const struct hearsay_pair *para
 {
     struct request_call what = {
         .method = "GET", .path = path, .param = param, .param_count = param_count};
+    enum hearsay_status status = handle_call(h, &what, body, body_bytes);
+    handle_arm(h);
+    return status;
+}
+
+enum hearsay_status
+hearsay_delete(struct hearsay *h, const char *path, const struct hearsay_pair *param,
+               size_t param_count, const char **body, size_t *body_bytes)
+{
+    struct request_call what   = {.method      = "DELETE",
+                                  .path        = path,
+                                  .param       = param,
+                                  .param_count = param_count,
+                                  .is_once     = true};
     enum hearsay_status status = handle_call(h, &what, body, body_bytes);
     handle_arm(h);
     return status;

@@ -44,6 +44,7 @@ struct request_call {
     const char                *type; /* NULL: it has no body */
     struct str                 body;
     int                        wait_ms; /* the broker may take so much longer to answer */
+    bool                       is_once; /* it is never sent again, like a call with a body */
 };
 MUST_USE enum err request_call(struct buf *out, struct request_to to, const struct request_call *c);
 

@@ -92,6 +92,13 @@ bool conn_has_right(const struct conn *c, enum right right);
 /* Returns true if the connection may publish to `topic`. */
 bool conn_may_publish(const struct conn *c, struct str topic);
 
+/* Returns true if the connection may publish to at least one topic that `filter` matches. */
+bool conn_may_publish_some(const struct conn *c, struct str filter);
+
+/* While this is set, server_standing() also returns topics that the connection may not read.  It is
+ * for a front that clears retained messages, and shows nothing of the pages to its client. */
+void conn_set_clearing(struct conn *c, bool is_clearing);
+
 /* Returns true if the connection may receive the messages of `topic`. */
 bool conn_may_read(const struct conn *c, struct str topic);
 

@@ -2,9 +2,8 @@
  *
  * A client can ask for a delay, as with "Hearsay-Delay: 10m", and the message must survive restarts
  * and the loss of this broker until then.  The server therefore stores the message at once as a
- * replicated record, and the coordinator publishes it to its topic when it is due.  Nobody can
- * cancel a delayed message, and retention does not remove it, so the cluster limits how many may
- * wait.
+ * replicated record, and the coordinator publishes it to its topic when it is due.  Retention does
+ * not remove a delayed message, so the cluster limits how many may wait.
  *
  * A message is dropped if its sender may no longer publish to the topic when it is due.  It may be
  * published twice if a network partition leaves a coordinator on each side, or if a broker dies
@@ -41,5 +40,29 @@ bool server_may_delay(const struct server *s);
  * record. */
 MUST_USE enum err server_publish_later(struct conn *c, const struct publish_args *args,
                                        struct wall due, uint64_t ref);
+
+/* A message that waits. */
+struct delayed_message {
+    struct mark id; /* as in its receipt */
+    struct wall accepted, due;
+    struct str  topic;
+    size_t      body_bytes;
+    uint64_t    sender; /* a user's id; 0: anonymous; UINT64_MAX: the local administrator */
+};
+
+/* Returns the waiting messages one after another, in no particular order, and then NULL.  Begin
+ * with *at at 0, and finish before returning to the loop. */
+const struct delayed_message *server_next_delayed(const struct server *s, size_t *at);
+
+/* Returns true for an administrator, and for the sender while it may publish to the topic. */
+bool conn_owns_delayed(const struct conn *c, const struct delayed_message *m);
+
+/* Publishes the deletion of the message's record.  The results and the callback answer(ref) are
+ * those of server_publish(), and these:
+ *
+ *   NOTFOUND  No such message waits, or the caller may not know of it.
+ *   DENIED    The caller may read the topic, but does not own the message.
+ *   STALE     The message is due in less than a second. */
+MUST_USE enum err server_cancel_delayed(struct conn *c, struct mark id, uint64_t ref);
 
 #endif

@@ -20,7 +20,7 @@ PATHS = {
     "/topics?filter=t&wait=0&cursor=earliest": "GET, HEAD, POST, OPTIONS",
     "/topics": "GET, HEAD, POST, OPTIONS",
     "/latest/t": "GET, HEAD, OPTIONS",
-    "/retained/t": "GET, HEAD, OPTIONS",
+    "/retained/t": "GET, HEAD, DELETE, OPTIONS",
     "/latest/nothing": "GET, HEAD, OPTIONS",
     "/cluster": "GET, HEAD, OPTIONS",
     "/cluster/127.0.0.1:1": "DELETE, OPTIONS",

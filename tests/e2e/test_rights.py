@@ -208,6 +208,33 @@ def publish_with_late_body(scene):
     return client.answer()[0] == 201
 
 
+@row("HTTP DELETE /retained/{filter}", PUBLISH, path="/retained/{topic}")
+@row("HTTP DELETE /retained/{filter}", PUBLISH, path="/retained/{name}/%23")
+def clear_retained(scene, path):
+    scene.publish(Hearsay_Retain="1")
+    client = scene.http()
+    yield
+    client.call("DELETE", scene.fill(path))
+    return not scene.is_revealed(ask(scene.broker, "GET", "/retained/" + scene.topic).body)
+
+
+@row("HTTP GET /delayed/{filter}", SUBSCRIBE)
+def list_delayed(scene):
+    scene.publish(Hearsay_Delay="1h")
+    client = scene.http()
+    yield
+    return scene.is_revealed(client.call("GET", f"/delayed/{scene.name}/%23")[1])
+
+
+@row("HTTP DELETE /delayed/{id}", ADMIN)
+def cancel_message_of_another(scene):
+    receipt = ask(scene.broker, "POST", "/topics/" + scene.topic, scene.message, Hearsay_Delay="1h").json()
+    client = scene.http()
+    yield
+    client.call("DELETE", "/delayed/" + receipt["id"])
+    return not scene.is_revealed(ask(scene.broker, "GET", "/delayed/" + scene.topic).body)
+
+
 @row("HTTP POST /topics", PUBLISH, is_running=False)
 @row("HTTP POST /topics", PUBLISH, is_running=True)
 def publish_lines(scene, is_running):
@@ -577,7 +604,7 @@ def test_only_a_caller_with_the_right_succeeds(broker, needs, attempt, arguments
             client.close()
     assert has_begun or caller in ("no login", "without the right"), "it failed while it had the right"
     assert succeeded is scene.should_succeed
-    if needs == PUBLISH:  # an answer may be lost, or say something else than the broker did
+    if needs == PUBLISH and attempt is not clear_retained:  # an answer may be lost, or say something else than the broker did
         assert scene.is_stored() is scene.should_succeed
 
 

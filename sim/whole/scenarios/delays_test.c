@@ -44,4 +44,22 @@ SCENARIO(a_coordinator_that_stood_still_publishes_nothing_twice)
     expect_everywhere("1 2 3 4 5");
 }
 
+/* A cancelled message would be published, or its removal would disturb the order of the others. */
+SCENARIO(a_cancelled_message_is_not_published)
+{
+    start_cluster(3);
+    for (int i = 0; i < 9; i++)
+        publish_later(A, i * 4 % 9, 3000 + i * 4 % 9 * 1000);
+    struct request *list = expect_http(200, B, "GET /delayed/t", "");
+    for (int i = 0; i < 9; i += 3)
+        expect_http(200, B,
+                    text_of("DELETE /delayed/%s", member_of(list, text_of("delayed.%d.id", i))),
+                    "");
+    expect_within(10000, is_text(stored(A, "t"), "1"));
+    world_run_for(300);
+    expect_http(409, B, text_of("DELETE /delayed/%s", member_of(list, "delayed.2.id")), "");
+    expect_everywhere("1 2 4 5 7 8");
+    expect_text(stored(A, "t"), "1 2 4 5 7 8");
+}
+
 SCENARIOS_MAIN

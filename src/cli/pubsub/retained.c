@@ -84,3 +84,22 @@ retained_read(struct hearsay *h, const char *filter, bool is_early, retained_han
     page_fini(&page);
     return status == HEARSAY_REFUSED && hearsay_http_status(h) == NOT_FOUND ? HEARSAY_OK : status;
 }
+
+enum hearsay_status
+retained_clear(struct hearsay *h, struct str topics)
+{
+    struct hearsay_receipt receipt;
+    enum hearsay_status    status = HEARSAY_OK;
+    hearsay_set_retain(h, 1);
+    while (status == HEARSAY_OK && (topics.n > 0 || hearsay_outstanding(h) > 0)) {
+        if (topics.n == 0 || hearsay_outstanding(h) == HEARSAY_OUTSTANDING_MAX) {
+            status = hearsay_publish_end(h, &receipt);
+            continue;
+        }
+        status = hearsay_publish_begin(
+            h, &(struct hearsay_publish){.topic = (const char *)topics.p, .body = ""});
+        topics = str_cut(topics, str_index(topics, '\0') + 1, topics.n);
+    }
+    hearsay_set_retain(h, 0);
+    return status;
+}

@@ -33,4 +33,8 @@ typedef bool retained_handler(void *data, const struct hearsay_message *m);
 enum hearsay_status retained_read(struct hearsay *h, const char *filter, bool is_early,
                                   retained_handler *handler, void *data, struct buf *cursor);
 
+/* Publishes an empty retained message to each of the zero-terminated `topics`.  Returns the first
+ * failure, after which the handle is only good for hearsay_text() and hearsay_close(). */
+enum hearsay_status retained_clear(struct hearsay *h, struct str topics);
+
 #endif

@@ -13,6 +13,7 @@ static const struct option_row rows[] = {
     {"no-newline", OPTION_FLAG, NULL, "", "end no message with a newline that it has not"},
     {"no-retained", OPTION_FLAG, NULL, "", "do not begin with the retained messages"},
     {"retained-only", OPTION_FLAG, NULL, "", "exit after the retained messages"},
+    {"remove-retained", OPTION_FLAG, NULL, "", "clear each retained message that is received"},
     {"quiet", OPTION_FLAG, "yes", "", "write only problems to standard error"},
 };
 static const struct option_alias alias[] = {
@@ -34,7 +35,6 @@ static const struct option_foreign foreign[] = {
     {"-T", true, "print topics with -v, and leave some out with grep -v"},
     {"--filter-out", true, "print topics with -v, and leave some out with grep -v"},
     {"--random-filter", true, "-C N ends it after N messages"},
-    {"--remove-retained", false, "hearsay pub -t TOPIC -r -n removes one"},
 };
 static const struct command_line usage = {
     .name     = NAME,
@@ -65,5 +65,12 @@ cli_sub(int argc, char **argv)
                                 .is_total      = true,
                                 .retained      = !options_flag(&o, "no-retained"),
                                 .only_retained = options_flag(&o, "retained-only")};
+    /* A variable must not remove messages, and neither must the default of all topics. */
+    how.removes_retained =
+        options_value(&o, "remove-retained")->flags > 0 && options_flag(&o, "remove-retained");
+    if (how.removes_retained && options_value(&o, "topic")->count == 0) {
+        cli_sayf(&o, "--remove-retained needs -t FILTER; for all topics, use -t '#'\n");
+        return EXIT_USAGE;
+    }
     return subscribe_run(&o, &how);
 }

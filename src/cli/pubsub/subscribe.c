@@ -52,8 +52,9 @@ struct listen {
     bool                  has_file, from_file; /* the place to begin at is the file's */
     struct cursor_file    file;
     struct buf            from;
-    struct buf            written; /* the cursor that is in the file */
-    struct buf            out;     /* printed, not yet written: whole messages */
+    struct buf            written;  /* the cursor that is in the file */
+    struct buf            out;      /* printed, not yet written: whole messages */
+    struct buf            to_clear; /* zero-terminated topics, for --remove-retained */
     struct subscribe_how  how;
     const char           *format, *exec;  /* exec NULL: messages are printed */
     bool                  has_end;        /* the format says how a message ends */
@@ -349,7 +350,11 @@ on_message(struct listen *l, const struct hearsay_message *m)
 static bool
 take_retained(void *data, const struct hearsay_message *m)
 {
-    struct listen *l  = data;
+    struct listen *l = data;
+    if (l->how.removes_retained)
+        buf_sayf(&l->to_clear, "%s%c", m->topic, '\0');
+    if (l->how.removes_retained && !l->how.retained)
+        return true;
     l->retained_ended = !take_message(l, m);
     return !l->retained_ended && l->left > 0;
 }
@@ -411,8 +416,17 @@ listen_on(struct listen *l)
 {
     int  code   = EXIT_OK;
     bool is_now = !l->from_file && str_eq(buf_str(&l->from), STR("latest\0"));
-    if (l->how.only_retained || (l->how.retained && is_now))
+    if (l->how.removes_retained && !is_now) {
+        cli_sayf(l->o,
+                 "--remove-retained starts at the present: leave out --from and --cursor-file\n");
+        return EXIT_USAGE;
+    }
+    if (l->how.only_retained || l->how.removes_retained || (l->how.retained && is_now))
         code = show_retained(l);
+    if (code == EXIT_OK && l->how.removes_retained) {
+        enum hearsay_status status = retained_clear(l->h, buf_str(&l->to_clear));
+        code = status == HEARSAY_OK ? EXIT_OK : cli_fail(l->o->command, l->h, status);
+    }
     if (code == EXIT_OK && !l->how.only_retained && l->left > 0)
         code = follow(l);
     progress_clear(&l->progress);
@@ -516,6 +530,7 @@ subscribe_run(const struct options *o, const struct subscribe_how *how)
     buf_init(&l.from, 0);
     buf_init(&l.written, 0);
     buf_init(&l.out, 0);
+    buf_init(&l.to_clear, 0);
     int code = choose_place(&l);
     l.h      = code == EXIT_OK ? cli_open(o, o->command) : NULL;
     if (l.h) {
@@ -530,6 +545,7 @@ subscribe_run(const struct options *o, const struct subscribe_how *how)
     buf_fini(&l.from);
     buf_fini(&l.written);
     buf_fini(&l.out);
+    buf_fini(&l.to_clear);
     return code;
 }
 

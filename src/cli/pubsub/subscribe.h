@@ -46,6 +46,7 @@ struct subscribe_how {
     bool is_total;
     bool retained;      /* begin with the retained messages, if reading starts at "latest" */
     bool only_retained; /* handle only the retained messages, whatever `retained` and --from say */
+    bool removes_retained; /* clear the retained messages, even those that are not printed */
 };
 
 /* Connects to the broker that the options name, and handles messages until --count, --timeout or

@@ -78,3 +78,19 @@ addr_text(const struct addr *a, char text[ADDR_TEXT_BYTES])
     at += digits_u64(at, a->port);
     *at = '\0';
 }
+
+bool
+mark_parse(struct str text, struct mark *m)
+{
+    *m = (struct mark){0};
+    if (str_index(text, '-') != DIGITS_HEX64)
+        return false;
+    for (size_t i = 0; i < DIGITS_HEX64; i++) {
+        int digit = digits_hex_value(text.p[i]);
+        if (digit < 0)
+            return false;
+        m->stream = m->stream << 4 | (uint64_t)digit;
+    }
+    return str_to_u64(str_cut(text, DIGITS_HEX64 + 1, text.n), &m->seq) && m->stream > 0 &&
+           m->seq > 0 && (m->stream | m->seq) <= INT64_MAX;
+}

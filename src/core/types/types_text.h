@@ -19,5 +19,7 @@ enum { MARK_TEXT_BYTES = 38 };
 /* Writes the id of a message as a zero-terminated string: the stream as 16 hex digits, a '-', and
  * the seq in decimal, as in "00c0ffee00c0ffee-42".  Returns the length without the zero. */
 size_t mark_text(struct mark m, char text[MARK_TEXT_BYTES]);
+/* Parses such an id.  Returns false unless the stream and the seq are from 1 to 2^63-1. */
+bool mark_parse(struct str text, struct mark *m);
 
 #endif

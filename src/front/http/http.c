@@ -8,6 +8,7 @@
 #include "front/http/http_groups.h"
 #include "front/http/http_poll.h"
 #include "front/http/http_refusal.h"
+#include "front/http/http_removal.h"
 #include "front/access.h"
 #include "front/render.h"
 #include "front/stranger.h"
@@ -530,6 +531,8 @@ front_resume(struct conn *c)
         http_lines_resume(c, h);
     if (h->poll)
         http_poll_resume(c, h);
+    if (h->clearing)
+        http_clear_resume(c, h);
     if (h->after == HTTP_AFTER_WAITING || h->busy)
         return ERR_OK;
     if (h->paused) {
@@ -557,6 +560,10 @@ front_answer(struct conn *c, uint64_t ref, const struct outcome *o)
         http_users_answer(c, h, o);
     else if (ref == HTTP_REF_GROUP)
         http_group_answer(c, h, o);
+    else if (ref == HTTP_REF_CLEAR)
+        http_clear_on_answer(c, h, o);
+    else if (ref == HTTP_REF_CANCEL)
+        http_cancel_reply(c, h, o->err);
     else if (h->lines)
         http_lines_answer(c, h, ref, o);
     else
@@ -571,7 +578,7 @@ front_ousted(struct conn *c)
     struct http_conn *h = conn_state(c);
     if ((h->group && !conn_has_ended(c)) || (h->poll && h->poll->kind == HTTP_POLL_ONCE))
         http_poll_deadline(c, h);
-    else if (h->group || h->poll || h->lines || h->topics)
+    else if (h->group || h->poll || h->lines || h->topics || h->clearing)
         conn_finish(c);
     if (h->busy)
         h->as.keep_alive = false;
@@ -668,8 +675,12 @@ front_latest(struct conn *c, uint64_t ref, enum err err, const struct entry *new
 static void
 front_standing(struct conn *c, uint64_t ref, enum err err, const struct page *page, struct str next)
 {
+    struct http_conn *h = conn_state(c);
     (void)ref;
-    http_retained_answer(c, conn_state(c), err, page, next);
+    if (h->clearing)
+        http_clear_on_page(c, h, err, page, next);
+    else
+        http_retained_answer(c, h, err, page, next);
 }
 
 /* ---- life ---- */
@@ -723,6 +734,7 @@ front_close(struct conn *c)
     http_poll_close(h);
     http_lines_close(h);
     http_group_close(h);
+    http_clear_close(h);
     buf_fini(&h->in);
     buf_fini(&h->head);
     buf_fini(&h->body);

@@ -109,6 +109,8 @@ struct http_conn {
     uint64_t             cursor_stamp;
     struct buf           cursor;
     struct buf           text; /* scratch: a body being made */
+
+    struct http_clearing *clearing; /* a DELETE of retained messages, or NULL (http_removal.h) */
 };
 
 /* OK: answered, or an answer will come by http_reply().  BUSY: again later. */

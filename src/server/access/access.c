@@ -429,6 +429,22 @@ conn_may_publish(const struct conn *c, struct str topic)
 }
 
 bool
+conn_may_publish_some(const struct conn *c, struct str filter)
+{
+    const struct filters *f = c->may[MAY_PUBLISH];
+    for (uint32_t i = 0; f && i < f->count; i++)
+        if (filter_overlaps(f->at[i], filter))
+            return true;
+    return has_all_rights(c);
+}
+
+void
+conn_set_clearing(struct conn *c, bool is_clearing)
+{
+    c->is_clearing = is_clearing;
+}
+
+bool
 conn_may_read(const struct conn *c, struct str topic)
 {
     return is_topic_allowed(c, MAY_SUBSCRIBE, topic);

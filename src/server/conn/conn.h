@@ -69,6 +69,7 @@ struct conn {
     struct loop_timer    login_deadline; /* runs while conn_needs_login() */
     bool                 is_logging_in;  /* the front has a login whose check is not finished */
     bool                 is_login_overdue;
+    bool                 is_clearing; /* see conn_set_clearing() */
     bool    is_early; /* it was opened before the broker caught up, and has not been admitted yet */
     uint8_t key_wait; /* an enum key_wait */
 };

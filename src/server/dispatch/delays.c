@@ -1,9 +1,9 @@
 /* delays.c - keeps delayed messages, and publishes each one when it is due.
  *
  * Until it is due, a message is a record "delay/ID". So every broker has it, no client sees it, and
- * retention leaves it alone. Memory holds only its id, size and due time. When that time comes, the
- * coordinator reads the record, publishes the message and deletes the record. It does the last two
- * in one turn, so they go into one batch if the batch has room.
+ * retention leaves it alone. Memory holds neither its headers nor its body. When that time comes,
+ * the coordinator reads the record, publishes the message and deletes the record. It does the last
+ * two in one turn, so they go into one batch if the batch has room.
  *
  *     WAITING --> DUE --> READING --> PUBLISHED --> DELETING --> freed
  *
@@ -50,7 +50,9 @@ enum {
      * sent, the deletion was not stored. */
     STORED_TIMEOUT_MS = 10000,
     /* retry interval for a message whose sender may be an unreadable user */
-    UNDECIDED_MS    = 1000,
+    UNDECIDED_MS = 1000,
+    /* A later cancellation might not reach the coordinator before it publishes the message. */
+    CANCEL_AHEAD_MS = 1000,
     KEY_BYTES       = sizeof DELAY_RECORDS + 16,
     USER_LINE_BYTES = sizeof USER_LINE "\n" + DIGITS_U64_MAX,
     ID_LINE_BYTES   = sizeof "meta-delayed-id: \n" + MARK_TEXT_BYTES,
@@ -64,11 +66,11 @@ struct delay {
     int64_t          due_ms; /* wall-clock time */
     size_t           bytes;
     enum delay_state state;
-    /* WAITING: the record was deleted; the delay is freed when it leaves the heap */
-    bool        is_gone;
-    struct list in;
-    struct mono sent_at; /* DELETING: when the deletion was published */
-    uint64_t    number;  /* DELETING: number of the deletion among the server's own publishes */
+    size_t           heap_index; /* WAITING */
+    struct list      in;
+    struct mono      sent_at; /* DELETING: when the deletion was published */
+    uint64_t         number; /* DELETING: number of the deletion among the server's own publishes */
+    struct delayed_message message; /* its topic lies behind this struct */
 };
 
 struct delays {
@@ -86,29 +88,42 @@ struct delays {
 /* ---- the heap of waiting delays ---- */
 
 static void
+heap_put(struct delays *all, size_t at, struct delay *d)
+{
+    all->heap[at] = d;
+    d->heap_index = at;
+}
+
+/* Moves the free position `at` up or down to where the delay belongs, and puts the delay there. */
+static void
+heap_fill(struct delays *all, size_t at, struct delay *d)
+{
+    for (; at > 0 && all->heap[(at - 1) / 2]->due_ms > d->due_ms; at = (at - 1) / 2)
+        heap_put(all, at, all->heap[(at - 1) / 2]);
+    for (size_t next; (next = 2 * at + 1) < all->heap_count; at = next) {
+        next += next + 1 < all->heap_count && all->heap[next + 1]->due_ms < all->heap[next]->due_ms;
+        if (all->heap[next]->due_ms >= d->due_ms)
+            break;
+        heap_put(all, at, all->heap[next]);
+    }
+    heap_put(all, at, d);
+}
+
+static void
 heap_push(struct delays *all, struct delay *d)
 {
     size_t at = all->heap_count++;
     if (at == all->cap)
         all->heap = mem_resize(all->heap, (all->cap = 2 * all->cap + 64) * sizeof(void *));
-    for (; at > 0 && all->heap[(at - 1) / 2]->due_ms > d->due_ms; at = (at - 1) / 2)
-        all->heap[at] = all->heap[(at - 1) / 2];
-    all->heap[at] = d;
+    heap_fill(all, at, d);
 }
 
-static struct delay *
-heap_pop(struct delays *all)
+static void
+heap_remove(struct delays *all, const struct delay *d)
 {
-    struct delay *first = all->heap[0], *last = all->heap[--all->heap_count];
-    size_t        at = 0;
-    for (size_t next; (next = 2 * at + 1) < all->heap_count; at = next) {
-        next += next + 1 < all->heap_count && all->heap[next + 1]->due_ms < all->heap[next]->due_ms;
-        if (all->heap[next]->due_ms >= last->due_ms)
-            break;
-        all->heap[at] = all->heap[next];
-    }
-    all->heap[at] = last;
-    return first;
+    struct delay *last = all->heap[--all->heap_count];
+    if (last != d)
+        heap_fill(all, d->heap_index, last);
 }
 
 /* ---- the table of all delays ---- */
@@ -148,9 +163,9 @@ drop_delay(struct delays *all, struct delay *d)
     all->bytes -= d->bytes;
     all->publishing_count -= d->state == DELAY_PUBLISHED || d->state == DELAY_DELETING;
     list_remove(&d->in);
-    d->is_gone = true;
-    if (d->state != DELAY_WAITING)
-        mem_free(d);
+    if (d->state == DELAY_WAITING)
+        heap_remove(all, d);
+    mem_free(d);
 }
 
 static bool
@@ -189,6 +204,28 @@ read_message(struct str text, int64_t *due_ms, struct publish_args *args)
     return true;
 }
 
+/* Removes USER_LINE from the start of the headers, and returns its value; empty if there is
+ * none. */
+static struct str
+strip_sender(struct str *headers)
+{
+    if (!str_starts(*headers, STR(USER_LINE)))
+        return STR("");
+    size_t     end    = str_index(*headers, '\n');
+    struct str sender = str_cut(*headers, sizeof USER_LINE - 1, end);
+    *headers          = str_cut(*headers, end + 1, headers->n);
+    return sender;
+}
+
+static uint64_t
+sender_id(struct str sender)
+{
+    uint64_t id;
+    if (str_eq(sender, STR(CALLER_LOCAL_ADMIN)))
+        return UINT64_MAX;
+    return str_to_u64(sender, &id) ? id : 0;
+}
+
 void
 delays_on_record(struct server *s, const struct record *r)
 {
@@ -207,10 +244,17 @@ delays_on_record(struct server *s, const struct record *r)
         return;
     if (all->by_id.count == 0) /* no turns run without delays, so this gap is no stall */
         all->stall.turn_at = server_now(s);
-    d         = mem_new(sizeof *d);
-    d->id     = id;
-    d->due_ms = due_ms;
-    d->bytes  = r->body.n;
+    d             = mem_new(sizeof *d + args.topic.n);
+    uint8_t *text = (uint8_t *)(d + 1);
+    d->message    = (struct delayed_message){.id         = r->mark,
+                                             .accepted   = r->wall,
+                                             .due        = {due_ms},
+                                             .topic      = str_copy(&text, args.topic),
+                                             .body_bytes = args.body.n,
+                                             .sender     = sender_id(strip_sender(&args.headers))};
+    d->id         = id;
+    d->due_ms     = due_ms;
+    d->bytes      = r->body.n;
     list_init(&d->in);
     all->bytes += d->bytes;
     map_add(&all->by_id, id, d);
@@ -240,12 +284,8 @@ delays_close(struct server *s)
 {
     if (!s->dispatch.delays)
         return;
-    while (s->dispatch.delays->heap_count > 0) {
-        struct delay *d = heap_pop(s->dispatch.delays);
-        if (!d->is_gone)
-            map_remove(&s->dispatch.delays->by_id, d->id, d);
-        mem_free(d);
-    }
+    for (size_t i = 0; i < s->dispatch.delays->heap_count; i++)
+        mem_free(s->dispatch.delays->heap[i]);
     LIST_EACH(at, &s->dispatch.delays->due)
     {
         mem_free(LIST_OF(at, struct delay, in));
@@ -324,6 +364,43 @@ server_publish_later(struct conn *c, const struct publish_args *args, struct wal
     return e;
 }
 
+/* ---- listing and cancelling ---- */
+
+const struct delayed_message *
+server_next_delayed(const struct server *s, size_t *at)
+{
+    const struct delay *d = map_next(&s->dispatch.delays->by_id, at);
+    return d ? &d->message : NULL;
+}
+
+bool
+conn_owns_delayed(const struct conn *c, const struct delayed_message *m)
+{
+    return conn_has_right(c, RIGHT_ADMIN) ||
+           (m->sender == access_user_id(c) && conn_may_publish(c, m->topic));
+}
+
+enum err
+server_cancel_delayed(struct conn *c, struct mark id, uint64_t ref)
+{
+    char                key[KEY_BYTES], line[sizeof RECORD_LINE + KEY_BYTES];
+    const struct delay *d;
+    for (size_t at = 0; (d = map_next(&c->server->dispatch.delays->by_id, &at));)
+        if (d->message.id.stream == id.stream && d->message.id.seq == id.seq)
+            break;
+    if (!d)
+        return ERR_NOTFOUND;
+    if (!conn_owns_delayed(c, &d->message))
+        return conn_may_read(c, d->message.topic) ? ERR_DENIED : ERR_NOTFOUND;
+    if (d->state != DELAY_WAITING || d->due_ms < server_wall(c->server).ms + CANCEL_AHEAD_MS)
+        return ERR_STALE;
+    format_key(d->id, key);
+    snprintf(line, sizeof line, RECORD_LINE "%s\n", key);
+    const struct publish_args args = {
+        .topic = STR(RECORD_TOPIC), .headers = str_of(line), .keep = true};
+    return server_publish(c, &args, ref);
+}
+
 /* ---- publishing a message that is due ---- */
 
 /* Publishes the deletion of the delay's record. After BUSY, the next turn tries again. */
@@ -344,19 +421,6 @@ delete_record(struct delays *all, struct delay *d)
         d->number  = server_own_publishes(all->server).taken;
     }
     buf_fini(&line);
-}
-
-/* Removes USER_LINE from the start of the headers, and returns its value; empty if there is
- * none. */
-static struct str
-strip_sender(struct str *headers)
-{
-    if (!str_starts(*headers, STR(USER_LINE)))
-        return STR("");
-    size_t     end    = str_index(*headers, '\n');
-    struct str sender = str_cut(*headers, sizeof USER_LINE - 1, end);
-    *headers          = str_cut(*headers, end + 1, headers->n);
-    return sender;
 }
 
 /* Returns the reason why the sender may not publish to the topic now, or NULL if the sender may. A
@@ -496,12 +560,9 @@ delays_turn(struct server *s, bool may_publish)
     int64_t        now = server_wall(s).ms;
     stall_on_turn(&all->stall, server_now(s));
     all->may_publish = may_publish && !stall_is_recent(&all->stall, server_now(s));
-    while (all->heap_count > 0 && (all->heap[0]->is_gone || all->heap[0]->due_ms <= now)) {
-        struct delay *d = heap_pop(all);
-        if (d->is_gone) {
-            mem_free(d);
-            continue;
-        }
+    while (all->heap_count > 0 && all->heap[0]->due_ms <= now) {
+        struct delay *d = all->heap[0];
+        heap_remove(all, d);
         enter(all, d, DELAY_DUE);
         list_push_back(&all->due, &d->in);
     }

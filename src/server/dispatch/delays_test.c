@@ -55,6 +55,19 @@ conn_may_publish(UNUSED const struct conn *c, UNUSED struct str topic)
     return true;
 }
 
+bool
+conn_may_read(const struct conn *c, struct str topic)
+{
+    return conn_may_publish(c, topic);
+}
+
+bool
+conn_has_right(const struct conn *c, enum right right)
+{
+    (void)c, (void)right;
+    return false;
+}
+
 uint64_t
 access_user_id(UNUSED const struct conn *c)
 {

@@ -142,7 +142,7 @@ embedded_standing(struct conn *c, struct str filter, struct str from, size_t byt
         return ERR_BUSY;
     struct retained_msg_job job = {
         .conn = pool_handle(c), .ref = ref, .bytes_max = bytes, .is_early = is_early};
-    if (!conn_may_read_all(c, filter)) {
+    if (!c->is_clearing && !conn_may_read_all(c, filter)) {
         job.readable = c->may[MAY_SUBSCRIBE];
         if (job.readable)
             blob_keep(job.readable);

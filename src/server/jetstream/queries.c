@@ -363,7 +363,7 @@ js_query_latest(struct conn *c, struct str topic, bool is_early, uint64_t ref)
 static bool
 is_wanted(const struct query *q, const struct conn *c, struct str name)
 {
-    return filter_match(buf_str(&q->filter), name) && conn_may_read(c, name);
+    return filter_match(buf_str(&q->filter), name) && (c->is_clearing || conn_may_read(c, name));
 }
 
 static void

@@ -311,6 +311,7 @@ server_dispatch_records(struct server *s, const struct commit *c, struct str ind
         r.ended   = record_of(b->msg[i].headers, &r.key) == RECORD_ENDS;
         r.mark    = (struct mark){b->stream, b->first + i};
         r.lamport = b->lamport_first + i;
+        r.wall    = b->wall;
         r.body    = b->msg[i].body;
         r.origin  = st ? st->origin : STR("");
         dispatch_record(s, &r, b->msg[i].headers);

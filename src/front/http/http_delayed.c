@@ -1,0 +1,169 @@
+/* http_delayed.c - GET /delayed/{filter} lists the delayed messages that wait, and DELETE
+ * /delayed/{id} cancels one.
+ *
+ * The list is sorted by due time and id.  A page that is not the last has "next", the due time and
+ * id of the following message, which the client passes as ?from=. */
+#include "front/http/http_removal.h"
+
+#include "codec/http_url.h"
+#include "core/topics/filter.h"
+#include "core/types/types_text.h"
+#include "front/access.h"
+#include "front/delays.h"
+#include "front/render.h"
+
+#include <stdlib.h>
+
+enum { PAGE_MESSAGES = 1000, SELECTED_MAX = 2 * PAGE_MESSAGES };
+
+static bool
+is_before(const struct delayed_message *a, const struct delayed_message *b)
+{
+    if (a->due.ms != b->due.ms)
+        return a->due.ms < b->due.ms;
+    return a->id.stream != b->id.stream ? a->id.stream < b->id.stream : a->id.seq < b->id.seq;
+}
+
+static int
+compare_messages(const void *a, const void *b)
+{
+    const struct delayed_message *const *x = a, *const *y = b;
+    return is_before(*y, *x) - is_before(*x, *y);
+}
+
+/* Selects the messages of the page and at least one more, if there is one, in their order.  Sorting
+ * all 100,000 messages would hold up the loop, so the later half of a full array is dropped. */
+static size_t
+select_page(const struct conn *c, struct str filter, const struct delayed_message *from,
+            const struct delayed_message *selected[SELECTED_MAX])
+{
+    const struct delayed_message *m, *last = NULL;
+    size_t                        count = 0;
+    for (size_t at = 0; (m = server_next_delayed(conn_server(c), &at));) {
+        if (is_before(m, from) || (last && is_before(last, m)) || !filter_match(filter, m->topic) ||
+            !(conn_may_read(c, m->topic) || conn_owns_delayed(c, m)))
+            continue;
+        selected[count++] = m;
+        if (count < SELECTED_MAX)
+            continue;
+        qsort(selected, count, sizeof(void *), compare_messages);
+        count = PAGE_MESSAGES + 1;
+        last  = selected[PAGE_MESSAGES];
+    }
+    qsort(selected, count, sizeof(void *), compare_messages);
+    return count;
+}
+
+static bool
+read_from(struct str query, struct delayed_message *from)
+{
+    struct str value;
+    uint64_t   due_ms;
+    *from = (struct delayed_message){.due = {INT64_MIN}};
+    if (!http_query_find(query, STR("from"), &value))
+        return true;
+    size_t dot = str_index(value, '.');
+    if (!str_to_u64(str_cut(value, 0, dot), &due_ms))
+        return false;
+    from->due.ms = (int64_t)due_ms;
+    return mark_parse(str_cut(value, dot + 1, value.n), &from->id);
+}
+
+static void
+render_delayed(struct buf *out, const struct delayed_message *m)
+{
+    char id[MARK_TEXT_BYTES], due[WALL_TEXT_BYTES], accepted[WALL_TEXT_BYTES];
+    mark_text(m->id, id);
+    wall_text(m->due, due);
+    wall_text(m->accepted, accepted);
+    buf_sayf(out, "{\"id\":\"%s\",\"topic\":", id);
+    render_text(out, m->topic);
+    buf_sayf(out, ",\"time\":\"%s\",\"due\":\"%s\",\"bytes\":%zu}", accepted, due, m->body_bytes);
+}
+
+enum err
+http_delayed(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    const struct delayed_message *selected[SELECTED_MAX];
+    struct delayed_message        from;
+    uint8_t                       room[HTTP_HEAD_BYTES_MAX];
+    struct str                    filter;
+    struct buf                   *out = &h->text;
+    struct http_problem           p   = http_read_filter(ask->param, room, &filter);
+    if (p.status == 0 && !conn_may_subscribe(c, filter) && !conn_may_publish_some(c, filter))
+        p = http_denied(c, HTTP_NEEDS_SUBSCRIBE);
+    if (p.status == 0 && !read_from(ask->request->query, &from))
+        p = (struct http_problem){400, "bad_parameter",
+                                  "from must be the `next` of the page before"};
+    if (p.status != 0) {
+        http_reply_problem_with(c, h, &p, NULL);
+        return ERR_OK;
+    }
+    size_t count = select_page(c, filter, &from, selected);
+    buf_reset(out);
+    render(out, STR("{\"delayed\":["));
+    for (size_t i = 0; i < count && i < PAGE_MESSAGES; i++) {
+        render(out, i > 0 ? STR(",") : STR(""));
+        render_delayed(out, selected[i]);
+    }
+    render(out, STR("]"));
+    if (count > PAGE_MESSAGES) {
+        char id[MARK_TEXT_BYTES];
+        mark_text(selected[PAGE_MESSAGES]->id, id);
+        buf_sayf(out, ",\"next\":\"%llu.%s\"", (unsigned long long)selected[PAGE_MESSAGES]->due.ms,
+                 id);
+    }
+    render(out, STR("}\n"));
+    http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(out)});
+    return ERR_OK;
+}
+
+void
+http_cancel_reply(struct conn *c, struct http_conn *h, enum err err)
+{
+    if (err == ERR_OK) {
+        http_reply(c, h,
+                   &(struct http_said){
+                       .status = 200, .type = HTTP_JSON, .body = STR("{\"cancelled\":true}\n")});
+    } else if (err == ERR_NOTFOUND) {
+        http_reply_problem(c, h, 404, "not_found",
+                           "no delayed message with this id waits: 'hearsay delayed' lists them");
+    } else if (err == ERR_DENIED) {
+        http_reply_problem(c, h, 403, "forbidden",
+                           "only its sender or an administrator may cancel a delayed message: log "
+                           "in as one of them");
+    } else if (err == ERR_STALE) {
+        http_reply_problem(
+            c, h, 409, "too_late",
+            "this message is being published: cancel a message at least a second before it is due");
+    } else {
+        const struct http_problem p = http_publish_problem(c, err);
+        http_reply_problem_with(c, h, &p, NULL);
+    }
+}
+
+enum err
+http_cancel(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    struct mark id;
+    if (!mark_parse(ask->param, &id) || ask->request->query.n > 0) {
+        http_reply_problem(c, h, 400, "bad_request",
+                           "give the id from the message's receipt and no parameters, as in "
+                           "/delayed/00c0ffee00c0ffee-42");
+        return ERR_OK;
+    }
+    if (!server_may_promise(conn_server(c))) {
+        http_reply_problem(c, h, 409, "older_broker",
+                           "a broker of an older release is reachable: 'hearsay status' names it; "
+                           "upgrade it first");
+        return ERR_OK;
+    }
+    enum err err = server_cancel_delayed(c, id, HTTP_REF_CANCEL);
+    if (err == ERR_BUSY) {
+        h->busy = false; /* the same request is handled again */
+        return err;
+    }
+    if (err != ERR_OK)
+        http_cancel_reply(c, h, err);
+    return ERR_OK;
+}

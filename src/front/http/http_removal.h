@@ -1,0 +1,41 @@
+/* http_removal.h - what the requests that remove messages share.
+ *
+ * Other routes ignore parameters that they do not know.  These routes refuse them, because a
+ * misspelt `dry-run` or `before` would destroy messages that the caller meant to keep. */
+#ifndef FRONT_HTTP_HTTP_REMOVAL_H
+#define FRONT_HTTP_HTTP_REMOVAL_H
+
+#include "front/http/http.h"
+
+#define HTTP_REF_CLEAR (UINT64_MAX - 16)
+#define HTTP_REF_CANCEL (UINT64_MAX - 17)
+
+/* A parsed request.  Its texts lie in `room` or in the request. */
+struct http_removal {
+    struct str filter;
+    bool       is_dry_run;
+    struct str extra; /* the value of the route's own parameter; empty if it was not given */
+    uint8_t    room[HTTP_HEAD_BYTES_MAX];
+};
+
+/* Decodes the filter of the path into `room`, and checks it.  Status 0 means success. */
+struct http_problem http_read_filter(struct str raw, uint8_t *room, struct str *filter);
+
+/* Reads `dry-run`, `all`, the parameter `extra_name` unless that is NULL, and with `has_filter` the
+ * filter of the path.  Status 0 means success. */
+struct http_problem http_removal_read(const struct http_ask *ask, bool has_filter,
+                                      const char *extra_name, struct http_removal *r);
+
+/* ---- events for DELETE /retained/{filter}, while h->clearing is set (http_clear.c) ---- */
+
+void http_clear_on_page(struct conn *c, struct http_conn *h, enum err err, const struct page *page,
+                        struct str next);
+void http_clear_on_answer(struct conn *c, struct http_conn *h, const struct outcome *o);
+void http_clear_resume(struct conn *c, struct http_conn *h);
+/* Frees h->clearing, which may be NULL. */
+void http_clear_close(struct http_conn *h);
+
+/* Answers DELETE /delayed/{id} with the outcome of its publish (http_delayed.c). */
+void http_cancel_reply(struct conn *c, struct http_conn *h, enum err err);
+
+#endif
