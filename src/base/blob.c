@@ -54,6 +54,12 @@ blob_drop(void *memory)
     free(b);
 }
 
+bool
+blob_is_shared(const void *memory)
+{
+    return atomic_load(&blob_of(memory)->refs) > 1;
+}
+
 void
 blob_own(void *memory, void *owned, size_t bytes)
 {

@@ -6,6 +6,7 @@
 #ifndef BASE_BLOB_H
 #define BASE_BLOB_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 /* Zeroed memory with one reference.  Aligned as malloc's. */
@@ -13,6 +14,8 @@ void *blob_new(size_t bytes);
 void  blob_keep(void *blob);
 /* Drops one reference; the last one frees.  NULL is fine. */
 void blob_drop(void *blob);
+/* Returns false if the caller has the only reference, and so may change the blob. */
+bool blob_is_shared(const void *blob);
 /* Once at most, by its maker: `memory` came from malloc, is freed with the blob, and so many bytes
  * of it count as the blob's. */
 void   blob_own(void *blob, void *memory, size_t bytes);

@@ -118,8 +118,9 @@ void store_set_reserve(struct store *s, uint64_t bytes);
 /* Looks, after which store_disk() knows; each commit of a batch does too. */
 void                     store_look(struct store *s);
 const struct store_disk *store_disk(const struct store *s);
-/* Returns the bytes of the file's pages that are in use.  Call it on the store's thread. */
-uint64_t store_used_bytes(struct store *s);
+/* Returns the bytes that the log takes in the file, or those of all used pages until retention has
+ * measured the rest (store_survey.h).  Call it on the store's thread. */
+uint64_t store_log_bytes(struct store *s);
 
 struct store_writes {
     uint64_t bytes, syncs;

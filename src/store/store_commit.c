@@ -158,7 +158,7 @@ append_message(struct store *s, struct waiting *w, uint32_t i, struct topic *fou
     segment_add(&s->segment, topic, &e);
     uint64_t before = topic ? topic->lsn : 0;
     if (topic)
-        topics_count(topic, &e);
+        topics_count(&s->topics, topic, &e);
     else
         record_coverage_add_missed(s, mark.stream, mark.seq, mark.seq);
     if (is_plain || !topic)

@@ -129,7 +129,7 @@ take_message(struct store *s, sqlite3_stmt *q)
     if (topic > 0 && topic <= s->topics.count) /* else it is damaged: every reader finds out */
         t = s->topics.at[topic - 1];
     if (t && e.lsn > tally_point_of(s, t->id).lsn)
-        topics_count(t, &e);
+        topics_count(&s->topics, t, &e);
     if (e.lsn >= s->segment.lsn_first)
         segment_add(&s->segment, t, &e);
     return ERR_OK;

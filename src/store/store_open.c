@@ -114,6 +114,7 @@ close_db(struct store *s)
 {
     copier_end(s);
     record_table_close(s);
+    survey_fini(&s->survey);
     for (int i = 0; i < SQL_COUNT; i++) {
         sqlite3_finalize(s->sql[i]);
         s->sql[i] = NULL;

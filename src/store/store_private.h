@@ -17,6 +17,7 @@
 #include "store/store.h"
 #include "store/wal/store_gather.h"
 #include "store/store_page.h"
+#include "store/store_survey.h"
 #include "store/topics/store_list.h"
 #include "store/topics/store_topics.h"
 
@@ -91,6 +92,7 @@ enum statement {
     SQL_KNOWN_DROP,
     SQL_STANDING,
     SQL_STANDS,
+    SQL_CLEARED_DROP,
     SQL_REPLACE,
     SQL_COUNT
 };
@@ -160,6 +162,7 @@ struct store {
     struct segment segment;
     struct streams streams;
     struct ages    ages;
+    struct survey  survey;
     uint64_t       probes;
     uint64_t       standing, standing_from, standing_upto; /* store_retained.c */
     struct buf     scratch;

@@ -107,7 +107,8 @@ static const char *const text_of[SQL_COUNT] = {
                             " ON CONFLICT(addr, stream) DO UPDATE SET seq = ?3",
     [SQL_KNOWN_DROP]      = "DELETE FROM vectors WHERE addr = ?1 AND stream = ?2",
     [SQL_STANDING]        = retained_msgs_put_sql,
-    [SQL_STANDS]          = "SELECT length(body) > 0 FROM standing WHERE topic = ?1",
+    [SQL_STANDS]          = "SELECT length(body) > 0, stream, seq FROM standing WHERE topic = ?1",
+    [SQL_CLEARED_DROP]    = "DELETE FROM standing WHERE topic = ?1 AND length(body) = 0",
     [SQL_REPLACE]         = "UPDATE messages SET flags = flags | 9, headers = NULL, body = NULL"
                             " WHERE lsn = ?1 AND flags & 1 = 0",
 };

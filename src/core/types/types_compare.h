@@ -19,8 +19,9 @@
  *    row too, or it has applied a later message that deleted or replaced the row.
  * 3. Of the remaining rows, it keeps the newest for each key.
  *
- * Rules 1 and 2 do not apply to the rows of keys that have ended.  Once each broker has asked the
- * other, both have the same rows. */
+ * Rules 1 and 2 do not apply to the rows of keys that have ended, except that rule 2 applies to the
+ * ends of MQTT sessions, which a store forgets in time.  Once each broker has asked the other, both
+ * have the same rows, apart from such ends. */
 #ifndef CORE_TYPES_TYPES_COMPARE_H
 #define CORE_TYPES_TYPES_COMPARE_H
 

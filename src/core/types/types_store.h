@@ -154,8 +154,11 @@ struct commit {
 
 struct retention {
     uint64_t age_ms;    /* older goes, by min(origin's clock, time of arrival); 0: nothing does */
-    uint64_t bytes;     /* of the file in use: the oldest go until it fits; 0: no limit */
+    uint64_t bytes;     /* of the log: the oldest go until it fits; 0: no limit */
     uint64_t retire_ms; /* a stream that is fully expired and so long quiet goes; 0: never */
+    uint64_t topic_ms;  /* a topic without a retained message ends after this silence; 0: never */
+    /* The end of an MQTT session that has left the log is forgotten at this age; 0: never. */
+    uint64_t session_end_ms;
 };
 
 struct stream_floor {

@@ -97,6 +97,7 @@ struct embedded {
     uint64_t            retire_ms;   /* from server_retire_ms() */
     struct topic_rules *topic_rules; /* a reference to the rules, for the store */
     _Atomic uint64_t    retain_ms, retain_bytes, reserve_bytes; /* options for the store's thread */
+    _Atomic uint64_t    topic_ms, session_end_ms;               /* likewise: see struct retention */
 };
 
 /* Returns the state of an engine that has not been opened yet.  s->config must be set.  The caller

@@ -12,6 +12,7 @@
 #include "base/blob.h"
 #include "core/topics/filter.h"
 #include "core/types/page.h"
+#include "front/take.h"
 
 #include <string.h>
 
@@ -76,7 +77,9 @@ retention_of(struct server *s)
     uint64_t disk_bytes = store_disk(s->embedded->store)->total_bytes;
     return (struct retention){.age_ms = s->embedded->retain_ms,
                               .bytes  = config_quota_bytes(s->embedded->retain_bytes, disk_bytes),
-                              .retire_ms = s->embedded->retire_ms};
+                              .retire_ms      = s->embedded->retire_ms,
+                              .topic_ms       = s->embedded->topic_ms,
+                              .session_end_ms = s->embedded->session_end_ms};
 }
 
 void
@@ -84,8 +87,8 @@ run_retain(struct server *s, struct retain_job *j)
 {
     struct retention policy = retention_of(s);
     if (j->may_wait && policy.bytes > 0)
-        j->may_wait = store_used_bytes(s->embedded->store) <=
-                      policy.bytes + policy.bytes / STORE_EXCESS_PARTS;
+        j->may_wait =
+            store_log_bytes(s->embedded->store) <= policy.bytes + policy.bytes / STORE_EXCESS_PARTS;
     if (j->may_wait)
         j->alone = false;
     s->embedded->retains = !j->alone;
@@ -195,6 +198,9 @@ server_on_retain(void *ctx)
     j->retain.may_wait            = !s->embedded->retain_waits && !is_step_urgent(s);
     s->embedded->retain_is_urgent = false;
     s->embedded->commits_retained = s->counters.commits;
+    /* Only another broker can come back with a session that has ended. */
+    bool is_alone               = server_has_caught_up(s) && !server_has_others(s);
+    s->embedded->session_end_ms = is_alone ? 1 : RETIRE_MS_MIN;
     store_job_submit(s, j);
 }
 
@@ -212,6 +218,7 @@ server_store_options(struct server *s)
 {
     s->embedded->retain_ms     = s->config->retention;
     s->embedded->retain_bytes  = s->config->retention_bytes;
+    s->embedded->topic_ms      = s->config->topic_retention;
     s->embedded->reserve_bytes = s->config->disk_reserve;
     blob_drop(s->embedded->topic_rules);
     s->embedded->topic_rules      = copy_rules(&s->config->topics);

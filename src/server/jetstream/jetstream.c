@@ -156,6 +156,11 @@ check_options(struct server *s, struct buf *problem)
                           "remove the option, or ask for no more than a majority");
         return ERR_INVALID;
     }
+    if (c->topic_retention > 0) {
+        buf_sayf(problem, "topic-retention: the servers decide how long a topic stays" BUT
+                          "remove the option");
+        return ERR_INVALID;
+    }
     if (c->retention_bytes & CONFIG_PERCENT) {
         buf_sayf(problem,
                  "retention-bytes: a broker does not know the size of the servers' disks" BUT

@@ -297,7 +297,7 @@ count_fetched(struct store *s, struct topic *topic, const struct entry *entry)
 {
     sqlite3_stmt *q = NULL;
     enum err      e = ERR_OK;
-    topics_count(topic, entry);
+    topics_count(&s->topics, topic, entry);
     if (entry->lsn <= tally_point_of(s, topic->id).lsn)
         e = sql_prepare(s->db, one_more, &q);
     else

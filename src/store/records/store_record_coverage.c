@@ -170,6 +170,13 @@ drop_found(struct store *s)
     return e;
 }
 
+/* The end of a session that this broker has seen and forgotten must not come back from a peer. */
+static bool
+is_lasting_end(const struct record *r)
+{
+    return r->ended && !str_starts(r->key, STR(SESSION_KEY_LEVEL "/"));
+}
+
 enum err
 record_table_merge(struct store *s, const struct record_set *set)
 {
@@ -182,7 +189,7 @@ record_table_merge(struct store *s, const struct record_set *set)
             e = drop_found(s);
         for (uint32_t k = 0; k < set->rows && e == ERR_OK; k++)
             if (record_span_has(&set->span[i], set->row[k].key) &&
-                (has_damage || set->row[k].ended ||
+                (has_damage || is_lasting_end(&set->row[k]) ||
                  !missed_is_reflected(&s->promises->missed, set->row[k].mark,
                                       head_of(s, set->row[k].mark.stream))))
                 e = record_table_put(s, &set->row[k], s->lsn);

@@ -61,6 +61,7 @@ record_table_put(struct store *s, const struct record *r, uint64_t lsn)
     sql_bind_text(q, 8, r->origin);
     sql_bind_u64(q, 9, record_hash(r));
     sql_bind_blob(q, 10, r->body.p, r->body.n);
+    survey_add_row(&s->survey, r->key.n + r->body.n);
     e = sql_run(s->db, q);
     if (e != ERR_OK || !r->ended)
         return e;

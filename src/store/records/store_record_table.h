@@ -8,8 +8,9 @@
  *  - It is a tombstone, with an empty body: the key was deleted.  The tombstone keeps out older
  *    records that arrive late.  Retention removes the tombstone together with the message that
  *    deleted the key.
- *  - It has ended: the key and all keys below "KEY/" are gone for good.  Retention never removes
- *    such a row, because records below the key may arrive at any time.
+ *  - It has ended: the key and all keys below "KEY/" are gone for good.  Such a row stays,
+ *    because records below the key may arrive at any time.  The ends of MQTT sessions are too many
+ *    for that (store_session_ends.h).
  *
  * The table's "coverage" says which messages the rows reflect.  It differs from the log where the
  * log has gaps or only digests, and where rows were merged from a peer (core/types/types_missed.h).
@@ -24,6 +25,7 @@
 
 #include "core/types/types_compare.h"
 #include "core/types/types_missed.h"
+#include "store/records/store_session_ends.h"
 #include "store/store_private.h"
 
 struct record_table {
@@ -34,6 +36,7 @@ struct record_table {
     struct missed_set missed;      /* the coverage; a copy of the SQL table `promised` */
     uint64_t         *dirty;       /* streams whose coverage has to be written */
     uint32_t          dirty_count, dirty_cap;
+    struct ends_sweep sweep;
 };
 
 /* Creates s->promises, the table's state in memory, and frees any earlier state.  The SQL tables

@@ -22,17 +22,18 @@
 #include <string.h>
 
 enum {
-    STEP_WORK    = 2048, /* in a step, unless one batch costs more: 2 ms, as measured */
-    STEP_WORK_UP = 4096, /* the same while more than that comes between two steps */
-    STEP_TEXT    = 512,  /* bytes of texts that cost as much as a message does */
-    STEP_BATCH   = 6,
-    STEP_PAGE    = 4, /* of a body that fills pages of its own */
-    STEP_KEPT    = 4,
-    STEP_STREAMS = 256, /* that go in a step, and for want of room: */
-    STEP_FORGETS = 64,
-    ROW_BYTES    = 60, /* of a message beside its texts */
-    BATCH_BYTES  = 120,
-    REMOVALS_MAX = 64, /* rows of removals: then they become one */
+    STEP_WORK     = 2048, /* in a step, unless one batch costs more: 2 ms, as measured */
+    STEP_WORK_UP  = 4096, /* the same while more than that comes between two steps */
+    STEP_TEXT     = 512,  /* bytes of texts that cost as much as a message does */
+    STEP_BATCH    = 6,
+    STEP_PAGE     = 4, /* of a body that fills pages of its own */
+    STEP_KEPT     = 4,
+    STEP_STREAMS  = 256, /* that go in a step, and for want of room: */
+    STEP_FORGETS  = 64,
+    ROW_BYTES     = 60, /* of a message beside its texts */
+    ROW_BYTES_MIN = 30,
+    BATCH_BYTES   = 120,
+    REMOVALS_MAX  = 64, /* rows of removals: then they become one */
 };
 
 struct floor_change {
@@ -65,6 +66,10 @@ struct step {
     uint64_t             stamp;      /* highest of a stream that is forgotten */
     bool                 has_looked; /* at all streams; the next has to go then: */
     int64_t              due;
+
+    struct silent_step silent;
+    bool               has_chores; /* a pass or a sweep wants the next step at once */
+    bool awaits_survey;            /* so does the survey, since the size of the log depends on it */
 };
 
 /* ---- what is due ---- */
@@ -81,19 +86,28 @@ after(struct wall at, uint64_t ms)
     return at.ms < INT64_MAX / 2 && ms < INT64_MAX / 2 ? at.ms + (int64_t)ms : INT64_MAX;
 }
 
+/* Sets *over to the bytes by which the log exceeds its limit.  Without a limit, the survey only
+ * serves a warning, and is in no hurry. */
 static enum err
-bytes_over(struct store *s, uint64_t bytes, uint64_t *over)
+bytes_over(struct step *t, uint64_t *over)
 {
     static const enum statement pragma[] = {SQL_PAGES, SQL_PAGES_FREE};
-    uint64_t                    pages[2] = {0};
-    enum err                    e        = ERR_OK;
-    *over                                = 0;
-    for (int i = 0; i < 2 && bytes > 0 && e == ERR_OK; i++)
+    struct store               *s        = t->s;
+    uint64_t                    pages[2] = {0}, limit = t->policy->bytes;
+    enum err                    e = ERR_OK;
+    *over                         = 0;
+    for (int i = 0; i < 2 && e == ERR_OK; i++)
         while (sql_next(s->db, s->sql[pragma[i]], &e))
             pages[i] = sql_u64(s->sql[pragma[i]], 0);
     uint64_t used = (pages[0] - pages[1]) * STORE_PAGE_BYTES;
-    if (bytes > 0 && e == ERR_OK && used > bytes)
-        *over = used - bytes;
+    if (e == ERR_OK && (!t->has_begun || !s->survey.is_running))
+        e = survey_step(s, limit, used, t->now);
+    uint64_t log_bytes = survey_log_bytes(&s->survey, used), rows = s->lsn + 1 - t->next;
+    if (log_bytes < rows * ROW_BYTES_MIN) /* so much is certain without a survey */
+        log_bytes = rows * ROW_BYTES_MIN;
+    if (limit > 0 && e == ERR_OK && log_bytes > limit)
+        *over = log_bytes - limit;
+    t->awaits_survey = limit > 0 && rows > 0 && s->survey.is_running;
     return e;
 }
 
@@ -200,14 +214,17 @@ take_message(struct step *t, uint64_t lsn, uint64_t id, uint64_t seq, uint64_t t
     if (!topic)
         return t->is_careful ? ERR_OK : ERR_CORRUPT;
     lose(t, topic);
-    if (topic->lsn != lsn || topic->mark.seq != seq)
-        return ERR_OK;
-    if (topic->count == topic->removed + topic->lost) {
-        enum err e = topics_end_if_expired(t->s, topic, lsn, age_ms, &topic->is_ending);
+    bool     is_last = topic->count == topic->removed + topic->lost;
+    enum err e       = is_last ? silent_unlist_if_cleared(t->s, topic) : ERR_OK;
+    if (e != ERR_OK || topic->lsn != lsn || topic->mark.seq != seq)
+        return e;
+    if (is_last) {
+        e = topics_end_if_expired(t->s, topic, lsn, age_ms, &topic->is_ending);
         if (e != ERR_OK || topic->is_ending)
             return e;
     }
     t->work += STEP_KEPT + 2 * STEP_PAGE * (uint32_t)(texts / STORE_PAGE_BYTES); /* it is copied */
+    survey_add_row(&t->s->survey, texts);
     return latest_keep(t->s, lsn);
 }
 
@@ -545,6 +562,25 @@ take_streams(struct step *t)
     return e;
 }
 
+/* ---- silent topics, and the ends of sessions ---- */
+
+static enum err
+take_leftovers(struct step *t)
+{
+    bool     has_ends = false;
+    enum err e        = silent_plan(t->s, t->policy, t->now, &t->silent);
+    if (e == ERR_OK)
+        e = session_ends_find(t->s, t->policy, t->now, &has_ends);
+    if (e == ERR_OK && (has_ends || t->silent.has_new_milestone || t->silent.end_count > 0))
+        e = begin(t);
+    if (e == ERR_OK)
+        e = silent_write(t->s, &t->silent);
+    if (e == ERR_OK && has_ends)
+        e = session_ends_drop(t->s, t->policy);
+    t->has_chores = t->silent.after.next_id > 0 || t->s->promises->sweep.is_running;
+    return e;
+}
+
 /* ---- the step ---- */
 
 /* Neither the last lsn nor the highest stamp falls when the stream goes that had them. */
@@ -576,7 +612,7 @@ write_step(struct step *t)
         e = write_marks(t);
     uint64_t over = 0;
     if (e == ERR_OK)
-        e = bytes_over(t->s, t->policy->bytes, &over); /* `freed` was a guess */
+        e = bytes_over(t, &over); /* `freed` was a guess */
     /* A small rest is no backlog, and can wait for the next commit. */
     bool may_wait =
         t->is_carried && t->s->join_tends > 0 && over <= t->policy->bytes / STORE_EXCESS_PARTS;
@@ -612,6 +648,8 @@ follow(struct step *t)
         topics_newest(t->topic[i], &(struct entry){0});
         s->topics.has_ended = true;
     }
+    silent_follow(s, &t->silent);
+    s->survey.removed_bytes += t->freed;
     if (t->topics > 0)
         s->topics.removals = t->removals;
     for (uint32_t i = 0; i < t->retired_count; i++)
@@ -629,6 +667,12 @@ follow(struct step *t)
     }
 }
 
+static bool
+wants_next_step(const struct step *t)
+{
+    return t->more || t->has_chores || t->awaits_survey;
+}
+
 static struct retained *
 tell(struct step *t)
 {
@@ -638,7 +682,7 @@ tell(struct step *t)
     struct stream_floor *floor  = (struct stream_floor *)(void *)(r + 1);
     uint64_t            *id     = (uint64_t *)(void *)(floor + t->floors);
     *r                          = (struct retained){.lsn_first       = t->s->lsn_first,
-                                                    .more            = t->more,
+                                                    .more            = wants_next_step(t),
                                                     .count           = t->floors,
                                                     .retired_count   = t->retired_count,
                                                     .forgotten_count = t->forgotten_count,
@@ -671,11 +715,13 @@ step_fini(struct step *t)
 static enum err
 take(struct step *t)
 {
-    enum err e = bytes_over(t->s, t->policy->bytes, &t->over);
+    enum err e = bytes_over(t, &t->over);
     if (e == ERR_OK)
         e = take_front(t);
     if (e == ERR_OK && !t->more)
         e = take_streams(t);
+    if (e == ERR_OK && !t->is_careful) /* damage among them must not stop the log's retention */
+        e = take_leftovers(t);
     if (e == ERR_OK && t->has_begun)
         e = write_step(t);
     if (e != ERR_OK)
@@ -721,7 +767,7 @@ finish(struct step *t, enum err e)
     struct retained *r = NULL;
     if (e == ERR_OK)
         follow(t);
-    if (e == ERR_OK && t->has_begun)
+    if (e == ERR_OK && (t->has_begun || wants_next_step(t)))
         r = tell(t);
     t->s->retain_lsn = r && t->more ? t->s->lsn : 0;
     step_fini(t);

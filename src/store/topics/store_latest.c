@@ -55,6 +55,7 @@ put(struct store *s, const struct topic *t, const struct batch *b)
     else
         sqlite3_bind_null(q, 8);
     sql_bind_blob(q, 9, m->body.p, m->body.n);
+    survey_add_row(&s->survey, m->headers.n + m->body.n);
     return sql_run(s->db, q);
 }
 
@@ -235,6 +236,9 @@ latest_take(struct store *s, const struct batch *b)
     err = put(s, topic, b);
     /* No message of the log brings it back after a crash, so its row says it at once. */
     topics_newest(topic, &e);
+    topics_set_listed(&s->topics, topic, true);
+    if (err == ERR_OK && topic->count == topic->removed)
+        err = silent_unlist_if_cleared(s, topic);
     return err == ERR_OK ? topics_write_newest(s, topic) : err;
 }
 

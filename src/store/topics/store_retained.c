@@ -47,6 +47,8 @@ retained_msgs_put(struct store *s, const struct topic *topic, const struct batch
     sql_bind_u64(q, 1, topic->id);
     while (sql_next(s->db, q, &e))
         has_retained = sql_u64(q, 0) > 0;
+    if (!has_retained)
+        survey_add_row(&s->survey, 2 * m->topic.n + m->headers.n + m->body.n);
     q = s->sql[SQL_STANDING];
     sql_bind_u64(q, 1, topic->id);
     sql_bind_text(q, 2, m->topic);

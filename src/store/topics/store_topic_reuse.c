@@ -84,6 +84,7 @@ topics_free_if_empty(struct store *s, struct topic *topic, bool *is_gone)
     if (e != ERR_OK)
         return e;
     *is_gone = true;
+    t->unlisted -= topic->is_unlisted;
     add_free_id(t, (struct topic_free_id){topic->id, topic->slot});
     map_remove(&t->by_name, hash64(name), topic);
     t->at[topic->id - 1] = NULL;

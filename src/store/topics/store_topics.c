@@ -88,6 +88,7 @@ topics_of(struct store *s, struct str name, struct topic **out)
     *out = topics_find(&s->topics, name);
     if (*out)
         return ERR_OK;
+    survey_add_row(&s->survey, 2 * name.n); /* the index repeats the name */
     enum err e = topics_reuse_id(s, name, out);
     if (e != ERR_OK || *out)
         return e;
@@ -117,8 +118,17 @@ topics_newest(struct topic *t, const struct entry *e)
 }
 
 void
-topics_count(struct topic *topic, const struct entry *e)
+topics_set_listed(struct topics *t, struct topic *topic, bool is_listed)
 {
+    t->unlisted -= topic->is_unlisted;
+    t->unlisted += !is_listed;
+    topic->is_unlisted = !is_listed;
+}
+
+void
+topics_count(struct topics *t, struct topic *topic, const struct entry *e)
+{
+    topics_set_listed(t, topic, true);
     topic->count++;
     if (!topic->is_internal && topics_is_newer(topic, e))
         topics_newest(topic, e);
@@ -263,7 +273,7 @@ visit_part(struct store *s, struct topics_part *part, store_topic_visitor *visit
     const struct topic *after  = name.n > 0 ? topics_find(&s->topics, name) : NULL;
     size_t              bytes  = 0;
     part->places               = s->topics.count - (hidden ? 1 : 0);
-    part->total                = part->places - s->topics.free_count;
+    part->total                = part->places - s->topics.free_count - s->topics.unlisted;
     part->err                  = name.n > 0 && (!after || after == hidden) ? ERR_NOTFOUND : ERR_OK;
     if (part->err != ERR_OK)
         return;
@@ -271,7 +281,7 @@ visit_part(struct store *s, struct topics_part *part, store_topic_visitor *visit
     for (uint32_t looked = 0; at < part->places && looked < TOPICS_PART_LOOK; at++, looked++) {
         const struct topic *t = topic_at(s, hidden, at);
         name                  = t ? (struct str){t->name, t->name_bytes} : STR("");
-        if (!t || !str_starts(name, prefix))
+        if (!t || t->is_unlisted || !str_starts(name, prefix))
             continue;
         if (part->limit == 0 || bytes > TOPICS_PART_BYTES)
             break;
@@ -291,7 +301,7 @@ store_topics(struct store *s, store_topic_visitor *visit, void *ctx)
     }
     for (uint32_t i = 0; i < s->topics.count; i++) {
         const struct topic *t = s->topics.at[i];
-        if (t && !t->is_internal)
+        if (t && !t->is_internal && !t->is_unlisted)
             visit(ctx, (struct str){t->name, t->name_bytes}, messages_left(t), t->lsn);
     }
 }

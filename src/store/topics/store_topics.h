@@ -22,6 +22,7 @@
 
 #include "base/map.h"
 #include "store/store.h"
+#include "store/topics/store_silent.h"
 #include "store/topics/store_tally.h"
 
 struct store;
@@ -38,6 +39,7 @@ struct topic {
     bool     is_ending;    /* the topic ends if the current step of retention succeeds */
     uint16_t name_bytes;
     uint8_t  empty_tallies; /* tallies that found the topic empty and its row up to date */
+    bool     is_unlisted;   /* lists leave the topic out until it gets another message */
     uint32_t lost;          /* messages that the current step of retention removes */
     /* Messages that retention has removed; removed_row is the value in the row. */
     uint64_t removed;
@@ -66,6 +68,8 @@ struct topics {
     uint64_t              lsn;       /* meta.topics_lsn */
     uint32_t              removals;  /* number of rows in the table `removals` */
     struct tally          tally;     /* the pass that writes the rows a few at a time */
+    uint32_t              unlisted;  /* number of topics with is_unlisted */
+    struct silence        silence;
 };
 
 /* Returns the topic with this name, or NULL. */
@@ -83,7 +87,9 @@ void topics_find_many(struct topics *t, const struct msg *m, uint32_t count, str
 enum err topics_of(struct store *s, struct str name, struct topic **out);
 /* Counts a stored message, and makes it the topic's newest if it is newer.  Call it in lsn
  * order. */
-void topics_count(struct topic *topic, const struct entry *e);
+void topics_count(struct topics *t, struct topic *topic, const struct entry *e);
+/* Says whether lists show the topic.  This is not saved. */
+void topics_set_listed(struct topics *t, struct topic *topic, bool is_listed);
 /* Returns true if `e` is newer than the topic's newest message, by (lamport, stream, seq). */
 bool topics_is_newer(const struct topic *t, const struct entry *e);
 /* Makes `e` the topic's newest message, in memory only. */

@@ -245,10 +245,11 @@ store_disk(const struct store *s)
 }
 
 uint64_t
-store_used_bytes(struct store *s)
+store_log_bytes(struct store *s)
 {
     uint64_t pages = pragma(s, SQL_PAGES), unused = pragma(s, SQL_PAGES_FREE);
-    return pages > unused ? (pages - unused) * STORE_PAGE_BYTES : 0;
+    uint64_t used = pages > unused ? (pages - unused) * STORE_PAGE_BYTES : 0;
+    return s->survey.has_result ? survey_log_bytes(&s->survey, used) : used;
 }
 
 void
