@@ -78,11 +78,11 @@ print_config_page(void)
         "Sections at the end of the file say something of the topics that match a filter. A\n"
         "change takes effect at SIGHUP.\n\n"
         "  [topic \"ticks/#\"]\n  store = no\n\n"
-        "With \"store = no\", messages are delivered at once and never stored. With \"keep = 1\", "
-        "only\n"
-        "the newest message of each topic is kept. With \"expire = 1h\", nobody gets a message "
-        "that\n"
-        "is older, unless its publisher gave it another time.");
+        "With \"store = no\", messages are delivered at once and never stored. With\n"
+        "\"keep = 10\", only the newest 10 messages of each topic are kept, and with\n"
+        "\"retention = 1d\" only those of the last day. Both spare the newest and the retained\n"
+        "message. With \"expire = 1h\", nobody gets a message that is older, unless its\n"
+        "publisher gave it another time.");
     printf(".SH USERS\n");
     manual_paragraphs(
         "With \"engine = jetstream\", a section for each user takes the place of 'hearsay user'. "

@@ -5,12 +5,16 @@
 
 #define NAME "topics"
 
+enum { WAIT_MS = 10000, WAIT_SIZES_MS = 600000 };
+
 static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
-    {"timeout", OPTION_TIME, "10s", "TIME", "how long to wait for the answer"},
+    {"timeout", OPTION_TIME, NULL, "TIME", "how long to wait [10s; with --sizes 10m]"},
     {"prefix", OPTION_TEXT, NULL, "TEXT", "only topics that begin with TEXT"},
     {"after", OPTION_TEXT, NULL, "TOPIC", "continue a list after the last topic that it showed"},
-    {"limit", OPTION_NUMBER, NULL, "N", "list at most N topics [all]"},
+    {"limit", OPTION_NUMBER, NULL, "N", "list at most N topics [all; with --sizes 100]"},
+    {"sizes", OPTION_FLAG, NULL, "", "show the stored bytes, summed by level; needs an admin"},
+    {"levels", OPTION_NUMBER, NULL, "N", "with --sizes: sum by N levels behind the prefix [1]"},
     {"json", OPTION_FLAG, NULL, "", "print the broker's JSON answer unchanged"},
 };
 static const struct command_line usage = {
@@ -21,6 +25,7 @@ static const struct command_line usage = {
 };
 
 static const struct table_column column[] = {
+    {.key = "bytes", .title = "BYTES", .right = true},
     {.key = "messages", .title = "MESSAGES", .right = true},
     {.key = "topic", .title = "TOPIC"},
 };
@@ -29,7 +34,7 @@ static const struct table_column column[] = {
 static size_t
 read_params(const struct options *o, struct hearsay_pair *param)
 {
-    static const char *const name[] = {"prefix", "after", "limit"};
+    static const char *const name[] = {"prefix", "after", "limit", "levels"};
     size_t                   count  = 0;
     for (size_t i = 0; i < sizeof name / sizeof *name; i++)
         if (options_text(o, name[i]))
@@ -37,23 +42,47 @@ read_params(const struct options *o, struct hearsay_pair *param)
     return count;
 }
 
+static void
+print_sizes(const struct view *all)
+{
+    const struct json_value *complete = view_get(all, "complete");
+    bool                     is_complete;
+    table_print(view_items(view_get(all, "sizes")), column, 3);
+    if (complete && json_bool(complete, &is_complete) && !is_complete)
+        fprintf(stderr, "hearsay " NAME ": there are too many names, so large ones may be missing: "
+                        "use fewer --levels, or a longer --prefix\n");
+}
+
 int
 cli_topics(int argc, char **argv)
 {
     struct options      o;
     struct view         all;
-    struct hearsay_pair param[3];
+    struct hearsay_pair param[4];
     int                 code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
+    bool sizes = options_flag(&o, "sizes");
+    if (options_text(&o, sizes ? "after" : "levels")) {
+        fprintf(stderr, "hearsay " NAME ": %s\n",
+                sizes ? "--after does not work with --sizes: use --prefix"
+                      : "--levels needs --sizes");
+        return EXIT_USAGE;
+    }
     struct hearsay *h = cli_open(&o, NAME);
     if (!h)
         return EXIT_USAGE;
-    hearsay_set_timeouts(h, options_ms(&o, "timeout"), options_ms(&o, "timeout"));
+    if (options_text(&o, "timeout"))
+        hearsay_set_timeouts(h, options_ms(&o, "timeout"), options_ms(&o, "timeout"));
+    else
+        hearsay_set_timeouts(h, WAIT_MS, sizes ? WAIT_SIZES_MS : WAIT_MS);
     bool json = options_flag(&o, "json");
-    code      = view_ask_topics(&all, h, NAME, param, read_params(&o, param), json);
-    if (code < 0 && !json)
-        table_print(view_items(view_get(&all, "topics")), column, 2);
+    code = (sizes ? view_ask_sizes : view_ask_topics)(&all, h, NAME, param, read_params(&o, param),
+                                                      json);
+    if (code < 0 && !json && sizes)
+        print_sizes(&all);
+    else if (code < 0 && !json)
+        table_print(view_items(view_get(&all, "topics")), column + 1, 2);
     hearsay_close(h);
     return code >= 0 ? code : cli_finish(NAME);
 }

@@ -220,8 +220,11 @@ get_msg(struct wire_in *in, struct msg *m)
 {
     m->flags = get_flags(in, WIRE_MSG_FLAGS);
     expect(in, m->flags != MSG_REPLACED, "a message that is replaced, and there");
+    expect(in, m->flags == 0 || msg_flags_are_valid(m->flags), "contradictory flags of a message");
     if (m->flags & MSG_DIGEST_ONLY) {
         m->digest = get_hash(in);
+        if (m->flags & MSG_NAMED)
+            m->topic = get_text(in, 2, TOPIC_BYTES_MAX);
         return;
     }
     size_t body = (size_t)get(in, 4);
@@ -399,7 +402,7 @@ get_batch(struct wire_in *in, struct batch **batch, const struct batch *head)
     for (uint32_t i = 0; i < b->count && !in->problem; i++) {
         get_msg(in, &msg[i]);
         bodies += msg[i].body.n;
-        others += msg[i].topic.n + msg[i].headers.n;
+        others += msg[i].flags & MSG_DELETED ? 0 : msg[i].topic.n + msg[i].headers.n;
     }
     expect(in, bodies <= BATCH_BODY_BYTES_MAX || b->count == 1, "bodies of a batch too long");
     expect(in, others <= BATCH_REST_BYTES_MAX, "topics, headers and deps of a batch too long");

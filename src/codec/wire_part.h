@@ -3,7 +3,7 @@
 #define CODEC_WIRE_PART_H
 
 #include "codec/wire.h"
-#include "core/types/types_replaced.h"
+#include "core/types/types_erased.h"
 
 /* A payload being read.  After the first problem everything reads as zero. */
 struct wire_in {
@@ -36,7 +36,7 @@ enum {
     WIRE_HEADS_FLAGS  = HEADS_FULL | HEADS_CATCHING_UP | HEADS_NO_STORE | HEADS_GAPS |
                        HEADS_HOLD_OFF | HEADS_LATER | HEADS_DEFERRED,
     WIRE_PUSH_FLAGS = PUSH_PULLED | PUSH_DEFERRED,
-    WIRE_MSG_FLAGS  = MSG_DIGEST_ONLY | MSG_REPLACED,
+    WIRE_MSG_FLAGS  = MSG_ERASED | MSG_FINAL | MSG_WAS_RETAINED | MSG_NAMED,
     WIRE_PART_FLAGS = PART_GIVEN_UP,
 };
 

@@ -107,7 +107,7 @@ static size_t
 msg_bytes(const struct msg *m, struct str body)
 {
     if (m->flags & MSG_DIGEST_ONLY)
-        return 1 + sizeof m->digest.b;
+        return 1 + sizeof m->digest.b + (m->flags & MSG_NAMED ? 2 + m->topic.n : 0);
     return 1 + 4 + 2 + m->topic.n + 4 + m->headers.n + body.n;
 }
 
@@ -126,6 +126,8 @@ put_msg(struct wire_out *o, const struct msg *m)
     *at++ = m->flags;
     if (m->flags & MSG_DIGEST_ONLY) {
         memcpy(at, m->digest.b, sizeof m->digest.b);
+        if (m->flags & MSG_NAMED)
+            copy(be_put(at + sizeof m->digest.b, m->topic.n, 2), m->topic);
         return;
     }
     at = be_put(at, m->body.n, 4);

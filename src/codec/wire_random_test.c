@@ -2,6 +2,7 @@
 
 #include "base/blob.h"
 #include "base/prng.h"
+#include "core/types/types_erased.h"
 #include "tests/wire_kit.h"
 
 #include <stdio.h>
@@ -95,6 +96,11 @@ random_msg(void)
         return (struct msg){.flags = MSG_DIGEST_ONLY, .digest = random_hash()};
     struct msg m = {.topic = words(TOPIC_BYTES_MAX - 1), .headers = words(300), .body = words(500)};
     m.topic.n++;
+    if (prng_below(&rng, 5) == 0) {
+        uint8_t reason = prng_below(&rng, 2) ? MSG_EXPIRED : MSG_DELETED | MSG_WAS_RETAINED;
+        return (struct msg){
+            .topic = m.topic, .flags = MSG_ERASED | MSG_NAMED | reason, .digest = random_hash()};
+    }
     return m;
 }
 

@@ -40,6 +40,15 @@ origin_of(struct str host, const struct addr *self)
     return (struct str){p, host_n + port_n};
 }
 
+/* With two members, the peer that has erased a message is the only one to ask. */
+static bool
+wants_erased(void *ctx, struct str topic)
+{
+    struct broker           *b    = ctx;
+    const struct topic_rule *rule = rules_find(&b->rules, topic);
+    return (rule->keep | rule->retention_ms) == 0 && roster_count(&b->roster) > 2;
+}
+
 struct broker *
 broker_new(const struct broker_config *config, struct mono now)
 {
@@ -67,8 +76,10 @@ broker_new(const struct broker_config *config, struct mono now)
     rules_init(&b->rules, config->options.rule, config->options.rule_count);
     queue_init(&b->live);
     gossip_init(&b->gossip);
-    b->gossip.deferral      = &b->deferral;
-    b->deferral.interval_ms = config->options.sync_interval_ms;
+    b->gossip.wants_erased     = wants_erased;
+    b->gossip.wants_erased_ctx = b;
+    b->gossip.deferral         = &b->deferral;
+    b->deferral.interval_ms    = config->options.sync_interval_ms;
     log_recover(b, config->recovered);
     gossip_recover(&b->gossip, &b->journal, config->recovered);
     compare_init(&b->compare);

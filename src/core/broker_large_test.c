@@ -2,7 +2,7 @@
 #include "core/log/batch.h"
 #include "core/broker_part.h"
 #include "core/gossip/gossip_part.h"
-#include "core/types/types_replaced.h"
+#include "core/types/types_erased.h"
 #include "tests/broker_kit.h"
 
 enum { LONG_BYTES = 2 * BATCH_BODY_BYTES_MAX };
@@ -195,6 +195,49 @@ an_upgraded_broker_looks_for_digests(void **state)
     }
 }
 
+/* Broken if a peer is sent a reason or a topic for which it would close the link. */
+static void
+reasons_go_only_to_peers_that_know_them(void **state)
+{
+    (void)state;
+    static struct gossip g;
+    struct out           out;
+    out_init(&out);
+    for (int is_damaged = 0; is_damaged < 2; is_damaged++) {
+        const struct msg    m    = {.flags = MSG_ERASED | MSG_EXPIRED | MSG_NAMED,
+                                    .topic = is_damaged ? STR("#") : STR("t")};
+        struct gossip_link  link = {.peer.capabilities =
+                                       is_damaged ? CAPABILITIES : CAN_PART | CAN_LONG};
+        struct batch       *b    = batch_make(&(struct batch_parts){
+                     .stream = 7, .first = 2, .lamport_first = 1, .msg = &m, .count = 1});
+        const struct batch *fit  = link_fit(&g, &link, &out, b);
+        assert_true(fit->msg->flags == MSG_ERASED && fit->msg->topic.n == 0);
+        assert_true(hash128_eq(b->chain, fit->chain));
+        blob_drop(b);
+    }
+    out_fini(&out);
+}
+
+/* Broken if a broker asks for messages that it would erase, or that no other member can have. */
+static void
+only_brokers_without_a_rule_miss_erased_messages(void **state)
+{
+    (void)state;
+    const struct topic_rule     rule    = {.filter = STR("t"), .store = true, .keep = 1};
+    const struct broker_options options = {.rule = &rule, .rule_count = 1};
+    const struct msg            m       = {.flags = MSG_ERASED | MSG_NAMED, .topic = STR("t")};
+    const struct batch          b       = {.msg = &m, .count = 1};
+    struct desk                 d;
+    open_desk(&d);
+    link_that_can(&d, 0, 3000, CAPABILITIES);
+    assert_false(bare_misses_erased(broker_gossip(d.b), &b));
+    link_that_can(&d, 1, 3002, CAPABILITIES);
+    assert_true(bare_misses_erased(broker_gossip(d.b), &b));
+    assert_int_equal(step(&d, &(struct fact){.kind = FACT_OPTIONS, .options = &options}), ERR_OK);
+    assert_false(bare_misses_erased(broker_gossip(d.b), &b));
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -202,6 +245,8 @@ main(void)
         cmocka_unit_test(who_takes_none_gets_its_digest),
         cmocka_unit_test(long_live_messages_go_to_who_takes_them),
         cmocka_unit_test(what_was_replaced_is_told_to_who_knows_it),
+        cmocka_unit_test(only_brokers_without_a_rule_miss_erased_messages),
+        cmocka_unit_test(reasons_go_only_to_peers_that_know_them),
         cmocka_unit_test(an_upgraded_broker_looks_for_digests),
         cmocka_unit_test(memory_is_given_back_in_steps),
     };

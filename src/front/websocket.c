@@ -3,7 +3,7 @@
 #include "base/big_endian.h"
 #include "base/mem.h"
 #include "codec/base64.h"
-#include "codec/sha1.h"
+#include "base/sha1.h"
 
 #include <wslay/wslay.h>
 

@@ -548,7 +548,7 @@ recover(struct server *s, struct buf *problem)
     enum err e = store_open(&s->embedded->store, &sc, &recovered, problem);
     if (e != ERR_OK)
         return e;
-    server_keep_newest(s, s->embedded->topic_rules);
+    server_erase_by_rules(s);
     e = store_reader_open(&s->embedded->reader, s->embedded->store);
     if (e != ERR_OK) {
         buf_sayf(problem, "the log in '%s' cannot be read: %s", s->data_dir, err_text(e));

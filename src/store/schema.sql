@@ -1,4 +1,4 @@
--- schema.sql - the tables of broker.db, version 4; views.sql has the views.  docs/STORE.md
+-- schema.sql - the tables of broker.db, version 5; views.sql has the views.  docs/STORE.md
 -- gives an overview.  store_schema.c upgrades older files to this version.
 --
 -- All 64-bit numbers are SQLite integers.  A stream is below 2^63; a nonce or a version
@@ -54,9 +54,11 @@ CREATE TABLE messages (
     lamport INTEGER NOT NULL,
     topic   INTEGER,                -- topics.id; NULL: a gap, or only the digest is left
     wall_ms INTEGER NOT NULL,       -- the origin's clock
-    flags   INTEGER NOT NULL,       -- 1 digest only, 2 late, 4 gap, 8 replaced by a newer one
+    flags   INTEGER NOT NULL,       -- 1 digest only, 2 late, 4 gap, 8 erased; with 8: 16 expired,
+                                    -- 32 deleted, 64 was retained, and 256 for each 32 bytes
+                                    -- that it has left unused in its page
     digest  BLOB    NOT NULL,       -- over topic, headers and body
-    headers TEXT,                   -- "name: value" lines
+    headers TEXT,                   -- "name: value" lines; flags 32 and 64: its tombstone
     body    BLOB
 );
 

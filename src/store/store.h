@@ -129,11 +129,6 @@ struct store_writes {
  * thread may call it. */
 struct store_writes store_writes(const struct store *s);
 
-/* Of which topics only the newest message is kept whole, and the digest of others?  NULL: of none.
- * `ctx` is a blob, of which a reference is kept.  From the next message on. */
-typedef bool store_keeps(const void *ctx, struct str topic);
-void         store_keep_newest(struct store *s, store_keeps *keeps, const void *ctx);
-
 /* One line per topic: name, messages, newest lsn.  Runs on the store's thread. */
 typedef void store_topic_visitor(void *ctx, struct str name, uint64_t count, uint64_t newest_lsn);
 void         store_topics(struct store *s, store_topic_visitor *visit, void *ctx);

@@ -7,13 +7,14 @@
 
 #include "base/blob.h"
 #include "base/check.h"
-#include "core/types/types_replaced.h"
+#include "base/mem.h"
 #include "core/types/types_retained.h"
 #include "base/trace.h"
 #include "store/store_marks.h"
 #include "store/wal/store_room.h"
 #include "store/retention/store_step.h"
 #include "store/store_pack.h"
+#include "store/store_erase_hooks.h"
 
 #include <string.h>
 #include <sys/stat.h>
@@ -49,13 +50,18 @@ void
 commit_bind_text(sqlite3_stmt *q, const struct msg *m, const struct topic *topic)
 {
     sql_bind_blob(q, 8, m->digest.b, sizeof m->digest.b);
-    if (!topic) {
+    if (topic)
+        sql_bind_u64(q, 5, topic->id);
+    else
         sqlite3_bind_null(q, 5);
-        sqlite3_bind_null(q, 9);
+    if (m->flags & MSG_DIGEST_ONLY) {
+        if (!topic && m->flags & MSG_NAMED)
+            sql_bind_text(q, 9, m->topic); /* the name of its tombstone */
+        else
+            sqlite3_bind_null(q, 9);
         sqlite3_bind_null(q, 10);
         return;
     }
-    sql_bind_u64(q, 5, topic->id);
     if (m->headers.n > 0)
         sql_bind_text(q, 9, m->headers);
     else
@@ -82,9 +88,7 @@ insert_one(struct store *s, const struct waiting *w, uint32_t row)
     sql_bind_u64(q, 1, w->lsn + row);
     sql_bind_u64(q, 3, b->first + w->first + row);
     sql_bind_u64(q, 4, b->lamport_first + w->first + row);
-    sql_bind_u64(q, 7,
-                 w->flags | (m->flags & MSG_DIGEST_ONLY ? ROW_DIGEST_ONLY : 0) |
-                     (m->flags & MSG_REPLACED ? ROW_REPLACED : 0));
+    sql_bind_u64(q, 7, w->flags | row_flags_of(m));
     commit_bind_text(q, m, w->topic[row]);
     return sql_run(s->db, q);
 }
@@ -141,9 +145,9 @@ append_message(struct store *s, struct waiting *w, uint32_t i, struct topic *fou
     const struct msg   *m     = &b->msg[i];
     struct mark         mark  = {b->stream, b->first + i};
     struct entry        e     = {.lsn = s->lsn + 1, .mark = mark, .lamport = b->lamport_first + i};
-    struct topic       *topic = m->flags & MSG_DIGEST_ONLY ? NULL : found;
+    struct topic       *topic = msg_has_topic(m) ? found : NULL;
     enum err            err   = ERR_OK;
-    if (!topic && !(m->flags & MSG_DIGEST_ONLY))
+    if (!topic && msg_has_topic(m))
         err = topics_of(s, m->topic, &topic);
     if (err != ERR_OK)
         return err;
@@ -156,20 +160,23 @@ append_message(struct store *s, struct waiting *w, uint32_t i, struct topic *fou
         return err;
     s->lsn = e.lsn;
     segment_add(&s->segment, topic, &e);
-    uint64_t before = topic ? topic->lsn : 0;
-    if (topic)
-        topics_count(&s->topics, topic, &e);
-    else
+    if (!topic && !(m->flags & MSG_DELETED)) /* it may be a record */
         record_coverage_add_missed(s, mark.stream, mark.seq, mark.seq);
-    if (is_plain || !topic)
+    if (!topic)
+        return eraser_on_erased(s, m, &e);
+    const struct located before = {topic->lsn, topic->mark};
+    eraser_on_append(s, topic, b, i);
+    topics_count(&s->topics, topic, &e);
+    if (is_plain)
         return ERR_OK;
-    if (topic->keeps_newest)
-        err = replace_older(s, topic, before, e.lsn);
-    if (err != ERR_OK)
-        return err;
+    if (m->flags & MSG_REPLACED)
+        return eraser_on_erased(s, m, &e);
     if (topic->is_internal)
         return record_table_apply_msg(s, b, i, e.lsn);
-    return m->headers.n > 0 ? retained_msgs_put(s, topic, b, i, e.lsn) : ERR_OK;
+    err = retained_msgs_put(s, topic, b, i, e.lsn);
+    if (err != ERR_OK || !topic->keeps_newest)
+        return err;
+    return eraser_replace(s, topic, topic->lsn == e.lsn ? before : (struct located){e.lsn, mark});
 }
 
 void
@@ -200,7 +207,9 @@ append_batch(struct store *s, const struct commit *c, struct wall received)
     sql_bind_u64(s->sql[SQL_MESSAGE], 6, (uint64_t)b->wall.ms);
     if (e == ERR_OK && batch_is_gap(b))
         e = append_gap(s, b);
-    struct waiting rows = {.batch = b, .flags = c->late ? ROW_LATE : 0, .lsn = s->lsn + 1};
+    struct batch  *erased = eraser_apply_deletions(s, b);
+    struct waiting rows   = {
+          .batch = erased ? erased : b, .flags = c->late ? ROW_LATE : 0, .lsn = s->lsn + 1};
     for (uint32_t first = 0; first < b->count && e == ERR_OK; first += TOPICS_AT_ONCE) {
         struct topic *found[TOPICS_AT_ONCE];
         uint32_t      count = b->count - first < TOPICS_AT_ONCE ? b->count - first : TOPICS_AT_ONCE;
@@ -208,6 +217,7 @@ append_batch(struct store *s, const struct commit *c, struct wall received)
         for (uint32_t i = 0; i < count && e == ERR_OK; i++)
             e = append_message(s, &rows, first + i, found[i]);
     }
+    mem_free(erased);
     if (e != ERR_OK)
         return e;
     streams_append(s, st, b, received);
@@ -259,6 +269,16 @@ write_frozen(struct store *s, uint64_t stream)
 }
 
 static enum err
+write_supplied(struct store *s, const struct commit *c, struct wall received)
+{
+    struct batch       *erased = eraser_apply_deletions(s, c->batch);
+    const struct batch *b      = erased ? erased : c->batch;
+    enum err e = c->kind == COMMIT_LATEST ? latest_take(s, b) : repair_batch(s, b, received);
+    mem_free(erased);
+    return e;
+}
+
+static enum err
 write_one(struct store *s, const struct commit *c, struct wall received)
 {
     enum err e;
@@ -289,11 +309,9 @@ write_one(struct store *s, const struct commit *c, struct wall received)
         e = streams_write(s); /* an origin may be asked for */
         return e == ERR_OK ? record_table_merge(s, c->records) : e;
     case COMMIT_LATEST:
-        e = pack_flush(s);
-        return e == ERR_OK ? latest_take(s, c->batch) : e;
     case COMMIT_REPAIR:
         e = pack_flush(s);
-        return e == ERR_OK ? repair_batch(s, c->batch, received) : e;
+        return e == ERR_OK ? write_supplied(s, c, received) : e;
     case COMMIT_WHOLE:
         return sql_meta_put(s, "whole", c->lsn);
     case COMMIT_CEILING:

@@ -10,6 +10,7 @@
 #include "base/trace.h"
 #include "store/retention/store_expired.h"
 #include "store/store_marks.h"
+#include "store/store_erase_hooks.h"
 
 #include <string.h>
 
@@ -209,6 +210,8 @@ load_state(struct store *s)
                      from, take_message);
     if (e == ERR_OK && s->promises)
         e = record_coverage_load(s);
+    if (e == ERR_OK)
+        e = eraser_load(s);
     s->is_loaded = e == ERR_OK;
     if (e == ERR_OK)
         ages_cut(&s->ages, s->lsn);

@@ -7,6 +7,8 @@
 #include "base/mem.h"
 #include "base/trace.h"
 #include "store/store_pack.h"
+#include "store/store_erase_hooks.h"
+#include "store/store_tombstones.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,11 +19,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static const char pragmas[] = "PRAGMA page_size = 4096; PRAGMA auto_vacuum = 0;"
+/* On an existing file, setting auto_vacuum would be a write. */
+static const char new_pragmas[] = "PRAGMA page_size = 4096; PRAGMA auto_vacuum = INCREMENTAL";
+
+static const char pragmas[] = "PRAGMA page_size = 4096;"
                               "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;"
                               "PRAGMA wal_autocheckpoint = 0; PRAGMA locking_mode = NORMAL;"
                               "PRAGMA cache_size = -2000; PRAGMA mmap_size = 0;"
-                              "PRAGMA temp_store = MEMORY; PRAGMA secure_delete = OFF;"
+                              "PRAGMA temp_store = MEMORY; PRAGMA secure_delete = FAST;"
                               "PRAGMA foreign_keys = OFF; PRAGMA trusted_schema = OFF";
 
 static char *
@@ -150,7 +155,11 @@ open_db(struct store *s, struct buf *problem)
     }
     s->device  = st.st_dev;
     s->inode   = st.st_ino;
-    enum err e = sql_exec(s->db, pragmas);
+    enum err e = st.st_size == 0 ? sql_exec(s->db, new_pragmas) : ERR_OK;
+    if (e == ERR_OK)
+        e = sql_exec(s->db, pragmas);
+    if (e == ERR_OK)
+        e = tombstones_register(s);
     if (e == ERR_OK)
         aside_check_wal(s);
     tend_watch_wal(s); /* after wal_autocheckpoint, which takes the place of its hook */
@@ -209,6 +218,7 @@ free_store(struct store *s)
     mem_free(s->turns);
     load_forget(s);
     load_recovered_fini(s);
+    eraser_free(s->eraser);
     gather_trim(&s->gather);
     buf_fini(&s->scratch);
     buf_fini(&s->texts);
@@ -236,6 +246,7 @@ store_open(struct store **store, const struct store_config *config,
     store_set_reserve(s, config->reserve_bytes);
     s->disk.has_room = true;
     s->turns         = turns_new();
+    s->eraser        = eraser_new();
     buf_init(&s->scratch, 0);
     buf_init(&s->texts, 0);
 
@@ -278,6 +289,5 @@ store_close(struct store *s)
     if (!s)
         return;
     tend_close(s);
-    store_keep_newest(s, NULL, NULL);
     free_store(s);
 }

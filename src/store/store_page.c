@@ -69,7 +69,9 @@ void
 page_lost(struct page_maker *m, const struct entry *e)
 {
     struct entry *last = m->count > 0 && m->may_grow ? &m->entry[m->count - 1] : NULL;
-    if (last && last->mark.stream == e->mark.stream && last->gap_to + 1 == e->mark.seq) {
+    if (last && last->mark.stream == e->mark.stream && last->gap_to + 1 == e->mark.seq &&
+        (last->gap_expired > 0) == (e->gap_expired > 0)) {
+        last->gap_expired += e->gap_expired;
         last->gap_to  = e->gap_to;
         last->lamport = e->lamport;
         return;

@@ -32,7 +32,8 @@ struct str page_text(struct page_maker *m, struct str s);
 struct str page_settled(const struct page_maker *m, struct str s);
 /* All texts of `e` come from page_text(). */
 void page_entry(struct page_maker *m, const struct entry *e);
-/* A gap of what is damaged: one together with the last entry, when it follows that. */
+/* A gap of what is damaged or erased.  It joins the last entry if it follows that, and both or
+ * neither have expired. */
 void page_lost(struct page_maker *m, const struct entry *e);
 /* Takes over one reference. */
 void page_batch(struct page_maker *m, struct batch *b, uint64_t lsn);

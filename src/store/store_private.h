@@ -13,6 +13,7 @@
 #define STORE_STORE_PRIVATE_H
 
 #include "base/map.h"
+#include "core/types/types_erased.h"
 #include "store/retention/ages.h"
 #include "store/store.h"
 #include "store/wal/store_gather.h"
@@ -24,6 +25,21 @@
 #include <pthread.h>
 #include <sqlite3.h>
 enum { ROW_DIGEST_ONLY = 1, ROW_LATE = 2, ROW_GAP = 4, ROW_REPLACED = 8 };
+/* Only with ROW_REPLACED: the flags of core/types/types_erased.h, and the slack of erase/eraser.h.
+ */
+enum { ROW_EXPIRED = 16, ROW_DELETED = 32, ROW_WAS_RETAINED = 64 };
+enum { ROW_FINAL = ROW_EXPIRED | ROW_DELETED, ROW_SLACK_SHIFT = 8, ROW_SLACK_UNIT = 32 };
+enum { ROW_REASON_SHIFT = 2, ROW_REASON = ROW_REPLACED | ROW_FINAL | ROW_WAS_RETAINED };
+_Static_assert((MSG_REPLACED | MSG_FINAL | MSG_WAS_RETAINED) << ROW_REASON_SHIFT == ROW_REASON,
+               "the flags of a row follow from those of its message");
+
+static inline uint64_t
+row_flags_of(const struct msg *m)
+{
+    return (m->flags & MSG_DIGEST_ONLY ? ROW_DIGEST_ONLY : 0) |
+           ((uint64_t)m->flags << ROW_REASON_SHIFT & ROW_REASON);
+}
+
 /* Of a message of which only the digest came, and that nothing replaced. */
 #define ROW_IS_BARE "flags & 13 = 1"
 enum { STREAM_FROZEN = 1, STREAM_RETIRED = 2, STORE_FILE_MODE = 0640 };
@@ -93,7 +109,18 @@ enum statement {
     SQL_STANDING,
     SQL_STANDS,
     SQL_CLEARED_DROP,
-    SQL_REPLACE,
+    SQL_STANDING_DROP,
+    SQL_TOPIC_REMOVED,
+    SQL_TOMBSTONE,
+    SQL_TOMBSTONE_PUT,
+    SQL_TOMBSTONES_TRIM,
+    SQL_TEXT,
+    SQL_ERASE,
+    SQL_RANGE,
+    SQL_RANGE_ROWS,
+    SQL_RANGE_DROP,
+    SQL_COPIES,
+    SQL_AUTO_VACUUM,
     SQL_COUNT
 };
 
@@ -195,6 +222,7 @@ struct store {
 
     struct packer   *packer; /* store_pack.h */
     struct unpacker *unpacker;
+    struct eraser   *eraser; /* erase/eraser.h */
 
     struct topics_queue parts; /* of listings of topics */
 };
@@ -277,7 +305,7 @@ enum err peers_known(struct store *s, const struct known_vector *known);
 
 /* A row of batches, but for 4 (lsn), 7 (received_ms) and 8 (flags). */
 void commit_bind_batch(struct store *s, sqlite3_stmt *q, const struct batch *b);
-/* Columns 5 and 8 to 10 of a row of messages; no topic: its digest alone. */
+/* Columns 5 and 8 to 10 of a row of messages; `topic` is NULL unless msg_has_topic(). */
 void     commit_bind_text(sqlite3_stmt *q, const struct msg *m, const struct topic *topic);
 enum err commit_begin(struct store *s);
 /* COMMIT, or ROLLBACK when e is not OK or the COMMIT fails; the outcome. */

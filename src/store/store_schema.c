@@ -16,12 +16,13 @@ static const char all_views[] =
 #include "views.inc"
     ;
 
-/* What came without a new version. */
+/* Tables that are made wherever they are missing. */
 static const char later_tables[] =
 #include "standing.inc"
 #include "promises.inc"
 #include "notes.inc"
 #include "ended.inc"
+#include "tombstones.inc"
     ;
 
 /* Of the index nothing is carried over but where the segments lie. */
@@ -50,8 +51,15 @@ static const char to_3[] = "CREATE INDEX batches_gaps ON batches(stream, last)"
 /* In version 3 each batch had its own row.  Those rows stay as they are. */
 static const char to_4[] = "ALTER TABLE batches ADD COLUMN pack BLOB;";
 
+/* Version 5 has the table `tombstones` and more flags.  A release that ignored them would bring
+ * older retained messages back.  A file without the table `standing` is older than expiry, so its
+ * messages were not meant to expire: they are hidden, but not erased. */
+static const char to_5[] =
+    "INSERT OR IGNORE INTO meta SELECT 'expiry_lsn', (SELECT max(head_lsn) + 1"
+    " FROM streams) WHERE 'standing' NOT IN (SELECT name FROM sqlite_schema);";
+
 /* step[i] brings a file from version i to i + 1, but for its views. */
-static const char *const step[] = {NULL, to_2, to_3, to_4};
+static const char *const step[] = {NULL, to_2, to_3, to_4, to_5};
 enum { SCHEMA_VERSION = sizeof step / sizeof *step };
 
 static enum err

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/trace.h"
+#include "store/store_tombstones.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -19,6 +20,13 @@ static const char messages_text[] =
     " headers, body) VALUES " ROW_AT("?1", 0) ROWS(1, 2, 3, 4, 5) ROWS(6, 7, 8, 9, 10)
         ROWS(11, 12, 13, 14, 15);
 _Static_assert(SQL_MESSAGES_ROWS == 16, "the statement has so many");
+
+#define TEXT_BYTES "ifnull(length(headers), 0) + ifnull(length(body), 0)"
+#define SLACK "min(" TEXT_BYTES " + 16, 4000) / 32"
+#define SMALL_ROWS " FROM messages WHERE lsn >= ?1 AND lsn <= ?2 AND " TEXT_BYTES " <= ?3"
+#define COPIES(table, lsn)                                                                         \
+    "SELECT topic, stream, seq, lamport, wall_ms, headers, length(body), " lsn " FROM " table      \
+    " WHERE topic >= ?1 AND topic <= ?2"
 
 static const char *const text_of[SQL_COUNT] = {
     [SQL_BEGIN]     = "BEGIN IMMEDIATE",
@@ -69,7 +77,7 @@ static const char *const text_of[SQL_COUNT] = {
                         " origin, digest, headers, body)"
                         " VALUES (?1, ?2, ?3, ?4, ?5, 0, ?6, ?7, ?8, ?9)",
     [SQL_KEPT_DROP]   = "DELETE FROM kept WHERE topic = ?1",
-    [SQL_HEADERS]     = "SELECT headers FROM messages WHERE lsn = ?1",
+    [SQL_HEADERS]     = "SELECT headers, flags FROM messages WHERE lsn = ?1",
     [SQL_LATEST_LOG]  = "SELECT m.lsn, m.stream, m.seq, m.lamport, m.wall_ms, m.flags, s.origin,"
                         " m.headers, m.body, m.digest FROM messages m"
                         " JOIN streams s ON s.stream = m.stream JOIN batch_at(m.stream, m.seq) b"
@@ -107,10 +115,28 @@ static const char *const text_of[SQL_COUNT] = {
                             " ON CONFLICT(addr, stream) DO UPDATE SET seq = ?3",
     [SQL_KNOWN_DROP]      = "DELETE FROM vectors WHERE addr = ?1 AND stream = ?2",
     [SQL_STANDING]        = retained_msgs_put_sql,
-    [SQL_STANDS]          = "SELECT length(body) > 0, stream, seq FROM standing WHERE topic = ?1",
     [SQL_CLEARED_DROP]    = "DELETE FROM standing WHERE topic = ?1 AND length(body) = 0",
-    [SQL_REPLACE]         = "UPDATE messages SET flags = flags | 9, headers = NULL, body = NULL"
-                            " WHERE lsn = ?1 AND flags & 1 = 0",
+    [SQL_STANDS]          = "SELECT length(body) > 0, stream, seq, lsn, lamport FROM standing"
+                            " WHERE topic = ?1",
+    [SQL_STANDING_DROP]   = "DELETE FROM standing WHERE topic = ?1",
+    [SQL_TOPIC_REMOVED]   = "UPDATE topics SET removed = removed + 1 WHERE id = ?1",
+    [SQL_TOMBSTONE]       = "SELECT " TOMBSTONE_COLUMNS " FROM tombstones b WHERE topic = ?1",
+    [SQL_TOMBSTONE_PUT]   = "INSERT INTO tombstones(topic, stream, seq, lamport, hash, in_log)"
+                            " VALUES (?1, ?2, ?3, ?4, ?5, ?6) ON CONFLICT(topic) DO UPDATE"
+                            " SET stream = ?2, seq = ?3, lamport = ?4, hash = ?5, in_log = ?6",
+    [SQL_TOMBSTONES_TRIM] = "DELETE FROM tombstones"
+                            " WHERE id <= (SELECT max(id) FROM tombstones) - ?1",
+    [SQL_TEXT]            = "SELECT headers, body, digest FROM messages WHERE lsn = ?1",
+    [SQL_ERASE]           = "UPDATE messages SET flags = flags | ?2 | (" SLACK " << 8),"
+                            " topic = iif(?2 & 32, NULL, topic), headers = ?3, body = NULL"
+                            " WHERE lsn = ?1",
+    [SQL_RANGE]           = "SELECT lsn, stream, seq, lamport, topic, wall_ms, flags, headers,"
+                            " length(body) FROM messages WHERE lsn >= ?1 AND lsn <= ?2",
+    [SQL_RANGE_ROWS]      = "SELECT lsn, stream, seq, lamport, topic, wall_ms, flags & 255,"
+                            " digest, headers, body" SMALL_ROWS,
+    [SQL_RANGE_DROP]      = "DELETE" SMALL_ROWS,
+    [SQL_COPIES]          = COPIES("kept", "NULL") " UNION ALL " COPIES("standing", "lsn"),
+    [SQL_AUTO_VACUUM]     = "PRAGMA auto_vacuum",
 };
 
 /* Of a COMMIT that fails sqlite3_system_errno() says what an older failure was, or nothing; so

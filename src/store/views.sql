@@ -15,10 +15,12 @@ SELECT m.lsn                                                               AS ls
        m.lamport                                                           AS lamport,
        strftime('%Y-%m-%dT%H:%M:%fZ', m.wall_ms / 1000.0, 'unixepoch')     AS time,
        CASE WHEN m.flags & 4 THEN 'gap'
+            WHEN m.flags & 33 = 33 THEN 'deleted'
+            WHEN m.flags & 17 = 17 THEN 'expired'
             WHEN m.flags & 1 THEN 'removed'
             WHEN m.flags & 2 THEN 'late'
             ELSE 'message' END                                             AS kind,
-       rtrim(m.headers, char(10))                                          AS headers,
+       CASE WHEN m.flags & 1 = 0 THEN rtrim(m.headers, char(10)) END       AS headers,
        CAST(m.body AS TEXT)                                                AS body
 FROM messages m
 LEFT JOIN topics t ON t.id = m.topic
@@ -53,7 +55,7 @@ JOIN topics t ON t.id = r.topic
 LEFT JOIN messages m ON m.lsn = r.lsn
 LEFT JOIN kept k ON k.topic = r.topic AND k.stream = r.stream AND k.seq = r.seq
 LEFT JOIN streams s ON s.stream = r.stream
-WHERE r.place = 1 AND t.name <> '$hearsay/records'
+WHERE r.place = 1 AND coalesce(m.flags, k.flags, 0) & 8 = 0 AND t.name <> '$hearsay/records'
 ORDER BY t.name;
 
 DROP VIEW IF EXISTS lag;

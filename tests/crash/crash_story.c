@@ -5,6 +5,7 @@
 #include "core/log/batch.h"
 #include "store/store_page.h"
 #include "tests/crash/vfs_log.h"
+#include "store/store_erase.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -343,11 +344,31 @@ failed(struct story *s, enum err e)
 /* Of one topic only the newest message is kept whole. */
 #define NEWEST_ALONE STR("e")
 
+static const struct topic_rule *
+find_rule(const void *ctx, struct str topic)
+{
+    static const struct topic_rule newest_alone = {.keep = 1};
+    (void)ctx;
+    return str_eq(topic, NEWEST_ALONE) ? &newest_alone : NULL;
+}
+
 static bool
-keeps_newest(const void *ctx, struct str topic)
+concerns_nothing(const void *ctx, struct str topic)
 {
     (void)ctx;
-    return str_eq(topic, NEWEST_ALONE);
+    (void)topic;
+    return false;
+}
+
+/* Even a deletion that covers nothing makes the store repack rows, move pages and cut the file. */
+static void
+shrink_file(struct story *s)
+{
+    store_set_deletions(s->store, &(struct store_deletions){.version  = (uint64_t)s->clock,
+                                                            .concerns = concerns_nothing});
+    while (store_deletion_progress(s->store).phase != DELETION_GONE &&
+           store_erase(s->store, (struct wall){s->clock}))
+        continue;
 }
 
 static struct mark
@@ -519,7 +540,7 @@ story_open(struct story *s)
         if (i == 2)
             vfs_heal();
     }
-    store_keep_newest(s->store, keeps_newest, NULL);
+    store_set_rules(s->store, &(struct store_rules){.version = 1, .find = find_rule});
     MUST(!store_was_corrupt(s->store) || s->is_condemned);
     if (s->is_condemned && store_is_rebuilding(s->store)) /* maybe by an attempt that failed */
         begin_anew(s);
@@ -576,6 +597,8 @@ story_step(struct story *s)
     if (what < 38) { /* a checkpoint only when nothing was committed since the last one */
         store_tend(s->store, what & 1);
         store_tend(s->store, what & 2);
+        if (what == 37)
+            shrink_file(s);
         return "tend";
     }
     if (what == 38 && store_is_rebuilding(s->store)) {

@@ -364,7 +364,7 @@ def test_an_upgraded_broker_learns_what_was_replaced(cluster, tmp_path):
         page = old.http("GET", f"/topics/cam?cursor={cursor}&wait=20", timeout=30).json()
         got, cursor = got + len(page["messages"]), page["cursor"]
         gone += sum(g["to"] - g["from"] + 1 for g in page["gaps"])
-    assert (got, gone) == (66, 3)  # of what was replaced it cannot know the topic
+    assert (got, gone) == (66, 0)  # it learns the topic of what was replaced
     wait_for(lambda: old.sqlite("select count(*) from messages where flags = 1") == ["0"], 30, "all of them")
     pause(2)  # who finds damage again after so long takes the file for broken
     assert len(old.read_all()) == 67
@@ -464,8 +464,8 @@ def test_pictures_that_are_replaced(cluster, tmp_path):
         assert used < 10 * MiB, used
         broker.restart()
         page = broker.http("GET", "/topics?filter=frigate/%23&cursor=earliest&wait=0").json()
-        assert [body_of(m) for m in page["messages"]] == [b"closed", newest]
-        assert sum(g["to"] - g["from"] + 1 for g in page["gaps"]) == 12
+        assert [body_of(m) for m in page["messages"]] == [kept, b"closed", newest]
+        assert sum(g["to"] - g["from"] + 1 for g in page["gaps"]) == 11
         retained = broker.http("GET", "/retained/frigate/gate").json()["messages"]
         assert [body_of(m) for m in retained] == [kept]  # though a later one is not retained
     c = cluster.add(free_ports(1)[0], args=["--config", str(rules), "--join", f"127.0.0.1:{a.port}"]).start()

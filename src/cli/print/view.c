@@ -39,6 +39,13 @@ view_ask_topics(struct view *v, struct hearsay *h, const char *command,
     return ask(v, h, command, "/topics", param, param_count, as_it_is);
 }
 
+int
+view_ask_sizes(struct view *v, struct hearsay *h, const char *command,
+               const struct hearsay_pair *param, size_t param_count, bool as_it_is)
+{
+    return ask(v, h, command, "/sizes", param, param_count, as_it_is);
+}
+
 bool
 view_open(struct view *v, struct str json)
 {

@@ -20,6 +20,9 @@ int view_ask(struct view *v, struct hearsay *h, const char *command, const char 
 /* The same of /topics, with parameters. */
 int view_ask_topics(struct view *v, struct hearsay *h, const char *command,
                     const struct hearsay_pair *param, size_t param_count, bool as_it_is);
+/* The same of /sizes. */
+int view_ask_sizes(struct view *v, struct hearsay *h, const char *command,
+                   const struct hearsay_pair *param, size_t param_count, bool as_it_is);
 /* false: not a JSON object. */
 bool view_open(struct view *v, struct str json);
 /* NULL: no such member. */

@@ -6,7 +6,7 @@
 #include "core/types/page.h"
 #include "core/types/types_marks.h"
 #include "core/types/types_record.h"
-#include "core/types/types_replaced.h"
+#include "core/types/types_erased.h"
 #include "core/types/vector.h"
 
 #include <string.h>
@@ -560,12 +560,20 @@ pull_retired(struct session *s, const struct journal *j, struct entry *entry)
     return false;
 }
 
-/* Counts the messages from index `i` on that newer ones have replaced. */
+/* Returns true if the session would not have got this erased message anyway. */
+static bool
+is_no_loss(const struct session *s, const struct msg *m)
+{
+    return m->flags & MSG_FINAL || (m->flags & MSG_NAMED && !wants(s->filters, m->topic));
+}
+
+/* Counts the erased messages from index `i` on for which is_no_loss() gives `is_silent`. */
 static uint64_t
-count_replaced(const struct batch *b, uint64_t i)
+count_erased(const struct session *s, const struct batch *b, uint64_t i, bool is_silent)
 {
     uint64_t n = 0;
-    while (i + n < b->count && b->msg[i + n].flags & MSG_REPLACED)
+    while (i + n < b->count && b->msg[i + n].flags & MSG_REPLACED &&
+           is_no_loss(s, &b->msg[i + n]) == is_silent)
         n++;
     return n;
 }
@@ -578,22 +586,23 @@ lacks_text(const struct tail_item *t, uint64_t lsn)
     return !batch_is_gap(t->batch) && t->batch->msg[lsn - t->lsn].flags == MSG_DIGEST_ONLY;
 }
 
-/* A gap in memory, or messages that were replaced. */
+/* A gap in memory, or messages that were erased. */
 static bool
 pull_tail_gap(struct session *s, const struct journal *j, const struct tail_item *t,
               struct entry *entry)
 {
-    const struct batch *b    = t->batch;
-    uint64_t            i    = s->lsn - t->lsn;
-    uint64_t            n    = batch_is_gap(b) ? 1 : count_replaced(b, i);
-    uint64_t            last = batch_is_gap(b) ? b->gap_last : b->first + i + n - 1;
-    *entry                   = (struct entry){.lsn         = s->lsn,
-                                              .mark        = {b->stream, b->first + i},
-                                              .gap_to      = last,
-                                              .gap_expired = b->gap_expired,
-                                              .lamport     = b->lamport_first + i + n - 1,
-                                              .wall        = b->wall,
-                                              .origin      = journal_find(j, b->stream)->origin};
+    const struct batch *b         = t->batch;
+    uint64_t            i         = s->lsn - t->lsn;
+    bool                is_silent = !batch_is_gap(b) && is_no_loss(s, &b->msg[i]);
+    uint64_t            n         = batch_is_gap(b) ? 1 : count_erased(s, b, i, is_silent);
+    uint64_t            last      = batch_is_gap(b) ? b->gap_last : b->first + i + n - 1;
+    *entry                        = (struct entry){.lsn         = s->lsn,
+                                                   .mark        = {b->stream, b->first + i},
+                                                   .gap_to      = last,
+                                                   .gap_expired = is_silent ? n : b->gap_expired,
+                                                   .lamport     = b->lamport_first + i + n - 1,
+                                                   .wall        = b->wall,
+                                                   .origin      = journal_find(j, b->stream)->origin};
     s->lsn += n;
     return take_gap(s, entry, entry->lamport);
 }

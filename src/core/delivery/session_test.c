@@ -1,7 +1,7 @@
 #include "core/delivery/session.h"
 
 #include "core/types/vector.h"
-#include "core/types/types_replaced.h"
+#include "core/types/types_erased.h"
 #include "tests/session_kit.h"
 
 /* ---- starting ---- */
@@ -464,6 +464,31 @@ a_digest_behind_an_unwanted_message_is_read_from_disk(void **state)
     close_desk(&d);
 }
 
+/* Broken if a reader is told that it has lost a deleted message, or one of another topic. */
+static void
+only_losses_are_told(void **state)
+{
+    (void)state;
+    struct desk      d;
+    struct entry     e;
+    const struct msg msg[] = {{.flags = MSG_ERASED | MSG_DELETED},
+                              {.flags = MSG_ERASED | MSG_NAMED, .topic = STR("other")},
+                              {.flags = MSG_ERASED | MSG_NAMED, .topic = STR("t")}};
+    open_desk(&d, 1 << 20);
+    struct session *s = subscribe_at(&d, "t", &nothing);
+    store(&d, batch_make(&(struct batch_parts){.stream        = 7,
+                                               .first         = 1,
+                                               .lamport_first = 1,
+                                               .origin        = STR("h:1"),
+                                               .msg           = msg,
+                                               .count         = 3}));
+    assert_int_equal(session_pull(&d.all, s, &d.j, &e), ERR_OK);
+    assert_true(e.gap_to == 2 && e.gap_expired == 2);
+    assert_int_equal(session_pull(&d.all, s, &d.j, &e), ERR_OK);
+    assert_true(e.gap_to == 3 && e.gap_expired == 0);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -471,6 +496,7 @@ main(void)
         cmocka_unit_test(one_at_the_head_gets_what_comes),
         cmocka_unit_test(an_entry_says_where_it_is_from),
         cmocka_unit_test(digests_are_a_gap),
+        cmocka_unit_test(only_losses_are_told),
         cmocka_unit_test(one_behind_starts_at_what_it_lacks),
         cmocka_unit_test(a_cursor_ahead_of_this_broker_is_kept),
         cmocka_unit_test(a_cursor_carries_the_highest_stamp),

@@ -263,34 +263,37 @@ struct gossip {
     struct list        lacking, released;
     struct list        clocks; /* held back, and nobody shows what for: longest first */
     uint64_t           causal_wait_ms;
-    struct mono        heads_soon;    /* MONO_NEVER: nothing to tell */
-    bool               heads_late;    /* some links get theirs in the next turn */
-    uint64_t           floors_at;     /* journal.floor_moves when they were looked at */
-    uint64_t           floors_closed; /* ... and when they were closed last */
-    bool               floors_open;
-    bool               pulling, disk_works, catching_up;
-    size_t             too_large; /* for our disk: of such texts the digest is stored */
-    uint32_t           pull_link, pull_last;
-    uint32_t           pull_idle; /* link that was pulled from in vain last, or LINKS_MAX */
-    struct mono        pull_progress, asked;
-    struct mono        offers_at, offers_since; /* judged next; the first that was not yet */
-    struct mono        latest_until;            /* LATESTs may still come */
-    uint32_t           gaps_storing, latest_storing;
-    uint32_t           reads; /* under way, also for pulls that are over */
-    uint64_t           ids, pulls, refused;
-    uint64_t           link_ups;             /* so far */
-    uint64_t           waived, late, holes;  /* marks; messages; batches dropped behind a hole */
-    uint64_t           gaps;                 /* taken */
-    uint64_t           live_in, live_missed; /* messages: came; not sent to a slow peer */
-    struct left_outs   left_out;
-    struct repairs     repairs;
-    struct bares       bares;
-    uint64_t           own;          /* the stream of what is published here; 0: nothing was */
-    bool               own_news;     /* some peer may be told of more of it */
-    uint32_t           carrier;      /* the link that alone is pushed to; LINKS_MAX: all are */
-    uint64_t           carrier_has;  /* of `own`, at the last turn */
-    struct mono        carried;      /* its last progress */
-    struct mono        narrow_until; /* at the least */
+    /* Says whether to ask other members for messages of a topic that a peer's rule has erased. */
+    bool (*wants_erased)(void *ctx, struct str topic);
+    void            *wants_erased_ctx;
+    struct mono      heads_soon;    /* MONO_NEVER: nothing to tell */
+    bool             heads_late;    /* some links get theirs in the next turn */
+    uint64_t         floors_at;     /* journal.floor_moves when they were looked at */
+    uint64_t         floors_closed; /* ... and when they were closed last */
+    bool             floors_open;
+    bool             pulling, disk_works, catching_up;
+    size_t           too_large; /* for our disk: of such texts the digest is stored */
+    uint32_t         pull_link, pull_last;
+    uint32_t         pull_idle; /* link that was pulled from in vain last, or LINKS_MAX */
+    struct mono      pull_progress, asked;
+    struct mono      offers_at, offers_since; /* judged next; the first that was not yet */
+    struct mono      latest_until;            /* LATESTs may still come */
+    uint32_t         gaps_storing, latest_storing;
+    uint32_t         reads; /* under way, also for pulls that are over */
+    uint64_t         ids, pulls, refused;
+    uint64_t         link_ups;             /* so far */
+    uint64_t         waived, late, holes;  /* marks; messages; batches dropped behind a hole */
+    uint64_t         gaps;                 /* taken */
+    uint64_t         live_in, live_missed; /* messages: came; not sent to a slow peer */
+    struct left_outs left_out;
+    struct repairs   repairs;
+    struct bares     bares;
+    uint64_t         own;          /* the stream of what is published here; 0: nothing was */
+    bool             own_news;     /* some peer may be told of more of it */
+    uint32_t         carrier;      /* the link that alone is pushed to; LINKS_MAX: all are */
+    uint64_t         carrier_has;  /* of `own`, at the last turn */
+    struct mono      carried;      /* its last progress */
+    struct mono      narrow_until; /* at the least */
 };
 
 #endif

@@ -1,9 +1,10 @@
 /* gossip_digest_only.c - fetches the content of messages of which only the digest arrived.
  *
  * A broker of an older release gets only the digest of a large message.  So does a broker that
- * pulls the message from such a broker, or that has no room for it on its disk.  (Messages that
- * were reduced to digests because a newer one replaced them are not fetched.) Names in gossip.h
- * call these messages "bare".
+ * pulls the message from such a broker, or that has no room for it on its disk.  Names in gossip.h
+ * call these messages "bare".  Erased messages (types_erased.h) are not fetched, unless a peer has
+ * erased one by a rule that this broker does not have.  That one counts as bare until each linked
+ * member that may have it was asked.
  *
  * Once this broker can take large messages, it fetches the missing content one batch at a time, in
  * the same way as it repairs damage (gossip_repair.h).  A digest that arrives now is added to the
@@ -24,9 +25,11 @@
  * message that is not in the list is complete. */
 #include "base/blob.h"
 #include "base/check.h"
+#include "base/mem.h"
 #include "base/trace.h"
 #include "core/log/batch.h"
 #include "core/gossip/gossip_part.h"
+#include "core/types/types_erased.h"
 
 /* A broker without digest-only messages saves its scan position after this many lsns.  So at
  * startup it scans at most about this many in vain. */
@@ -76,14 +79,32 @@ bare_too_large(const struct gossip *g, const struct batch *b)
     return batch_is_long(b) && b->msg->body.n >= g->too_large ? b->msg->body.n : 0;
 }
 
-/* Returns the digest-only form of the arrived batch.  The peer gets back the credit for the whole
- * batch, as if all of it had been stored. */
-static struct batch *
-strip_large_body(const struct intake *in, const struct arrival *it)
+static bool
+is_missed(const struct gossip *g, const struct msg *m)
 {
-    struct batch *bare = batch_without_long(it->batch);
-    if (it->pulled)
-        in->g->link[it->link].credit_due += batch_cost(it->batch) - batch_cost(bare);
+    return m->flags == (MSG_ERASED | MSG_NAMED) && g->wants_erased(g->wants_erased_ctx, m->topic);
+}
+
+bool
+bare_misses_erased(const struct gossip *g, const struct batch *b)
+{
+    for (uint32_t i = 0; i < b->count; i++)
+        if (is_missed(g, &b->msg[i]))
+            return true;
+    return false;
+}
+
+static struct batch *
+make_missed_bare(const struct gossip *g, const struct batch *b)
+{
+    struct msg *msg = mem_new(b->count * sizeof *msg);
+    for (uint32_t i = 0; i < b->count; i++) {
+        msg[i] = b->msg[i];
+        if (is_missed(g, &msg[i]))
+            msg[i] = (struct msg){.flags = MSG_DIGEST_ONLY, .digest = b->msg[i].digest};
+    }
+    struct batch *bare = batch_with_messages(b, msg);
+    mem_free(msg);
     return bare;
 }
 
@@ -95,7 +116,11 @@ bare_arrival(const struct intake *in, const struct arrival *it)
     size_t         too_large = bare_too_large(in->g, b);
     uint32_t       but       = too_large > 0 ? 0 : UINT32_C(1) << in->g->link[it->link].member;
     if (too_large > 0)
-        b = strip_large_body(in, it);
+        b = batch_without_long(b);
+    else if (bare_misses_erased(in->g, b))
+        b = make_missed_bare(in->g, b);
+    if (b != it->batch && it->pulled) /* the peer gets back the credit for all that it has sent */
+        in->g->link[it->link].credit_due += batch_cost(it->batch) - batch_cost(b);
     const struct damage d = {b->stream, b->first, batch_last(b), b->chain, 0, true, false};
     if (batch_is_whole(b))
         return b;

@@ -3,7 +3,7 @@
 #include "base/trace.h"
 #include "core/gossip/gossip_part.h"
 #include "core/types/types_large.h"
-#include "core/types/types_replaced.h"
+#include "core/types/types_erased.h"
 #include "core/types/vector.h"
 #include "tests/gossip_kit.h"
 
@@ -764,6 +764,46 @@ retries_come_last(void **state)
     log_close(&l);
 }
 
+static bool
+wants_topic(void *ctx, struct str topic)
+{
+    (void)ctx;
+    return str_eq(topic, STR("wanted"));
+}
+
+/* Broken if a broker without the rule settles for the first digest, or never stops asking. */
+static void
+each_member_is_asked_for_what_a_rule_erased(void **state)
+{
+    const struct msg msg[] = {{.flags = MSG_ERASED | MSG_NAMED, .topic = STR("wanted")},
+                              {.flags = MSG_ERASED | MSG_NAMED, .topic = STR("other")}};
+    struct batch    *b     = batch_make(&(struct batch_parts){.stream        = STREAM,
+                                                              .first         = 1,
+                                                              .lamport_first = 1,
+                                                              .origin        = STR("h:1"),
+                                                              .msg           = msg,
+                                                              .count         = 2});
+    struct log       l;
+    (void)state;
+    log_open(&l);
+    l.d.g.wants_erased = wants_topic;
+    for (uint32_t link = 0; link < 3; link++)
+        link_that_can(&l, link, CAPABILITIES);
+    get(&l.d, 0, again(b), PUSH_PULLED);
+    commit_all(&l.d);
+    assert_int_equal(journal_find(&l.d.j, STREAM)->bare, 2);
+    for (uint32_t link = 0; link < 3; link++)
+        get_heads(&l.d, link, HEADS_FULL, STREAM, 2);
+    for (uint32_t link = 1; link < 3; link++) {
+        assert_int_equal(next_pulled(&l, link), 1);
+        get(&l.d, link, again(b), PUSH_PULLED);
+        commit_all(&l.d);
+    }
+    assert_true(repair_is_over(&l.d.g.repairs));
+    blob_drop(b);
+    log_close(&l);
+}
+
 int
 main(void)
 {
@@ -788,6 +828,7 @@ main(void)
         cmocka_unit_test(what_was_not_stored_is_forgotten),
         cmocka_unit_test(a_gap_is_an_answer),
         cmocka_unit_test(retries_come_last),
+        cmocka_unit_test(each_member_is_asked_for_what_a_rule_erased),
     };
     trace_set_sink(trace_drop, NULL);
     return cmocka_run_group_tests_name("bare", test, NULL, NULL);

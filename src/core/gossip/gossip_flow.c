@@ -188,7 +188,11 @@ store(const struct intake *in, const struct arrival *it, bool late)
         arrival_drop(in, it); /* our disk is slower than the link: pull it later */
         return;
     }
-    struct batch *b = bare_arrival(in, it);
+    struct batch *b = bare_arrival(in, it), *whole = b != it->batch ? it->batch : NULL;
+    if (whole && !batch_is_long(whole)) { /* it has no more for subscribers than `b` */
+        out_drop(in->out, whole);
+        whole = NULL;
+    }
     journal_hand_over(in->j, b);
     s->progress = in->now;
     l->storing += it->pulled;
@@ -198,7 +202,7 @@ store(const struct intake *in, const struct arrival *it, bool late)
     commits_add(in->c, in->out,
                 &(struct pending){.commit      = {.kind = COMMIT_BATCH, .late = late},
                                   .batch       = b,
-                                  .whole       = b != it->batch ? it->batch : NULL,
+                                  .whole       = whole,
                                   .pulled      = it->pulled,
                                   .link        = it->link,
                                   .link_id     = l->id,

@@ -12,7 +12,7 @@
 #include "base/trace.h"
 #include "core/log/batch.h"
 #include "core/gossip/gossip_part.h"
-#include "core/types/types_replaced.h"
+#include "core/types/types_erased.h"
 
 bool
 link_takes_long(const struct gossip_link *l)
@@ -51,13 +51,21 @@ long_comes_later(const struct gossip *g, const struct gossip_link *l)
     return g->cuts[l->member].is_resting && l->peer.capabilities & CAN_LATER;
 }
 
+/* No digest covers the topic of an erased message, and a peer would refuse a damaged one. */
+static bool
+takes_erased(const struct gossip_link *l, const struct batch *b)
+{
+    return l->peer.capabilities & CAN_ERASE && batch_is_valid(b);
+}
+
 struct batch *
 link_fit(const struct gossip *g, struct gossip_link *l, struct out *out, struct batch *b)
 {
     if (batch_is_long(b) ? try_send_large(&g->cuts[l->member], l, b)
-                         : link_takes_long(l) || !has_replaced(b))
+                         : !has_replaced(b) || takes_erased(l, b))
         return b;
-    struct batch *bare = batch_without_long(b);
+    struct batch *bare = link_takes_long(l) && !batch_is_long(b) ? batch_with_flags(b, MSG_ERASED)
+                                                                 : batch_without_long(b);
     out_drop(out, bare);
     return bare;
 }

@@ -209,10 +209,12 @@ size_t bare_too_large(const struct gossip *g, const struct batch *b);
 /* Returns the batch that goes to the store: the arrived one, or a new one with only its digest. The
  * caller keeps its reference to the arrived batch. */
 struct batch *bare_arrival(const struct intake *in, const struct arrival *it);
-void          bare_link_up(struct gossip *g, struct mono now);
-void          bare_on_page(struct gossip *g, const struct page *page, struct mono now);
-void          bare_turn(const struct intake *in);
-struct mono   bare_deadline(const struct gossip *g);
+/* Returns true if a peer's rule has erased a message of `b` that this broker would have kept. */
+bool        bare_misses_erased(const struct gossip *g, const struct batch *b);
+void        bare_link_up(struct gossip *g, struct mono now);
+void        bare_on_page(struct gossip *g, const struct page *page, struct mono now);
+void        bare_turn(const struct intake *in);
+struct mono bare_deadline(const struct gossip *g);
 
 /* ---- gossip_serve.c ---- */
 

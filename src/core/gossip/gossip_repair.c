@@ -689,8 +689,9 @@ repair_take(const struct intake *in, const struct arrival *it)
         return true;
     }
     r->in_vain |= UINT32_C(1) << in->g->link[it->link].member;
-    r->whole = batch_is_whole(it->batch);
-    if (!r->whole && holder_of(in->g, in->j, r, &other)) { /* who may have all of it */
+    r->whole   = batch_is_whole(it->batch);
+    bool lacks = !r->whole || bare_misses_erased(in->g, it->batch);
+    if (lacks && holder_of(in->g, in->j, r, &other)) { /* who may have all of it */
         want(r, in->now);
         blob_drop(it->batch);
         return true;

@@ -298,6 +298,8 @@ send_latest(struct serving *v, const struct entry *e)
     const struct msg m = {.topic = e->topic, .headers = e->headers, .body = e->body};
     if (body_is_large(m.body.n) && !link_takes_long(v->l))
         return;
+    if (topic_is_internal(m.topic) && !(v->l->peer.capabilities & CAN_ERASE))
+        return; /* a tombstone */
     send(v,
          &(struct frame){.kind   = FRAME_LATEST,
                          .latest = {e->mark, e->lamport, e->wall, m, .blob = e->blob}},

@@ -393,12 +393,13 @@ kept_messages_go_between_gaps_and_batches(void **state)
     close_desk(&d);
 }
 
-/* Broken when an older release is sent a kept message that it ends the link for. */
+/* Broken when an older release is sent a tombstone, or a kept message that it ends the link for. */
 static void
 long_kept_messages_go_to_who_takes_them(void **state)
 {
     (void)state;
-    const struct entry two[] = {
+    const struct entry kept[] = {
+        {.mark = {3, 4}, .lamport = 4, .topic = STR("$hearsay/erased/0")},
         {.mark = {3, 2}, .lamport = 2, .wall = {7}, .topic = STR("t"), .body = STR("long")},
         {.mark = {3, 3}, .lamport = 3, .wall = {8}, .topic = STR("u"), .body = STR("y")}};
     large_above_bytes = 3;
@@ -412,9 +413,9 @@ long_kept_messages_go_to_who_takes_them(void **state)
         get_pull(&d, 0, &VECTOR({3, 1}), CREDIT_BYTES);
         turn(&d);
         turn(&d);
-        gossip_on_page(&d.g, read_asked(&d)->read.reader, kept_page(two, 2, 0), d.now);
+        gossip_on_page(&d.g, read_asked(&d)->read.reader, kept_page(kept, 3, 0), d.now);
         turn(&d);
-        assert_int_equal(count_sent(&d, 0, FRAME_LATEST), 1 + takes);
+        assert_int_equal(count_sent(&d, 0, FRAME_LATEST), 1 + 2 * takes);
         close_desk(&d);
     }
     large_above_bytes = BATCH_BODY_BYTES_MAX;

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "core/topics/filter.h"
+#include "core/types/types_erased.h"
 #include "core/types/types_large.h"
 
 #include <string.h>
@@ -150,16 +151,9 @@ batch_is_long(const struct batch *b)
 }
 
 struct batch *
-batch_without_long(const struct batch *b)
+batch_with_messages(const struct batch *b, const struct msg *msg)
 {
-    struct msg *msg = mem_new(b->count * sizeof *msg);
-    for (uint32_t i = 0; i < b->count; i++) {
-        msg[i] = b->msg[i];
-        if (batch_is_long(b))
-            msg[i] = (struct msg){.flags = MSG_DIGEST_ONLY, .digest = b->msg->digest};
-        msg[i].flags &= MSG_DIGEST_ONLY;
-    }
-    struct batch *older = batch_make(&(struct batch_parts){.stream        = b->stream,
+    struct batch *other = batch_make(&(struct batch_parts){.stream        = b->stream,
                                                            .first         = b->first,
                                                            .prev          = b->prev,
                                                            .lamport_first = b->lamport_first,
@@ -169,8 +163,31 @@ batch_without_long(const struct batch *b)
                                                            .deps_count    = b->deps_count,
                                                            .msg           = msg,
                                                            .count         = b->count});
+    other->age_ms       = b->age_ms;
+    return other;
+}
+
+struct batch *
+batch_with_flags(const struct batch *b, uint8_t known)
+{
+    struct msg *msg = mem_new(b->count * sizeof *msg);
+    for (uint32_t i = 0; i < b->count; i++) {
+        msg[i] = b->msg[i];
+        if (msg[i].flags & MSG_DIGEST_ONLY)
+            msg[i] = (struct msg){.flags = b->msg[i].flags & known, .digest = b->msg[i].digest};
+    }
+    struct batch *older = batch_with_messages(b, msg);
     mem_free(msg);
     return older;
+}
+
+struct batch *
+batch_without_long(const struct batch *b)
+{
+    if (!batch_is_long(b))
+        return batch_with_flags(b, MSG_DIGEST_ONLY);
+    return batch_with_messages(b,
+                               &(struct msg){.flags = MSG_DIGEST_ONLY, .digest = b->msg->digest});
 }
 
 struct batch *
@@ -238,6 +255,16 @@ batch_digests(struct batch *b)
 /* ---- judging ---- */
 
 static bool
+is_name_valid(const struct msg *m)
+{
+    struct hash128 key;
+    return m->flags & MSG_DELETED ? tombstone_parse(m->topic, &key)
+                                  : !client_topic_problem(m->topic);
+}
+
+/* The name of a tombstone does not count, since it may be longer than the texts that it replaces.
+ */
+static bool
 messages_are_valid(const struct batch *b)
 {
     size_t bodies = 0, rest = b->origin.n + b->deps_count * sizeof(struct mark);
@@ -245,10 +272,12 @@ messages_are_valid(const struct batch *b)
         const struct msg *m = &b->msg[i];
         if (!(m->flags & MSG_DIGEST_ONLY) && topic_problem(m->topic))
             return false;
+        if (m->flags & MSG_NAMED && !is_name_valid(m))
+            return false;
         if (m->headers.n > HEADERS_BYTES_MAX)
             return false;
         bodies += m->body.n;
-        rest += m->topic.n + m->headers.n;
+        rest += m->flags & MSG_DELETED ? 0 : m->topic.n + m->headers.n;
     }
     size_t most = b->count == 1 ? BODY_BYTES_MAX : BATCH_BODY_BYTES_MAX;
     return bodies <= most && rest <= BATCH_REST_BYTES_MAX;

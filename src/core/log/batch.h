@@ -32,6 +32,12 @@ struct batch_parts {
 /* A new blob with one reference: copies all parts, computes digests and chain. */
 struct batch *batch_make(const struct batch_parts *parts);
 
+/* Returns a new blob: the batch `b` with other forms of the same messages, such as erased ones. */
+struct batch *batch_with_messages(const struct batch *b, const struct msg *msg);
+/* Returns a new blob in which the digest-only messages have no names, and only the `known` flags.
+ */
+struct batch *batch_with_flags(const struct batch *b, uint8_t known);
+
 /* The same batch for peers without CAN_LONG: with the digest in place of a long message, and no
  * word of what was replaced.
  */

@@ -129,7 +129,9 @@ struct entry {
 struct topic_rule {
     struct str filter;
     bool       store;
-    uint32_t   expire_s; /* of messages that do not say it themselves; 0: they never expire */
+    uint32_t   expire_s;     /* of messages that do not say it themselves; 0: they never expire */
+    uint32_t   keep;         /* the store keeps only so many messages of each topic; 0: all */
+    uint64_t   retention_ms; /* the store erases older messages; 0: it does not */
 };
 
 /* Marks that several hold; a blob (base/blob.h). */

@@ -1,8 +1,8 @@
 /* types_replaced.h - tells apart the two reasons why a broker has only the digest of a message.
  *
- * For some topics, the operator wants to keep only the newest message.  The store then reduces each
- * older message to its digest (hash), which keeps the batch verifiable, and flags it as replaced.
- * No broker tries to get the content of a replaced message back.
+ * When the store erases a message (types_erased.h), it replaces the message by its digest (hash),
+ * which keeps the batch verifiable.  A broker that has stored a message as replaced does not try to
+ * get its content back.
  *
  * A digest-only message without that flag has lost its content by accident, for example because it
  * passed through an older release.  A peer may still have it in full, and the broker asks for
@@ -17,7 +17,7 @@
  * (types_frame.h), which also stands for large messages.  Other peers receive the batch without the
  * bit.
  *
- * The functions below rely on MSG_DIGEST_ONLY being 1, and on msg.flags having no third bit. */
+ * The functions below rely on MSG_DIGEST_ONLY being 1. */
 enum { MSG_REPLACED = 2 };
 
 /* Returns the number of digest-only messages in the batch, whether replaced or not. */

@@ -179,8 +179,11 @@ test_wrong_files_are_named(void **state)
         {"[topic \"\"]\nstore = no\n", "line 1: "},
         {"[topic \"a/#/b\"]\nstore = no\n", "line 1: "},
         {"[topic \"a\"]\nstore = maybe\n", "[topic \"a\"], store: it must be yes or no"},
-        {"[topic \"a\"]\nport = 1\n", "the settings of a topic are store, keep and expire"},
-        {"[topic \"a\"]\nkeep = 2\n", "it must be 1, for the newest message alone, or all"},
+        {"[topic \"a\"]\nport = 1\n",
+         "the settings of a topic are store, keep, retention and expire"},
+        {"[topic \"a\"]\nkeep = 0\n", "it must be a number of messages from 1 to 1000000, or all"},
+        {"[topic \"a\"]\nkeep = 1000001\n", "from 1 to 1000000"},
+        {"[topic \"a\"]\nretention = 0\n", "it must be a time from 1s"},
         {"[topic \"a\"]\nexpire = 10\n", "[topic \"a\"], expire: it must be a time from 1s"},
         {"[topics \"a\"]\nstore = no\n", "section"},
     };

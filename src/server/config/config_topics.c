@@ -14,6 +14,8 @@
 #define HEAD "[topic"
 #define SHORT "\1t " /* nobody writes that by hand */
 
+enum { KEEP_MAX = 1000000 }; /* the store needs 24 bytes of memory for each message that it keeps */
+
 /* What stands in quotes, to `to`; NULL: it does not end.  Else where it ended. */
 static const char *
 unquote(const char *at, uint8_t *to, struct str *filter)
@@ -83,7 +85,6 @@ config_topics_heads(struct config_topics *t, struct buf *text, const char **why)
     uint8_t *to = t->text = mem_new(text->n);
     t->rule               = mem_new(TOPIC_RULES_MAX * sizeof *t->rule);
     t->said               = mem_new(TOPIC_RULES_MAX * sizeof *t->said);
-    t->keeps_newest       = mem_new(TOPIC_RULES_MAX * sizeof *t->keeps_newest);
     for (uint32_t number = 1; *line; number++) {
         if (is_head(line)) {
             *why = read_head(t, line, &to);
@@ -112,14 +113,21 @@ config_topics_line(struct config_topics *t, uint32_t number, const char *name, c
 {
     struct str text = text_clean_value(str_cut(str_of(value), 0, str_index(str_of(value), '#')));
     if (str_eq_nocase(str_of(name), STR("keep"))) {
-        t->keeps_newest[number] = str_eq(text, STR("1"));
-        if (!t->keeps_newest[number] && !str_eq_nocase(text, STR("all")))
-            return "it must be 1, for the newest message alone, or all";
+        uint64_t keep = 0;
+        if (!str_eq_nocase(text, STR("all")) &&
+            (!str_to_u64(text, &keep) || keep == 0 || keep > KEEP_MAX))
+            return "it must be a number of messages from 1 to 1000000, or all";
+        t->rule[number].keep = (uint32_t)keep;
+    } else if (str_eq_nocase(str_of(name), STR("retention"))) {
+        uint32_t seconds;
+        if (!expiry_read(text, &seconds))
+            return "it " EXPIRY_TIMES;
+        t->rule[number].retention_ms = seconds * UINT64_C(1000);
     } else if (str_eq_nocase(str_of(name), STR("expire"))) {
         if (!expiry_read(text, &t->rule[number].expire_s))
             return "it " EXPIRY_TIMES;
     } else if (!str_eq_nocase(str_of(name), STR("store"))) {
-        return "the settings of a topic are store, keep and expire";
+        return "the settings of a topic are store, keep, retention and expire";
     } else if (!text_to_flag(text, &t->rule[number].store)) {
         return "it must be yes or no";
     }
@@ -134,8 +142,7 @@ config_topics_settle(struct config_topics *t)
     for (uint32_t i = 0; i < t->count; i++) {
         if (!t->said[i])
             continue;
-        t->keeps_newest[n] = t->keeps_newest[i];
-        t->rule[n++]       = t->rule[i];
+        t->rule[n++] = t->rule[i];
     }
     t->count = n;
 }
@@ -145,7 +152,6 @@ config_topics_free(struct config_topics *t)
 {
     mem_free(t->rule);
     mem_free(t->said);
-    mem_free(t->keeps_newest);
     mem_free(t->text);
     *t = (struct config_topics){0};
 }

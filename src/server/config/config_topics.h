@@ -12,9 +12,8 @@
 #include "core/types/types.h"
 
 struct config_topics {
-    struct topic_rule *rule;         /* one for each section */
-    bool              *said;         /* something, of each */
-    bool              *keeps_newest; /* whole, and of older messages the digests alone */
+    struct topic_rule *rule; /* one for each section */
+    bool              *said; /* something, of each */
     uint32_t           count;
     uint8_t           *text; /* the filters */
 };

@@ -66,8 +66,9 @@ commit_group_flush(struct server *s, struct commit_group *g)
         g->job[i]->users = access_read_updates(s, &commit[i]);
         records_find_watched(&commit[i], g->job[i]->is_alone, &g->job[i]->records);
     }
-    g->job[0]->is_first = true;
-    g->job[0]->disk     = *store_disk(s->embedded->store);
+    g->job[0]->is_first      = true;
+    g->job[0]->disk          = *store_disk(s->embedded->store);
+    g->job[0]->wants_erasing = store_wants_erasing(s->embedded->store);
     g->count = g->messages = 0;
     mem_free(commit);
     mem_free(result);
@@ -158,5 +159,7 @@ on_commit_done(struct server *s, struct commit_job *j)
     buf_fini(&j->records);
     if (j->has_retention_step)
         on_retain_carried(s, j->retained);
+    if (j->wants_erasing)
+        erasing_hurry(s);
     commit_drop(&j->commit);
 }

@@ -24,6 +24,7 @@ embedded_new(struct server *s)
     e->retire_ms       = server_retire_ms(s->config);
     e->tend            = (struct loop_timer){.fire = server_on_tend, .ctx = s};
     e->retain          = (struct loop_timer){.fire = server_on_retain, .ctx = s};
+    e->erasing.timer   = (struct loop_timer){.fire = server_on_erase, .ctx = s};
     buf_init(&e->live_answers, 0);
     list_init(&e->order_waits);
     vector_init(&e->keys_given_up);
@@ -39,7 +40,6 @@ embedded_free(struct embedded *e)
     mem_free(e->live_askers.at);
     buf_fini(&e->live_answers);
     vector_fini(&e->keys_given_up);
-    blob_drop(e->topic_rules);
     mem_free(e);
 }
 

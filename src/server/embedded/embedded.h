@@ -13,6 +13,7 @@
 
 #include "server/core_access.h"
 #include "server/server_private.h"
+#include "store/store_erase.h"
 
 enum {
     TEND_MS = 1000, /* the period of housekeeping */
@@ -35,6 +36,15 @@ enum { RECENT_WILLS = 1024 };
 struct recent_will {
     uint64_t    serial;
     struct mono forget_at;
+};
+
+/* The state of erasing.c. */
+struct erasing {
+    struct loop_timer        timer;
+    struct mono              round_at;    /* when the next round is due */
+    bool                     is_stepping; /* a step is queued, or follows after a pause */
+    uint64_t                 commits;     /* the server's count after the last step */
+    struct deletion_progress progress;    /* as the store has last reported it */
 };
 
 struct embedded {
@@ -87,17 +97,19 @@ struct embedded {
     struct store_disk disk;      /* the last report that was passed to server_looked() */
     bool              refilling; /* broker.db replaced a corrupt file, and is being filled */
 
+    struct erasing erasing;
+    bool           is_summing; /* sizes.c has a job under way */
+
     struct loop_timer retain;           /* for the next step of retention */
     uint64_t          commits_retained; /* the count of commits at the last server_on_retain() */
     bool              retain_waits;     /* a step waits for a commit whose sync it can share */
     bool              retain_is_urgent; /* retention has a backlog, or its limits are new */
     struct wall       retain_ran_at;    /* when the last step ended */
     /* The next group of commits is to include a step.  Only the store's thread uses this member. */
-    bool                retains;
-    uint64_t            retire_ms;   /* from server_retire_ms() */
-    struct topic_rules *topic_rules; /* a reference to the rules, for the store */
-    _Atomic uint64_t    retain_ms, retain_bytes, reserve_bytes; /* options for the store's thread */
-    _Atomic uint64_t    topic_ms, session_end_ms;               /* likewise: see struct retention */
+    bool             retains;
+    uint64_t         retire_ms;                              /* from server_retire_ms() */
+    _Atomic uint64_t retain_ms, retain_bytes, reserve_bytes; /* options for the store's thread */
+    _Atomic uint64_t topic_ms, session_end_ms;               /* likewise: see struct retention */
 };
 
 /* Returns the state of an engine that has not been opened yet.  s->config must be set.  The caller
@@ -187,16 +199,17 @@ void server_on_retain(void *ctx);
  * retire a stream to which core still appends. */
 uint64_t server_retire_ms(const struct config *c);
 /* Copies options for the store's thread.  The limits of retention apply from the next step of
- * retention, whose timer is set to fire at once if that thread runs.  The rules for topics and the
- * reserve of free space apply from the next housekeeping.  The server calls it at the start and
- * after each successful reload, with either engine. */
+ * retention, whose timer is set to fire at once if that thread runs.  The rules for topics apply at
+ * once, and the reserve of free space from the next housekeeping.  The server calls it at the start
+ * and after each successful reload, with either engine. */
 void server_store_options(struct server *s);
-/* Tells the store which topics keep only their newest message whole.  From then on, whenever the
- * store adds a message to such a topic, it compares that message with the topic's newest one so
- * far, and makes the older of the two digest-only.  Other stored messages stay as they are.  The
- * store keeps its own reference to `rules`.  Call it on the store's thread, or before that thread
- * runs. */
-void server_keep_newest(struct server *s, const struct topic_rules *rules);
+/* Hands the rules for topics to the store, behind the commits that are queued.  The store must be
+ * open, but its thread need not run yet. */
+void server_erase_by_rules(struct server *s);
+/* Does the same with the deletions.  The function takes its own reference to deletions->ctx. */
+void server_erase_deleted(struct server *s, const struct store_deletions *deletions);
+/* The callback of the timer in struct erasing.  It queues the next step. */
+void server_on_erase(void *ctx);
 
 /* ---- a disk that is full, and a file that is broken ---- */
 

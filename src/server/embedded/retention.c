@@ -9,12 +9,8 @@
  * step waits for only RETAIN_WAIT_MS, and not at all if nothing is being published. */
 #include "server/embedded/store_jobs.h"
 
-#include "base/blob.h"
-#include "core/topics/filter.h"
 #include "core/types/page.h"
 #include "front/take.h"
-
-#include <string.h>
 
 enum {
     /* a week; a stream that is idle for less may still continue */
@@ -26,48 +22,6 @@ enum {
     RETAIN_LATE_MS      = 1000, /* the commit of a sync interval may come so much later */
     PERIOD_PARTS        = 20,   /* steps in a retention period, at least */
 };
-
-/* ---- topics that keep only their newest message ---- */
-
-/* A copy of the operator's rules for topics. It is a blob, so that threads can share it. */
-struct topic_rules {
-    uint32_t count;
-    struct keep_rule {
-        struct str filter;
-        bool       keeps_newest;
-    } at[]; /* the texts of the filters follow the array */
-};
-
-static struct topic_rules *
-copy_rules(const struct config_topics *t)
-{
-    size_t bytes = t->count * sizeof(struct keep_rule);
-    for (uint32_t i = 0; i < t->count; i++)
-        bytes += t->rule[i].filter.n;
-    struct topic_rules *rules = blob_new(sizeof *rules + bytes);
-    uint8_t            *text  = (uint8_t *)(rules->at + t->count);
-    rules->count              = t->count;
-    for (uint32_t i = 0; i < t->count; i++)
-        rules->at[i] = (struct keep_rule){str_copy(&text, t->rule[i].filter), t->keeps_newest[i]};
-    return rules;
-}
-
-/* The last rule that matches counts. */
-static bool
-keeps_newest(const void *ctx, struct str topic)
-{
-    const struct topic_rules *rules = ctx;
-    uint32_t                  i     = rules->count;
-    while (i > 0 && !filter_match(rules->at[i - 1].filter, topic))
-        i--;
-    return i > 0 && rules->at[i - 1].keeps_newest;
-}
-
-void
-server_keep_newest(struct server *s, const struct topic_rules *rules)
-{
-    store_keep_newest(s->embedded->store, keeps_newest, rules);
-}
 
 /* ---- on the store's thread ---- */
 
@@ -216,13 +170,13 @@ server_retire_ms(const struct config *c)
 void
 server_store_options(struct server *s)
 {
-    s->embedded->retain_ms     = s->config->retention;
-    s->embedded->retain_bytes  = s->config->retention_bytes;
-    s->embedded->topic_ms      = s->config->topic_retention;
-    s->embedded->reserve_bytes = s->config->disk_reserve;
-    blob_drop(s->embedded->topic_rules);
-    s->embedded->topic_rules      = copy_rules(&s->config->topics);
+    s->embedded->retain_ms        = s->config->retention;
+    s->embedded->retain_bytes     = s->config->retention_bytes;
+    s->embedded->topic_ms         = s->config->topic_retention;
+    s->embedded->reserve_bytes    = s->config->disk_reserve;
     s->embedded->retain_is_urgent = true;
-    if (s->embedded->store_worker)
-        schedule_retention(s, 0);
+    if (!s->embedded->store_worker)
+        return;
+    schedule_retention(s, 0);
+    server_erase_by_rules(s);
 }

@@ -1,6 +1,5 @@
 #include "server/embedded/store_jobs.h"
 
-#include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
 #include "core/takeover/takeover.h"
@@ -48,7 +47,6 @@ run_tend(struct server *s, struct tick_job *j)
     if (!j->is_tidy || !store_is_tidy(s->embedded->store)) /* retention may have run since */
         j->is_tidy = store_tend(s->embedded->store, j->idle) && j->idle;
     store_set_reserve(s->embedded->store, s->embedded->reserve_bytes);
-    server_keep_newest(s, j->rules);
     store_look(s->embedded->store);
     j->disk = *store_disk(s->embedded->store);
 }
@@ -76,6 +74,9 @@ run_store(void *ctx, void *const *job, uint32_t count)
         case JOB_RETAIN:
             run_retain(s, &j->retain);
             break;
+        case JOB_ERASE:
+            run_erase(s, &j->erase);
+            break;
         case JOB_LATEST: /* behind the commits */
         case JOB_READ_AFTER:
             break;
@@ -95,7 +96,7 @@ static bool
 is_slow_job(const void *job)
 {
     enum job_kind kind = ((const struct store_job *)job)->kind;
-    return kind == JOB_TICK || kind == JOB_RETAIN;
+    return kind == JOB_TICK || kind == JOB_RETAIN || kind == JOB_ERASE;
 }
 
 /* ---- on the reader's thread ---- */
@@ -144,7 +145,6 @@ offer_to_reader(struct server *s, enum read_kind kind, struct background_work *w
 static void
 on_tend_done(struct server *s, struct tick_job *j)
 {
-    blob_drop(j->rules);
     /* Subscribers that are still catching up would have to read from the disk, each for itself. */
     bool is_read                  = s->conns.out.from_log != s->conns.out.from_log_at_tick;
     s->conns.out.from_log_at_tick = s->conns.out.from_log;
@@ -195,6 +195,9 @@ on_store_job_done(void *ctx, void *job)
         break;
     case JOB_RETAIN:
         on_retain_done(s, &j->retain);
+        break;
+    case JOB_ERASE:
+        on_erase_done(s, &j->erase);
         break;
     case JOB_LATEST:
         if (!on_latest_done(s, j))
@@ -264,12 +267,10 @@ server_start_background_work(struct server *s, struct background_work *w)
 void
 server_on_tend(void *ctx)
 {
-    struct server    *s = ctx;
-    struct store_job *j = store_job_new(JOB_TICK);
-    j->tend.idle        = s->counters.commits == s->embedded->commits_tended;
-    j->tend.is_tidy     = j->tend.idle && s->embedded->is_tidy;
-    j->tend.rules       = s->embedded->topic_rules;
-    blob_keep(s->embedded->topic_rules);
+    struct server    *s         = ctx;
+    struct store_job *j         = store_job_new(JOB_TICK);
+    j->tend.idle                = s->counters.commits == s->embedded->commits_tended;
+    j->tend.is_tidy             = j->tend.idle && s->embedded->is_tidy;
     j->tend.sync_interval_ms    = s->config->sync_interval;
     s->embedded->commits_tended = s->counters.commits;
     loop_timer_set(s->loop, &s->embedded->tend, mono_after(server_now(s), TEND_MS));
@@ -316,6 +317,7 @@ server_start_workers(struct server *s)
     s->embedded->store_worker = worker_start(&config);
     loop_timer_set(s->loop, &s->embedded->tend, mono_after(server_now(s), TEND_MS));
     server_on_retain(s);
+    server_on_erase(s);
     server_start_reader(s);
 }
 

@@ -10,6 +10,7 @@
  *     server_store.c     starts the two threads, and passes each job to its functions
  *     commits.c          writes commits, many in one transaction
  *     retention.c        removes messages that are too old or exceed the size limit
+ *     erasing.c          erases single messages, and shrinks the file
  *     retained_msgs.c    reads retained messages for clients
  *     queries.c          reads pages for core; lists topics and newest messages for clients
  *
@@ -25,7 +26,15 @@
 /* Reads of retained messages that may be under way at once; a further request gets BUSY. */
 enum { RETAINED_MSG_JOBS_MAX = 1024 };
 
-enum job_kind { JOB_COMMIT, JOB_TICK, JOB_TOPICS, JOB_RETAIN, JOB_LATEST, JOB_READ_AFTER };
+enum job_kind {
+    JOB_COMMIT,
+    JOB_TICK,
+    JOB_TOPICS,
+    JOB_RETAIN,
+    JOB_ERASE,
+    JOB_LATEST,
+    JOB_READ_AFTER
+};
 
 /* Writes one commit. The commits of one transaction are called a group. */
 struct commit_job {
@@ -36,10 +45,11 @@ struct commit_job {
      * records, such as those of wills or work groups. Once they are on disk, the loop passes each
      * to the module that it concerns (server/peers/server_take.h). */
     struct buf        records;
-    bool              is_alone; /* the cluster had no other broker when the job was made */
-    bool              is_first; /* this is the first commit of its group */
-    uint64_t          took_us;  /* if `is_first`: duration of the transaction */
-    struct store_disk disk;     /* if `is_first`: state of the disk after the transaction */
+    bool              is_alone;      /* the cluster had no other broker when the job was made */
+    bool              is_first;      /* this is the first commit of its group */
+    uint64_t          took_us;       /* if `is_first`: duration of the transaction */
+    struct store_disk disk;          /* if `is_first`: state of the disk after the transaction */
+    bool              wants_erasing; /* if `is_first`: store_wants_erasing() */
     bool has_retention_step; /* this is the last commit of a group that included a retention step */
     struct retained *retained; /* if `has_retention_step`: what the step removed, or NULL */
 };
@@ -51,10 +61,9 @@ struct tick_job {
      * housekeeping to do. The job then skips the housekeeping, unless store_is_tidy() reports new
      * work, as after a retention step. After housekeeping, the job sets it to true if `idle` is set
      * and nothing is left to do, and to false otherwise. */
-    bool                is_tidy;
-    uint64_t            sync_interval_ms;
-    struct topic_rules *rules; /* one reference; the job passes them to server_keep_newest() */
-    struct store_disk   disk;  /* result: the state of the disk */
+    bool              is_tidy;
+    uint64_t          sync_interval_ms;
+    struct store_disk disk; /* result: the state of the disk */
 };
 
 /* Requests a retention step. */
@@ -65,6 +74,18 @@ struct retain_job {
     /* true: run the step now; false: leave it pending, for a group of commits to include */
     bool             alone;
     struct retained *retained; /* if `alone`: what the step removed, or NULL */
+};
+
+/* Runs a step of erasing, or tells the store what to erase. */
+struct erase_job {
+    enum { ERASE_STEP, ERASE_SET_RULES, ERASE_SET_DELETIONS } kind;
+    struct store_rules     rules;     /* ERASE_SET_RULES: with one reference */
+    struct store_deletions deletions; /* ERASE_SET_DELETIONS: likewise */
+    bool                   begins_round;
+    /* The results. */
+    bool                     more;
+    uint64_t                 took_ms;
+    struct deletion_progress progress;
 };
 
 /* Lists topics for a client. In each job for a client, `conn` is the pool handle of the client's
@@ -92,6 +113,7 @@ struct store_job {
         struct commit_job commit;
         struct tick_job   tend;
         struct retain_job retain;
+        struct erase_job  erase;
         struct topics_job topics;
         struct latest_job latest;
         /* JOB_READ_AFTER: goes to the reader's thread when the commits before it are done. */
@@ -198,6 +220,14 @@ void on_retain_done(struct server *s, struct retain_job *j);
  * already, and the timer is set to 20 ms. Once the server has closed, it only releases `retained`.
  * Call it on the loop's thread. */
 void on_retain_carried(struct server *s, struct retained *retained);
+
+/* ---- erasing.c ---- */
+
+void run_erase(struct server *s, struct erase_job *j);
+/* Notes the progress, releases the job's references, and schedules the next step. */
+void on_erase_done(struct server *s, struct erase_job *j);
+/* Schedules a step at once, unless steps are under way. Call it on the loop's thread. */
+void erasing_hurry(struct server *s);
 
 /* ---- queries.c ---- */
 

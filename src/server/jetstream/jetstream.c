@@ -144,13 +144,18 @@ static enum err
 check_options(struct server *s, struct buf *problem)
 {
     const struct config *c = s->config;
-    for (uint32_t i = 0; i < c->topics.count; i++)
-        if (!c->topics.rule[i].store || c->topics.keeps_newest[i]) {
-            buf_sayf(problem, "[topic \"%.*s\"]: every message is stored" BUT "remove '%s'",
-                     STR_ARG(c->topics.rule[i].filter),
-                     c->topics.rule[i].store ? "keep = 1" : "store = no");
-            return ERR_INVALID;
-        }
+    for (uint32_t i = 0; i < c->topics.count; i++) {
+        const struct topic_rule *rule = &c->topics.rule[i];
+        if (rule->store && rule->keep == 0 && rule->retention_ms == 0)
+            continue;
+        buf_sayf(problem, "[topic \"%.*s\"]: every message is stored" BUT "remove '%s'",
+                 STR_ARG(rule->filter),
+                 !rule->store      ? "store = no"
+                 : rule->keep == 1 ? "keep = 1"
+                 : rule->keep > 1  ? "keep"
+                                   : "retention");
+        return ERR_INVALID;
+    }
     if (c->mqtt_acks == COPIES_ALL || c->mqtt_acks > (int)c->nats_replicas / 2 + 1) {
         buf_sayf(problem, "mqtt-acks: every publish waits for a majority of the servers" BUT
                           "remove the option, or ask for no more than a majority");

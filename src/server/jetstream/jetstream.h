@@ -46,7 +46,7 @@
  * The engine lacks some features, among them work groups, delayed messages, persistent MQTT
  * sessions and shared subscriptions.  open() lists them in server.facts.engine, so that the fronts
  * refuse requests for them.  The engine also stores every message, so check() refuses the topic
- * options `store = no` and `keep = 1`. */
+ * options `store = no`, `keep` and `retention` of topics. */
 extern const struct engine engine_jetstream;
 
 #endif

@@ -720,7 +720,7 @@ starts(struct log *l)
 static void
 no_flipped_bit_is_believed(void **state)
 {
-    enum { ROUNDS = 400 };
+    enum { ROUNDS = 600 };
     uint32_t mended = 0, aside = 0, failed = 0, hurt = 0, refused = 0;
     (void)state;
     struct log l;

@@ -7,10 +7,10 @@
 #include "store/records/store_record_table.h"
 
 #include "base/trace.h"
-#include "core/types/types_replaced.h"
 #include "store/store_marks.h"
 #include "store/topics/store_retained.h"
 #include "store/store_pack.h"
+#include "store/store_erase_hooks.h"
 
 enum { SEARCH_MAX = 65536 }; /* rows of messages that are looked through */
 
@@ -26,7 +26,13 @@ static const char mine[]      = "SELECT lsn, seq FROM messages WHERE lsn >= ?1 A
                                 " AND stream = ?3 ORDER BY lsn";
 static const char there[]     = "SELECT lsn, digest, stream, seq, lamport, wall_ms FROM messages"
                                 " WHERE lsn >= ?1 AND lsn <= ?2";
-static const char old_text[] = "SELECT topic, digest, " ROW_IS_BARE " FROM messages WHERE lsn = ?1";
+static const char old_text[] =
+    "SELECT topic, digest, " ROW_IS_BARE ", flags, t.name, headers, body"
+    " FROM messages m LEFT JOIN topics t ON t.id = topic WHERE m.lsn = ?1";
+static const char put_numbers[] =
+    "UPDATE messages SET stream = ?2, seq = ?3, lamport = ?4, wall_ms = ?6,"
+    " flags = iif(body IS NULL, (flags | 1) & ~4, flags & 2), digest = ?8"
+    " WHERE lsn = ?1";
 static const char put_batch[] =
     "INSERT OR REPLACE INTO batches(stream, first, last, lsn, lamport_first, wall_ms,"
     " received_ms, flags, prev, chain, deps) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)";
@@ -255,8 +261,10 @@ write_origin(struct repair *r)
 /* What the row has now. */
 struct was {
     uint64_t topic;
-    bool     is_bare; /* it came so: the index and the counts say that it has no topic */
-    bool     is_same; /* it says as much as the message does without its text */
+    bool     is_bare;      /* it came so: the index and the counts say that it has no topic */
+    bool     is_same;      /* it says as much as the message does without its text */
+    bool     has_text;     /* intact, of a message that the peer has erased */
+    bool     stays_erased; /* for good, or because the peer has no text either */
 };
 
 static enum err
@@ -270,10 +278,15 @@ look_at(struct repair *r, uint64_t lsn, const struct msg *m, struct was *was)
         return e;
     sql_bind_u64(q, 1, lsn);
     while (sql_next(r->s->db, q, &e)) {
-        was->topic   = sql_u64(q, 0);
-        was->is_bare = sql_u64(q, 2) && was->topic == 0;
-        was->is_same = sql_hash(q, 1, &digest) && hash128_eq(digest, m->digest) &&
-                       !(m->flags & MSG_REPLACED && sql_u64(q, 2));
+        was->topic        = sql_u64(q, 0);
+        was->is_bare      = sql_u64(q, 2) && was->topic == 0;
+        was->is_same      = sql_hash(q, 1, &digest) && hash128_eq(digest, m->digest);
+        was->stays_erased = sql_u64(q, 3) & ROW_REPLACED &&
+                            sqlite3_column_type(q, 6) == SQLITE_NULL &&
+                            (sql_u64(q, 3) & ROW_FINAL || m->flags & MSG_DIGEST_ONLY);
+        if (m->flags & MSG_REPLACED) /* a damaged text will not come back */
+            was->has_text = hash128_eq(
+                m->digest, marks_digest(sql_bytes(q, 4), sql_bytes(q, 5), sql_bytes(q, 6)));
     }
     sqlite3_finalize(q);
     return e;
@@ -324,6 +337,31 @@ note_bare(struct store *s, uint64_t lsn)
     return e;
 }
 
+static void
+bind_numbers(const struct repair *r, sqlite3_stmt *q, const struct entry *entry)
+{
+    sql_bind_u64(q, 1, entry->lsn);
+    sql_bind_u64(q, 2, entry->mark.stream);
+    sql_bind_u64(q, 3, entry->mark.seq);
+    sql_bind_u64(q, 4, entry->lamport);
+    sql_bind_u64(q, 6, (uint64_t)r->b->wall.ms);
+}
+
+/* Mends the other columns of a row that keeps its text, or stays erased. */
+static enum err
+write_numbers(struct repair *r, const struct entry *entry, const struct msg *m)
+{
+    sqlite3_stmt *q = NULL;
+    enum err      e = sql_prepare(r->s->db, put_numbers, &q);
+    if (e != ERR_OK)
+        return e;
+    bind_numbers(r, q, entry);
+    sql_bind_blob(q, 8, m->digest.b, sizeof m->digest.b);
+    e = sql_run(r->s->db, q);
+    sqlite3_finalize(q);
+    return e;
+}
+
 static enum err
 write_message(struct repair *r, sqlite3_stmt *q, uint32_t i)
 {
@@ -331,29 +369,33 @@ write_message(struct repair *r, sqlite3_stmt *q, uint32_t i)
     const struct entry entry = {.lsn     = r->lsn + i,
                                 .mark    = {r->b->stream, r->b->first + i},
                                 .lamport = r->b->lamport_first + i};
-    bool               gone  = m->flags & MSG_DIGEST_ONLY;
     struct topic      *topic = NULL;
     struct was         was;
     enum err           e = look_at(r, entry.lsn, m, &was);
-    if (e != ERR_OK || (gone && was.is_same))
+    if (e == ERR_OK && (was.stays_erased || was.has_text))
+        return write_numbers(r, &entry, m);
+    if (e != ERR_OK || (m->flags == MSG_DIGEST_ONLY && was.is_same))
         return e; /* the peer has no more of it than we */
-    if (!gone)
+    if (msg_has_topic(m))
         e = topics_of(r->s, m->topic, &topic);
+    else if (m->flags & MSG_DELETED && was.topic - 1 < r->s->topics.count &&
+             r->s->topics.at[was.topic - 1])
+        e = eraser_detach(r->s, r->s->topics.at[was.topic - 1],
+                          (struct located){entry.lsn, entry.mark});
     if (e != ERR_OK)
         return e;
     r->moved |= !was.is_bare && was.topic != (topic ? topic->id : 0);
-    sql_bind_u64(q, 1, entry.lsn);
-    sql_bind_u64(q, 2, entry.mark.stream);
-    sql_bind_u64(q, 3, entry.mark.seq);
-    sql_bind_u64(q, 4, entry.lamport);
-    sql_bind_u64(q, 6, (uint64_t)r->b->wall.ms);
-    sql_bind_u64(q, 7,
-                 r->own.flags | (gone ? ROW_DIGEST_ONLY : 0) |
-                     (m->flags & MSG_REPLACED ? ROW_REPLACED : 0));
+    bind_numbers(r, q, &entry);
+    sql_bind_u64(q, 7, r->own.flags | row_flags_of(m));
     commit_bind_text(q, m, topic);
     e = sql_run(r->s->db, q);
     if (e == ERR_OK && m->flags == MSG_DIGEST_ONLY)
         e = note_bare(r->s, entry.lsn);
+    if (e == ERR_OK)
+        e = eraser_on_erased(r->s, m, &entry);
+    eraser_review(r->s, entry.lsn);
+    if (topic)
+        eraser_on_supplied(r->s, topic, m);
     if (e == ERR_OK && topic && was.is_bare)
         e = count_fetched(r->s, topic, &entry);
     if (e != ERR_OK || !topic)

@@ -38,7 +38,7 @@ void store_mem_fail(struct store_mem *m, uint32_t k, uint32_t count, enum err e)
  * there. */
 bool store_mem_flip(struct store_mem *m, struct mark mark);
 
-/* As store_keep_newest() does to an older message.  False: it is not there. */
+/* As `keep = 1` does to an older message.  False: it is not there. */
 bool store_mem_replace(struct store_mem *m, struct mark mark);
 
 /* As store_read(); it looks at fewer messages a call. */

@@ -7,6 +7,7 @@
 #include "store/retention/store_expired.h"
 #include "store/store_marks.h"
 #include "store/store_pack.h"
+#include "store/store_tombstones.h"
 
 #include <string.h>
 
@@ -31,9 +32,12 @@ static const char *const text_of[READING_COUNT] = {
         " LEFT JOIN kept k ON k.topic = r.topic AND k.stream = r.stream AND k.seq = r.seq"
         " WHERE r.topic >= ?1 AND (r.lsn = 0 OR ifnull(s.floor >= r.seq, 1)) AND k.topic IS NULL"
         " ORDER BY r.topic",
-    [READ_STANDING] = "SELECT topic, stream, seq, lamport, wall_ms, origin, name, headers, body,"
-                      " digest, lsn FROM standing WHERE length(body) > 0 AND name >= ?1"
-                      " ORDER BY name",
+    [READ_TOMBSTONES] = "SELECT " TOMBSTONE_COLUMNS " FROM tombstones b"
+                        " LEFT JOIN streams s ON s.stream = b.stream WHERE b.id >= ?1"
+                        " AND (NOT b.in_log OR ifnull(s.floor >= b.seq, 1)) ORDER BY b.id",
+    [READ_STANDING]   = "SELECT topic, stream, seq, lamport, wall_ms, origin, name, headers, body,"
+                        " digest, lsn FROM standing WHERE length(body) > 0 AND name >= ?1"
+                        " ORDER BY name",
     [READ_RETAINED_LOG] =
         "SELECT r.topic, r.stream, r.seq, r.lamport, r.wall_ms, r.origin, r.name, m.headers,"
         " m.body, m.digest, r.lsn FROM standing r JOIN messages m"

@@ -23,6 +23,7 @@ enum reading {
     READ_FLOOR,   /* of a stream */
     READ_KEPT_ROWS,
     READ_KEPT_STANDING, /* those of them that are in neither the log nor `kept` */
+    READ_TOMBSTONES,    /* whose messages are not in the log */
     READ_STANDING,      /* from a name on */
     READ_RETAINED_LOG,  /* the retained message of one topic, with the text that the log has */
     READ_BATCH,         /* the batch that has a seq, or the last before it */

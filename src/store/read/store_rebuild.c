@@ -2,7 +2,6 @@
 
 #include "base/blob.h"
 #include "base/check.h"
-#include "core/types/types_replaced.h"
 #include "base/mem.h"
 #include "store/retention/store_expired.h"
 #include "store/store_marks.h"
@@ -34,6 +33,20 @@ is_misplaced(const struct batch_row *row, uint64_t lsn, sqlite3_stmt *q)
            sql_u64(q, 8) != row_lamport(row, lsn) || sqlite3_column_int64(q, 9) != row->wall.ms;
 }
 
+/* If the flags of the row contradict each other, the message counts as erased for no known reason.
+ */
+static void
+read_erased(struct parts *p, sqlite3_stmt *q, struct msg *m)
+{
+    uint64_t   reason = sql_u64(q, 1) & ROW_REASON;
+    struct str name   = sql_bytes(q, reason & ROW_DELETED ? 4 : 3);
+    m->flags = (uint8_t)(MSG_ERASED | reason >> ROW_REASON_SHIFT | (name.n > 0 ? MSG_NAMED : 0));
+    if (msg_flags_are_valid(m->flags))
+        m->topic.n = put(p, name);
+    else
+        m->flags = MSG_ERASED;
+}
+
 static enum err
 read_rows(struct store_reader *r, const struct batch_row *row, struct parts *p)
 {
@@ -51,13 +64,14 @@ read_rows(struct store_reader *r, const struct batch_row *row, struct parts *p)
         }
         m->digest = (struct hash128){0};
         p->damaged |= !sql_hash(q, 2, &m->digest) || is_misplaced(row, lsn, q);
-        uint64_t flags       = sql_u64(q, 1);
-        bool     is_replaced = flags & ROW_REPLACED && sqlite3_column_type(q, 5) == SQLITE_NULL;
-        m->flags             = (flags & ROW_DIGEST_ONLY ? MSG_DIGEST_ONLY : 0) |
-                   (is_replaced ? MSG_DIGEST_ONLY | MSG_REPLACED : 0);
-        m->topic.n   = put(p, is_replaced ? STR("") : sql_bytes(q, 3));
-        m->headers.n = put(p, sql_bytes(q, 4));
-        m->body.n    = put(p, sql_bytes(q, 5));
+        if (sql_u64(q, 1) & ROW_REPLACED && sqlite3_column_type(q, 5) == SQLITE_NULL) {
+            read_erased(p, q, m);
+        } else {
+            m->flags     = sql_u64(q, 1) & ROW_DIGEST_ONLY ? MSG_DIGEST_ONLY : 0;
+            m->topic.n   = put(p, sql_bytes(q, 3));
+            m->headers.n = put(p, sql_bytes(q, 4));
+            m->body.n    = put(p, sql_bytes(q, 5));
+        }
         p->count++;
     }
     return e == ERR_OK && p->count != count ? ERR_CORRUPT : e;
@@ -139,7 +153,7 @@ settle(struct batch *b, bool mend, bool *is_bare)
         struct msg    *m      = &msg[i];
         struct hash128 digest = marks_digest(m->topic, m->headers, m->body);
         bool           gone   = m->flags & MSG_DIGEST_ONLY;
-        bool           fits   = hash128_eq(digest, m->digest);
+        bool           fits   = !(m->flags & MSG_REPLACED) && hash128_eq(digest, m->digest);
         if (!(m->flags & MSG_REPLACED) && (gone || !fits)) {
             any = true;
             *is_bare &= gone && m->topic.n + m->headers.n + m->body.n == 0;

@@ -232,8 +232,10 @@ take_row(struct scan *s, sqlite3_stmt *q, bool named)
         return ERR_OK;
     if (sqlite3_column_type(q, 4) != SQLITE_NULL)
         err = wanted_topic(s->r, s->read, sql_u64(q, 4), &wanted);
-    if (err == ERR_OK && is_replaced) { /* to readers it is gone, as what retention took */
-        e.gap_to = e.mark.seq;
+    if (is_replaced && (err == ERR_OK || err == ERR_CORRUPT)) { /* CORRUPT: its topic is unknown */
+        e.gap_to      = e.mark.seq;
+        e.gap_expired = (flags & ROW_FINAL) != 0;
+        wanted |= err != ERR_OK;
         return wanted ? put_gap(s, &e, true) : ERR_OK;
     }
     if (err == ERR_OK && (wanted || named))

@@ -98,8 +98,9 @@ expired_count(struct store *s, const struct stream *st, uint64_t lsn_next, struc
             next--;
             continue;
         }
-        uint64_t count =
-            sql_u64(q, 4) & ROW_GAP ? expired_in_gap(m.headers) : entry_is_expired(&m, now);
+        uint64_t count = sql_u64(q, 4) & ROW_GAP
+                             ? expired_in_gap(m.headers)
+                             : (sql_u64(q, 4) & ROW_FINAL || entry_is_expired(&m, now));
         if (count == 0 || count > next - st->floor)
             break;
         next -= count;

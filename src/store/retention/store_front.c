@@ -22,8 +22,8 @@ row_at(struct store *s, uint64_t lsn, struct row *row)
     return e == ERR_OK && !found ? ERR_NOTFOUND : e;
 }
 
-static enum err
-batch_of(struct store *s, struct mark mark, struct front *f)
+enum err
+front_batch_of(struct store *s, struct mark mark, struct front *f)
 {
     sqlite3_stmt *q     = s->sql[SQL_FRONT_BATCH];
     enum err      e     = ERR_OK;
@@ -116,7 +116,7 @@ static enum err
 look_closely(struct store *s, const struct row *row, struct front *f)
 {
     const struct stream *st       = streams_find(&s->streams, row->mark.stream);
-    enum err             e        = batch_of(s, row->mark, f);
+    enum err             e        = front_batch_of(s, row->mark, f);
     bool                 is_alien = !st || row->mark.seq == 0 || row->mark.seq > st->head;
     if (e == ERR_OK && (row->lsn < f->lsn || row->lsn >= f->lsn + f->lsns))
         is_alien = true; /* its batch lies elsewhere */
@@ -144,7 +144,7 @@ front_look(struct store *s, uint64_t lsn, bool closely, struct front *f)
         return e;
     if (closely)
         return look_closely(s, &row, f);
-    e = batch_of(s, row.mark, f);
+    e = front_batch_of(s, row.mark, f);
     return e == ERR_OK && f->lsn != row.lsn ? ERR_CORRUPT : e;
 }
 
@@ -155,7 +155,7 @@ front_behind(struct store *s, uint64_t lsn, struct front *f)
     for (int i = 0; i < AGELESS_MAX; i++) {
         enum err e = row_at(s, lsn, &row);
         if (e == ERR_OK)
-            e = batch_of(s, row.mark, f);
+            e = front_batch_of(s, row.mark, f);
         bool is_whole = e == ERR_OK && row.lsn >= f->lsn && row.lsn < f->lsn + f->lsns;
         if (is_whole && !f->is_gap)
             return ERR_OK;

@@ -20,6 +20,9 @@ front_seq(const struct front *f, uint64_t i)
     return f->is_gap ? f->last : f->first + i;
 }
 
+/* Finds the batch of a message, anywhere in the log.  CORRUPT: its row is missing or damaged. */
+enum err front_batch_of(struct store *s, struct mark mark, struct front *f);
+
 /* What begins at `lsn` or is next behind it.  NOTFOUND: nothing is left.  CORRUPT: it is
  * damaged; who looks closely gets what its rows still say, and its chain from what follows. */
 enum err front_look(struct store *s, uint64_t lsn, bool closely, struct front *f);

@@ -17,6 +17,7 @@
 #include "store/wal/store_room.h"
 #include "store/retention/store_step.h"
 #include "store/store_pack.h"
+#include "store/store_erase_hooks.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -225,6 +226,7 @@ take_message(struct step *t, uint64_t lsn, uint64_t id, uint64_t seq, uint64_t t
     }
     t->work += STEP_KEPT + 2 * STEP_PAGE * (uint32_t)(texts / STORE_PAGE_BYTES); /* it is copied */
     survey_add_row(&t->s->survey, texts);
+    eraser_review_copies(t->s, topic);
     return latest_keep(t->s, lsn);
 }
 

@@ -14,6 +14,8 @@
 #include "base/trace.h"
 #include "store/store_marks.h"
 #include "store/topics/store_retained.h"
+#include "store/store_erase_hooks.h"
+#include "store/store_tombstones.h"
 
 #include <string.h>
 
@@ -70,6 +72,7 @@ is_whole(sqlite3_stmt *q, struct str topic)
            hash128_eq(digest, marks_digest(topic, sql_bytes(q, 7), sql_bytes(q, 8)));
 }
 
+/* STALE: the message is erased. */
 static enum err
 make_page(struct store *s, enum statement which, uint64_t key, struct str topic, struct mark mark,
           struct page **out)
@@ -77,7 +80,7 @@ make_page(struct store *s, enum statement which, uint64_t key, struct str topic,
     sqlite3_stmt     *q = s->sql[which];
     struct page_maker page;
     enum err          e     = ERR_OK;
-    bool              found = false, damaged = false;
+    bool              found = false, damaged = false, erased = false;
     page_maker_init(&page);
     sql_bind_u64(q, 1, key);
     while (sql_next(s->db, q, &e)) {
@@ -93,6 +96,7 @@ make_page(struct store *s, enum statement which, uint64_t key, struct str topic,
         entry.headers = page_text(&page, sql_bytes(q, 7));
         entry.body    = page_text(&page, sql_bytes(q, 8));
         damaged       = !is_whole(q, topic);
+        erased        = sql_u64(q, 5) & ROW_REPLACED && sqlite3_column_type(q, 8) == SQLITE_NULL;
         page_entry(&page, &entry);
         found = true;
     }
@@ -100,7 +104,7 @@ make_page(struct store *s, enum statement which, uint64_t key, struct str topic,
         *out = page_make(&page);
     page_maker_fini(&page);
     if (e == ERR_OK && damaged)
-        return ERR_CORRUPT;
+        return erased ? ERR_STALE : ERR_CORRUPT;
     return e == ERR_OK && !found ? ERR_NOTFOUND : e;
 }
 
@@ -198,7 +202,7 @@ store_latest(struct store *s, struct str topic, struct page **page)
         return ERR_NOTFOUND;
     e = find_newest(s, t, topic, page);
     if (e != ERR_CORRUPT && e != ERR_NOTFOUND)
-        return e;
+        return e == ERR_STALE ? ERR_NOTFOUND : e;
     e = fall_back(s, t, topic);
     return e == ERR_OK ? find_newest(s, t, topic, page) : e;
 }
@@ -213,22 +217,29 @@ is_lost(struct store *s, const struct topic *t, struct str topic, bool *lost)
     enum err     e    = find_newest(s, t, topic, &page);
     *lost             = e == ERR_NOTFOUND || e == ERR_CORRUPT;
     blob_drop(page);
-    return *lost ? ERR_OK : e;
+    return *lost || e == ERR_STALE ? ERR_OK : e;
 }
 
 enum err
 latest_take(struct store *s, const struct batch *b)
 {
-    struct mark   mark  = {b->stream, b->first};
-    struct entry  e     = {.mark = mark, .lamport = b->lamport_first};
-    struct topic *topic = NULL;
-    bool          lost  = false;
+    struct mark    mark  = {b->stream, b->first};
+    struct entry   e     = {.mark = mark, .lamport = b->lamport_first};
+    struct topic  *topic = NULL;
+    bool           lost  = false;
+    struct hash128 key;
     CHECK(b->count == 1);
+    if (tombstone_parse(b->msg->topic, &key))
+        return tombstones_put(s, key, &e);
+    if (b->msg->flags & MSG_DELETED)
+        return ERR_OK;
     enum err err = topics_of(s, b->msg[0].topic, &topic);
     if (err == ERR_OK && topic->is_internal) /* from an older release */
         return ERR_OK;
-    if (err == ERR_OK)
-        err = retained_msgs_put(s, topic, b, 0, 0);
+    if (err != ERR_OK)
+        return err;
+    eraser_on_supplied(s, topic, b->msg);
+    err = retained_msgs_put(s, topic, b, 0, 0);
     if (err == ERR_OK && topic->mark.stream == mark.stream && topic->mark.seq == mark.seq)
         err = is_lost(s, topic, b->msg[0].topic, &lost);
     if (err != ERR_OK || (!lost && !topics_is_newer(topic, &e)))

@@ -16,18 +16,9 @@
 /* Copies the message at `lsn` to `kept`.  Retention calls it before removing a topic's newest
  * message. */
 enum err latest_keep(struct store *s, uint64_t lsn);
-/* For a topic that keeps only its newest message (`keep = 1`), makes a superseded message in the
- * log digest-only.  Does nothing for other topics.
- *
- * Call it after storing a message at `lsn` and calling topics_count() for it.  `newest_before` is
- * the value that topic->lsn had before that call.  If the new message has become the topic's
- * newest, the message at `newest_before` becomes digest-only; nothing happens if `newest_before` is
- * 0 or no longer in the log.  Otherwise the new message itself becomes digest-only.  The table
- * `kept` is never changed. */
-enum err replace_older(struct store *s, const struct topic *topic, uint64_t newest_before,
-                       uint64_t lsn);
 /* Stores a message that a peer sent in a LATEST frame, without adding it to the log.  `b` must hold
- * exactly that one message, which core has validated.  The topic is created if necessary.
+ * exactly that one message, which core has validated.  The topic is created if necessary.  For a
+ * tombstone or a deleted message, only the tombstone is written.
  *
  * The message goes into `kept` and becomes the topic's newest if it is newer than the present one,
  * or if it is the same message and this broker's copy is lost or damaged.  Independently of that,

@@ -9,6 +9,8 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "core/types/types_retained.h"
+#include "store/store_erase_hooks.h"
+#include "store/store_tombstones.h"
 
 enum { AT_ONCE = 1000000, AT_A_TIME = 50000 }; /* lsns scanned at the start, and in each step */
 
@@ -30,7 +32,34 @@ static const char find[] = COLUMNS
     "SELECT m.topic, t.name, m.lsn, m.stream, m.seq, m.lamport, m.wall_ms, s.origin, m.digest,"
     " m.headers, m.body FROM messages m JOIN topics t ON t.id = m.topic"
     " JOIN streams s ON s.stream = m.stream WHERE m.lsn > ?1 AND m.lsn <= ?2"
-    " AND instr(char(10) || m.headers, char(10) || 'retain: 1' || char(10)) > 0" IF_NEWER;
+    " AND instr(char(10) || m.headers, char(10) || 'retain: 1' || char(10)) > 0"
+    " AND NOT is_hidden(t.name, m.stream, m.seq, m.lamport)" IF_NEWER;
+
+enum err
+retained_msgs_find(struct store *s, const struct topic *topic, struct entry *found)
+{
+    sqlite3_stmt *q = s->sql[SQL_STANDS];
+    enum err      e = ERR_OK;
+    *found          = (struct entry){0};
+    sql_bind_u64(q, 1, topic->id);
+    while (sql_next(s->db, q, &e))
+        *found = (struct entry){.body.n  = sql_u64(q, 0) > 0,
+                                .lsn     = sql_u64(q, 3),
+                                .mark    = {sql_u64(q, 1), sql_u64(q, 2)},
+                                .lamport = sql_u64(q, 4)};
+    return e;
+}
+
+enum err
+retained_msgs_drop(struct store *s, struct topic *topic, const struct entry *found)
+{
+    s->standing -= found->body.n > 0;
+    topics_review(s, topic);
+    if (topic->has_rule)
+        eraser_review(s, found->lsn);
+    sql_bind_u64(s->sql[SQL_STANDING_DROP], 1, topic->id);
+    return sql_run(s->db, s->sql[SQL_STANDING_DROP]);
+}
 
 enum err
 retained_msgs_put(struct store *s, const struct topic *topic, const struct batch *b, uint32_t i,
@@ -41,15 +70,20 @@ retained_msgs_put(struct store *s, const struct topic *topic, const struct batch
     struct str           origin = b->origin.n > 0 || !st ? b->origin : st->origin;
     if (!headers_have_retain(m->headers))
         return ERR_OK;
-    sqlite3_stmt *q            = s->sql[SQL_STANDS];
-    bool          has_retained = false;
-    enum err      e            = ERR_OK;
-    sql_bind_u64(q, 1, topic->id);
-    while (sql_next(s->db, q, &e))
-        has_retained = sql_u64(q, 0) > 0;
-    if (!has_retained)
+    const struct entry it = {
+        .mark = {b->stream, b->first + i}, .lamport = b->lamport_first + i, .topic = m->topic};
+    struct entry old;
+    bool         is_hidden = false;
+    enum err     e         = retained_msgs_find(s, topic, &old);
+    if (e == ERR_OK && old.mark.seq == 0) /* a row is always newer than its topic's tombstone */
+        e = tombstones_hide(s, &it, &is_hidden);
+    if (is_hidden)
+        return e;
+    if (old.body.n == 0)
         survey_add_row(&s->survey, 2 * m->topic.n + m->headers.n + m->body.n);
-    q = s->sql[SQL_STANDING];
+    if (topic->has_rule)
+        eraser_review(s, old.lsn);
+    sqlite3_stmt *q = s->sql[SQL_STANDING];
     sql_bind_u64(q, 1, topic->id);
     sql_bind_text(q, 2, m->topic);
     sql_bind_u64(q, 3, lsn);
@@ -64,7 +98,7 @@ retained_msgs_put(struct store *s, const struct topic *topic, const struct batch
     if (e == ERR_OK)
         e = sql_run(s->db, q);
     if (e == ERR_OK && sqlite3_changes(s->db) > 0)
-        s->standing += (m->body.n > 0 ? 1 : 0) - (has_retained ? UINT64_C(1) : 0);
+        s->standing += (m->body.n > 0 ? 1 : 0) - (old.body.n > 0 ? UINT64_C(1) : 0);
     return e;
 }
 

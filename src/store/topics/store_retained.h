@@ -20,6 +20,11 @@
 extern const char retained_msgs_put_sql[];
 /* Counts the retained messages, leaving out the tombstones. */
 #define RETAINED_MSGS_COUNT_SQL "SELECT count(*) FROM standing WHERE length(body) > 0"
+/* Sets *found to the lsn, mark and stamp in the topic's row, or to zero if it has no row.  The
+ * texts are not read; found->body.n only says whether the body is empty. */
+enum err retained_msgs_find(struct store *s, const struct topic *topic, struct entry *found);
+/* Deletes the row that retained_msgs_find() has found. */
+enum err retained_msgs_drop(struct store *s, struct topic *topic, const struct entry *found);
 /* Makes b->msg[i] the retained message of `topic`, by copying it with its whole body into the
  * table.  It changes nothing and returns OK if the table has a newer message or tombstone for the
  * topic, or if the message lacks the header "retain: 1", as a digest-only message does.  `lsn` is

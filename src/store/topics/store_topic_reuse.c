@@ -16,6 +16,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "core/types/types_expiry.h"
+#include "store/store_erase_hooks.h"
 
 enum { MS_PER_S = 1000 };
 
@@ -29,7 +30,8 @@ topics_end_if_expired(struct store *s, const struct topic *topic, uint64_t lsn, 
     *ends           = false;
     sql_bind_u64(q, 1, lsn);
     while (sql_next(s->db, q, &e))
-        *ends = expiry_find(sql_bytes(q, 0), &seconds) && seconds <= (uint64_t)age_ms / MS_PER_S;
+        *ends = (sql_u64(q, 1) & ROW_REPLACED && sql_u64(q, 1) & ROW_EXPIRED) ||
+                (expiry_find(sql_bytes(q, 0), &seconds) && seconds <= (uint64_t)age_ms / MS_PER_S);
     if (e != ERR_OK || !*ends)
         return e;
     q = s->sql[SQL_KEPT_DROP]; /* `kept` may hold an older message */
@@ -88,6 +90,7 @@ topics_free_if_empty(struct store *s, struct topic *topic, bool *is_gone)
     add_free_id(t, (struct topic_free_id){topic->id, topic->slot});
     map_remove(&t->by_name, hash64(name), topic);
     t->at[topic->id - 1] = NULL;
+    mem_free(topic->watch);
     mem_free(topic);
     return ERR_OK;
 }
@@ -110,6 +113,7 @@ topics_reuse_id(struct store *s, struct str name, struct topic **out)
     if (t->free_count == 0)
         return ERR_OK;
     *out = topics_add_at(t, t->free[--t->free_count], name);
+    eraser_on_topic(s, *out);
     sql_bind_u64(q, 1, (*out)->id);
     sql_bind_text(q, 2, name);
     enum err e = sql_run(s->db, q);

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "store/topics/store_list.h"
+#include "store/store_erase_hooks.h"
 
 #include <string.h>
 
@@ -51,7 +52,6 @@ topics_add_at(struct topics *t, struct topic_free_id place, struct str name)
     topic->slot         = place.slot;
     topic->name_bytes   = (uint16_t)name.n;
     topic->is_internal  = str_eq(name, STR(RECORD_TOPIC));
-    topic->keeps_newest = t->keeps && !topic->is_internal && t->keeps(t->keeps_ctx, name);
     if (name.n > 0)
         memcpy(topic->name, name.p, name.n);
     t->at[place.id - 1] = topic;
@@ -73,13 +73,15 @@ topics_add(struct topics *t, struct str name)
 void
 topics_fini(struct topics *t)
 {
-    for (uint32_t i = 0; i < t->count; i++)
+    for (uint32_t i = 0; i < t->count; i++) {
+        mem_free(t->at[i] ? t->at[i]->watch : NULL);
         mem_free(t->at[i]);
+    }
     mem_free(t->at);
     mem_free(t->free);
     mem_free(t->tally.range);
     map_fini(&t->by_name);
-    *t = (struct topics){.keeps = t->keeps, .keeps_ctx = t->keeps_ctx};
+    *t = (struct topics){0};
 }
 
 enum err
@@ -94,6 +96,7 @@ topics_of(struct store *s, struct str name, struct topic **out)
         return e;
     *out            = topics_add(&s->topics, name);
     sqlite3_stmt *q = s->sql[SQL_TOPIC];
+    eraser_on_topic(s, *out);
     sql_bind_u64(q, 1, (*out)->id);
     sql_bind_text(q, 2, name);
     return sql_run(s->db, q);
@@ -133,6 +136,30 @@ topics_count(struct topics *t, struct topic *topic, const struct entry *e)
     if (!topic->is_internal && topics_is_newer(topic, e))
         topics_newest(topic, e);
     topic->is_dirty = true;
+}
+
+enum err
+topics_uncount(struct store *s, struct topic *topic, uint64_t lsn)
+{
+    topic->is_dirty = true;
+    if (lsn > tally_point_of(s, topic->id).lsn) { /* the row does not count it, nor will a start */
+        topic->count -= topic->count > 0;
+        return ERR_OK;
+    }
+    topic->removed++;
+    topic->removed_row++;
+    sql_bind_u64(s->sql[SQL_TOPIC_REMOVED], 1, topic->id);
+    return sql_run(s->db, s->sql[SQL_TOPIC_REMOVED]);
+}
+
+void
+topics_review(struct store *s, struct topic *topic)
+{
+    if (topic->is_internal || topic->count != topic->removed || topic->mark.seq > 0)
+        return;
+    if (topic->count == 0) /* which would stand for a topic that is just being made */
+        topic->count = topic->removed = topic->removed_row = 1;
+    topic->is_dirty = s->topics.has_ended = true;
 }
 
 enum err
@@ -182,6 +209,8 @@ topics_mark_written(struct store *s, struct tally_point upto)
         e = retained_msgs_save_progress(s);
     if (e == ERR_OK)
         e = record_table_save_progress(s);
+    if (e == ERR_OK)
+        e = eraser_save(s);
     if (e == ERR_OK && s->topics.removals > 0) {
         sql_bind_u64(s->sql[SQL_REMOVALS_DROP], 1, upto.front);
         e = sql_run(s->db, s->sql[SQL_REMOVALS_DROP]);

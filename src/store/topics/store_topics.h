@@ -35,8 +35,10 @@ struct topic {
     /* is_dirty is set while the topic's row has to be written.  is_internal is set for
      * RECORD_TOPIC, the topic on which records travel (types_record.h). */
     bool     is_dirty, is_internal;
-    bool     keeps_newest; /* older messages are reduced to digests (store_replace.c) */
-    bool     is_ending;    /* the topic ends if the current step of retention succeeds */
+    bool     keeps_newest;   /* older messages are erased at once: `keep = 1` */
+    bool     has_rule;       /* `keep` or `retention` holds for it */
+    bool     may_be_deleted; /* a deletion may cover some of its messages */
+    bool     is_ending;      /* the topic ends if the current step of retention succeeds */
     uint16_t name_bytes;
     uint8_t  empty_tallies; /* tallies that found the topic empty and its row up to date */
     bool     is_unlisted;   /* lists leave the topic out until it gets another message */
@@ -45,10 +47,17 @@ struct topic {
     uint64_t removed;
     uint64_t removed_row;
     /* Messages ever stored; lsn, lamport and mark are the newest message's. */
-    uint64_t    count, lsn, lamport;
-    struct mark mark;
-    uint8_t     name[];
+    uint64_t            count, lsn, lamport;
+    struct mark         mark;
+    struct topic_watch *watch; /* one allocation of erase/erase_rules.c, or NULL */
+    uint8_t             name[];
 };
+
+static inline struct str
+topics_name(const struct topic *t)
+{
+    return (struct str){t->name, t->name_bytes};
+}
 
 /* An id that no topic uses. */
 struct topic_free_id {
@@ -57,8 +66,6 @@ struct topic_free_id {
 
 struct topics {
     struct map            by_name;
-    store_keeps          *keeps; /* selects topics for keeps_newest; NULL: none */
-    const void           *keeps_ctx;
     struct topic        **at; /* at[id - 1]; NULL for a free id */
     uint32_t              count, cap;
     struct topic_free_id *free;
@@ -90,6 +97,10 @@ enum err topics_of(struct store *s, struct str name, struct topic **out);
 void topics_count(struct topics *t, struct topic *topic, const struct entry *e);
 /* Says whether lists show the topic.  This is not saved. */
 void topics_set_listed(struct topics *t, struct topic *topic, bool is_listed);
+/* Takes back the count of the message at `lsn`, whose row no longer names the topic. */
+enum err topics_uncount(struct store *s, struct topic *topic, uint64_t lsn);
+/* Makes the topic empty if erasing has left it neither messages nor a newest one. */
+void topics_review(struct store *s, struct topic *topic);
 /* Returns true if `e` is newer than the topic's newest message, by (lamport, stream, seq). */
 bool topics_is_newer(const struct topic *t, const struct entry *e);
 /* Makes `e` the topic's newest message, in memory only. */

@@ -86,7 +86,7 @@ needed(uint64_t bytes, int64_t in_file)
     return once + greater(once - in_file, 0);
 }
 
-/* The file never becomes smaller.  So much of the disk is left beside it whatever is committed:
+/* Not every file can shrink.  So much of the disk is left beside it whatever is committed:
  * with less, judge() would find no room even when all in the file is free. */
 static int64_t
 beside_file(const struct store *s)
@@ -283,6 +283,7 @@ store_look(struct store *s)
     if (d.has_room != s->disk.has_room)
         say(s, &d);
     s->disk = d;
+    meter_note_size(&s->meter, d.file_bytes + d.wal_bytes);
     judge_large(s);
 }
 

@@ -44,8 +44,9 @@ void tend_watch_wal(struct store *s);
 MUST_USE enum err tend_within_commit(struct store *s, uint64_t messages);
 /* Of retention, by itself: the WAL is copied by the next commit or store_tend(), if it can wait. */
 void tend_after_step(struct store *s);
-/* What the WAL takes of the disk is given back, unless somebody reads in it. */
-void tend_cut_wal(struct store *s);
+/* What the WAL takes of the disk is given back, unless somebody reads in it.  Returns true
+ * if the WAL is empty now. */
+bool tend_cut_wal(struct store *s);
 void tend_close(struct store *s);
 
 #endif

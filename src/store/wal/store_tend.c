@@ -145,8 +145,9 @@ begin_anew(struct store *s, int mode, int *pages, int *copied)
     return rc;
 }
 
-/* A failure costs nothing but room: all of it is in the WAL, and is tried again. */
-static void
+/* A failure costs nothing but room: all of it is in the WAL, and is tried again.  Returns
+ * false if it failed, or if a reader was in the way. */
+static bool
 checkpoint(struct store *s, int mode)
 {
     int pages = 0, copied = 0;
@@ -158,13 +159,14 @@ checkpoint(struct store *s, int mode)
     if (rc != SQLITE_OK && rc != SQLITE_BUSY) {
         enum err e = sql_failed(s->db, rc, "checkpoint");
         (void)e;
-        return;
+        return false;
     }
     if (mode == SQLITE_CHECKPOINT_RESTART)
         wait_less(s, rc == SQLITE_BUSY);
     watch_pinned(s, pages, copied);
     if (rc == SQLITE_OK && mode == SQLITE_CHECKPOINT_TRUNCATE)
         s->wal_pages = s->wal_copied = s->wal_peak = 0, s->wal_bytes = 0, s->wal_next = PAGES_BUSY;
+    return rc == SQLITE_OK;
 }
 
 /* How much ahead of use.  The next commit's sync waits for these zeros too: as much as a few
@@ -214,10 +216,10 @@ shorten_wal(struct store *s, bool is_scarce)
     (void)e; /* then it stays long until nothing is published */
 }
 
-void
+bool
 tend_cut_wal(struct store *s)
 {
-    checkpoint(s, SQLITE_CHECKPOINT_TRUNCATE);
+    return checkpoint(s, SQLITE_CHECKPOINT_TRUNCATE);
 }
 
 static void

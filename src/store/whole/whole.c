@@ -18,7 +18,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { APPLICATION_ID = 0x48727379, SCHEMA_KNOWN = 4, FAULTS_REPORTED_MAX = 100, BUSY_MS = 10000 };
+enum { APPLICATION_ID = 0x48727379, SCHEMA_KNOWN = 5, FAULTS_REPORTED_MAX = 100, BUSY_MS = 10000 };
 enum { OPS_BETWEEN = 1000 }; /* SQLite's instructions between two reports of progress */
 
 static char *
@@ -306,6 +306,28 @@ whole_remove_side_files(const char *path)
     return error;
 }
 
+enum err
+whole_settle_wal(const char *path, struct buf *problem)
+{
+    struct whole w = {0};
+    int rc = sqlite3_open_v2(path, &w.db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_exec(w.db, "PRAGMA synchronous = FULL; PRAGMA schema_version", NULL, NULL,
+                          NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_wal_checkpoint_v2(w.db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+    enum err e = rc == SQLITE_OK ? ERR_OK : whole_failed(&w, problem);
+    sqlite3_close(w.db); /* the last connection deletes the WAL */
+    struct stat st;
+    char       *wal = sibling_path(path, "-wal");
+    if (e == ERR_OK && (stat(wal, &st) == 0 || errno != ENOENT)) {
+        buf_sayf(problem, "another program (a sqlite3 shell?) has broker.db open: close that");
+        e = ERR_BUSY;
+    }
+    mem_free(wal);
+    return e;
+}
+
 /* ---- copying ---- */
 
 struct copying {
@@ -330,7 +352,11 @@ whole_copy(struct whole *w, const char *to, const struct whole_observer *watch, 
     struct copying c = {.watch = watch, .to = to, .total = whole_bytes(w)};
     sqlite3_stmt  *q = NULL;
     sqlite3_progress_handler(w->db, OPS_BETWEEN, on_copied, &c);
-    int rc = sqlite3_prepare_v2(w->db, "VACUUM INTO ?1", -1, &q, NULL);
+    int rc = SQLITE_OK;
+    if (whole_query_int(w, "PRAGMA auto_vacuum") == 0) /* then this changes only the copy */
+        rc = sqlite3_exec(w->db, "PRAGMA auto_vacuum = INCREMENTAL", NULL, NULL, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_prepare_v2(w->db, "VACUUM INTO ?1", -1, &q, NULL);
     if (rc == SQLITE_OK) {
         sqlite3_bind_text(q, 1, to, -1, SQLITE_STATIC);
         rc = sqlite3_step(q);

@@ -2,8 +2,8 @@
  *
  * The commands for backup, restore and verification use this module.  It opens the file with a
  * read-only connection of its own, and copies or checks one consistent snapshot.  Only
- * whole_remove_side_files() writes to the file.  While a copy or a check is in progress, the WAL of
- * a running broker cannot shrink, and grows with each commit.
+ * whole_remove_side_files() and whole_settle_wal() write to the file.  While a copy or a check is
+ * in progress, the WAL of a running broker cannot shrink, and grows with each commit.
  *
  * On failure, the functions write one line to `problem`.  The line says what is wrong and what to
  * do, but does not name the file.  Pass an empty buffer, because they may also clear it. */
@@ -63,11 +63,11 @@ const char *whole_cluster(const struct whole *w);
 /* Returns an estimate of a copy's size: the size of the pages that were in use at whole_open().
  * The copy is usually slightly smaller, unless a broker has written more since. */
 uint64_t whole_bytes(const struct whole *w);
-/* Writes a copy, which needs no WAL, into the file at the absolute path `to`, and blocks until it
- * is done.  The file is created if it is missing.  If it exists, it must be empty, or the call
- * fails.  The function reports to watch->progress(), and verifies no hashes.  The caller has to
- * sync the copy, or remove it after an error.  Returns OK, FULL if the disk is full, CORRUPT or
- * INVALID if the original is damaged, BUSY if it is locked, or IO. */
+/* Writes a copy, which needs no WAL and can shrink, into the file at the absolute path `to`, and
+ * blocks until it is done.  The file is created if it is missing.  If it exists, it must be empty,
+ * or the call fails.  The function reports to watch->progress(), and verifies no hashes.  The
+ * caller has to sync the copy, or remove it after an error.  Returns OK, FULL if the disk is full,
+ * CORRUPT or INVALID if the original is damaged, BUSY if it is locked, or IO. */
 MUST_USE enum err whole_copy(struct whole *w, const char *to, const struct whole_observer *watch,
                              struct buf *problem);
 /* Verifies the file in two passes: first SQLite's pages, then the hashes, numbers and order of the
@@ -87,5 +87,9 @@ MUST_USE enum err whole_check(struct whole *w, const struct whole_observer *watc
  * lock or a full disk.  Other failures of the copying are ignored, so that a damaged file can be
  * replaced.  If a file cannot be deleted, the function deletes the others and returns the errno. */
 MUST_USE int whole_remove_side_files(const char *path);
+/* Copies the WAL into the broker.db at `path`, whose broker must be stopped, and lets SQLite delete
+ * the WAL.  Returns OK only if no WAL is left, BUSY if another program has the file open, or an
+ * error as whole_copy() does. */
+MUST_USE enum err whole_settle_wal(const char *path, struct buf *problem);
 
 #endif

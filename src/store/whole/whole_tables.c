@@ -6,6 +6,7 @@
 #include "store/records/store_local_state.h"
 #include "store/store_private.h"
 #include "store/records/store_record_table.h"
+#include "store/store_tombstones.h"
 
 /* Checks the current row of a query, and returns false if the row is damaged. */
 typedef bool is_whole(sqlite3_stmt *q);
@@ -32,6 +33,14 @@ is_local_state(sqlite3_stmt *q)
     return local_state_hash(sql_bytes(q, 0), sql_bytes(q, 1)) == sql_u64(q, 2);
 }
 
+static bool
+is_tombstone(sqlite3_stmt *q)
+{
+    struct hash128 key;
+    struct entry   e;
+    return tombstones_read_row(q, &key, &e);
+}
+
 /* The first column of each query identifies the row in the report. */
 static const struct {
     const char *what, *sql;
@@ -45,6 +54,7 @@ static const struct {
      is_message},
     {"the record", "SELECT " RECORD_TABLE_COLUMNS " FROM promises", is_record},
     {"the note", "SELECT key, body, hash FROM notes", is_local_state},
+    {"the tombstone", "SELECT " TOMBSTONE_COLUMNS " FROM tombstones b", is_tombstone},
 };
 
 void

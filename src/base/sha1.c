@@ -1,4 +1,4 @@
-#include "codec/sha1.h"
+#include "base/sha1.h"
 
 #include "base/big_endian.h"
 
