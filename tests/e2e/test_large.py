@@ -464,7 +464,9 @@ def test_pictures_that_are_replaced(cluster, tmp_path):
         assert used < 10 * MiB, used
         broker.restart()
         page = broker.http("GET", "/topics?filter=frigate/%23&cursor=earliest&wait=0").json()
-        assert [body_of(m) for m in page["messages"]] == [kept, b"closed", newest]
+        assert [body_of(m) for m in page["messages"]] == [kept]  # no rule erases a retained message
+        page = broker.http("GET", f"/topics?filter=frigate/%23&cursor={page['cursor']}&wait=0").json()
+        assert [body_of(m) for m in page["messages"]] == [b"closed", newest]
         assert sum(g["to"] - g["from"] + 1 for g in page["gaps"]) == 11
         retained = broker.http("GET", "/retained/frigate/gate").json()["messages"]
         assert [body_of(m) for m in retained] == [kept]  # though a later one is not retained

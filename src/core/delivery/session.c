@@ -596,13 +596,14 @@ pull_tail_gap(struct session *s, const struct journal *j, const struct tail_item
     bool                is_silent = !batch_is_gap(b) && is_no_loss(s, &b->msg[i]);
     uint64_t            n         = batch_is_gap(b) ? 1 : count_erased(s, b, i, is_silent);
     uint64_t            last      = batch_is_gap(b) ? b->gap_last : b->first + i + n - 1;
-    *entry                        = (struct entry){.lsn         = s->lsn,
-                                                   .mark        = {b->stream, b->first + i},
-                                                   .gap_to      = last,
-                                                   .gap_expired = is_silent ? n : b->gap_expired,
-                                                   .lamport     = b->lamport_first + i + n - 1,
-                                                   .wall        = b->wall,
-                                                   .origin      = journal_find(j, b->stream)->origin};
+
+    *entry = (struct entry){.lsn         = s->lsn,
+                            .mark        = {b->stream, b->first + i},
+                            .gap_to      = last,
+                            .gap_expired = is_silent ? n : b->gap_expired,
+                            .lamport     = b->lamport_first + i + n - 1,
+                            .wall        = b->wall,
+                            .origin      = journal_find(j, b->stream)->origin};
     s->lsn += n;
     return take_gap(s, entry, entry->lamport);
 }

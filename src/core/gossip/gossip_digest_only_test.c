@@ -800,8 +800,8 @@ each_member_is_asked_for_what_a_rule_erased(void **state)
         commit_all(&l.d);
     }
     assert_true(repair_is_over(&l.d.g.repairs));
-    blob_drop(b);
     log_close(&l);
+    blob_drop(b);
 }
 
 int

@@ -47,22 +47,6 @@ tombstone_parse(struct str name, struct hash128 *key)
     return true;
 }
 
-bool
-msg_flags_are_valid(uint8_t flags)
-{
-    static const uint8_t valid[] = {
-        0,
-        MSG_DIGEST_ONLY,
-        MSG_ERASED,
-        MSG_ERASED | MSG_NAMED,
-        MSG_ERASED | MSG_EXPIRED | MSG_NAMED,
-        MSG_ERASED | MSG_EXPIRED | MSG_NAMED | MSG_WAS_RETAINED,
-        MSG_ERASED | MSG_DELETED,
-        MSG_ERASED | MSG_DELETED | MSG_NAMED | MSG_WAS_RETAINED,
-    };
-    return memchr(valid, flags, sizeof valid) != NULL;
-}
-
 struct msg
 msg_deleted(const struct msg *m, uint8_t name[TOMBSTONE_NAME_BYTES])
 {

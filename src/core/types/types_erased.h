@@ -19,6 +19,8 @@
 
 #include "core/types/types_replaced.h"
 
+#include <string.h>
+
 enum {
     MSG_EXPIRED      = 4,
     MSG_DELETED      = 8,
@@ -42,7 +44,22 @@ struct str tombstone_name(struct hash128 key, uint8_t name[TOMBSTONE_NAME_BYTES]
 bool tombstone_parse(struct str name, struct hash128 *key);
 
 /* Returns true if a message may have this combination of flags. */
-bool msg_flags_are_valid(uint8_t flags);
+static inline bool
+msg_flags_are_valid(uint8_t flags)
+{
+    static const uint8_t valid[] = {
+        0,
+        MSG_DIGEST_ONLY,
+        MSG_ERASED,
+        MSG_ERASED | MSG_NAMED,
+        MSG_ERASED | MSG_EXPIRED | MSG_NAMED,
+        MSG_ERASED | MSG_EXPIRED | MSG_NAMED | MSG_WAS_RETAINED,
+        MSG_ERASED | MSG_DELETED,
+        MSG_ERASED | MSG_DELETED | MSG_NAMED | MSG_WAS_RETAINED,
+    };
+    return memchr(valid, flags, sizeof valid) != NULL;
+}
+
 /* Returns true if m->topic is the topic on which the message was published. */
 static inline bool
 msg_has_topic(const struct msg *m)

@@ -73,8 +73,9 @@ store_set_deletions(struct store *s, const struct store_deletions *deletions)
     if (deletions->version == x->pass.progress.version)
         return;
     bool is_done = deletions->version == 0 || deletions->version == x->deleted_version;
-    x->pass      = (struct deletion_pass){.progress = {.version = deletions->version,
-                                                       .phase = is_done ? DELETION_GONE : DELETION_LOG}};
+
+    x->pass                = (struct deletion_pass){.progress.version = deletions->version};
+    x->pass.progress.phase = is_done ? DELETION_GONE : DELETION_LOG;
     erase_adopt_rules(s);
 }
 
