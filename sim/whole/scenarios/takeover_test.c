@@ -155,4 +155,24 @@ SCENARIO(the_older_connection_is_closed_after_a_cut)
     receives_nothing(lamp, 5000);
 }
 
+/* A client with hundreds of filters would lose its latest changes together with its broker. */
+SCENARIO(changes_among_many_filters_reach_the_other_brokers)
+{
+    start_cluster(2);
+    struct actor *gateway = connects(A, "client=gateway expiry=3600");
+    for (int i = 0; i < 150; i++)
+        subscribes(gateway, "filter=d/%d qos=0", i);
+    for (int i = 150; i < 300; i++) /* more at once than a table collects */
+        sends(gateway, "SUBSCRIBE filter=d/%d qos=0", i);
+    world_run_for(1000);
+    sends(gateway, "SUBSCRIBE filter=brief filter=last qos=0");
+    sends(gateway, "UNSUBSCRIBE filter=brief");
+    world_run_for(1000);
+    sends(gateway, "SUBSCRIBE filter=d/7 qos=1");
+    world_run_for(1000);
+    expect_text(query(B, "SELECT count(*) || ' ' || sum(json_extract(body, '$.qos')) FROM records"
+                         " WHERE key LIKE 'mqtt/%%/%%/%%'"),
+                "301 1");
+}
+
 SCENARIOS_MAIN

@@ -157,8 +157,7 @@ session_change_filters(struct sessions *all, struct session *s, const struct fil
         return ERR_LIMIT;
     }
     unlist(all, s, old, true, change->drop, change->drop_count);
-    s->filters = filters_changed(old, change);
-    blob_drop(old);
+    filters_change(&s->filters, change);
     return ERR_OK;
 }
 

@@ -1,4 +1,4 @@
-/* filters.c - an immutable set of topic filters: see filters.h. */
+/* filters.c - a set of topic filters: see filters.h. */
 #include "core/topics/filters.h"
 
 #include "base/blob.h"
@@ -41,10 +41,9 @@ find_filter(const struct filters *f, struct str text)
     return f->count;
 }
 
-/* Allocates an empty set with room for `count` filters and `bytes` of their text.  Sets *text to
- * the start of the room for the text. */
+/* Allocates an empty set with room for `count` filters and `bytes` of their text. */
 static struct filters *
-alloc_filters(uint32_t count, const struct shapes *shapes, size_t bytes, uint8_t **text)
+alloc_filters(uint32_t count, const struct shapes *shapes, size_t bytes)
 {
     uint32_t        slots        = count > FILTERS_FEW ? slots_for(count) : 0;
     size_t          numbers      = count + slots;
@@ -52,23 +51,25 @@ alloc_filters(uint32_t count, const struct shapes *shapes, size_t bytes, uint8_t
     struct filters *f            = blob_new(sizeof *f + count * sizeof(struct str) + shapes_bytes +
                                             numbers * sizeof(uint32_t) + bytes);
     f->slots                     = slots;
-    f->shapes = (struct shapes){(struct shape *)(void *)&f->at[count], shapes->count, 0};
-    f->hash   = (uint32_t *)(void *)(f->shapes.at + shapes->count);
-    f->index  = f->hash + count;
-    *text     = (uint8_t *)(f->hash + numbers);
+    f->cap                       = count;
+    f->shapes   = (struct shapes){(struct shape *)(void *)&f->at[count], shapes->count, 0};
+    f->hash     = (uint32_t *)(void *)(f->shapes.at + shapes->count);
+    f->index    = f->hash + count;
+    f->text     = (uint8_t *)(f->hash + numbers);
+    f->text_end = f->text + bytes;
     if (shapes_bytes > 0)
         memcpy(f->shapes.at, shapes->at, shapes_bytes);
     return f;
 }
 
 static void
-append_filter(struct filters *f, uint8_t **to, struct str text, uint32_t hash)
+append_filter(struct filters *f, struct str text, uint32_t hash)
 {
     uint32_t at = f->count++, i = hash;
-    memcpy(*to, text.p, text.n);
-    f->at[at]   = (struct str){*to, text.n};
+    memcpy(f->text, text.p, text.n);
+    f->at[at]   = (struct str){f->text, text.n};
     f->hash[at] = hash;
-    *to += text.n;
+    f->text += text.n;
     if (f->slots > 0) {
         while (f->index[i & (f->slots - 1)] != 0)
             i++;
@@ -105,8 +106,13 @@ gather_shapes(const struct filters *old, const struct filter_change *change)
     return all;
 }
 
-/* The hashes and shapes of the old filters are reused, because a client may add thousands of
- * filters one by one. */
+static uint32_t
+hash_with_flag(struct str filter)
+{
+    return hash_of(filter) | (filter_is_literal(filter) ? 0 : WILD);
+}
+
+/* A large set that grows gets a quarter more room than it needs, for filters_change(). */
 struct filters *
 filters_changed(const struct filters *old, const struct filter_change *change)
 {
@@ -114,7 +120,6 @@ filters_changed(const struct filters *old, const struct filter_change *change)
     bool         *is_gone = mem_new(old->count + 1); /* the extra element stands for "not found" */
     struct shapes shapes  = {0};
     size_t        bytes   = 0;
-    uint8_t      *text;
     for (uint32_t i = 0; i < change->drop_count; i++)
         is_gone[find_filter(old, change->drop[i])] = true;
     for (uint32_t i = 0; i < old->count; i++)
@@ -123,18 +128,86 @@ filters_changed(const struct filters *old, const struct filter_change *change)
         bytes += change->add[i].n;
     if (count > FILTERS_FEW)
         shapes = gather_shapes(old, change);
-    struct filters *f = alloc_filters(count, &shapes, bytes, &text);
+    if (old->count > FILTERS_FEW) {
+        count += count / 4;
+        bytes += bytes / 4;
+    }
+    struct filters *f = alloc_filters(count, &shapes, bytes);
     for (uint32_t i = 0; i < old->count; i++)
         if (!is_gone[i])
-            append_filter(f, &text, old->at[i], old->hash[i]);
+            append_filter(f, old->at[i], old->hash[i]);
     for (uint32_t i = 0; i < change->add_count; i++) {
         struct str add = change->add[i];
         if (!filters_have(old, add))
-            append_filter(f, &text, add, hash_of(add) | (filter_is_literal(add) ? 0 : WILD));
+            append_filter(f, add, hash_with_flag(add));
     }
     mem_free(is_gone);
     mem_free(shapes.at);
     return f;
+}
+
+/* Returns the slot of the index that points to the filter `at`. */
+static uint32_t
+find_slot(const struct filters *f, uint32_t at)
+{
+    uint32_t i = f->hash[at];
+    while (f->index[i & (f->slots - 1)] != at + 1)
+        i++;
+    return i & (f->slots - 1);
+}
+
+/* The last filter takes the place of the removed one.  In the index, each later entry of the run
+ * moves into the hole unless the search for it begins after the hole. */
+static void
+remove_filter(struct filters *f, uint32_t at)
+{
+    uint32_t mask = f->slots - 1, hole = find_slot(f, at), last = --f->count;
+    f->wild_count -= f->hash[at] >> 31;
+    f->index[find_slot(f, last)] = at + 1;
+    f->at[at]                    = f->at[last];
+    f->hash[at]                  = f->hash[last];
+    for (uint32_t i = (hole + 1) & mask; f->index[i] != 0; i = (i + 1) & mask) {
+        if (((i - f->hash[f->index[i] - 1]) & mask) < ((i - hole) & mask))
+            continue;
+        f->index[hole] = f->index[i];
+        hole           = i;
+    }
+    f->index[hole] = 0;
+}
+
+/* A set that has lost half of its filters is copied, which frees their memory. */
+static bool
+can_change_in_place(const struct filters *f, const struct filter_change *change)
+{
+    size_t bytes = 0;
+    if (f->slots == 0 || blob_is_shared(f) || f->count + change->add_count > f->cap ||
+        f->count < f->cap / 2 + change->drop_count)
+        return false;
+    for (uint32_t i = 0; i < change->add_count; i++) {
+        if (!filter_is_literal(change->add[i]) && !shapes_have(&f->shapes, change->add[i]))
+            return false;
+        bytes += change->add[i].n;
+    }
+    return bytes <= (size_t)(f->text_end - f->text);
+}
+
+void
+filters_change(struct filters **set, const struct filter_change *change)
+{
+    struct filters *f = *set;
+    if (!can_change_in_place(f, change)) {
+        *set = filters_changed(f, change);
+        blob_drop(f);
+        return;
+    }
+    for (uint32_t i = 0; i < change->add_count; i++)
+        if (!filters_have(f, change->add[i]))
+            append_filter(f, change->add[i], hash_with_flag(change->add[i]));
+    for (uint32_t i = 0; i < change->drop_count; i++) {
+        uint32_t at = find_filter(f, change->drop[i]);
+        if (at < f->count)
+            remove_filter(f, at);
+    }
 }
 
 bool

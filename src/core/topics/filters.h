@@ -1,7 +1,7 @@
 /* filters.h - the set of topic filters of one session, which can hold thousands.
  *
- * The thread that reads the disk uses the set at the same time as the main thread.  So a set is an
- * immutable, reference-counted blob (base/blob.h), and a change makes a new set.
+ * The thread that reads the disk uses the set at the same time as the main thread.  So a set is a
+ * reference-counted blob (base/blob.h), which never changes while it has several references.
  *
  * Up to FILTERS_FEW filters are matched against a topic one after another.  A larger set has a hash
  * index of the filters' texts.  filters_match() first looks for a filter that equals the topic.
@@ -22,10 +22,12 @@ enum { FILTERS_FEW = 16 };
 struct filters {
     uint32_t      count, wild_count; /* number of filters, and of those with a wildcard */
     uint32_t      slots;             /* size of `index`, a power of two; 0: there is no index */
+    uint32_t      cap;               /* room in `at` and `hash` */
+    uint8_t      *text, *text_end;   /* the unused room for texts */
     uint32_t     *hash;   /* hash of each filter; the highest bit is set if it has a wildcard */
     uint32_t     *index;  /* hash table with open addressing: 1 + an index into `at`, or 0 */
     struct shapes shapes; /* shapes of the wildcard filters, if there is an index */
-    struct str    at[];   /* the filters, in the order in which they were added */
+    struct str    at[];   /* the filters */
 };
 
 /* Returns a new set with copies of `count` filters, which must be valid according to filter.h.  The
@@ -39,6 +41,10 @@ struct filters *filters_new(const struct str *filter, uint32_t count);
  * function does not merge duplicates.  A filter in change->drop that `old` does not have is
  * ignored. */
 struct filters *filters_changed(const struct filters *old, const struct filter_change *change);
+/* Applies a change as filters_changed() does, and replaces the caller's reference in *set.  A large
+ * set that nobody else holds is changed in place, so that thousands of single changes take linear
+ * time.  Dropping a filter may then change the order of the others. */
+void filters_change(struct filters **set, const struct filter_change *change);
 /* Returns true if both sets have the same filters in the same order. */
 bool filters_are_same(const struct filters *a, const struct filters *b);
 /* Returns true if the set contains a filter with exactly this text. */

@@ -1,6 +1,7 @@
 #include "core/topics/filters.h"
 
 #include "base/blob.h"
+#include "base/prng.h"
 #include "tests/unit.h"
 
 #include <stdio.h>
@@ -130,6 +131,46 @@ shapes_are_forgotten(void **state)
     blob_drop(next);
 }
 
+/* Broken if a change in place loses a filter, alters a set that a reader holds, or copies the set
+ * each time. */
+static void
+single_changes_are_made_in_place(void **state)
+{
+    enum { ROUNDS = 6000 };
+    static char     room[MANY][NAME_BYTES];
+    struct str      text[MANY];
+    bool            has[MANY] = {0};
+    struct prng     prng      = {1};
+    struct filters *f         = filters_new(NULL, 0);
+    uint32_t        copies    = 0;
+    (void)state;
+    for (int i = 0; i < MANY; i++)
+        text[i] = name_of(room[i], i);
+    text[0] = STR("w/+");
+    text[1] = STR("x/+/#");
+    for (int round = 0; round < ROUNDS; round++) {
+        uint64_t        i    = prng_next(&prng) % MANY;
+        struct filters *held = round % 500 == 0 ? f : NULL;
+        uintptr_t       old  = (uintptr_t)f;
+        bool            had  = has[i];
+        if (held)
+            blob_keep(held);
+        has[i] = prng_next(&prng) % 5 < (round / 1000 % 2 == 0 ? 4u : 1u);
+        filters_change(&f, has[i] ? &(struct filter_change){.add = &text[i], .add_count = 1}
+                                  : &(struct filter_change){.drop = &text[i], .drop_count = 1});
+        copies += (uintptr_t)f != old;
+        assert_true(!held || filters_have(held, text[i]) == had);
+        blob_drop(held);
+        for (int k = 0; k < MANY; k++)
+            assert_true(filters_have(f, text[k]) == has[k]);
+        assert_int_equal(f->wild_count, has[0] + has[1]);
+        assert_true(filters_match(f, STR("w/a")) == has[0]);
+        assert_true(filters_match(f, STR("x/a/b")) == has[1]);
+    }
+    assert_in_range(copies, 1, ROUNDS / 25);
+    blob_drop(f);
+}
+
 int
 main(void)
 {
@@ -138,6 +179,7 @@ main(void)
         cmocka_unit_test(a_change_makes_a_new_set),
         cmocka_unit_test(wildcards_come_and_go),
         cmocka_unit_test(shapes_are_forgotten),
+        cmocka_unit_test(single_changes_are_made_in_place),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

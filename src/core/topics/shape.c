@@ -57,19 +57,27 @@ shape_filter(const struct shape *s, struct str topic, uint8_t text[SHAPED_BYTES_
     return (struct str){text, n};
 }
 
-void
-shapes_add(struct shapes *all, struct str filter)
+bool
+shapes_have(const struct shapes *all, struct str filter)
 {
     struct shape s = shape_of(filter);
     for (uint32_t i = 0; i < all->count; i++)
         if (all->at[i].plus == s.plus && all->at[i].levels == s.levels &&
             all->at[i].has_rest == s.has_rest)
-            return;
+            return true;
+    return false;
+}
+
+void
+shapes_add(struct shapes *all, struct str filter)
+{
+    if (shapes_have(all, filter))
+        return;
     if (all->count == all->cap) {
         all->cap = all->cap > 0 ? 2 * all->cap : 4;
         all->at  = mem_resize(all->at, all->cap * sizeof *all->at);
     }
-    all->at[all->count++] = s;
+    all->at[all->count++] = shape_of(filter);
 }
 
 bool

@@ -39,6 +39,8 @@ struct shape shape_of(struct str filter);
  * - The topic is empty, or longer than TOPIC_BYTES_MAX. */
 struct str shape_filter(const struct shape *s, struct str topic, uint8_t text[SHAPED_BYTES_MAX]);
 
+/* Returns true if the list has the shape of this valid filter. */
+bool shapes_have(const struct shapes *all, struct str filter);
 /* Adds the shape of a valid filter to the list, unless it is already there.  The caller eventually
  * frees all->at with mem_free(). */
 void shapes_add(struct shapes *all, struct str filter);

@@ -524,6 +524,10 @@ mqtt_is_ready_for_new(const struct conn *c)
 
 /* ---- the cache of encoded output ---- */
 
+/* Each SUBSCRIBE causes this check, which looks at all filters.  Clients with more filters than
+ * this rarely have the same ones, so they do without the cache. */
+enum { CACHED_FILTERS_MAX = 256 };
+
 static struct cache_eligibility
 check_cache_eligibility(const struct mqtt_conn *m)
 {
@@ -531,6 +535,8 @@ check_cache_eligibility(const struct mqtt_conn *m)
     struct cache_eligibility    a     = {.lsn = m->session->qos0_from_lsn, .is_known = true};
     bool as_published                 = table->count > 0 && table->at[0]->retain_as_published;
     a.format = m->version == MQTT_5 ? OUTPUT_MQTT_5 + as_published : OUTPUT_MQTT_3 + as_published;
+    if (table->count > CACHED_FILTERS_MAX)
+        return a;
     for (uint32_t i = 0; i < table->count; i++) {
         const struct subscription *subscription = table->at[i];
         if (subscription->qos > 0 || subscription->id != 0 || subscription->no_local ||

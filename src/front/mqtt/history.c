@@ -155,7 +155,7 @@ static void
 set_history(struct mqtt_session *s, struct subscription *subscription, struct str history)
 {
     subscriptions_set_history(&s->subscriptions, subscription, history);
-    subscription->is_record_stale = true;
+    subscriptions_mark_stale(&s->subscriptions, subscription);
     mqtt_save_subscription(s, subscription);
     mqtt_records_update(s);
 }

@@ -221,11 +221,10 @@ apply_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
     struct mqtt_filter   f;
     mqtt_property_find(p->properties, MQTT_SUBSCRIPTION_ID, &id);
     for (a->count = 0; next_filter(p, a, &count, &f, &from); from = all_from) {
-        bool                        is_shared;
-        uint8_t                     refusal = filter_refusal(c, f.text, &is_shared);
-        const struct subscriptions *all =
-            is_shared ? &m->session->shared : &m->session->subscriptions;
-        bool is_new = !subscriptions_find(all, f.text);
+        bool                  is_shared;
+        uint8_t               refusal = filter_refusal(c, f.text, &is_shared);
+        struct subscriptions *all    = is_shared ? &m->session->shared : &m->session->subscriptions;
+        bool                  is_new = !subscriptions_find(all, f.text);
         if (refusal == 0)
             refusal = parse_history(m->session, from, is_shared);
         if (refusal == 0 && is_new)
@@ -243,7 +242,7 @@ apply_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
             (f.retain_handling == 0 || (f.retain_handling == 1 && is_new)))
             request_retained(m, subscription, is_new);
         if (subscription) {
-            subscription->is_record_stale = true;
+            subscriptions_mark_stale(all, subscription);
             mqtt_save_subscription(m->session, subscription);
             mqtt_records_update(m->session);
             if (subscription->qos == 2)

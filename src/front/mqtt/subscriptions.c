@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-enum { WILD_FEW = 8 };
+enum { WILD_FEW = 8, CHANGED_MAX = 128 };
 
 static bool
 has_filter(const void *subscription, const void *filter)
@@ -29,6 +29,7 @@ subscriptions_free(struct subscriptions *table)
         mem_free(table->at[i]);
     }
     mem_free(table->at);
+    mem_free(table->changed);
     mem_free(table->shapes.at);
     map_fini(&table->by_filter);
     *table = (struct subscriptions){0};
@@ -38,6 +39,31 @@ struct subscription *
 subscriptions_find(const struct subscriptions *table, struct str filter)
 {
     return map_find(&table->by_filter, hash64(filter), has_filter, &filter);
+}
+
+void
+subscriptions_set_recorded(struct subscriptions *table, bool are_all_recorded)
+{
+    bool collects = are_all_recorded && table->count > CHANGED_MAX;
+    mem_free(table->changed);
+    table->changed       = collects ? mem_new(CHANGED_MAX * sizeof(void *)) : NULL;
+    table->changed_count = 0;
+}
+
+static void
+note_change(struct subscriptions *table, struct subscription *subscription)
+{
+    if (table->changed_count == CHANGED_MAX)
+        subscriptions_set_recorded(table, false);
+    if (table->changed)
+        table->changed[table->changed_count++] = subscription;
+}
+
+void
+subscriptions_mark_stale(struct subscriptions *table, struct subscription *subscription)
+{
+    subscription->is_record_stale = true;
+    note_change(table, subscription);
 }
 
 struct subscription *
@@ -58,6 +84,7 @@ subscriptions_add(struct subscriptions *table, struct str filter)
         shapes_add(&table->shapes, subscription->filter);
     }
     map_add(&table->by_filter, hash64(filter), subscription);
+    note_change(table, subscription);
     return subscription;
 }
 
@@ -65,6 +92,8 @@ void
 subscriptions_set_retained(struct subscriptions *table, struct subscription *subscription,
                            uint64_t upto)
 {
+    if (table->retained_count == 0 && upto > 0)
+        table->retained_next = subscription->index;
     table->retained_count -= subscription->retained_upto > 0;
     table->retained_count += upto > 0;
     subscription->retained_upto = upto;
@@ -134,6 +163,8 @@ subscriptions_remove(struct subscriptions *table, struct str filter)
     struct subscription *subscription = subscriptions_find(table, filter);
     if (!subscription)
         return false;
+    if (table->changed_count > 0) /* the list must not keep a pointer to the subscription */
+        subscriptions_set_recorded(table, false);
     subscriptions_set_retained(table, subscription, 0);
     subscriptions_set_history(table, subscription, STR(""));
     map_remove(&table->by_filter, hash64(filter), subscription);

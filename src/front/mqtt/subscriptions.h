@@ -56,6 +56,10 @@ struct subscriptions {
 
     /* Subscriptions with is_history_sent. */
     uint32_t history_sent_count;
+
+    /* The subscriptions whose records may have to be written.  If this is NULL, any may. */
+    struct subscription **changed;
+    uint32_t              changed_count;
 };
 
 /* Frees all subscriptions, and leaves an empty table that can be used again. */
@@ -69,6 +73,12 @@ struct subscription *subscriptions_find(const struct subscriptions *table, struc
  * table owns the subscription, whose address stays valid until it is removed.  Adding and removing
  * may reorder table->at. */
 struct subscription *subscriptions_add(struct subscriptions *table, struct str filter);
+
+/* Marks the subscription's record as stale. */
+void subscriptions_mark_stale(struct subscriptions *table, struct subscription *subscription);
+/* Says whether all records are up to date.  While they are, a large table collects the next few
+ * changes in `changed`, so that each SUBSCRIBE need not cause a search of the whole table. */
+void subscriptions_set_recorded(struct subscriptions *table, bool are_all_recorded);
 
 /* Removes and frees the subscription with this filter.  Returns false if there is none. */
 bool subscriptions_remove(struct subscriptions *table, struct str filter);

@@ -577,8 +577,7 @@ js_change_filters(struct server *server, uint64_t session, const struct filter_c
     for (uint32_t i = 0; i < change->drop_count; i++)
         if (filters_have(old, change->drop[i]))
             remove_filters(s, &change->drop[i], 1);
-    s->filters = filters_changed(old, change);
-    blob_drop(old);
+    filters_change(&s->filters, change);
     if (n == 0)
         return ERR_OK;
     add_pin(s);

@@ -255,20 +255,24 @@ publish_subscription(struct mqtt_server *mqtt, struct mqtt_session *s, struct su
 static bool
 publish_pending(struct mqtt_server *mqtt, struct mqtt_session *s, uint32_t *budget)
 {
-    const struct subscriptions *const all[] = {&s->subscriptions, &s->shared};
+    struct subscriptions *const all[] = {&s->subscriptions, &s->shared};
     if (!s->has_record) {
         if (*budget == 0 || !publish_session(mqtt, s))
             return false;
         (*budget)--;
     }
-    for (int k = 0; k < 2; k++)
-        for (uint32_t i = 0; i < all[k]->count; i++) {
-            if (all[k]->at[i]->has_record && !all[k]->at[i]->is_record_stale)
+    for (int k = 0; k < 2; k++) {
+        struct subscription **at    = all[k]->changed ? all[k]->changed : all[k]->at;
+        uint32_t              count = all[k]->changed ? all[k]->changed_count : all[k]->count;
+        for (uint32_t i = 0; i < count; i++) {
+            if (at[i]->has_record && !at[i]->is_record_stale)
                 continue;
-            if (*budget == 0 || !publish_subscription(mqtt, s, all[k]->at[i]))
+            if (*budget == 0 || !publish_subscription(mqtt, s, at[i]))
                 return false;
             (*budget)--;
         }
+        subscriptions_set_recorded(all[k], true);
+    }
     return true;
 }
 
@@ -431,6 +435,8 @@ mqtt_records_disown(struct mqtt_session *s)
 static void
 forget_subscription_records(struct mqtt_session *s)
 {
+    subscriptions_set_recorded(&s->subscriptions, false);
+    subscriptions_set_recorded(&s->shared, false);
     for (uint32_t i = 0; i < s->subscriptions.count; i++)
         s->subscriptions.at[i]->has_record = false;
     for (uint32_t i = 0; i < s->shared.count; i++)
