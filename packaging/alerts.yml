@@ -47,6 +47,14 @@ groups:
     expr: hearsay_streams_frozen > 0
     labels: {severity: critical}
     annotations: {summary: "one broker.db ran as two brokers, says {{ $labels.instance }}"}
+  - alert: HearsaySessionsAlmostFull
+    expr: hearsay_mqtt_sessions > 0.9 * hearsay_mqtt_sessions_limit
+    labels: {severity: warning}
+    annotations: {summary: "{{ $labels.instance }} has {{ $value }} MQTT sessions, and refuses new clients at its limit mqtt-clients"}
+  - alert: HearsayManyRestarts
+    expr: hearsay_streams > 1000
+    labels: {severity: warning}
+    annotations: {summary: "restarts have used {{ $value }} of 6144 streams, says {{ $labels.instance }}"}
   - alert: HearsayLongReader
     expr: hearsay_wal_bytes > 256 * 1024 * 1024
     labels: {severity: warning}

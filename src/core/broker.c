@@ -157,6 +157,8 @@ on_publish(struct broker *b, const struct fact *f)
         return ERR_BUSY;
     if (stored && (!broker_disk_works(b) || m.body.n >= b->gossip.too_large))
         return ERR_FULL;
+    if (stored && b->stream_problem && !f->publish.is_deferred)
+        return ERR_FULL;
     struct queue *q = stored ? &b->own.queue : &b->live;
     enum err e = f->publish.memory ? queue_add_from(q, &m, f->publish.memory, &b->answer.serial)
                                    : queue_add(q, &m, &b->answer.serial);
@@ -208,7 +210,9 @@ seal_batches(struct broker *b)
     while (b->own.queue.count > 0 && broker_disk_works(b) && b->commits.own < OWN_BATCHES_MAX &&
            (b->commits.own == 0 || queue_has_full_batch(&b->own.queue))) {
         struct sealed sealed;
-        if (own_seal(&b->own, &b->journal, &b->clock, b->wall, &sealed) != ERR_OK)
+        readiness_check_streams(b);
+        if (b->stream_problem ||
+            own_seal(&b->own, &b->journal, &b->clock, b->wall, &sealed) != ERR_OK)
             return false;
         b->sealed = b->now;
         /* The first batch of a stream goes out only once it is durable: if its commit
@@ -243,8 +247,9 @@ seal(struct broker *b)
     } while (has_room && b->commits.own == 0 && b->own.queue.count > 0 && broker_disk_works(b));
     if (has_room || b->commits.own > 0) /* first those that were sealed are answered */
         return;
-    tracef(TRACE_ERROR, "publishes refused: no room for another stream or stamp. "
-                        "Restart brokers less often, or lower --retention");
+    if (!b->stream_problem)
+        tracef(TRACE_ERROR, "publishes refused: the Lamport clock has no stamps left. Copy the "
+                            "messages to a new cluster");
     refuse_queue(b);
 }
 

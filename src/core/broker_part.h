@@ -137,14 +137,16 @@ struct broker {
     struct out        out;
     struct effects    answer; /* the direct part of what the step returns */
     struct mono       ping_at, probe_at, retry_at, members_at;
-    struct mono       row_at;      /* own row: when it was sent last ... */
-    struct roster_row row_told;    /* ... and what it said */
-    bool              is_trimming; /* more of the tail is given back in the next turn */
-    struct mono       mended_at;   /* sessions wait for repairs no longer than that */
-    struct mono       known_at;    /* what peers have is written down, if there is news */
-    struct mono       disk_worked; /* since when, after it had failed */
-    struct mono       sealed;      /* when an own batch last was */
-    uint64_t          retire_ms;   /* 0: never */
+    struct mono       row_at;         /* own row: when it was sent last ... */
+    struct roster_row row_told;       /* ... and what it said */
+    bool              is_trimming;    /* more of the tail is given back in the next turn */
+    struct mono       mended_at;      /* sessions wait for repairs no longer than that */
+    struct mono       known_at;       /* what peers have is written down, if there is news */
+    struct mono       disk_worked;    /* since when, after it had failed */
+    struct mono       sealed;         /* when an own batch last was */
+    const char       *stream_problem; /* as in struct readiness */
+    struct mono       streams_check_at;
+    uint64_t          retire_ms; /* 0: never */
     uint64_t          probe_ms;
     uint64_t          pings;
     bool              disk_works, probing, saving_members, stopping, said_goodbye;
@@ -323,6 +325,8 @@ bool readiness_is_announced(const struct broker *b, uint32_t link, const struct 
 void readiness_dial_failed(struct broker *b, const struct addr *addr);
 /* Before the own row is made: it says whether we are able. */
 void readiness_tick(struct broker *b);
+/* Brings b->stream_problem up to date, and logs a change. */
+void readiness_check_streams(struct broker *b);
 void readiness_tell(struct broker *b);
 /* What changed in the cluster, for the operator. */
 void report_changes(struct broker *b);

@@ -5,6 +5,11 @@
  * the operator?), and acts on their answers. */
 #include "core/broker_part.h"
 #include "core/gossip/gossip_lost.h"
+#include "core/log/stream_quota.h"
+
+#include "base/trace.h"
+
+enum { STREAMS_CHECK_MS = 1000 };
 
 bool
 readiness_is_announced(const struct broker *b, uint32_t link, const struct frame *f)
@@ -56,9 +61,29 @@ check_records(struct broker *b, const struct roster_view *roster)
 }
 
 void
+readiness_check_streams(struct broker *b)
+{
+    if (b->own.stream != 0)
+        return;
+    const char *problem =
+        stream_quota_problem(&b->journal, b->origin, roster_count(&b->roster) > 1);
+    b->streams_check_at = mono_after(b->now, STREAMS_CHECK_MS);
+    if (problem == b->stream_problem)
+        return;
+    if (problem)
+        tracef(TRACE_ERROR, "publishes are refused for lack of a stream: %s", problem);
+    else
+        tracef(TRACE_INFO, "this broker may begin a stream, and accepts publishes again");
+    b->stream_problem = problem;
+    readiness_tell(b);
+}
+
+void
 readiness_tick(struct broker *b)
 {
     struct roster_view roster;
+    if (mono_reached(b->now, b->streams_check_at))
+        readiness_check_streams(b);
     if (b->ready.is_ready && b->ready.has_records)
         return;
     roster_view(&b->roster, b->now, &roster);
@@ -79,7 +104,8 @@ readiness_tick(struct broker *b)
 void
 readiness_tell(struct broker *b)
 {
-    roster_disk(&b->roster, b->ready.is_ready && !b->newcomer.is_waiting && broker_disk_works(b));
+    roster_disk(&b->roster, b->ready.is_ready && !b->newcomer.is_waiting && broker_disk_works(b) &&
+                                !b->stream_problem);
 }
 
 /* Returns true if another reachable member accepts publishes, so that clients are better off
@@ -101,15 +127,16 @@ find_readiness(const struct broker *b, struct mono now)
      * disk. */
     uint64_t missing = b->ready.is_ready ? 0 : ready_missing(&b->ready, &b->journal);
     if (!b->disk_works && !b->is_full)
-        return (struct readiness){READINESS_DISK, missing, false};
+        return (struct readiness){READINESS_DISK, missing, false, NULL};
     if (!broker_disk_works(b) && (!b->ready.is_ready || is_another_able(b, now)))
-        return (struct readiness){READINESS_FULL, missing, false};
+        return (struct readiness){READINESS_FULL, missing, false, NULL};
     if (b->newcomer.is_waiting)
-        return (struct readiness){READINESS_NEWCOMER, missing, false};
+        return (struct readiness){READINESS_NEWCOMER, missing, false, NULL};
     if (!b->ready.is_ready)
-        return (struct readiness){
-            roster_linked(&b->roster) ? READINESS_CATCHING_UP : READINESS_SEEKING, missing, false};
-    return (struct readiness){.kind = READINESS_READY};
+        return (struct readiness){roster_linked(&b->roster) ? READINESS_CATCHING_UP
+                                                            : READINESS_SEEKING,
+                                  missing, false, NULL};
+    return (struct readiness){.kind = b->stream_problem ? READINESS_STREAMS : READINESS_READY};
 }
 
 struct readiness
@@ -117,6 +144,7 @@ broker_readiness(const struct broker *b, struct mono now)
 {
     struct readiness r = find_readiness(b, now);
     r.has_caught_up    = b->ready.is_ready;
+    r.stream_problem   = b->stream_problem;
     return r;
 }
 

@@ -65,7 +65,7 @@ CLEAR = (
     "not all MQTT sessions could be read", "store: ... notes on MQTT sessions are damaged", "no link with the broker at",
     "a connection could not be accepted", "a peer sent no HELLO in time", "no address for the peer", "stopping with answers",
     "a peer sends requests but does not read", "a client that ... is closed, since others wait", "ready without",
-    "publishes refused: no room", "batch dropped: this broker knows", "store: meta.ages is damaged",
+    "publishes refused: the Lamport clock", "batch dropped: this broker knows", "store: meta.ages is damaged",
     "store: meta.left_out is damaged", "stream frozen at", "systemd was not told",
     "store: ... transactions at the end of ... cannot be read",
 )

@@ -42,6 +42,8 @@ def test_clients(limited):
         assert b.connect(b"b") == (0, 0)
         assert c.connect(b"c", version=5) == (0, QUOTA)
         assert d.connect(b"d") == (0, 3)
+        assert metric(broker, "sessions_limit") == 2
+        assert broker.stderr().count("has 2 sessions, which is the limit mqtt-clients") == 1
         a.close()
         b.close()
         with Wire(broker) as e:

@@ -5,7 +5,7 @@ import random
 import sqlite3
 import time
 
-from cluster import wait_for
+from cluster import JsonSocket, wait_for
 from cursors import Cursor, strange
 
 STREAMS, DAY_MS = 5000, 86_400_000
@@ -110,3 +110,22 @@ def test_what_is_quiet_for_less_stays(broker):
     messages, cursor = broker.poll("x")
     assert [m["body"] for m in messages] == ["1", "2"]
     assert len(Cursor(cursor).marks) == STREAMS + 2
+
+
+def test_the_limit_of_streams_says_its_name(broker):
+    # Broken if a broker without room for its stream blames the disk, looks ready, or stops its readers.
+    broker.publish("x", "1")
+    broker.stop()
+    put_streams(broker.db, days=0, count=6143)
+    broker.start(ready=False)
+    wait_for(lambda: "for lack of a stream" in broker.stderr(), 20, "the reason in the log")
+    wait_for(lambda: broker.http("GET", "/readyz").json()["code"] == "too_many_streams", 20, "the reason in /readyz")
+    refused = broker.http("POST", "/topics/x", "2")
+    assert (refused.status, refused.json()["code"]) == (507, "too_many_streams")
+    assert "6144 streams" in refused.json()["detail"]
+    client = JsonSocket(broker.port, broker.ip)
+    client.send({"type": "publish", "topic": "x", "message": "3"})
+    assert "6144 streams" in str(client.read())
+    client.close()
+    assert broker.http("GET", "/latest/x").body == b"1"
+    assert broker.stderr().count("for lack of a stream") == 1

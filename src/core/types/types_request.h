@@ -63,6 +63,7 @@ enum readiness_kind {
     READINESS_STOPPING, /* it is shutting down */
     READINESS_ENGINE,   /* the external servers that store its messages cannot be used */
     READINESS_NEWCOMER, /* it started empty, and waits for the records of its cluster */
+    READINESS_STREAMS,  /* it needs a new stream to publish, and may not begin one */
 };
 struct readiness {
     enum readiness_kind kind;
@@ -72,6 +73,9 @@ struct readiness {
     /* The broker has caught up, whatever `kind` says.  ready.h has the one case in which this
      * becomes false again.  With `jetstream`: the engine has been usable at least once. */
     bool has_caught_up;
+    /* Why the broker may not begin a stream, as a static sentence, whatever `kind` says; or NULL.
+     */
+    const char *stream_problem;
 };
 
 /* Counters of live messages, which are delivered but not stored. */

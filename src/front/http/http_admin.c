@@ -259,6 +259,8 @@ detail_of(const struct server *s, const struct readiness *r, char *text, size_t 
     case READINESS_FULL:
     case READINESS_DISK:
         return "the disk is full or refuses writes; reading continues";
+    case READINESS_STREAMS:
+        return r->stream_problem;
     case READINESS_ENGINE:
         return server_facts(s)->engine.unavailable;
     case READINESS_NEWCOMER:
@@ -288,6 +290,8 @@ http_readyz(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     p.detail = detail_of(s, &r, text, sizeof text);
     if (r.kind == READINESS_FULL || r.kind == READINESS_DISK)
         p.code = "disk_full";
+    if (r.kind == READINESS_STREAMS)
+        p.code = "too_many_streams";
     buf_reset(&h->text);
     http_problem_text(c, &h->as, &h->text, &p, (struct mark){0});
     h->text.n -= strlen("}\n"); /* it has one member more */

@@ -151,7 +151,10 @@ refuse(struct conn *c, struct http_conn *h, const struct http_ask *ask, struct h
 struct http_problem
 http_publish_problem(const struct conn *c, enum err e)
 {
-    const struct server_facts *facts = server_facts(conn_server(c));
+    const struct server_facts *facts     = server_facts(conn_server(c));
+    const char                *no_stream = server_readiness(conn_server(c)).stream_problem;
+    if (e == ERR_FULL && no_stream)
+        return (struct http_problem){507, "too_many_streams", no_stream};
     if (e == ERR_FULL)
         return (struct http_problem){507, "disk_full",
                                      facts->engine.full ? facts->engine.full : facts->disk_full};

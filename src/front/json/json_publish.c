@@ -40,6 +40,8 @@ json_engine_failure(const struct conn *c, enum err e)
                                                           : NULL;
     if (e == ERR_INVALID)
         return PUBLISH_KEY_REUSED;
+    if (e == ERR_FULL && !own)
+        own = server_readiness(conn_server(c)).stream_problem;
     return own ? own : json_failure(e);
 }
 

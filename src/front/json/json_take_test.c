@@ -35,6 +35,7 @@ static const struct server_facts facts = {.message_bytes = 1 << 20};
 
 ALWAYS(struct trace_about, conn_about, (struct trace_about){0}, UNUSED const struct conn *c,
        UNUSED uint64_t request)
+ALWAYS(struct readiness, server_readiness, (struct readiness){0}, UNUSED const struct server *s)
 ALWAYS(size_t, conn_answer_room, 1 << 20, UNUSED const struct conn *c)
 ALWAYS(struct parcel *, conn_draft, NULL, UNUSED struct conn *c, UNUSED parcel_encoder *encode)
 ALWAYS(bool, conn_has_ended, c->has_ended, const struct conn *c)

@@ -388,6 +388,24 @@ count_client(struct mqtt_server *mqtt)
         mqtt->sys.traffic.clients_maximum = mqtt->counts.clients;
 }
 
+static void
+refuse_for_sessions(struct conn *c, const struct mqtt_connect *k)
+{
+    enum { WARN_EVERY_MS = 60000 };
+    struct mqtt_server *mqtt = mqtt_server_of(c);
+    struct mono         now  = server_now(mqtt->server);
+    refuse_with_text(c, k, MQTT_QUOTA_EXCEEDED,
+                     "this broker has reached its limit of sessions, mqtt-clients");
+    if (!mono_reached(now, mqtt->full_warning_at))
+        return;
+    mqtt->full_warning_at = mono_after(now, WARN_EVERY_MS);
+    tracef(TRACE_WARN,
+           "mqtt: new clients are refused: the broker has %u sessions, which is the limit "
+           "mqtt-clients, and %llu of them are connected. Raise mqtt-clients, or let the sessions "
+           "of absent clients expire sooner",
+           mqtt_limits_of(c)->clients, (unsigned long long)mqtt->counts.clients);
+}
+
 /* long: the function lists the steps of a CONNECT in the order in which they must happen. */
 enum err
 mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
@@ -421,7 +439,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     }
     bool is_present = s;
     if (!s && !(s = mqtt_session_new(mqtt, client))) {
-        mqtt_refuse_connect(c, k->version, MQTT_QUOTA_EXCEEDED);
+        refuse_for_sessions(c, k);
         return ERR_REFUSED;
     }
     server_timer(mqtt->server, &s->timer, MONO_NEVER);

@@ -456,6 +456,9 @@ struct mqtt_server {
     /* counts.sessions is not kept up to date; mqtt_server_counts() takes it from the map. */
     struct mqtt_counts counts;
 
+    /* The earliest time for the next warning that the table of sessions is full. */
+    struct mono full_warning_at;
+
     /* Scratch memory, which any call into this folder may overwrite: three buffers, and room for
      * the result of subscriptions_match(). */
     struct buf        text, payload, own_properties;
