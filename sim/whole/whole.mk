@@ -27,7 +27,9 @@ $(WHOLE_RENAMED): $(WHOLE)/renamed/%: $(BUILD)/% $(WHOLE)/renamed/symbols
 $(BUILD)/whole-simulator: $(WHOLE)/main.o $(WHOLE_LINK)
 	$(CC) $(LDFLAGS) -o $@.new $< $(WHOLE_LIBS) && mv -f $@.new $@
 $(WHOLE_TESTS): %: %.o $(WHOLE_LINK)
-	$(CC) $(LDFLAGS) -o $@ $< $(WHOLE_LIBS) -lcmocka
+	$(CC) $(LDFLAGS) -o $@ $< $(WHOLE_LIBS) $(WHOLE_WRAP) -lcmocka
+# This test counts the memory of the brokers.
+$(WHOLE)/scenarios/levelling_test: WHOLE_WRAP = -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free
 
 WHOLE_SEEDS = $(if $(filter command environment,$(firstword $(origin SEEDS))),$(SEEDS),100)
 sim-whole: $(BUILD)/whole-simulator

@@ -76,12 +76,30 @@ the_last_streams_are_for_the_others(void **state)
     close_desk(&d);
 }
 
+/* Broken if the end of the stamps is blamed on the streams, or leaves a publish without an answer.
+ */
+static void
+stamps_are_another_limit(void **state)
+{
+    struct desk d;
+    (void)state;
+    open_desk(&d);
+    settle(&d);
+    forget_seen(&d);
+    d.b->clock.now = STAMP_MAX;
+    assert_int_equal(publish(&d, "x"), ERR_OK);
+    expect_problem(&d, 0, NULL);
+    assert_int_equal(seen_nth(&d, EFFECT_ANSWER, 0)->err, ERR_FULL);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_crash_loop_is_slowed_down),
         cmocka_unit_test(the_last_streams_are_for_the_others),
+        cmocka_unit_test(stamps_are_another_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

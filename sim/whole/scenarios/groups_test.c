@@ -61,6 +61,40 @@ restart_broker(uint32_t broker)
     await_cluster();
 }
 
+/* ---- many groups ---- */
+
+/* A group that turns skip would get its jobs only at the next tick, or those of its former filter.
+ */
+SCENARIO(a_group_among_many_wakes_at_once)
+{
+    start_cluster(2);
+    for (int i = 0; i < 20; i++)
+        expect_http(200, A, text_of("POST /groups/idle%d?topic=other", i), "");
+    make_group("");
+    for (uint32_t i = 0; i < 40; i++) {
+        struct request *take = i % 4 < 2 ? asks(i % 2) : NULL;
+        for (int k = 0; !take && k < 3; k++)
+            add_job(A, "x");
+        for (int k = take ? 2 : 0; k < 3; k++, take = NULL) {
+            for (int turn = 0; turn < 4; turn++) /* these turns let the group fall asleep */
+                hang_up(expect_http(
+                    200, B, text_of("POST /groups/idle0?topic=other&lease=%ds", turn + 1), ""));
+            uint64_t began_ms = world_now_ms();
+            if (take)
+                expect_http(201, A, "POST /topics/job/x", "x");
+            else
+                take = asks(i % 2);
+            expect_http(200, i % 2, result("done", take), "");
+            expect_that(world_now_ms() - began_ms < 30);
+        }
+    }
+    expect_http(200, B, "DELETE /groups/g", "");
+    expect_http(200, B, "POST /groups/g?topic=new", "");
+    add_job(B, "former");
+    expect_http(201, B, "POST /topics/new", "present");
+    finishes(A, "present");
+}
+
 /* ---- leases ---- */
 
 /* A job would wait for the end of its lease although its worker is gone. */

@@ -21,6 +21,9 @@ groups_new(const struct addr *self, uint64_t nonce, uint64_t writer, groups_has 
     gs->few_leases    = GROUP_FEW_LEASES;
     map_init(&gs->by_id);
     map_init(&gs->tombstones);
+    map_init(&gs->existing);
+    list_init(&gs->awake);
+    list_init(&gs->reserved);
     list_init(&gs->gone);
     vector_init(&gs->heads);
     map_init(&gs->workers);
@@ -41,6 +44,8 @@ free_group(struct group *g)
     buf_fini(&g->filter);
     buf_fini(&g->ended);
     list_remove(&g->gone);
+    list_remove(&g->awake);
+    list_remove(&g->reserved);
     mem_free(g);
 }
 
@@ -62,6 +67,7 @@ groups_free(struct groups *gs)
     for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++)
         buf_fini(&gs->member[i].reports);
     map_fini(&gs->by_id);
+    map_fini(&gs->existing);
     map_fini(&gs->workers);
     mem_free(gs->actions);
     pool_fini(&gs->items);
@@ -84,8 +90,8 @@ has_id(const void *group, const void *id)
     return ((const struct group *)group)->id == *(const uint64_t *)id;
 }
 
-static struct group *
-find_group(const struct groups *gs, uint64_t id)
+struct group *
+groups_peek(const struct groups *gs, uint64_t id)
 {
     return map_find(&gs->by_id, id, has_id, &id);
 }
@@ -112,29 +118,67 @@ is_empty(const struct group *g)
     return g->seen.count == 0 && list_is_empty(&g->item);
 }
 
-/* Replaces the group that has been gone longest with a tombstone, if it has been gone for
- * GROUP_KEPT_MS. */
-static void
+void
+group_set_exists(struct group *g, bool exists)
+{
+    struct groups *gs = g->all;
+    if (exists == g->exists)
+        return;
+    if (exists)
+        map_add(&gs->existing, g->id, g);
+    else
+        map_remove(&gs->existing, g->id, g);
+    gs->count = gs->count - g->exists + exists;
+    g->exists = exists;
+    list_remove(&g->reserved);
+    list_remove(&g->awake);
+    group_wake(g);
+}
+
+struct group_tombstone *
+groups_tombstone(const struct groups *gs, uint64_t id)
+{
+    return map_find(&gs->tombstones, id, is_tombstone_of, &id);
+}
+
+void
+group_bury(struct group *g)
+{
+    struct group_tombstone *p = mem_new(sizeof *p);
+    *p                        = (struct group_tombstone){g->id, g->generation, g->lamport, g->mark};
+    map_add(&g->all->tombstones, p->id, p);
+    map_remove(&g->all->by_id, g->id, g);
+    free_group(g);
+}
+
+/* Replaces the group that has been gone longest with a tombstone.  Returns false if none has been
+ * gone for GROUP_KEPT_MS. */
+static bool
 forget_oldest_gone(struct groups *gs)
 {
     struct group *g = list_is_empty(&gs->gone) ? NULL : LIST_OF(gs->gone.next, struct group, gone);
     if (!g || mono_since(gs->now, g->gone_at) < GROUP_KEPT_MS)
-        return;
-    if (!is_empty(g)) {
+        return false;
+    if (is_empty(g))
+        group_bury(g);
+    else
         group_mark_gone(g);
-        return;
-    }
-    struct group_tombstone *p = mem_new(sizeof *p);
-    *p                        = (struct group_tombstone){g->id, g->generation, g->lamport, g->mark};
-    map_add(&gs->tombstones, p->id, p);
-    map_remove(&gs->by_id, g->id, g);
-    free_group(g);
+    return true;
+}
+
+bool
+groups_forget_gone(struct groups *gs, struct mono now)
+{
+    gs->now = now;
+    while (forget_oldest_gone(gs))
+        continue;
+    return !list_is_empty(&gs->gone);
 }
 
 static void
 restore_tombstone(struct group *g)
 {
-    struct group_tombstone *p = map_find(&g->all->tombstones, g->id, is_tombstone_of, &g->id);
+    struct group_tombstone *p = groups_tombstone(g->all, g->id);
     if (!p)
         return;
     g->generation = p->generation;
@@ -149,7 +193,7 @@ restore_tombstone(struct group *g)
 struct group *
 groups_by_id(struct groups *gs, uint64_t id)
 {
-    struct group *g = find_group(gs, id);
+    struct group *g = groups_peek(gs, id);
     if (g)
         return g;
     forget_oldest_gone(gs);
@@ -173,6 +217,8 @@ groups_by_id(struct groups *gs, uint64_t id)
     for (int i = 0; i < ITEM_STATE_COUNT; i++)
         list_init(&g->state[i].items);
     map_add(&gs->by_id, id, g);
+    list_init(&g->awake);
+    list_init(&g->reserved);
     list_init(&g->gone);
     group_mark_gone(g);
     restore_tombstone(g);
@@ -182,17 +228,14 @@ groups_by_id(struct groups *gs, uint64_t id)
 struct group *
 groups_find(const struct groups *gs, struct str name)
 {
-    struct group *g = find_group(gs, hash64(name));
+    struct group *g = groups_peek(gs, hash64(name));
     return g && g->exists && str_eq(str_of(g->name), name) ? g : NULL;
 }
 
 struct group *
 groups_next(const struct groups *gs, size_t *at)
 {
-    struct group *g = map_next(&gs->by_id, at);
-    while (g && !g->exists)
-        g = map_next(&gs->by_id, at);
-    return g;
+    return map_next(&gs->existing, at);
 }
 
 uint32_t
@@ -336,8 +379,8 @@ put_ended(const struct group *g, struct buf *b)
 }
 
 /* Queues a report for the dispatcher; groups_dispatcher.c describes its format.  A broker may have
- * thousands of leases, so it lists them all only once a second, and in between reports the
- * changes. */
+ * thousands of leases and groups, so it lists them all only once a second, and in between reports
+ * the changes. */
 static void
 send_report(struct groups *gs)
 {
@@ -345,8 +388,9 @@ send_report(struct groups *gs)
     uint64_t             room = gs->is_full || gs->is_passive ? 0 : GROUP_LEASES_MAX - gs->leased;
     struct group_action *act  = groups_add_action(gs, GROUP_SEND);
     struct buf          *b    = &act->text;
-    bool                 is_full_report = gs->owes_full_report || gs->leased <= gs->few_leases ||
-                          mono_since(gs->now, gs->reported_at) >= GROUP_REPORT_MS;
+    bool is_short = gs->leased <= gs->few_leases && (gs->count <= GROUPS_FEW || gs->has_older);
+    bool is_full_report =
+        gs->owes_full_report || is_short || mono_since(gs->now, gs->reported_at) >= GROUP_REPORT_MS;
     act->to      = gs->token.addr;
     gs->has_news = false;
     if (is_full_report) {
@@ -359,7 +403,10 @@ send_report(struct groups *gs)
     group_put_number(b, gs->nonce);
     group_put_number(b, gs->received);
     group_put_vector(b, &gs->heads);
-    for (struct group *g; (g = groups_next(gs, &at));) {
+    /* The groups that sleep have not changed, but may compete for the room. */
+    bool needs_all = is_full_report || gs->free > room;
+    for (struct group *g = NULL;
+         (g = needs_all ? groups_next(gs, &at) : groups_next_awake(gs, g));) {
         uint64_t free = g->free < room ? g->free : room;
         room -= free;
         if (!is_full_report && !g->is_changed)
@@ -405,7 +452,7 @@ on_status(struct groups *gs, struct str text)
            group_parse_number(&text, &s.leased) && group_parse_number(&text, &s.waiting) &&
            group_parse_number(&text, &s.dead) && group_parse_number(&text, &s.removed) &&
            group_parse_number(&text, &oldest)) {
-        struct group *g = find_group(gs, id);
+        struct group *g = groups_peek(gs, id);
         s.oldest_ms     = (int64_t)oldest;
         if (g)
             g->status = s;
@@ -458,7 +505,8 @@ waits_for_snapshot(const struct groups *gs)
 void
 groups_turn(struct groups *gs, const struct groups_view *view)
 {
-    if (view->is_passive != gs->is_passive) /* the workers of every group want another number */
+    /* In these cases, the workers of every group want another number. */
+    if (view->is_passive != gs->is_passive || view->is_full != gs->is_full)
         gs->has_news = gs->owes_full_report = true;
     gs->now               = view->now;
     gs->is_full           = view->is_full;

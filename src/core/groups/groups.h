@@ -252,6 +252,8 @@ struct group_action {
  * and may call buf_fini() on it for any kind of action.  Returns false, and leaves *act unchanged,
  * if no action is left. */
 bool groups_next_action(struct groups *gs, struct group_action *act);
+/* Frees the groups that ended at least GROUP_KEPT_MS ago.  Returns true if others are left. */
+bool groups_forget_gone(struct groups *gs, struct mono now);
 /* Returns the group with this id, and never NULL.  If the id is unknown, or the group ended long
  * ago, the function creates an empty placeholder, which groups_find() does not return.  Doing so
  * may free groups that ended at least GROUP_KEPT_MS ago. */

@@ -39,6 +39,7 @@ dispatcher_set_state(struct group *g, struct group_item *it, enum group_item_sta
     g->state[it->state].count--;
     g->state[to].count++;
     it->state = to;
+    group_wake(g);
 }
 
 /* Another broker may adopt a lease until its last moment, and that broker's report needs time to
@@ -167,6 +168,7 @@ begin_term(struct groups *gs)
             free_member(gs, i);
     for (struct group *g; (g = groups_next(gs, &at));) {
         g->unread_backlog = 0;
+        group_wake(g);
         LIST_EACH(in, &g->item)
         {
             struct group_item *it = LIST_OF(in, struct group_item, all);
@@ -362,11 +364,14 @@ read_report(struct groups *gs, uint32_t member, struct str text)
     }
     s->received     = received;
     s->has_reported = true;
-    while (group_parse_number(&text, &id))
+    while (group_parse_number(&text, &id)) {
+        struct group *g = groups_by_id(gs, id);
+        group_wake(g);
         if (is_full_report)
-            apply_all_leases(gs, groups_by_id(gs, id), member, &text);
+            apply_all_leases(gs, g, member, &text);
         else
-            apply_ended_leases(gs, groups_by_id(gs, id), member, &text);
+            apply_ended_leases(gs, g, member, &text);
+    }
     return true;
 }
 
@@ -560,7 +565,6 @@ send_status(struct groups *gs)
 void
 dispatcher_tick(struct groups *gs)
 {
-    size_t at = 0;
     if (!gs->leads)
         return;
     for (uint32_t i = 0; i < GROUP_MEMBERS_MAX; i++)
@@ -572,7 +576,7 @@ dispatcher_tick(struct groups *gs)
         if (!is_free(&gs->member[i]) && !gs->member[i].is_reachable &&
             mono_since(gs->now, gs->member[i].lost_at) >= GROUP_LOST_MS)
             free_member(gs, i);
-    for (struct group *g; (g = groups_next(gs, &at));) {
+    for (struct group *g = NULL; (g = groups_next_awake(gs, g));) {
         wake_delayed(g);
         while (g->exists && send_grant(gs, g))
             ;

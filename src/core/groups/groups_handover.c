@@ -39,5 +39,6 @@ groups_hand_over(struct groups *gs, groups_lease_limit_ms *limit_ms, const void 
                 (struct group_ending){GROUP_LATER, left_ms < most_ms ? left_ms : most_ms, NULL};
             list_remove(&it->end);
             list_push_back(&g->ends, &it->end);
+            group_wake(g);
         }
 }

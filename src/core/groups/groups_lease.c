@@ -17,13 +17,20 @@ is_leased(const struct group_item *it)
 
 static void requeue_if_at_limit(struct group *g, uint64_t worker);
 
+static void
+request_report(struct group *g)
+{
+    g->is_changed    = true;
+    g->all->has_news = true;
+    group_wake(g);
+}
+
 /* Notes for the next report that no worker of this broker holds the message. */
 static void
 queue_ended_report(struct group *g, struct mark m)
 {
     CHECK(buf_add(&g->ended, (struct str){(const uint8_t *)&m, sizeof m}) == ERR_OK);
-    g->is_changed    = true;
-    g->all->has_news = true;
+    request_report(g);
 }
 
 void
@@ -97,8 +104,8 @@ queue_waiter(struct group *g, struct group_waiter *w)
     list_remove(&w->in);
     list_push_back(w->want > 0 ? &g->waiters : &g->at_limit, &w->in);
     g->free += w->want;
-    g->is_changed    = true;
-    g->all->has_news = true;
+    g->all->free += w->want;
+    request_report(g);
 }
 
 /* Called when the worker holds one message fewer. */
@@ -145,12 +152,12 @@ group_cancel_wait(struct group *g, uint64_t worker)
     if (!w)
         return;
     g->free -= w->want;
+    g->all->free -= w->want;
     list_remove(&w->in);
     list_remove(&w->in_worker);
     worker_drop(g->all, w->by);
     mem_free(w);
-    g->is_changed    = true;
-    g->all->has_news = true;
+    request_report(g);
 }
 
 bool
@@ -306,6 +313,7 @@ static void
 queue_ending(struct group *g, struct group_item *it)
 {
     it->is_ending = true;
+    group_wake(g);
     requeue_if_at_limit(g, it->worker);
     set_lease_deadline(g, it, mono_after(g->all->now, GROUP_STORE_TIMEOUT_MS));
     list_remove(&it->end);

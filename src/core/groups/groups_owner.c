@@ -16,15 +16,18 @@ has_owner(const struct group *g)
 struct group_counts
 groups_count_others(const struct groups *gs, struct str name, uint64_t user, struct mono now)
 {
-    struct group_counts counts = {0};
     uint64_t            id     = hash64(name);
+    struct group_counts counts = {.all = gs->count - (groups_find(gs, name) ? 1 : 0)};
     size_t              at     = 0;
-    for (const struct group *g; (g = map_next(&gs->by_id, &at));) {
-        bool is_reserved = has_owner(g) && !mono_reached(now, g->owner.reserved_until);
-        if (g->id == id || !(g->exists || is_reserved))
+    for (const struct group *g; user != 0 && (g = groups_next(gs, &at));)
+        counts.owned += g->id != id && has_owner(g) && g->owner.user == user;
+    LIST_EACH(in, &gs->reserved)
+    {
+        const struct group *g = LIST_OF(in, struct group, reserved);
+        if (g->id == id || !has_owner(g) || mono_reached(now, g->owner.reserved_until))
             continue;
         counts.all++;
-        counts.owned += user != 0 && has_owner(g) && g->owner.user == user;
+        counts.owned += user != 0 && g->owner.user == user;
     }
     return counts;
 }
@@ -35,8 +38,11 @@ groups_reserve(struct groups *gs, struct str name, uint64_t user, struct mono no
     gs->now         = now;
     struct group *g = groups_by_id(gs, hash64(name));
     g->owner        = (struct group_owner){user, g->generation, mono_after(now, GROUP_RESERVED_MS)};
-    if (!g->exists)
-        group_mark_gone(g); /* an ended group of this name must not be forgotten meanwhile */
+    if (g->exists)
+        return;
+    list_remove(&g->reserved);
+    list_push_back(&gs->reserved, &g->reserved);
+    group_mark_gone(g); /* an ended group of this name must not be forgotten meanwhile */
 }
 
 uint64_t

@@ -7,6 +7,7 @@
  * a parameter `now` use groups.now.
  *
  *   groups.c             lookup of groups, actions, reports, the turn
+ *   groups_awake.c       which groups a turn has to look at
  *   groups_table.c       which messages are done, and the records that say so
  *   groups_ordering.c    which messages must wait for others in an ordered group
  *   groups_lease.c       the waits and leases of this broker's workers
@@ -17,6 +18,7 @@
 #ifndef CORE_GROUPS_GROUPS_PART_H
 #define CORE_GROUPS_GROUPS_PART_H
 
+#include "core/groups/groups_awake.h"
 #include "core/groups/groups_owner.h"
 
 #include "base/check.h"
@@ -41,7 +43,7 @@ enum {
 
     GROUP_STORE_TIMEOUT_MS = 10000, /* a record that is not stored after this time never will be */
     GROUP_REPORT_MS        = 1000,  /* interval of full reports, and of the status */
-    GROUP_FEW_LEASES       = 100,   /* with no more leases than this, every report is a full one */
+    GROUP_FEW_LEASES       = 100,   /* up to here, all reports of a few groups are full ones */
     /* When the queue of actions runs empty, its array is freed if it has room for more than this
      * many actions. */
     GROUP_ACTIONS_KEPT = 512,
@@ -144,6 +146,8 @@ struct group {
     struct groups *all;
     struct list    gone; /* in groups.gone while the group does not exist */
     struct mono    gone_at;
+    struct list    awake, reserved; /* in the lists of struct groups with these names */
+    bool           was_woken;       /* since the last groups_let_sleep() */
     /* `generation` rises each time that the name is deleted.  For `ref`, see group_ref(). */
     uint64_t             id, generation, ref;
     bool                 exists; /* false: its definition has not arrived yet, or it has ended */
@@ -239,7 +243,10 @@ struct groups {
     groups_has *has;
     const void *ctx;
     struct map  by_id, tombstones;
-    struct list gone; /* groups that do not exist, the longest gone first */
+    struct map  existing; /* those of `by_id` that exist */
+    struct list awake;    /* see groups_awake.h */
+    struct list reserved; /* groups that do not exist, and may have a reservation */
+    struct list gone;     /* groups that do not exist, the longest gone first */
     uint32_t    count;
 
     struct pool         items; /* the items of all groups */
@@ -257,6 +264,7 @@ struct groups {
     /* The number of the last grant received under `token`; at first, a random number. */
     uint64_t    received;
     uint32_t    leased;
+    uint64_t    free;       /* sum of group.free */
     struct mono lease_ends; /* no lease expires before this time */
     /* These four are copied from struct groups_view in each turn. */
     bool        is_full, is_passive, has_older, is_token_doubtful;
@@ -321,6 +329,14 @@ struct group_action *groups_add_action(struct groups *gs, enum group_action_kind
 /* Moves a group that has ended, or has no definition yet, to the end of groups.gone.  Its memory is
  * kept for at least GROUP_KEPT_MS from now. */
 void group_mark_gone(struct group *g);
+/* Sets g->exists, and updates the tables and lists that depend on it. */
+void group_set_exists(struct group *g, bool exists);
+/* Returns the group or the placeholder with this id, or NULL. */
+struct group *groups_peek(const struct groups *gs, uint64_t id);
+/* Returns the tombstone with this id, or NULL. */
+struct group_tombstone *groups_tombstone(const struct groups *gs, uint64_t id);
+/* Frees a group that does not exist, and leaves its tombstone. */
+void group_bury(struct group *g);
 
 /* ---- groups_table.c ---- */
 

@@ -415,8 +415,7 @@ apply_definition(struct group *g, const struct record *r, struct str body)
     memcpy(g->name, name.p, name.n);
     buf_reset(&g->filter);
     CHECK(buf_add(&g->filter, filter) == ERR_OK);
-    g->all->count    = g->all->count - g->exists + (exists != 0);
-    g->exists        = exists != 0;
+    group_set_exists(g, exists != 0);
     g->all->has_news = true;
     if (g->exists) {
         list_remove(&g->gone);
@@ -493,6 +492,9 @@ groups_ended_id(struct groups *gs, const struct record *r)
     struct str body = r->body;
     if (!read_key(r->key, part, &parts) || !group_parse_number(&body, &generation))
         return 0;
+    const struct group_tombstone *ended = groups_tombstone(gs, part[0]);
+    if (ended)
+        return parts == 1 || generation < ended->generation ? ended->id : 0;
     const struct group *g = groups_by_id(gs, part[0]);
     return !g->exists && (parts == 1 || generation < g->generation) ? g->id : 0;
 }
@@ -505,12 +507,14 @@ groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms
     struct str body = r->body;
     if (!read_key(r->key, part, &parts) || !group_parse_number(&body, &generation))
         return;
-    struct group *g      = groups_by_id(gs, part[0]);
-    bool          is_own = parts > 1 && part[1] == gs->writer;
-    bool          is_new = !vector_has(&gs->heads, r->mark);
-    gs->now              = now;
+    bool          was_known = groups_peek(gs, part[0]);
+    struct group *g         = groups_by_id(gs, part[0]);
+    bool          is_own    = parts > 1 && part[1] == gs->writer;
+    bool          is_new    = !vector_has(&gs->heads, r->mark);
+    gs->now                 = now;
     (void)!vector_raise(&gs->heads, r->mark);
     g->stored += is_own;
+    group_wake(g);
     if (generation > g->generation) {
         group_clear(g);
         vector_reset(&g->start);
@@ -524,6 +528,9 @@ groups_restore_record(struct groups *gs, const struct record *r, uint64_t age_ms
         apply_snapshot(g, body);
     else
         apply_delta(g, body, &(struct delta_source){r->lamport, age_ms, is_own && is_new});
+    /* A start or a comparison brings the ends of all groups that ever existed. */
+    if (parts == 1 && !g->exists && !was_known)
+        group_bury(g);
 }
 
 void

@@ -74,15 +74,19 @@ struct delay {
 };
 
 struct delays {
-    struct server     *server;
-    struct map         by_id;
-    struct delay     **heap; /* the WAITING delays; a min-heap by due time */
-    size_t             heap_count, cap;
-    uint64_t           bytes; /* total size of all records */
-    struct list        due;
-    uint32_t           publishing_count; /* delays in PUBLISHED or DELETING */
+    struct server *server;
+    struct map     by_id;
+    struct delay **heap; /* the WAITING delays; a min-heap by due time */
+    size_t         heap_count, cap;
+    uint64_t       bytes; /* total size of all records */
+    struct list    due;
+    uint32_t       publishing_count; /* delays in PUBLISHED or DELETING */
+    /* Delays in READING.  These and the publishing ones are near the front of `due`, so the counts
+     * spare the searches for them the rest of a long list. */
+    uint32_t           reading_count;
     bool               may_publish, is_reading;
     struct stall_watch stall;
+    uint64_t           last_id; /* that this process has made; 0: none */
 };
 
 /* ---- the heap of waiting delays ---- */
@@ -153,6 +157,8 @@ enter(struct delays *all, struct delay *d, enum delay_state next)
     CHECK(allowed[d->state] >> next & 1);
     all->publishing_count += next == DELAY_PUBLISHED;
     all->publishing_count -= d->state == DELAY_DELETING;
+    all->reading_count += next == DELAY_READING;
+    all->reading_count -= d->state == DELAY_READING;
     d->state = next;
 }
 
@@ -162,6 +168,7 @@ drop_delay(struct delays *all, struct delay *d)
     map_remove(&all->by_id, d->id, d);
     all->bytes -= d->bytes;
     all->publishing_count -= d->state == DELAY_PUBLISHED || d->state == DELAY_DELETING;
+    all->reading_count -= d->state == DELAY_READING;
     list_remove(&d->in);
     if (d->state == DELAY_WAITING)
         heap_remove(all, d);
@@ -317,6 +324,16 @@ server_may_delay(const struct server *s)
            s->dispatch.delays->bytes < DELAYS_BYTES_MAX;
 }
 
+/* Ids rise from a random start, so that the records of one commit share a few pages of the file
+ * instead of changing one page each.  The steps are random, because an id serves as its own hash.
+ */
+static uint64_t
+make_id(struct delays *all)
+{
+    all->last_id += all->last_id == 0 ? entropy_u64() : 1 + (entropy_u64() & UINT32_MAX);
+    return all->last_id;
+}
+
 static void
 format_key(uint64_t id, char key[KEY_BYTES])
 {
@@ -347,7 +364,7 @@ server_publish_later(struct conn *c, const struct publish_args *args, struct wal
         return ERR_LIMIT;
     buf_init(&line, 0);
     buf_init(&body, 0);
-    format_key(entropy_u64(), key);
+    format_key(make_id(c->server->dispatch.delays), key);
     buf_sayf(&line, RECORD_LINE "%s\n", key);
     buf_sayf(&body, "%lld %zu %zu ", (long long)due.ms, args->topic.n,
              strlen(user) + args->headers.n);
@@ -515,6 +532,8 @@ on_read(void *ctx, const struct record_set *records)
     LIST_EACH(at, &all->due)
     {
         struct delay *d = LIST_OF(at, struct delay, in);
+        if (all->reading_count == 0)
+            break;
         if (d->state != DELAY_READING)
             continue;
         if (records && leads) { /* no record: a comparison with a peer has deleted it */
@@ -539,7 +558,9 @@ read_due(struct delays *all)
     LIST_EACH(at, &all->due)
     {
         struct delay *d = LIST_OF(at, struct delay, in);
-        if (d->state != DELAY_DUE || count == READ_MAX || bytes >= READ_BYTES)
+        if (count == READ_MAX || bytes >= READ_BYTES)
+            break;
+        if (d->state != DELAY_DUE)
             continue;
         enter(all, d, DELAY_READING);
         format_key(d->id, key);
@@ -566,9 +587,13 @@ delays_turn(struct server *s, bool may_publish)
         enter(all, d, DELAY_DUE);
         list_push_back(&all->due, &d->in);
     }
+    uint32_t left = all->publishing_count;
     LIST_EACH(at, &all->due)
     {
         struct delay *d = LIST_OF(at, struct delay, in);
+        if (left == 0)
+            break;
+        left -= d->state == DELAY_PUBLISHED || d->state == DELAY_DELETING;
         if (d->state == DELAY_PUBLISHED)
             delete_record(all, d);
         /* The deletion has not appeared in time. A broker that no longer leads gives up even if its

@@ -231,7 +231,10 @@ begin(void **state)
     lab.server.keys = keys_new();
     delays_open(&lab.server);
     const struct publish_args args = {.topic = STR("t"), .body = STR("x")};
-    return server_publish_later(NULL, &args, (struct wall){101000}, 0) == ERR_OK ? 0 : -1;
+    return server_publish_later(&(struct conn){.server = &lab.server}, &args, (struct wall){101000},
+                                0) == ERR_OK
+               ? 0
+               : -1;
 }
 
 static int
@@ -341,7 +344,9 @@ a_sender_cannot_be_forged(void **state)
     lab.denied       = "";
     for (size_t i = 0; i < 2; i++) {
         const struct publish_args args = {.topic = STR("u"), .headers = forged[i]};
-        assert_int_equal(server_publish_later(NULL, &args, (struct wall){1}, 0), ERR_OK);
+        assert_int_equal(
+            server_publish_later(&(struct conn){.server = &lab.server}, &args, (struct wall){1}, 0),
+            ERR_OK);
         run(2000);
         assert_int_equal(lab.messages, 1);
         assert_false(delays_are_pending(&lab.server));

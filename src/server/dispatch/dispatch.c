@@ -13,6 +13,7 @@
 #include "core/members/bully.h"
 #include "core/members/roster.h"
 #include "core/topics/filter.h"
+#include "core/groups/groups_awake.h"
 #include "core/groups/groups_owner.h"
 #include "core/log/journal.h"
 #include "core/types/types_expiry.h"
@@ -71,6 +72,8 @@ on_tick(void *ctx)
     {
         recent_tick(&LIST_OF(at, struct reader, in)->recent);
     }
+    s->dispatch.groups->has_ticked = true;
+    groups_wake_all(server_groups(s));
     dispatch_wake(s);
 }
 
@@ -317,6 +320,7 @@ read_group(struct server *s, struct reader *r, struct group *g)
         if (!entry_is_expired(&e, s->wall)) { /* an expired one counts as removed */
             group_on_message(g, e.mark, e.wall, e.topic, e.lsn);
             recent_add(&r->recent, &e);
+            s->dispatch.groups->has_work = true; /* a worker may be waiting for it */
         }
         if (wanted == 0) /* some of those read may be blocked by earlier ones */
             wanted = group_wanted_count(g);
@@ -407,22 +411,6 @@ dispatch_position(const struct server *s, struct group *g, struct vector *seen)
 
 /* ---- turns ---- */
 
-static void
-run_readers(struct server *s, bool counts)
-{
-    LIST_EACH(at, &s->dispatch.groups->awake)
-    {
-        struct reader *r = LIST_OF(at, struct reader, awake);
-        struct group  *g = groups_by_id(server_groups(s), r->group);
-        if ((r->kind == READER_BACKLOG) != counts)
-            continue;
-        if (r->kind == READER_GRANT || r->kind == READER_DEAD_LETTER)
-            grant_read(s, r);
-        else
-            read_group(s, r, g);
-    }
-}
-
 /* Returns whether `r` is the dispatch reader or backlog reader of a group that still exists and
  * that this broker still leads. */
 static bool
@@ -433,11 +421,57 @@ is_current_reader(const struct server *s, const struct reader *r, struct group *
            (now == r || pool_find(&s->dispatch.groups->readers, now->worker) == r);
 }
 
+/* A dispatch reader whose group wants no messages would otherwise be visited in each turn. */
+static void
+park_if_asleep(struct reader *r, const struct group *g)
+{
+    if (r->kind != READER_DISPATCH || list_is_empty(&r->awake) || group_is_awake(g) ||
+        group_wanted_count(g) > 0)
+        return;
+    list_remove(&r->awake);
+    r->is_parked = true;
+}
+
+/* Makes sure that a group which this broker leads has a dispatch reader that runs. */
+static void
+resume_dispatcher(struct server *s, struct group *g)
+{
+    struct reader *r = reader_of_group(s, g);
+    if (!r) {
+        open_dispatcher(s, g);
+    } else if (r->is_parked) {
+        r->is_parked = false;
+        list_remove(&r->awake);
+        list_push_back(&s->dispatch.groups->awake, &r->awake);
+    }
+}
+
+static void
+run_readers(struct server *s, bool counts)
+{
+    LIST_EACH(at, &s->dispatch.groups->awake)
+    {
+        struct reader *r = LIST_OF(at, struct reader, awake);
+        struct group  *g = groups_by_id(server_groups(s), r->group);
+        if ((r->kind == READER_BACKLOG) != counts)
+            continue;
+        if (r->kind == READER_GRANT || r->kind == READER_DEAD_LETTER) {
+            grant_read(s, r);
+        } else if (is_current_reader(s, r, g)) {
+            read_group(s, r, g);
+            park_if_asleep(r, g);
+        }
+    }
+}
+
 /* Ends the readers of groups that this broker no longer leads, and the readers whose granted
- * messages have not arrived within GRANT_TIMEOUT_MS. */
+ * messages have not arrived within GRANT_TIMEOUT_MS.  With many groups, it waits for the tick. */
 static void
 end_stale_readers(struct server *s)
 {
+    if (!s->dispatch.groups->has_ticked && groups_count(server_groups(s)) > GROUPS_FEW)
+        return;
+    s->dispatch.groups->has_ticked = false;
     LIST_EACH(at, &s->dispatch.groups->all)
     {
         struct reader *r = LIST_OF(at, struct reader, in);
@@ -463,6 +497,12 @@ is_token_doubtful(const struct server *s)
     return roster_members(broker_roster(b)) != 1u << ROSTER_SELF &&
            (!bully_is_leading(broker_bully(b)) ||
             stall_is_recent(&s->dispatch.groups->stall, server_now(s)));
+}
+
+static bool
+can_store(const struct server *s)
+{
+    return broker_disk_works(server_broker(s)) && !server_readiness(s).stream_problem;
 }
 
 void
@@ -501,7 +541,7 @@ dispatch_turn(struct server *s)
                                   .at                = members,
                                   .has_older =
                                       !broker_all_know_runs(server_broker(s), server_now(s)),
-                                  .is_full = !broker_disk_works(server_broker(s))};
+                                  .is_full = !can_store(s)};
     if (!server_may_group(s))
         return;
     end_stale_readers(s);
@@ -509,18 +549,17 @@ dispatch_turn(struct server *s)
         dispatch_hand_over(s);
     int round = 0;
     for (bool any = true; any && round < ROUNDS_MAX; round += any) {
-        size_t at = 0;
         groups_turn(h->groups, &v);
         any = run_actions(s);
-        for (struct group *g; (g = groups_next(h->groups, &at));)
-            if (group_is_dispatched_here(g) && !reader_of_group(s, g))
-                open_dispatcher(s, g);
+        for (struct group *g = NULL; (g = groups_next_awake(h->groups, g));)
+            if (group_is_dispatched_here(g))
+                resume_dispatcher(s, g);
         run_readers(s, false);
-        at = 0;
-        for (struct group *g; (g = groups_next(h->groups, &at));)
+        for (struct group *g = NULL; (g = groups_next_awake(h->groups, g));)
             dispatch_write_records(s, g);
     }
     run_readers(s, true); /* the backlog is counted last: workers come first */
+    groups_let_sleep(h->groups);
     h->has_work = h->has_work || round == ROUNDS_MAX;
     delays_turn(s, groups_is_informed_leader(h->groups) && !is_passive &&
                        broker_has_caught_up(server_broker(s)));

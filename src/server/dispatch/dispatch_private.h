@@ -37,11 +37,12 @@ struct reader {
     uint64_t         group;
     /* A handle for pool_find() (base/pool.h). In a GRANT reader it names the worker's connection,
      * and in a DISPATCH reader it names the group's BACKLOG reader. */
-    uint64_t            worker;
-    uint64_t            take_serial; /* GRANT: serial of the pending take that it serves */
-    bool                is_at_end;
-    const char         *reason;      /* DEAD_LETTER: why the group gave up */
-    struct granted_msg *wanted;      /* GRANT, DEAD_LETTER: the messages to fetch */
+    uint64_t    worker;
+    uint64_t    take_serial; /* GRANT: serial of the pending take that it serves */
+    bool        is_at_end;
+    bool        is_parked;      /* DISPATCH: it has left the list `awake` until its group wakes */
+    const char *reason;         /* DEAD_LETTER: why the group gave up */
+    struct granted_msg *wanted; /* GRANT, DEAD_LETTER: the messages to fetch */
     uint32_t            count, left; /* length of `wanted`; how many are not found yet */
     uint32_t            next;   /* all messages before this index of `wanted` have been found */
     struct mono         until;  /* GRANT, DEAD_LETTER: when the reader gives up */
@@ -56,6 +57,7 @@ struct dispatch {
     struct lifecycle_hook hook;
     struct stall_watch    stall;
     bool                  has_work;
+    bool                  has_ticked; /* since the last search for stale readers */
     bool is_unused; /* the last turn found neither groups nor delayed messages, and set no timer */
     /* dispatch_turn() skipped its last turn, so that core could first seal the workers' settlements
      * and start to write them to disk. It never skips two turns in a row. */

@@ -15,7 +15,7 @@
 
 #include <stdio.h>
 
-enum { OTHERS_MS = 3600000, RETRY_MS = 1000 };
+enum { OTHERS_MS = 3600000, RETRY_MS = 1000, FORGET_EVERY_MS = 60000 };
 
 struct leftover {
     struct list in;
@@ -23,34 +23,53 @@ struct leftover {
     struct mono due;
 };
 
+/* Returns the group whose cleanup is due first, or NULL. */
+static struct leftover *
+find_first(const struct leftovers *all)
+{
+    struct leftover *first = NULL;
+    for (int i = 0; i < CLEANUP_WAITS; i++) {
+        if (list_is_empty(&all->queue[i]))
+            continue;
+        struct leftover *l = LIST_OF(all->queue[i].next, struct leftover, in);
+        if (!first || l->due.ms < first->due.ms)
+            first = l;
+    }
+    return first;
+}
+
 static void
 arm_timer(struct leftovers *all)
 {
-    struct mono due = MONO_NEVER;
-    LIST_EACH(at, &all->groups)
-    {
-        due = mono_min(due, LIST_OF(at, struct leftover, in)->due);
-    }
+    const struct leftover *first = find_first(all);
     if (all->reading == 0)
-        loop_timer_set(all->server->loop, &all->timer, due);
+        loop_timer_set(all->server->loop, &all->timer, first ? first->due : MONO_NEVER);
 }
 
-/* Makes sure that the group's records are examined in `ms` milliseconds at the latest. */
-static void
-schedule_cleanup(struct leftovers *all, uint64_t group, uint64_t ms)
+static bool
+is_of_group(const void *leftover, const void *group)
 {
-    struct leftover *l = NULL;
-    LIST_EACH(at, &all->groups)
-    {
-        if (LIST_OF(at, struct leftover, in)->group == group)
-            l = LIST_OF(at, struct leftover, in);
-    }
+    return ((const struct leftover *)leftover)->group == *(const uint64_t *)group;
+}
+
+/* Makes sure that the group's records are examined after this wait at the latest. */
+static void
+schedule_cleanup(struct leftovers *all, uint64_t group, enum cleanup_wait wait)
+{
+    static const uint64_t wait_ms[] = {[CLEANUP_RETRY] = RETRY_MS, [CLEANUP_OTHERS] = OTHERS_MS};
+    struct mono           due       = mono_after(server_now(all->server), wait_ms[wait]);
+    struct leftover      *l         = map_find(&all->by_group, group, is_of_group, &group);
     if (!l) {
         l  = mem_new(sizeof *l);
         *l = (struct leftover){.group = group, .due = MONO_NEVER};
-        list_push_back(&all->groups, &l->in);
+        list_init(&l->in);
+        map_add(&all->by_group, group, l);
     }
-    l->due = mono_min(l->due, mono_after(server_now(all->server), ms));
+    if (due.ms < l->due.ms) {
+        l->due = due;
+        list_remove(&l->in);
+        list_push_back(&all->queue[wait], &l->in);
+    }
     arm_timer(all);
 }
 
@@ -89,7 +108,7 @@ on_read(void *ctx, const struct record_set *records)
             has_others = true;
     }
     if (has_failed || has_others)
-        schedule_cleanup(all, group, has_failed ? RETRY_MS : OTHERS_MS);
+        schedule_cleanup(all, group, has_failed ? CLEANUP_RETRY : CLEANUP_OTHERS);
     arm_timer(all);
 }
 
@@ -97,42 +116,58 @@ static void
 on_timer(void *ctx)
 {
     struct leftovers *all = ctx;
+    struct leftover  *l   = find_first(all);
     char              prefix[GROUP_KEY_BYTES];
-    LIST_EACH(at, &all->groups)
-    {
-        struct leftover *l = LIST_OF(at, struct leftover, in);
-        if (!mono_reached(server_now(all->server), l->due))
-            continue;
-        all->reading = l->group;
-        list_remove(&l->in);
-        mem_free(l);
-        snprintf(prefix, sizeof prefix, GROUP_RECORDS "%016llx", (unsigned long long)all->reading);
-        server_read_records(all->server, str_of(prefix), on_read, all);
-        return;
-    }
-    arm_timer(all);
+    all->reading = l->group;
+    map_remove(&all->by_group, l->group, l);
+    list_remove(&l->in);
+    mem_free(l);
+    snprintf(prefix, sizeof prefix, GROUP_RECORDS "%016llx", (unsigned long long)all->reading);
+    server_read_records(all->server, str_of(prefix), on_read, all);
+}
+
+static void
+schedule_forgetting(struct leftovers *all)
+{
+    if (all->forget.slot == 0)
+        loop_timer_set(all->server->loop, &all->forget,
+                       mono_after(server_now(all->server), FORGET_EVERY_MS));
+}
+
+static void
+on_forget(void *ctx)
+{
+    struct leftovers *all = ctx;
+    if (groups_forget_gone(server_groups(all->server), server_now(all->server)))
+        schedule_forgetting(all);
 }
 
 void
 leftovers_init(struct leftovers *all, struct server *s)
 {
-    *all = (struct leftovers){.server = s, .timer = {.fire = on_timer, .ctx = all}};
-    list_init(&all->groups);
+    *all = (struct leftovers){.server = s,
+                              .timer  = {.fire = on_timer, .ctx = all},
+                              .forget = {.fire = on_forget, .ctx = all}};
+    map_init(&all->by_group);
+    for (int i = 0; i < CLEANUP_WAITS; i++)
+        list_init(&all->queue[i]);
 }
 
 void
 leftovers_fini(struct leftovers *all)
 {
-    LIST_EACH(at, &all->groups)
-    {
-        mem_free(LIST_OF(at, struct leftover, in));
-    }
+    size_t at = 0;
+    for (struct leftover *l; (l = map_next(&all->by_group, &at));)
+        mem_free(l);
+    map_fini(&all->by_group);
 }
 
 void
 leftovers_on_record(struct leftovers *all, const struct record *r)
 {
     uint64_t group = groups_ended_id(server_groups(all->server), r);
-    if (group != 0)
-        schedule_cleanup(all, group, 0);
+    if (group == 0)
+        return;
+    schedule_cleanup(all, group, CLEANUP_NOW);
+    schedule_forgetting(all);
 }

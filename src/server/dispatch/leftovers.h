@@ -7,13 +7,18 @@
 #ifndef SERVER_DISPATCH_LEFTOVERS_H
 #define SERVER_DISPATCH_LEFTOVERS_H
 
+#include "base/map.h"
 #include "server/server_private.h"
+
+enum cleanup_wait { CLEANUP_NOW, CLEANUP_RETRY, CLEANUP_OTHERS, CLEANUP_WAITS };
 
 struct leftovers {
     struct server    *server;
-    struct list       groups;  /* removed groups that may still have records */
+    struct map        by_group;             /* removed groups that may still have records */
+    struct list       queue[CLEANUP_WAITS]; /* the same groups; each queue is sorted by due time */
     uint64_t          reading; /* id of the group whose records are being read; 0: none */
     struct loop_timer timer;
+    struct loop_timer forget; /* frees the memory of groups that ended long ago */
 };
 
 /* Initialises `all` with an empty list. `all` keeps the pointer `s`, and must not be moved. The
