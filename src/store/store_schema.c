@@ -161,7 +161,8 @@ check_tables(struct store *s)
 /* ---- making, migrating ---- */
 
 static const char first_meta[] = "INSERT INTO meta(name, value) VALUES ('cluster', ?1),"
-                                 " ('epoch', 0), ('topics_lsn', 0), ('probe', 0)";
+                                 " ('epoch', 0), ('topics_lsn', 0), ('probe', 0),"
+                                 " ('erasing', x'00')";
 
 /* The first files of version 2 had the index of version 1. */
 static enum err

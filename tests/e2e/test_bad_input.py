@@ -183,7 +183,7 @@ JSON = [
 
 # What the store writes at its own time: the counts of topics (docs/STORE.md).
 LAZY = {"topics": "select id, name from topics",
-        "meta": "select * from meta where name not in ('topics_lsn', 'standing_lsn', 'promises_lsn', 'erasing')",
+        "meta": "select * from meta where name not in ('topics_lsn', 'standing_lsn', 'promises_lsn')",
         "removals": "select 1 where 0"}
 
 

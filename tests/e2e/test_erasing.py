@@ -76,8 +76,10 @@ def test_a_broker_without_the_rule_asks_the_others(cluster):
     full.pause()
     late.start(ready=False)
     wait_for(lambda: late.sqlite("select count(*) from log") == ["3"], 20, "the digests")
+    small.pause()  # otherwise its second answer may come before the link with the third broker
     full.resume()
     wait_erased(late, 0)
+    small.resume()
     assert history(late, "meter") == (["0", "1", "2"], 0)
 
 

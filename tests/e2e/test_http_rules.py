@@ -37,6 +37,7 @@ ASKED = {
     "GET /cluster": ("/cluster", "", None, 200),
     "DELETE /cluster/{member}": ("/cluster/127.0.0.1:1", "", None, 404),
     "GET /sessions": ("/sessions", "", None, 200),
+    "GET /sizes": ("/sizes", "", None, 200),
     "GET /users": ("/users", "", None, 200),
     "POST /users/{name}": ("/users/nobody", "", "{}", 404),
     "DELETE /users/{name}": ("/users/nobody", "", None, 404),

@@ -36,13 +36,13 @@ eraser_on_topic(struct store *s, struct topic *topic)
     const struct eraser     *x    = s->eraser;
     struct str               name = topics_name(topic);
     const struct topic_rule *rule = NULL;
-    if (x->rules.version != 0 && !topic_is_internal(name))
+    if (x->rules.find && x->rules.version != 0 && !topic_is_internal(name))
         rule = x->rules.find(x->rules.ctx, name);
     topic->has_rule     = rule && (rule->keep > 0 || rule->retention_ms > 0);
     topic->keeps_newest = rule && rule->keep == 1;
     topic->may_be_deleted =
         x->deletions.version != 0 && x->deletions.concerns(x->deletions.ctx, name);
-    if (!topic->has_rule)
+    if (!rule || !topic->has_rule)
         return;
     watch_topic(topic)->keep   = rule->keep;
     topic->watch->retention_ms = rule->retention_ms;

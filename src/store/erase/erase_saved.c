@@ -1,9 +1,9 @@
 /* erase_saved.c - saves and loads the eraser's rows of the table `meta`.
  *
  * The row `deleted` has the version of the last deletions whose bytes are gone.  The row `erasing`
- * consists of varints: the version of the rules, the last lsn, and then the first and the last
- * range of each run of ranges that have work.  A start visits these runs, and everything above that
- * lsn.  Without the row, it visits the whole log. */
+ * consists of varints: the version of the rules, and then the first and the last
+ * range of each run of ranges that have work.  A start visits these runs, and everything above
+ * topics_lsn, which is saved with it.  Without the row, it visits the whole log. */
 #include "store/erase/eraser.h"
 
 #include "base/varint.h"
@@ -14,10 +14,9 @@ enum err
 eraser_save(struct store *s)
 {
     const struct agenda *log = &s->eraser->log;
-    uint8_t              text[(2 + 2 * RUNS_MAX) * VARINT_BYTES_MAX];
+    uint8_t              text[(1 + 2 * RUNS_MAX) * VARINT_BYTES_MAX];
     uint64_t             range = 0;
     size_t               n     = varint_put(text, s->eraser->rules.version);
-    n += varint_put(text + n, s->lsn);
     for (int runs = 1; agenda_find(log, AGENDA_WAITING, &range); runs++) {
         uint64_t last = range++;
         n += varint_put(text + n, last);
@@ -42,9 +41,9 @@ static void
 load_agenda(struct store *s, struct str text)
 {
     struct eraser *x   = s->eraser;
-    uint64_t       end = s->lsn / RANGE_LSNS, lsn, first, last;
-    x->agenda_version  = 0;
-    if (!take_number(&text, &x->agenda_version) || !take_number(&text, &lsn) || lsn > s->lsn)
+    uint64_t       end = s->lsn / RANGE_LSNS, lsn = s->topics.lsn, first, last;
+    x->agenda_version = 0;
+    if (!take_number(&text, &x->agenda_version))
         lsn = 0;
     while (take_number(&text, &first) && take_number(&text, &last))
         agenda_note_all(&x->log, first, last < end ? last : end, AGENDA_UNSEEN);
