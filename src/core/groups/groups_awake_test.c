@@ -152,6 +152,31 @@ ended_groups_shrink_to_tombstones(void **state)
     groups_free(gs);
 }
 
+/* Broken if a group counts against itself, against another user, or after its end. */
+static void
+only_other_groups_count_for_the_limits(void **state)
+{
+    char key[GROUP_KEY_BYTES];
+    (void)state;
+    open_groups();
+    groups_reserve(gs, STR("g1"), 7, view.now);
+    groups_reserve(gs, STR("new"), 9, view.now);
+    struct group_counts counts = groups_count_others(gs, STR("g1"), 7, view.now);
+    assert_int_equal(counts.all, MANY);
+    assert_int_equal(counts.owned, 0);
+    assert_int_equal(groups_count_others(gs, STR("g1"), 0, view.now).owned, 0);
+    assert_int_equal(groups_count_others(gs, STR("new"), 9, view.now).all, MANY);
+    define_group(1, true);
+    define_group(1, false); /* by an administrator */
+    assert_int_equal(groups_count_others(gs, STR("new"), 7, view.now).owned, 0);
+    snprintf(key, sizeof key, GROUP_RECORDS "%016llx", (unsigned long long)hash64(STR("new")));
+    const struct record end = {
+        .key = str_of(key), .mark = {9, 1}, .lamport = 1, .body = STR("1 0 1 1 1 1 0 0 new t")};
+    groups_on_record(gs, &end, view.now);
+    assert_int_equal(groups_count_others(gs, STR("other"), 9, view.now).all, MANY);
+    groups_free(gs);
+}
+
 int
 main(void)
 {
@@ -159,6 +184,7 @@ main(void)
         cmocka_unit_test(only_idle_groups_sleep),
         cmocka_unit_test(some_reports_list_all_groups),
         cmocka_unit_test(ended_groups_shrink_to_tombstones),
+        cmocka_unit_test(only_other_groups_count_for_the_limits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
