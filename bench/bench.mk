@@ -55,6 +55,10 @@ bench-house: $(BUILD)/hearsay $(BUILD)/bench/round_trip
 	bench/house --build $(BUILD) $(BENCH)
 .PHONY: bench-house
 
+#   make bench-delete          deleting one of 200 topics from 10 million messages
+bench-delete: $(BUILD)/hearsay
+	bench/delete --build $(BUILD)
+
 #   make bench-groups          the memory that a long backlog and a stuck message take
 bench-groups: $(BUILD)/hearsay $(BUILD)/src/core/groups/groups_busy_test
 	bench/groups --build $(BUILD)
@@ -70,7 +74,7 @@ soak-load: $(BUILD)/hearsay
 	bench/soak --build $(BUILD) $(SOAK)
 soak:
 	tools/soak --build $(BUILD) --time $(SOAK_T) $(PARTS)
-.PHONY: soak bench-peers bench-access bench-sessions bench-groups soak-load
+.PHONY: soak bench-peers bench-access bench-sessions bench-groups bench-delete soak-load
 
 #   make bench-check           instructions of fixed work beside bench/counts.tsv; 5 % more fails
 #   make bench-check-record    takes those of now as the ones to come; commit bench/counts.tsv
@@ -85,6 +89,7 @@ bench-check bench-check-record: $(BUILD)/bench/paths
 #: make bench-access        what TLS, logins and rules cost
 #: make bench-sessions      MQTT clients that return at once
 #: make bench-house         what the devices of a house cost a small disk
+#: make bench-delete        how fast a topic is deleted, and what that costs publishers
 #: make bench-groups        the memory that work groups take
 
 #: make bench-jetstream     brokers on NATS JetStream, beside clients of its own

@@ -101,6 +101,15 @@ disk_open_database(uint32_t broker)
     return db;
 }
 
+bool
+disk_has_text(uint32_t broker, const char *text)
+{
+    const struct fs_file *file = fs_find(os_machine(broker)->fs, DATABASE);
+    const struct fs_file *wal  = fs_find(os_machine(broker)->fs, DATABASE "-wal");
+    return (file && str_holds(buf_str(&file->bytes), str_of(text))) ||
+           (wal && str_holds(buf_str(&wal->bytes), str_of(text)));
+}
+
 /* Flips the last bit of each occurrence of `row`.  Returns whether there was one. */
 static bool
 flip_in_file(struct fs_file *f, struct str row)

@@ -123,6 +123,7 @@ broker_free(struct broker *b)
     live_fini(b);
     rules_fini(&b->rules);
     retained_table_fini(&b->unstored.retained);
+    blob_drop(b->deletions);
     own_fini(&b->own);
     journal_fini(&b->journal);
     commits_fini(&b->commits);

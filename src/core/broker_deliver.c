@@ -2,6 +2,7 @@
 #include "core/delivery/place.h"
 
 #include "base/check.h"
+#include "core/topics/deletions.h"
 #include "core/types/vector.h"
 
 /* ---- subscribing ---- */
@@ -107,7 +108,14 @@ broker_pull(struct broker *b, uint64_t session, struct entry *entry)
 {
     struct session *s = sessions_find(&b->sessions, session);
     CHECK(s);
-    return session_pull(&b->sessions, s, &b->journal, entry);
+    enum err e = session_pull(&b->sessions, s, &b->journal, entry);
+    if (b->deletions && e == ERR_OK && entry->live == 0 && entry->gap_to == 0 &&
+        deletions_cover(b->deletions, entry)) {
+        entry->topic = entry->headers = entry->body = (struct str){0};
+        entry->gap_to                               = entry->mark.seq;
+        entry->gap_expired                          = 1;
+    }
+    return e;
 }
 
 void

@@ -160,6 +160,8 @@ struct broker {
     struct held_queue held[MEMBERS_MAX]; /* by slot in the roster */
     uint32_t          held_count;        /* batches in all of these queues */
 
+    struct deletions *deletions; /* one reference, or NULL */
+
     struct complaint complaint[COMPLAINTS_MAX]; /* ring */
     uint32_t         complaint_next;
 };

@@ -5,6 +5,7 @@
  * HELLO. */
 #include "core/broker_part.h"
 
+#include "core/broker_deletions.h"
 #include "core/types/types_record.h"
 #include "core/types/types_replaced.h"
 
@@ -104,6 +105,12 @@ bool
 broker_knows_shares(const struct broker *b, uint8_t slot)
 {
     return member_can(b, slot, CAN_SHARE);
+}
+
+bool
+broker_knows_deletions(const struct broker *b, uint8_t slot)
+{
+    return member_can(b, slot, CAN_ERASE);
 }
 
 bool

@@ -18,6 +18,7 @@ enum feature {
     FEATURE_AFTER,    /* publishing after the messages that a cursor covers (AWAIT_AFTER) */
     FEATURE_COVERED,  /* reading only once the broker covers a cursor (AWAIT_COVERED) */
     FEATURE_COPIES,   /* waiting for all copies, or for more than `copies_max` (AWAIT_COPIES) */
+    FEATURE_DELETE,   /* deleting messages */
     FEATURE_COUNT
 };
 

@@ -24,11 +24,15 @@ struct store *server_store(const struct server *s);
 struct store_reader *server_store_reader(const struct server *s);
 
 /* The callers of server_start_background_read() together stay below this number of jobs.  The wills
- * have up to 51, and delayed messages and deleted work groups have one each. */
+ * have up to 51, deletions have 8, and delayed messages and deleted work groups have one each. */
 enum { BACKGROUND_READS_MAX = 64 };
 /* Like server_start_background_work(), for a job that uses the store's reader.  Such a job must
  * never run on the loop's thread, so the queue has room reserved for it. */
 void server_start_background_read(struct server *s, struct background_work *w);
+
+/* Call this for the record of a delayed message that has just been stored.  If a deletion covers
+ * the message, the function has the record removed from the store, and returns true. */
+bool server_drop_if_deleted(struct server *s, const struct record *r);
 
 /* Core's direct answer to a fact. */
 struct fact_answer {

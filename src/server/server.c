@@ -577,7 +577,7 @@ recover(struct server *s, struct buf *problem)
     delays_open(s);
     access_open(s);
     recall_sessions(s);
-    return ERR_OK;
+    return deleting_open(s, problem);
 }
 
 /* SQLite removes the WAL when a broker closes its file, and a crash leaves it behind. */

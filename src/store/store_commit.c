@@ -415,6 +415,16 @@ longest_text(const struct commit *commit, uint32_t count)
     return most;
 }
 
+/* A deletion makes room, so its rows are written for as long as the disk takes them. */
+static bool
+may_use_reserve(const struct commit *commit, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (wants_room(&commit[i], 1) && !(commit[i].records && commit[i].records->uses_reserve))
+            return false;
+    return true;
+}
+
 /* What a WAL that was copied takes of the disk counts when it is needed. */
 static bool
 has_room_for(struct store *s, const struct commit *commit, uint32_t count)
@@ -466,7 +476,7 @@ transact(struct store *s, const struct commit *commit, uint32_t count, struct wa
         s->is_refusing = true;
         return ERR_FULL;
     }
-    if (grows && !has_room_for(s, commit, count)) {
+    if (grows && !has_room_for(s, commit, count) && !may_use_reserve(commit, count)) {
         s->is_refusing = true; /* store_room.c has said why */
         return ERR_FULL;
     }
@@ -502,10 +512,11 @@ probe(struct store *s, const struct commit *commit, struct wall received,
 
 /* Nothing of core's was refused, so nothing that follows builds on it. */
 static bool
-are_notes(const struct commit *commit, uint32_t count)
+are_unknown_to_core(const struct commit *commit, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++)
-        if (commit[i].kind != COMMIT_NOTES)
+        if (commit[i].kind != COMMIT_NOTES &&
+            !(commit[i].id == 0 && commit[i].records && commit[i].records->uses_reserve))
             return false;
     return true;
 }
@@ -520,10 +531,14 @@ commit_all(struct store *s, const struct commit *commit, uint32_t count, struct 
         result[i] = (struct commit_result){.err = ERR_FULL};
         if (commit[i].kind == COMMIT_PROBE)
             result[i].err = probe(s, &commit[i], received, &result[i]);
+        if (commit[i].records && commit[i].records->uses_reserve) { /* it builds on no batch */
+            result[i].err  = probe(s, &commit[i], received, &result[i]);
+            s->is_refusing = true;
+        }
     }
     if (i == count)
         return;
-    bool     is_harmless = are_notes(commit + i, count - i);
+    bool     is_harmless = are_unknown_to_core(commit + i, count - i);
     enum err e           = transact(s, commit + i, count - i, received, result + i, rider);
     for (; i < count; i++)
         result[i].err = e;

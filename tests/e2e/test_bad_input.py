@@ -123,9 +123,9 @@ HTTP = [
 ]
 
 METHODS = [
-    (b"PUT /topics/t", "GET, HEAD, POST, OPTIONS"),
-    (b"DELETE /topics/t", "GET, HEAD, POST, OPTIONS"),
-    (b"DELETE /topics", "GET, HEAD, POST, OPTIONS"),
+    (b"PUT /topics/t", "GET, HEAD, POST, DELETE, OPTIONS"),
+    (b"PATCH /topics/t", "GET, HEAD, POST, DELETE, OPTIONS"),
+    (b"PATCH /topics", "GET, HEAD, POST, DELETE, OPTIONS"),
     (b"POST /latest/t", "GET, HEAD, OPTIONS"),
     (b"POST /cluster", "GET, HEAD, OPTIONS"),
     (b"GET /cluster/localhost:1", "DELETE, OPTIONS"),

@@ -16,9 +16,9 @@ PAGE = "https://page.example"
 
 # Every path, with the methods that it has.
 PATHS = {
-    "/topics/t?wait=0&cursor=earliest": "GET, HEAD, POST, OPTIONS",
-    "/topics?filter=t&wait=0&cursor=earliest": "GET, HEAD, POST, OPTIONS",
-    "/topics": "GET, HEAD, POST, OPTIONS",
+    "/topics/t?wait=0&cursor=earliest": "GET, HEAD, POST, DELETE, OPTIONS",
+    "/topics?filter=t&wait=0&cursor=earliest": "GET, HEAD, POST, DELETE, OPTIONS",
+    "/topics": "GET, HEAD, POST, DELETE, OPTIONS",
     "/latest/t": "GET, HEAD, OPTIONS",
     "/retained/t": "GET, HEAD, DELETE, OPTIONS",
     "/latest/nothing": "GET, HEAD, OPTIONS",

@@ -486,6 +486,15 @@ def test_work_groups_and_delays(a):
     assert_refused(a.http("POST", "/topics/later", b"x", {"Hearsay-Delay": "1s"}), "leave out the delay")
 
 
+def test_only_retained_messages_can_be_removed(a):
+    for method, path in (("DELETE", "/topics/t"), ("DELETE", "/topics?id=1"), ("GET", "/deletions")):
+        assert_refused(a.http(method, path), "cannot be deleted")
+    assert_refused(a.http("GET", "/delayed/t"), "published later")
+    a.publish("cleared/t", "x", headers={"Hearsay-Retain": "1"})
+    wait_for(lambda: a.http("DELETE", "/retained/cleared/%23").json() == {"retained": 1})
+    wait_for(lambda: a.http("GET", "/retained/cleared/%23").json()["messages"] == [])
+
+
 def test_no_members_to_manage(a, b):
     assert a.cluster()["coordinator"] is None
     assert_refused(a.http("DELETE", f"/cluster/127.0.0.1:{b.port}"), "need not be forgotten")

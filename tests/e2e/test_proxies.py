@@ -131,7 +131,7 @@ def test_through_a_proxy(proxy, broker):
     for accept in ("text/event-stream", "application/x-ndjson"):
         with Stream(proxy, "/topics/t?cursor=earliest", accept) as stream:
             stream.reads('"body":"one"')  # while the answer goes on
-    assert request(proxy, "OPTIONS", "/topics")[1]["allow"] == "GET, HEAD, POST, OPTIONS"
+    assert request(proxy, "OPTIONS", "/topics")[1]["allow"] == "GET, HEAD, POST, DELETE, OPTIONS"
 
 
 @pytest.mark.parametrize("proxy", [start_our_nginx, start_haproxy], ids=["our nginx", "haproxy"], indirect=True)

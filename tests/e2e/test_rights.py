@@ -218,6 +218,24 @@ def clear_retained(scene, path):
     return not scene.is_revealed(ask(scene.broker, "GET", "/retained/" + scene.topic).body)
 
 
+@row("HTTP DELETE /topics/{filter}", ADMIN, path="/topics/{topic}")
+@row("HTTP DELETE /topics", ADMIN, path="/topics?id={id}")
+def delete(scene, path):
+    scene.id = ask(scene.broker, "POST", "/topics/" + scene.topic, scene.message).json()["id"]
+    client = scene.http()
+    yield
+    client.call("DELETE", scene.fill(path))
+    return not scene.is_revealed(ask(scene.broker, "GET", f"/topics/{scene.topic}?cursor=earliest&wait=0").body)
+
+
+@row("HTTP DELETE /topics/{filter}", ADMIN, method="DELETE", path="/topics/{topic}?dry-run=1")
+@row("HTTP GET /deletions", ADMIN, method="GET", path="/deletions")
+def count_or_list_deletions(scene, method, path):
+    client = scene.http()
+    yield
+    return client.call(method, scene.fill(path))[0] not in (401, 403)
+
+
 @row("HTTP GET /delayed/{filter}", SUBSCRIBE)
 def list_delayed(scene):
     scene.publish(Hearsay_Delay="1h")

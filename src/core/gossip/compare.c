@@ -90,12 +90,19 @@ compare_repeat(struct compare *c, struct mono at)
         ask_all_by(c, at);
 }
 
+void
+compare_fetch_deletions(struct compare *c)
+{
+    for (uint32_t i = 0; i < LINKS_MAX; i++)
+        c->at[i].wants_short = c->at[i].is_introduced;
+}
+
 struct mono
 compare_deadline(const struct compare *c)
 {
     struct mono at = c->until;
     for (uint32_t i = 0; i < LINKS_MAX && c->state == COMPARE_IDLE; i++)
-        at = mono_min(at, c->at[i].due);
+        at = c->at[i].wants_short ? (struct mono){0} : mono_min(at, c->at[i].due);
     return at;
 }
 
@@ -142,7 +149,7 @@ end_comparison(struct compare *c, struct mono now, bool again)
     if (l->is_up && again) {
         l->due     = mono_min(l->due, mono_after(now, l->wait_ms));
         l->wait_ms = l->wait_ms < COMPARE_MAX_MS / 2 ? 2 * l->wait_ms : COMPARE_MAX_MS;
-    } else if (l->is_up) {
+    } else if (l->is_up && !c->is_short) {
         l->wait_ms = COMPARE_AGAIN_MS;
     }
     enter_idle(c);
@@ -154,14 +161,19 @@ compare_turn(struct compare *c, const struct intake *in)
     if (c->state == COMPARE_ASKED && mono_reached(in->now, c->until))
         end_comparison(c, in->now, true);
     for (uint32_t i = 0; i < LINKS_MAX && c->state == COMPARE_IDLE; i++) {
-        struct compare_link *l = &c->at[i];
-        if (!mono_reached(in->now, l->due))
+        struct compare_link *l      = &c->at[i];
+        bool                 is_due = mono_reached(in->now, l->due);
+        if (!is_due && !l->wants_short)
             continue;
-        l->due             = MONO_NEVER;
+        if (is_due)
+            l->due = MONO_NEVER;
+        l->wants_short     = false;
+        c->is_short        = !is_due || !in->g->disk_works;
         c->link            = i;
-        c->after_bytes     = 0;
-        c->differs         = false;
+        c->after_bytes     = c->is_short ? sizeof DELETION_KEYS_AFTER - 1 : 0;
+        c->differs         = is_due && c->is_short; /* the other records are still to be compared */
         c->is_on_same_link = true;
+        memcpy(c->after, DELETION_KEYS_AFTER, sizeof DELETION_KEYS_AFTER);
         read_sums(c, in);
     }
 }
@@ -187,6 +199,25 @@ store_answer(struct compare *c, const struct intake *in, struct record_set *set)
                 &(struct pending){.commit = {.kind = COMMIT_RECORDS, .records = set}});
 }
 
+/* The rows are sorted, so the deletions among them are consecutive. */
+static void
+store_deletions(struct compare *c, const struct intake *in, const struct record_set *answer)
+{
+    const struct record_span span = {STR(DELETION_KEYS_AFTER), STR(DELETION_KEYS_UPTO)};
+
+    struct record_set set = {
+        .after = span.after, .span = &span, .spans = 1, .row = answer->row, .uses_reserve = true};
+    while (set.rows < answer->rows && record_span_has(&span, answer->row[set.rows].key))
+        set.rows++;
+    c->after_bytes = record_span_has(&span, answer->upto) ? (uint32_t)answer->upto.n : 0;
+    if (c->after_bytes > 0)
+        memcpy(c->after, answer->upto.p, answer->upto.n);
+    if (set.rows > 0 || c->after_bytes > 0)
+        store_answer(c, in, record_set_copy(&set));
+    else
+        end_comparison(c, in->now, c->differs);
+}
+
 void
 compare_on_records(struct compare *c, const struct intake *in, uint32_t link,
                    const struct record_set *answer)
@@ -194,6 +225,10 @@ compare_on_records(struct compare *c, const struct intake *in, uint32_t link,
     struct str after = {c->after, c->after_bytes};
     if (c->state != COMPARE_ASKED || c->link != link || !str_eq(answer->after, after))
         return;
+    if (c->is_short) {
+        store_deletions(c, in, answer);
+        return;
+    }
     if (!in->g->disk_works) {
         end_comparison(c, in->now, true);
         return;
@@ -220,6 +255,8 @@ compare_persisted(struct compare *c, const struct intake *in, enum err err)
         end_comparison(c, in->now, true);
     } else if (c->after_bytes > 0) {
         read_sums(c, in);
+    } else if (c->is_short) {
+        end_comparison(c, in->now, c->differs);
     } else if (c->first) { /* the last answer is stored; now store the vector */
         struct record_set *last = c->first;
         c->first                = NULL;

@@ -21,6 +21,11 @@
  * It returns to IDLE after the last key, or when a step fails.  Answering needs no state machine:
  * the broker remembers only the question and the id of the read that will produce the answer.
  *
+ * The records of deletions do not travel in the log, because a broker with a full disk has to get
+ * them, too.  They spread by comparisons alone.  A *short* comparison asks only about
+ * their keys, and stores no other rows.  It runs when a peer reports other deletions than ours.
+ * While the disk is full, every comparison is short.
+ *
  * The parameter `in` (gossip.h) gives a function the current time, the queue of commits, and the
  * list to which it adds its effects.  Callers get it from broker_intake(). */
 #ifndef CORE_GOSSIP_COMPARE_H
@@ -53,6 +58,8 @@ struct compare_link {
      * this broker's next complete comparison. */
     struct record_set *question;
 
+    bool wants_short; /* a short comparison is due */
+
     bool    takes_flags;  /* the peer understands the flags of an answer (CAN_NEWCOMER) */
     uint8_t answer_flags; /* flags for our answer: `own_flags` when the question arrived */
     bool    was_compared; /* a comparison over this link has reached the last key */
@@ -72,9 +79,10 @@ struct compare {
     struct record_set  *first;
     bool                differs;         /* this comparison has found a difference */
     bool                is_on_same_link; /* `link` has not closed since the comparison began */
-    uint8_t             first_flags;     /* flags of the first answer */
-    uint8_t             own_flags;       /* flags for our answers; newcomer.c sets them */
-    uint32_t            after_bytes;     /* length of `after` */
+    bool                is_short;
+    uint8_t             first_flags; /* flags of the first answer */
+    uint8_t             own_flags;   /* flags for our answers; newcomer.c sets them */
+    uint32_t            after_bytes; /* length of `after` */
     uint8_t             after[RECORD_KEY_BYTES_MAX]; /* the next question starts after this key */
     struct compare_link at[LINKS_MAX];
 };
@@ -95,6 +103,8 @@ void compare_link_down(struct compare *c, uint32_t link);
 void compare_schedule_soon(struct compare *c, struct mono now);
 /* Schedules a comparison with every peer for `at`, unless one is under way or due by then. */
 void compare_repeat(struct compare *c, struct mono at);
+/* Schedules a short comparison with every peer, for now. */
+void compare_fetch_deletions(struct compare *c);
 
 /* Gives up on an overdue answer, and starts a comparison if one is due.  Call it in each turn. */
 void compare_turn(struct compare *c, const struct intake *in);
@@ -112,7 +122,7 @@ void compare_on_sums(struct compare *c, const struct intake *in, uint32_t link,
 /* Handles a peer's answer, a RECORDS frame: queues a COMMIT_RECORDS with a copy of `answer`, which
  * must have passed record_set_is_valid().  The answer is ignored unless the broker is waiting for
  * one on this link, and it starts at the same key as the question.  If the disk does not accept
- * writes, the comparison is abandoned and repeated later. */
+ * writes, a comparison that is not short is abandoned and repeated later. */
 void compare_on_records(struct compare *c, const struct intake *in, uint32_t link,
                         const struct record_set *answer);
 /* Continues the comparison after its COMMIT_RECORDS has finished with `err`.  After an error, the

@@ -1,5 +1,6 @@
 /* Tests of the comparison of records: which peer is asked, when, and what happens to the answer. */
 #include "core/broker.h"
+#include "core/broker_deletions.h"
 #include "core/gossip/compare.h"
 #include "core/types/types_record.h"
 #include "tests/broker_kit.h"
@@ -258,10 +259,61 @@ it_asks_ever_more_seldom(void **state)
     close_desk(&d);
 }
 
+/* Broken if a deletion waits for a peer's full disk, or if that disk has to take other records. */
+static void
+deletions_are_fetched_by_a_short_comparison(void **state)
+{
+    const struct record_span span   = {STR("delete/1"), STR("")};
+    const struct record      rows[] = {{.key = STR("delete/2"), .body = STR("x")},
+                                       {.key = STR("mqtt/1"), .body = STR("x")}};
+    struct desk              d;
+    (void)state;
+    open_with_peer(&d);
+    step(&d, &(struct fact){.kind = FACT_ROOM, .room = {false}});
+    ask(&d, 0);
+    answer(&d, 0, "delete", "", true);
+    assert_int_equal(store_all(&d), 0);
+    broker_fetch_deletions(d.b);
+    assert_true(mono_reached(d.now, broker_deadline(d.b)));
+    ask(&d, 0);
+    forget_seen(&d);
+    answer(&d, 0, "delete", "delete/1", false);
+    assert_int_equal(store_all(&d), 1);
+    read_answers(&d, 0, &(struct record_set){.after = span.after, .sum = sums, .sums = 1});
+    get(&d, 0,
+        &(struct frame){
+            .kind    = FRAME_RECORDS,
+            .records = {.after = span.after, .span = &span, .spans = 1, .row = rows, .rows = 2}});
+    assert_int_equal(store_all(&d), 1);
+    step(&d, &(struct fact){.kind = FACT_ROOM, .room = {true}});
+    forget_seen(&d);
+    pass(&d, COMPARE_AGAIN_MS);
+    read_answers(&d, 0, &(struct record_set){.sum = sums, .sums = 1});
+    answer(&d, 0, "", "", false);
+    assert_int_equal(store_all(&d), 2);
+    close_desk(&d);
+}
+
+/* Broken if ordinary records are stored after the disk has filled up during their comparison. */
+static void
+a_disk_that_fills_up_ends_the_comparison(void **state)
+{
+    struct desk d;
+    (void)state;
+    open_with_peer(&d);
+    ask(&d, 0);
+    step(&d, &(struct fact){.kind = FACT_ROOM, .room = {false}});
+    answer(&d, 0, "", "", true);
+    assert_int_equal(store_all(&d), 0);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest test[] = {
+        cmocka_unit_test(deletions_are_fetched_by_a_short_comparison),
+        cmocka_unit_test(a_disk_that_fills_up_ends_the_comparison),
         cmocka_unit_test(it_asks_until_there_is_no_difference),
         cmocka_unit_test(who_does_not_answer_holds_up_nobody),
         cmocka_unit_test(a_failed_answer_is_read_again_after_the_repair),

@@ -80,6 +80,9 @@ struct record_set {
      * been compared.  That set holds only `seen` and `run` of the first answer, and tells the store
      * that its rows now reflect those messages.  The field is unrelated to keys that have ended. */
     bool ends;
+    /* The set serves a deletion, which makes room, so the store may write it into the disk's
+     * reserve.  The field is not sent to peers. */
+    bool uses_reserve;
 };
 
 /* Returns a deep copy of the set as a single blob (base/blob.h).  The caller owns one reference. */

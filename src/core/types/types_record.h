@@ -18,6 +18,10 @@
 #include "core/types/types.h"
 
 #define RECORD_TOPIC "$hearsay/records"
+/* The keys of deletions (core/topics/deletions.h), and two keys between which all of them lie. */
+#define DELETION_RECORDS "delete/"
+#define DELETION_KEYS_AFTER "delete"
+#define DELETION_KEYS_UPTO "delete0"
 #define RECORD_LINE "record: "
 #define RECORD_ENDS_LINE "record-ends: "
 

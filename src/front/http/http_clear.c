@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "core/types/types_expiry.h"
 #include "front/access.h"
+#include "front/deletions.h"
 #include "front/render.h"
 
 enum { PAGE_BYTES = 64 << 10 };
@@ -48,7 +49,8 @@ clear_page(struct conn *c, struct http_clearing *job)
         const struct entry       *e    = &job->page->entry[job->next];
         const struct publish_args args = {
             .topic = e->topic, .headers = STR(RETAIN_HEADER), .body = STR("")};
-        if (!conn_may_publish(c, e->topic) || entry_is_expired(e, now))
+        if (!conn_may_publish(c, e->topic) || entry_is_expired(e, now) ||
+            server_is_deleted(conn_server(c), e))
             continue;
         enum err err = job->is_dry_run ? ERR_OK : server_publish(c, &args, HTTP_REF_CLEAR);
         if (err == ERR_BUSY)

@@ -15,6 +15,7 @@
 #include "core/types/types_expiry.h"
 #include "core/types/vector.h"
 #include "front/access.h"
+#include "front/deletions.h"
 #include "front/http/http_feature.h"
 #include "front/http/http_param.h"
 #include "front/render.h"
@@ -104,7 +105,7 @@ http_retained_answer(struct conn *c, struct http_conn *h, enum err err, const st
     render(&body, STR("{\"messages\":["));
     for (uint32_t i = 0; i < page->count; i++) {
         const struct entry *e = &page->entry[i];
-        if (entry_is_expired(e, now))
+        if (entry_is_expired(e, now) || server_is_deleted(conn_server(c), e))
             continue;
         if (!first)
             render(&body, STR(","));

@@ -593,6 +593,9 @@ mqtt_deliver(struct conn *c, struct mqtt_conn *m)
     }
     if (m->resubscribe)
         return;
+    /* The last pull has passed messages in flight that were deleted, so the loop has more to do. */
+    if (m->resend.at && m->sub && m->quota > 0 && sub_lsn(m->sub) > m->resend.last)
+        conn_again(c);
     if (m->resend.at && !m->sub)
         advance_resend(c, m, UINT64_MAX);
     if (m->resend.at || !m->is_resending)

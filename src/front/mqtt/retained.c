@@ -3,6 +3,7 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
+#include "front/deletions.h"
 #include "front/mqtt/mqtt.h"
 
 enum {
@@ -140,7 +141,7 @@ send_page(struct conn *c, struct mqtt_conn *m, struct retained_sender *r,
         bool comes_from_log = e->lsn < subscription->retained_upto
                                   ? e->live == 0 && mqtt_history_covers(subscription, e)
                                   : !server_was_relayed(conn_server(c), e);
-        if (!comes_from_log)
+        if (!comes_from_log && !server_is_deleted(conn_server(c), e))
             mqtt_send_retained(c, m, e, subscription);
     }
     return true;

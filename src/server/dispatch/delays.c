@@ -24,6 +24,7 @@
 #include "base/digits.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "core/topics/deletions.h"
 #include "core/types/types_text.h"
 #include "front/access.h"
 #include "front/take.h"
@@ -189,28 +190,6 @@ read_id(struct str key, uint64_t *id)
     return key.n == 16;
 }
 
-/* Parses the body of a record: "DUE TOPIC_BYTES HEADERS_BYTES ", followed by the message's topic,
- * headers and body. */
-static bool
-read_message(struct str text, int64_t *due_ms, struct publish_args *args)
-{
-    uint64_t number[3];
-    for (int i = 0; i < 3; i++) {
-        size_t end = str_index(text, ' ');
-        if (!str_to_u64(str_cut(text, 0, end), &number[i]))
-            return false;
-        text = str_cut(text, end + 1, text.n);
-    }
-    if (number[1] > text.n || number[2] > text.n - number[1])
-        return false;
-    size_t topic_end = (size_t)number[1], headers_end = topic_end + (size_t)number[2];
-    *due_ms = (int64_t)number[0];
-    *args   = (struct publish_args){.topic   = str_cut(text, 0, topic_end),
-                                    .headers = str_cut(text, topic_end, headers_end),
-                                    .body    = str_cut(text, headers_end, text.n)};
-    return true;
-}
-
 /* Removes USER_LINE from the start of the headers, and returns its value; empty if there is
  * none. */
 static struct str
@@ -236,10 +215,10 @@ sender_id(struct str sender)
 void
 delays_on_record(struct server *s, const struct record *r)
 {
-    struct delays      *all = s->dispatch.delays;
-    struct publish_args args;
-    int64_t             due_ms;
-    uint64_t            id;
+    struct delays *all = s->dispatch.delays;
+    struct msg     m;
+    int64_t        due_ms;
+    uint64_t       id;
     if (!read_id(r->key, &id))
         return;
     groups_require_record(server_groups(s), r->mark);
@@ -247,18 +226,18 @@ delays_on_record(struct server *s, const struct record *r)
     struct delay *d = find_delay(all, id);
     if (d && r->body.n == 0)
         drop_delay(all, d);
-    if (d || r->body.n == 0 || !read_message(r->body, &due_ms, &args))
+    if (d || r->body.n == 0 || !delayed_parse(r->body, &due_ms, &m))
         return;
     if (all->by_id.count == 0) /* no turns run without delays, so this gap is no stall */
         all->stall.turn_at = server_now(s);
-    d             = mem_new(sizeof *d + args.topic.n);
+    d             = mem_new(sizeof *d + m.topic.n);
     uint8_t *text = (uint8_t *)(d + 1);
     d->message    = (struct delayed_message){.id         = r->mark,
                                              .accepted   = r->wall,
                                              .due        = {due_ms},
-                                             .topic      = str_copy(&text, args.topic),
-                                             .body_bytes = args.body.n,
-                                             .sender     = sender_id(strip_sender(&args.headers))};
+                                             .topic      = str_copy(&text, m.topic),
+                                             .body_bytes = m.body.n,
+                                             .sender     = sender_id(strip_sender(&m.headers))};
     d->id         = id;
     d->due_ms     = due_ms;
     d->bytes      = r->body.n;
@@ -418,6 +397,29 @@ server_cancel_delayed(struct conn *c, struct mark id, uint64_t ref)
     return server_publish(c, &args, ref);
 }
 
+/* The map must not change while it is walked, so the delays are dropped in a second loop. */
+void
+delays_drop_deleted(struct server *s, const struct deletions *set, struct buf *keys)
+{
+    struct delays      *all   = s->dispatch.delays;
+    size_t              first = keys->n;
+    const struct delay *d;
+    char                key[KEY_BYTES];
+    uint64_t            id;
+    for (size_t at = 0; (d = map_next(&all->by_id, &at));) {
+        const struct entry e = {
+            .mark = d->message.id, .wall = d->message.accepted, .topic = d->message.topic};
+        if (!deletions_cover(set, &e))
+            continue;
+        format_key(d->id, key);
+        buf_sayf(keys, "%s\n", key);
+    }
+    for (size_t at = first; at < keys->n; at += KEY_BYTES) {
+        CHECK(read_id(str_cut(buf_str(keys), at, at + KEY_BYTES - 1), &id));
+        drop_delay(all, find_delay(all, id));
+    }
+}
+
 /* ---- publishing a message that is due ---- */
 
 /* Publishes the deletion of the delay's record. After BUSY, the next turn tries again. */
@@ -476,13 +478,14 @@ postpone_delay(struct delays *all, struct delay *d)
 static bool
 publish_delayed(struct delays *all, struct delay *d, const struct record *r)
 {
-    char                id[MARK_TEXT_BYTES];
-    struct publish_args args;
-    struct buf          headers;
-    struct key_row      row;
-    int64_t             due_ms;
-    if (!read_message(r->body, &due_ms, &args))
+    char           id[MARK_TEXT_BYTES];
+    struct msg     m;
+    struct buf     headers;
+    struct key_row row;
+    int64_t        due_ms;
+    if (!delayed_parse(r->body, &due_ms, &m))
         return true;
+    struct publish_args args = {.topic = m.topic, .headers = m.headers, .body = m.body};
     mark_text(r->mark, id);
     const struct key key     = key_of(STR(""), str_of(id), args.topic, args.body);
     const char      *problem = sender_problem(all->server, strip_sender(&args.headers), args.topic);

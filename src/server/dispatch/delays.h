@@ -8,10 +8,11 @@
 #ifndef SERVER_DISPATCH_DELAYS_H
 #define SERVER_DISPATCH_DELAYS_H
 
+#include "core/types/types_delayed.h"
 #include "core/types/types_record.h"
 #include "front/delays.h"
 
-#define DELAY_RECORDS "delay/"
+struct deletions;
 
 /* Creates the table of delays, and fills it from the records in the store. Logs a warning if they
  * cannot be read. Call it after dispatch_open() and before the store's thread starts. The other
@@ -29,6 +30,9 @@ void delays_close(struct server *s);
  * to groups_require_record(), so that a new coordinator publishes no delayed message until it has
  * this record, too. If the ID in the key is malformed, the call does nothing at all. */
 void delays_on_record(struct server *s, const struct record *r);
+/* Removes the messages that `set` covers from the table, and appends the key of each one's record
+ * and a newline to `keys`. The caller has to remove these records from the store. */
+void delays_drop_deleted(struct server *s, const struct deletions *set, struct buf *keys);
 /* Returns whether the table has any delayed message, due or not. */
 bool delays_are_pending(const struct server *s);
 /* Returns whether this broker has published or dropped a due message, and is still waiting for the

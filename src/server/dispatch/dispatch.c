@@ -77,6 +77,15 @@ on_tick(void *ctx)
     dispatch_wake(s);
 }
 
+void
+dispatch_clear_caches(struct server *s)
+{
+    LIST_EACH(at, &s->dispatch.groups->all)
+    {
+        recent_clear(&LIST_OF(at, struct reader, in)->recent);
+    }
+}
+
 /* ---- start ---- */
 
 static bool

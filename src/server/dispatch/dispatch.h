@@ -29,6 +29,8 @@ void dispatch_close(struct server *s);
 void dispatch_turn(struct server *s);
 /* Marks that there is work, and makes sure that the loop calls dispatch_turn(). */
 void dispatch_wake(struct server *s);
+/* Drops the messages that the groups have cached, since some of them may have been deleted. */
+void dispatch_clear_caches(struct server *s);
 /* Fills `at` with the addresses of the brokers that are reachable or linked, including this one,
  * and returns their number. */
 uint32_t dispatch_reachable_brokers(const struct server *s, struct addr at[MEMBERS_MAX]);

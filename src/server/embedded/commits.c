@@ -86,6 +86,8 @@ server_persist(struct server *s, const struct commit *commit)
         j->commit.commit.notes = keys_encode_batch(s->keys, commit->batch, s->wall);
     if (commit->kind == COMMIT_BATCH && j->commit.commit.notes)
         keys_on_storing(s->keys, j->commit.commit.notes);
+    if (commit->kind == COMMIT_RECORDS)
+        deleting_strip_rows(s, commit->records);
     buf_init(&j->commit.records, 0);
     s->counters.commits++;
     s->embedded->is_tidy = false;
@@ -153,8 +155,12 @@ on_commit_done(struct server *s, struct commit_job *j)
     }
     if (j->is_first) /* before the report: core seals the next batch only if the disk has room */
         server_looked(s, &j->disk);
-    report_commit(s, j);
-    if (j->result.err == ERR_OK && s->life != LIFE_CLOSED)
+    bool is_from_deleting = j->commit.kind == COMMIT_RECORDS && j->commit.id == 0;
+    if (j->commit.kind == COMMIT_RECORDS)
+        deleting_on_rows(s, &j->commit, j->result.err);
+    if (!is_from_deleting)
+        report_commit(s, j);
+    if (!is_from_deleting && j->result.err == ERR_OK && s->life != LIFE_CLOSED)
         server_dispatch_records(s, &j->commit, buf_str(&j->records));
     buf_fini(&j->records);
     if (j->has_retention_step)

@@ -28,6 +28,7 @@ embedded_new(struct server *s)
     buf_init(&e->live_answers, 0);
     list_init(&e->order_waits);
     vector_init(&e->keys_given_up);
+    buf_init(&e->deleting.obsolete, 0);
     return e;
 }
 
@@ -36,6 +37,7 @@ embedded_free(struct embedded *e)
 {
     if (e->lock_fd >= 0)
         lockdir_release(e->lock_fd);
+    buf_fini(&e->deleting.obsolete);
     mem_free(e->askers.at);
     mem_free(e->live_askers.at);
     buf_fini(&e->live_answers);

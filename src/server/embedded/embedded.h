@@ -12,6 +12,7 @@
 #define SERVER_EMBEDDED_EMBEDDED_H
 
 #include "server/core_access.h"
+#include "server/embedded/deleting.h"
 #include "server/server_private.h"
 #include "store/store_erase.h"
 
@@ -80,6 +81,8 @@ struct embedded {
 
     /* The announced heads that were missing at the last timeout in key_wait.c. */
     struct vector keys_given_up;
+
+    struct deleting deleting;
 
     struct loop_timer tend; /* fires each TEND_MS */
     /* the server's counts of commits and of reads when `tend` fired last */

@@ -133,6 +133,8 @@ on_erase_done(struct server *s, struct erase_job *j)
         erasing_hurry(s);
         return;
     }
+    if (!j->more)
+        deleting_report(s);
     struct mono at = x->round_at;
     if (j->more && x->commits == s->counters.commits)
         at = server_now(s);

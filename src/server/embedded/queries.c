@@ -156,7 +156,8 @@ on_latest_done(struct server *s, struct store_job *of)
     if (wants && j->is_early && (j->err == ERR_OK || j->err == ERR_NOTFOUND) &&
         find_newer_deferred(broker_journal(s->embedded->broker), buf_str(&j->topic), &newest))
         j->err = ERR_OK;
-    if (j->err == ERR_OK && entry_is_expired(&newest, server_wall(s)))
+    if (j->err == ERR_OK &&
+        (entry_is_expired(&newest, server_wall(s)) || server_is_deleted(s, &newest)))
         j->err = ERR_NOTFOUND;
     if (j->err == ERR_OK && s->conns.unsent > UNSENT_BYTES_MAX)
         j->err = ERR_BUSY;

@@ -278,6 +278,7 @@ server_on_tend(void *ctx)
     server_tick_tls(s);
     mqtt_server_tick(s->mqtt);
     gate_review(s);
+    deleting_tick(s);
     if (s->counters.reads != s->embedded->reads_tended) {
         s->embedded->reads_tended = s->counters.reads;
         s->embedded->reader_rests = false;

@@ -36,9 +36,11 @@ static const struct engine_facts facts = {
         {
             [FEATURE_GROUPS] = "there are no work groups" BUT "use the embedded engine for them",
             [FEATURE_DELAYS] = "messages cannot be published later" BUT "leave out the delay",
-            [FEATURE_USERS]  = "clients cannot change users" BUT "write them into the "
-                               "configuration file of each broker, and send it SIGHUP",
-            [FEATURE_PEERS]  = "brokers have no links and need not be forgotten" BUT
+            [FEATURE_DELETE] = "messages cannot be deleted" BUT
+                               "remove them from the streams with the tools of NATS",
+            [FEATURE_USERS] = "clients cannot change users" BUT "write them into the "
+                              "configuration file of each broker, and send it SIGHUP",
+            [FEATURE_PEERS] = "brokers have no links and need not be forgotten" BUT
                               "start and stop them as you like",
             [FEATURE_SESSIONS] = "MQTT sessions cannot outlive their connections" BUT
                                  "connect with a clean session, without an expiry interval",

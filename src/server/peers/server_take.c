@@ -16,6 +16,7 @@
 #include "core/types/types_record.h"
 #include "core/types/vector.h"
 #include "front/background_work.h"
+#include "front/deletions.h"
 #include "server/dispatch/delays.h"
 #include "server/dispatch/dispatch.h"
 #include "server/peers/peers.h"
@@ -282,7 +283,7 @@ dispatch_record(struct server *s, const struct record *r, struct str headers)
         mqtt_server_on_will_record(s->mqtt, r, headers);
     else if (str_starts(r->key, STR(GROUP_RECORDS)))
         dispatch_on_record(s, r);
-    else if (str_starts(r->key, STR(DELAY_RECORDS)))
+    else if (str_starts(r->key, STR(DELAY_RECORDS)) && !server_drop_if_deleted(s, r))
         delays_on_record(s, r);
 }
 
@@ -395,8 +396,9 @@ static void
 on_retained(struct background_work *w)
 {
     struct retained_job *j = (struct retained_job *)w;
+    bool is_found = j->page && j->page->count > 0 && !server_is_deleted(j->server, j->page->entry);
     if (j->server->life != LIFE_CLOSED)
-        j->found(j->server, j->blob, j->page && j->page->count > 0 ? j->page->entry : NULL);
+        j->found(j->server, j->blob, is_found ? j->page->entry : NULL);
     page_drop(j->page);
     blob_drop(j->blob);
     mem_free(j);

@@ -1,0 +1,294 @@
+/* `hearsay delete`: deletes messages at all brokers, and reports where their bytes are gone. */
+#include "base/hash.h"
+#include "base/text.h"
+#include "base/when.h"
+#include "cli/cli.h"
+#include "cli/print/progress.h"
+#include "cli/print/view.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#define NAME "delete"
+
+enum { POLL_MS = 100, CONNECT_MS = 3000, ANSWER_MS = 600000, PARAMS_MAX = 4 };
+
+static const struct option_row rows[] = {
+    CLI_BROKER_ROWS,
+    {"topic", OPTION_LIST, NULL, "FILTER", "delete the messages of these topics"},
+    {"before", OPTION_TEXT, NULL, "TIME",
+     "only older messages: 30d, yesterday, \"2026-01-31 14:30\""},
+    {"id", OPTION_LIST, NULL, "ID", "delete this message instead; repeatable"},
+    {"retained", OPTION_FLAG, NULL, "", "only clear the retained messages; the history stays"},
+    {"all", OPTION_FLAG, NULL, "", "allow a filter that has only wildcards, such as '#'"},
+    {"dry-run", OPTION_FLAG, NULL, "", "only count the messages"},
+    {"yes", OPTION_FLAG, NULL, "", "do not ask at a terminal"},
+    {"status", OPTION_FLAG, NULL, "", "delete nothing; show how far the brokers have erased"},
+    {"timeout", OPTION_TIME, "10m", "TIME", "how long to wait for the brokers to erase"},
+};
+static const struct command_line usage = {
+    .name     = NAME,
+    .operands = "",
+    .about = "Deletes messages for good, at all brokers. Readers stop getting them at once, and\n"
+             "the command waits until each reachable broker has erased them from its files.\n"
+             "A broker that is away does so when it returns. At a terminal, the command first\n"
+             "shows how many messages it would delete, and asks.\n\n"
+             "Deleting needs an administrator; --retained needs only the right to publish.\n"
+             "--topic, --id, --all and --yes are never taken from the environment.",
+    .examples = "  hearsay delete --topic 'cars/7/#'\n"
+                "  hearsay delete --topic 'cars/+/position' --before 7d --dry-run\n"
+                "  hearsay delete --id 00c0ffee00c0ffee-42\n"
+                "  hearsay delete --topic 'lamps/#' --retained\n",
+    CLI_ROWS(rows),
+};
+
+struct request {
+    struct buf          path, ids; /* zero-terminated */
+    char                before[WALL_TEXT_BYTES];
+    struct hearsay_pair param[PARAMS_MAX];
+    size_t              param_count;
+    bool                is_retained;
+};
+
+/* ---- options ---- */
+
+/* A variable such as HEARSAY_TOPIC may be meant for another command. */
+static bool
+is_typed(const struct options *o, const char *name)
+{
+    return options_value(o, name)->flags > 0;
+}
+
+/* An age becomes a moment, so that the limit does not move while the user thinks it over. */
+static bool
+read_before(const char *given, char text[WALL_TEXT_BYTES])
+{
+    struct timespec t;
+    uint64_t        age_ms;
+    clock_gettime(CLOCK_REALTIME, &t);
+    struct wall now = {(int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000}, before;
+    if (str_to_u64(text_clean_value(str_of(given)), &age_ms))
+        return false; /* 2025 may be a year, and 30 may be days */
+    if (text_to_ms(str_of(given), &age_ms))
+        before.ms = age_ms < (uint64_t)now.ms ? now.ms - (int64_t)age_ms : 0;
+    else if (!when_parse(str_of(given), now, &before))
+        return false;
+    wall_text(before, text);
+    return true;
+}
+
+/* Returns NULL, or what is wrong with the options. */
+static const char *
+read_request(const struct options *o, struct request *r)
+{
+    const struct option_value *ids    = options_value(o, "id");
+    const char                *before = options_text(o, "before");
+    r->is_retained                    = options_flag(o, "retained");
+    if (options_value(o, "topic")->flags + is_typed(o, "id") + options_flag(o, "status") != 1)
+        return "give either one --topic FILTER, or --id ID, or --status";
+    if ((before != NULL) + r->is_retained > is_typed(o, "topic"))
+        return "--before and --retained need --topic, and exclude each other";
+    if ((before || is_typed(o, "before")) && !(before && read_before(before, r->before)))
+        return "--before takes an age such as 30d, or a moment such as yesterday or 2026-01-31";
+    if (before)
+        r->param[r->param_count++] = (struct hearsay_pair){"before", r->before};
+    if (is_typed(o, "all") && options_flag(o, "all"))
+        r->param[r->param_count++] = (struct hearsay_pair){"all", "1"};
+    if (is_typed(o, "topic")) {
+        buf_sayf(&r->path, "/%s/%s%c", r->is_retained ? "retained" : "topics",
+                 options_text(o, "topic"), '\0');
+        return NULL;
+    }
+    buf_sayf(&r->path, "/topics%c", '\0');
+    for (unsigned i = 0; i < ids->count; i++)
+        buf_sayf(&r->ids, "%s%c", ids->text[i], i + 1 < ids->count ? ',' : '\0');
+    r->param[r->param_count++] = (struct hearsay_pair){"id", (const char *)r->ids.p};
+    return NULL;
+}
+
+/* ---- the state of the brokers ---- */
+
+static const struct broker_state {
+    const char *name, *meaning;
+    int         code; /* EXIT_TIMEOUT: the command waits for another state */
+} states[] = {
+    {"erased", "the bytes are gone", EXIT_OK},
+    {"erasing", "hides the messages, and is still erasing them", EXIT_TIMEOUT},
+    {"wiping", "hides the messages; the bytes stay while a program reads its broker.db",
+     EXIT_TIMEOUT},
+    {"pending", "has not confirmed the deletion yet", EXIT_TIMEOUT},
+    {"unreachable",
+     "cannot be reached, and deletes when it returns; repeat the command then if it has accepted "
+     "such messages meanwhile",
+     EXIT_OK},
+    {"unsupported", "runs a release that cannot delete; upgrade it", EXIT_ERROR},
+    {"damaged", "cannot erase the messages; see its log", EXIT_ERROR},
+};
+
+static unsigned long long
+number_of(const struct view *v, const char *key)
+{
+    uint64_t number;
+    return view_get(v, key) && json_u64(view_get(v, key), &number) ? number : 0;
+}
+
+/* An unknown state counts as the last one. */
+static const struct broker_state *
+state_of(const struct view *broker)
+{
+    const struct json_value *name = view_get(broker, "state");
+    size_t                   i    = 0;
+    while (i + 1 < sizeof states / sizeof *states &&
+           !(name && json_text_is(name, str_of(states[i].name))))
+        i++;
+    return &states[i];
+}
+
+/* Writes a line for each broker, and the progress of the slowest.  Returns the highest exit code.
+ */
+static int
+describe_brokers(const struct view *answer, struct buf *lines, uint64_t *percent)
+{
+    struct str        rest = view_items(view_get(answer, "brokers"));
+    struct json_value item;
+    struct view       broker;
+    int               code = rest.n > 0 ? EXIT_OK : EXIT_ERROR;
+    *percent               = 100;
+    buf_reset(lines);
+    while (view_next(&rest, &item) && view_open(&broker, item.raw)) {
+        const struct broker_state *state = state_of(&broker);
+        view_show(view_get(&broker, "address"), lines);
+        buf_sayf(lines, ": %s\n", state->meaning);
+        code = state->code > code ? state->code : code;
+        if (state->code == EXIT_TIMEOUT && number_of(&broker, "percent") < *percent)
+            *percent = number_of(&broker, "percent");
+    }
+    return code;
+}
+
+/* A broker reports on its own deletions.  So if the handle has moved on to another broker, which
+ * may not have the new deletion, the answer proves nothing. */
+static int
+await_brokers(struct hearsay *h, uint64_t timeout_ms)
+{
+    struct progress progress;
+    struct buf      lines;
+    struct view     answer;
+    uint64_t        percent, end_ms = cli_now_ms() + timeout_ms;
+    uint64_t        first_broker = hash64(str_of(hearsay_broker(h)));
+    int             code;
+    progress_init(&progress, true);
+    buf_init(&lines, 0);
+    while ((code = view_ask(&answer, h, NAME, "/deletions", false)) < 0) {
+        if (timeout_ms > 0 && hash64(str_of(hearsay_broker(h))) != first_broker) {
+            buf_sayf(&lines, "the broker that took the deletion has failed; repeat the command\n");
+            code = EXIT_UNREACHABLE;
+            break;
+        }
+        code = describe_brokers(&answer, &lines, &percent);
+        if (code != EXIT_TIMEOUT || cli_now_ms() >= end_ms)
+            break;
+        progress_share(&progress, "erasing", percent, 100);
+        poll(NULL, 0, POLL_MS);
+    }
+    progress_clear(&progress);
+    bool is_written = cli_write(NAME, buf_str(&lines));
+    buf_fini(&lines);
+    return is_written ? code : EXIT_ERROR;
+}
+
+/* ---- deleting ---- */
+
+/* Returns -1 and the answer, or else the exit code. */
+static int
+send_request(struct hearsay *h, struct request *r, bool is_dry_run, struct view *answer)
+{
+    const char *body;
+    size_t      bytes;
+    r->param[r->param_count]   = (struct hearsay_pair){"dry-run", "1"};
+    enum hearsay_status status = hearsay_delete(h, (const char *)r->path.p, r->param,
+                                                r->param_count + is_dry_run, &body, &bytes);
+    if (status != HEARSAY_OK)
+        return cli_fail(NAME, h, status);
+    if (view_open(answer, str_of(body)))
+        return -1;
+    fprintf(stderr, "hearsay " NAME ": %s does not answer like a Hearsay broker\n",
+            hearsay_broker(h));
+    return EXIT_ERROR;
+}
+
+static void
+print_count(FILE *to, const struct request *r, const struct view *answer, const char *ending)
+{
+    unsigned long long count   = number_of(answer, r->is_retained ? "retained" : "messages");
+    unsigned long long delayed = number_of(answer, "delayed");
+    fprintf(to, "%llu %smessage%s", count, r->is_retained ? "retained " : "",
+            count == 1 ? "" : "s");
+    if (delayed > 0)
+        fprintf(to, " and %llu delayed message%s", delayed, delayed == 1 ? "" : "s");
+    fprintf(to, " %s\n", ending);
+}
+
+static bool
+is_confirmed(void)
+{
+    char line[16];
+    fprintf(stderr, "Go ahead? This cannot be undone. [y/N] ");
+    if (fgets(line, sizeof line, stdin) &&
+        (str_eq_nocase(str_of(line), STR("y\n")) || str_eq_nocase(str_of(line), STR("yes\n"))))
+        return true;
+    fprintf(stderr, "nothing was deleted\n");
+    return false;
+}
+
+static int
+run_request(struct hearsay *h, const struct options *o, struct request *r)
+{
+    struct view answer;
+    bool        is_dry_run = options_flag(o, "dry-run");
+    int         code;
+    hearsay_set_timeouts(h, CONNECT_MS, ANSWER_MS); /* counting reads the whole log */
+    if (is_dry_run || (isatty(STDIN_FILENO) && !(is_typed(o, "yes") && options_flag(o, "yes")))) {
+        code = send_request(h, r, true, &answer);
+        if (code >= 0)
+            return code;
+        print_count(is_dry_run ? stdout : stderr, r, &answer,
+                    r->is_retained ? "would be cleared" : "would be deleted");
+        if (is_dry_run)
+            return cli_finish(NAME);
+        if (!is_confirmed())
+            return EXIT_ERROR;
+    }
+    code = send_request(h, r, false, &answer);
+    if (code >= 0)
+        return code;
+    if (!r->is_retained)
+        return await_brokers(h, (uint64_t)options_ms(o, "timeout"));
+    print_count(stdout, r, &answer, "cleared");
+    return cli_finish(NAME);
+}
+
+int
+cli_delete(int argc, char **argv)
+{
+    struct options o;
+    struct request r    = {0};
+    int            code = options_parse(&o, &usage, argc, argv);
+    if (code >= 0)
+        return code;
+    buf_init(&r.path, 0);
+    buf_init(&r.ids, 0);
+    const char     *wrong = read_request(&o, &r);
+    struct hearsay *h     = wrong ? NULL : cli_open(&o, NAME);
+    code                  = EXIT_USAGE;
+    if (wrong)
+        cli_sayf(&o, "%s\n", wrong);
+    if (h)
+        code = options_flag(&o, "status") ? await_brokers(h, 0) : run_request(h, &o, &r);
+    hearsay_close(h);
+    buf_fini(&r.path);
+    buf_fini(&r.ids);
+    return code;
+}

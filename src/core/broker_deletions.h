@@ -1,0 +1,23 @@
+/* broker_deletions.h - core's part of a deletion (topics/deletions.h).
+ *
+ * The store needs some time to erase deleted messages, so core hides them meanwhile: broker_pull()
+ * returns a gap of which clients are not told, as for an expired message.  Call these functions
+ * between two steps. */
+#ifndef CORE_BROKER_DELETIONS_H
+#define CORE_BROKER_DELETIONS_H
+
+#include "core/topics/deletions.h"
+
+struct broker;
+
+/* Replaces the deletions, and drops the messages in memory that they may cover.  Core keeps a
+ * reference to `set`, which must not be NULL. */
+void broker_set_deletions(struct broker *b, struct deletions *set);
+/* Returns the deletions, or NULL if there are none. */
+const struct deletions *broker_deletions(const struct broker *b);
+/* Makes the next turns compare the records of deletions with each linked peer. */
+void broker_fetch_deletions(struct broker *b);
+/* Returns false if the member in this slot of the roster is known to lack CAN_ERASE. */
+bool broker_knows_deletions(const struct broker *b, uint8_t slot);
+
+#endif

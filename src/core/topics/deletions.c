@@ -1,0 +1,375 @@
+#include "core/topics/deletions.h"
+
+#include "base/arena.h"
+#include "base/blob.h"
+#include "base/digits.h"
+#include "base/mem.h"
+#include "core/topics/filter.h"
+#include "core/topics/filter_cover.h"
+#include "core/types/types_delayed.h"
+#include "core/types/types_text.h"
+
+/* ---- sorted marks ---- */
+
+static bool
+is_below(struct mark a, struct mark b)
+{
+    return a.stream != b.stream ? a.stream < b.stream : a.seq < b.seq;
+}
+
+/* A merge sort, because core calls no function of libc but those for memory. */
+static void
+sort_marks(struct mark *marks, uint32_t count, struct mark *scratch)
+{
+    for (uint32_t width = 1; width < count; width *= 2)
+        for (uint32_t first = 0; first + width < count; first += 2 * width) {
+            uint32_t right = first + width, end = right + width < count ? right + width : count;
+            memcpy(scratch, marks + first, width * sizeof *marks);
+            for (uint32_t left = 0, to = first; left < width; to++)
+                marks[to] = right < end && is_below(marks[right], scratch[left]) ? marks[right++]
+                                                                                 : scratch[left++];
+        }
+}
+
+uint32_t
+deletion_sort_marks(struct mark *marks, uint32_t count, bool are_heads)
+{
+    struct mark *scratch = mem_new((count + 1) * sizeof *scratch);
+    uint32_t     kept    = 0;
+    sort_marks(marks, count, scratch);
+    mem_free(scratch);
+    for (uint32_t i = 0; i < count; i++)
+        if (i + 1 == count || marks[i].stream != marks[i + 1].stream ||
+            (!are_heads && marks[i].seq != marks[i + 1].seq))
+            marks[kept++] = marks[i];
+    return kept;
+}
+
+/* Returns the lowest seq in the list that is of the stream of `m` and not below it, or 0. */
+static uint64_t
+find_seq_from(const struct mark *marks, uint32_t count, struct mark m)
+{
+    uint32_t low = 0, high = count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (is_below(marks[middle], m))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low < count && marks[low].stream == m.stream ? marks[low].seq : 0;
+}
+
+static bool
+has_mark(const struct deletion *d, struct mark m)
+{
+    uint64_t seq = find_seq_from(d->marks, d->mark_count, m);
+    return d->filter.n > 0 ? seq > 0 : seq == m.seq;
+}
+
+/* ---- records ---- */
+
+static struct str
+write_key(uint64_t id, char key[DELETION_KEY_BYTES])
+{
+    memcpy(key, DELETION_RECORDS, sizeof DELETION_RECORDS);
+    digits_hex64(key + sizeof DELETION_RECORDS - 1, id);
+    return (struct str){(const uint8_t *)key, DELETION_KEY_BYTES - 1};
+}
+
+struct record
+deletion_record(const struct deletion *d, char key[DELETION_KEY_BYTES], struct buf *body)
+{
+    buf_sayf(body, "%.*s\n", STR_ARG(d->filter));
+    if (d->before.ms != DELETION_ANY_TIME.ms)
+        buf_sayf(body, "%lld", (long long)d->before.ms);
+    for (uint32_t i = 0; i < d->mark_count; i++) {
+        char id[MARK_TEXT_BYTES];
+        mark_text(d->marks[i], id);
+        buf_sayf(body, "%c%s", i == 0 ? '\n' : ',', id);
+    }
+    return (struct record){.key     = write_key(d->id, key),
+                           .mark    = {d->id, 1},
+                           .lamport = 1,
+                           .wall    = d->made,
+                           .body    = buf_str(body)};
+}
+
+/* Returns the text up to the first `end`, and moves *rest behind that character. */
+static struct str
+cut_until(struct str *rest, uint8_t end)
+{
+    struct str part = str_cut(*rest, 0, str_index(*rest, end));
+    *rest           = str_cut(*rest, part.n + 1, rest->n);
+    return part;
+}
+
+/* A deletion by id gets 0, so that the search for a topic does not come across it. */
+static uint64_t
+hash_prefix(struct str filter)
+{
+    if (filter.n == 0)
+        return 0;
+    struct str prefix = str_cut(filter, 0, str_index(filter, '+'));
+    prefix            = str_cut(prefix, 0, str_index(prefix, '#'));
+    if (prefix.n < filter.n && prefix.n > 0)
+        prefix.n--; /* the slash before the wildcard */
+    return hash64(prefix) | 1;
+}
+
+static bool
+parse_record(const struct record *r, struct arena *arena, struct deletion *d)
+{
+    char       key[DELETION_KEY_BYTES];
+    struct str rest = r->body, filter = cut_until(&rest, '\n'), before = cut_until(&rest, '\n');
+    uint64_t   before_ms = INT64_MAX;
+    uint32_t   count     = 0;
+    if (!str_eq(r->key, write_key(r->mark.stream, key)) ||
+        (filter.n > 0 && client_filter_problem(filter)) ||
+        (before.n > 0 && (filter.n == 0 || !str_to_u64(before, &before_ms))))
+        return false;
+    struct mark *marks = arena_take(arena, (rest.n / DIGITS_HEX64 + 1) * sizeof *marks);
+    for (; rest.n > 0; count++)
+        if (!mark_parse(cut_until(&rest, ','), &marks[count]) ||
+            (count > 0 && !is_below(marks[count - 1], marks[count])))
+            return false;
+    *d = (struct deletion){.id          = r->mark.stream,
+                           .made        = r->wall,
+                           .before      = {(int64_t)before_ms},
+                           .filter      = filter,
+                           .marks       = marks,
+                           .mark_count  = count,
+                           .prefix_hash = hash_prefix(filter)};
+    return count > 0;
+}
+
+/* ---- building a set ---- */
+
+static bool
+includes(const struct deletion *wide, const struct deletion *d)
+{
+    if ((wide->filter.n > 0) != (d->filter.n > 0) || wide->before.ms < d->before.ms ||
+        (d->filter.n > 0 && !filter_covers(wide->filter, d->filter)))
+        return false;
+    for (uint32_t i = 0; i < d->mark_count; i++)
+        if (!has_mark(wide, d->marks[i]))
+            return false;
+    return true;
+}
+
+/* Of two deletions that cover the same, all brokers have to keep the same one. */
+static bool
+replaces(const struct deletion *wide, const struct deletion *d)
+{
+    return includes(wide, d) && (wide->id > d->id || !includes(d, wide));
+}
+
+static void
+note_replaced(struct buf *replaced, const struct deletion *d)
+{
+    char       text[DELETION_KEY_BYTES];
+    struct str key = write_key(d->id, text);
+    buf_sayf(replaced, "%.*s\n", STR_ARG(key));
+}
+
+/* Inserts `d` into the sorted list, which has room for it.  Returns the list's new length. */
+static uint32_t
+insert_deletion(struct deletion *list, uint32_t count, const struct deletion *d,
+                struct buf *replaced)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (list[i].id == d->id)
+            return count;
+        if (replaces(&list[i], d)) {
+            note_replaced(replaced, d);
+            return count;
+        }
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (replaces(d, &list[i]))
+            note_replaced(replaced, &list[i]);
+        else
+            list[kept++] = list[i];
+    }
+    uint32_t at = kept;
+    for (; at > 0 && list[at - 1].prefix_hash > d->prefix_hash; at--)
+        list[at] = list[at - 1];
+    list[at] = *d;
+    return kept + 1;
+}
+
+static struct deletions *
+copy_into_blob(const struct deletion *list, uint32_t count)
+{
+    size_t   mark_count = 0, text_bytes = 0;
+    uint32_t id_count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        mark_count += list[i].mark_count;
+        id_count += list[i].filter.n == 0 ? list[i].mark_count : 0;
+        text_bytes += list[i].filter.n;
+    }
+    struct deletions *set = blob_new(sizeof *set + count * sizeof *list +
+                                     (mark_count + id_count) * sizeof(struct mark) + text_bytes);
+    struct mark      *ids = (struct mark *)(set->at + count), *marks = ids + id_count;
+    uint8_t          *text = (uint8_t *)(marks + mark_count);
+    for (uint32_t i = 0; i < count; i++) {
+        struct deletion *d = &set->at[set->count++];
+        *d                 = list[i];
+        d->filter          = str_copy(&text, d->filter);
+        d->marks           = memcpy(marks, d->marks, d->mark_count * sizeof *marks);
+        marks += d->mark_count;
+        set->version += d->id;
+        for (uint32_t k = 0; d->filter.n == 0 && k < d->mark_count; k++)
+            ids[set->id_count++] = d->marks[k];
+    }
+    set->version  = set->version % INT64_MAX + 1;
+    set->id_count = deletion_sort_marks(ids, id_count, false);
+    set->ids      = ids;
+    return set;
+}
+
+struct deletions *
+deletions_add(const struct deletions *set, const struct record *rows, uint32_t row_count,
+              struct buf *replaced)
+{
+    struct arena    arena;
+    struct deletion d;
+    uint32_t        count = set ? set->count : 0;
+    arena_init(&arena);
+    struct deletion *list = arena_take(&arena, (count + row_count + 1) * sizeof *list);
+    for (uint32_t i = 0; i < count; i++)
+        list[i] = set->at[i];
+    for (uint32_t i = 0; i < row_count; i++)
+        if (parse_record(&rows[i], &arena, &d))
+            count = insert_deletion(list, count, &d, replaced);
+    struct deletions *made = count > 0 ? copy_into_blob(list, count) : NULL;
+    arena_fini(&arena);
+    return made;
+}
+
+bool
+deletions_have(const struct deletions *set, uint64_t id)
+{
+    for (uint32_t i = 0; set && i < set->count; i++)
+        if (set->at[i].id == id)
+            return true;
+    return false;
+}
+
+/* ---- judging a message ---- */
+
+/* Finds the next header line that begins with `name`, and moves *headers behind it. */
+static bool
+next_header(struct str *headers, struct str name, struct str *value)
+{
+    while (headers->n > 0) {
+        struct str line = cut_until(headers, '\n');
+        *value          = str_cut(line, name.n, line.n);
+        if (str_starts(line, name))
+            return true;
+    }
+    return false;
+}
+
+static bool
+is_dead_letter(struct str topic)
+{
+    return str_starts(topic, STR("$dead/")) || str_starts(topic, STR("$again/"));
+}
+
+static bool
+has_id_of_header(const struct deletion *d, struct str headers, struct str name)
+{
+    struct str  value;
+    struct mark id;
+    while (next_header(&headers, name, &value))
+        if (mark_parse(value, &id) && has_mark(d, id))
+            return true;
+    return false;
+}
+
+static bool
+has_id(const struct deletion *d, const struct entry *e)
+{
+    return has_mark(d, e->mark) || has_id_of_header(d, e->headers, STR("meta-delayed-id: ")) ||
+           (is_dead_letter(e->topic) && has_id_of_header(d, e->headers, STR("meta-dead-id: ")));
+}
+
+static uint32_t
+find_first_with_prefix(const struct deletions *set, uint64_t hash)
+{
+    uint32_t low = 0, high = set->count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (set->at[middle].prefix_hash < hash)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* Returns true if a deletion's filter matches `topic`, and if that deletion covers the time and id
+ * of `e`, unless `e` is NULL.  Only the filters that begin with levels of the topic are tried. */
+static bool
+covers_by_filter(const struct deletions *set, struct str topic, const struct entry *e)
+{
+    for (size_t end = 0; end <= topic.n;
+         end += 1 + str_index(str_cut(topic, end + 1, topic.n), '/')) {
+        uint64_t hash = hash64(str_cut(topic, 0, end)) | 1;
+        for (uint32_t i = find_first_with_prefix(set, hash);
+             i < set->count && set->at[i].prefix_hash == hash; i++) {
+            const struct deletion *d = &set->at[i];
+            if (filter_match(d->filter, topic) &&
+                (!e || (e->wall.ms < d->before.ms && has_id(d, e))))
+                return true;
+        }
+    }
+    return false;
+}
+
+static bool
+covers_message(const struct deletions *set, const struct entry *e)
+{
+    const struct deletion by_id = {.marks = set->ids, .mark_count = set->id_count};
+    struct str            topic = e->topic, headers = e->headers;
+    if ((set->id_count > 0 && has_id(&by_id, e)) || covers_by_filter(set, topic, e))
+        return true;
+    if (!is_dead_letter(topic))
+        return false;
+    /* The topic is "$dead/GROUP/TOPIC".  If that would be too long, only a header names TOPIC. */
+    cut_until(&topic, '/');
+    cut_until(&topic, '/');
+    if (topic.n == 0 && !next_header(&headers, STR("meta-dead-topic: "), &topic))
+        return false;
+    return !topic_problem(topic) && covers_by_filter(set, topic, e);
+}
+
+bool
+deletions_cover_record(const struct deletions *set, const struct record *r)
+{
+    struct msg m;
+    int64_t    due_ms;
+    return set && str_starts(r->key, STR(DELAY_RECORDS)) && delayed_parse(r->body, &due_ms, &m) &&
+           !topic_problem(m.topic) &&
+           covers_message(set, &(struct entry){.mark = r->mark, .wall = r->wall, .topic = m.topic});
+}
+
+bool
+deletions_cover(const struct deletions *set, const struct entry *e)
+{
+    if (!set || e->mark.seq == 0 || e->topic.n == 0)
+        return false;
+    if (!topic_is_internal(e->topic))
+        return covers_message(set, e);
+    struct record r = {.mark = e->mark, .wall = e->wall, .body = e->body};
+    return record_of(e->headers, &r.key) == RECORD_PUT && deletions_cover_record(set, &r);
+}
+
+bool
+deletions_concern(const struct deletions *set, struct str topic)
+{
+    return set && (set->id_count > 0 || topic_is_internal(topic) || is_dead_letter(topic) ||
+                   covers_by_filter(set, topic, NULL));
+}

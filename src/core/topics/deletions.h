@@ -1,0 +1,74 @@
+/* deletions.h - decides which messages an administrator has deleted.
+ *
+ * A deletion has to count at a broker that returns after a year, and must never hit a message that
+ * was published after it.  Clocks and stamps cannot promise that, but ids can.  So a deletion lists
+ * the head of each stream, and covers the matching messages up to these heads.  It is stored as a
+ * record with the key "delete/ID", whose body has three lines:
+ *
+ *     cars/+/position                              the filter
+ *     1767323045000                                only messages before this time; empty: all
+ *     00c0ffee00c0ffee-42,5f0c6a1b2d3e4f50-7       the heads, in ascending order
+ *
+ * With an empty filter, the last line lists exactly the ids that are deleted.
+ *
+ * A deletion also covers the copies that brokers make of a message: the record in which it waits
+ * while it is delayed, its publication when it is due, and its dead letters.  A copy is judged by
+ * the original's topic, by the original's id or its own, and by its own time.
+ *
+ * A deletion never changes.  If another one covers all that it covers, it is *replaced*, and every
+ * broker drops it by itself.  So brokers with the same records have the same set, in whatever order
+ * the records have arrived. */
+#ifndef CORE_TOPICS_DELETIONS_H
+#define CORE_TOPICS_DELETIONS_H
+
+#include "base/buf.h"
+#include "core/types/types_record.h"
+
+enum {
+    DELETION_MARKS_MAX = 24576, /* so many fit into a record of 1 MiB */
+    DELETION_KEY_BYTES = sizeof DELETION_RECORDS + 16,
+};
+#define DELETION_ANY_TIME ((struct wall){INT64_MAX})
+
+struct deletion {
+    uint64_t           id; /* the stream of its record's mark */
+    struct wall        made, before;
+    struct str         filter; /* empty: `marks` are ids */
+    const struct mark *marks;
+    uint32_t           mark_count;
+    uint64_t           prefix_hash; /* of the filter's levels before its first wildcard */
+};
+
+/* An immutable blob.  In all functions below, NULL stands for the empty set. */
+struct deletions {
+    uint64_t version; /* a hash of the ids, from 1 to 2^63-1 */
+    /* The ids of all deletions by id, in ascending order. */
+    const struct mark *ids;
+    uint32_t           id_count;
+    uint32_t           count;
+    struct deletion    at[]; /* sorted by prefix_hash */
+};
+
+/* Sorts marks by stream and seq, and returns how many are left without duplicates.  With
+ * `are_heads`, only the highest mark of each stream stays. */
+uint32_t deletion_sort_marks(struct mark *marks, uint32_t count, bool are_heads);
+/* Returns the record of a deletion, without an origin.  Its texts lie in `key`, and in the empty
+ * buffer `body`. */
+struct record deletion_record(const struct deletion *d, char key[DELETION_KEY_BYTES],
+                              struct buf *body);
+
+/* Returns a new set that also has the deletions among `rows`.  Other and malformed records are
+ * skipped.  The key of each replaced deletion is appended to `replaced`, with a newline. */
+struct deletions *deletions_add(const struct deletions *set, const struct record *rows,
+                                uint32_t row_count, struct buf *replaced);
+bool              deletions_have(const struct deletions *set, uint64_t id);
+
+/* Returns false if the set covers no message of this topic. */
+bool deletions_concern(const struct deletions *set, struct str topic);
+/* Reads the entry's mark, time, topic and headers, and the body of a record.  An entry without a
+ * mark or a topic is never covered. */
+bool deletions_cover(const struct deletions *set, const struct entry *e);
+/* Returns true if the record holds a delayed message that the set covers. */
+bool deletions_cover_record(const struct deletions *set, const struct record *r);
+
+#endif

@@ -1,0 +1,170 @@
+#include "core/topics/deletions.h"
+
+#include "base/blob.h"
+#include "tests/unit.h"
+
+#include <stdio.h>
+
+#define S1 "0000000000000001-"
+#define S2 "0000000000000002-"
+#define DELAYED "record: delay/1\n"
+
+/* Adds a record to the set.  Returns the number of deletions that are replaced. */
+static size_t
+add(struct deletions **set, unsigned id, const char *body)
+{
+    char       key[DELETION_KEY_BYTES];
+    struct buf replaced;
+    buf_init(&replaced, 0);
+    snprintf(key, sizeof key, DELETION_RECORDS "%016x", id);
+    const struct record rows[] = {{.key = STR("mqtt/1"), .body = STR("#\n\n" S1 "99")},
+                                  {.key = str_of(key), .mark = {id, 1}, .body = str_of(body)}};
+    struct deletions   *old    = *set;
+    *set                       = deletions_add(old, rows, 2, &replaced);
+    size_t count               = replaced.n / DELETION_KEY_BYTES;
+    blob_drop(old);
+    buf_fini(&replaced);
+    return count;
+}
+
+/* Broken if a deletion misses a message or one of its copies, or hits any other message. */
+static void
+a_deletion_covers_what_it_names(void **state)
+{
+    static const struct {
+        bool        is_covered;
+        struct mark mark;
+        int64_t     ms;
+        const char *topic, *headers, *body;
+    } cases[] = {
+        {true, {1, 5}, 0, "cars/7/position", "", ""},
+        {true, {1, 1}, 0, "cars/7", "", ""},
+        {false, {1, 6}, 0, "cars/7/position", "", ""},
+        {false, {3, 1}, 0, "cars/7/position", "", ""},
+        {false, {1, 5}, 0, "cars/70", "", ""},
+        {false, {1, 0}, 0, "cars/7", "", ""},
+        {true, {2, 1}, 99, "/log", "", ""},
+        {false, {2, 1}, 100, "/log", "", ""},
+        {false, {1, 1}, 99, "/log", "", ""},
+        {true, {1, 1}, 0, "door", "", ""},
+        {false, {1, 1}, 0, "door/bell", "", ""},
+        {true, {2, 20}, 0, "any", "", ""},
+        {false, {2, 19}, 0, "any", "", ""},
+        {false, {2, 20}, 0, "", "", ""},
+        {true, {3, 1}, 0, "door", "a: b\nmeta-delayed-id: " S1 "5\n", ""},
+        {false, {3, 1}, 0, "door", "meta-delayed-id: x\nmeta-delayed-id: " S1 "6\n", ""},
+        {true, {3, 1}, 0, "$dead/g/door", "meta-dead-id: " S1 "5\n", ""},
+        {true, {3, 1}, 0, "$dead/g/any", "meta-dead-id: " S2 "20\n", ""},
+        {false, {3, 1}, 0, "any", "meta-dead-id: " S2 "20\n", ""},
+        {false, {3, 1}, 0, "$dead/g/door", "meta-dead-id: " S1 "6\n", ""},
+        {true, {1, 1}, 0, "$again/g/door", "", ""},
+        {true, {1, 1}, 0, "$dead/g", "meta-dead-topic: door\n", ""},
+        {false, {1, 1}, 0, "$dead/g", "meta-dead-topic: cars/7/#\n", ""},
+        {false, {1, 1}, 0, "$dead/g", "", ""},
+        {true, {1, 1}, 0, RECORD_TOPIC, DELAYED, "9 4 0 dooropen"},
+        {false, {1, 1}, 0, RECORD_TOPIC, DELAYED, "9 3 0 dooropen"},
+        {false, {2, 20}, 0, RECORD_TOPIC, DELAYED, "9 0 0 door"},
+        {false, {2, 20}, 0, RECORD_TOPIC, DELAYED, "9 5 0 door"},
+        {false, {2, 20}, 0, RECORD_TOPIC, DELAYED, "9 4 1 door"},
+        {false, {2, 20}, 0, RECORD_TOPIC, DELAYED, ""},
+        {false, {2, 20}, 0, RECORD_TOPIC, "record: user/1\n", "9 4 0 door"},
+        {false, {2, 20}, 0, "$hearsay/erased/00", "", ""},
+    };
+    struct deletions *set = NULL;
+    (void)state;
+    add(&set, 1, "cars/7/#\n\n" S1 "5");
+    add(&set, 2, "+/log\n100\n" S2 "5");
+    add(&set, 3, "door\n\n" S1 "5," S2 "5");
+    assert_true(deletions_concern(set, STR("door")) && deletions_concern(set, STR("$dead/g")) &&
+                deletions_concern(set, STR(RECORD_TOPIC)));
+    assert_false(deletions_concern(set, STR("any")));
+    assert_false(deletions_cover(set, &(struct entry){.mark = {1, 1}, .topic = STR("any")}));
+    add(&set, 4, "\n\n" S2 "20," S2 "30");
+    add(&set, 5, "\n\n" S2 "10," S2 "20");
+    assert_true(deletions_concern(set, STR("any")) && set->id_count == 3);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const struct entry e = {.mark    = cases[i].mark,
+                                .wall    = {cases[i].ms},
+                                .topic   = str_of(cases[i].topic),
+                                .headers = str_of(cases[i].headers),
+                                .body    = str_of(cases[i].body)};
+        if (deletions_cover(set, &e) != cases[i].is_covered)
+            fail_msg("case %zu", i);
+    }
+    blob_drop(set);
+}
+
+/* Broken if a damaged record deletes anything. */
+static void
+malformed_records_are_skipped(void **state)
+{
+    static const char *const wrong[] = {"",
+                                        "t\n\n",
+                                        "t\n\nx",
+                                        "t\nx\n" S1 "1",
+                                        "\n5\n" S1 "1",
+                                        "#/t\n\n" S1 "1",
+                                        "$hearsay/#\n\n" S1 "1",
+                                        "t\n\n" S2 "1," S1 "1"};
+    struct deletions        *set     = NULL;
+    (void)state;
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
+        add(&set, 1, wrong[i]);
+    assert_null(set);
+    assert_false(deletions_have(set, 1) || deletions_concern(set, STR("t")) ||
+                 deletions_cover(set, &(struct entry){0}) ||
+                 deletions_cover_record(set, &(struct record){0}));
+}
+
+/* Broken if deletions pile up, if one is dropped that is still needed, or if the result depends on
+ * the order in which they arrive. */
+static void
+only_covered_deletions_are_replaced(void **state)
+{
+    static const char *const body[] = {"a/b\n50\n" S1 "5", "a/#\n100\n" S1 "5", "a/#\n100\n" S1 "5",
+                                       "a/b\n\n" S1 "5",   "a/b\n50\n" S1 "6",  "a/b\n50\n" S2 "1",
+                                       "a/c\n50\n" S1 "4"};
+    uint64_t                 version = 0;
+    (void)state;
+    for (unsigned step = 1; step < 7; step++) {
+        struct deletions *set      = NULL;
+        size_t            replaced = 0;
+        for (unsigned i = 1; i <= 7; i++)
+            replaced += add(&set, 1 + i * step % 7, body[i * step % 7]);
+        assert_int_equal(replaced + add(&set, 3, body[2]), 3);
+        for (unsigned id = 1; id <= 7; id++)
+            assert_int_equal(deletions_have(set, id), id >= 3 && id <= 6);
+        assert_true(version == 0 || version == set->version);
+        version = set->version;
+        blob_drop(set);
+    }
+}
+
+/* Broken if a record lacks the highest head of a stream. */
+static void
+a_record_lists_its_heads_in_order(void **state)
+{
+    struct mark     marks[] = {{2, 3}, {1, 9}, {2, 7}, {1, 9}, {1, 4}};
+    struct deletion d       = {.id = 10, .before = {5}, .filter = STR("t"), .marks = marks};
+    char            key[DELETION_KEY_BYTES];
+    struct buf      body;
+    (void)state;
+    buf_init(&body, 0);
+    d.mark_count          = deletion_sort_marks(marks, 5, true);
+    const struct record r = deletion_record(&d, key, &body);
+    assert_true(str_eq(r.key, STR("delete/000000000000000a")) &&
+                str_eq(r.body, STR("t\n5\n" S1 "9," S2 "7")));
+    buf_fini(&body);
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_deletion_covers_what_it_names),
+        cmocka_unit_test(malformed_records_are_skipped),
+        cmocka_unit_test(only_covered_deletions_are_replaced),
+        cmocka_unit_test(a_record_lists_its_heads_in_order),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

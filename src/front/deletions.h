@@ -1,0 +1,66 @@
+/* deletions.h - lets an administrator delete messages at all brokers (docs/DELETE.md).
+ *
+ * Except for server_is_deleted(), call the functions only if the engine has FEATURE_DELETE. */
+#ifndef FRONT_DELETIONS_H
+#define FRONT_DELETIONS_H
+
+#include "core/topics/deletions.h"
+#include "front/front.h"
+
+enum {
+    DELETE_IDS_MAX = 256, /* in one request */
+    /* Deletions stay for ever, so a new one is refused if they would grow beyond these limits. */
+    DELETIONS_MAX       = 4096,
+    DELETIONS_BYTES_MAX = 16 << 20,
+};
+
+struct delete_request {
+    struct str  filter; /* valid; empty: `ids` name the messages */
+    struct wall before; /* not negative, or DELETION_ANY_TIME */
+    struct mark ids[DELETE_IDS_MAX];
+    uint32_t    id_count;
+    bool        is_dry_run;
+};
+
+struct delete_result {
+    /* OK        The deletion is on this broker's disk, and hides the messages; or they are counted.
+     * NOTFOUND  One of the ids is not known here.
+     * LIMIT     There are too many deletions or streams.
+     * FULL      The deletion could not be written.
+     * IO        The messages could not be read. */
+    enum err err;
+    bool     is_dry_run;
+    uint64_t messages, delayed, bytes; /* what a dry run has found at this broker */
+};
+typedef void delete_done(struct conn *c, const struct delete_result *result);
+
+/* Copies the request and starts it.  After OK, `done` is called later, unless the connection has
+ * closed.  BUSY: too many requests are under way.  REFUSED: a reachable broker runs a release that
+ * cannot delete.  The caller checks the right. */
+MUST_USE enum err server_delete(struct conn *c, const struct delete_request *request,
+                                delete_done *done);
+
+/* Returns this broker's deletions, borrowed for the turn, or NULL if it has none. */
+const struct deletions *server_deletions(const struct server *s);
+/* Subscriptions skip deleted messages by themselves.  Other readers ask this function. */
+bool server_is_deleted(const struct server *s, const struct entry *e);
+
+/* How far a broker has come with all the deletions of this one.  Peers send the first four. */
+enum erasure_state {
+    ERASURE_DONE,
+    ERASURE_RUNNING,
+    ERASURE_WIPING, /* the WAL and free pages are left; this waits for readers of the file */
+    ERASURE_DAMAGED,
+    ERASURE_PENDING, /* the broker has not reported the same deletions yet */
+    ERASURE_UNREACHABLE,
+    ERASURE_UNSUPPORTED,
+};
+struct erasure {
+    struct addr        broker;
+    enum erasure_state state;
+    uint32_t           percent; /* of the log */
+};
+/* Fills in one item for each member, beginning with this broker, and returns their number. */
+uint32_t server_erasures(const struct server *s, struct erasure at[MEMBERS_MAX]);
+
+#endif

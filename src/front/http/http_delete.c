@@ -1,0 +1,181 @@
+/* http_delete.c - DELETE /topics/{filter}, DELETE /topics?id= and GET /deletions
+ * (docs/DELETE.md). */
+#include "front/http/http_removal.h"
+
+#include "base/when.h"
+#include "core/types/types_text.h"
+#include "front/deletions.h"
+#include "front/render.h"
+
+/* Ends the JSON object in h->text with the member "brokers", and sends it. */
+static void
+reply_with_brokers(struct conn *c, struct http_conn *h)
+{
+    static const char *const name[] = {
+        [ERASURE_DONE]        = "erased",
+        [ERASURE_RUNNING]     = "erasing",
+        [ERASURE_WIPING]      = "wiping",
+        [ERASURE_DAMAGED]     = "damaged",
+        [ERASURE_PENDING]     = "pending",
+        [ERASURE_UNREACHABLE] = "unreachable",
+        [ERASURE_UNSUPPORTED] = "unsupported",
+    };
+    struct erasure member[MEMBERS_MAX];
+    uint32_t       count = server_erasures(conn_server(c), member);
+    render(&h->text, STR("\"brokers\":["));
+    for (uint32_t i = 0; i < count; i++) {
+        char address[ADDR_TEXT_BYTES];
+        addr_text(&member[i].broker, address);
+        buf_sayf(&h->text, "%s{\"address\":\"%s\",\"state\":\"%s\",\"percent\":%u}",
+                 i > 0 ? "," : "", address, name[member[i].state], member[i].percent);
+    }
+    render(&h->text, STR("]}\n"));
+    http_reply(c, h,
+               &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&h->text)});
+}
+
+static struct http_problem
+problem_of(enum err err)
+{
+    if (err == ERR_NOTFOUND)
+        return (struct http_problem){
+            404, "not_found",
+            "this broker knows no message with one of these ids, so nothing was deleted: check the "
+            "ids, or use the broker that accepted the message"};
+    if (err == ERR_REFUSED)
+        return (struct http_problem){409, "older_broker",
+                                     "a reachable broker runs a release that cannot delete: "
+                                     "'hearsay delete --status' names it; upgrade it first"};
+    if (err == ERR_BUSY)
+        return (struct http_problem){503, "too_many",
+                                     "8 requests to delete are under way: try again later"};
+    if (err == ERR_LIMIT)
+        return (struct http_problem){
+            507, "too_many",
+            "the deletions have reached a limit (4096 of them, 16 MiB, or 24,576 streams in one): "
+            "use a wider filter, which replaces the deletions that it covers"};
+    if (err == ERR_FULL)
+        return (struct http_problem){507, "disk_full",
+                                     "the disk does not even take the record of the deletion: free "
+                                     "a few MiB, or use another broker"};
+    return (struct http_problem){
+        503, "unreadable",
+        "the messages cannot be read from disk, so nothing was deleted: use another broker"};
+}
+
+static void
+on_delete_done(struct conn *c, const struct delete_result *result)
+{
+    struct http_conn *h = conn_state(c);
+    if (result->err != ERR_OK) {
+        const struct http_problem p = problem_of(result->err);
+        http_reply_problem_with(c, h, &p, NULL);
+        return;
+    }
+    buf_reset(&h->text);
+    if (result->is_dry_run)
+        buf_sayf(&h->text, "{\"messages\":%llu,\"bytes\":%llu,\"delayed\":%llu,",
+                 (unsigned long long)result->messages, (unsigned long long)result->bytes,
+                 (unsigned long long)result->delayed);
+    else
+        render(&h->text, STR("{\"deleted\":true,"));
+    reply_with_brokers(c, h);
+}
+
+/* Returns NULL or the error message, as does the next function. */
+static const char *
+read_before(struct str text, struct wall now, struct wall *before)
+{
+    uint64_t age_ms;
+    if (text.n == 0)
+        return NULL;
+    if (http_duration_ms(text, &age_ms))
+        before->ms = now.ms - (int64_t)age_ms;
+    else if (!when_has_zone(text) || !when_parse(text, now, before))
+        return "before must be an age such as 30d, or a moment such as 2026-01-02T15:04:05Z";
+    before->ms = before->ms > 0 ? before->ms : 0;
+    return NULL;
+}
+
+static const char *
+read_ids(struct str list, struct delete_request *request)
+{
+    static const char wrong[] = "name a filter, as in /topics/cars/%23, or 1 to 256 ids with "
+                                "commas between them, as in /topics?id=00c0ffee00c0ffee-42";
+    for (struct str id; str_next_item(&list, &id); request->id_count++)
+        if (request->id_count == DELETE_IDS_MAX ||
+            !mark_parse(id, &request->ids[request->id_count]))
+            return wrong;
+    return request->id_count > 0 ? NULL : wrong;
+}
+
+static struct http_problem
+start_delete(struct conn *c, const struct http_ask *ask, bool has_filter)
+{
+    struct http_removal r;
+    struct http_problem p = http_removal_read(ask, has_filter, has_filter ? "before" : "id", &r);
+    if (p.status != 0)
+        return p;
+    struct delete_request request = {
+        .filter = r.filter, .before = DELETION_ANY_TIME, .is_dry_run = r.is_dry_run};
+    const char *wrong = has_filter
+                            ? read_before(r.extra, server_wall(conn_server(c)), &request.before)
+                            : read_ids(r.extra, &request);
+    if (wrong)
+        return (struct http_problem){400, "bad_parameter", wrong};
+    enum err err = server_delete(c, &request, on_delete_done);
+    return err == ERR_OK ? p : problem_of(err);
+}
+
+enum err
+http_delete(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    const struct http_problem p = start_delete(c, ask, true);
+    if (p.status != 0)
+        http_reply_problem_with(c, h, &p, NULL);
+    return ERR_OK;
+}
+
+enum err
+http_delete_ids(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    const struct http_problem p = start_delete(c, ask, false);
+    if (p.status != 0)
+        http_reply_problem_with(c, h, &p, NULL);
+    return ERR_OK;
+}
+
+static void
+render_deletion(struct buf *out, const struct deletion *d)
+{
+    char time[WALL_TEXT_BYTES];
+    wall_text(d->made, time);
+    buf_sayf(out, "{\"id\":\"%016llx\",\"time\":\"%s\",", (unsigned long long)d->id, time);
+    if (d->before.ms != DELETION_ANY_TIME.ms) {
+        wall_text(d->before, time);
+        buf_sayf(out, "\"before\":\"%s\",", time);
+    }
+    if (d->filter.n > 0) {
+        render(out, STR("\"filter\":"));
+        render_text(out, d->filter);
+    } else {
+        buf_sayf(out, "\"ids\":%u", d->mark_count);
+    }
+    render(out, STR("}"));
+}
+
+enum err
+http_deletions(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    const struct deletions *set = server_deletions(conn_server(c));
+    (void)ask;
+    buf_reset(&h->text);
+    render(&h->text, STR("{\"deletions\":["));
+    for (uint32_t i = 0; set && i < set->count; i++) {
+        render(&h->text, i > 0 ? STR(",") : STR(""));
+        render_deletion(&h->text, &set->at[i]);
+    }
+    render(&h->text, STR("],"));
+    reply_with_brokers(c, h);
+    return ERR_OK;
+}

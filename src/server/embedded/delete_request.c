@@ -1,0 +1,295 @@
+/* delete_request.c - turns an administrator's request into a deletion, or counts what that deletion
+ * would cover.
+ *
+ * The heads are taken when the request arrives.  But a retained or newest message can outlive all
+ * knowledge of its stream, so the reader's thread first looks for such messages, page by page, and
+ * adds their marks to the heads.  Then the deletion is stored.  A dry run counts instead. */
+#include "server/embedded/deleting.h"
+
+#include "base/blob.h"
+#include "base/mem.h"
+#include "core/gossip/gossip.h"
+#include "core/topics/filter_cover.h"
+#include "core/types/page.h"
+#include "core/types/vector.h"
+#include "front/delays.h"
+#include "front/users.h"
+#include "io/entropy.h"
+#include "server/embedded/store_jobs.h"
+
+enum {
+    PAGE_BYTES        = 1 << 20,
+    RETIRED_HEADS_MAX = DELETION_MARKS_MAX / 2, /* further ones count if messages are left here */
+};
+
+struct delete_job {
+    struct background_work work;
+    struct server         *server;
+    struct delete_job    **slot;
+    uint64_t               conn, id;
+    delete_done           *done;
+    struct delete_request  request;
+    struct delete_result   result;
+    struct wall            made;
+    struct vector          visible;   /* with the heads that peers have announced */
+    struct buf             heads;     /* an array of struct mark, which run_search() sorts */
+    uint64_t               next_page; /* of the messages outside the log; 0 after the last */
+    struct deletions      *counted, *earlier; /* a dry run's own deletion, and the broker's */
+    struct census_cursor   census;
+    uint8_t                filter[TOPIC_BYTES_MAX];
+};
+
+static struct conn *
+conn_of(const struct delete_job *j)
+{
+    struct conn *c = pool_find(&j->server->conns.pool, j->conn);
+    return c && !conn_is_closing(c) && j->server->life != LIFE_CLOSED ? c : NULL;
+}
+
+static void
+finish_job(struct delete_job *j, enum err err)
+{
+    j->result.err = err;
+    if (conn_of(j))
+        j->done(conn_of(j), &j->result);
+    *j->slot = NULL;
+    vector_fini(&j->visible);
+    buf_fini(&j->heads);
+    blob_drop(j->counted);
+    blob_drop(j->earlier);
+    mem_free(j);
+}
+
+void
+delete_request_on_stored(struct server *s, uint64_t id, enum err err)
+{
+    for (uint32_t i = 0; i < DELETE_JOBS_MAX; i++) {
+        struct delete_job *j = s->embedded->deleting.jobs[i];
+        if (j && j->id == id)
+            finish_job(j, err == ERR_OK ? ERR_OK : ERR_FULL);
+    }
+}
+
+/* ---- counting ---- */
+
+static void
+count_message(void *ctx, const struct entry *e, uint64_t bytes, bool is_copy)
+{
+    struct delete_job *j = ctx;
+    if (is_copy || topic_is_internal(e->topic) || !deletions_cover(j->counted, e) ||
+        deletions_cover(j->earlier, e))
+        return;
+    j->result.messages++;
+    j->result.bytes += bytes;
+}
+
+static void
+run_count(struct background_work *w)
+{
+    struct delete_job *j = (struct delete_job *)w;
+    j->result.err = store_census(server_store_reader(j->server), &j->census, count_message, j);
+}
+
+static void
+on_counted(struct background_work *w)
+{
+    struct delete_job *j = (struct delete_job *)w;
+    if (j->result.err == ERR_OK && !j->census.is_done && conn_of(j))
+        server_start_background_read(j->server, w);
+    else
+        finish_job(j, j->result.err == ERR_OK ? ERR_OK : ERR_IO);
+}
+
+static void
+start_count(struct delete_job *j)
+{
+    const struct delayed_message *m;
+    for (size_t at = 0; (m = server_next_delayed(j->server, &at));)
+        j->result.delayed += deletions_cover(
+            j->counted, &(struct entry){.mark = m->id, .wall = m->accepted, .topic = m->topic});
+    j->earlier = (struct deletions *)(uintptr_t)server_deletions(j->server);
+    if (j->earlier)
+        blob_keep(j->earlier);
+    j->work = (struct background_work){run_count, on_counted};
+    server_start_background_read(j->server, &j->work);
+}
+
+/* ---- making the deletion ---- */
+
+static bool
+knows_all_ids(const struct delete_request *r, const struct deletion *heads)
+{
+    for (uint32_t i = 0, k = 0; i < r->id_count; i++) {
+        while (k < heads->mark_count && heads->marks[k].stream != r->ids[i].stream)
+            k++;
+        if (k == heads->mark_count || heads->marks[k].seq < r->ids[i].seq)
+            return false;
+    }
+    return true;
+}
+
+/* Takes over `set`, which is the broker's deletions with the new one. */
+static void
+store_deletion(struct delete_job *j, const struct record *r, struct deletions *set)
+{
+    const struct deletions *old         = server_deletions(j->server);
+    bool                    is_too_many = old && set->count > old->count &&
+                       (set->count > DELETIONS_MAX || blob_bytes(set) > DELETIONS_BYTES_MAX);
+    blob_drop(set);
+    if (is_too_many) {
+        finish_job(j, ERR_LIMIT);
+        return;
+    }
+    struct str user = conn_caller_name(conn_of(j));
+    tracef(TRACE_INFO, "%.*s deletes messages with the record %.*s", STR_ARG(user),
+           STR_ARG(r->key));
+    deleting_store_rows(j->server, r, 1);
+}
+
+static void
+make_deletion(struct delete_job *j)
+{
+    struct delete_request *r     = &j->request;
+    struct mark           *heads = (void *)j->heads.p;
+
+    struct deletion d = {
+        .id = j->id, .made = j->made, .before = r->before, .filter = r->filter, .marks = heads};
+    d.mark_count = (uint32_t)(j->heads.n / sizeof *heads);
+    r->id_count  = deletion_sort_marks(r->ids, r->id_count, false);
+    if (!knows_all_ids(r, &d)) {
+        finish_job(j, ERR_NOTFOUND);
+        return;
+    }
+    if (r->filter.n == 0) {
+        d.filter     = STR("");
+        d.marks      = r->ids;
+        d.mark_count = r->id_count;
+    }
+    if (d.mark_count == 0 || d.mark_count > DELETION_MARKS_MAX) { /* 0: the broker is empty */
+        finish_job(j, d.mark_count == 0 ? ERR_OK : ERR_LIMIT);
+        return;
+    }
+    char       key[DELETION_KEY_BYTES];
+    struct buf body, replaced;
+    buf_init(&body, 0);
+    buf_init(&replaced, 0);
+    struct record record = deletion_record(&d, key, &body);
+    record.origin        = server_origin(j->server);
+    if (r->is_dry_run) {
+        j->counted = deletions_add(NULL, &record, 1, &replaced);
+        start_count(j);
+    } else {
+        store_deletion(j, &record,
+                       deletions_add(server_deletions(j->server), &record, 1, &replaced));
+    }
+    buf_fini(&body);
+    buf_fini(&replaced);
+}
+
+/* ---- finding the heads ---- */
+
+static void
+add_head(struct delete_job *j, struct mark m)
+{
+    if (m.stream > 0 && m.seq > 0 && (m.stream | m.seq) <= INT64_MAX) /* a row may be damaged */
+        CHECK(buf_add(&j->heads, (struct str){(const uint8_t *)&m, sizeof m}) == ERR_OK);
+}
+
+static void
+add_known_heads(struct delete_job *j)
+{
+    const struct journal         *journal = broker_journal(server_broker(j->server));
+    const struct deletions       *set     = server_deletions(j->server);
+    const struct retired         *retired;
+    const struct delayed_message *m;
+    CHECK(vector_copy(&j->visible, &journal->visible) == ERR_OK);
+    gossip_known(journal, &j->visible);
+    for (uint32_t i = 0; i < j->visible.count; i++)
+        add_head(j, j->visible.at[i]);
+    for (uint32_t at = 0, n = 0;
+         n < RETIRED_HEADS_MAX && (retired = pool_next(&journal->retired, &at)); n++)
+        add_head(j, (struct mark){retired->id, retired->head});
+    for (size_t at = 0; (m = server_next_delayed(j->server, &at));)
+        if (!vector_has(&j->visible, m->id))
+            add_head(j, m->id);
+    /* To replace an older deletion, the new one needs the streams that were forgotten since. */
+    for (uint32_t i = 0; set && j->request.filter.n > 0 && i < set->count; i++) {
+        const struct deletion *old = &set->at[i];
+        if (old->filter.n == 0 || old->mark_count > RETIRED_HEADS_MAX ||
+            !filter_covers(j->request.filter, old->filter))
+            continue;
+        for (uint32_t k = 0; k < old->mark_count; k++)
+            if (!vector_has(&j->visible, old->marks[k]))
+                add_head(j, old->marks[k]);
+    }
+}
+
+static void
+run_search(struct background_work *w)
+{
+    struct delete_job *j    = (struct delete_job *)w;
+    const struct read  read = {
+         .start = READ_KEPT, .lsn = j->next_page, .have = j->visible, .bytes_max = PAGE_BYTES};
+    struct page *page;
+    j->result.err = store_read(server_store_reader(j->server), &read, &page);
+    if (j->result.err != ERR_OK)
+        return;
+    for (uint32_t i = 0; i < page->count; i++)
+        add_head(j, page->entry[i].mark);
+    j->heads.n =
+        sizeof(struct mark) *
+        deletion_sort_marks((void *)j->heads.p, (uint32_t)(j->heads.n / sizeof(struct mark)), true);
+    j->next_page = page->lsn_next;
+    page_drop(page);
+}
+
+static void
+on_searched(struct background_work *w)
+{
+    struct delete_job *j = (struct delete_job *)w;
+    if (j->result.err != ERR_OK || !conn_of(j))
+        finish_job(j, ERR_IO);
+    else if (j->next_page != 0)
+        server_start_background_read(j->server, w);
+    else
+        make_deletion(j);
+}
+
+enum err
+server_delete(struct conn *c, const struct delete_request *request, delete_done *done)
+{
+    struct server      *s    = c->server;
+    struct delete_job **slot = s->embedded->deleting.jobs;
+    struct erasure      member[MEMBERS_MAX];
+    for (uint32_t i = server_erasures(s, member); i-- > 0;)
+        if (member[i].state == ERASURE_UNSUPPORTED)
+            return ERR_REFUSED;
+    while (*slot)
+        if (++slot == s->embedded->deleting.jobs + DELETE_JOBS_MAX)
+            return ERR_BUSY;
+    struct delete_job *j = *slot = mem_new(sizeof *j);
+    uint8_t           *text      = j->filter;
+
+    *j                = (struct delete_job){.work    = {run_search, on_searched},
+                                            .server  = s,
+                                            .slot    = slot,
+                                            .conn    = pool_handle(c),
+                                            .id      = entropy_u64() >> 1 | 1,
+                                            .done    = done,
+                                            .request = *request,
+                                            .result  = {.is_dry_run = request->is_dry_run},
+                                            .made    = server_wall(s)};
+    j->request.filter = str_copy(&text, request->filter);
+    vector_init(&j->visible);
+    buf_init(&j->heads, 0);
+    add_known_heads(j);
+
+    /* Deferred messages can be counted, and can leave the memory, only once they are on disk. */
+    server_commit_deferred(s, STR(""));
+    struct store_job *barrier = store_job_new(JOB_READ_AFTER);
+    barrier->read             = mem_new(sizeof *barrier->read);
+    barrier->read->kind       = READS_WORK;
+    barrier->read->work       = &j->work;
+    store_job_submit(s, barrier);
+    return ERR_OK;
+}

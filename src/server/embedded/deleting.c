@@ -1,0 +1,197 @@
+#include "server/embedded/deleting.h"
+
+#include "base/blob.h"
+#include "core/broker_deletions.h"
+#include "io/entropy.h"
+#include "server/dispatch/delays.h"
+#include "server/dispatch/dispatch.h"
+#include "server/embedded/embedded.h"
+
+enum { ROWS_MAX = 128 }; /* in one commit */
+
+const struct deletions *
+server_deletions(const struct server *s)
+{
+    return server_broker(s) ? broker_deletions(server_broker(s)) : NULL;
+}
+
+bool
+server_is_deleted(const struct server *s, const struct entry *e)
+{
+    return deletions_cover(server_deletions(s), e);
+}
+
+/* ---- writing rows ---- */
+
+/* The store reads all rows in a span, so each row gets a span that holds hardly any other. */
+void
+deleting_store_rows(struct server *s, const struct record *rows, uint32_t count)
+{
+    struct record_span span[ROWS_MAX];
+    CHECK(count <= ROWS_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        span[i] = (struct record_span){str_cut(rows[i].key, 0, rows[i].key.n - 1), rows[i].key};
+    const struct record_set set = {
+        .span = span, .spans = count, .row = rows, .rows = count, .uses_reserve = true};
+    server_persist(s, &(struct commit){.kind = COMMIT_RECORDS, .records = record_set_copy(&set)});
+}
+
+/* An empty row with the highest stamp wins over any other.  Retention removes it later. */
+static void
+empty_obsolete_rows(struct server *s)
+{
+    struct deleting *x = &s->embedded->deleting;
+    struct record    rows[ROWS_MAX];
+    uint32_t         count = 0;
+    if (x->obsolete.n == 0 || x->storing_bytes > 0 || !s->embedded->store_worker)
+        return;
+    const struct mark mark = {entropy_u64() >> 1 | 1, 1};
+    for (; count < ROWS_MAX && x->storing_bytes < x->obsolete.n; count++) {
+        struct str rest = str_cut(buf_str(&x->obsolete), x->storing_bytes, x->obsolete.n);
+        rows[count]     = (struct record){.key     = str_cut(rest, 0, str_index(rest, '\n')),
+                                          .mark    = mark,
+                                          .lamport = STAMP_MAX,
+                                          .wall    = s->wall,
+                                          .origin  = server_origin(s)};
+        x->storing_bytes += rows[count].key.n + 1;
+    }
+    deleting_store_rows(s, rows, count);
+}
+
+void
+deleting_strip_rows(const struct server *s, struct record_set *set)
+{
+    struct record *rows = (struct record *)(uintptr_t)set->row;
+    for (uint32_t i = 0; i < set->rows; i++)
+        if (deletions_cover_record(server_deletions(s), &rows[i]))
+            rows[i].body.n = 0;
+}
+
+/* ---- erasing ---- */
+
+static bool
+concerns_topic(const void *set, struct str topic)
+{
+    return deletions_concern(set, topic);
+}
+
+static bool
+covers_entry(const void *set, const struct entry *e)
+{
+    return deletions_cover(set, e);
+}
+
+/* The store wipes the file once for each version.  That has to happen after the obsolete rows are
+ * emptied, so until then the store gets the deletions under another version. */
+static void
+continue_erasing(struct server *s)
+{
+    struct deleting        *x   = &s->embedded->deleting;
+    const struct deletions *set = server_deletions(s);
+    if (!set || s->life == LIFE_CLOSED)
+        return;
+    uint64_t version = x->obsolete.n > 0 ? set->version % INT64_MAX + 1 : set->version;
+    empty_obsolete_rows(s);
+    if (version == x->store_version)
+        return;
+    x->store_version = version;
+    server_erase_deleted(s, &(struct store_deletions){set, version, concerns_topic, covers_entry});
+}
+
+static void
+add_deletions(struct server *s, const struct record *rows, uint32_t count)
+{
+    struct deleting        *x   = &s->embedded->deleting;
+    const struct deletions *old = server_deletions(s);
+    struct deletions       *set = deletions_add(old, rows, count, &x->obsolete);
+    if (set && (!old || set->version != old->version)) {
+        broker_set_deletions(server_broker(s), set);
+        delays_drop_deleted(s, set, &x->obsolete);
+        dispatch_clear_caches(s);
+        delivery_clear(&s->conns.out);
+    }
+    blob_drop(set);
+    continue_erasing(s);
+}
+
+bool
+server_drop_if_deleted(struct server *s, const struct record *r)
+{
+    if (!deletions_cover_record(server_deletions(s), r))
+        return false;
+    buf_sayf(&s->embedded->deleting.obsolete, "%.*s\n", STR_ARG(r->key));
+    continue_erasing(s);
+    return true;
+}
+
+static bool
+has_deletion(const struct record_set *set)
+{
+    for (uint32_t i = 0; i < set->rows; i++)
+        if (str_starts(set->row[i].key, STR(DELETION_RECORDS)) && set->row[i].body.n > 0)
+            return true;
+    return false;
+}
+
+void
+deleting_on_rows(struct server *s, const struct commit *c, enum err err)
+{
+    struct deleting *x = &s->embedded->deleting;
+    if (has_deletion(c->records)) {
+        if (err == ERR_OK && s->life != LIFE_CLOSED) {
+            add_deletions(s, c->records->row, c->records->rows);
+            deleting_report(s);
+        }
+        if (c->id == 0)
+            delete_request_on_stored(s, c->records->row->mark.stream, err);
+    } else if (c->id == 0) {
+        buf_consume(&x->obsolete, err == ERR_OK ? x->storing_bytes : 0);
+        x->storing_bytes = 0;
+        if (err == ERR_OK)
+            continue_erasing(s);
+    }
+}
+
+void
+deleting_tick(struct server *s)
+{
+    continue_erasing(s);
+    deleting_report(s);
+}
+
+/* ---- the start ---- */
+
+struct loaded_rows {
+    struct arena texts;
+    struct buf   rows; /* an array of struct record */
+};
+
+static void
+on_record_loaded(void *ctx, const struct record *r)
+{
+    struct loaded_rows *loaded = ctx;
+    uint8_t            *text   = arena_take(&loaded->texts, r->key.n + r->body.n);
+    struct record       copy   = {.mark = r->mark, .wall = r->wall};
+    copy.key                   = str_copy(&text, r->key);
+    copy.body                  = str_copy(&text, r->body);
+    CHECK(buf_add(&loaded->rows, (struct str){(const uint8_t *)&copy, sizeof copy}) == ERR_OK);
+}
+
+enum err
+deleting_open(struct server *s, struct buf *problem)
+{
+    struct loaded_rows loaded;
+    arena_init(&loaded.texts);
+    buf_init(&loaded.rows, 0);
+    enum err e =
+        store_promises_each(server_store(s), STR(DELETION_RECORDS), on_record_loaded, &loaded);
+    add_deletions(s, (const void *)loaded.rows.p,
+                  (uint32_t)(loaded.rows.n / sizeof(struct record)));
+    buf_fini(&loaded.rows);
+    arena_fini(&loaded.texts);
+    if (e == ERR_OK || e == ERR_CORRUPT) /* a broker replaces a corrupt file only if it runs */
+        return ERR_OK;
+    buf_sayf(problem, "the deletions in '%s' cannot be read: %s. Check the disk", s->data_dir,
+             err_text(e));
+    return e;
+}
