@@ -40,6 +40,15 @@ origin_of(struct str host, const struct addr *self)
     return (struct str){p, host_n + port_n};
 }
 
+/* With two members, the peer that has erased a message is the only one to ask. */
+static bool
+wants_erased(void *ctx, struct str topic)
+{
+    struct broker           *b    = ctx;
+    const struct topic_rule *rule = rules_find(&b->rules, topic);
+    return (rule->keep | rule->retention_ms) == 0 && roster_count(&b->roster) > 2;
+}
+
 struct broker *
 broker_new(const struct broker_config *config, struct mono now)
 {
@@ -67,8 +76,10 @@ broker_new(const struct broker_config *config, struct mono now)
     rules_init(&b->rules, config->options.rule, config->options.rule_count);
     queue_init(&b->live);
     gossip_init(&b->gossip);
-    b->gossip.deferral      = &b->deferral;
-    b->deferral.interval_ms = config->options.sync_interval_ms;
+    b->gossip.wants_erased     = wants_erased;
+    b->gossip.wants_erased_ctx = b;
+    b->gossip.deferral         = &b->deferral;
+    b->deferral.interval_ms    = config->options.sync_interval_ms;
     log_recover(b, config->recovered);
     gossip_recover(&b->gossip, &b->journal, config->recovered);
     compare_init(&b->compare);
@@ -112,6 +123,7 @@ broker_free(struct broker *b)
     live_fini(b);
     rules_fini(&b->rules);
     retained_table_fini(&b->unstored.retained);
+    blob_drop(b->deletions);
     own_fini(&b->own);
     journal_fini(&b->journal);
     commits_fini(&b->commits);
@@ -145,6 +157,8 @@ on_publish(struct broker *b, const struct fact *f)
     if (!stored && f->publish.after_serial > b->answered)
         return ERR_BUSY;
     if (stored && (!broker_disk_works(b) || m.body.n >= b->gossip.too_large))
+        return ERR_FULL;
+    if (stored && b->stream_problem && !f->publish.is_deferred)
         return ERR_FULL;
     struct queue *q = stored ? &b->own.queue : &b->live;
     enum err e = f->publish.memory ? queue_add_from(q, &m, f->publish.memory, &b->answer.serial)
@@ -197,7 +211,9 @@ seal_batches(struct broker *b)
     while (b->own.queue.count > 0 && broker_disk_works(b) && b->commits.own < OWN_BATCHES_MAX &&
            (b->commits.own == 0 || queue_has_full_batch(&b->own.queue))) {
         struct sealed sealed;
-        if (own_seal(&b->own, &b->journal, &b->clock, b->wall, &sealed) != ERR_OK)
+        readiness_check_streams(b);
+        if (b->stream_problem ||
+            own_seal(&b->own, &b->journal, &b->clock, b->wall, &sealed) != ERR_OK)
             return false;
         b->sealed = b->now;
         /* The first batch of a stream goes out only once it is durable: if its commit
@@ -232,8 +248,9 @@ seal(struct broker *b)
     } while (has_room && b->commits.own == 0 && b->own.queue.count > 0 && broker_disk_works(b));
     if (has_room || b->commits.own > 0) /* first those that were sealed are answered */
         return;
-    tracef(TRACE_ERROR, "publishes refused: no room for another stream or stamp. "
-                        "Restart brokers less often, or lower --retention");
+    if (!b->stream_problem)
+        tracef(TRACE_ERROR, "publishes refused: the Lamport clock has no stamps left. Copy the "
+                            "messages to a new cluster");
     refuse_queue(b);
 }
 

@@ -118,8 +118,9 @@ void store_set_reserve(struct store *s, uint64_t bytes);
 /* Looks, after which store_disk() knows; each commit of a batch does too. */
 void                     store_look(struct store *s);
 const struct store_disk *store_disk(const struct store *s);
-/* Returns the bytes of the file's pages that are in use.  Call it on the store's thread. */
-uint64_t store_used_bytes(struct store *s);
+/* Returns the bytes that the log takes in the file, or those of all used pages until retention has
+ * measured the rest (store_survey.h).  Call it on the store's thread. */
+uint64_t store_log_bytes(struct store *s);
 
 struct store_writes {
     uint64_t bytes, syncs;
@@ -127,11 +128,6 @@ struct store_writes {
 /* Returns what the store has written to the file and its WAL since store_open() returned.  Any
  * thread may call it. */
 struct store_writes store_writes(const struct store *s);
-
-/* Of which topics only the newest message is kept whole, and the digest of others?  NULL: of none.
- * `ctx` is a blob, of which a reference is kept.  From the next message on. */
-typedef bool store_keeps(const void *ctx, struct str topic);
-void         store_keep_newest(struct store *s, store_keeps *keeps, const void *ctx);
 
 /* One line per topic: name, messages, newest lsn.  Runs on the store's thread. */
 typedef void store_topic_visitor(void *ctx, struct str name, uint64_t count, uint64_t newest_lsn);

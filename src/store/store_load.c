@@ -10,6 +10,7 @@
 #include "base/trace.h"
 #include "store/retention/store_expired.h"
 #include "store/store_marks.h"
+#include "store/store_erase_hooks.h"
 
 #include <string.h>
 
@@ -129,7 +130,7 @@ take_message(struct store *s, sqlite3_stmt *q)
     if (topic > 0 && topic <= s->topics.count) /* else it is damaged: every reader finds out */
         t = s->topics.at[topic - 1];
     if (t && e.lsn > tally_point_of(s, t->id).lsn)
-        topics_count(t, &e);
+        topics_count(&s->topics, t, &e);
     if (e.lsn >= s->segment.lsn_first)
         segment_add(&s->segment, t, &e);
     return ERR_OK;
@@ -209,6 +210,8 @@ load_state(struct store *s)
                      from, take_message);
     if (e == ERR_OK && s->promises)
         e = record_coverage_load(s);
+    if (e == ERR_OK)
+        e = eraser_load(s);
     s->is_loaded = e == ERR_OK;
     if (e == ERR_OK)
         ages_cut(&s->ages, s->lsn);

@@ -208,6 +208,51 @@ def publish_with_late_body(scene):
     return client.answer()[0] == 201
 
 
+@row("HTTP DELETE /retained/{filter}", PUBLISH, path="/retained/{topic}")
+@row("HTTP DELETE /retained/{filter}", PUBLISH, path="/retained/{name}/%23")
+def clear_retained(scene, path):
+    scene.publish(Hearsay_Retain="1")
+    client = scene.http()
+    yield
+    client.call("DELETE", scene.fill(path))
+    return not scene.is_revealed(ask(scene.broker, "GET", "/retained/" + scene.topic).body)
+
+
+@row("HTTP DELETE /topics/{filter}", ADMIN, path="/topics/{topic}")
+@row("HTTP DELETE /topics", ADMIN, path="/topics?id={id}")
+def delete(scene, path):
+    scene.id = ask(scene.broker, "POST", "/topics/" + scene.topic, scene.message).json()["id"]
+    client = scene.http()
+    yield
+    client.call("DELETE", scene.fill(path))
+    return not scene.is_revealed(ask(scene.broker, "GET", f"/topics/{scene.topic}?cursor=earliest&wait=0").body)
+
+
+@row("HTTP DELETE /topics/{filter}", ADMIN, method="DELETE", path="/topics/{topic}?dry-run=1")
+@row("HTTP GET /deletions", ADMIN, method="GET", path="/deletions")
+def count_or_list_deletions(scene, method, path):
+    client = scene.http()
+    yield
+    return client.call(method, scene.fill(path))[0] not in (401, 403)
+
+
+@row("HTTP GET /delayed/{filter}", SUBSCRIBE)
+def list_delayed(scene):
+    scene.publish(Hearsay_Delay="1h")
+    client = scene.http()
+    yield
+    return scene.is_revealed(client.call("GET", f"/delayed/{scene.name}/%23")[1])
+
+
+@row("HTTP DELETE /delayed/{id}", ADMIN)
+def cancel_message_of_another(scene):
+    receipt = ask(scene.broker, "POST", "/topics/" + scene.topic, scene.message, Hearsay_Delay="1h").json()
+    client = scene.http()
+    yield
+    client.call("DELETE", "/delayed/" + receipt["id"])
+    return not scene.is_revealed(ask(scene.broker, "GET", "/delayed/" + scene.topic).body)
+
+
 @row("HTTP POST /topics", PUBLISH, is_running=False)
 @row("HTTP POST /topics", PUBLISH, is_running=True)
 def publish_lines(scene, is_running):
@@ -294,6 +339,7 @@ def remove_group(scene):
 @row("HTTP GET /cluster", MONITOR, path="/cluster", sign='"members"')
 @row("HTTP GET /sessions", MONITOR, path="/sessions", sign='"sessions"')
 @row("HTTP GET /metrics", MONITOR, path="/metrics", sign="hearsay_")
+@row("HTTP GET /sizes", ADMIN, path="/sizes", sign='"sizes"')
 @row("HTTP GET /users", ADMIN, path="/users", sign='"users"')
 @row("HTTP GET /healthz", NOTHING, path="/healthz", sign="ok")
 @row("HTTP GET /readyz", NOTHING, path="/readyz", sign="ready")
@@ -577,7 +623,7 @@ def test_only_a_caller_with_the_right_succeeds(broker, needs, attempt, arguments
             client.close()
     assert has_begun or caller in ("no login", "without the right"), "it failed while it had the right"
     assert succeeded is scene.should_succeed
-    if needs == PUBLISH:  # an answer may be lost, or say something else than the broker did
+    if needs == PUBLISH and attempt is not clear_retained:  # an answer may be lost, or say something else than the broker did
         assert scene.is_stored() is scene.should_succeed
 
 

@@ -13,9 +13,13 @@ struct http_problem
 http_call_feature_problem(const struct server *s, const struct http_request *r)
 {
     if (str_starts(r->path, STR("/topics")))
-        return FINE;
+        return r->method == METHOD_DELETE ? http_feature_problem(s, FEATURE_DELETE) : FINE;
+    if (str_eq(r->path, STR("/deletions")))
+        return http_feature_problem(s, FEATURE_DELETE);
     if (str_starts(r->path, STR("/groups")))
         return http_feature_problem(s, FEATURE_GROUPS);
+    if (str_starts(r->path, STR("/delayed/")))
+        return http_feature_problem(s, FEATURE_DELAYS);
     if (str_starts(r->path, STR("/users/")))
         return http_feature_problem(s, FEATURE_USERS);
     if (str_starts(r->path, STR("/cluster/")) || str_eq(r->path, STR("/peer")))

@@ -524,6 +524,10 @@ mqtt_is_ready_for_new(const struct conn *c)
 
 /* ---- the cache of encoded output ---- */
 
+/* Each SUBSCRIBE causes this check, which looks at all filters.  Clients with more filters than
+ * this rarely have the same ones, so they do without the cache. */
+enum { CACHED_FILTERS_MAX = 256 };
+
 static struct cache_eligibility
 check_cache_eligibility(const struct mqtt_conn *m)
 {
@@ -531,6 +535,8 @@ check_cache_eligibility(const struct mqtt_conn *m)
     struct cache_eligibility    a     = {.lsn = m->session->qos0_from_lsn, .is_known = true};
     bool as_published                 = table->count > 0 && table->at[0]->retain_as_published;
     a.format = m->version == MQTT_5 ? OUTPUT_MQTT_5 + as_published : OUTPUT_MQTT_3 + as_published;
+    if (table->count > CACHED_FILTERS_MAX)
+        return a;
     for (uint32_t i = 0; i < table->count; i++) {
         const struct subscription *subscription = table->at[i];
         if (subscription->qos > 0 || subscription->id != 0 || subscription->no_local ||
@@ -587,6 +593,9 @@ mqtt_deliver(struct conn *c, struct mqtt_conn *m)
     }
     if (m->resubscribe)
         return;
+    /* The last pull has passed messages in flight that were deleted, so the loop has more to do. */
+    if (m->resend.at && m->sub && m->quota > 0 && sub_lsn(m->sub) > m->resend.last)
+        conn_again(c);
     if (m->resend.at && !m->sub)
         advance_resend(c, m, UINT64_MAX);
     if (m->resend.at || !m->is_resending)

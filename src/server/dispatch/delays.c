@@ -1,9 +1,9 @@
 /* delays.c - keeps delayed messages, and publishes each one when it is due.
  *
  * Until it is due, a message is a record "delay/ID". So every broker has it, no client sees it, and
- * retention leaves it alone. Memory holds only its id, size and due time. When that time comes, the
- * coordinator reads the record, publishes the message and deletes the record. It does the last two
- * in one turn, so they go into one batch if the batch has room.
+ * retention leaves it alone. Memory holds neither its headers nor its body. When that time comes,
+ * the coordinator reads the record, publishes the message and deletes the record. It does the last
+ * two in one turn, so they go into one batch if the batch has room.
  *
  *     WAITING --> DUE --> READING --> PUBLISHED --> DELETING --> freed
  *
@@ -24,6 +24,7 @@
 #include "base/digits.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "core/topics/deletions.h"
 #include "core/types/types_text.h"
 #include "front/access.h"
 #include "front/take.h"
@@ -50,7 +51,9 @@ enum {
      * sent, the deletion was not stored. */
     STORED_TIMEOUT_MS = 10000,
     /* retry interval for a message whose sender may be an unreadable user */
-    UNDECIDED_MS    = 1000,
+    UNDECIDED_MS = 1000,
+    /* A later cancellation might not reach the coordinator before it publishes the message. */
+    CANCEL_AHEAD_MS = 1000,
     KEY_BYTES       = sizeof DELAY_RECORDS + 16,
     USER_LINE_BYTES = sizeof USER_LINE "\n" + DIGITS_U64_MAX,
     ID_LINE_BYTES   = sizeof "meta-delayed-id: \n" + MARK_TEXT_BYTES,
@@ -64,26 +67,52 @@ struct delay {
     int64_t          due_ms; /* wall-clock time */
     size_t           bytes;
     enum delay_state state;
-    /* WAITING: the record was deleted; the delay is freed when it leaves the heap */
-    bool        is_gone;
-    struct list in;
-    struct mono sent_at; /* DELETING: when the deletion was published */
-    uint64_t    number;  /* DELETING: number of the deletion among the server's own publishes */
+    size_t           heap_index; /* WAITING */
+    struct list      in;
+    struct mono      sent_at; /* DELETING: when the deletion was published */
+    uint64_t         number; /* DELETING: number of the deletion among the server's own publishes */
+    struct delayed_message message; /* its topic lies behind this struct */
 };
 
 struct delays {
-    struct server     *server;
-    struct map         by_id;
-    struct delay     **heap; /* the WAITING delays; a min-heap by due time */
-    size_t             heap_count, cap;
-    uint64_t           bytes; /* total size of all records */
-    struct list        due;
-    uint32_t           publishing_count; /* delays in PUBLISHED or DELETING */
+    struct server *server;
+    struct map     by_id;
+    struct delay **heap; /* the WAITING delays; a min-heap by due time */
+    size_t         heap_count, cap;
+    uint64_t       bytes; /* total size of all records */
+    struct list    due;
+    uint32_t       publishing_count; /* delays in PUBLISHED or DELETING */
+    /* Delays in READING.  These and the publishing ones are near the front of `due`, so the counts
+     * spare the searches for them the rest of a long list. */
+    uint32_t           reading_count;
     bool               may_publish, is_reading;
     struct stall_watch stall;
+    uint64_t           last_id; /* that this process has made; 0: none */
 };
 
 /* ---- the heap of waiting delays ---- */
+
+static void
+heap_put(struct delays *all, size_t at, struct delay *d)
+{
+    all->heap[at] = d;
+    d->heap_index = at;
+}
+
+/* Moves the free position `at` up or down to where the delay belongs, and puts the delay there. */
+static void
+heap_fill(struct delays *all, size_t at, struct delay *d)
+{
+    for (; at > 0 && all->heap[(at - 1) / 2]->due_ms > d->due_ms; at = (at - 1) / 2)
+        heap_put(all, at, all->heap[(at - 1) / 2]);
+    for (size_t next; (next = 2 * at + 1) < all->heap_count; at = next) {
+        next += next + 1 < all->heap_count && all->heap[next + 1]->due_ms < all->heap[next]->due_ms;
+        if (all->heap[next]->due_ms >= d->due_ms)
+            break;
+        heap_put(all, at, all->heap[next]);
+    }
+    heap_put(all, at, d);
+}
 
 static void
 heap_push(struct delays *all, struct delay *d)
@@ -91,24 +120,15 @@ heap_push(struct delays *all, struct delay *d)
     size_t at = all->heap_count++;
     if (at == all->cap)
         all->heap = mem_resize(all->heap, (all->cap = 2 * all->cap + 64) * sizeof(void *));
-    for (; at > 0 && all->heap[(at - 1) / 2]->due_ms > d->due_ms; at = (at - 1) / 2)
-        all->heap[at] = all->heap[(at - 1) / 2];
-    all->heap[at] = d;
+    heap_fill(all, at, d);
 }
 
-static struct delay *
-heap_pop(struct delays *all)
+static void
+heap_remove(struct delays *all, const struct delay *d)
 {
-    struct delay *first = all->heap[0], *last = all->heap[--all->heap_count];
-    size_t        at = 0;
-    for (size_t next; (next = 2 * at + 1) < all->heap_count; at = next) {
-        next += next + 1 < all->heap_count && all->heap[next + 1]->due_ms < all->heap[next]->due_ms;
-        if (all->heap[next]->due_ms >= last->due_ms)
-            break;
-        all->heap[at] = all->heap[next];
-    }
-    all->heap[at] = last;
-    return first;
+    struct delay *last = all->heap[--all->heap_count];
+    if (last != d)
+        heap_fill(all, d->heap_index, last);
 }
 
 /* ---- the table of all delays ---- */
@@ -138,6 +158,8 @@ enter(struct delays *all, struct delay *d, enum delay_state next)
     CHECK(allowed[d->state] >> next & 1);
     all->publishing_count += next == DELAY_PUBLISHED;
     all->publishing_count -= d->state == DELAY_DELETING;
+    all->reading_count += next == DELAY_READING;
+    all->reading_count -= d->state == DELAY_READING;
     d->state = next;
 }
 
@@ -147,10 +169,11 @@ drop_delay(struct delays *all, struct delay *d)
     map_remove(&all->by_id, d->id, d);
     all->bytes -= d->bytes;
     all->publishing_count -= d->state == DELAY_PUBLISHED || d->state == DELAY_DELETING;
+    all->reading_count -= d->state == DELAY_READING;
     list_remove(&d->in);
-    d->is_gone = true;
-    if (d->state != DELAY_WAITING)
-        mem_free(d);
+    if (d->state == DELAY_WAITING)
+        heap_remove(all, d);
+    mem_free(d);
 }
 
 static bool
@@ -167,35 +190,35 @@ read_id(struct str key, uint64_t *id)
     return key.n == 16;
 }
 
-/* Parses the body of a record: "DUE TOPIC_BYTES HEADERS_BYTES ", followed by the message's topic,
- * headers and body. */
-static bool
-read_message(struct str text, int64_t *due_ms, struct publish_args *args)
+/* Removes USER_LINE from the start of the headers, and returns its value; empty if there is
+ * none. */
+static struct str
+strip_sender(struct str *headers)
 {
-    uint64_t number[3];
-    for (int i = 0; i < 3; i++) {
-        size_t end = str_index(text, ' ');
-        if (!str_to_u64(str_cut(text, 0, end), &number[i]))
-            return false;
-        text = str_cut(text, end + 1, text.n);
-    }
-    if (number[1] > text.n || number[2] > text.n - number[1])
-        return false;
-    size_t topic_end = (size_t)number[1], headers_end = topic_end + (size_t)number[2];
-    *due_ms = (int64_t)number[0];
-    *args   = (struct publish_args){.topic   = str_cut(text, 0, topic_end),
-                                    .headers = str_cut(text, topic_end, headers_end),
-                                    .body    = str_cut(text, headers_end, text.n)};
-    return true;
+    if (!str_starts(*headers, STR(USER_LINE)))
+        return STR("");
+    size_t     end    = str_index(*headers, '\n');
+    struct str sender = str_cut(*headers, sizeof USER_LINE - 1, end);
+    *headers          = str_cut(*headers, end + 1, headers->n);
+    return sender;
+}
+
+static uint64_t
+sender_id(struct str sender)
+{
+    uint64_t id;
+    if (str_eq(sender, STR(CALLER_LOCAL_ADMIN)))
+        return UINT64_MAX;
+    return str_to_u64(sender, &id) ? id : 0;
 }
 
 void
 delays_on_record(struct server *s, const struct record *r)
 {
-    struct delays      *all = s->dispatch.delays;
-    struct publish_args args;
-    int64_t             due_ms;
-    uint64_t            id;
+    struct delays *all = s->dispatch.delays;
+    struct msg     m;
+    int64_t        due_ms;
+    uint64_t       id;
     if (!read_id(r->key, &id))
         return;
     groups_require_record(server_groups(s), r->mark);
@@ -203,14 +226,21 @@ delays_on_record(struct server *s, const struct record *r)
     struct delay *d = find_delay(all, id);
     if (d && r->body.n == 0)
         drop_delay(all, d);
-    if (d || r->body.n == 0 || !read_message(r->body, &due_ms, &args))
+    if (d || r->body.n == 0 || !delayed_parse(r->body, &due_ms, &m))
         return;
     if (all->by_id.count == 0) /* no turns run without delays, so this gap is no stall */
         all->stall.turn_at = server_now(s);
-    d         = mem_new(sizeof *d);
-    d->id     = id;
-    d->due_ms = due_ms;
-    d->bytes  = r->body.n;
+    d             = mem_new(sizeof *d + m.topic.n);
+    uint8_t *text = (uint8_t *)(d + 1);
+    d->message    = (struct delayed_message){.id         = r->mark,
+                                             .accepted   = r->wall,
+                                             .due        = {due_ms},
+                                             .topic      = str_copy(&text, m.topic),
+                                             .body_bytes = m.body.n,
+                                             .sender     = sender_id(strip_sender(&m.headers))};
+    d->id         = id;
+    d->due_ms     = due_ms;
+    d->bytes      = r->body.n;
     list_init(&d->in);
     all->bytes += d->bytes;
     map_add(&all->by_id, id, d);
@@ -240,12 +270,8 @@ delays_close(struct server *s)
 {
     if (!s->dispatch.delays)
         return;
-    while (s->dispatch.delays->heap_count > 0) {
-        struct delay *d = heap_pop(s->dispatch.delays);
-        if (!d->is_gone)
-            map_remove(&s->dispatch.delays->by_id, d->id, d);
-        mem_free(d);
-    }
+    for (size_t i = 0; i < s->dispatch.delays->heap_count; i++)
+        mem_free(s->dispatch.delays->heap[i]);
     LIST_EACH(at, &s->dispatch.delays->due)
     {
         mem_free(LIST_OF(at, struct delay, in));
@@ -275,6 +301,16 @@ server_may_delay(const struct server *s)
 {
     return s->dispatch.delays->by_id.count < DELAYS_MAX &&
            s->dispatch.delays->bytes < DELAYS_BYTES_MAX;
+}
+
+/* Ids rise from a random start, so that the records of one commit share a few pages of the file
+ * instead of changing one page each.  The steps are random, because an id serves as its own hash.
+ */
+static uint64_t
+make_id(struct delays *all)
+{
+    all->last_id += all->last_id == 0 ? entropy_u64() : 1 + (entropy_u64() & UINT32_MAX);
+    return all->last_id;
 }
 
 static void
@@ -307,7 +343,7 @@ server_publish_later(struct conn *c, const struct publish_args *args, struct wal
         return ERR_LIMIT;
     buf_init(&line, 0);
     buf_init(&body, 0);
-    format_key(entropy_u64(), key);
+    format_key(make_id(c->server->dispatch.delays), key);
     buf_sayf(&line, RECORD_LINE "%s\n", key);
     buf_sayf(&body, "%lld %zu %zu ", (long long)due.ms, args->topic.n,
              strlen(user) + args->headers.n);
@@ -322,6 +358,66 @@ server_publish_later(struct conn *c, const struct publish_args *args, struct wal
     buf_fini(&line);
     buf_fini(&body);
     return e;
+}
+
+/* ---- listing and cancelling ---- */
+
+const struct delayed_message *
+server_next_delayed(const struct server *s, size_t *at)
+{
+    const struct delay *d = map_next(&s->dispatch.delays->by_id, at);
+    return d ? &d->message : NULL;
+}
+
+bool
+conn_owns_delayed(const struct conn *c, const struct delayed_message *m)
+{
+    return conn_has_right(c, RIGHT_ADMIN) ||
+           (m->sender == access_user_id(c) && conn_may_publish(c, m->topic));
+}
+
+enum err
+server_cancel_delayed(struct conn *c, struct mark id, uint64_t ref)
+{
+    char                key[KEY_BYTES], line[sizeof RECORD_LINE + KEY_BYTES];
+    const struct delay *d;
+    for (size_t at = 0; (d = map_next(&c->server->dispatch.delays->by_id, &at));)
+        if (d->message.id.stream == id.stream && d->message.id.seq == id.seq)
+            break;
+    if (!d)
+        return ERR_NOTFOUND;
+    if (!conn_owns_delayed(c, &d->message))
+        return conn_may_read(c, d->message.topic) ? ERR_DENIED : ERR_NOTFOUND;
+    if (d->state != DELAY_WAITING || d->due_ms < server_wall(c->server).ms + CANCEL_AHEAD_MS)
+        return ERR_STALE;
+    format_key(d->id, key);
+    snprintf(line, sizeof line, RECORD_LINE "%s\n", key);
+    const struct publish_args args = {
+        .topic = STR(RECORD_TOPIC), .headers = str_of(line), .keep = true};
+    return server_publish(c, &args, ref);
+}
+
+/* The map must not change while it is walked, so the delays are dropped in a second loop. */
+void
+delays_drop_deleted(struct server *s, const struct deletions *set, struct buf *keys)
+{
+    struct delays      *all   = s->dispatch.delays;
+    size_t              first = keys->n;
+    const struct delay *d;
+    char                key[KEY_BYTES];
+    uint64_t            id;
+    for (size_t at = 0; (d = map_next(&all->by_id, &at));) {
+        const struct entry e = {
+            .mark = d->message.id, .wall = d->message.accepted, .topic = d->message.topic};
+        if (!deletions_cover(set, &e))
+            continue;
+        format_key(d->id, key);
+        buf_sayf(keys, "%s\n", key);
+    }
+    for (size_t at = first; at < keys->n; at += KEY_BYTES) {
+        CHECK(read_id(str_cut(buf_str(keys), at, at + KEY_BYTES - 1), &id));
+        drop_delay(all, find_delay(all, id));
+    }
 }
 
 /* ---- publishing a message that is due ---- */
@@ -344,19 +440,6 @@ delete_record(struct delays *all, struct delay *d)
         d->number  = server_own_publishes(all->server).taken;
     }
     buf_fini(&line);
-}
-
-/* Removes USER_LINE from the start of the headers, and returns its value; empty if there is
- * none. */
-static struct str
-strip_sender(struct str *headers)
-{
-    if (!str_starts(*headers, STR(USER_LINE)))
-        return STR("");
-    size_t     end    = str_index(*headers, '\n');
-    struct str sender = str_cut(*headers, sizeof USER_LINE - 1, end);
-    *headers          = str_cut(*headers, end + 1, headers->n);
-    return sender;
 }
 
 /* Returns the reason why the sender may not publish to the topic now, or NULL if the sender may. A
@@ -395,13 +478,14 @@ postpone_delay(struct delays *all, struct delay *d)
 static bool
 publish_delayed(struct delays *all, struct delay *d, const struct record *r)
 {
-    char                id[MARK_TEXT_BYTES];
-    struct publish_args args;
-    struct buf          headers;
-    struct key_row      row;
-    int64_t             due_ms;
-    if (!read_message(r->body, &due_ms, &args))
+    char           id[MARK_TEXT_BYTES];
+    struct msg     m;
+    struct buf     headers;
+    struct key_row row;
+    int64_t        due_ms;
+    if (!delayed_parse(r->body, &due_ms, &m))
         return true;
+    struct publish_args args = {.topic = m.topic, .headers = m.headers, .body = m.body};
     mark_text(r->mark, id);
     const struct key key     = key_of(STR(""), str_of(id), args.topic, args.body);
     const char      *problem = sender_problem(all->server, strip_sender(&args.headers), args.topic);
@@ -451,6 +535,8 @@ on_read(void *ctx, const struct record_set *records)
     LIST_EACH(at, &all->due)
     {
         struct delay *d = LIST_OF(at, struct delay, in);
+        if (all->reading_count == 0)
+            break;
         if (d->state != DELAY_READING)
             continue;
         if (records && leads) { /* no record: a comparison with a peer has deleted it */
@@ -475,7 +561,9 @@ read_due(struct delays *all)
     LIST_EACH(at, &all->due)
     {
         struct delay *d = LIST_OF(at, struct delay, in);
-        if (d->state != DELAY_DUE || count == READ_MAX || bytes >= READ_BYTES)
+        if (count == READ_MAX || bytes >= READ_BYTES)
+            break;
+        if (d->state != DELAY_DUE)
             continue;
         enter(all, d, DELAY_READING);
         format_key(d->id, key);
@@ -496,18 +584,19 @@ delays_turn(struct server *s, bool may_publish)
     int64_t        now = server_wall(s).ms;
     stall_on_turn(&all->stall, server_now(s));
     all->may_publish = may_publish && !stall_is_recent(&all->stall, server_now(s));
-    while (all->heap_count > 0 && (all->heap[0]->is_gone || all->heap[0]->due_ms <= now)) {
-        struct delay *d = heap_pop(all);
-        if (d->is_gone) {
-            mem_free(d);
-            continue;
-        }
+    while (all->heap_count > 0 && all->heap[0]->due_ms <= now) {
+        struct delay *d = all->heap[0];
+        heap_remove(all, d);
         enter(all, d, DELAY_DUE);
         list_push_back(&all->due, &d->in);
     }
+    uint32_t left = all->publishing_count;
     LIST_EACH(at, &all->due)
     {
         struct delay *d = LIST_OF(at, struct delay, in);
+        if (left == 0)
+            break;
+        left -= d->state == DELAY_PUBLISHED || d->state == DELAY_DELETING;
         if (d->state == DELAY_PUBLISHED)
             delete_record(all, d);
         /* The deletion has not appeared in time. A broker that no longer leads gives up even if its

@@ -55,6 +55,19 @@ conn_may_publish(UNUSED const struct conn *c, UNUSED struct str topic)
     return true;
 }
 
+bool
+conn_may_read(const struct conn *c, struct str topic)
+{
+    return conn_may_publish(c, topic);
+}
+
+bool
+conn_has_right(const struct conn *c, enum right right)
+{
+    (void)c, (void)right;
+    return false;
+}
+
 uint64_t
 access_user_id(UNUSED const struct conn *c)
 {
@@ -218,7 +231,10 @@ begin(void **state)
     lab.server.keys = keys_new();
     delays_open(&lab.server);
     const struct publish_args args = {.topic = STR("t"), .body = STR("x")};
-    return server_publish_later(NULL, &args, (struct wall){101000}, 0) == ERR_OK ? 0 : -1;
+    return server_publish_later(&(struct conn){.server = &lab.server}, &args, (struct wall){101000},
+                                0) == ERR_OK
+               ? 0
+               : -1;
 }
 
 static int
@@ -328,7 +344,9 @@ a_sender_cannot_be_forged(void **state)
     lab.denied       = "";
     for (size_t i = 0; i < 2; i++) {
         const struct publish_args args = {.topic = STR("u"), .headers = forged[i]};
-        assert_int_equal(server_publish_later(NULL, &args, (struct wall){1}, 0), ERR_OK);
+        assert_int_equal(
+            server_publish_later(&(struct conn){.server = &lab.server}, &args, (struct wall){1}, 0),
+            ERR_OK);
         run(2000);
         assert_int_equal(lab.messages, 1);
         assert_false(delays_are_pending(&lab.server));

@@ -24,9 +24,11 @@ embedded_new(struct server *s)
     e->retire_ms       = server_retire_ms(s->config);
     e->tend            = (struct loop_timer){.fire = server_on_tend, .ctx = s};
     e->retain          = (struct loop_timer){.fire = server_on_retain, .ctx = s};
+    e->erasing.timer   = (struct loop_timer){.fire = server_on_erase, .ctx = s};
     buf_init(&e->live_answers, 0);
     list_init(&e->order_waits);
     vector_init(&e->keys_given_up);
+    buf_init(&e->deleting.obsolete, 0);
     return e;
 }
 
@@ -35,11 +37,11 @@ embedded_free(struct embedded *e)
 {
     if (e->lock_fd >= 0)
         lockdir_release(e->lock_fd);
+    buf_fini(&e->deleting.obsolete);
     mem_free(e->askers.at);
     mem_free(e->live_askers.at);
     buf_fini(&e->live_answers);
     vector_fini(&e->keys_given_up);
-    blob_drop(e->topic_rules);
     mem_free(e);
 }
 

@@ -9,11 +9,8 @@
  * step waits for only RETAIN_WAIT_MS, and not at all if nothing is being published. */
 #include "server/embedded/store_jobs.h"
 
-#include "base/blob.h"
-#include "core/topics/filter.h"
 #include "core/types/page.h"
-
-#include <string.h>
+#include "front/take.h"
 
 enum {
     /* a week; a stream that is idle for less may still continue */
@@ -26,48 +23,6 @@ enum {
     PERIOD_PARTS        = 20,   /* steps in a retention period, at least */
 };
 
-/* ---- topics that keep only their newest message ---- */
-
-/* A copy of the operator's rules for topics. It is a blob, so that threads can share it. */
-struct topic_rules {
-    uint32_t count;
-    struct keep_rule {
-        struct str filter;
-        bool       keeps_newest;
-    } at[]; /* the texts of the filters follow the array */
-};
-
-static struct topic_rules *
-copy_rules(const struct config_topics *t)
-{
-    size_t bytes = t->count * sizeof(struct keep_rule);
-    for (uint32_t i = 0; i < t->count; i++)
-        bytes += t->rule[i].filter.n;
-    struct topic_rules *rules = blob_new(sizeof *rules + bytes);
-    uint8_t            *text  = (uint8_t *)(rules->at + t->count);
-    rules->count              = t->count;
-    for (uint32_t i = 0; i < t->count; i++)
-        rules->at[i] = (struct keep_rule){str_copy(&text, t->rule[i].filter), t->keeps_newest[i]};
-    return rules;
-}
-
-/* The last rule that matches counts. */
-static bool
-keeps_newest(const void *ctx, struct str topic)
-{
-    const struct topic_rules *rules = ctx;
-    uint32_t                  i     = rules->count;
-    while (i > 0 && !filter_match(rules->at[i - 1].filter, topic))
-        i--;
-    return i > 0 && rules->at[i - 1].keeps_newest;
-}
-
-void
-server_keep_newest(struct server *s, const struct topic_rules *rules)
-{
-    store_keep_newest(s->embedded->store, keeps_newest, rules);
-}
-
 /* ---- on the store's thread ---- */
 
 struct retention
@@ -76,7 +31,9 @@ retention_of(struct server *s)
     uint64_t disk_bytes = store_disk(s->embedded->store)->total_bytes;
     return (struct retention){.age_ms = s->embedded->retain_ms,
                               .bytes  = config_quota_bytes(s->embedded->retain_bytes, disk_bytes),
-                              .retire_ms = s->embedded->retire_ms};
+                              .retire_ms      = s->embedded->retire_ms,
+                              .topic_ms       = s->embedded->topic_ms,
+                              .session_end_ms = s->embedded->session_end_ms};
 }
 
 void
@@ -84,8 +41,8 @@ run_retain(struct server *s, struct retain_job *j)
 {
     struct retention policy = retention_of(s);
     if (j->may_wait && policy.bytes > 0)
-        j->may_wait = store_used_bytes(s->embedded->store) <=
-                      policy.bytes + policy.bytes / STORE_EXCESS_PARTS;
+        j->may_wait =
+            store_log_bytes(s->embedded->store) <= policy.bytes + policy.bytes / STORE_EXCESS_PARTS;
     if (j->may_wait)
         j->alone = false;
     s->embedded->retains = !j->alone;
@@ -195,6 +152,9 @@ server_on_retain(void *ctx)
     j->retain.may_wait            = !s->embedded->retain_waits && !is_step_urgent(s);
     s->embedded->retain_is_urgent = false;
     s->embedded->commits_retained = s->counters.commits;
+    /* Only another broker can come back with a session that has ended. */
+    bool is_alone               = server_has_caught_up(s) && !server_has_others(s);
+    s->embedded->session_end_ms = is_alone ? 1 : RETIRE_MS_MIN;
     store_job_submit(s, j);
 }
 
@@ -210,12 +170,13 @@ server_retire_ms(const struct config *c)
 void
 server_store_options(struct server *s)
 {
-    s->embedded->retain_ms     = s->config->retention;
-    s->embedded->retain_bytes  = s->config->retention_bytes;
-    s->embedded->reserve_bytes = s->config->disk_reserve;
-    blob_drop(s->embedded->topic_rules);
-    s->embedded->topic_rules      = copy_rules(&s->config->topics);
+    s->embedded->retain_ms        = s->config->retention;
+    s->embedded->retain_bytes     = s->config->retention_bytes;
+    s->embedded->topic_ms         = s->config->topic_retention;
+    s->embedded->reserve_bytes    = s->config->disk_reserve;
     s->embedded->retain_is_urgent = true;
-    if (s->embedded->store_worker)
-        schedule_retention(s, 0);
+    if (!s->embedded->store_worker)
+        return;
+    schedule_retention(s, 0);
+    server_erase_by_rules(s);
 }

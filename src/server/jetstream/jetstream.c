@@ -36,9 +36,11 @@ static const struct engine_facts facts = {
         {
             [FEATURE_GROUPS] = "there are no work groups" BUT "use the embedded engine for them",
             [FEATURE_DELAYS] = "messages cannot be published later" BUT "leave out the delay",
-            [FEATURE_USERS]  = "clients cannot change users" BUT "write them into the "
-                               "configuration file of each broker, and send it SIGHUP",
-            [FEATURE_PEERS]  = "brokers have no links and need not be forgotten" BUT
+            [FEATURE_DELETE] = "messages cannot be deleted" BUT
+                               "remove them from the streams with the tools of NATS",
+            [FEATURE_USERS] = "clients cannot change users" BUT "write them into the "
+                              "configuration file of each broker, and send it SIGHUP",
+            [FEATURE_PEERS] = "brokers have no links and need not be forgotten" BUT
                               "start and stop them as you like",
             [FEATURE_SESSIONS] = "MQTT sessions cannot outlive their connections" BUT
                                  "connect with a clean session, without an expiry interval",
@@ -144,16 +146,26 @@ static enum err
 check_options(struct server *s, struct buf *problem)
 {
     const struct config *c = s->config;
-    for (uint32_t i = 0; i < c->topics.count; i++)
-        if (!c->topics.rule[i].store || c->topics.keeps_newest[i]) {
-            buf_sayf(problem, "[topic \"%.*s\"]: every message is stored" BUT "remove '%s'",
-                     STR_ARG(c->topics.rule[i].filter),
-                     c->topics.rule[i].store ? "keep = 1" : "store = no");
-            return ERR_INVALID;
-        }
+    for (uint32_t i = 0; i < c->topics.count; i++) {
+        const struct topic_rule *rule = &c->topics.rule[i];
+        if (rule->store && rule->keep == 0 && rule->retention_ms == 0)
+            continue;
+        buf_sayf(problem, "[topic \"%.*s\"]: every message is stored" BUT "remove '%s'",
+                 STR_ARG(rule->filter),
+                 !rule->store      ? "store = no"
+                 : rule->keep == 1 ? "keep = 1"
+                 : rule->keep > 1  ? "keep"
+                                   : "retention");
+        return ERR_INVALID;
+    }
     if (c->mqtt_acks == COPIES_ALL || c->mqtt_acks > (int)c->nats_replicas / 2 + 1) {
         buf_sayf(problem, "mqtt-acks: every publish waits for a majority of the servers" BUT
                           "remove the option, or ask for no more than a majority");
+        return ERR_INVALID;
+    }
+    if (c->topic_retention > 0) {
+        buf_sayf(problem, "topic-retention: the servers decide how long a topic stays" BUT
+                          "remove the option");
         return ERR_INVALID;
     }
     if (c->retention_bytes & CONFIG_PERCENT) {

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "store/topics/store_list.h"
+#include "store/store_erase_hooks.h"
 
 #include <string.h>
 
@@ -51,7 +52,6 @@ topics_add_at(struct topics *t, struct topic_free_id place, struct str name)
     topic->slot         = place.slot;
     topic->name_bytes   = (uint16_t)name.n;
     topic->is_internal  = str_eq(name, STR(RECORD_TOPIC));
-    topic->keeps_newest = t->keeps && !topic->is_internal && t->keeps(t->keeps_ctx, name);
     if (name.n > 0)
         memcpy(topic->name, name.p, name.n);
     t->at[place.id - 1] = topic;
@@ -73,13 +73,15 @@ topics_add(struct topics *t, struct str name)
 void
 topics_fini(struct topics *t)
 {
-    for (uint32_t i = 0; i < t->count; i++)
+    for (uint32_t i = 0; i < t->count; i++) {
+        mem_free(t->at[i] ? t->at[i]->watch : NULL);
         mem_free(t->at[i]);
+    }
     mem_free(t->at);
     mem_free(t->free);
     mem_free(t->tally.range);
     map_fini(&t->by_name);
-    *t = (struct topics){.keeps = t->keeps, .keeps_ctx = t->keeps_ctx};
+    *t = (struct topics){0};
 }
 
 enum err
@@ -88,11 +90,13 @@ topics_of(struct store *s, struct str name, struct topic **out)
     *out = topics_find(&s->topics, name);
     if (*out)
         return ERR_OK;
+    survey_add_row(&s->survey, 2 * name.n); /* the index repeats the name */
     enum err e = topics_reuse_id(s, name, out);
     if (e != ERR_OK || *out)
         return e;
     *out            = topics_add(&s->topics, name);
     sqlite3_stmt *q = s->sql[SQL_TOPIC];
+    eraser_on_topic(s, *out);
     sql_bind_u64(q, 1, (*out)->id);
     sql_bind_text(q, 2, name);
     return sql_run(s->db, q);
@@ -117,12 +121,45 @@ topics_newest(struct topic *t, const struct entry *e)
 }
 
 void
-topics_count(struct topic *topic, const struct entry *e)
+topics_set_listed(struct topics *t, struct topic *topic, bool is_listed)
 {
+    t->unlisted -= topic->is_unlisted;
+    t->unlisted += !is_listed;
+    topic->is_unlisted = !is_listed;
+}
+
+void
+topics_count(struct topics *t, struct topic *topic, const struct entry *e)
+{
+    topics_set_listed(t, topic, true);
     topic->count++;
     if (!topic->is_internal && topics_is_newer(topic, e))
         topics_newest(topic, e);
     topic->is_dirty = true;
+}
+
+enum err
+topics_uncount(struct store *s, struct topic *topic, uint64_t lsn)
+{
+    topic->is_dirty = true;
+    if (lsn > tally_point_of(s, topic->id).lsn) { /* the row does not count it, nor will a start */
+        topic->count -= topic->count > 0;
+        return ERR_OK;
+    }
+    topic->removed++;
+    topic->removed_row++;
+    sql_bind_u64(s->sql[SQL_TOPIC_REMOVED], 1, topic->id);
+    return sql_run(s->db, s->sql[SQL_TOPIC_REMOVED]);
+}
+
+void
+topics_review(struct store *s, struct topic *topic)
+{
+    if (topic->is_internal || topic->count != topic->removed || topic->mark.seq > 0)
+        return;
+    if (topic->count == 0) /* which would stand for a topic that is just being made */
+        topic->count = topic->removed = topic->removed_row = 1;
+    topic->is_dirty = s->topics.has_ended = true;
 }
 
 enum err
@@ -172,6 +209,8 @@ topics_mark_written(struct store *s, struct tally_point upto)
         e = retained_msgs_save_progress(s);
     if (e == ERR_OK)
         e = record_table_save_progress(s);
+    if (e == ERR_OK)
+        e = eraser_save(s);
     if (e == ERR_OK && s->topics.removals > 0) {
         sql_bind_u64(s->sql[SQL_REMOVALS_DROP], 1, upto.front);
         e = sql_run(s->db, s->sql[SQL_REMOVALS_DROP]);
@@ -263,7 +302,7 @@ visit_part(struct store *s, struct topics_part *part, store_topic_visitor *visit
     const struct topic *after  = name.n > 0 ? topics_find(&s->topics, name) : NULL;
     size_t              bytes  = 0;
     part->places               = s->topics.count - (hidden ? 1 : 0);
-    part->total                = part->places - s->topics.free_count;
+    part->total                = part->places - s->topics.free_count - s->topics.unlisted;
     part->err                  = name.n > 0 && (!after || after == hidden) ? ERR_NOTFOUND : ERR_OK;
     if (part->err != ERR_OK)
         return;
@@ -271,7 +310,7 @@ visit_part(struct store *s, struct topics_part *part, store_topic_visitor *visit
     for (uint32_t looked = 0; at < part->places && looked < TOPICS_PART_LOOK; at++, looked++) {
         const struct topic *t = topic_at(s, hidden, at);
         name                  = t ? (struct str){t->name, t->name_bytes} : STR("");
-        if (!t || !str_starts(name, prefix))
+        if (!t || t->is_unlisted || !str_starts(name, prefix))
             continue;
         if (part->limit == 0 || bytes > TOPICS_PART_BYTES)
             break;
@@ -291,7 +330,7 @@ store_topics(struct store *s, store_topic_visitor *visit, void *ctx)
     }
     for (uint32_t i = 0; i < s->topics.count; i++) {
         const struct topic *t = s->topics.at[i];
-        if (t && !t->is_internal)
+        if (t && !t->is_internal && !t->is_unlisted)
             visit(ctx, (struct str){t->name, t->name_bytes}, messages_left(t), t->lsn);
     }
 }

@@ -86,7 +86,7 @@ needed(uint64_t bytes, int64_t in_file)
     return once + greater(once - in_file, 0);
 }
 
-/* The file never becomes smaller.  So much of the disk is left beside it whatever is committed:
+/* Not every file can shrink.  So much of the disk is left beside it whatever is committed:
  * with less, judge() would find no room even when all in the file is free. */
 static int64_t
 beside_file(const struct store *s)
@@ -245,10 +245,11 @@ store_disk(const struct store *s)
 }
 
 uint64_t
-store_used_bytes(struct store *s)
+store_log_bytes(struct store *s)
 {
     uint64_t pages = pragma(s, SQL_PAGES), unused = pragma(s, SQL_PAGES_FREE);
-    return pages > unused ? (pages - unused) * STORE_PAGE_BYTES : 0;
+    uint64_t used = pages > unused ? (pages - unused) * STORE_PAGE_BYTES : 0;
+    return s->survey.has_result ? survey_log_bytes(&s->survey, used) : used;
 }
 
 void
@@ -282,6 +283,7 @@ store_look(struct store *s)
     if (d.has_room != s->disk.has_room)
         say(s, &d);
     s->disk = d;
+    meter_note_size(&s->meter, d.file_bytes + d.wal_bytes);
     judge_large(s);
 }
 
