@@ -77,6 +77,26 @@ SCENARIO(a_slow_request_is_closed_after_10_s)
     expect_http(201, A, "POST /topics/x", "y");
 }
 
+/* Each client that had stalled in a large request would hold up the others for a whole turn. */
+SCENARIO(stalled_uploads_give_way_after_5_s_each)
+{
+    enum { MIB = 1 << 20, FITTING = 32, WAITING = 4 };
+    const struct str head =
+        STR("POST /topics/x HTTP/1.1\r\nHost: x\r\nContent-Length: 4194304\r\n\r\n");
+    const struct str body = {mem_new((size_t)4 * MIB), (size_t)4 * MIB};
+    start_cluster(1);
+    for (int i = 0; i < FITTING + WAITING; i++) {
+        line_send(calls(head)->line, str_cut(body, 0, body.n - 1000));
+        world_run_for(100);
+    }
+    struct caller *camera = calls(head);
+    line_send(camera->line, body);
+    world_run_for(2000);
+    expect_that(!camera->has_answer);
+    expect_within(WAITING * 6000, camera->has_answer);
+    expect_http(200, A, "GET /latest/x", "");
+}
+
 /* ---- MQTT sessions ---- */
 
 /* A strict client would hang up because it got an unacknowledged message again. */

@@ -79,7 +79,9 @@ struct connections {
     size_t            input;       /* bytes that all fronts keep now */
     struct list       input_waits; /* conns that the budget has paused, the oldest first */
     struct conn      *input_turn;  /* the conn chosen to read on despite the budget, or NULL */
-    struct loop_timer input_end;   /* the time limit for input_turn; see input_count() */
+    struct loop_timer input_end;   /* fires each second, to check the limits of input_turn */
+
+    uint32_t input_turn_s, input_silence_s; /* since the turn began; since its last input */
 
     struct delivery out;
     /* Bytes that wait to be sent to clients.  Parcels, which connections share, do not count.  A

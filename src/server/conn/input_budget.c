@@ -6,8 +6,9 @@
  * While the buffered input of all clients is within INPUT_BYTES_MAX, no client is paused. Above
  * that limit, the connections with more than INPUT_SMALL_BYTES of input take turns: the server
  * reads from one of them, and the others wait in the order in which they were paused. So every
- * request is completed eventually. A client that does not finish within INPUT_TURN_MS is closed if
- * memory is still short. Clients with small requests are never affected. */
+ * request is completed eventually. A client that does not finish within INPUT_TURN_S, or sends
+ * nothing for INPUT_SILENCE_S of its turn, is closed if memory is still short. Clients with small
+ * requests are never affected. */
 #include "server/server_private.h"
 
 #include "base/trace.h"
@@ -15,7 +16,8 @@
 enum {
     INPUT_BYTES_MAX   = 128 << 20,
     INPUT_SMALL_BYTES = 1 << 20,
-    INPUT_TURN_MS     = 30000,
+    INPUT_TURN_S      = 30,
+    INPUT_SILENCE_S   = 5,
 };
 
 #define WAITING(node) LIST_OF(node, struct conn, input_wait)
@@ -27,10 +29,17 @@ is_large(const struct conn *c)
 }
 
 static void
+await_next_second(struct server *s)
+{
+    loop_timer_set(s->loop, &s->conns.input_end, mono_after(server_now(s), 1000));
+}
+
+static void
 begin_turn(struct server *s, struct conn *c)
 {
-    s->conns.input_turn = c;
-    loop_timer_set(s->loop, &s->conns.input_end, mono_after(server_now(s), INPUT_TURN_MS));
+    s->conns.input_turn   = c;
+    s->conns.input_turn_s = s->conns.input_silence_s = 0;
+    await_next_second(s);
 }
 
 static void
@@ -56,12 +65,18 @@ resume_next_conn(struct server *s)
 }
 
 static void
-on_turn_over(void *ctx)
+on_second_of_turn(void *ctx)
 {
     struct server *s = ctx;
     struct conn   *c = s->conns.input_turn;
     if (c->brakes != 0) { /* the server has paused it, so the client is not to blame */
         begin_turn(s, c);
+        return;
+    }
+    s->conns.input_turn_s++;
+    s->conns.input_silence_s++;
+    if (s->conns.input_turn_s < INPUT_TURN_S && s->conns.input_silence_s < INPUT_SILENCE_S) {
+        await_next_second(s);
         return;
     }
     end_turn(s);
@@ -77,7 +92,7 @@ void
 input_init(struct server *s)
 {
     list_init(&s->conns.input_waits);
-    s->conns.input_end = (struct loop_timer){.fire = on_turn_over, .ctx = s};
+    s->conns.input_end = (struct loop_timer){.fire = on_second_of_turn, .ctx = s};
 }
 
 void
@@ -88,6 +103,8 @@ input_count(struct conn *c, size_t bytes)
         return;
     s->conns.input += bytes - c->input;
     c->input = bytes;
+    if (s->conns.input_turn == c)
+        s->conns.input_silence_s = 0;
     if (is_large(c) && s->conns.input > INPUT_BYTES_MAX && s->conns.input_turn != c) {
         if (!s->conns.input_turn) {
             begin_turn(s, c);
