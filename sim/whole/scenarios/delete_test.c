@@ -261,4 +261,35 @@ SCENARIO(a_deletion_crosses_a_relay)
                 "erased erased");
 }
 
+/* A program that deletes messages one by one would use up the cluster's deletions for good. */
+SCENARIO(deletions_by_id_share_a_record)
+{
+    start_cluster(2);
+    post(A, "t", "other");
+    for (uint32_t i = 0; i < 6; i++) {
+        expect_http(200, i % 2, text_of("DELETE /topics?id=%s", post(A, "t?acks=all", SECRET)), "");
+        world_run_for(2000);
+    }
+    for (uint32_t broker = A; broker <= B; broker++) {
+        expect_erased(broker, "other");
+        struct request *r = expect_http(200, broker, "GET /deletions", "");
+        expect_text(member_of(r, "deletions.0.ids"), "6");
+        expect_text(member_of(r, "deletions.1.id"), "");
+    }
+}
+
+/* Deletions would grow without a limit, or the limit would also block the way out of it. */
+SCENARIO(a_wider_filter_passes_the_limit_of_deletions)
+{
+    start_cluster(1);
+    post(A, "cars/last", SECRET);
+    for (uint32_t i = 0; i < 4096; i++)
+        hang_up(expect_http(200, A, text_of("DELETE /topics/cars/%u", i), ""));
+    expect_that(strstr(body_of(expect_http(507, A, "DELETE /topics/cars/last", "")), "too_many"));
+    expect_text(history(A), SECRET);
+    expect_http(200, A, "DELETE /topics/cars/%23", "");
+    expect_erased(A, "");
+    expect_http(200, A, "DELETE /topics/t", "");
+}
+
 SCENARIOS_MAIN

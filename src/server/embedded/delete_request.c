@@ -19,6 +19,7 @@
 
 enum {
     PAGE_BYTES        = 1 << 20,
+    MERGED_IDS_MAX    = 1024,
     RETIRED_HEADS_MAX = DELETION_MARKS_MAX / 2, /* further ones count if messages are left here */
 };
 
@@ -128,6 +129,24 @@ knows_all_ids(const struct delete_request *r, const struct deletion *heads)
     return true;
 }
 
+/* Deletions are limited in number, so a deletion by id replaces an earlier one if it has room for
+ * the ids of both.  Writes these to `ids`, and returns their count. */
+static uint32_t
+merge_ids(const struct delete_request *r, const struct deletions *set,
+          struct mark ids[MERGED_IDS_MAX])
+{
+    uint32_t count = r->id_count;
+    memcpy(ids, r->ids, count * sizeof *ids);
+    for (uint32_t i = 0; set && i < set->count; i++) {
+        const struct deletion *old = &set->at[i];
+        if (old->filter.n > 0 || old->mark_count > MERGED_IDS_MAX - count)
+            continue;
+        memcpy(ids + count, old->marks, old->mark_count * sizeof *ids);
+        count += old->mark_count;
+    }
+    return deletion_sort_marks(ids, count, false);
+}
+
 /* Takes over `set`, which is the broker's deletions with the new one. */
 static void
 store_deletion(struct delete_job *j, const struct record *r, struct deletions *set)
@@ -151,6 +170,7 @@ make_deletion(struct delete_job *j)
 {
     struct delete_request *r     = &j->request;
     struct mark           *heads = (void *)j->heads.p;
+    struct mark            ids[MERGED_IDS_MAX];
 
     struct deletion d = {
         .id = j->id, .made = j->made, .before = r->before, .filter = r->filter, .marks = heads};
@@ -162,8 +182,8 @@ make_deletion(struct delete_job *j)
     }
     if (r->filter.n == 0) {
         d.filter     = STR("");
-        d.marks      = r->ids;
-        d.mark_count = r->id_count;
+        d.marks      = ids;
+        d.mark_count = merge_ids(r, server_deletions(j->server), ids);
     }
     if (d.mark_count == 0 || d.mark_count > DELETION_MARKS_MAX) { /* 0: the broker is empty */
         finish_job(j, d.mark_count == 0 ? ERR_OK : ERR_LIMIT);
