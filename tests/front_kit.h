@@ -18,6 +18,7 @@
 #include "core/types/types_record.h"
 #include "core/types/vector.h"
 #include "front/access.h"
+#include "front/deletions.h"
 #include "front/front.h"
 #include "front/groups.h"
 #include "front/take.h"
@@ -740,6 +741,7 @@ server_timer(struct server *s, struct loop_timer *t, struct mono at)
 LAB_ALWAYS(conn_has_room, true, UNUSED const struct conn *c)
 LAB_ALWAYS(server_awaits_repeats, false, UNUSED const struct server *s)
 LAB_ALWAYS(server_may_repeat, false, UNUSED const struct server *s, UNUSED const struct entry *e)
+LAB_ALWAYS(server_is_deleted, false, UNUSED const struct server *s, UNUSED const struct entry *e)
 LAB_ALWAYS(server_was_relayed, false, UNUSED const struct server *s, UNUSED const struct entry *e)
 LAB_ALWAYS(conn_has_ended, false, UNUSED const struct conn *c)
 LAB_ALWAYS(conn_is_hung_up, false, UNUSED const struct conn *c)

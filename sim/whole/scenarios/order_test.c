@@ -89,15 +89,11 @@ SCENARIO(no_packet_overtakes_output_that_is_dropped)
 {
     start_cluster(1);
     struct actor *meter = connects(A, "client=meter expiry=3600");
-    sends(meter, "PUBLISH topic=t payload=1 qos=2 id=1");
-    sends(meter, "PUBLISH topic=t payload=2 qos=2 id=2");
-    receives(meter, "PUBREC id=1");
-    receives(meter, "PUBREC id=2");
     disk_set_slow(A, 500, 0);
-    sends(meter, "PUBREL id=1");
+    sends(meter, "SUBSCRIBE id=1 filter=t qos=1 retain_handling=2");
     receives_nothing(meter, 100);
 
-    sends(meter, "PUBREL id=2");
+    sends(meter, "UNSUBSCRIBE id=2 filter=t");
     sends(meter, "CONNECT client=meter"); /* a protocol error, which ends the connection */
     receives(meter, "DISCONNECT reason=0x82");
 }

@@ -149,8 +149,8 @@ static bool
 find_read_position(const struct mqtt_session *s, struct sub *sub, struct vector *seen,
                    uint64_t *stamp)
 {
-    struct str    text     = s->position.cursor ? str_of(s->position.cursor)
-                                                : buf_str(&server_mqtt(s->server)->checkpoint.cursor);
+    struct str    newest   = buf_str(&server_mqtt(s->server)->checkpoint.cursor);
+    struct str    text     = s->position.cursor ? str_of(s->position.cursor) : newest;
     uint32_t      tag      = cursor_cluster_tag(server_facts(s->server)->cluster);
     bool          is_found = server_cursor(s->conn, sub, seen, stamp);
     struct vector earlier;
