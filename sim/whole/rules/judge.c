@@ -89,6 +89,18 @@ judge_has_true_time(const struct judge *j, const struct copy *c)
     return !timeline_began(j->timeline, CLOCK_STEPS, 1u << c->origin, 0, NEVER);
 }
 
+/* Did the broker crash before it had run for `bound_ms` from `from` on?  A pause does not count. */
+static bool
+crashed_within(const struct judge *j, uint32_t broker, int64_t from, int64_t bound_ms)
+{
+    int64_t to = from + bound_ms;
+    EACH_ROW(incident, i, j->history, incidents)
+        if (i->kind == INCIDENT_PAUSE && i->broker == broker && i->ended_ms != WORLD_NEVER &&
+            (int64_t)i->began_ms >= from && (int64_t)i->began_ms <= to)
+            to += (int64_t)(i->ended_ms - i->began_ms);
+    return timeline_began(j->timeline, CRASHES, 1u << broker, from, to);
+}
+
 bool
 judge_was_unaware(const struct judge *j, const struct copy *first, const struct copy *second,
                   int64_t bound_ms)
@@ -99,8 +111,7 @@ judge_was_unaware(const struct judge *j, const struct copy *first, const struct 
                timeline_were_apart(t, 0, NEVER) ||
                timeline_were_two_down(t, j->history->prepared_at, NEVER);
     /* The second origin may have taken its decision while it could not store the message. */
-    return timeline_began(t, CRASHES, 1u << first->origin, first->stored_at,
-                          first->stored_at + bound_ms) ||
+    return crashed_within(j, first->origin, first->stored_at, bound_ms) ||
            timeline_lasted(t, DISK_TROUBLES, 1u << first->origin | 1u << second->origin,
                            first->stored_at, first->stored_at + bound_ms) ||
            timeline_spread(t, first->origin, first->stored_at, second->origin, second->stored_at,
