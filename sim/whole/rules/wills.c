@@ -200,10 +200,13 @@ check_is_sent_once(struct judge *j, const struct connection *c)
         bool was_false =
             c->heard_at > first->stored_at + LATENCY_MS &&
             timeline_were_apart(j->timeline, first->stored_at - PROMPT_MS, first->stored_at);
-        /* A broker and its clone both have the will, and may send it at the same moment. */
-        bool is_from_clone =
+        /* Two brokers may send the will at the same moment if one is a clone of the other, or if
+         * one restarts from a crash while the client connects to the other. */
+        bool is_simultaneous =
             first->origin != second->origin && second->stored_at <= first->stored_at + LATENCY_MS &&
-            timeline_was_cloned(j->timeline, c->broker, c->accepted_at, first->stored_at);
+            (timeline_was_cloned(j->timeline, c->broker, c->accepted_at, first->stored_at) ||
+             timeline_began(j->timeline, CRASHES, 1u << c->broker,
+                            first->stored_at - BOUND_will_sent_by_two, first->stored_at));
         /* The will also replaces the birth of a later connection that seems to be earlier. */
         const struct connection *next = judge_next_accepted(c);
         bool                     is_misordered =
@@ -212,7 +215,7 @@ check_is_sent_once(struct judge *j, const struct connection *c)
             !judge_excuses(j, EXCEPTION_will_repairs_state, repairs_state(j, first, second)) &&
             !judge_excuses(j, EXCEPTION_clocks_order_connections, is_misordered) &&
             !judge_excuses(j, EXCEPTION_will_sent_by_two,
-                           is_from_clone ||
+                           is_simultaneous ||
                                judge_was_unaware(j, first, second, BOUND_will_sent_by_two)))
             judge_violate(j, RULE_will_is_sent_once,
                           "%s of %s, which was at %c, was sent by %c at %.3f and by %c at %.3f",
