@@ -557,4 +557,26 @@ SCENARIO(a_share_holds_65536_messages_in_flight)
     expect_each_job_once();
 }
 
+/* Two brokers that wait for a third would not tell each other what is finished.  If one of them
+ * stops again, the other would repeat those messages. */
+SCENARIO(brokers_that_have_not_caught_up_exchange_their_progress)
+{
+    start_cluster(3);
+    struct actor *member = joins(A, 3600, 2, true);
+    world_run_for(3000);
+    stop_broker(C);
+    publish_jobs(connects(A, "client=source"), 3, 100);
+    world_run_for(1000);
+    net_isolate(1u << B);
+    stop_broker(A);
+    machine_start(A);
+    machine_start(C);
+    world_run_for(2500);
+    stop_broker(A);
+    world_run_for(15000);
+    reconnects(member, C, "present=1");
+    world_run_for(15000);
+    expect_each_job_once();
+}
+
 SCENARIOS_MAIN

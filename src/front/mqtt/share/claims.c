@@ -11,6 +11,7 @@ enum frame_type { TYPE_STATUS = 1, TYPE_GOODBYE };
 enum status_flag {
     STATUS_ASKS    = 1, /* the sender wants an answer */
     STATUS_PARTIAL = 2, /* further frames have the progress of the other slots */
+    STATUS_OFFER   = 4, /* only the progress counts, and only for a share with the same life */
 };
 
 static struct share_peers *
@@ -237,6 +238,27 @@ send_status(struct mqtt_share *s, uint32_t peer, uint64_t slots, uint32_t flags)
     return true;
 }
 
+static void
+send_status_in_parts(struct mqtt_share *s, uint32_t peer, uint32_t flags)
+{
+    uint32_t partial = STATUS_PARTIAL | (flags & STATUS_OFFER);
+    if (send_status(s, peer, PROGRESS_ALL_SLOTS, flags))
+        return;
+    for (uint32_t slot = 0; slot < PROGRESS_SLOTS; slot++)
+        if (!send_status(s, peer, UINT64_C(1) << slot, slot < PROGRESS_SLOTS - 1 ? partial : flags))
+            return;
+}
+
+/* A broker that waits for a third one may stop again before it has caught up.  Its linked peers
+ * must know by then what it has finished. */
+static void
+offer_progress(struct mqtt_share *s)
+{
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+        if (peers_of(s)->at[i].is_linked && peers_of(s)->at[i].knows_shares)
+            send_status_in_parts(s, i, STATUS_OFFER);
+}
+
 void
 claims_send(struct mqtt_share *s, bool repeats)
 {
@@ -256,17 +278,13 @@ claims_send(struct mqtt_share *s, bool repeats)
     }
     if (server_has_caught_up(s->server))
         c->sent_serial = c->own.serial;
+    else if (repeats && s->life.state == SHARE_ESTABLISHED)
+        offer_progress(s);
     if (due != 0)
         share_update_progress(s);
-    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
-        uint32_t flags = unanswered >> i & 1 ? STATUS_ASKS : 0;
-        if (!(due >> i & 1) || send_status(s, i, PROGRESS_ALL_SLOTS, flags))
-            continue;
-        for (uint32_t slot = 0; slot < PROGRESS_SLOTS; slot++)
-            if (!send_status(s, i, UINT64_C(1) << slot,
-                             slot < PROGRESS_SLOTS - 1 ? STATUS_PARTIAL : flags))
-                break;
-    }
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+        if (due >> i & 1)
+            send_status_in_parts(s, i, unanswered >> i & 1 ? STATUS_ASKS : 0);
 }
 
 void
@@ -358,7 +376,7 @@ apply_status(struct mqtt_share *s, uint32_t peer, const struct status *st)
         return;
     if (learn_progress(s, st))
         mqtt_save_share(server_mqtt(s->server), s);
-    if (st->flags & STATUS_PARTIAL)
+    if (st->flags & (STATUS_PARTIAL | STATUS_OFFER))
         return;
     *known = status_of(s, peer);
     if (st->claim.serial >= known->claim.serial) /* a relayed frame can be overtaken */
@@ -367,6 +385,15 @@ apply_status(struct mqtt_share *s, uint32_t peer, const struct status *st)
         known->answered = st->answered;
     known->awaits_answer |= st->flags & STATUS_ASKS;
     share_schedule_step(s, 0);
+}
+
+static struct mqtt_share *
+find_share_of(struct mqtt_server *mqtt, const struct status *st)
+{
+    if (!(st->flags & STATUS_OFFER))
+        return share_find_or_make(mqtt, st->name);
+    struct mqtt_share *s = share_find(mqtt, st->name);
+    return s && s->life.id == st->life.id ? s : NULL;
 }
 
 void
@@ -388,7 +415,7 @@ mqtt_server_on_share_frame(struct mqtt_server *mqtt, const struct addr *from, st
     if (type != TYPE_STATUS)
         return;
     share_progress_init(&st.progress);
-    struct mqtt_share *s = decode_status(&st, text) ? share_find_or_make(mqtt, st.name) : NULL;
+    struct mqtt_share *s = decode_status(&st, text) ? find_share_of(mqtt, &st) : NULL;
     if (s)
         apply_status(s, (uint32_t)(peer - mqtt->memberships.peers.at), &st);
     share_progress_fini(&st.progress);

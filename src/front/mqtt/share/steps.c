@@ -139,7 +139,7 @@ mqtt_memberships_tick(struct mqtt_server *mqtt)
         if (s->is_work)
             check_work_group(s);
         mqtt_membership_tick(s);
-        s->must_repeat = claims_unanswered(s) != 0;
+        s->must_repeat = claims_unanswered(s) != 0 || !server_has_caught_up(mqtt->server);
         unanswered |= server_has_caught_up(mqtt->server) ? claims_unanswered(s) : 0;
         if (s->must_repeat || s->count > 0 || s->progress.held_count > 0)
             share_schedule_step(s, 0);
