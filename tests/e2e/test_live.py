@@ -351,8 +351,8 @@ def test_rules_that_are_wrong_are_named(cluster):
     for rules, said in (("[topic ticks]\nstore = no\n", 'line 1: write [topic "FILTER"]'),
                         ('[topic "a/#/b"]\nstore = no\n', "line 1: "),
                         ('[topic "a"]\nstore = never\n', '[topic "a"], store: it must be yes or no'),
-                        ('[topic "a"]\nkeep = no\n', "it must be 1, for the newest message alone, or all"),
-                        ('[topic "a"]\nlose = no\n', "the settings of a topic are store, keep and expire")):
+                        ('[topic "a"]\nkeep = no\n', "a number of messages from 1 to 1000000, or all"),
+                        ('[topic "a"]\nlose = no\n', "are store, keep, retention and expire")):
         b = ruled(cluster, port, rules, "--check-config")
         done = subprocess.run(b.command(), capture_output=True, text=True, timeout=20,
                               cwd=cluster.folder, env=clean_env())
