@@ -105,10 +105,11 @@ find_rival(const struct unstored *u, const struct msg *m)
 void
 unstored_on_queued(struct broker *b, const struct msg *m, uint64_t serial, bool is_deferred)
 {
+    b->unstored.is_deferred[serial % UNSTORED_SERIALS] = is_deferred;
+
     struct retained_item *item = find_rival(&b->unstored, m);
     if (item)
         item->is_queued = true;
-    b->unstored.is_deferred[serial % UNSTORED_SERIALS] = is_deferred;
 }
 
 static bool
