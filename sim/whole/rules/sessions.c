@@ -232,7 +232,8 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
 
     int64_t bound =
         first->qos < 2 ? BOUND_qos1_repeated_after_fault : BOUND_qos2_repeated_without_replica;
-    int64_t from = first->at - LATENCY_MS, to = earlier_of(settled_at + bound, again->at);
+    int64_t from      = first->at - first->unread_ms - LATENCY_MS;
+    int64_t to        = earlier_of(settled_at + bound, again->at);
     int64_t rival_at  = rival_since(j, first);
     bool    has_moved = timeline_began(t, DISK_LOSSES, ANY_BROKER, from, again->at) ||
                      has_changed_brokers(first->connection, again->connection) || rival_at != NEVER;

@@ -101,12 +101,27 @@ check_is_seen(struct judge *j, const struct client *device, const struct client 
                       SECONDS(last ? last->at : NEVER));
 }
 
+/* If a bit flips in a will that no peer has yet, its broker has no state and the peers keep the
+ * previous one. */
+static bool
+is_only_will_damaged(const struct judge *j, const struct connection *c)
+{
+    return c->will && !c->will->copies && !c->client->state_at[c->broker] && c->ended_at != NEVER &&
+           timeline_began(j->timeline, 1 << INCIDENT_FLIPPED_BIT, 1u << c->broker, c->ended_at,
+                          NEVER) &&
+           timeline_is_lost(j->timeline, c->broker, c->ended_at, BOUND_lost_with_disk);
+}
+
 static void
 check_device(struct judge *j, const struct client *device)
 {
     const struct history    *h     = j->history;
     const struct message    *state = device->state_at[0];
     const struct connection *c     = device->last;
+    if (c && c->accepted_at == NEVER)
+        c = judge_previous_accepted(c);
+    if (c && judge_excuses(j, EXCEPTION_lost_with_disk, is_only_will_damaged(j, c)))
+        return;
     for (uint32_t broker = 1; broker < WORLD_BROKERS_MAX; broker++)
         if (h->started_at[broker] != NEVER && device->state_at[broker] != state) {
             judge_violate(j, RULE_states_are_equal, "%s has %s at A, and %s at %c", device->name,
@@ -114,8 +129,6 @@ check_device(struct judge *j, const struct client *device)
                           LETTER(broker));
             return;
         }
-    if (c && c->accepted_at == NEVER)
-        c = judge_previous_accepted(c);
     if (c)
         check_is_true(j, c, state);
     EACH_ROW(client, watcher, h, clients)

@@ -180,10 +180,14 @@ repairs_state(const struct judge *j, const struct copy *first, const struct copy
             other->message->publisher != first->message->publisher)
             continue;
         int64_t from = earlier_of(other->stored_at, first->stored_at);
+        /* A peer returns a message that its origin has lost in a crash. */
+        bool is_returned = other->origin == second->origin &&
+                           timeline_began(t, CRASHES, 1u << other->origin, other->stored_at,
+                                          other->stored_at + BOUND_will_sent_by_two);
         if (other->stored_at <= second->stored_at &&
             !timeline_was_calm(t, from, second->stored_at) &&
             second->stored_at <= timeline_quiet_at(t, other->stored_at, BOUND_will_repairs_state) &&
-            (other->stored_at >= first->stored_at ||
+            (other->stored_at >= first->stored_at || is_returned ||
              timeline_spread(t, other->origin, other->stored_at, second->origin, first->stored_at,
                              PROMPT_MS) == SPREAD_HELD_UP))
             return true;
