@@ -175,6 +175,7 @@ repair_note_bare(struct gossip *g, const struct damage *d, uint32_t but, size_t 
                          .in_vain   = but,
                          .wait_ms   = REPAIR_WAIT_MS,
                          .since     = now,
+                         .heads_by  = mono_after(now, but != 0 ? REPAIR_WAIT_MS : 0),
                          .hopeless  = too_large > 0,
                          .is_bare   = true,
                          .too_large = too_large};
@@ -287,6 +288,20 @@ holder_of(const struct gossip *g, const struct journal *j, const struct repair *
     return false;
 }
 
+/* A digest can arrive before the heads of another member that has the text. */
+static bool
+awaits_heads(const struct gossip *g, const struct journal *j, const struct repair *r,
+             struct mono now)
+{
+    const struct stream *s = journal_find(j, r->what.stream);
+    if (mono_reached(now, r->heads_by) || !s)
+        return false;
+    for (uint32_t i = 0; i < LINKS_MAX; i++)
+        if (g->link[i].up && s->known[g->link[i].member] < r->what.first)
+            return true;
+    return false;
+}
+
 /* Who has it says that it sends such messages later: see gossip_large.c. */
 static bool
 comes_later(const struct gossip *g, const struct journal *j, const struct repair *r)
@@ -349,8 +364,8 @@ repair_hope(const struct intake *in, const struct damage *d)
         r->what.lsn     = d->lsn;
         r->what.is_late = d->is_late;
     }
-    bool has_source =
-        r->state == REPAIR_ASKED || r->state == REPAIR_STORING || holder_of(g, in->j, r, &link);
+    bool has_source = r->state == REPAIR_ASKED || r->state == REPAIR_STORING ||
+                      holder_of(g, in->j, r, &link) || awaits_heads(g, in->j, r, in->now);
     bool is_delayed = comes_later(g, in->j, r) || (r->is_bare && !has_room_for(g, r));
     if (!is_delayed && (r->hopeless || !has_source))
         return none;
@@ -401,7 +416,10 @@ ask_for(struct gossip *g, struct journal *j, struct out *out, uint32_t i, struct
     struct repair *r = &g->repairs.at[i];
     uint32_t       link;
     if (!holder_of(g, j, r, &link)) {
-        put_off(&g->repairs, r, now);
+        if (awaits_heads(g, j, r, now))
+            want(r, mono_after(now, HEADS_SOON_MS));
+        else
+            put_off(&g->repairs, r, now);
         return;
     }
     send_pull(g, j, out, link, &r->what);

@@ -60,6 +60,8 @@ struct repair {
     struct mono       at;    /* WANTED: not before; ASKED: not longer; MENDED: since */
     /* The batch has left our log, and is wanted only for a damaged retained message. */
     bool is_retained;
+
+    struct mono heads_by; /* until then, a member that has not announced the batch may have it */
 };
 
 struct repairs {

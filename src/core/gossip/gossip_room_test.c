@@ -255,6 +255,30 @@ a_fetched_text_that_is_damaged_later_is_waited_for(void **state)
     lab_close(&l);
 }
 
+/* Broken when a subscriber is told that a message is gone, although the member that has its text
+ * announces it a moment later; or when the subscriber waits long for a member that does not. */
+static void
+a_digest_waits_for_the_heads_of_other_members(void **state)
+{
+    (void)state;
+    for (int announces = 0; announces < 2; announces++) {
+        struct lab l;
+        lab_open(&l);
+        assert_int_equal(get(&l.d, 0, batch_without_long(l.b[LARGE]), 0), ERR_OK);
+        assert_int_equal(get(&l.d, 0, again(l.b[SMALL]), 0), ERR_OK);
+        commit_all(&l.d);
+        turn(&l.d);
+        assert_int_equal(subscriber_wait_ms(&l, LARGE), CAUSAL_WAIT_MS);
+        if (announces)
+            get_heads(&l.d, 1, HEADS_FULL, STREAM, MESSAGES);
+        l.d.now = mono_after(l.d.now, announces ? HEADS_SOON_MS : REPAIR_WAIT_MS);
+        turn(&l.d);
+        assert_int_equal(sent(&l.d, 1, FRAME_PULL, 0) != NULL, announces);
+        assert_int_equal(subscriber_wait_ms(&l, LARGE) > 0, announces);
+        lab_close(&l);
+    }
+}
+
 int
 main(void)
 {
@@ -267,6 +291,7 @@ main(void)
         cmocka_unit_test(a_subscriber_joins_the_request_under_way),
         cmocka_unit_test(only_a_fresh_timeout_makes_subscribers_give_up),
         cmocka_unit_test(a_fetched_text_that_is_damaged_later_is_waited_for),
+        cmocka_unit_test(a_digest_waits_for_the_heads_of_other_members),
     };
     trace_set_sink(trace_drop, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);
