@@ -402,11 +402,22 @@ is_storing_messages(const struct sim *s)
     return false;
 }
 
+static uint32_t
+count_pulled_links(const struct sim *s)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->config.brokers; i++)
+        for (uint32_t k = 0; s->node[i].broker && k < LINKS_MAX; k++)
+            count += broker_gossip(s->node[i].broker)->link[k].asked;
+    return count;
+}
+
 void
 oracle_quiet(struct sim *s)
 {
     uint64_t before[FRAME_KIND_END], links = 0, moved = moves(s), retired = retirements(s);
     uint64_t repaired = s->repairs;
+    uint32_t pulled   = count_pulled_links(s);
     uint32_t up       = 0;
     bool     repairs  = s->damaged || s->had_older || is_fetching(s);
     for (uint32_t i = 0; i < s->config.brokers; i++)
@@ -423,6 +434,9 @@ oracle_quiet(struct sim *s)
     sim_must(s, sim_vectors_are_equal(s) && !is_storing_messages(s), "L1: level no more", 0);
     moved   = moves(s) - moved;
     retired = retirements(s) - retired;
+    /* When a stream retires, a broker may pull its newest messages, but only once for each link. */
+    pulled = count_pulled_links(s) - pulled;
+    repairs |= retired > 0 && pulled > 0 && s->frames[FRAME_PULL] - before[FRAME_PULL] == pulled;
     /* A repair may bring an old record, so its broker compares its records with each peer. */
     uint64_t compared = (s->repairs - repaired) * (up - 1);
     for (int kind = 0; kind < FRAME_KIND_END; kind++) {
