@@ -360,6 +360,24 @@ a_copy_is_relayed_only_if_it_is_news(void **state)
     assert_string_equal(pull_bodies(f, f->lamp), "12");
 }
 
+/* Only the first batch of a stream names its origin, and a relayed message may come without it. */
+static void
+a_message_is_relayed_without_its_origin(void **state)
+{
+    struct unstored_fixture *f = *state;
+    struct entry             e;
+    struct batch            *first = seal_at_peer(f, 1, STATE, "1");
+    get(&f->d, 0,
+        &(struct frame){
+            .kind  = FRAME_HEADS,
+            .heads = {.head = &(struct head){.stream = STREAM, .head = 1}, .count = 1}});
+    set_room(f, false);
+    get_push(&f->d, 0, seal_at_peer(f, 2, STATE, "2"));
+    assert_int_equal(broker_pull(f->d.b, f->lamp, &e), ERR_OK);
+    assert_true(str_eq(e.origin, ORIGIN_UNKNOWN));
+    blob_drop(first);
+}
+
 static void
 publish_states(struct unstored_fixture *f, uint32_t count, const char *body)
 {
@@ -495,6 +513,8 @@ main(void)
         cmocka_unit_test_setup_teardown(a_later_time_replaces_the_message_of_a_peer, open_fixture,
                                         close_fixture),
         cmocka_unit_test_setup_teardown(a_copy_is_relayed_only_if_it_is_news, open_fixture,
+                                        close_fixture),
+        cmocka_unit_test_setup_teardown(a_message_is_relayed_without_its_origin, open_fixture,
                                         close_fixture),
         cmocka_unit_test_setup_teardown(waiting_retained_messages_are_limited, open_fixture,
                                         close_fixture),
