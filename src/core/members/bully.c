@@ -97,9 +97,23 @@ canvass(struct bully *b, struct mono now)
     enter(b, BULLY_CANVASS, mono_after(now, BULLY_CANVASS_MS));
 }
 
+/* Whoever claims is waited for again; and so is whoever is lower, since that one has no reason
+ * to claim any more. */
 static void
-settle(struct bully *b)
+forgive(struct bully *b, const struct roster_view *view, int holder)
 {
+    for (int i = 0; i < MEMBERS_MAX; i++)
+        if (addr_cmp(&view->at[i].addr, &view->at[holder].addr) <= 0)
+            b->passed_over[i] = 0;
+}
+
+/* The holder of the accepted token is reachable again, which ends the election like a claim. */
+static void
+settle(struct bully *b, const struct roster_view *view)
+{
+    int holder = find_holder(view, &b->accepted);
+    CHECK(holder >= 0);
+    forgive(b, view, holder);
     bool own = b->accepted.nonce == b->nonce && addr_cmp(&b->accepted.addr, &b->self) == 0;
     enter(b, own ? BULLY_LEAD : BULLY_FOLLOW, MONO_NEVER);
 }
@@ -117,16 +131,6 @@ claim(struct bully *b, struct bully_do *out)
     out->persist = true;
     out->token   = b->pending;
     out->epoch   = b->epoch;
-}
-
-/* Whoever claims is waited for again; and so is whoever is lower, since that one has no reason
- * to claim any more. */
-static void
-forgive(struct bully *b, const struct roster_view *view, int holder)
-{
-    for (int i = 0; i < MEMBERS_MAX; i++)
-        if (addr_cmp(&view->at[i].addr, &view->at[holder].addr) <= 0)
-            b->passed_over[i] = 0;
 }
 
 static void
@@ -222,7 +226,7 @@ static void
 tick_canvass(struct bully *b, struct mono now, const struct roster_view *view, struct bully_do *out)
 {
     if (!needs_election(b, view)) {
-        settle(b);
+        settle(b, view);
         return;
     }
     b->asked &= view->linked;
@@ -246,7 +250,7 @@ static void
 tick_defer(struct bully *b, struct mono now, const struct roster_view *view)
 {
     if (!needs_election(b, view)) {
-        settle(b);
+        settle(b, view);
     } else if (!is_eligible(b, view, b->waited)) {
         canvass(b, now);
     } else if (mono_reached(now, b->deadline)) {

@@ -144,6 +144,22 @@ who_was_passed_over_is_waited_for_again(void **state)
     assert_true(b.passed_over[2] != 0); /* it is higher, and did not claim */
 }
 
+/* A broker would claim beside a higher one that it had passed over during a cut long ago. */
+static void
+a_coordinator_that_returns_ends_the_passing_over(void **state)
+{
+    (void)state;
+    struct bully       b;
+    struct roster_view view = view_of_three(&b);
+    (void)show(&b, &view, FRAME_COORDINATOR, (struct token){7, addr_of(2), view.at[2].nonce});
+    view.reachable &= ~(1u << 2);
+    (void)bully_tick(&b, (struct mono){1}, &view);
+    b.passed_over[1] = view.at[1].nonce;
+    view.reachable |= 1u << 2;
+    (void)bully_tick(&b, (struct mono){2}, &view);
+    assert_int_equal(b.passed_over[1], 0);
+}
+
 /* Without it a restarted lower broker does not learn whom to follow. */
 static void
 election_is_answered_with_the_token(void **state)
@@ -371,6 +387,7 @@ main(void)
         cmocka_unit_test(a_failed_claim_is_never_repeated),
         cmocka_unit_test(an_election_asks_the_higher_ones_once),
         cmocka_unit_test(who_was_passed_over_is_waited_for_again),
+        cmocka_unit_test(a_coordinator_that_returns_ends_the_passing_over),
         cmocka_unit_test(election_is_answered_with_the_token),
         cmocka_unit_test(a_lower_claim_is_answered_by_a_claim),
         cmocka_unit_test(a_lower_token_is_refused_and_its_holder_told),
