@@ -1,6 +1,8 @@
 /* A QoS 2 publish that its client repeats after a crash of the broker is stored once. */
 #include "sim/whole/scenarios/kit.h"
 
+#include "front/mqtt/mqtt.h"
+
 static void
 restart_after_crash(uint32_t broker)
 {
@@ -408,6 +410,18 @@ SCENARIO(a_publish_is_stored_once_after_a_stale_session_has_won)
     await_cluster();
     repeats_publish(meter, A, "present=1");
     expect_text(stored(A, "t"), "x");
+}
+
+/* A session may take a higher stamp while a late takeover closes its connection.  The broker would
+ * then forget that the winner does not know of its publishes.  That needs a packet between the
+ * rival's record and its TAKE, so this test makes the calls itself. */
+SCENARIO(a_higher_stamp_does_not_undo_a_late_takeover)
+{
+    struct mqtt_session session = {.stamp = 5, .awaiting_pubrel_count = 1};
+    start_cluster(1);
+    mqtt_dedup_on_late_takeover(&session);
+    session.stamp = 9;
+    expect_that(mqtt_dedup_stamp_limit(&session) == 5);
 }
 
 SCENARIOS_MAIN
