@@ -46,6 +46,7 @@ struct erasing {
     bool                     is_stepping; /* a step is queued, or follows after a pause */
     uint64_t                 commits;     /* the server's count after the last step */
     struct deletion_progress progress;    /* as the store has last reported it */
+    struct mono              busy_until;  /* steps have pauses until then */
 };
 
 struct embedded {

@@ -1,8 +1,8 @@
 /* erasing.c - schedules the steps in which the store erases messages (store/store_erase.h).
  *
  * A timer begins a round, and each step that leaves work is followed by another.  While commits
- * arrive, a pause as long as the step lies between two steps, so that erasing takes at most half of
- * the store's time. */
+ * arrive, a pause longer than the step lies between two steps, so that erasing takes at most half
+ * of the store's time. */
 #include "server/embedded/store_jobs.h"
 
 #include "base/blob.h"
@@ -15,6 +15,7 @@ enum {
     ROUND_INTERVALS = 2, /* sync intervals between two rounds, since a round costs a sync, too */
     PERIOD_PARTS    = 4, /* rounds in the shortest retention period, at least */
     PAUSE_MS_MAX    = 100,
+    BUSY_MS         = 100, /* after a commit, the next one is expected for so long */
 };
 
 /* ---- rules ---- */
@@ -136,10 +137,12 @@ on_erase_done(struct server *s, struct erase_job *j)
     if (!j->more)
         deleting_report(s);
     struct mono at = x->round_at;
-    if (j->more && x->commits == s->counters.commits)
+    if (x->commits != s->counters.commits)
+        x->busy_until = mono_after(server_now(s), BUSY_MS);
+    if (j->more && mono_reached(server_now(s), x->busy_until))
         at = server_now(s);
     else if (j->more)
-        at = mono_after(server_now(s), j->took_ms < PAUSE_MS_MAX ? j->took_ms + 1 : PAUSE_MS_MAX);
+        at = mono_after(server_now(s), j->took_ms < PAUSE_MS_MAX ? j->took_ms + 2 : PAUSE_MS_MAX);
     else if (x->progress.phase == DELETION_WAL || x->progress.phase == DELETION_FREE_PAGES)
         at = mono_min(at, mono_after(server_now(s), ROUND_MS_MIN));
     x->is_stepping = j->more;

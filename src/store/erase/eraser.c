@@ -12,9 +12,10 @@
 #include "store/wal/store_room.h"
 
 enum {
-    BUDGET_BUSY      = 2048,
+    BUDGET_BUSY      = 512,
     BUDGET_IDLE      = 16384,
     BUDGET_MAX       = 65536,
+    IDLE_STEPS       = 64, /* without a commit; fewer may fit between two publishes */
     KEEP_COST_MAX    = 2048 * COST_ERASE, /* then a round begins before its time */
     SHRINK_PAGES_MIN = 64,                /* the file shrinks if it gains so much, */
     SHRINK_PARTS     = 16,                /* and this part of its size */
@@ -330,8 +331,10 @@ static void
 begin_step(struct store *s, struct wall now)
 {
     struct eraser *x = s->eraser;
-    uint64_t budget  = (s->lsn == x->step_lsn ? BUDGET_IDLE : BUDGET_BUSY) + 2 * x->arrived_cost;
-    x->budget        = budget < BUDGET_MAX ? budget : BUDGET_MAX;
+    x->quiet_steps   = s->lsn == x->step_lsn ? x->quiet_steps + 1 : 0;
+    uint64_t budget =
+        (x->quiet_steps >= IDLE_STEPS ? BUDGET_IDLE : BUDGET_BUSY) + 2 * x->arrived_cost;
+    x->budget = budget < BUDGET_MAX ? budget : BUDGET_MAX;
     x->cost = x->arrived_cost = 0;
     x->step_lsn               = s->lsn;
     x->now                    = now;
