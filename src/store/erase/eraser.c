@@ -331,10 +331,12 @@ static void
 begin_step(struct store *s, struct wall now)
 {
     struct eraser *x = s->eraser;
-    x->quiet_steps   = s->lsn == x->step_lsn ? x->quiet_steps + 1 : 0;
-    uint64_t budget =
-        (x->quiet_steps >= IDLE_STEPS ? BUDGET_IDLE : BUDGET_BUSY) + 2 * x->arrived_cost;
-    x->budget = budget < BUDGET_MAX ? budget : BUDGET_MAX;
+    if (s->lsn != x->step_lsn && x->step_lsn > 0)
+        x->busy_steps = IDLE_STEPS;
+    else if (x->busy_steps > 0)
+        x->busy_steps--;
+    uint64_t budget = (x->busy_steps == 0 ? BUDGET_IDLE : BUDGET_BUSY) + 2 * x->arrived_cost;
+    x->budget       = budget < BUDGET_MAX ? budget : BUDGET_MAX;
     x->cost = x->arrived_cost = 0;
     x->step_lsn               = s->lsn;
     x->now                    = now;

@@ -65,7 +65,7 @@ struct eraser {
     uint64_t keep_cost;      /* of erasing as much as came under `keep` since the round began */
     uint64_t arrived_cost;   /* the same for all messages with an end, since the last step */
     uint64_t step_lsn;       /* the end of the log at the last step */
-    uint64_t quiet_steps;    /* since the log last grew */
+    uint32_t busy_steps;     /* steps without a commit until the broker counts as idle */
 
     struct wall now;          /* of the current step */
     uint64_t    cost, budget; /* what the step has spent, and may spend */
