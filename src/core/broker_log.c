@@ -31,7 +31,8 @@ log_recover(struct broker *b, const struct recovered *was)
 {
     const struct stamp_ceiling ceiling = was ? was->ceiling : (struct stamp_ceiling){0};
     stamp_merge(&b->clock, ceiling.stamp);
-    b->recovery_ends = ceiling.is_open ? mono_after(b->now, RECOVERY_MS) : MONO_NEVER;
+    b->recovery_ends     = ceiling.is_open ? mono_after(b->now, RECOVERY_MS) : MONO_NEVER;
+    b->repeats.start_lsn = b->journal.lsn;
     if (ceiling.is_open)
         b->repeats.ceiling = b->deferral.ceiling = b->deferral.next_ceiling = ceiling.stamp;
 }
@@ -45,7 +46,10 @@ log_is_recovering(const struct broker *b)
 bool
 broker_may_repeat(const struct broker *b, const struct entry *e)
 {
-    return repeats_have(&b->repeats, e);
+    /* A peer with a slow disk may announce the last messages of our earlier process only later. */
+    bool is_returned = e->lamport < b->repeats.ceiling && e->lsn > b->repeats.start_lsn &&
+                       str_eq(e->origin, b->origin);
+    return is_returned || repeats_have(&b->repeats, e);
 }
 
 bool

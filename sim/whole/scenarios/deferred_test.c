@@ -271,6 +271,21 @@ expect_one_toggle(struct actor *lamp)
     expect_text(payloads(lamp), "toggle next");
 }
 
+/* The command waits behind a slow commit at the peer, which therefore announces it only later. */
+SCENARIO(a_crash_repeats_no_deferred_message_that_a_peer_announces_late)
+{
+    start_cluster(2);
+    struct actor *lamp   = connect_lamp(A, "client=lamp expiry=3600");
+    struct actor *sensor = connect_busy_sensor(A);
+    disk_set_slow(B, 1500, 0);
+    publishes(sensor, "topic=other payload=urgent qos=1");
+    publish_at_most_once(sensor, "topic=t payload=toggle");
+    machine_kill(A);
+    start_broker(A);
+    disk_set_slow(B, 0, 0);
+    expect_one_toggle(lamp);
+}
+
 /* A broker would forget its crash if it is restarted before it has met its peer. */
 SCENARIO(a_restart_before_the_peer_returns_repeats_no_deferred_message)
 {

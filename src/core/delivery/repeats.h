@@ -5,9 +5,9 @@
  * command such as TOGGLE must not be carried out twice, so the MQTT server skips them.
  *
  * The broker cannot know which messages its earlier process has delivered.  It suspects those that
- * it lacks when a member first announces them, unless their stamps are above that process's ceiling
- * (core/log/deferral.h).  If it stops before it has fetched them, it leaves that ceiling on the
- * disk for its next process. */
+ * it lacks when a member first announces them, and its own that it fetches, unless their stamps are
+ * above that process's ceiling (core/log/deferral.h).  If it stops before it has fetched them, it
+ * leaves that ceiling on the disk for its next process. */
 #ifndef CORE_DELIVERY_REPEATS_H
 #define CORE_DELIVERY_REPEATS_H
 
@@ -19,8 +19,9 @@ enum { REPEAT_RANGES_MAX = 4 * MEMBERS_MAX };
 
 /* A zeroed struct suspects no message. */
 struct repeats {
-    uint64_t ceiling; /* that of the process that crashed; 0: there was no crash */
-    uint32_t heard;   /* a bit for each roster slot whose announcement was taken */
+    uint64_t ceiling;   /* that of the process that crashed; 0: there was no crash */
+    uint64_t start_lsn; /* the end of the log when this process started */
+    uint32_t heard;     /* a bit for each roster slot whose announcement was taken */
     uint32_t count;
     struct repeat_range {
         uint64_t stream, first, last;
