@@ -710,4 +710,24 @@ SCENARIO(a_restart_keeps_the_rank_of_a_clock_that_is_ahead)
     expect_text(stored(A, "state"), "online offline online");
 }
 
+/* A clone sends the will from its copy of the row, and the original would send it from the record.
+ */
+SCENARIO(a_will_that_is_the_retained_state_is_not_sent_again)
+{
+    start_cluster(3);
+    struct actor *lamp = lamp_connects(A, "clean");
+    world_run_for(12000);
+    stop_broker(B);
+    machine_kill(A);
+    vanishes(lamp);
+    disk_back_up(A);
+    disk_restore(B, A);
+    disk_erase(A);
+    start_broker(B);
+    world_run_for(3000);
+    start_broker(A);
+    world_run_for(30000);
+    expect_text(stored(C, "state"), "online offline");
+}
+
 SCENARIOS_MAIN

@@ -570,7 +570,9 @@ bool
 mqtt_state_is_later(struct str headers, uint64_t client, uint64_t rank)
 {
     uint64_t its_client, its_rank = read_state_line(headers, &its_client);
-    return rank != 0 && its_client == client && connection_of(its_rank) > connection_of(rank);
+    bool     is_its_will = its_rank == rank + 1;
+    return rank != 0 && its_client == client &&
+           (is_its_will || connection_of(its_rank) > connection_of(rank));
 }
 
 void

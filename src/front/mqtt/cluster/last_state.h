@@ -130,7 +130,7 @@ void mqtt_last_states_save_stored(struct mqtt_server *mqtt);
  * one, or has seen it end and has dealt with its will. */
 bool mqtt_last_state_is_over(const struct mqtt_server *mqtt, uint64_t client, uint64_t rank);
 /* Returns true if a message with these headers is a state message of the client, from a later
- * connection than the one with this rank. */
+ * connection than the one with this rank, or the will that belongs to this rank. */
 bool mqtt_state_is_later(struct str headers, uint64_t client, uint64_t rank);
 
 /* ---- news from other brokers ---- */
