@@ -17,12 +17,17 @@ check_is_accepted(struct judge *j, const struct connection *c)
 }
 
 /* Returns when the broker let go of a connection that the client had not closed.  A client does not
- * notice that a machine has lost its power. */
+ * notice that a machine has lost its power.  And if the keep alive ends during a cut, TCP may take
+ * a minute to deliver the close. */
 static int64_t
 closed_at(const struct judge *j, const struct connection *c)
 {
-    return earlier_of(c->closed_at,
-                      timeline_next(j->timeline, CRASHES, 1u << c->broker, c->opened_at));
+    int64_t at         = c->closed_at,
+            timeout_at = earlier_of(c->ended_at, j->history->ended_at) + 2 * c->keep_alive_ms;
+    if (c->keep_alive_ms > 0 &&
+        judge_was_disturbed(j, c, timeout_at - c->keep_alive_ms, timeout_at))
+        at = earlier_of(at, timeout_at);
+    return earlier_of(at, timeline_next(j->timeline, CRASHES, 1u << c->broker, c->opened_at));
 }
 
 static void

@@ -308,6 +308,15 @@ may_have_skipped(const struct judge *j, const struct delivery *d)
     return false;
 }
 
+/* A client may leave before it reads that mqtt-acks needs more brokers than are running. */
+static bool
+may_be_refused(const struct timeline *t, const struct attempt *a)
+{
+    return a->answer == ANSWER_REFUSED ||
+           (a->answer != ANSWER_STORED && a->disks > 1 &&
+            timeline_were_two_down(t, a->sent_at - LATENCY_MS, a->sent_at));
+}
+
 /* The client got `late`, although it had got `overtaker`, which was published after it. */
 static void
 check_overtaking(struct judge *j, const struct delivery *late, const struct message *overtaker)
@@ -329,7 +338,7 @@ check_overtaking(struct judge *j, const struct delivery *late, const struct mess
                 CHECK(first->connection && second->connection);
                 /* Order is kept within a session, and a refused message has no place in it. */
                 if (first->connection->session != second->connection->session ||
-                    first->answer == ANSWER_REFUSED)
+                    may_be_refused(t, first))
                     return;
                 is_held_up |= timeline_spread(t, first->broker, first->sent_at, second->broker,
                                               second->sent_at,

@@ -154,6 +154,14 @@ may_repeat(struct judge *j, const struct delivery *first, const struct delivery 
                                 earlier_of(first->finished_at, first->connection->ended_at))))
         return true;
 
+    /* The member's session has gone on from an old copy, and resends what that has in flight. */
+    if (judge_excuses(j, EXCEPTION_qos2_repeated_without_replica,
+                      again->qos == 2 && again->has_dup_flag &&
+                          again->connection->client == first->connection->client &&
+                          again->connection->broker != first->connection->broker &&
+                          timeline_were_two_down(t, first->at, again->at)))
+        return true;
+
     /* Both sides may have taken the message for theirs long before a member had room for it. */
     int64_t from  = first->message->attempts->sent_at;
     int64_t until = earlier_of(in_flight_until(j, first), again->at);
