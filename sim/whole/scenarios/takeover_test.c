@@ -175,4 +175,23 @@ SCENARIO(changes_among_many_filters_reach_the_other_brokers)
                 "301 1");
 }
 
+/* A restarted broker would take the late answer about one client for that about another, whose
+ * session would be lost. */
+SCENARIO(an_answer_to_the_previous_process_is_ignored)
+{
+    start_cluster(2);
+    struct actor *gate = connects(A, "client=gate expiry=3600");
+    struct actor *lamp = connects(A, "client=lamp expiry=3600");
+    subscribes(gate, "filter=g qos=1");
+    subscribes(lamp, "filter=t qos=1");
+    world_run_for(3000);
+    disk_set_slow(A, 400, 0);
+    dials(B, "client=gate expiry=3600");
+    world_run_for(10);
+    machine_kill(B);
+    machine_start(B);
+    world_run_for(100);
+    reconnects(lamp, B, "present=1");
+}
+
 SCENARIOS_MAIN
