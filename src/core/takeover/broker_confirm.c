@@ -44,15 +44,16 @@ dismiss_give(struct broker *b, struct give *g)
 void
 confirm_ask(struct broker *b, struct give *g, uint64_t doubted_stamp)
 {
-    const struct frame question = {.kind = FRAME_TAKE,
-                                   .take = {.route = {g->to, b->self, 0},
-                                            .id    = pool_handle(g) | QUESTION_BIT,
-                                            .key   = g->key,
-                                            .user  = g->user,
-                                            .flags = TAKE_LATE}};
-    g->state                    = GIVE_DOUBTED;
-    g->doubted_stamp            = doubted_stamp;
-    g->until                    = mono_after(b->now, CONFIRM_MS);
+    const struct frame question = {
+        .kind = FRAME_TAKE,
+        .take = {.route = {g->to, b->self, 0},
+                 .id    = take_toggle_nonce(b, pool_handle(g)) | QUESTION_BIT,
+                 .key   = g->key,
+                 .user  = g->user,
+                 .flags = TAKE_LATE}};
+    g->state         = GIVE_DOUBTED;
+    g->doubted_stamp = doubted_stamp;
+    g->until         = mono_after(b->now, CONFIRM_MS);
     list_push_back(&b->takeover.doubted, &g->in);
     if (!route_reply(b, g->link, &g->to, &question))
         dismiss_give(b, g);
@@ -62,7 +63,9 @@ bool
 confirm_on_give(struct broker *b, const struct frame_give *answer)
 {
     struct give *g =
-        answer->id & QUESTION_BIT ? pool_find(&b->takeover.gives, answer->id ^ QUESTION_BIT) : NULL;
+        answer->id & QUESTION_BIT
+            ? pool_find(&b->takeover.gives, take_toggle_nonce(b, answer->id) ^ QUESTION_BIT)
+            : NULL;
     if (!g || g->state != GIVE_DOUBTED || addr_cmp(&g->to, &answer->route.from) != 0)
         return false;
     if (answer->what.kind != HANDOVER_NEWER) {

@@ -123,13 +123,10 @@ begin_storing(struct broker *b, struct take *t)
     b->takeover.changes = 0; /* check at the next tick: everything may be on disk already */
 }
 
-/* Turns the handle of a take into the id of its frames, and back.  Each process begins with the
- * same handles, so without its nonce it could take an answer that was meant for its predecessor.
- * The low 33 bits stay, so that no id is 0. */
-static uint64_t
-toggle_nonce(const struct broker *b, uint64_t id)
+uint64_t
+take_toggle_nonce(const struct broker *b, uint64_t id)
 {
-    return id ^ roster_member(&b->roster, ROSTER_SELF)->nonce >> 33 << 33;
+    return id ^ roster_member(&b->roster, ROSTER_SELF)->nonce >> 36 << 33;
 }
 
 /* Sends TAKE to the member in `slot`. Returns false if there is no path to the member, or if it has
@@ -142,7 +139,7 @@ send_take(struct broker *b, const struct take *t, uint8_t slot, uint8_t flags)
            route_send(b, &m->addr,
                       &(struct frame){.kind = FRAME_TAKE,
                                       .take = {.route = {m->addr, b->self, 0},
-                                               .id    = toggle_nonce(b, pool_handle(t)),
+                                               .id    = take_toggle_nonce(b, pool_handle(t)),
                                                .key   = t->key,
                                                .stamp = t->stamp,
                                                .user  = t->user,
@@ -275,7 +272,7 @@ on_give(struct broker *b, const struct frame_give *g)
 {
     struct takeover       *all  = &b->takeover;
     const struct handover *what = &g->what;
-    struct take           *t    = pool_find(&all->takes, toggle_nonce(b, g->id));
+    struct take           *t    = pool_find(&all->takes, take_toggle_nonce(b, g->id));
     int                    slot = roster_find(&b->roster, &g->route.from);
     if (slot <= ROSTER_SELF)
         return;

@@ -296,4 +296,9 @@ bool owned_drop(struct takeover *t, uint64_t handle);
 MUST_USE bool broker_find_checkpoint(struct broker *b, const struct record *r, uint64_t nonce,
                                      struct vector *seen, uint64_t *stamp);
 
+/* Turns a handle into the id of its frames, and back.  Each process begins with the same handles,
+ * so without its nonce it could take an answer that was meant for its predecessor.  Only the bits
+ * 33 to 60 change, so no id is 0, and the flags above them stay. */
+uint64_t take_toggle_nonce(const struct broker *b, uint64_t id);
+
 #endif
