@@ -149,9 +149,10 @@ check_attempts(struct judge *j, const struct message *m)
         return;
     int64_t from = m->attempts->sent_at - BOUND_attempts_counted_again;
     int64_t to   = is_dead_twice ? NEVER : last_at;
-    if (!judge_excuses(j, EXCEPTION_attempts_counted_again,
-                       timeline_lasted(j->timeline, CRASHES | STOPS, ANY_BROKER, from, to) ||
-                           timeline_were_apart(j->timeline, from, to)))
+    if (!judge_excuses(
+            j, EXCEPTION_attempts_counted_again,
+            timeline_lasted(j->timeline, CRASHES | STOPS | DISK_TROUBLES, ANY_BROKER, from, to) ||
+                timeline_were_apart(j->timeline, from, to)))
         judge_violate(j, RULE_job_has_limited_attempts, "%s had %u attempts%s", m->text, attempts,
                       is_dead_twice ? " and two dead letters" : "");
 }
