@@ -286,6 +286,31 @@ SCENARIO(a_crash_repeats_no_deferred_message_that_a_peer_announces_late)
     expect_one_toggle(lamp);
 }
 
+/* A second crash leaves a record only at the peer, so the peer's replica replaces the session. */
+SCENARIO(a_replica_of_the_session_repeats_no_qos_0_message)
+{
+    start_cluster(2);
+    struct actor *lamp = connect_lamp(A, "client=lamp expiry=3600");
+    subscribes(lamp, "filter=other qos=2");
+    subscribes(lamp, "filter=command qos=0");
+    struct actor *sensor = connect_busy_sensor(A);
+    publishes(sensor, "topic=other payload=replicated qos=2");
+    world_run_for(100);
+    publishes(sensor, "topic=command payload=toggle qos=1");
+    world_run_for(10);
+    machine_kill(A);
+    disk_back_up(A);
+    start_broker(A);
+    world_run_for(3000);
+    machine_kill(A);
+    disk_restore(A, A);
+    start_broker(A);
+    await_cluster();
+    reconnects(lamp, A, "present=1");
+    world_run_for(5000);
+    expect_text(payloads(lamp), "replicated toggle");
+}
+
 /* A broker would forget its crash if it is restarted before it has met its peer. */
 SCENARIO(a_restart_before_the_peer_returns_repeats_no_deferred_message)
 {

@@ -597,10 +597,15 @@ mqtt_adopt_session(struct conn *c, struct str client, const struct taken *taken,
     if (is_better(taken->session, own) && is_alive(mqtt->server, taken)) {
         bool     is_sure = is_latest(taken);
         uint64_t limit   = mqtt_dedup_stamp_limit(own);
+        /* A copy does not know which QoS 0 messages the client got here just before a crash. */
+        uint64_t qos0_from_lsn = own ? own->qos0_from_lsn : 0;
         if (own)
             mqtt_session_forget(own);
         unpack_session(c, client, taken, is_sure);
-        mqtt_dedup_limit_stamp(mqtt_session_find(mqtt, client), limit);
+        struct mqtt_session *s = mqtt_session_find(mqtt, client);
+        mqtt_dedup_limit_stamp(s, limit);
+        if (s && taken->session->kind != HANDOVER_SESSION)
+            s->qos0_from_lsn = qos0_from_lsn;
         return !is_sure || !is_complete;
     }
     if (own && !own->is_lent) {
