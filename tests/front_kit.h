@@ -23,6 +23,7 @@
 #include "front/groups.h"
 #include "front/take.h"
 #include "front/users.h"
+#include "front/range.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -303,6 +304,12 @@ const struct vector *
 server_vector(const struct server *s)
 {
     return &s->has;
+}
+
+uint64_t
+server_visible_stamp(const struct server *s)
+{
+    return server_stamp(s);
 }
 
 const struct vector *
@@ -636,6 +643,16 @@ server_read_records(struct server *s, struct str prefix, records_found *found, v
             row[i--] = row[--set.rows];
     qsort(row, set.rows, sizeof *row, lab_by_record_key);
     found(ctx, &set);
+}
+
+/* There is no reader's thread, so the queue for ranges counts as full. */
+enum err
+server_read_range(struct conn *c, const struct range *range, struct range_visitor *visitor)
+{
+    (void)c;
+    (void)range;
+    (void)visitor;
+    return ERR_BUSY;
 }
 
 /* No topic has a retained message. */

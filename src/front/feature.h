@@ -19,6 +19,7 @@ enum feature {
     FEATURE_COVERED,  /* reading only once the broker covers a cursor (AWAIT_COVERED) */
     FEATURE_COPIES,   /* waiting for all copies, or for more than `copies_max` (AWAIT_COPIES) */
     FEATURE_DELETE,   /* deleting messages */
+    FEATURE_RANGES,   /* the last messages, ranges of time, and series (range.h) */
     FEATURE_COUNT
 };
 

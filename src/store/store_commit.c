@@ -40,7 +40,8 @@ append_gap(struct store *s, const struct batch *b)
     enum err err = sql_run(s->db, q);
     if (err != ERR_OK)
         return err;
-    s->lsn = e.lsn;
+    s->lsn   = e.lsn;
+    e.gap_to = b->gap_last;
     segment_add(&s->segment, NULL, &e);
     record_coverage_add_missed(s, b->stream, b->first, b->gap_last);
     return ERR_OK;
@@ -159,6 +160,7 @@ append_message(struct store *s, struct waiting *w, uint32_t i, struct topic *fou
     if (err != ERR_OK)
         return err;
     s->lsn = e.lsn;
+    e.wall = b->wall;
     segment_add(&s->segment, topic, &e);
     if (!topic && !(m->flags & MSG_DELETED)) /* it may be a record */
         record_coverage_add_missed(s, mark.stream, mark.seq, mark.seq);

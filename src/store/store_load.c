@@ -127,6 +127,8 @@ take_message(struct store *s, sqlite3_stmt *q)
     struct topic *t     = NULL;
     struct mark   mark  = {sql_u64(q, 1), sql_u64(q, 2)};
     struct entry  e     = {.lsn = sql_u64(q, 0), .mark = mark, .lamport = sql_u64(q, 3)};
+    e.wall.ms           = sqlite3_column_int64(q, 5);
+    e.gap_to            = sql_u64(q, 6) & ROW_GAP ? mark.seq : 0;
     if (topic > 0 && topic <= s->topics.count) /* else it is damaged: every reader finds out */
         t = s->topics.at[topic - 1];
     if (t && e.lsn > tally_point_of(s, t->id).lsn)
@@ -206,8 +208,10 @@ load_state(struct store *s)
     if (e == ERR_OK)
         e = each_row(s, "SELECT topics, lsn FROM removals", 0, take_removal);
     if (e == ERR_OK)
-        e = each_row(s, "SELECT lsn, stream, seq, lamport, topic FROM messages WHERE lsn >= ?1",
-                     from, take_message);
+        e = each_row(
+            s,
+            "SELECT lsn, stream, seq, lamport, topic, wall_ms, flags FROM messages WHERE lsn >= ?1",
+            from, take_message);
     if (e == ERR_OK && s->promises)
         e = record_coverage_load(s);
     if (e == ERR_OK)

@@ -133,11 +133,18 @@ struct segment_topic {
     uint16_t first, last, count;
 };
 
+/* The times of some messages, by their origins' clocks; both ends are inclusive. */
+struct time_span {
+    struct wall earliest, latest;
+};
+enum { SEGMENT_TIMES_BYTES = 16 };
+
 /* The segment that grows: written once it is whole, rebuilt from messages at start. */
 struct segment {
     uint64_t              lsn_first;
     uint64_t              stamp;
     struct vector         marks; /* the highest of each stream */
+    struct time_span      times;
     struct segment_topic *topic;
     uint32_t              count, cap, bare_slot;
     uint16_t              next[SEGMENT_ROWS_MAX]; /* the next row of the same topic */

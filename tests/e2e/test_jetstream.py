@@ -486,6 +486,14 @@ def test_work_groups_and_delays(a):
     assert_refused(a.http("POST", "/topics/later", b"x", {"Hearsay-Delay": "1s"}), "leave out the delay")
 
 
+def test_ranges_are_refused(a):
+    # Broken if a request for the last messages silently got only new ones.
+    for path in ("/topics/t?last=1", "/topics/t?until=1h", "/series/t"):
+        assert_refused(a.http("GET", path), "no ranges")
+    with mqtt.Client(a) as client:
+        assert client.subscribe("$last/1/t", 1) == [0x83]
+
+
 def test_only_retained_messages_can_be_removed(a):
     for method, path in (("DELETE", "/topics/t"), ("DELETE", "/topics?id=1"), ("GET", "/deletions")):
         assert_refused(a.http(method, path), "cannot be deleted")

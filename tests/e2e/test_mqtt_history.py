@@ -145,3 +145,77 @@ def test_history_goes_on_when_its_broker_dies(three, count):
         assert bodies(w, count) == want
         b.publish("t", "new")
         assert bodies(w, 1) == ["new"]
+
+
+# ---- the last messages ----
+
+
+@pytest.mark.parametrize("count,want", [(1, "RS3"), (3, "R2S3"), (99, "R12S3")])
+def test_the_last_messages(broker, count, want):
+    # Broken if $last counted other topics, lost an older retained message, or sent a newer one twice.
+    for body in "R12S3":
+        broker.publish("t/" + body, body, headers={"Hearsay-Retain": "1"} if body.isalpha() else None)
+        broker.publish("other", "x")
+    with Wire(broker) as w:
+        w.connect(b"me")
+        w.send(subscribe(b"$last/%d/t/+" % count))
+        assert w.read() == (0x90, b"\0\1\1")
+        broker.publish("t/4", "4")
+        assert bodies(w, len(want) + 1) == list(want + "4")
+        w.send(packet(0xA2, b"\0\2" + text(b"$last/%d/t/+" % count)))
+        assert w.read() == (0xB0, b"\0\2")
+        broker.publish("t/5", "5")
+        for wrong in (b"$last/0/t", b"$last/1h/t", b"$last/1000001/t", b"$last//t", b"$last/3", b"$last/3/$share/g/t"):
+            w.send(subscribe(wrong))
+            assert w.read() == (0x90, b"\0\1\x80")
+
+
+def test_each_filter_has_its_last_messages(broker):
+    # Broken if the filters of one packet shared a count, or if QoS 0 messages that wait for their commit did not count.
+    for i in range(100):
+        broker.publish("ab"[i % 2], str(i), "?acks=0")
+    with Wire(broker) as w:
+        w.connect(b"me")
+        w.send(packet(0x82, b"\0\1" + b"".join(text(b"$last/2/" + name) + b"\0" for name in (b"a", b"none", b"b"))))
+        assert w.read() == (0x90, b"\0\1\0\0\0")
+        broker.publish("none", "!")
+        assert [w.read()[1][2:] for _ in range(5)] == [b"a96", b"a98", b"b97", b"b99", b"none!"]
+
+
+@pytest.mark.parametrize("moves", [False, True])
+def test_the_last_messages_wait_for_their_client(cluster, moves):
+    # Broken if a client that left before the search lost its last messages, or those that were published since.
+    a, *others = cluster.make(1 + moves)
+    cluster.wait_linked()
+    for body in "123":
+        a.publish("t", body)
+    with Wire(a) as w:
+        w.connect(b"me", version=5, clean=False, props=TWO_AT_ONCE)
+        w.send(subscribe_from(b"window", b"latest"))
+        assert w.read()[0] == 0x90
+        for body in "xy":  # These fill the client's window, so the search does not begin.
+            a.publish("window", body)
+            assert w.read()[1].endswith(body.encode())
+        w.send(packet(0x82, b"\0\2\0" + text(b"$last/2/t") + b"\1"))
+        assert w.read()[0] == 0x90
+    for body in "456":
+        a.publish("t", body)
+    cluster.wait_equal()
+    with Wire(others[0] if moves else a.restart()) as w:
+        assert w.connect(b"me", version=5, clean=False, props=TWO_AT_ONCE) == (1, 0)
+        assert bodies(w, 7) == list("xy23456")
+
+
+@pytest.mark.parametrize("where", ["CONNECT", "SUBSCRIBE"])
+def test_ids_and_times_as_user_properties(broker, where):
+    # Broken if a retained or replayed value looked new, or if a client got properties that another one had asked for.
+    asking = {where: {"properties": properties(where, UserProperty=("with", "id, time"))}}
+    broker.publish("t/a", "retained", headers={"Hearsay-Retain": "1"})
+    broker.publish("t/b", "replayed")
+    with Client(broker) as plain, Client(broker, **asking.get("CONNECT", {})) as c:
+        plain.subscribe("$last/1/t/#", 0)
+        c.subscribe("$last/1/t/#", 0, **asking.get("SUBSCRIBE", {}))
+        broker.publish("t/c", "new")
+        for row in broker.sqlite("SELECT id, time FROM log"):
+            assert c.next().properties.UserProperty == list(zip(["hearsay-id", "hearsay-time"], row.split("|")))
+            assert not hasattr(plain.next().properties, "UserProperty")

@@ -149,11 +149,22 @@ class Scene:
 @row("HTTP GET /topics/{filter}", SUBSCRIBE, path="/topics/{name}/%23?cursor=earliest&wait=0")
 @row("HTTP GET /topics", SUBSCRIBE, path="/topics?filter={name}/%2B&cursor=earliest&wait=0")
 @row("HTTP GET /topics", SUBSCRIBE, path="/topics?prefix={name}/")
+@row("HTTP GET /topics/{filter}", SUBSCRIBE, path="/topics/{topic}?last=5")
+@row("HTTP GET /topics/{filter}", SUBSCRIBE, path="/topics/{name}/%23?order=newest")
 @row("HTTP GET /latest/{topic}", SUBSCRIBE, path="/latest/{topic}")
 @row("HTTP GET /retained/{filter}", SUBSCRIBE, path="/retained/{topic}")
 @row("HTTP GET /retained/{filter}", SUBSCRIBE, path="/retained/{name}/%23")
 def read(scene, path):
     scene.publish(Hearsay_Retain="1")
+    client = scene.http()
+    yield
+    return scene.is_revealed(client.call("GET", scene.fill(path))[1])
+
+
+@row("HTTP GET /series/{filter}", SUBSCRIBE, path="/series/{name}/%23?field={message}")
+@row("HTTP GET /series/{filter}", SUBSCRIBE, path="/series/{name}/%23?field=unknown")
+def read_series(scene, path):
+    ask(scene.broker, "POST", "/topics/" + scene.topic, json.dumps({scene.message: 1}))
     client = scene.http()
     yield
     return scene.is_revealed(client.call("GET", scene.fill(path))[1])

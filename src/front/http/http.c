@@ -578,7 +578,7 @@ front_ousted(struct conn *c)
     struct http_conn *h = conn_state(c);
     if ((h->group && !conn_has_ended(c)) || (h->poll && h->poll->kind == HTTP_POLL_ONCE))
         http_poll_deadline(c, h);
-    else if (h->group || h->poll || h->lines || h->topics || h->clearing)
+    else if (h->group || h->poll || h->lines || h->topics || h->clearing || h->is_reading_range)
         conn_finish(c);
     if (h->busy)
         h->as.keep_alive = false;

@@ -111,6 +111,8 @@ struct http_conn {
     struct buf           text; /* scratch: a body being made */
 
     struct http_clearing *clearing; /* a DELETE of retained messages, or NULL (http_removal.h) */
+
+    bool is_reading_range; /* the server reads a range or a series (http_range.h) */
 };
 
 /* OK: answered, or an answer will come by http_reply().  BUSY: again later. */

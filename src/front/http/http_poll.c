@@ -13,6 +13,7 @@
 #include "front/http/http_feature.h"
 #include "front/http/http_groups.h"
 #include "front/http/http_param.h"
+#include "front/http/http_range.h"
 #include "front/render.h"
 
 #include <stdio.h>
@@ -95,7 +96,8 @@ static bool
 none_is_doubled(const struct params *p, struct wish *w)
 {
     const struct str name[] = {STR("cursor"),  STR("since"),  STR("wait"),      STR("limit"),
-                               STR("covered"), STR("filter"), STR("skip_rest"), STR("early")};
+                               STR("covered"), STR("filter"), STR("skip_rest"), STR("early"),
+                               STR("last"),    STR("until"),  STR("order")};
     struct str       value;
     for (size_t i = 0; i < sizeof name / sizeof *name; i++)
         if (http_query_find(p->in[0], name[i], &value) &&
@@ -124,7 +126,8 @@ is_cursor(struct str text, uint32_t tag)
 struct start {
     struct str cursor, since;
     bool       by_cursor, by_time;
-    uint32_t   tag; /* of this cluster's cursors */
+    bool       is_resumed; /* the cursor is the Last-Event-ID */
+    uint32_t   tag;        /* of this cluster's cursors */
 };
 
 /* A browser that reconnects repeats its URL, so Last-Event-ID overrides the parameters.  `from` is
@@ -137,6 +140,7 @@ find_start(const struct http_conn *h, const struct http_ask *ask, struct params 
     uint64_t     ms;
     s.by_cursor =
         http_header_find(&ask->request->headers, STR("Last-Event-ID"), &s.cursor) && s.cursor.n > 0;
+    s.is_resumed = s.by_cursor;
     if (s.by_cursor)
         return s;
     s.by_cursor = take(p, STR("cursor"), &s.cursor);
@@ -198,16 +202,14 @@ static bool
 read_place(struct conn *c, struct http_conn *h, const struct start *s, struct wish *w)
 {
     const char *why = NULL;
-    uint64_t    ms;
 
     w->from.from = FROM_LATEST;
     if (s->by_time) {
         if (s->by_cursor)
             return refuse(w, "bad_parameter", "give cursor or since, not both");
-        if (!http_duration_ms(s->since, &ms))
-            return refuse(w, "bad_parameter", "since must be a time such as 90s, 10m, 2h or 7d");
-        w->from.from     = FROM_SINCE;
-        w->from.since.ms = server_wall(conn_server(c)).ms - (int64_t)ms;
+        if (!http_time_parse(s->since, server_wall(conn_server(c)), &w->from.since))
+            return refuse(w, "bad_parameter", "since must be " HTTP_TIME_FORMS);
+        w->from.from = FROM_SINCE;
         return true;
     }
     if (!s->by_cursor || str_eq_nocase(s->cursor, STR("latest")))
@@ -246,6 +248,34 @@ read_numbers(struct params *p, struct wish *w)
     }
     const char *wrong = http_param_read_early(p->in[0], p->in[1], &w->from.is_early);
     return !wrong || refuse(w, "bad_parameter", wrong);
+}
+
+/* Returns true if the request asks for a range (docs/HISTORY.md), and then sets the texts of *r. */
+static bool
+find_range(struct params *p, const struct start *s, struct http_range_request *r)
+{
+    const struct str  name[] = {STR("last"), STR("until"), STR("order"), STR("page")};
+    struct str *const text[] = {&r->last, &r->until, &r->order, &r->page};
+    for (size_t i = 0; i < sizeof name / sizeof *name; i++)
+        if (!take(p, name[i], text[i]))
+            *text[i] = (struct str){0};
+    if (s->by_time)
+        r->since = s->since;
+    return r->last.p || r->until.p || r->order.p;
+}
+
+static bool
+check_range(const struct http_range_request *r, struct wish *w)
+{
+    if (w->covered || w->skips)
+        return refuse(w, "bad_parameter",
+                      "covered and skip_rest cannot be combined with last, until or order");
+    if (w->kind != HTTP_POLL_ONCE &&
+        (r->until.p || r->page.p || (r->order.p && !str_eq(r->order, STR("oldest")))))
+        return refuse(w, "bad_parameter",
+                      "a stream goes forward and never ends: leave out until, order and page, or "
+                      "ask for pages with Accept: application/json");
+    return true;
 }
 
 /* ---- near misses: which values would change the result? ---- */
@@ -603,6 +633,30 @@ start(struct conn *c, struct http_conn *h, struct wish *w)
         go(c, h);
 }
 
+void
+http_poll_start_stream(struct conn *c, struct http_conn *h, enum http_poll_kind kind,
+                       const struct subscribe_args *from)
+{
+    struct wish w = {.kind = kind, .from = *from, .filters = from->filter_count};
+    memcpy(w.filter, from->filter, w.filters * sizeof *w.filter);
+    start(c, h, &w);
+}
+
+static void
+start_range(struct conn *c, const struct start *s, const struct wish *w,
+            struct http_range_request *r)
+{
+    r->kind  = w->kind;
+    r->limit = w->limit;
+    r->range = (struct range){
+        .filter = w->filter, .filter_count = w->filters, .is_early = w->from.is_early};
+    if (w->from.from == FROM_CURSOR)
+        r->range.after = &w->from.cursor;
+    else if (w->from.from == FROM_LATEST && s->by_cursor)
+        r->range.after = server_visible_vector(conn_server(c));
+    http_range_begin(c, r);
+}
+
 /* What the client likes best; JSON where it names nothing that we have. */
 static enum http_poll_kind
 kind_of(const struct http_headers *headers)
@@ -620,12 +674,15 @@ read_and_start(struct conn *c, struct http_conn *h, const struct http_ask *ask, 
     struct wish   w = {.kind = kind_of(&ask->request->headers)};
     struct str    filter;
 
+    struct http_range_request range = {0};
+
     h->as.unread = h->as.unread && !is_form(ask);
     buf_reset(&h->text);
     CHECK(buf_room(&h->text, ask->param.n + p.in[0].n + p.in[1].n + 1, &p.room) == ERR_OK);
-    struct start first = find_start(h, ask, &p);
-    bool         fine  = check_poll_names(&p, &first, &w) && none_is_doubled(&p, &w) &&
-                none_is_lost(ask, &p, first.by_cursor || first.by_time, &w);
+    struct start first    = find_start(h, ask, &p);
+    bool         is_range = find_range(&p, &first, &range);
+    bool         fine     = check_poll_names(&p, &first, &w) && none_is_doubled(&p, &w) &&
+                none_is_lost(ask, &p, first.by_cursor || first.by_time || is_range, &w);
     if (fine && by_path && http_url_decode(ask->param, p.room, &filter) != ERR_OK)
         fine = refuse(&w, "bad_request", "a % in the path must be followed by two hex digits");
     else if (fine && by_path)
@@ -633,7 +690,8 @@ read_and_start(struct conn *c, struct http_conn *h, const struct http_ask *ask, 
     else
         fine = fine && read_filters(&p, p.in[0], &w) && read_filters(&p, p.in[1], &w);
     p.room += by_path ? ask->param.n : 0;
-    if (!fine || !read_place(c, h, &first, &w) || !read_numbers(&p, &w)) {
+    if (!fine || !read_place(c, h, &first, &w) || !read_numbers(&p, &w) ||
+        (is_range && !check_range(&range, &w))) {
         http_reply_problem(c, h, 400, w.code, w.problem);
         return;
     }
@@ -641,6 +699,8 @@ read_and_start(struct conn *c, struct http_conn *h, const struct http_ask *ask, 
         w.wait_ms = 0; /* nobody waits for a head */
     if (h->as.head && w.kind != HTTP_POLL_ONCE)
         http_reply_stream_head(c, h, http_stream_type(w.kind));
+    else if (w.kind == HTTP_POLL_ONCE ? is_range : range.last.p && !first.is_resumed)
+        start_range(c, &first, &w, &range);
     else
         start(c, h, &w);
 }

@@ -61,6 +61,10 @@ struct http_poll {
     struct mono deadline; /* the end of the time that the client is willing to wait */
 };
 
+/* Answers the current request with a stream of this kind, or with an error.  h->poll is NULL. */
+void http_poll_start_stream(struct conn *c, struct http_conn *h, enum http_poll_kind kind,
+                            const struct subscribe_args *from);
+
 /* Pulls the messages that the subscription has ready.  Does nothing if h->poll is NULL, or while
  * the read waits for covered=1.  A stream sends the messages.  A long poll adds them to its page,
  * and answers at once if the page is full.  Otherwise the first of these cases applies:

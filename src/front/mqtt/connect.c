@@ -387,6 +387,7 @@ apply_connect_options(struct mqtt_conn *m, const struct mqtt_connect *k)
     m->quota_max           = property_number(k->properties, MQTT_RECEIVE_MAXIMUM, UINT16_MAX);
     m->quota               = m->quota_max;
     m->alias_out_max       = (uint16_t)(aliases < MQTT_ALIASES_MAX ? aliases : MQTT_ALIASES_MAX);
+    mqtt_read_wanted_properties(m, k->properties);
     /* The limit is one and a half times the Keep Alive (MQTT-3.1.2-22), plus a grace period,
      * because some clients ping at the last moment. */
     m->keep_alive_ms = k->keep_alive_s > 0 ? k->keep_alive_s * ms_per_s * 3 / 2 + grace_ms : 0;

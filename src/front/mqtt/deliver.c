@@ -19,10 +19,12 @@
 #include "base/digits.h"
 #include "base/mem.h"
 #include "core/types/types_retained.h"
+#include "core/types/types_text.h"
 #include "core/types/vector.h"
 #include "front/mqtt/cluster/awaited.h"
 #include "front/mqtt/cluster/old_disk.h"
 #include "front/mqtt/draft.h"
+#include "front/mqtt/last.h"
 #include "front/mqtt/mqtt.h"
 #include "front/mqtt/share/workers.h"
 
@@ -70,9 +72,25 @@ forget_last_alias(struct mqtt_conn *m)
     mem_free((void *)(uintptr_t)m->alias_out[--m->alias_out_count].p);
 }
 
+void
+mqtt_read_wanted_properties(struct mqtt_conn *m, struct str properties)
+{
+    struct mqtt_property p;
+    struct str           word;
+    while (mqtt_property_next(&properties, &p)) {
+        if (p.id != MQTT_USER_PROPERTY || !str_eq(p.name, STR("with")))
+            continue;
+        while (str_next_item(&p.text, &word)) {
+            m->wants_id |= str_eq(word, STR("id"));
+            m->wants_time |= str_eq(word, STR("time"));
+        }
+    }
+}
+
 /* Encodes, into `to`, the properties that differ from one recipient to the next. */
 static struct str
-write_own_properties(struct buf *to, const struct sending *s, uint16_t alias)
+write_own_properties(struct buf *to, const struct mqtt_conn *m, const struct sending *s,
+                     uint16_t alias)
 {
     struct mqtt_writer writer = {.out = to, .version = MQTT_5};
     buf_reset(to);
@@ -86,6 +104,16 @@ write_own_properties(struct buf *to, const struct sending *s, uint16_t alias)
         uint8_t digits[DIGITS_U64_MAX];
         mqtt_put_user(&writer, STR("attempt"),
                       (struct str){digits, digits_u64((char *)digits, s->attempt)});
+    }
+    if (m->wants_id && s->entry->mark.stream != 0) {
+        char id[MARK_TEXT_BYTES];
+        mark_text(s->entry->mark, id);
+        mqtt_put_user(&writer, STR("hearsay-id"), str_of(id));
+    }
+    if (m->wants_time && s->entry->wall.ms != 0) {
+        char time[WALL_TEXT_BYTES];
+        wall_text(s->entry->wall, time);
+        mqtt_put_user(&writer, STR("hearsay-time"), str_of(time));
     }
     return buf_str(to);
 }
@@ -109,7 +137,7 @@ write_publish(struct conn *c, struct mqtt_conn *m, const struct sending *s)
     };
     if (m->version == MQTT_5) {
         sent.properties = s->meta->properties;
-        sent.more       = write_own_properties(&mqtt->own_properties, s, alias);
+        sent.more       = write_own_properties(&mqtt->own_properties, m, s, alias);
     }
     /* Send the payload from shared memory, except with QoS 2, where the packet is held back until
      * its packet id is on disk. */
@@ -535,7 +563,7 @@ check_cache_eligibility(const struct mqtt_conn *m)
     struct cache_eligibility    a     = {.lsn = m->session->qos0_from_lsn, .is_known = true};
     bool as_published                 = table->count > 0 && table->at[0]->retain_as_published;
     a.format = m->version == MQTT_5 ? OUTPUT_MQTT_5 + as_published : OUTPUT_MQTT_3 + as_published;
-    if (table->count > CACHED_FILTERS_MAX)
+    if (table->count > CACHED_FILTERS_MAX || m->wants_id || m->wants_time)
         return a;
     for (uint32_t i = 0; i < table->count; i++) {
         const struct subscription *subscription = table->at[i];
@@ -580,8 +608,8 @@ mqtt_deliver(struct conn *c, struct mqtt_conn *m)
     while (m->sub && !m->resubscribe && ((m->resend.at && m->quota > 0) || mqtt_may_send(c, m))) {
         if (m->resend.at && (m->resend.last == 0 || sub_lsn(m->sub) > m->resend.last))
             advance_resend(c, m, UINT64_MAX);
-        else if ((!m->resend.at && (!mqtt_retained_send(c, m) || !mqtt_history_send(c, m) ||
-                                    deliver_from_cache(c, m))) ||
+        else if ((!m->resend.at && (!mqtt_last_resolve(c, m) || !mqtt_retained_send(c, m) ||
+                                    !mqtt_history_send(c, m) || deliver_from_cache(c, m))) ||
                  !server_pull(c, m->sub, &e))
             break;
         else if (mqtt_may_send(c, m) || is_in_resend_range(m, &e))

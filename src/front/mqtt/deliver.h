@@ -59,6 +59,10 @@ bool mqtt_is_ready_for_new(const struct conn *c);
 void mqtt_send_retained(struct conn *c, struct mqtt_conn *m, const struct entry *e,
                         const struct subscription *subscription);
 
+/* Sets m->wants_id and m->wants_time if the properties of a CONNECT or SUBSCRIBE have the user
+ * property "with", and its list names "id" or "time".  Other words are ignored. */
+void mqtt_read_wanted_properties(struct mqtt_conn *m, struct str properties);
+
 /* Sends `e` as a message of history, if subscriptions_match_history() finds a subscription of the
  * session for it.  Otherwise does nothing.  `e` must be a stored message, not a gap.  If several
  * subscriptions match, the message is sent once, and the highest of their QoS values applies.  The

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "codec/cursor.h"
 #include "core/types/vector.h"
+#include "front/mqtt/last.h"
 #include "front/mqtt/mqtt.h"
 #include "front/render.h"
 
@@ -31,12 +32,13 @@ enum {
 bool
 mqtt_history_split_filter(struct str *filter, struct str *from)
 {
-    const struct str prefix = STR("$from/");
+    bool             is_last = str_starts(*filter, STR(MQTT_LAST_PREFIX));
+    const struct str prefix  = is_last ? STR(MQTT_LAST_PREFIX) : STR("$from/");
     if (!str_starts(*filter, prefix))
         return false;
     struct str rest  = str_cut(*filter, prefix.n, filter->n);
     size_t     slash = str_index(rest, '/');
-    *from            = str_cut(rest, 0, slash);
+    *from            = str_cut(*filter, is_last ? 0 : prefix.n, prefix.n + slash);
     *filter          = str_cut(rest, slash + 1, rest.n);
     return true;
 }
@@ -66,6 +68,9 @@ mqtt_history_parse_from(const struct server *s, struct str from, struct buf *his
     buf_reset(history);
     if (str_eq(from, STR("latest")))
         return true;
+    if (mqtt_last_parse(from) > 0)
+        return cursor_encode(history, cluster_tag(s), server_visible_stamp(s),
+                             server_visible_vector(s)) == ERR_OK;
     if (str_to_ms(from, &ms)) {
         if (ms > SINCE_MS_MAX)
             return false;
@@ -96,6 +101,8 @@ mqtt_history_covers(const struct subscription *subscription, const struct entry 
     if (!subscription->history || subscription->is_reading_history ||
         subscription->is_history_sent || str_eq(str_of(subscription->history), STR("earliest")))
         return false; /* a retained message may be older than the log */
+    if (subscription->history_lsn > 0)
+        return e->lsn >= subscription->history_lsn;
     return !parse_since(str_of(subscription->history), &since) || e->wall.ms >= since.ms;
 }
 
@@ -150,9 +157,9 @@ open_reader(struct conn *c, struct mqtt_history *p, struct str history, struct s
     return e;
 }
 
-/* Changes the start of a subscription's history, also in the saved session and in the record. */
-static void
-set_history(struct mqtt_session *s, struct subscription *subscription, struct str history)
+void
+mqtt_history_set_start(struct mqtt_session *s, struct subscription *subscription,
+                       struct str history)
 {
     subscriptions_set_history(&s->subscriptions, subscription, history);
     subscriptions_mark_stale(&s->subscriptions, subscription);
@@ -177,7 +184,7 @@ save_cursor(struct mqtt_session *s, struct vector *seen, uint64_t stamp)
     for (uint32_t i = 0; text->n > 0 && i < table->count; i++) {
         if (!table->at[i]->is_reading_history)
             continue;
-        set_history(s, table->at[i], buf_str(text));
+        mqtt_history_set_start(s, table->at[i], buf_str(text));
         table->at[i]->is_reading_history = true;
     }
 }
@@ -200,7 +207,7 @@ mqtt_history_finish_if_acked(struct mqtt_session *s)
     for (uint32_t i = 0;
          table->history_sent_count > 0 && s->flights.history_count == 0 && i < table->count; i++)
         if (table->at[i]->is_history_sent)
-            set_history(s, table->at[i], STR(""));
+            mqtt_history_set_start(s, table->at[i], STR(""));
 }
 
 /* Moves the subscriptions of a complete pass to the state "sent".  Normal delivery covers the
@@ -241,7 +248,7 @@ end_read(struct conn *c, struct mqtt_session *s)
     s->history = (struct mqtt_history){.flight = s->history.flight, .count = s->history.count};
     for (uint32_t i = 0; table->history_count > 0 && i < table->count; i++)
         if (table->at[i]->is_reading_history)
-            set_history(s, table->at[i], STR(""));
+            mqtt_history_set_start(s, table->at[i], STR(""));
     if (table->history_count == 0)
         forget_flights(&s->history);
 }

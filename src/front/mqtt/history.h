@@ -8,6 +8,7 @@
  *     earliest    everything in the log
  *     10m         the messages of the last ten minutes
  *     a cursor    the messages after that cursor, in the text form of codec/cursor.h
+ *     $last/10    the last ten messages (last.h); as a prefix, it needs no "$from/"
  *     latest      no history, which is the default
  *
  * The broker reads history with a second, temporary subscription at the server, the "reader".
@@ -45,13 +46,14 @@ struct mqtt_history {
 };
 
 /* If *filter is "$from/WHEN/REST", sets *from to WHEN and *filter to REST, and returns true.
- * Otherwise changes nothing and returns false. */
+ * For "$last/N/REST", *from becomes "$last/N".  Otherwise changes nothing and returns false. */
 bool mqtt_history_split_filter(struct str *filter, struct str *from);
 
 /* Converts a client's "from" value to the text that subscription.history holds (subscriptions.h),
  * and stores that in `history`, replacing its contents.  "earliest" and a cursor stay as they are,
  * a duration becomes "@" and the start time in milliseconds since 1970, and "latest" becomes the
- * empty string.  Returns false if the value is invalid. */
+ * empty string.  "$last/N" becomes the cursor of the log's end.  Returns false if the value is
+ * invalid. */
 MUST_USE bool mqtt_history_parse_from(const struct server *s, struct str from, struct buf *history);
 
 /* Returns true if the subscription's history makes it unnecessary to send the retained message `e`,
@@ -61,8 +63,12 @@ MUST_USE bool mqtt_history_parse_from(const struct server *s, struct str from, s
  * Otherwise the result depends on the requested start.  With a start time, it is true for a message
  * from that time on.  With a cursor it is always true, because the client has either seen the
  * message or will receive it as history.  With "earliest" it is always false, because a retained
- * message may be older than the log. */
+ * message may be older than the log.  With "$last/N", it is true for one of those N messages. */
 bool mqtt_history_covers(const struct subscription *subscription, const struct entry *e);
+
+/* Changes the start of a subscription's history, also in the saved session and in the record. */
+void mqtt_history_set_start(struct mqtt_session *s, struct subscription *subscription,
+                            struct str history);
 
 /* Sends as much pending history as the client can take, opening the reader if necessary, and
  * returns true if none is left.  mqtt_deliver() (deliver.h) calls this function, and sends nothing

@@ -430,6 +430,12 @@ struct mqtt_conn {
     /* The broker has sent a PUBREL whose PUBCOMP may arrive when the packet id is in use again. */
     bool has_extra_pubrel;
 
+    /* The server searches for the last messages of a subscription (last.h). */
+    bool is_searching_last;
+
+    /* The client wants each message's id or time as a user property. */
+    bool wants_id, wants_time;
+
     struct id_release release;
     struct id_pause   pause;
 

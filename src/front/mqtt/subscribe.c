@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
+#include "front/mqtt/last.h"
 #include "front/mqtt/mqtt.h"
 
 enum {
@@ -68,7 +69,7 @@ mqtt_filter_request_free(struct mqtt_conn *m)
 }
 
 /* Reads the packet's next filter into *f.  Returns false at the end of the packet, or when *count
- * has reached the limit for this turn.  Sets *from only if the filter has a "$from/" prefix. */
+ * has reached the limit for this turn.  Sets *from only if the filter has a prefix for history. */
 static bool
 next_filter(const struct mqtt_packet *p, struct filter_request *a, uint32_t *count,
             struct mqtt_filter *f, struct str *from)
@@ -178,14 +179,18 @@ parse_history(const struct mqtt_session *s, struct str from, bool is_shared)
     buf_reset(history);
     if (from.n == 0)
         return 0;
-    if (is_shared || !mqtt_history_parse_from(s->server, from, history)) {
-        tracef(TRACE_INFO, "mqtt: client '%.*s' is refused history from '%.*s': %s",
-               STR_ARG(s->client), STR_ARG(from),
-               is_shared ? "shared subscriptions have none"
-                         : "it must be 'earliest', a time such as 10m, or a cursor");
-        return MQTT_NOT_ACCEPTED;
-    }
-    return 0;
+    bool        is_last = str_starts(from, STR(MQTT_LAST_PREFIX));
+    const char *why     = is_last ? server_facts(s->server)->engine.lacks[FEATURE_RANGES] : NULL;
+    if (is_shared)
+        why = "shared subscriptions have none";
+    if (!why && !mqtt_history_parse_from(s->server, from, history))
+        why = is_last ? "the number must be from 1 to 1000000"
+                      : "it must be 'earliest', a time such as 10m, or a cursor";
+    if (!why)
+        return 0;
+    tracef(TRACE_INFO, "mqtt: client '%.*s' is refused history from '%.*s': %s", STR_ARG(s->client),
+           STR_ARG(from), why);
+    return MQTT_NOT_ACCEPTED;
 }
 
 /* Returns the lsn that the conn reads next.  If that is not known yet, this returns the end of the
@@ -220,6 +225,7 @@ apply_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
     struct str           all_from = find_from(p->properties), from = all_from;
     struct mqtt_filter   f;
     mqtt_property_find(p->properties, MQTT_SUBSCRIPTION_ID, &id);
+    mqtt_read_wanted_properties(m, p->properties);
     for (a->count = 0; next_filter(p, a, &count, &f, &from); from = all_from) {
         bool                  is_shared;
         uint8_t               refusal = filter_refusal(c, f.text, &is_shared);
@@ -235,9 +241,11 @@ apply_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
         if (subscription && is_shared && subscription->qos == 2 &&
             mqtt_share_is_work(m->session, f.text))
             subscription->qos = 1; /* a work group finishes a message on PUBACK */
-        if (subscription && is_new && !is_shared)
+        if (subscription && is_new && !is_shared) {
             subscriptions_set_history(&m->session->subscriptions, subscription,
                                       buf_str(&mqtt_server_of(c)->text));
+            subscriptions_set_last(all, subscription, mqtt_last_parse(from));
+        }
         if (subscription && !is_shared &&
             (f.retain_handling == 0 || (f.retain_handling == 1 && is_new)))
             request_retained(m, subscription, is_new);

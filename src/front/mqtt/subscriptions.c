@@ -106,7 +106,9 @@ subscriptions_set_history(struct subscriptions *table, struct subscription *subs
     table->history_count -= subscription->history && !subscription->is_history_sent;
     table->history_count += history.n > 0;
     table->history_sent_count -= subscription->is_history_sent;
+    subscriptions_set_last(table, subscription, 0);
     mem_free(subscription->history);
+    subscription->history_lsn        = 0;
     subscription->history            = NULL;
     subscription->is_reading_history = false;
     subscription->is_history_sent    = false;
@@ -114,6 +116,15 @@ subscriptions_set_history(struct subscriptions *table, struct subscription *subs
         return;
     subscription->history = mem_new(history.n + 1);
     memcpy(subscription->history, history.p, history.n);
+}
+
+void
+subscriptions_set_last(struct subscriptions *table, struct subscription *subscription,
+                       uint32_t last)
+{
+    table->history_last_count -= subscription->history_last > 0;
+    subscription->history_last = subscription->history ? last : 0;
+    table->history_last_count += subscription->history_last > 0;
 }
 
 void

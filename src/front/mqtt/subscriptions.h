@@ -25,7 +25,11 @@ struct subscription {
     /* Where the history before `lsn` starts (history.h): "earliest", a cursor, or "@" and
      * milliseconds since 1970.  NULL if the client asked for no history, or once it has received
      * and acknowledged all messages of the history. */
-    char    *history;
+    char *history;
+    /* For "$last/N" (last.h): the lsn that the search has found, and N until then.  Otherwise 0. */
+    uint64_t history_lsn;
+    uint32_t history_last;
+
     uint32_t id;    /* Subscription Identifier, or 0 */
     uint32_t index; /* index in subscriptions.at */
     uint8_t  qos;
@@ -56,6 +60,9 @@ struct subscriptions {
 
     /* Subscriptions with is_history_sent. */
     uint32_t history_sent_count;
+
+    /* Subscriptions whose history_last is not 0. */
+    uint32_t history_last_count;
 
     /* The subscriptions whose records may have to be written.  If this is NULL, any may. */
     struct subscription **changed;
@@ -90,9 +97,13 @@ void subscriptions_set_retained(struct subscriptions *table, struct subscription
 
 /* Sets subscription->history to a copy of `history`, or to NULL if that is empty.  The old text is
  * freed first, so `history` must not point into it.  Clears is_reading_history and is_history_sent,
- * and updates the table's counts. */
+ * as well as history_lsn and history_last, and updates the table's counts. */
 void subscriptions_set_history(struct subscriptions *table, struct subscription *subscription,
                                struct str history);
+
+/* Sets history_last after subscriptions_set_history(), unless the subscription has no history. */
+void subscriptions_set_last(struct subscriptions *table, struct subscription *subscription,
+                            uint32_t last);
 
 /* Sets is_history_sent, clears is_reading_history, and updates the table's counts.  The
  * subscription must have history that is not marked as sent yet.  subscription->history is kept,

@@ -103,6 +103,12 @@ struct embedded {
     struct erasing erasing;
     bool           is_summing; /* sizes.c has a job under way */
 
+    /* The reads of ranges.c. */
+    struct range_queue {
+        struct range_job *first, *last; /* of those that wait */
+        uint32_t          waiting_count, running_count;
+    } ranges;
+
     struct loop_timer retain;           /* for the next step of retention */
     uint64_t          commits_retained; /* the count of commits at the last server_on_retain() */
     bool              retain_waits;     /* a step waits for a commit whose sync it can share */

@@ -10,7 +10,7 @@ enum {
     STORE_JOBS_MAX = 1 << 16, /* core bounds what it hands out far below */
     /* The most reads that core, a sweep and the fronts have under way.  A read must find room. */
     READ_JOBS_MAX = READS_MAX + TAKE_READS_MAX + 2 * LINKS_MAX + 4 + RETAINED_MSG_JOBS_MAX +
-                    BACKGROUND_READS_MAX,
+                    BACKGROUND_READS_MAX + RANGES_RUNNING_MAX,
     /* The reader's other jobs have no limit of their own, so they get extra room in its queue. */
     OTHER_JOBS_MAX  = 1024,
     STORE_LINGER_US = 30,

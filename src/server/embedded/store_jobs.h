@@ -12,6 +12,7 @@
  *     retention.c        removes messages that are too old or exceed the size limit
  *     erasing.c          erases single messages, and shrinks the file
  *     retained_msgs.c    reads retained messages for clients
+ *     ranges.c           reads ranges of history for clients
  *     queries.c          reads pages for core; lists topics and newest messages for clients
  *
  * `struct retained` is the result of a retention step. It has nothing to do with retained
@@ -25,6 +26,8 @@
 
 /* Reads of retained messages that may be under way at once; a further request gets BUSY. */
 enum { RETAINED_MSG_JOBS_MAX = 1024 };
+/* Reads of ranges that take turns on the reader's thread; further ones wait. */
+enum { RANGES_RUNNING_MAX = 8 };
 
 enum job_kind {
     JOB_COMMIT,

@@ -38,6 +38,8 @@ static const struct engine_facts facts = {
             [FEATURE_DELAYS] = "messages cannot be published later" BUT "leave out the delay",
             [FEATURE_DELETE] = "messages cannot be deleted" BUT
                                "remove them from the streams with the tools of NATS",
+            [FEATURE_RANGES] = "there are no ranges, last messages or series" BUT
+                               "read forward from a time or a cursor",
             [FEATURE_USERS] = "clients cannot change users" BUT "write them into the "
                               "configuration file of each broker, and send it SIGHUP",
             [FEATURE_PEERS] = "brokers have no links and need not be forgotten" BUT

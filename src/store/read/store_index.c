@@ -4,6 +4,7 @@
  * damaged index costs time and hides nothing. */
 #include "store/read/store_reader.h"
 
+#include "base/big_endian.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/trace.h"
@@ -52,6 +53,20 @@ take_marks(struct vector *v, struct str text)
     return e == ERR_OK ? marks_decode(text, v->at, &v->count) : e;
 }
 
+/* Reads the times at the end of the column `marks`, and returns the text before them. */
+static struct str
+split_times(struct index_run *run, struct str text)
+{
+    uint32_t count;
+    run->has_times = text.n > SEGMENT_TIMES_BYTES && marks_decode(text, NULL, &count) != ERR_OK;
+    if (!run->has_times)
+        return text;
+    text.n -= SEGMENT_TIMES_BYTES;
+    run->times.earliest.ms = (int64_t)be_get(text.p + text.n, 8);
+    run->times.latest.ms   = (int64_t)be_get(text.p + text.n + 8, 8);
+    return text;
+}
+
 static void
 take_run(struct store_reader *r, sqlite3_stmt *q)
 {
@@ -66,7 +81,7 @@ take_run(struct store_reader *r, sqlite3_stmt *q)
         return; /* of an older version */
     run->is_indexed = sql_u64(q, 4) == segment_hash(&run->row, text) &&
                       run->row.last - run->row.first < SEGMENT_ROWS_MAX &&
-                      take_marks(&run->marks, text) == ERR_OK;
+                      take_marks(&run->marks, split_times(run, text)) == ERR_OK;
     if (!run->is_indexed)
         doubt(r);
 }

@@ -160,10 +160,15 @@ the_index_is_as_documented(void **state)
     (void)state;
     disk_open(&d, false);
     fill(&d, 5, 4500, 500, topic_of_text);
+    expect(
+        &d,
+        "SELECT lsn_first || ' ' || lsn_last || ' ' || stamp || ' ' || hex(substr(marks, -16, -99))"
+        " FROM segments",
+        "1 4500 4500 0100000000000000059423\n");
     expect(&d,
-           "SELECT lsn_first || ' ' || lsn_last || ' ' || stamp || ' ' || hex(marks)"
-           " FROM segments",
-           "1 4500 4500 0100000000000000059423\n");
+           "SELECT hex(substr(marks, -16)) = printf('%016X%016X', min(wall_ms), max(wall_ms))"
+           " FROM segments, messages",
+           "1\n");
     expect(&d, "SELECT buckets FROM segments", "65535\n");
     expect(&d, "SELECT group_concat(id) FROM postings",
            "16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31\n");
@@ -176,8 +181,8 @@ the_index_is_as_documented(void **state)
     expect(&d, "SELECT hex(substr(topics, 1, 4)) FROM postings WHERE id = 19", "00029103\n");
     fill(&d, 6, 4096, 1024, topic_of_text);
     expect(&d,
-           "SELECT lsn_last || ' ' || stamp || ' ' || hex(marks) FROM segments"
-           " WHERE lsn_first = 4501",
+           "SELECT lsn_last || ' ' || stamp || ' ' || hex(substr(marks, -16, -99))"
+           " FROM segments WHERE lsn_first = 4501",
            "8596 4096 0100000000000000068020\n");
     disk_close(&d);
 }

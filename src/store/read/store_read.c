@@ -14,6 +14,9 @@
 #define MESSAGE_COLUMNS                                                                            \
     "SELECT lsn, stream, seq, lamport, topic, wall_ms, flags, headers, body, digest FROM messages"
 
+/* Selects the rows with a time in the range that are neither gaps nor erased. */
+#define IN_WALK " FROM messages WHERE wall_ms >= ?1 AND wall_ms < ?2 AND flags & 12 = 0"
+
 static const char *const text_of[READING_COUNT] = {
     [READ_BEGIN]     = "BEGIN",
     [READ_END]       = "COMMIT",
@@ -84,6 +87,13 @@ static const char *const text_of[READING_COUNT] = {
                         " WHERE s.flags & 2 = 0 AND b.lsn < ?1 AND b.lsn > 0"
                         " AND b.lsn + CASE WHEN b.flags & 4 THEN 1 ELSE b.last - b.first + 1 END"
                         " >= ?1",
+
+    [READ_TIMES]       = "SELECT min(wall_ms), max(wall_ms) FROM messages"
+                         " WHERE lsn >= ?1 AND lsn <= ?2 AND flags & 4 = 0",
+    [READ_WALK_TOPICS] = "SELECT lsn, topic" IN_WALK " AND lsn >= ?3 AND lsn <= ?4 ORDER BY lsn",
+    [READ_WALK_ROW] =
+        "SELECT stream, seq, lamport, topic, wall_ms, flags, digest, headers,"
+        " length(body) > ?4, CASE WHEN length(body) <= ?4 THEN body END" IN_WALK " AND lsn = ?3",
 };
 
 /* ---- opening ---- */
@@ -100,6 +110,7 @@ store_reader_close(struct store_reader *r)
     buf_fini(&r->deps);
     buf_fini(&r->bytes);
     mem_free(r->run.marks.at);
+    mem_free(r->timeline.span);
     wanted_forget(r);
     mem_free(r);
 }
@@ -333,8 +344,8 @@ lsn_above(struct store_reader *r, struct mark have, uint64_t *lsn)
     return check_place(r, want, lsn);
 }
 
-static enum err
-start_at_vector(struct store_reader *r, const struct read *read, uint64_t *start)
+enum err
+read_start_at_vector(struct store_reader *r, const struct read *read, uint64_t *start)
 {
     sqlite3_stmt *q = r->sql[READ_STREAMS];
     enum err      e = ERR_OK;
@@ -392,8 +403,8 @@ read_vector_before(struct store_reader *r, uint64_t lsn, struct vector *out)
 
 /* Where the log begins now; within the transaction.  A row that strayed there is not its
  * first: as one it would take a cursor over what lies before its own place. */
-static enum err
-find_front(struct store_reader *r, const struct read *read)
+enum err
+read_find_front(struct store_reader *r, const struct read *read)
 {
     struct mark mark;
     r->log_first = 1;
@@ -469,7 +480,7 @@ find_start(struct store_reader *r, const struct read *read, struct page_maker *p
     case READ_PLACES:
         break;
     case READ_AT_VECTOR:
-        e = start_at_vector(r, read, &page->lsn_first);
+        e = read_start_at_vector(r, read, &page->lsn_first);
         break;
     case READ_SINCE:
         e = start_since(r, read, &page->lsn_first);
@@ -540,7 +551,7 @@ static enum err
 read_log(struct store_reader *r, const struct read *read, struct page_maker *page,
          struct record_set **records)
 {
-    enum err e = find_front(r, read);
+    enum err e = read_find_front(r, read);
     if (read->start == READ_PLACES)
         return e == ERR_OK ? places_read(r, read, page, records) : e;
     if (e == ERR_OK)

@@ -7,11 +7,13 @@
  *   store_kept.c    what the log has no more, for peers
  *   store_retained_read.c  what stands for topics, for subscribers
  *   store_digest_only.c    messages of which only the digest came
- *   store_positions.c  where messages lie */
+ *   store_positions.c  where messages lie
+ *   store_walk.c, store_timeline.c  the messages in a range of time */
 #ifndef STORE_READ_STORE_READER_H
 #define STORE_READ_STORE_READER_H
 
 #include "store/store_private.h"
+#include "store/store_walk.h"
 
 #include <stdatomic.h>
 
@@ -45,6 +47,9 @@ enum reading {
     READ_NEXT_BATCH, /* the batches above a seq: where each begins, on which chain */
     READ_HEAD,       /* of a stream: its head, its floor */
     READ_FRONT, /* the batch above the floor of its stream that lies below an lsn, or up to it */
+    READ_TIMES, /* the earliest and the latest time in a range of lsns */
+    READ_WALK_TOPICS,
+    READ_WALK_ROW,
     READING_COUNT
 };
 
@@ -65,6 +70,8 @@ enum {
     WORK_LOOKUP  = 8,
     WORK_BYTES   = 64, /* of postings, so many for one */
     WORK_BATCH   = 16,
+
+    WORK_WALK_STEP = 4096, /* a step of a walk begins no further piece after this */
 };
 
 /* Texts of a page, known for one call. */
@@ -91,6 +98,18 @@ struct index_run {
     bool               is_indexed;
     struct vector      marks; /* the highest of each stream in it */
     uint64_t           wanted[SEGMENT_ROWS_MAX / 64];
+    bool               has_times; /* false in a segment that an older release wrote */
+    struct time_span   times;
+};
+
+/* See store_timeline.c. */
+struct timeline_span {
+    uint64_t         last; /* its last lsn; it begins after the previous span */
+    struct time_span times;
+};
+struct timeline {
+    struct timeline_span *span;
+    size_t                count, cap;
 };
 
 /* A row of batches; its deps lie in the reader until the next one. */
@@ -128,6 +147,7 @@ struct store_reader {
     size_t          verdicts_bytes;
     uint64_t        calls;
     bool            has_doubted; /* the index is damaged somewhere */
+    struct timeline timeline;
 };
 
 static inline uint64_t
@@ -152,6 +172,10 @@ enum err read_begin(struct store_reader *r);
 enum err read_end(struct store_reader *r, enum err e);
 /* Steps to the first row; the caller resets when it is OK.  NOTFOUND: there is none. */
 enum err read_first(struct store_reader *r, sqlite3_stmt *q);
+/* Sets r->log_first. */
+enum err read_find_front(struct store_reader *r, const struct read *read);
+/* Sets *start to the lsn of the first message that read->have lacks, once r->log_first is known. */
+enum err read_start_at_vector(struct store_reader *r, const struct read *read, uint64_t *start);
 /* What lies at *lsn, or next above it. */
 enum err read_mark_at(struct store_reader *r, uint64_t *lsn, struct mark *mark);
 /* The highest seq of the stream below an lsn, 0: none. */
@@ -218,6 +242,13 @@ enum err index_seek(struct store_reader *r, uint64_t lsn);
 enum err index_rows(struct store_reader *r, const struct read *read, bool *all);
 /* The lsn of the next of them at or above `lsn`; behind the segment when there is none. */
 uint64_t index_next_row(const struct store_reader *r, uint64_t lsn);
+
+/* ---- store_timeline.c ---- */
+
+/* Adds the segments up to `lsn_last` to r->timeline, until r->work reaches WORK_WALK_STEP. */
+enum err timeline_extend(struct store_reader *r, uint64_t lsn_last);
+/* Advances the walk past the next spans whose times lie outside its range. */
+void timeline_skip(const struct timeline *t, struct store_walk *w);
 
 /* ---- store_kept.c ---- */
 

@@ -11,9 +11,13 @@
  * from lsn_first: the first, then differences.  No bytes mean that the topic has a quarter of all
  * rows or more.  Id 0 stands for rows that concern every reader: gaps and digests.
  * segments.buckets has a bit for each row in postings, and segments.hash is XXH3-64 over the
- * varints lsn_first, lsn_last, stamp, buckets and XXH3-64 of marks. */
+ * varints lsn_first, lsn_last, stamp, buckets and XXH3-64 of marks.
+ *
+ * In segments.marks, the marks are followed by the earliest and the latest time of the segment's
+ * messages, as two big-endian numbers of 8 bytes.  Segments from before schema 5 lack these. */
 #include "store/store_private.h"
 
+#include "base/big_endian.h"
 #include "base/check.h"
 #include "base/mem.h"
 #include "store/store_marks.h"
@@ -45,6 +49,10 @@ segment_add(struct segment *g, struct topic *topic, const struct entry *e)
     if (row >= SEGMENT_ROWS_MAX)
         return; /* somebody took the index away: see write_segment() */
     page_raise(&g->marks, e->mark);
+    if (e->gap_to == 0 && e->wall.ms < g->times.earliest.ms)
+        g->times.earliest = e->wall;
+    if (e->gap_to == 0 && e->wall.ms > g->times.latest.ms)
+        g->times.latest = e->wall;
     struct segment_topic *t = topic_in(g, topic);
     if (t->count == 0)
         t->first = (uint16_t)row;
@@ -61,6 +69,7 @@ segment_restart(struct segment *g, uint64_t lsn_first)
     g->stamp       = 0;
     g->count       = 0;
     g->marks.count = 0;
+    g->times       = (struct time_span){{INT64_MAX}, {INT64_MIN}};
 }
 
 void
@@ -157,6 +166,9 @@ write_segment(struct store *s)
         return e;
     buf_reset(&s->scratch);
     marks_encode(&s->scratch, g->marks.at, g->marks.count);
+    uint8_t times[SEGMENT_TIMES_BYTES];
+    be_put(be_put(times, (uint64_t)g->times.earliest.ms, 8), (uint64_t)g->times.latest.ms, 8);
+    CHECK(buf_add(&s->scratch, (struct str){times, sizeof times}) == ERR_OK);
     struct str marks = buf_str(&s->scratch);
     sql_bind_u64(q, 1, row.first);
     sql_bind_u64(q, 2, row.last);

@@ -76,6 +76,7 @@ add_subscription(struct conn *c, struct mqtt_session *s, const struct record *r,
         if (history && !is_shared) {
             w->lsn = server_lsn(s->server);
             subscriptions_set_history(all, w, history->raw);
+            subscriptions_set_last(all, w, number_of(&m, STR("last")));
         }
         mqtt_server_of(c)->counts.filters++;
         mqtt_sys_subscribe(s, filter, false);

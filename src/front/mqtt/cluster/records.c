@@ -237,6 +237,10 @@ publish_subscription(struct mqtt_server *mqtt, struct mqtt_session *s, struct su
         render(body, STR(",\"id\":"));
         render_u64(body, w->id);
     }
+    if (w->history_last > 0) {
+        render(body, STR(",\"last\":"));
+        render_u64(body, w->history_last);
+    }
     if (w->history) {
         render(body, STR(",\"from\":\""));
         render(body, str_of(w->history));

@@ -115,8 +115,10 @@ restore_subscription(struct mqtt_session *s, struct str filter, struct str row)
     w->retain_as_published     = flags & FILTER_RETAIN_AS_PUBLISHED;
     w->id                      = (uint32_t)mqtt_field_get(&row);
     w->lsn                     = mqtt_field_get(&row);
-    if (!is_shared)
+    if (!is_shared) {
         subscriptions_set_history(&s->subscriptions, w, mqtt_field_get_text(&row));
+        subscriptions_set_last(&s->subscriptions, w, (uint32_t)mqtt_field_get(&row));
+    }
     server_mqtt(s->server)->counts.filters++;
     mqtt_sys_subscribe(s, filter, false);
     if (is_shared)

@@ -361,6 +361,8 @@ mqtt_save_subscription(struct mqtt_session *s, const struct subscription *w)
     mqtt_field_put(b, w->id);
     mqtt_field_put(b, w->lsn);
     mqtt_field_put_text(b, w->history ? str_of(w->history) : STR(""));
+    if (w->history_last > 0)
+        mqtt_field_put(b, w->history_last);
     add_row(mqtt, LOCAL_STATE_PUT, make_key(&mqtt->saver, SAVED_SESSION, s->client, w->filter),
             buf_str(b));
     mqtt_save_now(s);

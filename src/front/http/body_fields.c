@@ -1,0 +1,210 @@
+/* body_fields.c - a recursive scan of JSON that keeps track of the path; see body_fields.h. */
+#include "front/http/body_fields.h"
+
+#include "base/digits.h"
+#include "codec/json.h"
+
+#include <stdlib.h>
+
+enum {
+    NUMBER_BYTES_MAX = 63,
+    ESCAPE_BYTES     = 6, /* of JSON text for one byte of a name, at most */
+};
+#define VALUE_MAX 1e100 /* far enough below DBL_MAX that no sum overflows */
+
+struct scan {
+    struct str          in;
+    size_t              at;
+    body_field_visitor *visit;
+    void               *ctx;
+    size_t              path_bytes; /* goes on counting when `path` is full */
+    uint8_t             path[FIELD_PATH_BYTES_MAX];
+    uint8_t             name[FIELD_PATH_BYTES_MAX * ESCAPE_BYTES];
+};
+
+/* ---- the path ---- */
+
+static void
+append_byte(struct scan *s, uint8_t byte)
+{
+    if (s->path_bytes < sizeof s->path)
+        s->path[s->path_bytes] = byte;
+    s->path_bytes++;
+}
+
+static void
+append_name(struct scan *s, const struct json_value *key)
+{
+    struct str name = key->raw;
+    if (key->escaped && name.n <= sizeof s->name) /* a longer name fills the path in any case */
+        json_text(key, s->name, &name);
+    for (size_t i = 0; i < name.n; i++) {
+        if (name.p[i] == '.' || name.p[i] == '[' || name.p[i] == '\\')
+            append_byte(s, '\\');
+        append_byte(s, name.p[i]);
+    }
+}
+
+static void
+append_index(struct scan *s, uint64_t index)
+{
+    char   digits[DIGITS_U64_MAX];
+    size_t count = digits_u64(digits, index);
+    append_byte(s, '[');
+    for (size_t i = 0; i < count; i++)
+        append_byte(s, (uint8_t)digits[i]);
+    append_byte(s, ']');
+}
+
+/* ---- the text ---- */
+
+static void
+skip_blanks(struct scan *s)
+{
+    const uint8_t *p = s->in.p;
+    while (s->at < s->in.n &&
+           (p[s->at] == ' ' || p[s->at] == '\n' || p[s->at] == '\r' || p[s->at] == '\t'))
+        s->at++;
+}
+
+/* Skips blanks, and then `byte` if that comes next. */
+static bool
+skip_byte(struct scan *s, uint8_t byte)
+{
+    skip_blanks(s);
+    bool is_next = s->at < s->in.n && s->in.p[s->at] == byte;
+    s->at += is_next;
+    return is_next;
+}
+
+/* Begins after the opening quote. */
+static bool
+scan_string(struct scan *s, struct json_value *string)
+{
+    size_t end = s->at;
+    *string    = (struct json_value){.kind = JSON_KIND_STRING};
+    while (end < s->in.n && s->in.p[end] != '"') {
+        size_t bytes = s->in.p[end] == '\\' ? json_escape_bytes(s->in, end) : 1;
+        if (bytes == 0)
+            return false;
+        string->escaped |= bytes > 1;
+        end += bytes;
+    }
+    string->raw = str_cut(s->in, s->at, end);
+    s->at       = end;
+    return skip_byte(s, '"');
+}
+
+static bool
+scan_word(struct scan *s, struct str *word)
+{
+    const uint8_t *p   = s->in.p;
+    size_t         end = s->at;
+    while (end < s->in.n && p[end] > ' ' && p[end] != ',' && p[end] != ']' && p[end] != '}')
+        end++;
+    *word = str_cut(s->in, s->at, end);
+    s->at = end;
+    return word->n > 0;
+}
+
+static bool
+scan_key(struct scan *s, uint32_t depth)
+{
+    struct json_value key;
+    if (!skip_byte(s, '"') || !scan_string(s, &key))
+        return false;
+    if (depth > 0)
+        append_byte(s, '.');
+    append_name(s, &key);
+    return skip_byte(s, ':');
+}
+
+static bool
+scan_scalar(struct scan *s)
+{
+    struct json_value scalar;
+    bool is_valid = skip_byte(s, '"') ? scan_string(s, &scalar) : scan_word(s, &scalar.raw);
+    if (is_valid && s->visit && s->path_bytes <= sizeof s->path)
+        s->visit(s->ctx, (struct str){s->path, s->path_bytes}, scalar.raw);
+    return is_valid;
+}
+
+static bool
+scan_value(struct scan *s, uint32_t depth)
+{
+    bool is_object = skip_byte(s, '{');
+    if (!is_object && !skip_byte(s, '['))
+        return scan_scalar(s);
+    uint8_t  closer     = is_object ? '}' : ']';
+    size_t   path_bytes = s->path_bytes;
+    uint64_t index      = 0;
+    if (depth == FIELD_DEPTH_MAX)
+        return false;
+    if (skip_byte(s, closer))
+        return true;
+    do {
+        if (!is_object)
+            append_index(s, index++);
+        if ((is_object && !scan_key(s, depth)) || !scan_value(s, depth + 1))
+            return false;
+        s->path_bytes = path_bytes;
+    } while (skip_byte(s, ','));
+    return skip_byte(s, closer);
+}
+
+bool
+body_fields_visit(struct str body, body_field_visitor *visit, void *ctx)
+{
+    struct scan s = {.in = body, .visit = visit, .ctx = ctx};
+    if (body.n == 0 || !scan_value(&s, 0))
+        return false;
+    skip_blanks(&s);
+    return s.at == body.n;
+}
+
+/* ---- values ---- */
+
+static bool
+parse_number(struct str text, double *value)
+{
+    char number[NUMBER_BYTES_MAX + 1], *end;
+    if (text.n == 0 || text.n > NUMBER_BYTES_MAX)
+        return false;
+    memcpy(number, text.p, text.n);
+    number[text.n] = '\0';
+    if (strspn(number, "0123456789+-.eE") != text.n) /* strtod() also accepts NaN and hex */
+        return false;
+    *value = strtod(number, &end);
+    return *end == '\0' && *value >= -VALUE_MAX && *value <= VALUE_MAX;
+}
+
+bool
+body_field_parse(struct str text, double *value)
+{
+    text = str_trim(text);
+    if (parse_number(text, value))
+        return true;
+    bool is_on = str_eq_nocase(text, STR("true")) || str_eq_nocase(text, STR("on"));
+    *value     = is_on;
+    return is_on || str_eq_nocase(text, STR("false")) || str_eq_nocase(text, STR("off"));
+}
+
+struct search {
+    struct str path, text;
+};
+
+static void
+note_if_sought(void *ctx, struct str path, struct str text)
+{
+    struct search *search = ctx;
+    if (!search->text.p && str_eq(path, search->path))
+        search->text = text;
+}
+
+bool
+body_field_find(struct str body, struct str path, double *value)
+{
+    struct search search = {.path = path};
+    return body_fields_visit(body, note_if_sought, &search) && search.text.p &&
+           body_field_parse(search.text, value);
+}

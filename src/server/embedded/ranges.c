@@ -1,0 +1,335 @@
+/* ranges.c - runs the reads of front/range.h, one step at a time on the reader's thread. */
+#include "front/range.h"
+
+#include "base/blob.h"
+#include "base/check.h"
+#include "base/mem.h"
+#include "core/log/journal.h"
+#include "core/topics/deletions.h"
+#include "core/topics/filter.h"
+#include "core/topics/filters.h"
+#include "core/types/page.h"
+#include "core/types/types_expiry.h"
+#include "core/types/vector.h"
+#include "front/access.h"
+#include "front/deletions.h"
+#include "server/access/users.h"
+#include "server/embedded/store_jobs.h"
+#include "store/store_walk.h"
+
+enum {
+    RANGES_WAITING_MAX = 16384,   /* a further read gets BUSY */
+    COUNTED_BODY_BYTES = 4 << 10, /* a longer body is not read just to count its message */
+};
+
+/* A read goes through these phases in this order, and skips those that it does not need. */
+enum phase {
+    PHASE_COMMIT, /* waits until the deferred messages are on disk */
+    PHASE_COUNT,  /* walks backwards to the first of the last messages */
+    PHASE_VISIT,
+    PHASE_FINISH,
+    PHASE_DONE,
+};
+
+/* A blob, because the store recognises by it the steps of one read. */
+struct wanted_topics {
+    struct filters *asked;
+    struct filters *readable; /* NULL: the client may read all that it asks for */
+    struct str      literal[FILTERS_MAX];
+};
+
+struct range_job {
+    struct background_work work; /* first, so that the callbacks find the struct */
+    struct range_job      *next; /* in the queue */
+    struct server         *server;
+    uint64_t               conn;
+    struct range_visitor  *visitor;
+    struct range           range; /* its pointers lead to the job's own copies */
+    struct wanted_topics  *topics;
+    struct vector          upto, position, end;
+    enum phase             phase;
+    struct store_walk      walk, counting;
+    struct range_result    result;
+
+    /* These belong to one step. */
+    struct wall       now;
+    struct deletions *deletions;
+    struct page      *damage; /* tells core what to repair, or is NULL */
+};
+
+/* ---- on the reader's thread ---- */
+
+static bool
+is_wanted(const void *ctx, struct str topic)
+{
+    const struct wanted_topics *t = ctx;
+    return filters_match(t->asked, topic) && (!t->readable || filters_match(t->readable, topic));
+}
+
+static bool
+on_message(void *ctx, const struct entry *e)
+{
+    struct range_job *job = ctx;
+    if (entry_is_expired(e, job->now) || deletions_cover(job->deletions, e))
+        return true;
+    if (job->phase == PHASE_VISIT)
+        return job->visitor->visit(job->visitor, e);
+    job->walk.low = e->lsn;
+    return ++job->result.last_found < job->range.last;
+}
+
+/* Returns true if the walk has come to its end without an error. */
+static bool
+advance_walk(struct range_job *job, struct store_walk *w)
+{
+    struct store_reader *reader = server_store_reader(job->server);
+    struct range_result *result = &job->result;
+    result->err                 = store_walk_step(reader, w, on_message, job);
+    if (w->unreadable > result->unreadable) /* both walks meet the same rows */
+        result->unreadable = w->unreadable;
+    /* An ordinary read finds out which batch is damaged. */
+    const struct read row = {.start     = READ_AT_LSN,
+                             .lsn       = w->unreadable_lsn,
+                             .lsn_last  = w->read.lsn_last,
+                             .bytes_max = 1,
+                             .count_max = 1};
+    if (result->err == ERR_OK && row.lsn > 0)
+        result->err = store_read(reader, &row, &job->damage);
+    return result->err == ERR_OK && (w->is_stopped || w->low == w->high);
+}
+
+static enum err
+find_position(struct range_job *job)
+{
+    const struct store_walk *w    = &job->walk;
+    struct page             *page = NULL;
+    job->result.lsn               = w->is_backward ? w->high : w->low;
+    const struct read read        = {
+               .start = READ_PLACES, .lsn = job->result.lsn, .lsn_last = w->read.lsn_last};
+    enum err e = read.lsn > read.lsn_last
+                     ? vector_copy(&job->position, &job->end)
+                     : store_read(server_store_reader(job->server), &read, &page);
+    for (uint32_t i = 0; e == ERR_OK && page && i < page->before_count; i++)
+        e = vector_raise(&job->position, page->before[i]);
+    page_drop(page);
+    /* The client's vectors may come from a broker whose log has another order. */
+    if (w->upto)
+        vector_lower(&job->position, w->upto);
+    if (e == ERR_OK)
+        e = vector_merge(&job->position, &w->read.have);
+    return e == ERR_OK ? vector_merge(&job->end, &w->read.have) : e;
+}
+
+static void
+run_step(struct background_work *w)
+{
+    struct range_job     *job = (struct range_job *)w;
+    struct range_visitor *v   = job->visitor;
+    switch (job->phase) {
+    case PHASE_COUNT:
+        if (advance_walk(job, &job->counting))
+            job->phase = PHASE_VISIT;
+        break;
+    case PHASE_VISIT:
+        if (v->visit && !advance_walk(job, &job->walk))
+            break;
+        job->result.err = find_position(job);
+        job->phase      = v->finish ? PHASE_FINISH : PHASE_DONE;
+        break;
+    case PHASE_FINISH:
+        if (v->finish(v))
+            job->phase = PHASE_DONE;
+        break;
+    case PHASE_COMMIT:
+    case PHASE_DONE:
+        break;
+    }
+}
+
+/* ---- on the loop's thread ---- */
+
+/* Returns NULL if nobody waits for the result any more. */
+static struct conn *
+find_client(const struct range_job *job)
+{
+    struct conn *c = pool_find(&job->server->conns.pool, job->conn);
+    return c && !conn_is_closing(c) && job->server->life != LIFE_CLOSED ? c : NULL;
+}
+
+/* Fixes the end of the log, so that the read ends however fast new messages arrive. */
+static void
+begin_walks(struct range_job *job)
+{
+    const struct server *s = job->server;
+    CHECK(vector_copy(&job->end, server_vector(s)) == ERR_OK);
+    job->result.stamp       = server_stamp(s);
+    job->walk.read.lsn_last = broker_journal(s->embedded->broker)->durable_lsn;
+    job->phase              = job->range.last > 0 ? PHASE_COUNT : PHASE_VISIT;
+    if (job->phase != PHASE_COUNT)
+        return;
+    job->counting                = job->walk;
+    job->counting.is_backward    = true;
+    job->counting.is_brief       = true;
+    job->counting.body_bytes_max = COUNTED_BODY_BYTES;
+    job->walk.low = job->walk.high = job->walk.read.lsn_last + 1;
+}
+
+static void
+submit_step(struct range_job *job)
+{
+    struct server *s = job->server;
+    if (job->phase == PHASE_COMMIT)
+        begin_walks(job);
+    job->now       = server_wall(s);
+    job->deletions = (struct deletions *)(uintptr_t)server_deletions(s);
+    if (job->deletions)
+        blob_keep(job->deletions);
+    s->counters.reads++;
+    server_start_background_read(s, &job->work);
+}
+
+static void
+start_job(struct range_job *job)
+{
+    struct server *s             = job->server;
+    bool           is_committing = false;
+    s->embedded->ranges.running_count++;
+    for (uint32_t i = 0; i < job->range.filter_count && !job->range.is_early; i++)
+        is_committing |= server_commit_deferred(s, job->range.filter[i]) == ERR_OK;
+    if (!is_committing) {
+        submit_step(job);
+        return;
+    }
+    struct store_job *barrier = store_job_new(JOB_READ_AFTER);
+    barrier->read             = mem_new(sizeof *barrier->read);
+    barrier->read->kind       = READS_WORK;
+    barrier->read->work       = &job->work;
+    store_job_submit(s, barrier);
+}
+
+static void
+end_job(struct range_job *job, struct conn *c)
+{
+    job->result.filter       = job->range.filter;
+    job->result.filter_count = job->range.filter_count;
+    job->result.position     = &job->position;
+    job->result.end          = &job->end;
+    job->visitor->done(job->visitor, c, &job->result);
+    if (c)
+        conn_count_unsent(c);
+    blob_drop(job->topics->asked);
+    blob_drop(job->topics->readable);
+    blob_drop(job->topics);
+    vector_fini(&job->walk.read.have);
+    vector_fini(&job->upto);
+    vector_fini(&job->position);
+    vector_fini(&job->end);
+    mem_free(job);
+}
+
+static void
+start_waiting_jobs(struct range_queue *queue)
+{
+    while (queue->first && queue->running_count < RANGES_RUNNING_MAX) {
+        struct range_job *job = queue->first;
+        queue->first          = job->next;
+        queue->waiting_count--;
+        if (find_client(job))
+            start_job(job);
+        else
+            end_job(job, NULL);
+    }
+}
+
+static void
+on_step_done(struct background_work *w)
+{
+    struct range_job *job = (struct range_job *)w;
+    struct server    *s   = job->server;
+    blob_drop(job->deletions);
+    job->deletions = NULL;
+    if (job->damage && s->life != LIFE_CLOSED) /* core takes the page over */
+        server_step(s, &(struct fact){.kind = FACT_PAGE, .page = {0, job->damage}});
+    else
+        page_drop(job->damage);
+    job->damage = NULL;
+    if (job->result.err == ERR_CORRUPT)
+        server_on_broken_file(s);
+    if (job->visitor->visit && s->conns.unsent > UNSENT_BYTES_MAX)
+        job->result.err = ERR_BUSY;
+    struct conn *c = find_client(job);
+    if (c && job->result.err == ERR_OK && job->phase != PHASE_DONE) {
+        submit_step(job);
+        return;
+    }
+    end_job(job, c);
+    s->embedded->ranges.running_count--;
+    start_waiting_jobs(&s->embedded->ranges);
+}
+
+static void
+choose_topics(struct range_job *job, const struct conn *c)
+{
+    struct wanted_topics *t            = blob_new(sizeof *t);
+    struct read          *read         = &job->walk.read;
+    bool                  may_read_all = true;
+    t->asked                           = filters_new(job->range.filter, job->range.filter_count);
+    for (uint32_t i = 0; i < t->asked->count; i++) {
+        if (conn_may_read_all(c, t->asked->at[i]))
+            t->literal[read->literal_count++] = t->asked->at[i];
+        else
+            may_read_all = false;
+    }
+    if (!may_read_all && c->may[MAY_SUBSCRIBE]) {
+        t->readable = c->may[MAY_SUBSCRIBE];
+        blob_keep(t->readable);
+    } else if (!may_read_all) {
+        t->readable = filters_new(t->asked->at, 0);
+    }
+    read->want        = is_wanted;
+    read->want_ctx    = t;
+    read->literal     = t->asked->wild_count == 0 ? t->literal : NULL;
+    job->topics       = t;
+    job->range.filter = t->asked->at;
+}
+
+enum err
+server_read_range(struct conn *c, const struct range *range, struct range_visitor *visitor)
+{
+    struct range_queue *queue = &c->server->embedded->ranges;
+    if (queue->waiting_count >= RANGES_WAITING_MAX || c->server->life == LIFE_CLOSED)
+        return ERR_BUSY;
+    struct range_job *job = mem_new(sizeof *job);
+    job->work             = (struct background_work){run_step, on_step_done};
+    job->server           = c->server;
+    job->conn             = pool_handle(c);
+    job->visitor          = visitor;
+    job->range            = *range;
+    job->range.after      = &job->walk.read.have;
+    job->range.upto       = range->upto ? &job->upto : NULL;
+
+    job->walk = (struct store_walk){
+        .upto           = job->range.upto,
+        .since          = range->since,
+        .until          = range->until,
+        .body_bytes_max = range->brief_bytes > 0 ? range->brief_bytes : INT32_MAX,
+        .is_backward    = range->is_backward,
+        .is_brief       = range->brief_bytes > 0,
+    };
+    if (range->after)
+        CHECK(vector_copy(&job->walk.read.have, range->after) == ERR_OK);
+    if (range->upto)
+        CHECK(vector_copy(&job->upto, range->upto) == ERR_OK);
+    choose_topics(job, c);
+    if (queue->running_count < RANGES_RUNNING_MAX) {
+        start_job(job);
+        return ERR_OK;
+    }
+    if (queue->first)
+        queue->last->next = job;
+    else
+        queue->first = job;
+    queue->last = job;
+    queue->waiting_count++;
+    return ERR_OK;
+}
