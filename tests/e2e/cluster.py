@@ -109,6 +109,18 @@ def free_ports(count):
 # Less than the 30 s for which a poll waits by default: a test that waits that out by mistake fails every time.
 HTTP_TIMEOUT_S = 28
 
+# While a test runs, this is its described.Sample.
+sample = None
+# The process that was last started at each (ip, port), or None if it is another program than BIN.
+_processes = {}
+
+
+def report_answer(address, *answer):
+    """Adds an answer to the sample, if the program under test gave it."""
+    current, process = sample, _processes.get(address)
+    if current and process and process.poll() is None:
+        current.add(*answer)
+
 
 class Answer:
     def __init__(self, status, headers, body):
@@ -130,7 +142,9 @@ class Http:
     def __call__(self, method, path, body=None, headers=None):
         self.conn.request(method, path, body=body, headers=headers or {})
         r = self.conn.getresponse()
-        return Answer(r.status, r.headers, r.read())
+        answer = Answer(r.status, r.headers, r.read())
+        report_answer((self.conn.host, self.conn.port), method, path, r.status, r.headers, answer.body)
+        return answer
 
     def close(self):
         self.conn.close()
@@ -188,6 +202,7 @@ class Broker:
                 stderr=err,
                 preexec_fn=limits,
             )
+        _processes[self.ip, self.port] = self.process if BIN in self.process.args else None
         if ready:
             self.wait_ready()
         return self

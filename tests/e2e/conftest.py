@@ -7,6 +7,7 @@ import pytest
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import cluster as harness  # noqa: E402
+import described  # noqa: E402
 
 # Whoever starts the tests in the background leaves Ctrl-C ignored, and a program that finds it
 # so goes on ignoring it; what is caught here is not ignored in what we start.
@@ -28,6 +29,28 @@ def pytest_collection_modifyitems(config, items):
     left = [i for i in items if (i.nodeid.split("[")[0].split("/")[-1] in long) == (short == "1")]
     config.hook.pytest_deselected(items=left)
     items[:] = [i for i in items if i not in set(left)]
+
+
+@pytest.fixture(scope="session")
+def description(tmp_path_factory):
+    """The OpenAPI description, or None if BROKER_BIN is a release without one. It comes from a broker of its own,
+    because tests count the requests of theirs."""
+    c = harness.Cluster(tmp_path_factory.mktemp("description"))
+    try:
+        answer = c.make(1)[0].http("GET", "/openapi.json")
+    finally:
+        c.close()
+    return None if answer.status == 404 else described.Description(answer.json())
+
+
+@pytest.fixture(autouse=True)
+def sampled_answers(description):
+    """Fails a test whose HTTP answers differ from the description."""
+    sample = harness.sample = described.Sample()
+    yield sample
+    harness.sample = None
+    if description and (found := {text for answer in sample.answers() for text in description.differences(*answer)}):
+        pytest.fail("answers differ from the description in src/front/http/openapi:\n" + "\n".join(sorted(found)))
 
 
 @pytest.fixture

@@ -4,6 +4,8 @@ import http.client
 import json
 import socket
 
+from cluster import report_answer
+
 # Of a GET whose parameters stand in its body.
 FORM = ("Content-Type", "application/x-www-form-urlencoded")
 
@@ -104,7 +106,10 @@ def request(broker, method, target, body=None, headers=()):
     """A plain request over a connection of its own."""
     with Raw(broker) as raw:
         raw.send(request_bytes(broker, method, target, body, headers))
-        return raw.answer()
+        status, fields, content = raw.answer()
+    if "content-length" in fields or status in (204, 304):  # answer() reads no chunks
+        report_answer((broker.host, broker.port), method, target, status, fields, content)
+    return status, fields, content
 
 
 def request_bytes(broker, method, target, body=None, headers=()):

@@ -49,6 +49,7 @@ ASKED = {
     "GET /page/{file}": ("/page/main.js", "", None, 200),
     "GET /readyz": ("/readyz", "", None, 200),
     "GET /metrics": ("/metrics", "", None, 200),
+    "GET /openapi.json": ("/openapi.json", "", None, 200),
     "GET /mqtt": ("/mqtt", "", None, 426),
     "GET /peer": ("/peer", "", None, 426),
 }

@@ -1,0 +1,499 @@
+/* operations.c - the parameters and answers of each route.  api.h explains the notation. */
+#include "front/http/openapi/api.h"
+
+#define JSON "application/json"
+#define NDJSON "application/x-ndjson"
+#define ANSWER(status, help, ...)                                                                  \
+    {                                                                                              \
+        status, help, API_CONTENT(__VA_ARGS__), NULL                                               \
+    }
+#define JSON_ANSWER(help, type) API_ANSWERS(ANSWER("200", help, {JSON, type}))
+#define TEXT_ANSWER(help) API_ANSWERS(ANSWER("200", help, {"text/plain", "string"}))
+
+#define FILTER "a topic filter: + matches one level, and a final # all remaining ones"
+#define GROUP "the name of the work group"
+
+/* ---- parameters and headers ---- */
+
+static const struct api_field read_query[] = {
+    {"cursor?", "string", "where to start: a cursor, earliest or latest"},
+    {"since?", "string", "where to start: a duration ago, a date or a time"},
+    {"from?", "string", "another name for cursor or since"},
+    {"until?", "string", "read a range that ends before this time"},
+    {"last?", "1..1000000", "read only the last messages of a range"},
+    {"order?", "'oldest'|'newest'", "read a range, with these messages first"},
+    {"page?", "string", "the member next of a range's previous page"},
+    {"wait?", "0..60", "seconds to wait for the first message; 30 by default"},
+    {"limit?", "integer", "the most messages (up to 10000; 1000 by default) or topics"},
+    {"skip_rest?", "0..1", "skip and count the messages beyond the limit"},
+    {"covered?", "0..1", "wait until this broker has all that the cursor covers"},
+    {"early?", "0..1", "do not wait for deferred messages to reach the disk"},
+    {0},
+};
+
+static const struct api_field read_headers[] = {
+    {"Last-Event-ID?", "string", "in a stream: a cursor that overrides the start"},
+    {0},
+};
+
+static const struct api_field topics_query[] = {
+    {"filter?", "string[]", "read the messages of up to 16 filters instead of the list"},
+    {"prefix?", "string", "list only the topics that begin with this text"},
+    {"after?", "string", "continue the list after this topic"},
+    {0},
+};
+
+static const struct api_field series_query[] = {
+    {"field?", "string", "a path into a JSON body, such as ENERGY.Power or values[0]"},
+    {"since?", "string", "a duration ago, a date or a time; 24h before the end by default"},
+    {"until?", "string", "the end of the range, in the same forms"},
+    {"step?", "string", "a duration; by default one that gives at most 300 points"},
+    {"format?", "'json'|'csv'", "overrides the header Accept"},
+    {0},
+};
+
+static const struct api_field series_headers[] = {
+    {"Hearsay-Skipped?", "integer", "with CSV: how many messages have no value"},
+    {"Hearsay-Cursor?", "string", "with CSV: where to continue live"},
+    {0},
+};
+
+static const struct api_field early_query[] = {
+    {"early?", "0..1", "do not wait for deferred messages to reach the disk"},
+    {0},
+};
+
+static const struct api_field from_query[] = {
+    {"from?", "string", "the member next of the previous answer"},
+    {0},
+};
+
+static const struct api_field publish_query[] = {
+    {"acks?", "string", "the copies to wait for: 0 to 16, majority or all; 1 by default"},
+    {"timeout?", "string", "how long to wait for the copies; 5s by default"},
+    {0},
+};
+
+static const struct api_field publish_headers[] = {
+    {"Content-Encoding?", "string", "how the body is compressed"},
+    {"Hearsay-Retain?", "0..1", "keep it as the retained message of its topic"},
+    {"Idempotency-Key?", "string", "a repeat with this key stores nothing"},
+    {"Hearsay-Expire?", "string", "the duration after which the message expires"},
+    {"Hearsay-Delay?", "string", "publish it after this duration"},
+    {"Hearsay-At?", "time", "publish it at this time"},
+    {"Hearsay-Lamport?", "integer", "the message gets a later Lamport time"},
+    {"Hearsay-After?", "string", "order it after the messages that this cursor covers"},
+    {0},
+};
+
+static const struct api_field removal_query[] = {
+    {"dry-run?", "0..1", "only count the messages"},
+    {"all?", "0..1", "confirms a filter that has only wildcards"},
+    {0},
+};
+
+static const struct api_field condition_headers[] = {
+    {"If-None-Match?", "string", "answer 304 if this is the ETag of the newest message"},
+    {"If-Match?", "string", "answer 412 unless this is the ETag of the newest message"},
+    {0},
+};
+
+static const struct api_field cursor_headers[] = {
+    {"Hearsay-Cursor?", "string", "where to continue reading; absent above 8 KiB"},
+    {0},
+};
+
+static const struct api_field latest_headers[] = {
+    {"Hearsay-Id", "string", "the id of the message"},
+    {"ETag", "string", "the id in quotes"},
+    {"Hearsay-Lamport", "integer", "its Lamport time"},
+    {"Hearsay-Origin?", "string", "the broker that accepted it"},
+    {"Hearsay-Time", "time", "when that broker accepted it"},
+    {"Hearsay-Cursor?", "string", "where to continue reading; absent above 8 KiB"},
+    {0},
+};
+
+static const struct api_field group_query[] = {
+    {"topic?", "string", "the filter; a new group needs it, and it cannot be changed"},
+    {"start?", "string", "latest, earliest, a duration ago, or a time"},
+    {"lease?", "string", "how long a worker has for a message; 30s by default"},
+    {"attempts?", "integer", "attempts before a message becomes a dead letter; 10 by default"},
+    {"max-deliver?", "integer", "another name for attempts"},
+    {"retry?", "string", "the delay before the second attempt; 1s by default"},
+    {"in_flight?", "integer", "the most messages that all workers together have"},
+    {"per_worker?", "integer", "the same for one connection; 0 means no limit"},
+    {"ordered_by?", "integer", "how many levels of a topic form the ordering key"},
+    {0},
+};
+
+static const struct api_field take_query[] = {
+    {"limit?", "integer", "the most messages; 1 by default"},
+    {"wait?", "0..60", "seconds to wait for a message; 30 by default"},
+    {"hold?", "0..1", "give the messages to others when this connection ends"},
+    {0},
+};
+
+static const struct api_field settle_query[] = {
+    {"id", "string[]", "the ids of the messages"},
+    {"attempt?", "integer", "keeps a late call from ending the next worker's lease"},
+    {0},
+};
+
+static const struct api_field delay_query[] = {
+    {"delay?", "string", "the duration before the messages are handed out again"},
+    {0},
+};
+
+static const struct api_field sessions_query[] = {
+    {"limit?", "1..1000", "the most sessions; 100 by default"},
+    {"from?", "integer", "the member next of the previous answer"},
+    {"client?", "string", "show only the session with this client id"},
+    {0},
+};
+
+static const struct api_field sizes_query[] = {
+    {"prefix?", "string", "sum only the topics that begin with this text"},
+    {"levels?", "1..32", "sum by so many levels after the prefix; 1 by default"},
+    {"limit?", "1..1000", "the most rows; 100 by default"},
+    {0},
+};
+
+/* ---- answers ---- */
+
+static const struct api_answer read_answers[] = {
+    {"200", "a page, or an endless stream if Accept asks for one",
+     API_CONTENT({JSON, "Page"}, {NDJSON, "Message|StreamPosition"},
+                 {"text/event-stream", "string"}),
+     cursor_headers},
+    {"204", "no message arrived in time", NULL, cursor_headers},
+    {0},
+};
+
+static const struct api_answer topics_answers[] = {
+    {"200", "the list of topics; with filter, a page or a stream",
+     API_CONTENT({JSON, "TopicList|Page"}, {NDJSON, "Message|StreamPosition"},
+                 {"text/event-stream", "string"}),
+     cursor_headers},
+    {"204", "no message arrived in time", NULL, cursor_headers},
+    {0},
+};
+
+static const struct api_answer series_answers[] = {
+    {"200", "the series", API_CONTENT({JSON, "SeriesList"}, {"text/csv", "string"}),
+     series_headers},
+    {0},
+};
+
+static const struct api_answer publish_answers[] = {
+    ANSWER("200", "delivered but not stored; for NDJSON, an answer to each line", {JSON, "Receipt"},
+           {NDJSON, "Receipt|Problem"}),
+    ANSWER("201", "stored with the requested copies", {JSON, "Receipt"}),
+    ANSWER("202", "stored, but too few copies were confirmed in time", {JSON, "Receipt"}),
+    {0},
+};
+
+static const struct api_answer lines_answers[] = {
+    ANSWER("200", "an answer to each line, in their order", {NDJSON, "Receipt|Problem"}),
+    {0},
+};
+
+static const struct api_answer latest_answers[] = {
+    {"200", "the body, with its type and Hearsay-Meta-* headers", API_CONTENT({"*/*", "bytes"}),
+     latest_headers},
+    {"304", "there is no newer message", NULL, latest_headers},
+    {0},
+};
+
+static const struct api_answer take_answers[] = {
+    ANSWER("200", "the leased messages", {JSON, "Taken"}),
+    {"204", "no message arrived in time", NULL, NULL},
+    {0},
+};
+
+static const struct api_answer root_answers[] = {
+    {"101", "the connection now carries MQTT over WebSocket", NULL, NULL},
+    ANSWER("200", "the broker is ready", {"text/plain", "string"}, {"text/html", "string"}),
+    {"304", "the cached copy is current", NULL, NULL},
+    ANSWER("503", "the broker is not ready", {"application/problem+json", "Problem"},
+           {"text/html", "string"}),
+    {0},
+};
+
+static const struct api_answer ready_answers[] = {
+    {"101", "the connection now carries MQTT over WebSocket", NULL, NULL},
+    ANSWER("200", "the broker is ready", {"text/plain", "string"}),
+    {0},
+};
+
+static const struct api_answer file_answers[] = {
+    ANSWER("200", "the file", {"*/*", "bytes"}),
+    {"304", "the cached copy is current", NULL, NULL},
+    {0},
+};
+
+static const struct api_answer upgrade_answers[] = {
+    {"101", "the connection now carries the other protocol", NULL, NULL},
+    {0},
+};
+
+/* ---- operations ---- */
+
+const struct api_operation api_operations[] = {
+    {
+        .route     = "GET /topics/{filter}",
+        .id        = "readMessages",
+        .path      = "/topics/{topic}",
+        .path_help = FILTER,
+        .query     = read_query,
+        .headers   = read_headers,
+        .answers   = read_answers,
+    },
+    {
+        .route     = "POST /topics/{topic}",
+        .id        = "publish",
+        .summary   = "publish the body, with its Content-Type and all Hearsay-Meta-* headers",
+        .path_help = "the topic",
+        .query     = publish_query,
+        .headers   = publish_headers,
+        .body      = API_CONTENT({"application/octet-stream", "bytes"}, {"*/*", "bytes"}),
+        .answers   = publish_answers,
+    },
+    {
+        .route      = "GET /topics",
+        .id         = "listTopics",
+        .query      = topics_query,
+        .more_query = read_query,
+        .headers    = read_headers,
+        .answers    = topics_answers,
+    },
+    {
+        .route   = "POST /topics",
+        .id      = "publishLines",
+        .query   = publish_query,
+        .body    = API_CONTENT({NDJSON, "PublishLine"}),
+        .answers = lines_answers,
+    },
+    {
+        .route      = "DELETE /topics/{filter}",
+        .id         = "deleteMessages",
+        .path       = "/topics/{topic}",
+        .path_help  = FILTER,
+        .query      = API_FIELDS({"before?", "string", "only messages before this age or time"}),
+        .more_query = removal_query,
+        .answers    = JSON_ANSWER("the progress at each broker", "Deleted"),
+    },
+    {
+        .route      = "DELETE /topics",
+        .id         = "deleteMessagesById",
+        .query      = API_FIELDS({"id", "string", "1 to 256 ids, separated by commas"}),
+        .more_query = removal_query,
+        .answers    = JSON_ANSWER("the progress at each broker", "Deleted"),
+    },
+    {
+        .route   = "GET /deletions",
+        .id      = "listDeletions",
+        .answers = JSON_ANSWER("the deletions", "DeletionList"),
+    },
+    {
+        .route      = "GET /series/{filter}",
+        .id         = "readSeries",
+        .path_help  = FILTER,
+        .query      = series_query,
+        .more_query = early_query,
+        .answers    = series_answers,
+    },
+    {
+        .route     = "GET /latest/{topic}",
+        .id        = "readLatest",
+        .path_help = "the topic",
+        .query     = early_query,
+        .headers   = condition_headers,
+        .answers   = latest_answers,
+    },
+    {
+        .route      = "GET /retained/{filter}",
+        .id         = "readRetained",
+        .path_help  = FILTER,
+        .query      = from_query,
+        .more_query = early_query,
+        .answers    = JSON_ANSWER("a page of retained messages", "RetainedPage"),
+    },
+    {
+        .route     = "DELETE /retained/{filter}",
+        .id        = "clearRetained",
+        .path_help = FILTER,
+        .query     = removal_query,
+        .answers   = JSON_ANSWER("the number of messages", "Cleared"),
+    },
+    {
+        .route     = "GET /delayed/{filter}",
+        .id        = "listDelayed",
+        .path      = "/delayed/{filter_or_id}",
+        .path_help = FILTER,
+        .query     = from_query,
+        .answers   = JSON_ANSWER("up to 1000 messages", "DelayedList"),
+    },
+    {
+        .route     = "DELETE /delayed/{id}",
+        .id        = "cancelDelayed",
+        .path      = "/delayed/{filter_or_id}",
+        .path_help = "the id from the message's receipt",
+        .answers   = JSON_ANSWER("the message is cancelled", "Cancelled"),
+    },
+    {
+        .route   = "GET /groups",
+        .id      = "listGroups",
+        .answers = JSON_ANSWER("the groups that the user may read", "GroupList"),
+    },
+    {
+        .route     = "GET /groups/{name}",
+        .id        = "showGroup",
+        .path_help = GROUP,
+        .answers   = JSON_ANSWER("the group", "Group"),
+    },
+    {
+        .route     = "POST /groups/{name}",
+        .id        = "defineGroup",
+        .summary   = "make or change a work group",
+        .path_help = GROUP,
+        .query     = group_query,
+        .answers   = JSON_ANSWER("the definition is on disk", "GroupDefined"),
+    },
+    {
+        .route     = "POST /groups/{name}",
+        .id        = "takeMessages",
+        .path      = "/groups/{name}/take",
+        .summary   = "wait for messages, and lease them",
+        .path_help = GROUP,
+        .query     = take_query,
+        .answers   = take_answers,
+    },
+    {
+        .route     = "POST /groups/{name}",
+        .id        = "finishMessages",
+        .path      = "/groups/{name}/done",
+        .summary   = "finish leased messages",
+        .path_help = GROUP,
+        .query     = settle_query,
+        .answers   = JSON_ANSWER("the number of messages", "Settled"),
+    },
+    {
+        .route      = "POST /groups/{name}",
+        .id         = "failMessages",
+        .path       = "/groups/{name}/fail",
+        .summary    = "give messages back as a failed attempt",
+        .path_help  = GROUP,
+        .query      = settle_query,
+        .more_query = delay_query,
+        .answers    = JSON_ANSWER("the number of messages", "Settled"),
+    },
+    {
+        .route      = "POST /groups/{name}",
+        .id         = "postponeMessages",
+        .path       = "/groups/{name}/later",
+        .summary    = "give messages back without using up an attempt",
+        .path_help  = GROUP,
+        .query      = settle_query,
+        .more_query = delay_query,
+        .answers    = JSON_ANSWER("the number of messages", "Settled"),
+    },
+    {
+        .route      = "POST /groups/{name}",
+        .id         = "extendLeases",
+        .path       = "/groups/{name}/extend",
+        .summary    = "extend the leases of messages",
+        .path_help  = GROUP,
+        .query      = settle_query,
+        .more_query = API_FIELDS({"lease?", "string", "the duration of the lease, from now on"}),
+        .answers    = JSON_ANSWER("the number of messages", "Settled"),
+    },
+    {
+        .route     = "DELETE /groups/{name}",
+        .id        = "removeGroup",
+        .path_help = GROUP,
+        .answers   = JSON_ANSWER("the group is removed", "Removed"),
+    },
+    {
+        .route   = "GET /cluster",
+        .id      = "showCluster",
+        .answers = JSON_ANSWER("the cluster as this broker sees it", "Cluster"),
+    },
+    {
+        .route     = "DELETE /cluster/{member}",
+        .id        = "forgetMember",
+        .path_help = "the member's address, as host:port",
+        .answers   = JSON_ANSWER("the member is forgotten", "Forgotten"),
+    },
+    {
+        .route   = "GET /sessions",
+        .id      = "listSessions",
+        .query   = sessions_query,
+        .answers = JSON_ANSWER("a part of the sessions", "SessionList"),
+    },
+    {
+        .route   = "GET /sizes",
+        .id      = "listSizes",
+        .query   = sizes_query,
+        .answers = JSON_ANSWER("the sums", "SizeList"),
+    },
+    {
+        .route   = "GET /users",
+        .id      = "listUsers",
+        .answers = JSON_ANSWER("the users", "UserList"),
+    },
+    {
+        .route     = "POST /users/{name}",
+        .id        = "changeUser",
+        .path_help = "the user's name",
+        .body      = API_CONTENT({JSON, "UserChange"}),
+        .answers   = JSON_ANSWER("the change is on disk", "Changed"),
+    },
+    {
+        .route     = "DELETE /users/{name}",
+        .id        = "removeUser",
+        .path_help = "the user's name",
+        .answers   = JSON_ANSWER("the user is removed", "Removed"),
+    },
+    {
+        .route   = "GET /healthz",
+        .id      = "checkHealth",
+        .answers = TEXT_ANSWER("the process runs"),
+    },
+    {
+        .route   = "GET /",
+        .id      = "showPage",
+        .answers = root_answers,
+    },
+    {
+        .route     = "GET /page/{file}",
+        .id        = "readPageFile",
+        .path_help = "the name of the file",
+        .answers   = file_answers,
+    },
+    {
+        .route   = "GET /readyz",
+        .id      = "checkReadiness",
+        .answers = ready_answers,
+    },
+    {
+        .route   = "GET /metrics",
+        .id      = "readMetrics",
+        .answers = TEXT_ANSWER("the text format of Prometheus"),
+    },
+    {
+        .route   = "GET /openapi.json",
+        .id      = "readDescription",
+        .answers = JSON_ANSWER("this description", "object"),
+    },
+    {
+        .route   = "GET /mqtt",
+        .id      = "upgradeToMqtt",
+        .answers = upgrade_answers,
+    },
+    {
+        .route   = "GET /peer",
+        .id      = "upgradeToPeer",
+        .answers = upgrade_answers,
+    },
+    {0},
+};

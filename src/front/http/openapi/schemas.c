@@ -1,0 +1,467 @@
+/* schemas.c - the JSON objects of the HTTP interface.  api.h explains the notation. */
+#include "front/http/openapi/api.h"
+
+static const struct api_field problem[] = {
+    {"type", "string", "always about:blank"},
+    {"title", "string", "the text of the status"},
+    {"status", "integer", ""},
+    {"code", "string", "the stable name of the error, such as bad_topic"},
+    {"detail", "string", "what is wrong, and what to do"},
+    {"id?", "string", "with outcome_unknown: the id that the message may have"},
+    {"missing?", "integer", "in a check of readiness: the messages still to be fetched"},
+    {0},
+};
+
+/* ---- messages ---- */
+
+static const struct api_field message[] = {
+    {"id?", "string", "absent if the message is not stored"},
+    {"stored?", "boolean", "false if the message was only delivered"},
+    {"topic", "string", ""},
+    {"lamport", "integer", "the Lamport time"},
+    {"origin", "string", "the broker that accepted the message"},
+    {"time", "time", "when that broker accepted it"},
+    {"type?", "string", "the Content-Type of the body"},
+    {"encoding?", "string", "how the body is compressed"},
+    {"meta?", "pairs", "names and values that were published with the message"},
+    {"retain?", "boolean", "it was published as the retained message of its topic"},
+    {"body?", "string", "the body, if it is UTF-8"},
+    {"body_base64?", "string", "the body, if it is not UTF-8"},
+    {"late?", "boolean", "it was stored before a message on which it may depend"},
+    {"lost?", "integer", "how many live messages were dropped before this one"},
+    {"cursor?", "string", "in a stream: where to continue after this message"},
+    {"attempt?", "integer", "from a work group: the number of this attempt, from 1"},
+    {0},
+};
+
+static const struct api_field gap[] = {
+    {"stream", "string", ""},
+    {"origin", "string", "the broker that accepted the messages, if it is known"},
+    {"from", "integer", "the first sequence number that will never be delivered"},
+    {"to", "integer", "the last such number"},
+    {"at?", "integer", "in a page: how many of its messages come before the gap"},
+    {0},
+};
+
+static const struct api_field page[] = {
+    {"messages", "Message[]", ""},
+    {"cursor", "string", "where to continue reading, at any broker"},
+    {"gaps", "Gap[]", "messages that were removed or lost"},
+    {"skipped?", "integer", "with skip_rest: the messages beyond the limit"},
+    {"next?", "string", "if a range has more messages: pass it as page"},
+    {"unreadable?", "integer", "in a range: messages that this broker cannot read"},
+    {0},
+};
+
+static const struct api_field stream_position[] = {
+    {"cursor", "string", "where to continue reading"},
+    {"gap?", "Gap", ""},
+    {0},
+};
+
+static const struct api_field retained_page[] = {
+    {"messages", "Message[]", "sorted by topic"},
+    {"next?", "string", "if there are more messages: pass it as from"},
+    {"cursor", "string", "where to read the changes since"},
+    {0},
+};
+
+static const struct api_field publish_line[] = {
+    {"topic", "string", ""},
+    {"body?", "string", "the body as text"},
+    {"body_base64?", "string", "the body as base64, instead of body"},
+    {"type?", "string", "the Content-Type of the body"},
+    {"encoding?", "string", "how the body is compressed"},
+    {"meta?", "pairs", "names and values to store with the message"},
+    {"retain?", "boolean", "keep it as the retained message of its topic"},
+    {"expire?", "string", "the duration after which it expires"},
+    {"delay?", "string", "publish it after this duration"},
+    {"at?", "time", "publish it at this time"},
+    {"key?", "string", "a repeat with this key stores nothing"},
+    {"lamport?", "integer", "the message gets a later Lamport time"},
+    {"after?", "string", "order it after the messages that this cursor covers"},
+    {"acks?", "0..16|string", "the copies to wait for: a number, majority or all"},
+    {"timeout?", "string", "how long to wait for the copies"},
+    {0},
+};
+
+static const struct api_field receipt[] = {
+    {"id?", "string", "absent if the message is not stored"},
+    {"stored?", "boolean", "false if the message was only delivered"},
+    {"lamport", "integer", "the Lamport time of the message"},
+    {"origin", "string", "the broker that accepted it"},
+    {"copies", "integer", "how many brokers have it on disk"},
+    {"cursor", "string", "covers the message"},
+    {"causal", "boolean", "false if messages that it was to follow did not arrive"},
+    {"duplicate?", "boolean", "the key was known, so this is the first receipt again"},
+    {"due?", "time", "when a delayed message will be published"},
+    {"status?", "integer", "202 if too few copies were confirmed in time"},
+    {0},
+};
+
+/* ---- series and topics ---- */
+
+static const struct api_field point[] = {
+    {"time", "time", "the start of the step"},
+    {"min", "number", ""},
+    {"mean", "number", ""},
+    {"max", "number", ""},
+    {"last", "number", "the value with the latest time"},
+    {"count", "integer", ""},
+    {0},
+};
+
+static const struct api_field series[] = {
+    {"topic", "string", ""},
+    {"points", "Point[]", "one for each step that has a value, the oldest first"},
+    {0},
+};
+
+static const struct api_field series_list[] = {
+    {"since", "time", ""},
+    {"until", "time", ""},
+    {"step_ms", "integer", ""},
+    {"series", "Series[]", "one for each topic that has a value"},
+    {"skipped", "integer", "how many messages have no value"},
+    {"fields?", "string[]", "if there is no series: paths that have values"},
+    {"cursor", "string", "where to continue live"},
+    {"unreadable?", "integer", "messages that this broker cannot read"},
+    {0},
+};
+
+static const struct api_field topic[] = {
+    {"topic", "string", ""},
+    {"messages", "integer", ""},
+    {"newest_lsn", "integer", "the position of its newest message in this broker's log"},
+    {0},
+};
+
+static const struct api_field topic_list[] = {
+    {"topics", "Topic[]", ""},
+    {"total?", "integer", "with limit: how many topics there are"},
+    {0},
+};
+
+static const struct api_field size[] = {
+    {"topic", "string", "the first levels of the topics"},
+    {"messages", "integer", ""},
+    {"bytes", "integer", ""},
+    {0},
+};
+
+static const struct api_field size_list[] = {
+    {"sizes", "Size[]", ""},
+    {"complete", "boolean", "false if there were too many names to sum them all"},
+    {"messages", "integer", ""},
+    {"bytes", "integer", ""},
+    {0},
+};
+
+/* ---- deleted and delayed messages ---- */
+
+static const struct api_field erasure[] = {
+    {"address", "string", "the broker"},
+    {"state", "'erased'|'erasing'|'wiping'|'damaged'|'pending'|'unreachable'|'unsupported'", ""},
+    {"percent", "integer", ""},
+    {0},
+};
+
+static const struct api_field deleted[] = {
+    {"deleted?", "boolean", "absent in a dry run"},
+    {"messages?", "integer", "in a dry run: the messages that would be deleted"},
+    {"bytes?", "integer", "in a dry run: their size"},
+    {"delayed?", "integer", "in a dry run: the delayed messages that would be deleted"},
+    {"brokers", "Erasure[]", ""},
+    {0},
+};
+
+static const struct api_field deletion[] = {
+    {"id", "string", ""},
+    {"time", "time", "when the deletion was made"},
+    {"before?", "time", "it covers only older messages"},
+    {"filter?", "string", ""},
+    {"ids?", "integer", "without a filter: how many ids it names"},
+    {0},
+};
+
+static const struct api_field deletion_list[] = {
+    {"deletions", "Deletion[]", ""},
+    {"brokers", "Erasure[]", ""},
+    {0},
+};
+
+static const struct api_field cleared[] = {
+    {"retained", "integer", "how many retained messages matched"},
+    {0},
+};
+
+static const struct api_field delayed_message[] = {
+    {"id", "string", ""},
+    {"topic", "string", ""},
+    {"time", "time", "when the broker accepted it"},
+    {"due", "time", "when it will be published"},
+    {"bytes", "integer", ""},
+    {0},
+};
+
+static const struct api_field delayed_list[] = {
+    {"delayed", "DelayedMessage[]", "the earliest first"},
+    {"next?", "string", "if there are more messages: pass it as from"},
+    {0},
+};
+
+static const struct api_field cancelled[] = {
+    {"cancelled", "boolean", ""},
+    {0},
+};
+
+/* ---- work groups ---- */
+
+static const struct api_field worker[] = {
+    {"worker", "string", ""},
+    {"broker", "string", ""},
+    {"messages", "integer", "how many messages it has leased"},
+    {"since", "time", ""},
+    {0},
+};
+
+static const struct api_field group[] = {
+    {"group", "string", ""},
+    {"topic", "string", "the filter"},
+    {"lease_ms", "integer", "how long a worker has for a message"},
+    {"retry_ms", "integer", "the delay before the second attempt"},
+    {"attempts", "integer", "attempts before a message becomes a dead letter"},
+    {"in_flight", "integer", "the most messages that all workers together have"},
+    {"per_worker", "integer", "the same for one connection; 0 means no limit"},
+    {"ordered_by", "integer", "how many levels of a topic form the ordering key"},
+    {"backlog?", "integer", "unfinished messages; the counts are absent while unknown"},
+    {"leased?", "integer", "messages that workers have"},
+    {"wanted?", "integer", "messages for which workers are waiting"},
+    {"dead?", "integer", "dead letters"},
+    {"removed?", "integer", "messages that expired, or that retention removed"},
+    {"oldest?", "time|null", "when the oldest unfinished message was published"},
+    {"workers?", "Worker[]", "up to 100 workers; absent in the list of groups"},
+    {"more_workers?", "integer", "how many further workers there are"},
+    {0},
+};
+
+static const struct api_field group_list[] = {
+    {"groups", "Group[]", ""},
+    {0},
+};
+
+static const struct api_field group_defined[] = {
+    {"group", "string", ""},
+    {"new", "boolean", "false if the group existed before"},
+    {0},
+};
+
+static const struct api_field taken[] = {
+    {"messages", "Message[]", ""},
+    {0},
+};
+
+static const struct api_field settled[] = {
+    {"settled", "integer", ""},
+    {"already_done", "integer", ""},
+    {0},
+};
+
+/* ---- the cluster ---- */
+
+static const struct api_field identity[] = {
+    {"address", "string", ""},
+    {"host", "string", ""},
+    {"nonce", "string|null", "the random id of the broker's process"},
+    {0},
+};
+
+static const struct api_field member[] = {
+    {"address", "string", ""},
+    {"host", "string", ""},
+    {"nonce", "string|null", "the random id of the member's process"},
+    {"self", "boolean", "it is the broker that answers"},
+    {"linked", "boolean", "this broker has a direct connection to it"},
+    {"reachable", "boolean", "a chain of connections leads to it"},
+    {"able", "boolean", "it can be coordinator"},
+    {"away", "boolean", "it announced that it is stopping"},
+    {"coordinator", "boolean", ""},
+    {"records", "boolean", "its version supports records"},
+    {"large", "boolean", "its version accepts messages above 1 MiB"},
+    {"links", "string[]", "the members with which it is linked"},
+    {"lag", "integer|null", "how many messages it is not known to have"},
+    {"heard_ms", "integer|null", "the age of the latest information about it"},
+    {0},
+};
+
+static const struct api_field head[] = {
+    {"stream", "string", ""},
+    {"head", "integer", "the highest sequence number on disk"},
+    {0},
+};
+
+static const struct api_field mqtt_counts[] = {
+    {"clients", "integer", "connected clients"},
+    {"sessions", "integer", "including those of disconnected clients"},
+    {"filters", "integer", ""},
+    {"dropped", "integer", "messages, the sum of refused, too_long and expired"},
+    {"refused", "integer", ""},
+    {"too_long", "integer", ""},
+    {"expired", "integer", ""},
+    {0},
+};
+
+static const struct api_field engine_stream[] = {
+    {"name", "string", ""},
+    {"leader?", "string", "present while the stream is up"},
+    {"problem?", "string", "present while it is not"},
+    {"up", "boolean", ""},
+    {"servers", "integer", "how many of its servers answer"},
+    {"messages", "integer", ""},
+    {"bytes", "integer", ""},
+    {0},
+};
+
+static const struct api_field engine[] = {
+    {"name", "string", ""},
+    {"server?", "string", "the NATS server to which the broker is connected"},
+    {"problem?", "string", ""},
+    {"acknowledged", "string", "says whether an acknowledged message is on disk"},
+    {"streams", "EngineStream[]", ""},
+    {0},
+};
+
+static const struct api_field cluster[] = {
+    {"cluster", "string", "its name"},
+    {"version", "string", "this broker's release"},
+    {"self", "Identity", ""},
+    {"ready", "boolean", ""},
+    {"missing", "integer", "messages that this broker must fetch to become ready"},
+    {"disk", "'ok'|'full'", ""},
+    {"lamport", "integer", "the broker's Lamport clock"},
+    {"stamp", "integer", "the highest Lamport time on its disk"},
+    {"coordinator", "Identity|null", ""},
+    {"epoch", "integer", "the coordinator's term"},
+    {"election", "string", "this broker's state in the election, such as lead or follow"},
+    {"members", "Member[]", ""},
+    {"heads", "Head[]", ""},
+    {"lack", "integer", "messages that peers have and this broker lacks"},
+    {"retained", "integer", "how many topics have a retained message"},
+    {"mqtt", "MqttCounts", ""},
+    {"warning?", "string", "present if the broker is open and listens beyond loopback"},
+    {"engine?", "Engine", "present with JetStream"},
+    {0},
+};
+
+static const struct api_field forgotten[] = {
+    {"forgotten", "boolean", ""},
+    {0},
+};
+
+/* ---- clients and users ---- */
+
+static const struct api_field session[] = {
+    {"client", "string", "the client id"},
+    {"connected", "boolean", ""},
+    {"user?", "string", "while connected"},
+    {"websocket?", "boolean", "while connected"},
+    {"version?", "integer", "while connected: the protocol version"},
+    {"keep_alive?", "integer", "while connected: the interval in seconds"},
+    {"moved?", "boolean", "another broker now serves the client"},
+    {"away?", "integer", "the seconds since the client left"},
+    {"expiry", "integer|null", "the session expiry interval in seconds; null means never"},
+    {"in_flight", "integer", "unacknowledged messages to the client"},
+    {"filters", "integer", "how many subscriptions the session has"},
+    {"first_filters", "string[]", "up to ten of them"},
+    {0},
+};
+
+static const struct api_field session_list[] = {
+    {"sessions", "Session[]", ""},
+    {"next", "integer|null", "if there may be more sessions: pass it as from"},
+    {"total", "integer", ""},
+    {0},
+};
+
+static const struct api_field user[] = {
+    {"name", "string", ""},
+    {"role", "'admin'|'monitor'|''", ""},
+    {"publish", "string[]", "the filters to which the user may publish"},
+    {"subscribe", "string[]", "the filters to which the user may subscribe"},
+    {"secret", "'none'|'generated'|'password'", "the kind of the user's secret"},
+    {0},
+};
+
+static const struct api_field user_list[] = {
+    {"users", "User[]", ""},
+    {"anonymous", "'all'|'restricted'", "what clients without a login may do"},
+    {"warnings", "string[]", ""},
+    {0},
+};
+
+static const struct api_field user_change[] = {
+    {"add?", "boolean", "add the user instead of changing an existing one"},
+    {"hash?", "string", "sha256: and a secret's hash in hex, or as from mosquitto_passwd"},
+    {"role?", "'admin'|'monitor'|''", ""},
+    {"publish?", "string[]", "the filters to which the user may publish"},
+    {"subscribe?", "string[]", "the filters to which the user may subscribe"},
+    {0},
+};
+
+static const struct api_field changed[] = {
+    {"changed", "boolean", ""},
+    {0},
+};
+
+static const struct api_field removed[] = {
+    {"removed", "boolean", ""},
+    {0},
+};
+
+const struct api_schema api_schemas[] = {
+    {"Problem", problem},
+    {"Message", message},
+    {"Gap", gap},
+    {"Page", page},
+    {"StreamPosition", stream_position},
+    {"RetainedPage", retained_page},
+    {"PublishLine", publish_line},
+    {"Receipt", receipt},
+    {"Point", point},
+    {"Series", series},
+    {"SeriesList", series_list},
+    {"Topic", topic},
+    {"TopicList", topic_list},
+    {"Size", size},
+    {"SizeList", size_list},
+    {"Erasure", erasure},
+    {"Deleted", deleted},
+    {"Deletion", deletion},
+    {"DeletionList", deletion_list},
+    {"Cleared", cleared},
+    {"DelayedMessage", delayed_message},
+    {"DelayedList", delayed_list},
+    {"Cancelled", cancelled},
+    {"Worker", worker},
+    {"Group", group},
+    {"GroupList", group_list},
+    {"GroupDefined", group_defined},
+    {"Taken", taken},
+    {"Settled", settled},
+    {"Identity", identity},
+    {"Member", member},
+    {"Head", head},
+    {"MqttCounts", mqtt_counts},
+    {"EngineStream", engine_stream},
+    {"Engine", engine},
+    {"Cluster", cluster},
+    {"Forgotten", forgotten},
+    {"Session", session},
+    {"SessionList", session_list},
+    {"User", user},
+    {"UserList", user_list},
+    {"UserChange", user_change},
+    {"Changed", changed},
+    {"Removed", removed},
+    {0},
+};
