@@ -64,7 +64,8 @@ enum hearsay_status {
     HEARSAY_FEWER,       /* stored and spreading, but with fewer copies in time than asked */
     HEARSAY_GAP,         /* retention removed what was to come next; call again to go on */
     HEARSAY_TIMEOUT,     /* nothing came in time; call again */
-    HEARSAY_BROKEN       /* an answer that is not Hearsay's */
+    HEARSAY_BROKEN,      /* an answer that is not Hearsay's */
+    HEARSAY_END          /* a range has no more messages; only after subscribing to one */
 };
 
 const char *hearsay_status_text(enum hearsay_status status); /* in a few words; never NULL */
@@ -220,6 +221,34 @@ void hearsay_set_early(struct hearsay *h, int early);
  * returned, no others, whole pages at a time.  "": there is none yet, before the first subscribe,
  * and after one from "earliest" or a time while its first page is not used up. */
 const char *hearsay_cursor(const struct hearsay *h);
+
+/* ---- ranges of stored messages ---- */
+
+enum { HEARSAY_LAST_MAX = 1000000 };
+
+struct hearsay_range {
+    /* Only messages with since <= time < until.  Each is an age such as "10m", a time such as
+     * "2026-01-02T15:04:05Z", or NULL for no bound. */
+    const char *since, *until;
+    int         last;         /* only the last so many of them, up to HEARSAY_LAST_MAX; 0: all */
+    int         newest_first; /* not 0: read backwards */
+    int         follow; /* not 0: continue with new messages afterwards; `until` must be NULL */
+};
+
+/* Like hearsay_subscribe(), but hearsay_next() returns the messages of the range, and then END,
+ * unless the range has `follow`.  s->from is NULL, "earliest", or, without `since`, a cursor after
+ * which the range begins.  The strings are copied.  A range has no gaps, and yields a new cursor
+ * only at its end. A broker has 50 s more than usual for each page.  Brokers of older releases are
+ * passed over; if there is no other one, the result is REFUSED with the HTTP status 501. */
+enum hearsay_status hearsay_subscribe_range(struct hearsay *h, const struct hearsay_subscribe *s,
+                                            const struct hearsay_range *range);
+/* The same without waiting, like hearsay_subscribe_begin(). */
+enum hearsay_status hearsay_subscribe_range_begin(struct hearsay                 *h,
+                                                  const struct hearsay_subscribe *s,
+                                                  const struct hearsay_range     *range);
+/* How many messages may be missing from the pages of the range that were read so far, because they
+ * are damaged at the broker, or it has not received their bodies yet. */
+uint64_t hearsay_unreadable(const struct hearsay *h);
 
 /* ---- work groups ---- */
 

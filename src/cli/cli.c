@@ -139,6 +139,7 @@ cli_exit_code(enum hearsay_status status)
 {
     switch (status) {
     case HEARSAY_OK:
+    case HEARSAY_END:
         return EXIT_OK;
     case HEARSAY_INVALID:
         return EXIT_USAGE;

@@ -8,6 +8,7 @@
 #include "client/kept.h"
 #include "client/line.h"
 #include "client/page.h"
+#include "client/range.h"
 #include "client/request.h"
 #include "hearsay.h"
 
@@ -86,10 +87,11 @@ struct hearsay {
     bool        poll_sent;
     struct page page;
     bool        in_page, page_is_new;
-    bool        over; /* refused, as each broker would: `met_said` */
+    bool        over; /* refused, as each broker would, or its range has ended: `met_said` */
     /* What hearsay_work() met, for hearsay_next() to tell; OK: nothing. */
     enum hearsay_status met;
     struct said         met_said;
+    struct range        range;
 };
 
 /* Sets the text and passes the status on. */

@@ -36,6 +36,8 @@ hearsay_status_text(enum hearsay_status status)
         return "no answer in time";
     case HEARSAY_BROKEN:
         return "the answer is not from a Hearsay broker";
+    case HEARSAY_END:
+        return "the range has no more messages";
     }
     return "unknown status";
 }
@@ -59,6 +61,7 @@ hearsay_open(const char *brokers)
     h->page_limit                   = PAGE_MESSAGES;
     page_init(&h->page);
     page_init(&h->given);
+    range_init(&h->range);
     buf_init(&h->given_body, LINE_BODY_BYTES_MAX + 1); /* as a line's */
     buf_init(&h->room, 0);
     buf_init(&h->context, 0);
@@ -91,6 +94,7 @@ hearsay_close(struct hearsay *h)
     watch_close(&h->watch); /* behind the sockets, which leave it */
     page_fini(&h->page);
     page_fini(&h->given);
+    range_fini(&h->range);
     buf_fini(&h->given_body);
     buf_fini(&h->room);
     buf_fini(&h->context);

@@ -103,6 +103,12 @@ page_start(struct page *p, struct str body, const char **why)
         return ERR_PROTO;
     if (gaps && gaps->kind == JSON_KIND_ARRAY)
         p->gaps = json_items(gaps);
+
+    const struct json_value *next       = json_member(&m, STR("next"));
+    const struct json_value *unreadable = json_member(&m, STR("unreadable"));
+    p->next = next && next->kind == JSON_KIND_STRING ? next->raw : STR("");
+    if (!unreadable || !json_u64(unreadable, &p->unreadable))
+        p->unreadable = 0;
     return ERR_OK;
 }
 

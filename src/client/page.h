@@ -15,6 +15,8 @@ struct page {
     uint64_t            taken;          /* messages that were */
     uint64_t            gap_at;         /* the first gap in `gaps` comes behind so many */
     struct buf          cursor;         /* zero-terminated */
+    struct str          next;           /* the token of a range's next page; empty: none */
+    uint64_t            unreadable;     /* messages that a range had to leave out */
     struct buf          room;
     uint64_t            attempt; /* of the last message, as a work group counts; 0: it has none */
     struct hearsay_pair meta[JSON_MEMBERS_MAX];

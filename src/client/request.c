@@ -358,8 +358,14 @@ add_query(struct buf *query, const struct request_poll *p)
 {
     enum err e = add_filters(query, buf_str(p->filters));
     if (e == ERR_OK)
-        e = buf_addf(query, "%swait=%d&limit=%d&%s=", p->is_early ? "early=1&" : "", p->wait_s,
-                     p->limit, request_is_time(p->from) ? "since" : "cursor");
+        e = buf_add(query, p->range);
+    if (e == ERR_OK)
+        e = buf_addf(query, "%swait=%d&limit=%d", p->is_early ? "early=1&" : "", p->wait_s,
+                     p->limit);
+    if (p->range.n > 0 && strcmp(p->from, "earliest") == 0)
+        return e; /* that is a range's default, and brokers refuse a cursor beside `since` */
+    if (e == ERR_OK)
+        e = buf_addf(query, "&%s=", request_is_time(p->from) ? "since" : "cursor");
     return e == ERR_OK ? http_query_encode(query, str_of(p->from)) : e;
 }
 

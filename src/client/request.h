@@ -34,6 +34,7 @@ struct request_poll {
     const char       *from;    /* a cursor, "latest", "earliest", or a time */
     int               wait_s, limit;
     bool              is_early;
+    struct str        range; /* encoded parameters, each followed by '&'; may be empty */
 };
 /* These append a request, or INVALID: it cannot be one; nothing was appended. */
 MUST_USE enum err request_poll(struct buf *out, struct request_to to, const struct request_poll *p);

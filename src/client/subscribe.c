@@ -26,6 +26,32 @@ adopt(struct hearsay *h, const char *cursor)
     h->in_page = false;
 }
 
+/* The page is used up.  Returns true if there is a new cursor; a range has one only at its end. */
+static bool
+finish_page(struct hearsay *h)
+{
+    bool is_range = h->range.state == RANGE_READING;
+    h->in_page    = false;
+    if (is_range && !range_turn_page(&h->range, &h->page))
+        return false;
+    adopt(h, handle_get(is_range ? &h->range.cursor : &h->page.cursor));
+    return true;
+}
+
+static bool
+is_probing(const struct hearsay *h)
+{
+    return h->range.state == RANGE_READING && !h->range.is_probed;
+}
+
+/* Returns true if the answer shows that the broker knows no ranges.  Only such a broker answers a
+ * range with 204, which may happen if a load balancer sent the probe to another one. */
+static bool
+lacks_ranges(const struct hearsay *h)
+{
+    return h->range.state == RANGE_READING && (h->sub.status == 404 || h->sub.status == 204);
+}
+
 static enum hearsay_status
 take_answer(struct hearsay *h)
 {
@@ -33,6 +59,13 @@ take_answer(struct hearsay *h)
     const char  *why = "";
 
     h->http_status = l->status;
+    if (lacks_ranges(h)) {
+        h->http_status = 501;
+        return handle_say(h, HEARSAY_REFUSED,
+                          "%s runs an older release that cannot read a range (last, until, order): "
+                          "upgrade it, or use another broker",
+                          brokers_now(&l->brokers)->text);
+    }
     if (l->status == 204 && request_is_cursor(handle_get(&l->cursor))) {
         adopt(h, handle_get(&l->cursor));
         return HEARSAY_OK;
@@ -47,7 +80,7 @@ take_answer(struct hearsay *h)
         return handle_say(h, HEARSAY_BROKEN, "the answer has an invalid cursor");
     h->in_page = true;
     if (page_is_empty(&h->page))
-        adopt(h, handle_get(&h->page.cursor));
+        finish_page(h);
     else
         h->page_is_new = true;
     return HEARSAY_OK;
@@ -56,16 +89,22 @@ take_answer(struct hearsay *h)
 static enum hearsay_status
 send_poll(struct hearsay *h, int wait)
 {
-    struct line        *l    = &h->sub;
-    struct request_poll poll = {.filters  = &h->filters,
-                                .from     = handle_get(&h->from),
-                                .wait_s   = wait,
-                                .limit    = h->page_limit,
-                                .is_early = h->is_early};
-    if (request_poll(&l->out, handle_to(h, l), &poll) != ERR_OK)
+    struct line              *l     = &h->sub;
+    struct request_poll       poll  = {.filters  = &h->filters,
+                                       .from     = handle_get(&h->from),
+                                       .wait_s   = wait,
+                                       .limit    = h->page_limit,
+                                       .is_early = h->is_early,
+                                       .range    = buf_str(&h->range.query)};
+    const struct request_call probe = {.method = "GET", .path = RANGE_PROBE_PATH};
+
+    int      wait_ms = is_probing(h) ? 0 : poll.range.n > 0 ? RANGE_SEARCH_MS : wait * 1000;
+    enum err e       = is_probing(h) ? request_call(&l->out, handle_to(h, l), &probe)
+                                     : request_poll(&l->out, handle_to(h, l), &poll);
+    if (e != ERR_OK)
         return handle_say(h, HEARSAY_INVALID, "a filter or cursor cannot be sent in a request");
     h->poll_sent = true;
-    line_expect(l, line_put(l), wait * 1000 + l->answer_ms);
+    line_expect(l, line_put(l), wait_ms + l->answer_ms);
     return HEARSAY_OK;
 }
 
@@ -74,7 +113,7 @@ static bool
 move_on(struct hearsay *h)
 {
     line_close(&h->sub);
-    h->poll_sent = false;
+    h->poll_sent = h->range.is_probed = false;
     return brokers_failed(&h->sub.brokers, mono_now());
 }
 
@@ -113,8 +152,13 @@ fetch(struct hearsay *h, int wait, struct mono deadline)
             return handle_say(h, HEARSAY_TIMEOUT, "no message in time");
         if (e == ERR_OK) {
             h->poll_sent = false;
-            status       = take_answer(h);
-            if (status != HEARSAY_BROKEN && !handle_refusal_is_local(h, status)) {
+            if (is_probing(h) && l->status == 400) {
+                h->range.is_probed = true;
+                continue;
+            }
+            status = take_answer(h);
+            if (status != HEARSAY_BROKEN && !handle_refusal_is_local(h, status) &&
+                !lacks_ranges(h)) {
                 brokers_worked(&l->brokers);
                 return status;
             }
@@ -163,12 +207,16 @@ hearsay_set_early(struct hearsay *h, int early)
 
 /* Everything but asking a broker. */
 static enum hearsay_status
-begin(struct hearsay *h, const struct hearsay_subscribe *s)
+begin(struct hearsay *h, const struct hearsay_subscribe *s, const struct hearsay_range *range)
 {
     h->http_status             = 0;
     enum hearsay_status status = check_subscribe(h, s);
     if (status != HEARSAY_OK)
         return status;
+    const char *problem = range ? range_problem(range, s->from) : NULL;
+    if (problem)
+        return handle_say(h, HEARSAY_INVALID, "%s", problem);
+    range_begin(&h->range, range);
     line_close(&h->sub);
     h->poll_sent = h->in_page = h->pinned = h->over = false;
     h->met                                          = HEARSAY_OK;
@@ -179,7 +227,7 @@ begin(struct hearsay *h, const struct hearsay_subscribe *s)
         struct str text = {(const uint8_t *)s->filter[i], strlen(s->filter[i]) + 1};
         CHECK(buf_add(&h->filters, text) == ERR_OK);
     }
-    handle_set(&h->from, s->from && s->from[0] ? s->from : "latest");
+    handle_set(&h->from, s->from && s->from[0] ? s->from : range ? "earliest" : "latest");
     if (is_place(handle_get(&h->from)))
         handle_set(&h->cursor, handle_get(&h->from));
     return HEARSAY_OK;
@@ -189,9 +237,13 @@ begin(struct hearsay *h, const struct hearsay_subscribe *s)
 static enum hearsay_status
 poll_once(struct hearsay *h, struct mono deadline)
 {
-    enum hearsay_status status = fetch(h, h->pinned ? wait_s(&h->sub) : 0, deadline);
-    h->pinned                  = h->pinned || status == HEARSAY_OK;
-    h->over                    = status == HEARSAY_REFUSED && !handle_refusal_is_local(h, status);
+    enum hearsay_status status =
+        h->range.state == RANGE_ENDED
+            ? handle_say(h, HEARSAY_END, "%s", hearsay_status_text(HEARSAY_END))
+            : fetch(h, h->pinned ? wait_s(&h->sub) : 0, deadline);
+    h->pinned = h->pinned || status == HEARSAY_OK;
+    h->over =
+        status == HEARSAY_END || (status == HEARSAY_REFUSED && !handle_refusal_is_local(h, status));
     if (h->over) {
         handle_keep_said(h, &h->met_said);
         line_close(&h->sub);
@@ -202,8 +254,15 @@ poll_once(struct hearsay *h, struct mono deadline)
 enum hearsay_status
 hearsay_subscribe(struct hearsay *h, const struct hearsay_subscribe *s)
 {
+    return hearsay_subscribe_range(h, s, NULL);
+}
+
+enum hearsay_status
+hearsay_subscribe_range(struct hearsay *h, const struct hearsay_subscribe *s,
+                        const struct hearsay_range *range)
+{
     uint64_t patience = (uint64_t)(h->sub.connect_ms + h->sub.answer_ms) * h->sub.brokers.count;
-    enum hearsay_status status = begin(h, s);
+    enum hearsay_status status = begin(h, s, range);
     if (status == HEARSAY_OK) {
         do /* while the answer comes, however slowly */
             status = poll_once(h, mono_after(mono_now(), patience + PAUSE_MS_MAX));
@@ -220,9 +279,22 @@ hearsay_subscribe(struct hearsay *h, const struct hearsay_subscribe *s)
 enum hearsay_status
 hearsay_subscribe_begin(struct hearsay *h, const struct hearsay_subscribe *s)
 {
-    enum hearsay_status status = begin(h, s);
+    return hearsay_subscribe_range_begin(h, s, NULL);
+}
+
+enum hearsay_status
+hearsay_subscribe_range_begin(struct hearsay *h, const struct hearsay_subscribe *s,
+                              const struct hearsay_range *range)
+{
+    enum hearsay_status status = begin(h, s, range);
     handle_arm(h);
     return status;
+}
+
+uint64_t
+hearsay_unreadable(const struct hearsay *h)
+{
+    return h->range.unreadable;
 }
 
 int
@@ -254,10 +326,8 @@ next_of_page(struct hearsay *h, struct hearsay_message *m)
         h->context_via = 0;
         h->page_is_new = false;
     }
-    if (page_is_empty(&h->page)) {
-        adopt(h, handle_get(&h->page.cursor));
+    if (page_is_empty(&h->page) && finish_page(h))
         m->cursor = handle_get(&h->cursor);
-    }
     return status;
 }
 
@@ -267,7 +337,8 @@ next(struct hearsay *h, struct mono deadline, struct hearsay_message *m)
     if (h->filters.n == 0)
         return handle_say(h, HEARSAY_INVALID, "subscribe first");
     if (h->met != HEARSAY_OK || h->over) {
-        enum hearsay_status met = h->over ? HEARSAY_REFUSED : h->met;
+        enum hearsay_status end = h->range.state == RANGE_ENDED ? HEARSAY_END : HEARSAY_REFUSED;
+        enum hearsay_status met = h->over ? end : h->met;
         h->met                  = HEARSAY_OK;
         return handle_say_again(h, met, &h->met_said);
     }

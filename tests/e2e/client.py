@@ -6,12 +6,23 @@ import subprocess
 import threading
 import time
 
-from cluster import BIN, clean_env, wait_for
+from cluster import BIN, ROOT, clean_env, wait_for
 
 
 def broker_list(*brokers):
     """For --broker; what is no broker is a port."""
     return ",".join(f"127.0.0.1:{getattr(b, 'port', b)}" for b in brokers)
+
+
+def build_probe(name, folder):
+    """Links tests/e2e/NAME.c with libhearsay, and returns the path of the program."""
+    program = os.path.join(folder, name)
+    archives = [f"build/lib{name}.a" for name in ("client", "io", "codec", "llhttp", "base")]
+    if os.path.getsize(os.path.join(ROOT, "build", "libllhttp.a")) <= len("!<arch>\n"):
+        archives.append("-lllhttp")  # the build uses that of the system
+    subprocess.run(["cc", "-Iinclude", f"tests/e2e/{name}.c", *archives, "-o", program],
+                   cwd=ROOT, check=True)
+    return program
 
 
 class Client:

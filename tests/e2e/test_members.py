@@ -12,6 +12,7 @@ import re
 import subprocess
 import time
 import urllib.parse
+from client import build_probe
 from concurrent.futures import ThreadPoolExecutor
 
 import cluster as harness
@@ -54,13 +55,7 @@ def brokers(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def probe(tmp_path_factory):
-    program = str(tmp_path_factory.mktemp("probe") / "members_probe")
-    archives = [f"build/lib{name}.a" for name in ("client", "io", "codec", "llhttp", "base")]
-    if os.path.getsize(os.path.join(harness.ROOT, "build", "libllhttp.a")) <= len("!<arch>\n"):
-        archives.append("-lllhttp")  # the build uses that of the system
-    subprocess.run(["cc", "-Iinclude", "tests/e2e/members_probe.c", *archives, "-o", program],
-                   cwd=harness.ROOT, check=True)
-    return program
+    return build_probe("members_probe", tmp_path_factory.mktemp("probe"))
 
 
 # ---- the paths: each publishes one message with members such as {"delay": "1s"} ----

@@ -406,3 +406,12 @@ def test_users_beside_an_earlier_broker(cluster, commit):
     new.publish("x", "not for everybody")
     wait_for(old.is_ready, 20, "the older broker, alone")
     assert bodies(old) == []
+
+
+def test_commands_say_that_an_earlier_broker_has_no_ranges(cluster, earlier):
+    # Broken if a broker that ignores `last` and `until` makes a command print the wrong messages.
+    broker, = group(cluster, earlier)
+    broker.publish("n", "1")
+    for command in "subscribe --last 1", "export --until yesterday", "history":
+        done = broker.cli(*command.split(), "--topic", "n")
+        assert (done.returncode, done.stdout) == (5, "") and "runs an older release" in done.stderr, done.stderr

@@ -108,6 +108,8 @@ offer_values(const struct command_line *c, const struct option_row *r, int count
         const char *name, *words;
     } known[] = {{"acks", "all majority"},
                  {"from", "earliest latest today yesterday"},
+                 {"since", "today yesterday"},
+                 {"until", "now today yesterday"},
                  {"role", "admin monitor none"}};
     if (strcmp(r->name, "topic") == 0)
         offer_topics(c, count, word, typed);

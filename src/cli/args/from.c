@@ -5,6 +5,7 @@
 #include "base/when.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <time.h>
 
 /* Returns true if `s` looks like a cursor, even a truncated one; the broker checks it properly.
@@ -63,5 +64,20 @@ from_parse(struct buf *from, const char *given)
     else
         return false;
     CHECK(buf_add(from, STR("\0")) == ERR_OK);
+    return true;
+}
+
+bool
+from_parse_bound(char text[FROM_BOUND_BYTES], const char *given)
+{
+    struct str  s  = text_clean_value(str_of(given));
+    uint64_t    ms = 0;
+    struct wall when;
+    if (str_eq_nocase(s, STR("now")) || read_age(s, &ms))
+        snprintf(text, FROM_BOUND_BYTES, "%llums", (unsigned long long)ms);
+    else if (when_parse(s, (struct wall){(int64_t)time(NULL) * 1000}, &when))
+        wall_text(when, text);
+    else
+        return false;
     return true;
 }

@@ -27,4 +27,13 @@
  * may still refuse it. */
 bool from_parse(struct buf *from, const char *given);
 
+enum { FROM_BOUND_BYTES = 40 };
+#define FROM_BOUND_EXPECTED                                                                        \
+    "now, a time ago such as 10m, or a moment such as yesterday or \"2026-01-31 14:30\""
+
+/* Translates the start or the end of a range.  An age becomes milliseconds, as above.  A moment
+ * becomes a time in UTC, because the broker compares it with the times of messages, and may be in
+ * another time zone.  It may lie in the future.  Returns false if `given` is neither. */
+bool from_parse_bound(char text[FROM_BOUND_BYTES], const char *given);
+
 #endif

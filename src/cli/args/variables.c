@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "base/when.h"
+#include "cli/args/from.h"
 #include "cli/print/format.h"
 
 #include <limits.h>
@@ -52,6 +53,26 @@ is_moment(const char *text)
 }
 
 static bool
+is_bound(const char *text)
+{
+    char bound[FROM_BOUND_BYTES];
+    return from_parse_bound(bound, text);
+}
+
+static bool
+is_order(const char *text)
+{
+    return strcmp(text, "oldest") == 0 || strcmp(text, "newest") == 0;
+}
+
+static bool
+is_last_count(const char *text)
+{
+    uint64_t count;
+    return str_to_u64(str_of(text), &count) && count >= 1 && count <= HEARSAY_LAST_MAX;
+}
+
+static bool
 is_key(const char *text)
 {
     return strlen(text) <= KEY_BYTES_MAX && !strpbrk(text, "\r\n");
@@ -89,7 +110,7 @@ is_topic_prefix(const char *text)
 }
 
 static const struct {
-    const char *command, *option;
+    const char *command, *option; /* a command of NULL stands for all commands */
     bool (*fits)(const char *text);
     const char *expected;
 } check[] = {
@@ -101,13 +122,18 @@ static const struct {
     {"subscribe", "exec", is_other_program, "a command that handles a message"},
     {"topics", "limit", is_not_zero, "a number from 1 on"},
     {"topics", "prefix", is_topic_prefix, "the beginning of a topic"},
+    {NULL, "since", is_bound, "a time such as 10m or yesterday"},
+    {NULL, "until", is_bound, "a time such as 10m or yesterday"},
+    {NULL, "order", is_order, "oldest or newest"},
+    {NULL, "last", is_last_count, "a number from 1 to 1000000"},
 };
 
 const char *
 variable_check(const char *command, const char *option, const char *text)
 {
     for (size_t i = 0; i < sizeof check / sizeof *check; i++)
-        if (strcmp(command, check[i].command) == 0 && strcmp(option, check[i].option) == 0)
+        if ((!check[i].command || strcmp(command, check[i].command) == 0) &&
+            strcmp(option, check[i].option) == 0)
             return check[i].fits(text) ? NULL : check[i].expected;
     return NULL;
 }

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/utf8.h"
+#include "cli/args/range_options.h"
 #include "cli/cli.h"
 #include "cli/data/new_file.h"
 #include "cli/print/plain.h"
@@ -20,6 +21,9 @@ static const struct option_row rows[] = {
     CLI_BROKER_ROWS,
     {"topic", OPTION_LIST, NULL, "FILTER",
      "topics to export: + matches one level, # the rest; repeatable [all topics]"},
+    {"since", OPTION_TEXT, NULL, "TIME",
+     "only messages from this time on: 2h ago, yesterday, 14:30"},
+    RANGE_ROWS,
     {"csv", OPTION_FLAG, NULL, "", "write a table for spreadsheets instead; it cannot be imported"},
     {"force", OPTION_FLAG, NULL, "", "replace FILE if it exists"},
     {"quiet", OPTION_FLAG, NULL, "", "write only problems to standard error"},
@@ -29,9 +33,12 @@ static const struct command_line usage = {
     .operands = "[FILE]",
     .about = "Writes all messages that the broker has to FILE or standard output: a JSON object\n"
              "on each line, in the order of its log. 'hearsay import' publishes them again. FILE\n"
-             "appears when it is complete. What is published meanwhile is left out.",
+             "appears when it is complete. What is published meanwhile is left out.\n\n"
+             "--since, --until, --last and --order select a range of the log. It lacks retained\n"
+             "messages that retention has removed from the log, and may include new messages.",
     .operands_max = 1,
     .examples     = "  hearsay export messages.ndjson\n"
+                    "  hearsay export --since yesterday --until today yesterday.ndjson\n"
                     "  hearsay export --topic 'sensors/#' --csv > sensors.csv\n",
     CLI_ROWS(rows),
 };
@@ -228,6 +235,10 @@ cli_export(int argc, char **argv)
     int             code = options_parse(&o, &usage, argc, argv);
     if (code >= 0)
         return code;
+    struct range_options part;
+    if (!range_options_read(&part, &o) ||
+        !range_options_read_bound(&o, "since", part.since, &part.range.since))
+        return EXIT_USAGE;
     bool            has_file = o.operand_count > 0 && strcmp(o.operand[0], "-") != 0;
     struct hearsay *h        = cli_open(&o, NAME);
     if (!h)
@@ -239,7 +250,10 @@ cli_export(int argc, char **argv)
     buf_init(&to.out, 0);
     to.file        = has_file ? &file : NULL;
     to.is_terminal = !has_file && isatty(STDOUT_FILENO);
-    code           = source_open(&from, NAME, h, options_value(&o, "topic"));
+    if (part.is_given || part.range.since)
+        code = source_open_range(&from, NAME, h, options_value(&o, "topic"), &part.range);
+    else
+        code = source_open(&from, NAME, h, options_value(&o, "topic"));
     if (code == EXIT_OK)
         code = write_all(&from, &to, &o);
     if (code == EXIT_OK && has_file && !new_file_finish(&file))

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/digits.h"
 #include "base/mem.h"
+#include "cli/args/range_options.h"
 #include "cli/cli.h"
 #include "codec/cursor.h"
 
@@ -295,11 +296,10 @@ reset_cursor(struct source *s, size_t count)
     mem_free(seen.at);
 }
 
-int
-source_open(struct source *s, const char *command, struct hearsay *h,
+static int
+init_source(struct source *s, const char *command, struct hearsay *h,
             const struct option_value *filter)
 {
-    struct buf cluster;
     *s = (struct source){.command = command, .h = h, .filter_count = filter->count};
     for (unsigned i = 0; i < filter->count && i < SOURCE_FILTERS_MAX; i++)
         s->filter[i] = filter->text[i];
@@ -307,12 +307,37 @@ source_open(struct source *s, const char *command, struct hearsay *h,
     buf_init(&s->cursor, 0);
     buf_init(&s->page, 0);
     buf_init(&s->next, 0);
-    buf_init(&cluster, 0);
-    int code = EXIT_OK;
     if (filter->count > SOURCE_FILTERS_MAX) {
         fprintf(stderr, "hearsay %s: give at most %d topics\n", command, SOURCE_FILTERS_MAX);
-        code = EXIT_USAGE;
+        return EXIT_USAGE;
     }
+    return EXIT_OK;
+}
+
+int
+source_open_range(struct source *s, const char *command, struct hearsay *h,
+                  const struct option_value *filter, const struct hearsay_range *range)
+{
+    int code = init_source(s, command, h, filter);
+    if (code == EXIT_OK && filter->count == 0)
+        code = add_default_filters(s);
+    if (code != EXIT_OK)
+        return code;
+    s->state    = SOURCE_RANGE;
+    s->expected = (uint64_t)range->last;
+
+    const struct hearsay_subscribe topics = {.filter = s->filter, .filter_count = s->filter_count};
+    enum hearsay_status            status = hearsay_subscribe_range(h, &topics, range);
+    return status == HEARSAY_OK ? EXIT_OK : cli_fail(command, h, status);
+}
+
+int
+source_open(struct source *s, const char *command, struct hearsay *h,
+            const struct option_value *filter)
+{
+    struct buf cluster;
+    buf_init(&cluster, 0);
+    int code = init_source(s, command, h, filter);
     if (code == EXIT_OK)
         code = fetch_heads(s, &cluster);
     if (code == EXIT_OK && filter->count == 0)
@@ -400,11 +425,37 @@ should_return(struct source *s, const struct source_message *m)
     return false;
 }
 
+static bool
+next_of_range(struct source *s, struct source_message *m, int *code)
+{
+    struct hearsay_message got;
+    enum hearsay_status    status;
+    do /* a broker that stays silent makes this UNREACHABLE */
+        status = hearsay_next(s->h, 1000, &got);
+    while (status == HEARSAY_TIMEOUT);
+    if (status != HEARSAY_OK) {
+        *code = status == HEARSAY_END
+                    ? range_report_unreadable(s->command, hearsay_unreadable(s->h))
+                    : cli_fail(s->command, s->h, status);
+        return false;
+    }
+    m->json = (struct str){(const uint8_t *)got.json, got.json_bytes};
+    if (view_open(&m->view, m->json) &&
+        source_parse_id(view_get(&m->view, "id"), &m->stream, &m->seq))
+        return true;
+    fprintf(stderr, "hearsay %s: %s does not answer like a Hearsay broker\n", s->command,
+            hearsay_broker(s->h));
+    *code = EXIT_ERROR;
+    return false;
+}
+
 bool
 source_next(struct source *s, struct source_message *m, int *code)
 {
     struct json_value item;
     *code = EXIT_OK;
+    if (s->state == SOURCE_RANGE)
+        return next_of_range(s, m, code);
     while (s->state != SOURCE_ENDED && *code == EXIT_OK) {
         const struct str before = s->rest;
         if (view_next(&s->rest, &item)) {

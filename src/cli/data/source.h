@@ -60,7 +60,7 @@ struct source {
      * not they match the filters.  It serves the progress line, and is never updated.  `missing`
      * counts the messages that were removed or lost before they could be read. */
     uint64_t expected, missing;
-    enum source_state { SOURCE_RETAINED, SOURCE_LOG, SOURCE_ENDED } state;
+    enum source_state { SOURCE_RETAINED, SOURCE_LOG, SOURCE_RANGE, SOURCE_ENDED } state;
 };
 
 /* Initialises `s`, notes the heads of the broker `h`, and prepares to read from the beginning.
@@ -74,6 +74,11 @@ struct source {
  * level that begins with '$', and returns EXIT_ERROR if the broker has more than 15 of them. */
 int source_open(struct source *s, const char *command, struct hearsay *h,
                 const struct option_value *filter);
+/* Like source_open(), but the source returns only the messages of `range`, through a subscription
+ * on `h`.  It knows no streams, so only source_next() and source_close() may follow.  It ends with
+ * EXIT_ERROR if the broker could not read all messages. */
+int source_open_range(struct source *s, const char *command, struct hearsay *h,
+                      const struct option_value *filter, const struct hearsay_range *range);
 /* Frees the source, but does not close its handle. */
 void source_close(struct source *s);
 /* Notes the broker's current heads as the new end, so that source_next() continues from where it

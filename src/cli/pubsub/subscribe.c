@@ -39,6 +39,8 @@ static const struct command_line usage = {
                 "lost.\n\n" SUBSCRIBE_ABOUT,
     .examples = "  hearsay subscribe\n"
                 "  hearsay subscribe --topic stocks\n"
+                "  hearsay subscribe --topic stocks --last 10\n"
+                "  hearsay subscribe --topic door --from yesterday --until today --order newest\n"
                 "  hearsay subscribe --topic 'news/#' --from 1h --cursor-file news.cursor\n"
                 "  hearsay subscribe --topic door --exec 'echo \"$MESSAGE_TIME: $(cat)\"'\n",
     CLI_ROWS(rows),
@@ -70,6 +72,8 @@ struct listen {
     uint64_t              last_ms;    /* when the last message came */
     int                   timeout_ms; /* 0: none */
     struct progress       progress;
+    struct range_options  stored;     /* the range to read, if any */
+    uint64_t              unreadable; /* its messages that were reported as such */
 };
 
 /* ---- printing ---- */
@@ -277,7 +281,9 @@ begin(struct listen *l)
                                   .from         = (const char *)buf_str(&l->from).p,
                                   .page         = page_size(l)};
     for (;;) {
-        enum hearsay_status status = hearsay_subscribe(l->h, &s);
+        enum hearsay_status status = l->stored.is_given
+                                         ? hearsay_subscribe_range(l->h, &s, &l->stored.range)
+                                         : hearsay_subscribe(l->h, &s);
         if (status == HEARSAY_OK)
             break;
         if (!is_passing(l, status))
@@ -397,6 +403,10 @@ follow(struct listen *l)
     l->last_ms                  = cli_now_ms();
     while (code <= EXIT_OK && l->left > 0) {
         enum hearsay_status status = hearsay_next(l->h, patience(l), &m);
+        range_report_unreadable(l->o->command, hearsay_unreadable(l->h) - l->unreadable);
+        l->unreadable = hearsay_unreadable(l->h);
+        if (status == HEARSAY_END)
+            break;
         if (status == HEARSAY_OK || status == HEARSAY_GAP)
             code = on_message(l, &m);
         else if (status == HEARSAY_TIMEOUT)
@@ -408,7 +418,8 @@ follow(struct listen *l)
         if (code <= EXIT_OK && l->how.is_total && l->left > 0 && ran_out(l))
             code = on_timeout(l);
     }
-    return code;
+    bool is_complete = flush(l) && l->unreadable == 0; /* a range may stop between two cursors */
+    return code > EXIT_OK || is_complete ? code : EXIT_ERROR;
 }
 
 static int
@@ -452,6 +463,27 @@ choose_place(struct listen *l)
     }
     cli_sayf(l->o, "%s\n", l->file.why);
     return EXIT_ERROR;
+}
+
+/* Makes --from the start of the range.  The default, "latest", would leave the range empty. */
+static int
+choose_range_start(struct listen *l)
+{
+    struct range_options *r = &l->stored;
+    if (options_text(l->o, "cursor-file") || l->how.only_retained || l->how.removes_retained) {
+        cli_sayf(l->o, "--last, --until and --order do not work with --%s: leave out one of them\n",
+                 l->how.only_retained      ? "retained-only"
+                 : l->how.removes_retained ? "remove-retained"
+                                           : "cursor-file");
+        return EXIT_USAGE;
+    }
+    int code        = choose_place(l);
+    r->range.follow = !r->range.until && !options_text(l->o, "order");
+    if (from_parse_bound(r->since, options_text(l->o, "from")))
+        r->range.since = r->since;
+    if (r->range.since || str_eq(buf_str(&l->from), STR("latest\0")))
+        CHECK(from_parse(&l->from, "earliest"));
+    return code;
 }
 
 /* What is a pattern or a list elsewhere is the name of one topic here, and would wait for ever. */
@@ -520,7 +552,7 @@ subscribe_run(const struct options *o, const struct subscribe_how *how)
                                         .left        = options_number(o, "count"),
                                         .timeout_ms  = options_ms(o, "timeout"),
                                         .last_ms     = cli_now_ms()};
-    if (!read_form(&l))
+    if (!read_form(&l) || !range_options_read(&l.stored, o))
         return EXIT_USAGE;
     warn_of_patterns(&l);
     /* Messages that scroll by on the same terminal are progress enough. */
@@ -531,7 +563,7 @@ subscribe_run(const struct options *o, const struct subscribe_how *how)
     buf_init(&l.written, 0);
     buf_init(&l.out, 0);
     buf_init(&l.to_clear, 0);
-    int code = choose_place(&l);
+    int code = l.stored.is_given ? choose_range_start(&l) : choose_place(&l);
     l.h      = code == EXIT_OK ? cli_open(o, o->command) : NULL;
     if (l.h) {
         hearsay_set_early(l.h, options_flag(o, "early"));

@@ -6,6 +6,7 @@
 #ifndef CLI_PUBSUB_SUBSCRIBE_H
 #define CLI_PUBSUB_SUBSCRIBE_H
 
+#include "cli/args/range_options.h"
 #include "cli/cli.h"
 
 /* The options of both commands.  Each command's table must also have CLI_BROKER_ROWS, "timeout" and
@@ -16,6 +17,7 @@
         {"from", OPTION_TEXT, "latest", "PLACE",                                                   \
          "where to start: earliest, latest, a cursor, 1h30m ago, yesterday, \"2026-01-31 "         \
          "14:30\""},                                                                               \
+        RANGE_ROWS,                                                                                \
         {"cursor-file", OPTION_TEXT, NULL, "FILE",                                                 \
          "continue where the last run with this file ended"},                                      \
         {"early", OPTION_FLAG, NULL, "",                                                           \
@@ -29,8 +31,11 @@
         "count", OPTION_NUMBER, NULL, "N", "exit after N messages [0: never]"                      \
     }
 
-/* The paragraphs of --help that explain --format and --exec. */
+/* The paragraphs of --help that explain ranges, --format and --exec. */
 #define SUBSCRIBE_ABOUT                                                                            \
+    "With --last N, the command begins with the last N stored messages. With --until or\n"         \
+    "--order, it exits after the stored messages. With any of the three, it starts at the\n"       \
+    "earliest message, unless --from names a time or a cursor.\n\n"                                \
     "In FORMAT, %t is the topic, %p the body, %x or %X the body in hex, %l its length, %m\n"       \
     "the id, %C the type, %I and %U the time, and %j the whole message as JSON. %r is 1 for\n"     \
     "a message that was retained before, and %q the QoS, 0.\n\n"                                   \

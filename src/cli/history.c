@@ -1,0 +1,322 @@
+/* `hearsay history`: prints the answer of GET /series as a table and as charts. */
+#include "base/text.h"
+#include "base/when.h"
+#include "cli/args/range_options.h"
+#include "cli/print/chart.h"
+#include "cli/print/colour.h"
+#include "cli/print/plain.h"
+#include "cli/print/table.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#define NAME "history"
+
+enum { CONNECT_MS = 3000, COLUMNS_DEFAULT = 80 };
+
+static const struct option_row rows[] = {
+    CLI_BROKER_ROWS,
+    {"topic", OPTION_LIST, NULL, "FILTER", "topics to show: + matches one level, # the rest"},
+    {"field", OPTION_TEXT, NULL, "PATH",
+     "the value in a JSON body, such as ENERGY.Power [the whole body]"},
+    {"since", OPTION_TEXT, NULL, "TIME",
+     "where to start: 7d ago, yesterday, 14:30 [24h before the end]"},
+    {"until", OPTION_TEXT, NULL, "TIME", "where to end [now]"},
+    {"step", OPTION_TEXT, NULL, "TIME", "the time that one row covers [for at most 300 rows]"},
+    {"chart", OPTION_FLAG, NULL, "", "print only the charts, even without a terminal"},
+    {"csv", OPTION_FLAG, NULL, "", "print a table for spreadsheets"},
+    {"json", OPTION_FLAG, NULL, "", "print the broker's JSON answer unchanged"},
+    {"early", OPTION_FLAG, NULL, "", "leave out QoS 0 messages that are not on disk yet"},
+    {"timeout", OPTION_TIME, "1m", "TIME", "how long to wait for the answer"},
+};
+static const struct command_line usage = {
+    .name     = NAME,
+    .operands = "",
+    .about    = "Shows how a value changed: its minimum, mean, maximum, last value and count for\n"
+                "each step of time and each topic. At a terminal, times are local, and a chart of\n"
+                "each topic follows the table.\n\n"
+                "A value is a number, also in quotes, true or ON (1), or false or OFF (0). Other\n"
+                "messages are skipped. If none has a value, the command names the fields that\n"
+                "it found.",
+    .examples = "  hearsay history --topic sensors/hall --field temperature\n"
+                "  hearsay history --topic 'tele/+/SENSOR' --field ENERGY.Power --chart\n"
+                "  hearsay history --topic meter --since 30d --step 1d --csv > meter.csv\n",
+    CLI_ROWS(rows),
+};
+
+/* ---- the request ---- */
+
+struct query {
+    struct hearsay_pair param[6];
+    size_t              count;
+    char                since[FROM_BOUND_BYTES], until[FROM_BOUND_BYTES], step[FROM_BOUND_BYTES];
+    bool                is_json;
+};
+
+static void
+add_parameter(struct query *q, const char *name, const char *value)
+{
+    if (value)
+        q->param[q->count++] = (struct hearsay_pair){name, value};
+}
+
+/* Returns false after it has printed what is wrong. */
+static bool
+read_query(struct query *q, const struct options *o)
+{
+    const char *since, *until, *step = options_text(o, "step");
+    uint64_t    step_ms = 0;
+    int         forms   = options_flag(o, "chart") + options_flag(o, "csv");
+    /* HEARSAY_JSON gives way to another choice of output. */
+    q->is_json = options_flag(o, "json") && (forms == 0 || options_value(o, "json")->flags > 0);
+    if (options_value(o, "topic")->count != 1) {
+        cli_sayf(o, "give one --topic; a filter such as 'sensors/+' shows several topics\n");
+        return false;
+    }
+    if (forms + q->is_json > 1) {
+        cli_sayf(o, "give only one of --chart, --csv and --json\n");
+        return false;
+    }
+    if (step && (!text_to_ms(str_of(step), &step_ms) || step_ms == 0)) {
+        cli_sayf(o, "--step takes a time such as 5m or 1d, not '%s'\n", step);
+        return false;
+    }
+    if (!range_options_read_bound(o, "since", q->since, &since) ||
+        !range_options_read_bound(o, "until", q->until, &until))
+        return false;
+    snprintf(q->step, sizeof q->step, "%llums", (unsigned long long)step_ms);
+    add_parameter(q, "field", options_text(o, "field"));
+    add_parameter(q, "since", since);
+    add_parameter(q, "until", until);
+    add_parameter(q, "step", step ? q->step : NULL);
+    add_parameter(q, "format", options_flag(o, "csv") ? "csv" : NULL);
+    add_parameter(q, "early", options_flag(o, "early") ? "1" : NULL);
+    return true;
+}
+
+/* Returns the exit code.  *answer is valid until the next call on `h`. */
+static int
+fetch_series(struct hearsay *h, const struct options *o, const struct query *q, struct str *answer)
+{
+    struct buf  path;
+    const char *body = "";
+    buf_init(&path, 0);
+    buf_sayf(&path, "/series/%s%c", options_value(o, "topic")->text[0], '\0');
+    enum hearsay_status status =
+        hearsay_get(h, (const char *)path.p, q->param, q->count, &body, &answer->n);
+    buf_fini(&path);
+    answer->p = (const uint8_t *)body;
+    if (status == HEARSAY_REFUSED && hearsay_http_status(h) == 404) {
+        cli_sayf(o,
+                 "%s runs an older release that has no series: upgrade it, or use another broker\n",
+                 hearsay_broker(h));
+        return EXIT_REFUSED;
+    }
+    return status == HEARSAY_OK ? EXIT_OK : cli_fail(NAME, h, status);
+}
+
+/* ---- the answer ---- */
+
+/* Returns the JSON text of a member, without the quotes of a string, or "" if it is missing. */
+static struct str
+raw_member(const struct view *v, const char *key)
+{
+    const struct json_value *value = view_get(v, key);
+    return value ? value->raw : STR("");
+}
+
+static double
+number_member(const struct view *v, const char *key)
+{
+    char text[64];
+    snprintf(text, sizeof text, "%.*s", STR_ARG(raw_member(v, key)));
+    double number = strtod(text, NULL);
+    return isfinite(number) ? number : 0;
+}
+
+static int64_t
+time_member(const struct view *v, const char *key)
+{
+    struct wall time = {0};
+    return when_parse(raw_member(v, key), time, &time) ? time.ms : 0;
+}
+
+static bool
+next_object(struct str *rest, struct view *object)
+{
+    struct json_value item;
+    return view_next(rest, &item) && view_open(object, item.raw);
+}
+
+/* Appends a row for table_print().  People get local times, and means without a tail of digits. */
+static void
+append_row(struct buf *table, struct str topic, const struct view *point, bool is_terminal)
+{
+    char   time[CHART_TEXT_BYTES];
+    double mean   = number_member(point, "mean");
+    double spread = number_member(point, "max") - number_member(point, "min");
+    if (is_terminal && spread > 1e-100) {
+        double unit = pow(10, floor(log10(spread)) - 2);
+        mean        = round(mean / unit) * unit;
+    }
+    if (is_terminal)
+        chart_format_time(time_member(point, "time"), time);
+    else
+        snprintf(time, sizeof time, "%.*s", STR_ARG(raw_member(point, "time")));
+    buf_sayf(table,
+             "%s{\"time\":\"%s\",\"topic\":\"%.*s\",\"min\":%.15g,\"mean\":%.15g,"
+             "\"max\":%.15g,\"last\":%.15g,\"count\":%.15g}",
+             table->n > 0 ? "," : "", time, STR_ARG(topic), number_member(point, "min"), mean,
+             number_member(point, "max"), number_member(point, "last"),
+             number_member(point, "count"));
+}
+
+static void
+print_table(struct str all_series, bool is_terminal)
+{
+    static const struct table_column column[] = {
+        {.key = "time", .title = "TIME"},
+        {.key = "min", .title = "MIN", .right = true},
+        {.key = "mean", .title = "MEAN", .right = true},
+        {.key = "max", .title = "MAX", .right = true},
+        {.key = "last", .title = "LAST", .right = true},
+        {.key = "count", .title = "COUNT", .right = true},
+        {.key = "topic", .title = "TOPIC"},
+    };
+    struct view series, point;
+    struct buf  table;
+    buf_init(&table, 0);
+    while (next_object(&all_series, &series))
+        for (struct str rest = view_items(view_get(&series, "points")); next_object(&rest, &point);)
+            append_row(&table, raw_member(&series, "topic"), &point, is_terminal);
+    if (table.n > 0)
+        table_print(buf_str(&table), column, sizeof column / sizeof *column);
+    buf_fini(&table);
+}
+
+static bool
+locale_is_utf8(void)
+{
+    static const char *const name[] = {"LC_ALL", "LC_CTYPE", "LANG"};
+    for (size_t i = 0; i < sizeof name / sizeof *name; i++) {
+        const char *value = getenv(name[i]);
+        if (value && *value)
+            return strcasestr(value, "UTF-8") || strcasestr(value, "utf8");
+    }
+    return false;
+}
+
+static void
+print_chart(const struct view *series)
+{
+    struct chart   chart = {.columns = COLUMNS_DEFAULT, .is_unicode = locale_is_utf8()};
+    struct winsize window;
+    struct view    point;
+    struct buf     points, out;
+    buf_init(&points, 0);
+    buf_init(&out, 0);
+    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &window) == 0 && window.ws_col > 0)
+        chart.columns = window.ws_col;
+    for (struct str rest = view_items(view_get(series, "points")); next_object(&rest, &point);) {
+        const struct chart_point p = {time_member(&point, "time"), number_member(&point, "min"),
+                                      number_member(&point, "mean"), number_member(&point, "max")};
+        CHECK(buf_add(&points, (struct str){(const uint8_t *)&p, sizeof p}) == ERR_OK);
+        chart.count++;
+    }
+    chart.point = (const void *)points.p;
+    buf_sayf(&out, "\n%s", colour_escape(COLOUR_HEADING));
+    view_show(view_get(series, "topic"), &out);
+    buf_sayf(&out, "%s\n", colour_escape(COLOUR_RESET));
+    if (chart.count > 0)
+        chart_draw(&out, &chart);
+    printf("%.*s", STR_ARG(buf_str(&out)));
+    buf_fini(&points);
+    buf_fini(&out);
+}
+
+/* Says why messages are missing from the output, and what to try instead. */
+static void
+explain_missing(const struct options *o, const struct view *all)
+{
+    struct str        series  = view_items(view_get(all, "series"));
+    double            skipped = number_member(all, "skipped");
+    struct json_value item;
+    struct buf        fields;
+    buf_init(&fields, 0);
+    for (struct str rest = view_items(view_get(all, "fields")); view_next(&rest, &item);) {
+        buf_sayf(&fields, "%s", fields.n > 0 ? ", " : "; these fields have values: ");
+        if (item.raw.n == 0)
+            buf_sayf(&fields, "the whole body (leave out --field)");
+        else
+            view_show(&item, &fields);
+    }
+    buf_sayf(&fields, "\n");
+    if (skipped > 0)
+        cli_sayf(o, "skipped %.0f message%s without a value%.*s", skipped, skipped == 1 ? "" : "s",
+                 STR_ARG(buf_str(&fields)));
+    else if (!view_next(&series, &item))
+        cli_sayf(o, "no message matches: check --topic, or start earlier with --since\n");
+    buf_fini(&fields);
+}
+
+/* Returns the exit code. */
+static int
+print_series(const struct hearsay *h, const struct options *o, struct str answer)
+{
+    struct view all, series;
+    uint64_t    unreadable;
+    bool        is_terminal = isatty(STDOUT_FILENO), only_charts = options_flag(o, "chart");
+    if (!view_open(&all, answer) || !view_get(&all, "series")) {
+        cli_sayf(o, "%s does not answer like a Hearsay broker\n", hearsay_broker(h));
+        return EXIT_ERROR;
+    }
+    struct str rest = view_items(view_get(&all, "series"));
+    if (!only_charts)
+        print_table(rest, is_terminal);
+    while ((is_terminal || only_charts) && next_object(&rest, &series))
+        print_chart(&series);
+    int code = cli_finish(NAME);
+    explain_missing(o, &all);
+    if (code == EXIT_OK && str_to_u64(raw_member(&all, "unreadable"), &unreadable))
+        return range_report_unreadable(NAME, unreadable);
+    return code;
+}
+
+/* Prints JSON or CSV.  Only a terminal is protected from the characters in topics. */
+static int
+print_unchanged(struct str answer)
+{
+    struct buf plain;
+    buf_init(&plain, 0);
+    if (isatty(STDOUT_FILENO)) {
+        plain_add(&plain, answer, PLAIN_TEXT);
+        answer = buf_str(&plain);
+    }
+    bool is_written = cli_write(NAME, answer);
+    buf_fini(&plain);
+    return is_written ? EXIT_OK : EXIT_ERROR;
+}
+
+int
+cli_history(int argc, char **argv)
+{
+    struct options o;
+    struct query   query = {0};
+    struct str     answer;
+    int            code = options_parse(&o, &usage, argc, argv);
+    if (code >= 0)
+        return code;
+    struct hearsay *h = read_query(&query, &o) ? cli_open(&o, NAME) : NULL;
+    if (!h)
+        return EXIT_USAGE;
+    hearsay_set_timeouts(h, CONNECT_MS, options_ms(&o, "timeout"));
+    code = fetch_series(h, &o, &query, &answer);
+    if (code == EXIT_OK)
+        code = query.is_json || options_flag(&o, "csv") ? print_unchanged(answer)
+                                                        : print_series(h, &o, answer);
+    hearsay_close(h);
+    return code;
+}
