@@ -31,7 +31,7 @@ add_common(const struct http_reply_as *as, uint16_t status, struct http_header *
         STR("Access-Control-Expose-Headers"),
         /* The star is for Hearsay-Meta-*; older browsers take it for a name. */
         STR("Hearsay-Cursor, Hearsay-Id, Hearsay-Lamport, Hearsay-Origin, Hearsay-Time, "
-            "Hearsay-Ignored, ETag, Allow, Date, *"),
+            "Hearsay-Ignored, Hearsay-Skipped, ETag, Allow, Date, *"),
     };
     return n;
 }
