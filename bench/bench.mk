@@ -59,6 +59,11 @@ bench-house: $(BUILD)/hearsay $(BUILD)/bench/round_trip
 bench-delete: $(BUILD)/hearsay
 	bench/delete --build $(BUILD)
 
+#   make bench-history         the last messages, ranges and series among 10 million messages
+bench-history: $(BUILD)/hearsay $(BUILD)/bench/history
+	bench/ranges --build $(BUILD)
+.PHONY: bench-history
+
 #   make bench-groups          the memory that a long backlog and a stuck message take
 bench-groups: $(BUILD)/hearsay $(BUILD)/src/core/groups/groups_busy_test
 	bench/groups --build $(BUILD)
@@ -90,6 +95,7 @@ bench-check bench-check-record: $(BUILD)/bench/paths
 #: make bench-sessions      MQTT clients that return at once
 #: make bench-house         what the devices of a house cost a small disk
 #: make bench-delete        how fast a topic is deleted, and what that costs publishers
+#: make bench-history       how fast ranges and series are read, and what that costs publishers
 #: make bench-groups        the memory that work groups take
 
 #: make bench-jetstream     brokers on NATS JetStream, beside clients of its own

@@ -2,6 +2,8 @@
  *
  *   history fill DIR MESSAGES TOPICS STREAMS EVEN    makes DIR/broker.db, prints seconds, and
  *                                                    seconds of the processor
+ *   history readings DIR MESSAGES TOPICS             the same with JSON bodies, each in a batch
+ *                                                    of its own, as sensors cause them
  *   history read DIR FILTER PAGES ROUNDS             reads as a session does; for each round a
  *                                                    line: messages, pages, and milliseconds:
  *                                                    all, the longest page, the first message
@@ -25,6 +27,7 @@
 #include <time.h>
 
 enum { RARE = 1000, BODY = 100, NAME = 32, GROUP = 8, PAGE_BYTES = 64 << 10, PAGE_COUNT = 4096 };
+enum { READINGS_GROUP = 4096 }; /* batches in one transaction, in place of GROUP */
 
 static double
 seconds(void)
@@ -66,7 +69,7 @@ open_store(const char *dir, const struct recovered **found)
 
 struct fill {
     uint64_t    messages, topics, streams, per_stream;
-    bool        even;
+    bool        even, has_readings;
     uint64_t    at; /* messages made */
     struct prng prng;
 };
@@ -87,9 +90,16 @@ make_batch(struct fill *f, struct hash128 *chain)
     static char       name[BATCH_MESSAGES_MAX][NAME];
     uint8_t           body[BODY];
     memset(body, 0x78, sizeof body);
+    if (f->has_readings) {
+        int bytes = snprintf((char *)body, BODY,
+                             "{\"battery\":97,\"linkquality\":120,\"temperature\":21.5,"
+                             "\"ENERGY\":{\"Voltage\":231,\"Power\":%u.5}}",
+                             (unsigned)(f->at % 3000));
+        memset(body + bytes, ' ', (size_t)(BODY - bytes));
+    }
     uint64_t stream = f->at / f->per_stream, first = f->at % f->per_stream + 1;
-    uint32_t count = 0;
-    for (; count < BATCH_MESSAGES_MAX && f->at < f->messages && f->at / f->per_stream == stream;
+    uint32_t count = 0, count_max = f->has_readings ? 1 : BATCH_MESSAGES_MAX;
+    for (; count < count_max && f->at < f->messages && f->at / f->per_stream == stream;
          count++, f->at++) {
         unsigned topic = (unsigned)(prng_next(&f->prng) % f->topics);
         if (is_rare(f, f->at))
@@ -121,10 +131,10 @@ fill(const char *dir, struct fill *f)
     f->per_stream = f->messages / f->streams;
     f->prng.state = 1;
     for (uint32_t groups = 1; f->at < f->messages; groups++) {
-        struct commit        commit[GROUP] = {0};
-        struct commit_result result[GROUP];
-        uint32_t             n = 0;
-        for (; n < GROUP && f->at < f->messages; n++)
+        static struct commit        commit[READINGS_GROUP];
+        static struct commit_result result[READINGS_GROUP];
+        uint32_t                    n = 0;
+        for (; n < (f->has_readings ? READINGS_GROUP : GROUP) && f->at < f->messages; n++)
             commit[n] = (struct commit){.kind = COMMIT_BATCH, .batch = make_batch(f, &chain)};
         store_commit(s, commit, n, (struct wall){1700000000000 + (int64_t)f->at}, result);
         for (uint32_t i = 0; i < n; i++) {
@@ -227,11 +237,13 @@ measure(const char *dir, const char *filter, uint64_t pages, uint64_t rounds)
 int
 main(int argc, char **argv)
 {
-    if (argc == 7 && strcmp(argv[1], "fill") == 0) {
-        struct fill f = {.messages = strtoull(argv[3], NULL, 10),
-                         .topics   = strtoull(argv[4], NULL, 10),
-                         .streams  = strtoull(argv[5], NULL, 10),
-                         .even     = argv[6][0] == '1'};
+    bool has_readings = argc == 5 && strcmp(argv[1], "readings") == 0;
+    if (has_readings || (argc == 7 && strcmp(argv[1], "fill") == 0)) {
+        struct fill f = {.messages     = strtoull(argv[3], NULL, 10),
+                         .topics       = strtoull(argv[4], NULL, 10),
+                         .streams      = has_readings ? 1 : strtoull(argv[5], NULL, 10),
+                         .even         = has_readings || argv[6][0] == '1',
+                         .has_readings = has_readings};
         if (f.messages < RARE || f.topics == 0 || f.streams == 0 || f.messages < f.streams)
             die("numbers that make no sense");
         fill(argv[2], &f);
@@ -241,5 +253,6 @@ main(int argc, char **argv)
         measure(argv[2], argv[3], strtoull(argv[4], NULL, 10), strtoull(argv[5], NULL, 10));
         return 0;
     }
-    die("fill DIR MESSAGES TOPICS STREAMS EVEN | read DIR FILTER PAGES ROUNDS");
+    die("fill DIR MESSAGES TOPICS STREAMS EVEN | readings DIR MESSAGES TOPICS | "
+        "read DIR FILTER PAGES ROUNDS");
 }

@@ -292,6 +292,17 @@ def test_topics_stay_text_in_csv(broker):
     assert [(row["topic"], row["min"]) for row in rows] == [(shown[topic], "-1") for topic in sorted(shown)]
 
 
+def test_a_long_table_arrives_whole(cluster):
+    # Broken if an answer above 1 MiB, which the broker sends in pieces, was cut.
+    machine = Machine(cluster.folder)
+    broker = cluster.add(free_ports(1)[0], env=machine.env).start()
+    for hour in range(22):
+        publish_all(broker, [(f"{i:0500}", str(hour)) for i in range(100)])
+        machine.sleep(HOUR)
+    rows = csv.DictReader(io.StringIO(ask(broker, "/series/#", format="csv").body.decode()))
+    assert [(row["topic"], row["last"]) for row in rows] == sql(broker, "SELECT topic, body FROM log ORDER BY topic, lsn")
+
+
 # ---- bad input ----
 
 

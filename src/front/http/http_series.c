@@ -1,12 +1,12 @@
 /* http_series.c - GET /series/{filter}: reads the request, and answers with a series (series.h). */
 #include "front/http/http_range.h"
 
+#include "base/blob.h"
 #include "base/digits.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "codec/http_url.h"
 #include "core/topics/filter.h"
-#include "front/background_work.h"
 #include "front/http/body_fields.h"
 #include "front/http/http_param.h"
 #include "front/http/series.h"
@@ -122,15 +122,20 @@ send_series(struct conn *c, struct series_request *r, const struct range_result 
         {STR("Hearsay-Skipped"), {digits, digits_u64((char *)digits, r->set.skipped)}},
         {STR("Hearsay-Cursor"), cursor},
     };
-    const struct http_said said = {
+    struct http_said said = {
         .status      = 200,
         .type        = r->set.is_csv ? STR("text/csv; charset=utf-8") : HTTP_JSON,
         .body        = buf_str(&r->body),
         .extra       = headers,
         .extra_count = cursor.n <= HTTP_CURSOR_HEADER_MAX ? 2 : 1,
     };
+    if (said.body.n > BATCH_BODY_BYTES_MAX) { /* copying it would hold up the loop */
+        said.longer.body = (struct large_body){.bytes = said.body, .blob = blob_new(1)};
+        blob_own(said.longer.body.blob, buf_take(&r->body), said.body.n);
+        said.body = STR("");
+    }
     http_reply(c, h, &said);
-    server_free_buf(conn_server(c), &r->body);
+    blob_drop(said.longer.body.blob);
 }
 
 static void

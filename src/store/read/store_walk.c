@@ -82,13 +82,15 @@ scan_piece(struct store_reader *r, const struct store_walk *w, struct piece *p)
     sql_bind_u64(q, 3, p->first);
     sql_bind_u64(q, 4, p->last);
     r->work += SCANNED_ROWS;
-    while (p->count < SCANNED_ROWS && sql_next(r->db, q, &e)) {
+    for (uint64_t next = p->first; sql_next(r->db, q, &e);) {
         uint64_t lsn = sql_u64(q, 0);
         bool     is_wanted;
         if (wanted_topic(r, &w->read, sql_u64(q, 1), &is_wanted) != ERR_OK)
             is_wanted = true; /* read_row() meets the same error, and handles it */
-        if (is_wanted && lsn >= p->first && lsn <= p->last) /* a damaged key may lie elsewhere */
-            p->row[p->count++] = (uint16_t)(lsn - p->first);
+        if (!is_wanted || lsn < next || lsn > p->last) /* a damaged key may be out of order */
+            continue;
+        p->row[p->count++] = (uint16_t)(lsn - p->first);
+        next               = lsn + 1;
     }
     sqlite3_reset(q);
     return e;
