@@ -58,7 +58,7 @@ append_index(struct scan *s, uint64_t index)
 
 /* ---- the text ---- */
 
-static void
+static inline void
 skip_blanks(struct scan *s)
 {
     const uint8_t *p = s->in.p;
@@ -68,7 +68,7 @@ skip_blanks(struct scan *s)
 }
 
 /* Skips blanks, and then `byte` if that comes next. */
-static bool
+static inline bool
 skip_byte(struct scan *s, uint8_t byte)
 {
     skip_blanks(s);

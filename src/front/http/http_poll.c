@@ -682,7 +682,7 @@ read_and_start(struct conn *c, struct http_conn *h, const struct http_ask *ask, 
     struct start first    = find_start(h, ask, &p);
     bool         is_range = find_range(&p, &first, &range);
     bool         fine     = check_poll_names(&p, &first, &w) && none_is_doubled(&p, &w) &&
-                none_is_lost(ask, &p, first.by_cursor || first.by_time || is_range, &w);
+                none_is_lost(ask, &p, first.by_cursor || first.by_time, &w);
     if (fine && by_path && http_url_decode(ask->param, p.room, &filter) != ERR_OK)
         fine = refuse(&w, "bad_request", "a % in the path must be followed by two hex digits");
     else if (fine && by_path)

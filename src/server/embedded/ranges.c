@@ -13,6 +13,7 @@
 #include "core/types/vector.h"
 #include "front/access.h"
 #include "front/deletions.h"
+#include "io/clock.h"
 #include "server/access/users.h"
 #include "server/embedded/store_jobs.h"
 #include "store/store_walk.h"
@@ -20,6 +21,9 @@
 enum {
     RANGES_WAITING_MAX = 16384,   /* a further read gets BUSY */
     COUNTED_BODY_BYTES = 4 << 10, /* a longer body is not read just to count its message */
+    /* While clients publish, a read pauses before each step for about the time of a commit.  On a
+     * machine without a spare core, publishes would otherwise wait for the processor. */
+    PAUSE_US = 600,
 };
 
 /* A read goes through these phases in this order, and skips those that it does not need. */
@@ -52,6 +56,8 @@ struct range_job {
     struct range_result    result;
 
     /* These belong to one step. */
+    uint64_t          commits; /* the server's count when the step was submitted */
+    bool              pauses;
     struct wall       now;
     struct deletions *deletions;
     struct page      *damage; /* tells core what to repair, or is NULL */
@@ -125,6 +131,8 @@ run_step(struct background_work *w)
 {
     struct range_job     *job = (struct range_job *)w;
     struct range_visitor *v   = job->visitor;
+    if (job->pauses)
+        thread_sleep_us(PAUSE_US);
     switch (job->phase) {
     case PHASE_COUNT:
         if (advance_walk(job, &job->counting))
@@ -178,6 +186,8 @@ static void
 submit_step(struct range_job *job)
 {
     struct server *s = job->server;
+    job->pauses      = job->phase != PHASE_COMMIT && job->commits != s->counters.commits;
+    job->commits     = s->counters.commits;
     if (job->phase == PHASE_COMMIT)
         begin_walks(job);
     job->now       = server_wall(s);

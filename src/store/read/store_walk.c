@@ -6,7 +6,12 @@
 
 #include "store/store_marks.h"
 
-enum { SCANNED_ROWS = 512 }; /* the length of a piece whose rows the index does not list */
+enum {
+    SCANNED_ROWS = 128, /* the length of a piece whose rows the index does not list */
+    /* For the rows of one piece.  It suffices for a scanned piece of small messages, so that the
+     * next step need not scan that piece again. */
+    WORK_PIECE = 2 * SCANNED_ROWS * WORK_LOOKUP,
+};
 
 /* The columns of READ_WALK_ROW. */
 enum column { STREAM, SEQ, LAMPORT, TOPIC, WALL, FLAGS, DIGEST, HEADERS, IS_LONG, BODY };
@@ -198,7 +203,7 @@ static enum err
 visit_piece(struct step *s, const struct piece *p)
 {
     struct store_walk *w        = s->walk;
-    uint32_t           work_max = s->r->work + WORK_WALK_STEP;
+    uint32_t           work_max = s->r->work + WORK_PIECE;
     for (uint32_t i = 0; i < p->count; i++) {
         uint64_t lsn = p->first + p->row[w->is_backward ? p->count - 1 - i : i];
         if (w->is_backward)

@@ -39,7 +39,7 @@ check_walk(struct disk *d, int64_t second, bool is_backward)
     char              sql[200];
     do {
         assert_int_equal(store_walk_step(d->r, &walk, add_lsn, &sum), ERR_OK);
-        assert_in_range(d->r->work, 0, 3 * WORK_WALK_STEP);
+        assert_in_range(d->r->work, 0, 3 * WORK_WALK_STEP + SEGMENT_LSNS);
         work += d->r->work;
     } while (walk.low < walk.high);
     snprintf(sql, sizeof sql,
