@@ -13,6 +13,7 @@
 #include "server/engine.h"
 #include "server/life.h"
 #include "server/lifecycle.h"
+#include "server/rates.h"
 #include "server/server.h"
 
 struct server_counters {
@@ -51,6 +52,7 @@ struct server {
         *read_worker; /* the reader's thread, which also runs server_start_background_work() */
     struct keys           *keys; /* of publishes */
     struct server_counters counters;
+    struct rates           rates;
     struct server_facts    facts;
     char                   disk_full[200], message_long[160]; /* texts of the facts */
     char                   data_dir[4096];

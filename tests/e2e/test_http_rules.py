@@ -51,6 +51,7 @@ ASKED = {
     "GET /readyz": ("/readyz", "", None, 200),
     "GET /metrics": ("/metrics", "", None, 200),
     "GET /openapi.json": ("/openapi.json", "", None, 200),
+    "GET /rates": ("/rates", "", None, 200),
     "GET /mqtt": ("/mqtt", "", None, 426),
     "GET /peer": ("/peer", "", None, 426),
 }

@@ -350,6 +350,7 @@ def remove_group(scene):
 @row("HTTP GET /cluster", MONITOR, path="/cluster", sign='"members"')
 @row("HTTP GET /sessions", MONITOR, path="/sessions", sign='"sessions"')
 @row("HTTP GET /metrics", MONITOR, path="/metrics", sign="hearsay_")
+@row("HTTP GET /rates", MONITOR, path="/rates", sign='"intervals"')
 @row("HTTP GET /sizes", ADMIN, path="/sizes", sign='"sizes"')
 @row("HTTP GET /users", ADMIN, path="/users", sign='"users"')
 @row("HTTP GET /healthz", NOTHING, path="/healthz", sign="ok")

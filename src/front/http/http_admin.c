@@ -4,6 +4,7 @@
 #include "codec/http_url.h"
 #include "core/types/types_text.h"
 #include "front/access.h"
+#include "front/rates.h"
 #include "front/render.h"
 
 #include <stdio.h>
@@ -315,6 +316,20 @@ http_metrics(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     http_reply(c, h,
                &(struct http_said){
                    .status = 200, .type = STR("text/plain; version=0.0.4"), .body = buf_str(out)});
+    return ERR_OK;
+}
+
+/* ---- /rates ---- */
+
+enum err
+http_rates(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    struct buf *out = &h->text;
+    (void)ask;
+
+    buf_reset(out);
+    server_render_rates(conn_server(c), out);
+    http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(out)});
     return ERR_OK;
 }
 

@@ -228,7 +228,7 @@ void server_on_erase(void *ctx);
 void server_looked(struct server *s, const struct store_disk *disk);
 /* Makes the checks that follow each housekeeping and each successful reload of the options.  Call
  * it only with the embedded engine, and not from an effect, because it may pass facts to core:
- * FACT_STOP, for example, when it stops the server.  It does four things:
+ * FACT_STOP, for example, when it stops the server.  It does five things:
  *
  *   - It calls server_on_broken_file() if the store has found broker.db corrupt.  It also does so
  *     if core has rewritten a damaged batch (core/gossip/gossip_repair.h) and later found that
@@ -238,7 +238,8 @@ void server_looked(struct server *s, const struct store_disk *disk);
  *     messages that were published here.
  *   - It ends `refilling` when the broker has caught up, or when the operator has set the option
  *     --accept-empty, which makes the broker serve without the missing messages.
- *   - It drops expired parked subscriptions. */
+ *   - It drops expired parked subscriptions.
+ *   - It samples the load (server/rates.h). */
 void server_watch(struct server *s);
 /* Enters LIFE_BROKEN and logs an error.  Call it when the structure of broker.db is found damaged.
  * Does nothing unless the state is LIFE_SERVING. */

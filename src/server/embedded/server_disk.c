@@ -117,4 +117,5 @@ server_watch(struct server *s)
     watch_file(s);
     watch_rebuild(s);
     server_unpark(s);
+    rates_tick(s);
 }

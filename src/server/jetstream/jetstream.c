@@ -385,6 +385,7 @@ on_tick(void *ctx)
     server_tick_tls(s);
     mqtt_server_tick(s->mqtt);
     server_unpark(s);
+    rates_tick(s);
     release_idle_memory(js);
 }
 

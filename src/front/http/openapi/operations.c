@@ -431,6 +431,11 @@ const struct api_operation api_operations[] = {
         .answers = JSON_ANSWER("a part of the sessions", "SessionList"),
     },
     {
+        .route   = "GET /rates",
+        .id      = "listRates",
+        .answers = JSON_ANSWER("the recent load", "Rates"),
+    },
+    {
         .route   = "GET /sizes",
         .id      = "listSizes",
         .query   = sizes_query,

@@ -360,6 +360,20 @@ static const struct api_field forgotten[] = {
 
 /* ---- clients and users ---- */
 
+static const struct api_field rate_interval[] = {
+    {"length_ms", "integer", "about two seconds"},
+    {"publishes", "integer", "during the interval"},
+    {"deliveries", "integer", "during the interval"},
+    {"connections", "integer", "open at the end of the interval"},
+    {"file_bytes", "integer", "the size of broker.db at the end of the interval"},
+    {0},
+};
+
+static const struct api_field rates[] = {
+    {"intervals", "RateInterval[]", "up to 150, the oldest first"},
+    {0},
+};
+
 static const struct api_field session[] = {
     {"client", "string", "the client id"},
     {"connected", "boolean", ""},
@@ -456,6 +470,8 @@ const struct api_schema api_schemas[] = {
     {"Engine", engine},
     {"Cluster", cluster},
     {"Forgotten", forgotten},
+    {"RateInterval", rate_interval},
+    {"Rates", rates},
     {"Session", session},
     {"SessionList", session_list},
     {"User", user},

@@ -1,0 +1,44 @@
+#include "server/rates.h"
+
+#include "server/server_private.h"
+
+enum { INTERVAL_MS_MIN = 1500 }; /* every second tick, even if ticks are not exactly on time */
+
+void
+rates_tick(struct server *s)
+{
+    struct rates *r   = &s->rates;
+    struct mono   now = server_now(s);
+    if (r->sample_count > 0) {
+        struct mono last = r->ring[(r->sample_count - 1) % RATES_SAMPLES].time;
+        if (!mono_reached(now, mono_after(last, INTERVAL_MS_MIN)))
+            return;
+    }
+    r->ring[r->sample_count++ % RATES_SAMPLES] = (struct rates_sample){
+        .time        = now,
+        .publishes   = s->counters.publishes,
+        .deliveries  = s->counters.deliveries,
+        .connections = s->counters.conns_open,
+        .file_bytes  = s->counters.file_bytes,
+    };
+}
+
+void
+server_render_rates(const struct server *s, struct buf *out)
+{
+    const struct rates *r = &s->rates;
+    uint64_t first        = r->sample_count > RATES_SAMPLES ? r->sample_count - RATES_SAMPLES : 0;
+    buf_sayf(out, "{\"intervals\":[");
+    for (uint64_t i = first; i + 1 < r->sample_count; i++) {
+        const struct rates_sample *from = &r->ring[i % RATES_SAMPLES];
+        const struct rates_sample *to   = &r->ring[(i + 1) % RATES_SAMPLES];
+        buf_sayf(out,
+                 "%s{\"length_ms\":%llu,\"publishes\":%llu,\"deliveries\":%llu,"
+                 "\"connections\":%llu,\"file_bytes\":%llu}",
+                 i > first ? "," : "", (unsigned long long)(to->time.ms - from->time.ms),
+                 (unsigned long long)(to->publishes - from->publishes),
+                 (unsigned long long)(to->deliveries - from->deliveries),
+                 (unsigned long long)to->connections, (unsigned long long)to->file_bytes);
+    }
+    buf_sayf(out, "]}\n");
+}
