@@ -2,12 +2,12 @@
 // another member, and stay there.  A cursor is valid at all of them.
 // The login goes into a header, never into an URL.  It lives as long as this tab, unless the user ticks "stay".
 
-import {pause} from "./words.js";
+import {fromBase64, pause, toBase64} from "./words.js";
 
 const HOME = new URL("..", import.meta.url).href;
 const ANSWER_MS = 5000, RETRY_MS = 1000, KEY = "hearsay-login";
 
-export const events = new EventTarget(); // moved, lost, found, login, stranger
+export const events = new EventTarget(); // moved, lost, found, login, stranger, removed
 let at = HOME, members = [], lost = false;
 let login = sessionStorage.getItem(KEY) ?? localStorage.getItem(KEY);
 const running = new Set();
@@ -47,6 +47,7 @@ async function problemOf(answer) {
 
 /** One try.  A broker that accepts connections may stand still, so there is a time for the answer. */
 async function send(url, {wait = 0, signal, headers, ...options} = {}) {
+  signal?.throwIfAborted();
   const request = {url, end: new AbortController()};
   const stop = () => request.end.abort();
   const timer = setTimeout(stop, wait * 1000 + ANSWER_MS);
@@ -96,7 +97,7 @@ export async function ask(path, {once = false, quiet = false, ...options} = {}) 
     } catch (error) {
       if (options.signal?.aborted) throw error;
       if (at === from) await move(from);
-      if (once) throw new Problem(0, "no_answer", "The broker did not answer. The message may be stored: look for it before you send it again.");
+      if (once) throw new Problem(0, "no_answer", "The broker did not answer. It may have carried out the request: check that before you repeat it.");
       if (at !== from) continue;
       if (!lost) tell("lost");
       lost = true;
@@ -117,6 +118,29 @@ export async function ask(path, {once = false, quiet = false, ...options} = {}) 
   }
 }
 
+export const askJson = async (path, options) => (await ask(path, options)).json();
+
+/** Encodes a topic, filter or name for a path. Browsers and proxies would rewrite "a/../b" and "a//b", so these get %2F. */
+export function inPath(text) {
+  if (text === "." || text === "..") throw new Problem(400, "bad_topic", `A browser cannot ask for “${text}”. Use the hearsay command.`);
+  const levels = text.split("/");
+  return levels.map(encodeURIComponent).join(levels.some(level => /^\.{0,2}$/.test(level)) ? "%2F" : "/");
+}
+
+/** Runs `task(signal)`, and shows its failure in `note`. It starts the task again unless the broker has refused it for good. */
+export async function keepTrying(task, signal, note) {
+  while (!signal.aborted) {
+    try {
+      return await task(signal);
+    } catch (problem) {
+      if (signal.aborted) return;
+      note.textContent = problem.message;
+      if (problem.status && ![404, 414, 431, 502, 503, 504].includes(problem.status)) return;
+      await pause(RETRY_MS);
+    }
+  }
+}
+
 /** Of one certain broker, or null. */
 export async function askMember(member, path) {
   try {
@@ -127,25 +151,31 @@ export async function askMember(member, path) {
   }
 }
 
-const base64 = text => btoa(Array.from(new TextEncoder().encode(text), byte => String.fromCharCode(byte)).join(""));
+const basic = (user, secret) => `Basic ${toBase64(new TextEncoder().encode(`${user}:${secret}`))}`;
 
 /** Who is signed in; "" for a secret alone, or nobody. */
 export function userName() {
   if (!login?.startsWith("Basic ")) return "";
-  const text = new TextDecoder().decode(Uint8Array.from(atob(login.slice(6)), c => c.charCodeAt(0)));
+  const text = new TextDecoder().decode(fromBase64(login.slice(6)));
   return text.slice(0, text.indexOf(":"));
 }
 
 /** Without a user: a secret that `hearsay user` made.  A Problem says that it is wrong. */
 export async function signIn(user, secret, stays) {
   const before = login;
-  login = user ? `Basic ${base64(`${user}:${secret}`)}` : `Bearer ${secret}`;
+  login = user ? basic(user, secret) : `Bearer ${secret}`;
   const answer = await send(at + "topics?limit=1&early=1");
   if (answer.status === 401) {
     login = before;
     throw await problemOf(answer);
   }
   (stays ? localStorage : sessionStorage).setItem(KEY, login);
+}
+
+/** Keeps an administrator signed in who has changed their own secret. */
+export function replaceLogin(user, secret) {
+  login = basic(user, secret);
+  (sessionStorage.getItem(KEY) ? sessionStorage : localStorage).setItem(KEY, login);
 }
 
 export function signOut() {

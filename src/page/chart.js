@@ -2,12 +2,11 @@
 
 import {draw, make} from "./words.js";
 
-const POINTS = 150, FEWEST = 6, HEIGHT = 40;
+const FEWEST = 6, HEIGHT = 40;
 
 export class Chart {
   constructor(title, write) {
     this.write = write;
-    this.values = [];
     this.now = make("strong", "", "–");
     this.area = draw("path", {class: "area"});
     this.curve = draw("path", {class: "curve"});
@@ -17,11 +16,11 @@ export class Chart {
     this.element.setAttribute("aria-label", title);
   }
 
-  add(value) {
-    this.values.push(value);
-    if (this.values.length > POINTS) this.values.shift();
-    const top = Math.max(...this.values), width = Math.max(this.values.length, FEWEST), from = width - this.values.length;
-    const line = this.values.map((v, i) => `${from + i} ${(HEIGHT - 2 - (top > 0 ? v / top : 0) * (HEIGHT - 4)).toFixed(1)}`).join("L");
+  show(values) {
+    if (values.length === 0) return;
+    const value = values.at(-1);
+    const top = Math.max(...values), width = Math.max(values.length, FEWEST), from = width - values.length;
+    const line = values.map((v, i) => `${from + i} ${(HEIGHT - 2 - (top > 0 ? v / top : 0) * (HEIGHT - 4)).toFixed(1)}`).join("L");
     this.now.textContent = this.write(value);
     this.most.textContent = top > value * 1.2 && top >= 1 ? `peak ${this.write(top)}` : "";
     this.svg.setAttribute("viewBox", `0 0 ${width - 1} ${HEIGHT}`);

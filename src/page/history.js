@@ -1,6 +1,6 @@
 // Search in what is stored.  The broker finds the topics and the time; the text is looked for here, page by page.
 
-import {ask} from "./broker.js";
+import {ask, events} from "./broker.js";
 import {gapWords, newRow, showMessage, showNote} from "./rows.js";
 import {clock, count, find, many} from "./words.js";
 
@@ -64,8 +64,20 @@ find("search").addEventListener("submit", event => {
   start();
 });
 more.addEventListener("click", start);
+events.addEventListener("removed", () => {
+  run?.abort();
+  place = undefined;
+  more.hidden = true;
+});
 
-export function show() {
+/** A filter in the URL starts a search of all stored messages of these topics. */
+export function show(filter) {
+  if (filter && filter !== place?.filter) {
+    run?.abort();
+    run = place = undefined;
+    find("search-filter").value = filter;
+    find("search-since").value = find("search-text").value = "";
+  }
   if (!place) find("search").requestSubmit();
 }
 export function hide() {

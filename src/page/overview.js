@@ -1,6 +1,6 @@
 // The first view: the cluster, its rates, the topics and what is published now.
 
-import {ask, events, isHome, knows, nameOf} from "./broker.js";
+import {askJson, events, isHome, knows, nameOf} from "./broker.js";
 import {Chart} from "./chart.js";
 import {Picture} from "./picture.js";
 import * as tail from "./tail.js";
@@ -8,27 +8,24 @@ import * as topics from "./topics.js";
 import {bytes, count, duration, find, many, pause, seen} from "./words.js";
 
 const LOOK_MS = 2000;
-const METRIC = /^hearsay_(\w+) (\S+)$/gm;
 
 const picture = new Picture(find("picture"), find("brokers"));
-const perSecond = n => `${count(n)} / s`;
+const perSecond = n => `${n < 10 ? Number(n.toFixed(1)) : count(n)} / s`;
 const published = new Chart("Published", perSecond), delivered = new Chart("Delivered", perSecond);
 const clients = new Chart("Connections", count), disk = new Chart("On disk", bytes);
 find("figures").append(published.element, delivered.element, clients.element, disk.element);
 
-let before; // the counters of the last look, and when that was
-
-function rates(text, now) {
-  const is = {now};
-  for (const [, name, value] of text.matchAll(METRIC)) is[name] = Number(value);
-  const seconds = before && is.up_seconds >= before.up_seconds ? (now - before.now) / 1000 : 0;
-  if (seconds > 0) {
-    published.add((is.publishes_total - before.publishes_total) / seconds);
-    delivered.add((is.deliveries_total - before.deliveries_total) / seconds);
+async function paintRates() {
+  try {
+    const {intervals} = await askJson("rates");
+    published.show(intervals.map(one => 1000 * one.publishes / one.length_ms));
+    delivered.show(intervals.map(one => 1000 * one.deliveries / one.length_ms));
+    clients.show(intervals.map(one => one.connections));
+    disk.show(intervals.map(one => one.file_bytes));
+    find("figures").hidden = false;
+  } catch { // the page may have moved to a broker of an older release
+    find("figures").hidden = true;
   }
-  clients.add(is.conns_open);
-  disk.add(is.file_bytes);
-  before = is;
 }
 
 /** The worst thing first: [how bad, what]. */
@@ -66,16 +63,20 @@ function warn(text) {
 
 async function look() {
   try {
-    const c = await (await ask("cluster")).json();
+    const c = await askJson("cluster");
     knows(c);
     find("cluster-name").textContent = `Cluster “${c.cluster}”`;
     const [kind, words] = judge(c);
     say(kind || (isHome() ? "" : "warn"), isHome() ? words : `${location.host} did not answer; this is ${nameOf(c.self)}. ${words}`);
     warn(c.warning ?? "");
+    find("cluster").hidden = false;
+    document.body.classList.toggle("alone", c.members.length === 1);
+    find("cluster-line").textContent = c.members.length === 1 ? `one broker, ${nameOf(c.self)}` : "";
     picture.show(c);
-    rates(await (await ask("metrics")).text(), performance.now());
+    if (find("cluster").offsetParent) await paintRates();
   } catch (problem) {
     if (problem.status === 401) warn("");
+    if (problem.status === 401 || problem.status === 403) find("cluster").hidden = true;
     say("warn", problem.status === 401 ? "Sign in to see the cluster" : problem.status === 403 ? "You may not see the cluster" : problem.message);
   }
 }
@@ -89,7 +90,6 @@ async function watch() {
 }
 
 events.addEventListener("lost", () => say("bad", "No broker answers. Trying again…"));
-events.addEventListener("moved", () => { before = undefined; });
 topics.onPick(filter => tail.follow(filter));
 
 watch(); // in each view: its state is in the head of the page, and the others are where to go on
@@ -97,8 +97,8 @@ watch(); // in each view: its state is in the head of the page, and the others a
 export function show() {
   topics.show();
   tail.show();
+  if (!find("cluster").hidden) paintRates();
 }
 export function hide() {
-  topics.hide();
   tail.hide();
 }

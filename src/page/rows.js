@@ -1,16 +1,14 @@
 // Rows of messages.  A row is used again for later messages, so that a busy topic leaves no garbage behind.
 
-import {bytes, clock, make} from "./words.js";
+import {openWhole, shorten, summaryOf} from "./body.js";
+import {breakable, button, clock, hashOf, make, visible} from "./words.js";
 
-const KEPT = 4000; // characters of a body
+const BREAKS_MAX = 30;
 
-/** Control characters would be invisible, or break the line. */
-const visible = text => text.replace(/[\0-\x08\x0b-\x1f\x7f]/g, c => c === "\x7f" ? "␡" : String.fromCharCode(0x2400 + c.charCodeAt(0)));
-
-export function bodyOf(message) {
-  if (message.body_base64 !== undefined) return `${bytes(Math.floor(message.body_base64.length * 3 / 4))}, not text`;
-  if (message.body.length <= KEPT) return message.body;
-  return structuredClone(message.body.slice(0, KEPT)) + `… (${bytes(message.body.length)})`; // a slice would keep all of it
+/** Compact JSON has no spaces. Its first fields, which are all that a closed row shows, get a place to break after each. */
+function withBreaks(text) {
+  const fields = text.split(/(?<=,)(?=")/);
+  return [...fields.splice(0, Math.min(BREAKS_MAX, fields.length - 1)).flatMap(field => [field, make("wbr")]), fields.join("")];
 }
 
 function more(row) {
@@ -22,14 +20,17 @@ function more(row) {
 
 function paint(row) {
   const isOpen = row.classList.contains("open");
-  row.button.textContent = visible(isOpen ? `${row.body}\n\n${more(row)}` : row.body) || "(empty)";
+  row.button.replaceChildren(...withBreaks(visible(isOpen ? `${row.body}\n\n${more(row)}` : row.body)));
   row.button.setAttribute("aria-expanded", isOpen);
+  row.button.nextSibling?.remove();
+  if (isOpen) row.button.after(button("Open whole", () => openWhole(row.message)));
 }
 
 export function newRow() {
   const row = make("tr");
   row.cells4 = [make("td"), make("td"), make("td"), make("td")];
-  row.button = make("button");
+  row.button = make("button", "body");
+  row.link = make("a");
   row.button.type = "button";
   row.button.addEventListener("click", () => {
     row.classList.toggle("open");
@@ -41,12 +42,13 @@ export function newRow() {
 
 export function showMessage(row, message) {
   const [time, topic, body, origin] = row.cells4;
-  const {id, lamport, type, meta, retain, late} = message;
   row.className = "";
-  row.message = {time: message.time, origin: message.origin, id, lamport, type, meta, retain, late};
-  row.body = bodyOf(message);
+  row.message = shorten(message);
+  row.body = summaryOf(row.message);
   time.textContent = clock(message.time);
-  topic.textContent = topic.title = visible(message.topic);
+  row.link.replaceChildren(...breakable(visible(message.topic)));
+  row.link.href = hashOf("topic", message.topic);
+  if (row.link.parentNode !== topic) topic.replaceChildren(row.link);
   if (row.button.parentNode !== body) body.replaceChildren(row.button);
   paint(row);
   origin.textContent = origin.title = message.origin;
@@ -58,7 +60,7 @@ export function showNote(row, kind, words) {
   const [time, topic, body, origin] = row.cells4;
   row.className = kind;
   row.message = undefined;
-  time.textContent = topic.textContent = topic.title = origin.textContent = origin.title = "";
+  time.textContent = topic.textContent = origin.textContent = origin.title = "";
   body.textContent = words;
   return row;
 }

@@ -1,14 +1,17 @@
 // What is published now.  At most 50 messages a second are shown, the rest is counted by the broker and not sent.
 // The cursor of the last answer says where to go on, also at another broker.
 
-import {ask} from "./broker.js";
+import {ask, events, inPath, keepTrying} from "./broker.js";
+import {readAfter} from "./messages.js";
 import {gapWords, newRow, showMessage, showNote} from "./rows.js";
-import {newestOf} from "./topics.js";
+import {addActions} from "./subtree.js";
+import {newestOf, noteMessage} from "./topics.js";
 import {count, find, many, pause, seen} from "./words.js";
 
 const ROWS = 200, A_SECOND = 50, WAIT_S = 20, BREATH_MS = 200, FIRST = 10;
 
 const body = find("tail").tBodies[0];
+let isShown = false;
 let run, place, filter = "#", isPaused = false, isBack = false, passed = 0; // place: the cursor to go on from; isBack: after a while
 
 function add(show, ...what) {
@@ -20,16 +23,11 @@ function tellCount() {
   find("tail-count").textContent = passed > 0 ? `${many(passed, "message")} since you came` : "";
 }
 
-async function next(cursor, limit, wait, signal) {
-  const answer = await ask(`topics?filter=${encodeURIComponent(filter)}&cursor=${cursor}&limit=${limit}&early=1&skip_rest=1&wait=${wait}`, {signal, wait});
-  return answer.status === 204 ? {cursor: answer.headers.get("Hearsay-Cursor"), messages: [], gaps: [], skipped: 0} : answer.json();
-}
-
 /** Before the first one comes: the newest of the topics that were used last, but not what came meanwhile.  Returns how many did. */
 async function begin(signal) {
-  const here = await next("latest", 1, 0, signal);
+  const here = await readAfter(filter, "latest", 1, 0, signal);
   const old = await newestOf(filter, FIRST);
-  const page = await next(here.cursor, A_SECOND, 0, signal);
+  const page = await readAfter(filter, here.cursor, A_SECOND, 0, signal);
   if (signal.aborted) return 0;
   const known = new Set([...page.messages, ...[...body.rows].map(row => row.message ?? {})].map(message => message.id));
   for (const message of old.sort((a, b) => new Date(a.time) - new Date(b.time))) if (!known.has(message.id)) add(showMessage, message);
@@ -46,6 +44,7 @@ function showPage(page) {
   page.messages.forEach((message, i) => {
     for (const gap of gaps) if (gap.at === i) add(showNote, "told", gapWords(gap));
     add(showMessage, message);
+    noteMessage(message);
   });
   for (const gap of gaps) if (gap.at >= page.messages.length) add(showNote, "told", gapWords(gap));
   if (page.skipped > 0) add(showNote, "skipped", `${count(page.skipped)} more, too many to show`);
@@ -69,7 +68,7 @@ async function read(signal) {
       await pause(recent[0][0] + 1000 - now);
       continue;
     }
-    const page = await next(place, A_SECOND - shown, WAIT_S, signal);
+    const page = await readAfter(filter, place, A_SECOND - shown, WAIT_S, signal);
     if (signal.aborted) return;
     if (isBack && page.skipped > 0) { // it would take long to count all of them
       add(showNote, "skipped", "Many more came meanwhile: History has them");
@@ -87,26 +86,17 @@ async function read(signal) {
 }
 
 /** Goes on where it ended. */
-async function start() {
+function start() {
   run?.abort();
-  const mine = run = new AbortController();
+  run = new AbortController();
   isBack = true;
-  while (!mine.signal.aborted) {
-    try {
-      await read(mine.signal);
-    } catch (problem) {
-      if (mine.signal.aborted) return;
-      find("tail-note").textContent = problem.message;
-      if (problem.status !== 503 && problem.status !== 431 && problem.status !== 414) return;
-      await pause(1000);
-    }
-  }
+  if (isShown) keepTrying(read, run.signal, find("tail-note"));
 }
 
 export function follow(next) {
   filter = next;
   find("tail-filter").value = next;
-  if (!/[+#]/.test(next)) find("publish-topic").value = next;
+  if (isShown && !/[+#]/.test(next)) find("publish-topic").value = next;
   setPaused(false);
   place = undefined;
   passed = 0;
@@ -128,6 +118,8 @@ find("tail-pause").addEventListener("click", () => {
   setPaused(!isPaused);
   isPaused ? run?.abort() : start();
 });
+addActions(find("tail-actions"), () => find("tail-filter").value.trim() || "#");
+events.addEventListener("removed", () => follow(filter));
 
 // ---- the publish box ----
 
@@ -137,7 +129,7 @@ find("publish").addEventListener("submit", async event => {
   const headers = {"Content-Type": "text/plain; charset=utf-8"};
   if (find("publish-retain").checked) headers["Hearsay-Retain"] = "1";
   try {
-    const answer = await ask(`topics/${topic.split("/").map(encodeURIComponent).join("/")}`, {method: "POST", body: find("publish-body").value, headers, once: true});
+    const answer = await ask(`topics/${inPath(topic)}`, {method: "POST", body: find("publish-body").value, headers, once: true});
     const receipt = await answer.json();
     said.textContent = receipt.stored === false ? "Delivered. This topic is not stored." : `On disk at ${receipt.origin}.`;
     find("publish-body").value = "";
@@ -148,9 +140,12 @@ find("publish").addEventListener("submit", async event => {
 });
 
 export function show() {
-  if (!run && !isPaused) start();
+  if (isShown) return;
+  isShown = true;
+  find("tail-actions").parentElement.after(find("publish-box")); // the view of a topic borrows it
+  if (!isPaused) start();
 }
 export function hide() {
   run?.abort();
-  run = undefined;
+  isShown = false;
 }

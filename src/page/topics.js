@@ -1,17 +1,20 @@
 // The topics as a tree.  100,000 of them are read little by little, and only the rows that are open exist.
 
-import {ask} from "./broker.js";
-import {bodyOf} from "./rows.js";
-import {count, find, make, pause, seen} from "./words.js";
+import {shorten, summaryOf} from "./body.js";
+import {ask, events} from "./broker.js";
+import {hasRetained, readLatest} from "./messages.js";
+import {age, count, find, hashOf, make, many, pause, seen, visible} from "./words.js";
 
-const FEW = 20, PART = 20000, MOST = 200000, ROWS = 300, NEWEST = 30, NEWEST_CHARACTERS = 2000, AGAIN_MS = 5000, AGAIN_MS_EACH = 1;
+const FEW = 20, PART = 20000, MOST = 200000, ROWS = 300, NEWEST_BYTES = 2000, AGAIN_MS = 5000, AGAIN_MS_EACH = 1;
 
 const tree = find("tree"), note = find("tree-note"), search = find("find-topic");
-const root = {path: "", children: new Map(), messages: 0, lsn: 0, isOpen: true, level: 0};
+const root = {path: "", children: new Map(), messages: 0, topicCount: 0, lsn: 0, isOpen: true, level: 0};
 const topics = new Map(); // path -> node
-let picked = "", total = 0, round = 0, pick = () => {}, isShown = false, watches = false, problem = "", loading;
+let picked = "", total = 0, round = 0, pick = () => {}, isFetching = false, watches = false, problem = "", loading;
 
 export const onPick = callback => { pick = callback; };
+/** Returns the filter for a topic and all topics below it. */
+export const filterOf = topic => topics.get(topic)?.children.size > 0 ? `${topic}/#` : topic;
 
 // ---- what there is ----
 
@@ -23,10 +26,11 @@ function add({topic, messages, newest_lsn: lsn}) {
     for (const [i, name] of topic.split("/").entries()) {
       path = i === 0 ? name : `${path}/${name}`;
       let child = node.children.get(name);
-      if (!child) node.children.set(name, child = {name, path, parent: node, children: new Map(), messages: 0, own: 0, lsn: 0, isOpen: false, level: node.level + 1});
+      if (!child) node.children.set(name, child = {name, path, parent: node, children: new Map(), messages: 0, topicCount: 0, own: 0, lsn: 0, isOpen: false, level: node.level + 1});
       node = child;
     }
     node.isTopic = true;
+    for (let up = node; up; up = up.parent) up.topicCount += 1;
     topics.set(topic, node);
   }
   node.round = round;
@@ -42,8 +46,11 @@ function add({topic, messages, newest_lsn: lsn}) {
 /** A topic that the broker has no more, with the levels that only it had. */
 function drop(node) {
   topics.delete(node.path);
-  for (let up = node; up; up = up.parent) up.messages -= node.own;
-  Object.assign(node, {isTopic: false, own: 0, newest: "", shownLsn: undefined});
+  for (let up = node; up; up = up.parent) {
+    up.messages -= node.own;
+    up.topicCount -= 1;
+  }
+  Object.assign(node, {isTopic: false, own: 0, newest: undefined, isRetained: false, fetched: undefined});
   while (node.parent && !node.isTopic && node.children.size === 0) {
     node.parent.children.delete(node.name);
     node = node.parent;
@@ -69,18 +76,17 @@ async function read() {
 
 // ---- the newest message of a topic ----
 
-async function newest(path) {
-  const answer = await ask(`latest/${path.split("/").map(encodeURIComponent).join("/")}?early=1`);
-  const said = answer.headers, reader = answer.body.getReader(), decoder = new TextDecoder();
-  let body = "";
-  for (let part = await reader.read(); !part.done; part = await reader.read()) {
-    body += decoder.decode(part.value, {stream: true});
-    if (body.length < NEWEST_CHARACTERS) continue;
-    body = `${body.slice(0, NEWEST_CHARACTERS)}…`;
-    reader.cancel();
-    break;
-  }
-  return {topic: path, body, id: said.get("Hearsay-Id"), lamport: said.get("Hearsay-Lamport"), origin: said.get("Hearsay-Origin"), time: said.get("Hearsay-Time"), type: said.get("Content-Type")};
+function setNewest(node, message) {
+  node.newest = message && {text: structuredClone(visible(summaryOf(shorten(message)).slice(0, 120))), time: message.time, lamport: Number(message.lamport)};
+}
+
+/** Shows a message that another part of the page has received, before the list of topics knows of it. */
+export function noteMessage(message) {
+  const node = topics.get(message.topic);
+  if (!node?.row?.isConnected || message.lamport <= node.newest?.lamport) return;
+  setNewest(node, message);
+  if (message.retain) node.isRetained = message.body !== "";
+  paintValue(node);
 }
 
 function fits(filter, topic) {
@@ -107,29 +113,39 @@ export async function newestOf(filter, most) {
   const found = [];
   for (const node of last) {
     try {
-      found.push(await newest(node.path));
+      found.push(await readLatest(node.path, NEWEST_BYTES));
     } catch { /* it may have gone meanwhile */ }
   }
   return found;
 }
 
-async function fetchNewest(rows) {
-  for (const node of rows.filter(n => n.isTopic && n.children.size === 0).slice(0, NEWEST)) {
-    if (!isShown) return;
-    if (node.shownLsn === node.ownLsn) continue;
-    node.shownLsn = node.ownLsn;
-    try {
-      node.newest = bodyOf(await newest(node.path)).slice(0, 80);
-    } catch {
-      node.newest = "";
-    }
-    if (node.row?.isConnected) node.row.children[1].textContent = node.newest;
+const versionOf = node => `${node.ownLsn} ${node.own}`;
+
+function isOutdatedInView({node, offsetTop}) {
+  const margin = tree.clientHeight / 2;
+  return node.isTopic && node.fetched !== versionOf(node) && offsetTop > tree.scrollTop - margin && offsetTop < tree.scrollTop + 3 * margin;
+}
+
+/** Fetches the values of the rows to which the tree is scrolled, one after another. */
+async function fetchValues() {
+  if (isFetching) return;
+  isFetching = true;
+  for (let row; (row = [...tree.children].find(isOutdatedInView));) {
+    const {node} = row, before = node.newest;
+    node.fetched = versionOf(node);
+    const [latest, retained] = await Promise.allSettled([readLatest(node.path, NEWEST_BYTES), hasRetained(node.path)]);
+    if (node.newest === before || latest.value?.lamport > node.newest?.lamport) setNewest(node, latest.value);
+    node.isRetained = retained.value;
+    paintValue(node);
   }
+  isFetching = false;
 }
 
 // ---- rows ----
 
-const byName = new Intl.Collator("en", {numeric: true}).compare;
+const collator = new Intl.Collator("en", {numeric: true});
+/** The broker's own topics, such as $dead, come last. */
+const byName = (a, b) => a.startsWith("$") - b.startsWith("$") || collator.compare(a, b);
 
 function* open(node) {
   for (const child of [...node.children.values()].sort((a, b) => byName(a.name, b.name))) {
@@ -142,9 +158,17 @@ function* matching(text) {
   for (const node of topics.values()) if (node.path.toLowerCase().includes(text)) yield node;
 }
 
+function paintValue(node) {
+  const [, , retained, , newest, time] = node.row.children;
+  retained.textContent = node.isRetained ? "retained" : "";
+  newest.textContent = node.newest?.text ?? "";
+  time.textContent = node.newest ? age(node.newest.time) : "";
+}
+
 function rowOf(node, isFound) {
-  const row = node.row ??= make("div", "", make("span", "level"), make("span", "newest"), make("span", "count"));
-  const [level, last, messages] = row.children;
+  const row = node.row ??= make("div", "", ...["arrow", "level", "badge", "count", "newest", "age"].map(name => make("span", name)));
+  const [, level, , messages] = row.children;
+  row.className = node.isTopic ? "has-value" : "";
   row.node = node;
   row.setAttribute("role", "treeitem");
   row.setAttribute("aria-level", isFound ? 1 : node.level);
@@ -152,10 +176,11 @@ function rowOf(node, isFound) {
   row.tabIndex = -1;
   if (node.children.size > 0 && !isFound) row.setAttribute("aria-expanded", node.isOpen);
   else row.removeAttribute("aria-expanded");
-  row.style.paddingLeft = `${8 + (isFound ? 0 : node.level - 1) * 16}px`;
-  level.textContent = (isFound ? node.path : node.name) || "(empty)";
-  last.textContent = node.newest ?? "";
+  row.style.paddingLeft = `${(isFound ? 0 : Math.min(node.level - 1, 10)) * 14}px`;
+  level.textContent = level.title = (isFound ? node.path : node.name) || "(empty)";
+  paintValue(node);
   messages.textContent = count(node.messages);
+  messages.title = `${many(node.messages, "message")} in ${many(node.topicCount, "topic")}`;
   return row;
 }
 
@@ -172,13 +197,14 @@ function paint() {
   tree.hidden = rows.length === 0; // a tree without branches is none for a screen reader
   (focused?.row?.isConnected ? focused.row : elements.find(e => e.node.path === picked) ?? elements[0] ?? {}).tabIndex = 0;
   note.textContent = problem || (left > 0 ? `${count(left)} more: type a part of the name.` : rows.length === 0 ? text ? "No topic has this in its name." : "No topics yet." : total > MOST ? `The first ${count(MOST)} of ${count(total)} topics.` : "");
-  fetchNewest(rows);
+  fetchValues();
 }
 
 function choose(node) {
   picked = node.path;
   paint();
-  pick(node.children.size > 0 ? `${node.path}/#` : node.path);
+  if (!node.isTopic) pick(`${node.path}/#`);
+  if (node.isTopic || !find("topic").hidden) location.hash = node.isTopic ? hashOf("topic", node.path) : "#overview";
 }
 
 function toggle(node, isOpen = !node.isOpen) {
@@ -200,8 +226,9 @@ tree.addEventListener("click", event => {
   if (!row) return;
   const {node} = row;
   focus(row);
-  if (node.children.size > 0 && !search.value.trim()) toggle(node);
-  choose(node);
+  const isBranch = row.hasAttribute("aria-expanded"), onlyToggles = isBranch && event.target.matches(".arrow");
+  if (isBranch) toggle(node, (node.isTopic && !onlyToggles) || !node.isOpen);
+  if (!onlyToggles) choose(node);
 });
 
 // As the ARIA Authoring Practices have it.
@@ -224,31 +251,55 @@ tree.addEventListener("keydown", event => {
   keys[event.key]();
 });
 search.addEventListener("input", paint);
+tree.addEventListener("scroll", fetchValues);
 
 // ---- again and again ----
 
+function reveal(node) {
+  for (let up = node?.parent; up; up = up.parent) up.isOpen = true;
+}
+
+function scrollToPicked() {
+  const row = topics.get(picked)?.row;
+  if (row?.isConnected) tree.scrollTop = row.offsetTop - tree.clientHeight / 2;
+}
+
+async function refresh() {
+  const isFirst = tree.children.length === 0 && !search.value;
+  try {
+    await load();
+    if (isFirst && topics.size <= FEW) topics.forEach(reveal);
+    if (isFirst) reveal(topics.get(picked));
+    problem = "";
+  } catch (e) {
+    problem = e.message;
+  }
+  paint();
+  if (isFirst) scrollToPicked();
+}
+
 async function watch() {
-  for (let isFirst = true;; isFirst = false) {
+  for (;;) {
     await seen();
-    if (isShown) {
-      try {
-        await load();
-        if (isFirst && topics.size <= FEW) for (const node of topics.values()) for (let up = node.parent; up; up = up.parent) up.isOpen = true;
-        problem = "";
-      } catch (e) {
-        problem = e.message;
-      }
-      paint();
-    }
+    if (!find("overview").hidden) await refresh();
     await pause(Math.max(AGAIN_MS, topics.size * AGAIN_MS_EACH));
   }
 }
 
-export function show() {
-  isShown = true;
-  if (!watches) watch();
+events.addEventListener("removed", () => {
+  for (const node of topics.values()) node.fetched = node.newest = undefined;
+  refresh();
+});
+
+/** `topic` is the one whose view is open, if any. */
+export function show(topic) {
+  const isFromLink = topic !== undefined && topic !== picked;
+  if (isFromLink) {
+    picked = topic;
+    reveal(topics.get(topic));
+  }
+  if (watches) paint();
+  else watch();
   watches = true;
-}
-export function hide() {
-  isShown = false;
+  if (isFromLink) scrollToPicked();
 }

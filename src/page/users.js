@@ -1,9 +1,13 @@
 // Who may do what; for administrators.
 
-import {ask, userName} from "./broker.js";
-import {find, make} from "./words.js";
+import {ask, inPath, userName} from "./broker.js";
+import {editUser} from "./user_form.js";
+import {breakable, button, fillTable, find, make} from "./words.js";
 
-const body = find("user-list").tBodies[0], note = find("users-note"), warning = find("users-warning");
+const LOGINS = {none: "no secret", generated: "secret", password: "password"};
+
+const note = find("users-note"), warning = find("users-warning");
+let listed = [];
 
 /** Is this an administrator?  Whoever is not gets no such view. */
 export async function mayList() {
@@ -22,31 +26,39 @@ const confirmOpening = () => confirm(
   "To take away its rights instead, run: hearsay user set anonymous --publish '' --subscribe '' --role none");
 
 function removal(user) {
-  const button = make("button", "quiet", "Remove");
-  button.type = "button";
-  button.setAttribute("aria-label", `Remove ${user.name}`);
-  button.addEventListener("click", async () => {
+  const element = button("Remove", async () => {
     if (user.name === "anonymous") {
       if (!confirmOpening()) return;
-    } else if (button.textContent === "Remove") {
-      button.textContent = "Really remove?";
+    } else if (element.textContent === "Remove") {
+      element.textContent = "Really remove?";
       return;
     }
     try {
-      await ask(`users/${encodeURIComponent(user.name)}`, {method: "DELETE", once: true});
+      await ask(`users/${inPath(user.name)}`, {method: "DELETE", once: true});
       await show();
     } catch (problem) {
       note.textContent = problem.message;
     }
-  });
-  return button;
+  }, `Remove ${user.name}`);
+  return element;
 }
 
-function rowOf(user) {
-  const topics = filters => make("td", "topics", filters?.length > 0 ? filters.join(", ") : "nothing");
-  const row = make("tr");
-  row.append(make("td", "", user.name), make("td", "", user.role && user.role !== "none" ? user.role : "–"), topics(user.publish), topics(user.subscribe), make("td", "", removal(user)));
-  return row;
+/** The rights are those of the user's filters and role together. */
+function cellsOf(user) {
+  const rights = (filters, ...more) => {
+    const lines = user.role === "admin" ? ["everything"] : [...filters, ...more];
+    return make("span", "topics", ...breakable(lines.join("\n") || "nothing"));
+  };
+  const monitored = user.role === "monitor" ? ["$SYS/#", "cluster, clients, metrics"] : [];
+  return [user.name, user.role || "–", rights(user.publish), rights(user.subscribe, ...monitored), LOGINS[user.secret] ?? "–",
+    make("span", "actions", button("Change", () => editUser(user, listed, show), `Change ${user.name}`), removal(user))];
+}
+
+find("user-add").addEventListener("click", () => editUser(undefined, listed, show));
+
+/** A generated secret does not stay on the page. */
+export function hide() {
+  find("users-said").replaceChildren();
 }
 
 /** For a shell. */
@@ -58,14 +70,14 @@ export async function show() {
   try {
     const {users, anonymous, warnings} = await (await ask("users")).json();
     const told = [...warnings];
-    if (anonymous === "all" && told.length === 0) told.push("Whoever reaches this broker may do everything, with or without a login, until there is a user “anonymous”.");
+    if (anonymous === "all") told.push("Whoever reaches this broker may do everything, with or without a login, until there is a user “anonymous”.");
     const byClientId = users.find(user => [...user.publish ?? [], ...user.subscribe ?? []].some(filter => filter.includes("%c")));
     if (byClientId) told.push(`The user “${byClientId.name}” has a filter with %c. A client chooses its own id, so such a user can use these topics of any client id, and read their history. To keep devices apart, give each its own user and write %u.`);
     warning.textContent = told.map(text => text[0].toUpperCase() + text.slice(1)).join("\n");
     warning.hidden = told.length === 0;
-    body.replaceChildren(...users.map(rowOf));
+    listed = users;
+    fillTable(find("user-list"), users.map(cellsOf), users);
     note.textContent = users.length > 0 ? "" : "There are no users yet.";
-    find("user-list").tHead.hidden = users.length === 0;
   } catch (problem) {
     note.textContent = problem.message;
   }

@@ -9,6 +9,8 @@ import subprocess
 import npm
 from cluster import SLOW, clean_env
 
+PHONE = {"viewport": {"width": 360, "height": 740}, "hasTouch": True, "isMobile": True}
+
 
 @functools.cache
 def browser():
@@ -26,6 +28,7 @@ class Page:
     def __init__(self, url, **options):
         self.process = browser()
         self._ask(options)
+        self(f"context.setDefaultTimeout({60000 if SLOW else 20000})")
         self(f"await page.goto({json.dumps(url)})")
 
     def _ask(self, what):
@@ -43,6 +46,29 @@ class Page:
 
     def text(self, selector):
         return self(f"return page.locator({json.dumps(selector)}).innerText()")
+
+    def texts(self, selector):
+        return self(f"return page.locator({json.dumps(selector)}).allInnerTexts()")
+
+    def box(self, selector):
+        return self(f"return page.locator({json.dumps(selector)}).boundingBox()")
+
+    def click(self, selector):
+        self(f"await page.click({json.dumps(selector)})")
+
+    def fill(self, selector, text):
+        self(f"await page.fill({json.dumps(selector)}, {json.dumps(text)})")
+
+    def go(self, target):
+        """Goes to a URL that is relative to the present one."""
+        self(f"await page.goto(new URL({json.dumps(target)}, page.url()).href)")
+
+    def check(self):
+        """Fails if axe-core objects to the view, the view is wider than the screen, or a script has failed."""
+        url, problems = self("return [page.url(), [...await axe(), ...complaints]]")
+        assert problems == [], f"{url}: {problems}"
+        excess = self("return await page.evaluate(() => document.documentElement.scrollWidth) - page.viewportSize().width")
+        assert excess <= 0, f"{url} is {excess} pixels too wide"
 
     def wait(self, selector, text="", timeout=20):
         """Until the element is shown with this text in it."""

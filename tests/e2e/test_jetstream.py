@@ -390,6 +390,11 @@ def test_the_page(world):
         page.wait("#tail td", "22.5")
         page("await page.click('text=History')")
         page.wait("#search-said", "2 messages")
+        page.click("#found a")
+        page.wait("#topic-value", "22.5")
+        page.wait("#topic-note", "jetstream")  # this engine has no ranges
+        b.publish("home/hall", "23.5")
+        page.wait("#topic-value", "23.5")
     assert b.stop() == 0
 
 

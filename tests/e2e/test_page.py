@@ -9,13 +9,12 @@ import subprocess
 import pytest
 
 import mqtt
-from browser_page import Page
+from browser_page import PHONE, Page
 from cluster import ROOT, curl, wait_for
 from test_deferred_fronts import LONG_INTERVAL, defer, on_disk, use_up_commits
 
 HOSTILE = "<img src=x onerror=alert(1)>"
-VIEWS = ("overview", "history", "clients", "users")
-PHONE = {"viewport": {"width": 360, "height": 740}, "hasTouch": True, "isMobile": True}
+VIEWS = ("overview", "history", "groups", "clients", "users")
 HTML = {"Accept": "text/html,*/*;q=0.8"}
 
 
@@ -24,10 +23,7 @@ def check_views(page, url):
     for view in VIEWS:
         page(f"await page.goto({json.dumps(url + '#' + view)})")
         page.wait(f"#{view} .card")
-        assert page("return await axe()") == [], view
-        wide = page("return page.evaluate(() => document.documentElement.scrollWidth - innerWidth)")
-        assert wide <= 0, f"{view} is {wide} pixels too wide"
-    assert page("return complaints") == []
+        page.check()
 
 
 def test_each_view(three):
@@ -186,13 +182,14 @@ def test_keyboard_alone(broker):
         assert "home" in page(press % '["Tab"]' + at)
         assert "lamp" in page(press % '["ArrowDown", "ArrowDown", "ArrowDown"]' + at)
         page(press % '["Enter"]')
-        page.wait("#tail td", "off")
-        assert page("return page.inputValue('#tail-filter')") == "home/hall/lamp"
+        page.wait("#topic-log td", "off")
+        assert page.text("#topic-name") == "home/hall/lamp"
         assert "home" in page(press % '["ArrowLeft", "ArrowLeft", "ArrowLeft", "ArrowLeft"]' + at)
         assert page("return page.locator('#tree > div').count()") == 1
-        assert page(press % '["Tab", "Tab", "Tab", "Tab"]' + at) == "publish-body"
+        assert page(press % (["Tab"] * 3) + at) == "Chart"
+        assert page(press % (["Tab"] * 6 + ["Enter", "Tab", "Tab"]) + at) == "publish-body"
         page("await page.keyboard.type('on'); " + press % '["Enter"]')
-        page.wait("#tail td", "on")
+        page.wait("#topic-log .body", "on")
         page("await page.focus('nav a'); " + press % '["Tab", "Enter"]')
         page.wait("#search-said", "3 messages")
 
@@ -206,6 +203,8 @@ def test_a_phone(three):
         page.wait("#tail td", "21.5")
         topic = "page.locator('#tail td').filter({hasText: 'home/cellar/temperature'})"
         assert page(f"return {topic}.evaluate(e => e.scrollWidth <= e.clientWidth)"), "the topic is cut"
+        page.wait("#picture")
+        assert page.box("#topics")["y"] < 200, "the first screen has no topics"
         check_views(page, three.brokers[0].url("/"))
 
 

@@ -61,7 +61,7 @@ add_policy(struct buf *out, const struct server *s)
     char                text[ADDR_TEXT_BYTES];
     server_cluster(s, &v);
     render(out, STR("Content-Security-Policy: default-src 'none'; script-src 'self'; style-src "
-                    "'self'; img-src 'self'; base-uri 'none'; form-action 'none'; "
+                    "'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; "
                     "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types "
                     "'none'; connect-src 'self'"));
     for (uint32_t i = 0; i < v.member_count; i++) {

@@ -1,0 +1,65 @@
+// Reads messages from the broker. Every function returns them in the JSON form of GET /topics.
+
+import {ask, askJson, inPath, Problem} from "./broker.js";
+import {toBase64} from "./words.js";
+
+const topicsUrl = (filter, query) => `topics?filter=${encodeURIComponent(filter)}&${query}`;
+
+/** Reads up to `limit` messages after a cursor, and has the broker count the rest. `wait` is in seconds. */
+export async function readAfter(filter, cursor, limit, wait, signal) {
+  const answer = await ask(topicsUrl(filter, `cursor=${cursor}&limit=${limit}&early=1&skip_rest=1&wait=${wait}`), {signal, wait});
+  return answer.status === 204 ? {cursor: answer.headers.get("Hearsay-Cursor"), messages: [], gaps: [], skipped: 0} : answer.json();
+}
+
+/** Reads one page of a range, the newest message first. */
+export const readRange = (filter, query, signal) => askJson(topicsUrl(filter, `order=newest&${query}`), {signal, wait: 60});
+
+/** Returns the first bytes of an answer, and does not download the rest. */
+async function readStart(answer, bytesMax) {
+  const reader = answer.body.getReader(), parts = [];
+  let size = 0;
+  while (size <= bytesMax) {
+    const {done, value} = await reader.read();
+    if (done) break;
+    parts.push(value);
+    size += value.length;
+  }
+  reader.cancel().catch(() => {});
+  return {data: new Uint8Array(await new Blob(parts).slice(0, bytesMax).arrayBuffer()), isCut: size > bytesMax};
+}
+
+/** Reads a topic's newest message. If the body is cut at `bytesMax`, the message has `wholeBytes`. */
+export async function readLatest(topic, bytesMax = 16 << 20) {
+  const answer = await ask(`latest/${inPath(topic)}?early=1`);
+  const {data, isCut} = await readStart(answer, bytesMax);
+  const message = {topic, type: answer.headers.get("Content-Type")};
+  for (const name of ["id", "lamport", "origin", "time"]) message[name] = answer.headers.get(`Hearsay-${name}`);
+  if (isCut) message.wholeBytes = Math.max(bytesMax, Number(answer.headers.get("Content-Length")));
+  try {
+    message.body = new TextDecoder("utf-8", {fatal: true, ignoreBOM: true}).decode(data, {stream: isCut});
+  } catch {
+    message.body_base64 = toBase64(data);
+  }
+  return message;
+}
+
+/** Returns whether a topic has a retained message, which need not be its newest one. */
+export async function hasRetained(topic) {
+  const {data} = await readStart(await ask(`retained/${inPath(topic)}?early=1`), 64);
+  return new TextDecoder().decode(data).startsWith('{"messages":[{');
+}
+
+/** Reads a message again if the page has kept only the start of its body. */
+export async function readWhole(message) {
+  if (!message.wholeBytes) return message;
+  const latest = await readLatest(message.topic).catch(() => null);
+  if (latest?.id === message.id && !latest.wholeBytes && !message.encoding) return latest;
+  const instant = `since=${message.time}&until=${new Date(Date.parse(message.time) + 1).toISOString()}`;
+  for (let query = instant; query;) {
+    const page = await readRange(message.topic, query);
+    const found = page.messages.find(other => other.id === message.id);
+    if (found) return found;
+    query = page.next && `${instant}&page=${page.next}`;
+  }
+  throw new Problem(404, "no_message", "The broker does not have this message: it was removed, or its topic is not stored.");
+}
