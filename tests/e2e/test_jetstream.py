@@ -495,6 +495,9 @@ def test_ranges_are_refused(a):
     # Broken if a request for the last messages silently got only new ones.
     for path in ("/topics/t?last=1", "/topics/t?until=1h", "/series/t"):
         assert_refused(a.http("GET", path), "no ranges")
+    for command in "subscribe --last 1", "export --since 1h", "history":
+        done = a.cli(*command.split(), "--topic", "t")
+        assert done.returncode == 5 and "no ranges" in done.stderr, done.stderr
     with mqtt.Client(a) as client:
         assert client.subscribe("$last/1/t", 1) == [0x83]
 

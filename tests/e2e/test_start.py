@@ -69,7 +69,7 @@ def test_too_few_files(tmp_path):
     assert os.listdir(tmp_path) == []
 
 
-def test_clients_that_take_every_connection_are_told_of(cluster):
+def test_clients_that_take_every_connection_are_told_of(cluster, description):
     # Broken if an operator does not learn why nobody else gets in, or reads it for each of them; or
     # if a client who is refused is not told why.
     b = cluster.make(1, rlimit=(64, 64))[0]
@@ -87,6 +87,8 @@ def test_clients_that_take_every_connection_are_told_of(cluster):
     answer = wait_for(refused, 10, "an answer")
     assert answer.startswith("HTTP/1.1 503 ") and '"code":"too_many_connections"' in answer, answer
     assert "has 32 connections open" in answer, answer
+    media_type, body = answer.split("Content-Type: ")[1].split()[0], answer.split("\r\n\r\n")[1]
+    assert not list(description.differences("GET", "/healthz", 503, {"content-type": media_type}, body))
     for s in socks:
         s.close()
     wait_for(lambda: curl(b.url("/healthz"), "-m", "2")[0] == 0, 10, "room again")

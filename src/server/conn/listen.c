@@ -24,13 +24,14 @@ write_refusal(struct buf *out, uint32_t conns_max)
 {
     const struct http_answer a = {
         .status       = 503,
-        .content_type = STR("application/json"),
+        .content_type = STR("application/problem+json"),
         .lines        = STR("Retry-After: 5\r\n"),
     };
     struct buf body;
     buf_init(&body, 0);
     buf_sayf(&body,
-             "{\"code\":\"too_many_connections\",\"detail\":\"this broker has %u connections open, "
+             "{\"type\":\"about:blank\",\"title\":\"Service Unavailable\",\"status\":503,"
+             "\"code\":\"too_many_connections\",\"detail\":\"this broker has %u connections open, "
              "as many as it may: try again later, or at another broker\"}\n",
              (unsigned)conns_max);
     CHECK(http_answer_write(out, &a, buf_str(&body)) == ERR_OK);
