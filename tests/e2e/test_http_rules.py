@@ -28,6 +28,7 @@ ASKED = {
     "DELETE /topics/{filter}": ("/topics/none?dry-run=1", "", None, 200),
     "DELETE /topics": ("/topics?id=00c0ffee00c0ffee-1", "", None, 404),
     "GET /deletions": ("/deletions", "", None, 200),
+    "GET /series/{filter}": ("/series/rules/a", "", None, 200),
     "GET /latest/{topic}": ("/latest/rules/a", "", None, 200),
     "GET /retained/{filter}": ("/retained/rules/%23", "", None, 200),
     "DELETE /retained/{filter}": ("/retained/none", "", None, 200),
@@ -49,6 +50,8 @@ ASKED = {
     "GET /page/{file}": ("/page/main.js", "", None, 200),
     "GET /readyz": ("/readyz", "", None, 200),
     "GET /metrics": ("/metrics", "", None, 200),
+    "GET /openapi.json": ("/openapi.json", "", None, 200),
+    "GET /rates": ("/rates", "", None, 200),
     "GET /mqtt": ("/mqtt", "", None, 426),
     "GET /peer": ("/peer", "", None, 426),
 }

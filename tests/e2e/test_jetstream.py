@@ -390,6 +390,11 @@ def test_the_page(world):
         page.wait("#tail td", "22.5")
         page("await page.click('text=History')")
         page.wait("#search-said", "2 messages")
+        page.click("#found a")
+        page.wait("#topic-value", "22.5")
+        page.wait("#topic-note", "jetstream")  # this engine has no ranges
+        b.publish("home/hall", "23.5")
+        page.wait("#topic-value", "23.5")
     assert b.stop() == 0
 
 
@@ -484,6 +489,17 @@ def test_work_groups_and_delays(a):
     done = a.cli("work", "--group", "g", "--topic", "x", "--", "true")
     assert done.returncode != 0 and "no work groups" in done.stderr, done
     assert_refused(a.http("POST", "/topics/later", b"x", {"Hearsay-Delay": "1s"}), "leave out the delay")
+
+
+def test_ranges_are_refused(a):
+    # Broken if a request for the last messages silently got only new ones.
+    for path in ("/topics/t?last=1", "/topics/t?until=1h", "/series/t"):
+        assert_refused(a.http("GET", path), "no ranges")
+    for command in "subscribe --last 1", "export --since 1h", "history":
+        done = a.cli(*command.split(), "--topic", "t")
+        assert done.returncode == 5 and "no ranges" in done.stderr, done.stderr
+    with mqtt.Client(a) as client:
+        assert client.subscribe("$last/1/t", 1) == [0x83]
 
 
 def test_only_retained_messages_can_be_removed(a):

@@ -149,11 +149,22 @@ class Scene:
 @row("HTTP GET /topics/{filter}", SUBSCRIBE, path="/topics/{name}/%23?cursor=earliest&wait=0")
 @row("HTTP GET /topics", SUBSCRIBE, path="/topics?filter={name}/%2B&cursor=earliest&wait=0")
 @row("HTTP GET /topics", SUBSCRIBE, path="/topics?prefix={name}/")
+@row("HTTP GET /topics/{filter}", SUBSCRIBE, path="/topics/{topic}?last=5")
+@row("HTTP GET /topics/{filter}", SUBSCRIBE, path="/topics/{name}/%23?order=newest")
 @row("HTTP GET /latest/{topic}", SUBSCRIBE, path="/latest/{topic}")
 @row("HTTP GET /retained/{filter}", SUBSCRIBE, path="/retained/{topic}")
 @row("HTTP GET /retained/{filter}", SUBSCRIBE, path="/retained/{name}/%23")
 def read(scene, path):
     scene.publish(Hearsay_Retain="1")
+    client = scene.http()
+    yield
+    return scene.is_revealed(client.call("GET", scene.fill(path))[1])
+
+
+@row("HTTP GET /series/{filter}", SUBSCRIBE, path="/series/{name}/%23?field={message}")
+@row("HTTP GET /series/{filter}", SUBSCRIBE, path="/series/{name}/%23?field=unknown")
+def read_series(scene, path):
+    ask(scene.broker, "POST", "/topics/" + scene.topic, json.dumps({scene.message: 1}))
     client = scene.http()
     yield
     return scene.is_revealed(client.call("GET", scene.fill(path))[1])
@@ -339,9 +350,11 @@ def remove_group(scene):
 @row("HTTP GET /cluster", MONITOR, path="/cluster", sign='"members"')
 @row("HTTP GET /sessions", MONITOR, path="/sessions", sign='"sessions"')
 @row("HTTP GET /metrics", MONITOR, path="/metrics", sign="hearsay_")
+@row("HTTP GET /rates", MONITOR, path="/rates", sign='"intervals"')
 @row("HTTP GET /sizes", ADMIN, path="/sizes", sign='"sizes"')
 @row("HTTP GET /users", ADMIN, path="/users", sign='"users"')
 @row("HTTP GET /healthz", NOTHING, path="/healthz", sign="ok")
+@row("HTTP GET /openapi.json", NOTHING, path="/openapi.json", sign='"openapi"')
 @row("HTTP GET /readyz", NOTHING, path="/readyz", sign="ready")
 @row("HTTP GET /", NOTHING, path="/", sign="<html")
 @row("HTTP GET /page/{file}", NOTHING, path="/page/icon.svg", sign="<svg")
