@@ -227,7 +227,10 @@ forget_all_others(struct sim *s)
     int  rounds = ROUNDS_MAX;
     do {
         was_full = is_somebody_full(s);
-        if (sim_until(s, nobody_else_is, MEMBERS_MS))
+        if (sim_until(s, nobody_else_is, LINKED_MS))
+            return true;
+        was_full |= is_somebody_full(s); /* by now the brokers have exchanged their members */
+        if (sim_until(s, nobody_else_is, MEMBERS_MS - LINKED_MS))
             return true;
     } while (was_full && --rounds > 0);
     return false;
