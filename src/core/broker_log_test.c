@@ -320,6 +320,8 @@ test_a_start_after_a_crash(void **state)
     assert_false(broker_may_repeat(d->b, &(struct entry){.mark = {PEER_STREAM, 1}}));
     struct entry fetched = {.lsn = 9, .lamport = 4999, .origin = STR("peer:1")};
     assert_false(broker_may_repeat(d->b, &fetched));
+    d->b->repeats.range[d->b->repeats.count++] = (struct repeat_range){PEER_STREAM, 2, 2};
+    assert_true(broker_may_repeat(d->b, &(struct entry){.mark = {PEER_STREAM, 2}}));
     fetched.origin = broker_origin(d->b);
     assert_true(broker_may_repeat(d->b, &fetched));
     fetched.lamport = 5000;

@@ -327,17 +327,15 @@ write_document(struct buf *out)
     CHECK(json_write_end(&w) == ERR_OK && buf_add(out, STR("\n")) == ERR_OK);
 }
 
-/* Anybody may ask, and the text never changes, so the process generates it only once. */
 enum err
 http_openapi(struct conn *c, struct http_conn *h, const struct http_ask *ask)
 {
-    static struct buf document;
+    struct buf document;
     (void)ask;
-    if (document.n == 0) {
-        buf_init(&document, 0);
-        write_document(&document);
-    }
+    buf_init(&document, 0);
+    write_document(&document);
     http_reply(c, h,
                &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(&document)});
+    buf_fini(&document);
     return ERR_OK;
 }
