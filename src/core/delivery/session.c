@@ -875,3 +875,17 @@ session_cursor(const struct session *s, const struct journal *j, struct vector *
     *stamp = highest(*stamp, session_end_stamp(s, j));
     return true;
 }
+
+void
+sessions_mended(struct sessions *all)
+{
+    struct session *s;
+    for (uint32_t at = 0; (s = pool_next(&all->pool, &at));) {
+        if (s->until > 0 && s->state == SESSION_BEHIND)
+            session_make_ready(all, s);
+        s->until = 0;
+        /* A slow subscriber would find a gap in its page for a message that is here by now. */
+        if (!list_is_empty(&s->stalled) && s->page->damage_count > 0)
+            drop_page(all, s);
+    }
+}

@@ -336,6 +336,31 @@ what_may_be_mended_is_waited_for(void **state)
     close_desk(&d);
 }
 
+/* A slow subscriber would be told that a message is gone which has been repaired meanwhile. */
+static void
+a_stalled_page_with_damage_is_read_again(void **state)
+{
+    (void)state;
+    for (uint32_t damage_count = 0; damage_count < 2; damage_count++) {
+        struct desk   d;
+        struct writer a = writer_of(3);
+        open_desk(&d, 1);
+        store(&d, write_batch(&a, (struct writing){.count = 3}));
+        store(&d, write_one(&a));
+        struct session *s    = subscribe_at(&d, "t", &nothing);
+        struct page    *page = assert_reads(&d, s, READ_AT_VECTOR);
+        page->damage_count   = damage_count;
+        sessions_page(&d.all, pool_handle(s), page);
+        assert_next(&d, s, 3, 1);
+        session_stall(&d.all, s);
+        sessions_mended(&d.all);
+        if (damage_count > 0)
+            sessions_page(&d.all, pool_handle(s), assert_reads(&d, s, READ_AT_VECTOR));
+        assert_next(&d, s, 3, 2);
+        close_desk(&d);
+    }
+}
+
 /* ---- retired streams ---- */
 
 /* Streams 1..n with two messages each, all of it gone and retired; stream 50 lives on.  The
@@ -635,6 +660,7 @@ int
 main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_stalled_page_with_damage_is_read_again),
         cmocka_unit_test(a_gap_wakes_everybody),
         cmocka_unit_test(a_gap_at_the_front_of_a_stream),
         cmocka_unit_test(a_gap_is_cut_to_what_was_not_seen),

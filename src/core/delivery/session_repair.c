@@ -21,17 +21,6 @@ sessions_cut(struct sessions *all, uint64_t session, struct page *page, uint64_t
 }
 
 void
-sessions_mended(struct sessions *all)
-{
-    struct session *s;
-    for (uint32_t at = 0; (s = pool_next(&all->pool, &at));) {
-        if (s->until > 0 && s->state == SESSION_BEHIND)
-            session_make_ready(all, s);
-        s->until = 0;
-    }
-}
-
-void
 sessions_lend(struct sessions *all, struct tail_item *item)
 {
     blob_drop(all->borrowed.batch);
