@@ -33,18 +33,24 @@ turn_in(struct desk *d, uint64_t ms)
     turn(d);
 }
 
+static void
+open_with_carrier(struct desk *d)
+{
+    struct writer w = writer_of(OWN);
+    open_narrow(d);
+    publish(d, &w);
+    turn_in(d, 0);
+    turn_in(d, NARROW_MS);
+}
+
 /* Broken when messages go to a peer that can store none, or lacks so much that it passes on none,
  * while all the others wait for it. */
 static void
 who_takes_nothing_does_not_carry(void **state)
 {
     (void)state;
-    struct desk   d;
-    struct writer w = writer_of(OWN);
-    open_narrow(&d);
-    publish(&d, &w);
-    turn_in(&d, 0);
-    turn_in(&d, NARROW_MS);
+    struct desk d;
+    open_with_carrier(&d);
     uint32_t first = d.g.carrier, second = (first + 1) % LINKS, third = (first + 2) % LINKS;
     assert_in_range(first, 0, LINKS - 1);
     get_heads(&d, second, HEADS_CATCHING_UP, 0, 0);
@@ -63,12 +69,8 @@ static void
 a_slow_carrier_stays_when_there_is_no_other(void **state)
 {
     (void)state;
-    struct desk   d;
-    struct writer w = writer_of(OWN);
-    open_narrow(&d);
-    publish(&d, &w);
-    turn_in(&d, 0);
-    turn_in(&d, NARROW_MS);
+    struct desk d;
+    open_with_carrier(&d);
     uint32_t first = d.g.carrier;
     assert_in_range(first, 0, LINKS - 1);
     for (uint32_t i = 1; i < LINKS; i++)
@@ -78,18 +80,13 @@ a_slow_carrier_stays_when_there_is_no_other(void **state)
     close_desk(&d);
 }
 
-/* A carrier that is cut off would keep this broker's messages from all other peers for ten seconds.
- */
+/* A carrier that is cut off would keep this broker's messages from all other peers for 10 s. */
 static void
 a_silent_carrier_is_replaced_soon(void **state)
 {
     (void)state;
-    struct desk   d;
-    struct writer w = writer_of(OWN);
-    open_narrow(&d);
-    publish(&d, &w);
-    turn_in(&d, 0);
-    turn_in(&d, NARROW_MS);
+    struct desk d;
+    open_with_carrier(&d);
     uint32_t first = d.g.carrier, heard = (first + 2) % LINKS;
     d.g.silent_members = ~(1u << d.g.link[heard].member);
     turn_in(&d, SILENT_CARRIER_MS - 1);
