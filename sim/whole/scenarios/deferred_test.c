@@ -271,7 +271,7 @@ expect_one_toggle(struct actor *lamp)
     expect_text(payloads(lamp), "toggle next");
 }
 
-/* A broker would forget its crash if it is restarted before it has met its peer. */
+/* The lamp would toggle twice if a crashed broker restarts again while the peer is still down. */
 SCENARIO(a_restart_before_the_peer_returns_repeats_no_deferred_message)
 {
     struct actor *lamp = toggle_and_crash();

@@ -678,8 +678,7 @@ SCENARIO(a_delayed_will_is_saved_with_its_session)
     expect_text(stored(A, "state"), "");
 }
 
-/* A second broker knows no stamps of the first one, so an old will would stay the retained state.
- */
+/* A new broker begins with low stamps, so an old will would win against a birth there. */
 SCENARIO(a_will_of_a_lone_broker_yields_to_a_birth_at_a_new_one)
 {
     start_cluster(1);

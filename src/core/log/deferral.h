@@ -45,7 +45,7 @@ struct deferral {
 bool deferral_admit(struct deferral *d, struct commits *c, struct out *out, const struct batch *b);
 /* Reports the result of a COMMIT_CEILING. */
 void deferral_on_ceiling(struct deferral *d, const struct commit *commit, enum err err);
-/* Replaces the ceiling with `last`.  A closed one tells the next process that no message
+/* Replaces the ceiling with `last`.  A closed ceiling tells the next process that no message
  * was lost.  Call it when the broker stops.  Does nothing if there is no ceiling. */
 void deferral_close(struct deferral *d, struct commits *c, struct out *out,
                     struct stamp_ceiling last);

@@ -97,8 +97,8 @@ canvass(struct bully *b, struct mono now)
     enter(b, BULLY_CANVASS, mono_after(now, BULLY_CANVASS_MS));
 }
 
-/* Whoever claims is waited for again; and so is whoever is lower, since that one has no reason
- * to claim any more. */
+/* Makes later elections wait again for the token's holder and for all lower members.  A lower
+ * member has no reason to claim now, so its silence no longer counts against it. */
 static void
 forgive(struct bully *b, const struct roster_view *view, int holder)
 {

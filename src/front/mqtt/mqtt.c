@@ -325,7 +325,7 @@ front_end(struct conn *c)
 {
     struct mqtt_conn *m = conn_state(c);
     bool awaits_commit  = m->held.n > 0 || (m->pubcomps.queue.n > 0 && mqtt_is_holding(m));
-    /* Copies can take seconds, for which the will of a client that has gone must not wait. */
+    /* Waiting for copies can take seconds, and must not delay the will of a departed client. */
     bool delays_will = m->copies_wait && m->session && m->session->will;
     if ((mqtt_queued_ack_count(m) == 0 || delays_will) && !m->is_paused && !awaits_commit)
         conn_finish(c);

@@ -129,8 +129,8 @@ knows_all_ids(const struct delete_request *r, const struct deletion *heads)
     return true;
 }
 
-/* Deletions are limited in number, so a deletion by id replaces an earlier one if it has room for
- * the ids of both.  Writes these to `ids`, and returns their count. */
+/* Deletions are limited in number, so a new deletion by id absorbs the earlier ones that fit into
+ * MERGED_IDS_MAX.  Writes the combined ids to `ids`, and returns their count. */
 static uint32_t
 merge_ids(const struct delete_request *r, const struct deletions *set,
           struct mark ids[MERGED_IDS_MAX])

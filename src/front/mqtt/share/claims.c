@@ -249,8 +249,8 @@ send_status_in_parts(struct mqtt_share *s, uint32_t peer, uint32_t flags)
             return;
 }
 
-/* A broker that waits for a third one may stop again before it has caught up.  Its linked peers
- * must know by then what it has finished. */
+/* Tells the linked peers which messages are finished, before this broker has caught up.  If the
+ * broker stopped again first, those peers would deliver the messages a second time. */
 static void
 offer_progress(struct mqtt_share *s)
 {
