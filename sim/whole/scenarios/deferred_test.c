@@ -311,7 +311,7 @@ SCENARIO(a_replica_of_the_session_repeats_no_qos_0_message)
     expect_text(payloads(lamp), "replicated toggle");
 }
 
-/* A broker would forget its crash if it is restarted before it has met its peer. */
+/* The lamp would toggle twice if a crashed broker restarts again while the peer is still down. */
 SCENARIO(a_restart_before_the_peer_returns_repeats_no_deferred_message)
 {
     struct actor *lamp = toggle_and_crash();
