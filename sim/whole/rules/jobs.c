@@ -117,10 +117,6 @@ overlaps(struct judge *j, const struct lease *first, const struct lease *second)
         timeline_was_disturbed(t, first->broker, first->worker->site, from,
                                first->ends_with_connection ? second->taken_at : first->taken_at))
         return false;
-    /* A lease that is handed over at a stop ends by the wall clock. */
-    if (timeline_began(t, STOPS, 1u << first->broker, from, second->taken_at) &&
-        timeline_began(t, CLOCK_STEPS, ANY_BROKER, from, second->taken_at))
-        return false;
     if (judge_excuses(j, EXCEPTION_late_call_after_crash,
                       has_late_namesake(j, first, second->taken_at)))
         return false;

@@ -594,4 +594,20 @@ SCENARIO(a_wrong_clock_at_the_start_loses_no_job)
     takes(A, "two");
 }
 
+/* A clock that is set during a restart looks like a long downtime, in which a lease has ended. */
+SCENARIO(a_set_clock_gives_no_job_to_a_second_worker)
+{
+    start_cluster(1);
+    make_group("&lease=20s");
+    add_job(A, "one");
+    takes(A, "one");
+    stop_broker(A);
+    machine_step_clock(A, 3600000);
+    start_broker(A);
+    struct request *second = asks(A);
+    world_run_for(19000);
+    expect_that(!is_answered(second));
+    expect_text(job_of(second), "one");
+}
+
 SCENARIOS_MAIN

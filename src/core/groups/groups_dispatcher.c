@@ -48,7 +48,7 @@ static bool
 may_be_adopted(const struct group_item *it, struct mono now)
 {
     return it->handed_over_until.ms != 0 &&
-           mono_since(now, it->handed_over_until) < GROUP_ADOPTION_GRACE_MS;
+           mono_since(now, it->handed_over_until) < it->downtime_ms + GROUP_ADOPTION_GRACE_MS;
 }
 
 static void

@@ -86,6 +86,9 @@ struct group_item {
     uint64_t    round;    /* equals group.round if the report or snapshot being parsed lists it */
     /* The deadline of a lease that a stopping broker has handed over; 0: there is none. */
     struct mono handed_over_until;
+    /* That deadline is so much later if the downtime before this start was really a step of the
+     * clock.  In between, the first worker cannot settle the message, and no other gets it. */
+    uint64_t downtime_ms;
 
     struct group_order_key *order_key; /* &group.unknown_key if it has no key */
     struct list             in_order_key;

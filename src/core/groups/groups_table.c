@@ -337,7 +337,8 @@ apply_delta_entry(struct group *g, const struct item_entry *s, uint64_t delay,
                   const struct delta_source *from)
 {
     struct group_item *it       = merge_entry(g, s);
-    struct mono        earliest = mono_after(g->all->now, delay);
+    uint64_t           passed   = delay < from->age_ms ? delay : from->age_ms;
+    struct mono        earliest = mono_after(g->all->now, delay - passed);
     if (!it)
         return;
     if (s->state == DONE) {
@@ -345,6 +346,7 @@ apply_delta_entry(struct group *g, const struct item_entry *s, uint64_t delay,
     } else if (it->attempts == s->attempts && from->lamport > it->lamport) {
         it->lamport           = from->lamport;
         it->handed_over_until = s->state == HANDED_OVER ? earliest : (struct mono){0};
+        it->downtime_ms       = passed;
         if (s->state != HANDED_OVER && it->not_before.ms < earliest.ms) {
             it->not_before = earliest;
             g->changes++;
@@ -367,7 +369,7 @@ apply_delta(struct group *g, struct str body, const struct delta_source *from)
     struct item_entry s;
     uint64_t          number, room = 2 * (uint64_t)GROUP_LEASES_MAX; /* more than any broker has */
     while (parse_entry(&body, &s) && group_parse_number(&body, &number)) {
-        apply_delta_entry(g, &s, number > from->age_ms ? number - from->age_ms : 0, from);
+        apply_delta_entry(g, &s, number, from);
         if (s.state != DONE || number == 0 || number > room)
             continue;
         g->has_runs = true;
