@@ -27,8 +27,8 @@ was_not_announced(const struct judge *j, const struct copy *first, const struct 
                                           BOUND_key_not_announced) != SPREAD_REACHED)
                 return true;
             /* Only the first attempts at the two brokers can have made the copies. */
-            if (a->answer == ANSWER_STORED && again->answer == ANSWER_STORED &&
-                a->sent_at < again->sent_at)
+            if (a->broker != again->broker && a->answer == ANSWER_STORED &&
+                again->answer == ANSWER_STORED && a->sent_at < again->sent_at)
                 return false;
         }
     return false;

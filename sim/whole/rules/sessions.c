@@ -308,13 +308,16 @@ may_have_skipped(const struct judge *j, const struct delivery *d)
     return false;
 }
 
-/* A client may leave before it reads that mqtt-acks needs more brokers than are running. */
+/* A client may leave before it reads that mqtt-acks needs more brokers than are linked. */
 static bool
 may_be_refused(const struct timeline *t, const struct attempt *a)
 {
     return a->answer == ANSWER_REFUSED ||
            (a->answer != ANSWER_STORED && a->disks > 1 &&
-            timeline_were_two_down(t, a->sent_at - LATENCY_MS, a->sent_at));
+            timeline_fewest_contacts(t, a->broker, a->sent_at - LATENCY_MS,
+                                     a->sent_at + LATENCY_MS) +
+                    1 <
+                a->disks);
 }
 
 /* The client got `late`, although it had got `overtaker`, which was published after it. */

@@ -393,6 +393,16 @@ timeline_was_isolated(const struct timeline *t, uint32_t broker, int64_t from, i
     return false;
 }
 
+uint32_t
+timeline_fewest_contacts(const struct timeline *t, uint32_t broker, int64_t from, int64_t to)
+{
+    int fewest = WORLD_BROKERS_MAX;
+    EACH_STEP(s, t, from, to)
+        if (__builtin_popcount(contacts_of(s, broker)) < fewest)
+            fewest = __builtin_popcount(contacts_of(s, broker));
+    return (uint32_t)fewest;
+}
+
 bool
 timeline_was_cloned(const struct timeline *t, uint32_t broker, int64_t from, int64_t to)
 {

@@ -50,6 +50,9 @@ bool timeline_has_changed(const struct timeline *t, int64_t from, int64_t to);
 bool timeline_were_apart(const struct timeline *t, int64_t from, int64_t to);
 /* Did the broker have peers, but no contact with any of them during the whole span? */
 bool timeline_was_isolated(const struct timeline *t, uint32_t broker, int64_t from, int64_t to);
+/* Returns the lowest number of peers with which the broker was in contact during the span. */
+uint32_t timeline_fewest_contacts(const struct timeline *t, uint32_t broker, int64_t from,
+                                  int64_t to);
 /* Was this broker's disk copied in the span, to become the disk of another broker? */
 bool timeline_was_cloned(const struct timeline *t, uint32_t broker, int64_t from, int64_t to);
 /* Were two brokers down at once, or had one lost its disk and another one its memory?  In a
