@@ -46,6 +46,7 @@ def test_clients(limited):
         assert broker.stderr().count("has 2 sessions, which is the limit mqtt-clients") == 1
         a.close()
         b.close()
+        wait_for(lambda: metric(broker, "clients") == 0, 10, "the broker to notice that both have left")
         with Wire(broker) as e:
             assert e.connect(b"e") == (0, 0)
             assert (metric(broker, "clients"), metric(broker, "sessions"), metric(broker, "refused_total")) == (1, 2, 2)
