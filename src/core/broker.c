@@ -645,6 +645,18 @@ on_options(struct broker *b, const struct fact *f)
     return ERR_OK;
 }
 
+/* The next probe may be 30 s away, and what waits in memory for the disk would be lost. */
+static enum err
+on_last_probe(struct broker *b, const struct fact *f)
+{
+    if (!b->disk_works && !b->probing && !b->made_last_probe) {
+        b->made_last_probe = true;
+        b->probe_at = b->now;
+        on_time(b, f);
+    }
+    return b->probing ? ERR_BUSY : ERR_OK;
+}
+
 static enum err
 on_stop(struct broker *b, const struct fact *f)
 {
@@ -685,6 +697,7 @@ static on_fact *const on[] = {
     [FACT_SPARE]       = broker_spare,
     [FACT_GROUP]       = broker_group,
     [FACT_COMMIT]      = broker_commit,
+    [FACT_LAST_PROBE] = on_last_probe,
     [FACT_STOP]        = on_stop,
 };
 

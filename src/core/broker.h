@@ -68,6 +68,7 @@ enum fact_kind {
     FACT_GROUP,     /* to another broker; out: OK, or NOTFOUND: there is no way to it */
     FACT_COMMIT,    /* somebody needs deferred messages on disk; out: OK, they are at the store;
     NOTFOUND, none waits that matches; FULL, the disk has refused them */
+    FACT_LAST_PROBE, /* before a stop: try a failed disk once more; out: BUSY until that is done */
     FACT_STOP,      /* say goodbye: seal, AWAY; publishes get REFUSED from now on */
 };
 

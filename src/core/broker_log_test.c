@@ -240,6 +240,26 @@ test_a_failed_commit_is_retried(void **state)
     close_desk(d);
 }
 
+/* A stop would give up on a disk that works again, or probe a broken one without end. */
+static void
+test_a_stop_probes_once(void **state)
+{
+    (void)state;
+    const struct fact probe = {.kind = FACT_LAST_PROBE};
+    for (int works = 0; works < 2; works++) {
+        open_busy();
+        defer("t");
+        assert_int_equal(request_commit(""), ERR_OK);
+        store_answers_all(d, ERR_IO);
+        assert_int_equal(step(d, &probe), ERR_BUSY);
+        assert_int_equal(step(d, &probe), ERR_BUSY);
+        store_answers_all(d, works ? ERR_OK : ERR_IO);
+        assert_int_equal(step(d, &probe), ERR_OK);
+        assert_int_equal(count_deferred(), !works);
+        close_desk(d);
+    }
+}
+
 /* A stop would leave deferred messages behind, or hang on a disk that does not take them. */
 static void
 test_a_stop_commits(void **state)
@@ -391,7 +411,8 @@ main(void)
         cmocka_unit_test(test_a_durable_reader_starts_a_commit),
         cmocka_unit_test(test_a_commit_on_request),
         cmocka_unit_test(test_a_failed_commit_is_retried),
-        cmocka_unit_test(test_a_stop_commits),
+        cmocka_unit_test(test_a_stop_probes_once),
+cmocka_unit_test(test_a_stop_commits),
         cmocka_unit_test(test_deferral_ends),
         cmocka_unit_test(test_peers_defer_too),
         cmocka_unit_test(test_a_start_after_a_crash),

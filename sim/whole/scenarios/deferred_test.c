@@ -520,4 +520,17 @@ SCENARIO(nothing_is_deferred_beside_an_older_release)
     expect_text(stored(A, "t"), "1");
 }
 
+/* An operator who frees space and restarts the broker would lose the messages in its memory. */
+SCENARIO(a_stop_tries_a_failed_disk_again)
+{
+    start_cluster(1);
+    publish_at_most_once(connect_busy_sensor(A), "topic=t payload=1");
+    disk_set_failing(A, 100);
+    expect_http(503, A, "POST /topics/other", "urgent");
+    disk_set_failing(A, 0);
+    stop_broker(A);
+    start_broker(A);
+    expect_text(stored(A, "t"), "1");
+}
+
 SCENARIOS_MAIN

@@ -729,4 +729,38 @@ SCENARIO(a_will_that_is_the_retained_state_is_not_sent_again)
     expect_text(stored(C, "state"), "online offline");
 }
 
+/* The saved will of a broker that had no peers has no rank, but must not beat a later state. */
+SCENARIO(a_restored_will_of_a_lone_broker_yields_to_a_later_state)
+{
+    start_cluster(1);
+    struct actor *lamp = lamp_connects(A, "clean");
+    world_run_for(1000);
+    machine_kill(A);
+    closes(lamp);
+    start_broker(B);
+    lamp = lamp_connects(B, "clean");
+    publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    start_broker(A);
+    heal_and_settle();
+    expect_state("asleep");
+}
+
+/* A stop would forget the rows of a commit that has failed, and the next start would send the will.
+ */
+SCENARIO(a_stop_saves_what_the_disk_has_refused)
+{
+    start_cluster(1);
+    struct actor *lamp = lamp_connects(A, "clean");
+    world_run_for(1000);
+    disk_set_failing(A, 100);
+    disconnects(lamp);
+    world_run_for(100);
+    disk_set_failing(A, 0);
+    stop_broker(A);
+    start_broker(A);
+    world_run_for(30000);
+    expect_text(stored(A, "state"), "online");
+}
+
 SCENARIOS_MAIN

@@ -15,6 +15,14 @@
 #include "server/dispatch/dispatch.h"
 #include "server/peers/peers.h"
 
+static bool
+has_probed_disk(void *ctx)
+{
+    struct server *s = ctx;
+    return !server_broker(s) || broker_disk_works(server_broker(s)) ||
+           server_step(s, &(struct fact){.kind = FACT_LAST_PROBE}).err == ERR_OK;
+}
+
 struct embedded *
 embedded_new(struct server *s)
 {
@@ -25,6 +33,8 @@ embedded_new(struct server *s)
     e->tend            = (struct loop_timer){.fire = server_on_tend, .ctx = s};
     e->retain          = (struct loop_timer){.fire = server_on_retain, .ctx = s};
     e->erasing.timer   = (struct loop_timer){.fire = server_on_erase, .ctx = s};
+    e->hook = (struct lifecycle_hook){.ctx = s, .is_idle = has_probed_disk};
+    server_add_hook(s, &e->hook);
     buf_init(&e->live_answers, 0);
     list_init(&e->order_waits);
     vector_init(&e->keys_given_up);

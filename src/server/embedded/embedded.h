@@ -58,6 +58,8 @@ struct embedded {
     struct worker       *store_worker;
     int                  lock_fd; /* holds the lock of the data folder; -1: not taken */
 
+    struct lifecycle_hook hook;
+
     bool          in_effects;      /* effects are being carried out, so core must get no new fact */
     bool          is_saving_state; /* commits are staged, because one of local state follows */
     struct asker  asking;          /* set before FACT_PUBLISH; server_step() adds it to a ring */

@@ -20,7 +20,8 @@ enum {
     RANK_MS_BITS    = 20, /* a rank is the wall clock in milliseconds, shifted by this many bits */
     RANK_LINE_BYTES = sizeof MQTT_STATE_LINE + 2 * DIGITS_HEX64 + 1,
     BIRTH_BYTES_MAX = 4096,
-    /* The will of a broker without peers ranks below all connections at brokers that join later. */
+    /* A connection to a broker without peers has no rank.  Its will ranks below all connections at
+     * brokers that join later. */
     RANK_OF_LONE_WILL = 1,
     RANK_AHEAD_MS     = 100, /* clocks that are synchronised differ by less */
     REPAIR_MS         = 500,
@@ -424,7 +425,7 @@ struct publish_args
 mqtt_last_state_will_args(struct mqtt_server *mqtt, uint64_t client, const struct stored_will *will)
 {
     struct stored_will message = will_message(will);
-    if (message.rank == 0 && !server_has_others(mqtt->server))
+    if (message.rank == 0)
         message.rank = RANK_OF_LONE_WILL;
     struct publish_args args = args_of(mqtt, client, &message);
     args.will_of             = client;
@@ -698,7 +699,10 @@ repair_states(struct mqtt_server *mqtt, uint32_t *budget)
         } else if (state->repair == REPAIR_NONE) {
             list_remove(at);
         } else if (*budget > 0 && mono_reached(server_now(mqtt->server), state->due_at)) {
-            bool is_done = publish_again(mqtt, state->client, state->message);
+            struct stored_will message = *state->message;
+            if (message.rank == 0) /* births without a rank are not kept */
+                message.rank = RANK_OF_LONE_WILL;
+            bool is_done = publish_again(mqtt, state->client, &message);
             *budget      = is_done ? *budget - 1 : 0;
             if (is_done)
                 on_published(mqtt, state);

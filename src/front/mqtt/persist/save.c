@@ -650,6 +650,10 @@ void
 mqtt_server_save_all(struct mqtt_server *mqtt)
 {
     mqtt->saver.is_stopping = true;
+    if (mqtt->saver.has_failed) { /* the timer that would repeat this batch no longer runs */
+        blob_keep(mqtt->saver.sent);
+        server_save_state(mqtt->server, mqtt->saver.sent);
+    }
     mqtt_last_states_save_stored(mqtt);
     gather_batch(mqtt);
     if (mqtt->saver.next.n > 0)
