@@ -359,12 +359,12 @@ def test_an_upgraded_broker_learns_what_was_replaced(cluster, tmp_path):
     old.binary = BIN
     old.start()
     cluster.wait_linked()
-    got, gone, cursor = 0, 0, "earliest"
+    got, gaps, cursor = 0, [], "earliest"
     while got < 66:
         page = old.http("GET", f"/topics/cam?cursor={cursor}&wait=20", timeout=30).json()
         got, cursor = got + len(page["messages"]), page["cursor"]
-        gone += sum(g["to"] - g["from"] + 1 for g in page["gaps"])
-    assert (got, gone) == (66, 0)  # it learns the topic of what was replaced
+        gaps += page["gaps"]
+    assert (got, gaps) == (66, [])  # it learns the topic of what was replaced
     wait_for(lambda: old.sqlite("select count(*) from messages where flags = 1") == ["0"], 30, "all of them")
     pause(2)  # who finds damage again after so long takes the file for broken
     assert len(old.read_all()) == 67

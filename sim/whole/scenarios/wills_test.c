@@ -729,7 +729,7 @@ SCENARIO(a_will_that_is_the_retained_state_is_not_sent_again)
     expect_text(stored(C, "state"), "online offline");
 }
 
-/* The saved will of a broker that had no peers has no rank, but must not beat a later state. */
+/* The saved will of a broker that had no peers would beat a later state. */
 SCENARIO(a_restored_will_of_a_lone_broker_yields_to_a_later_state)
 {
     start_cluster(1);
@@ -761,6 +761,67 @@ SCENARIO(a_stop_saves_what_the_disk_has_refused)
     start_broker(A);
     world_run_for(30000);
     expect_text(stored(A, "state"), "online");
+}
+
+/* A broker that did not know of its peer would let the peer's older will replace a later state. */
+SCENARIO(a_later_state_at_a_lone_broker_beats_a_will_elsewhere)
+{
+    start_cluster(1);
+    net_cut(A, B);
+    net_cut(B, A);
+    start_broker(B);
+    struct actor *old = lamp_connects(B, "clean");
+    for (int i = 0; i < 20; i++)
+        publishes(old, "topic=other payload=x qos=1");
+    struct actor *lamp = lamp_connects(A, "clean");
+    publishes(lamp, "topic=state payload=asleep qos=1 retain");
+    disconnects(lamp);
+    resets(old);
+    world_run_for(1000);
+    heal_and_settle();
+    expect_state("asleep");
+}
+
+/* A full disk keeps the record of a will that is sent later, and CONNECT would send it again. */
+SCENARIO(a_will_that_outlasts_a_full_disk_and_a_stop_is_sent_once)
+{
+    start_cluster(2);
+    lamp_connects(A, "clean");
+    world_run_for(1000);
+    disk_set_failing(A, 100);
+    expect_http(503, A, "POST /topics/other", "x");
+    net_delay(A, B, 1500); /* the disk recovers while the broker waits to close its link */
+    machine_stop(A);
+    world_run_for(5);
+    disk_set_failing(A, 0);
+    world_run_for(3000);
+    net_heal_all();
+    world_run_for(3000);
+    start_broker(A);
+    expect_within(3000, is_text(stored(A, "state"), "online offline"));
+    lamp_connects(A, "clean");
+    world_run_for(15000);
+    expect_text(stored(A, "state"), "online offline online");
+}
+
+/* A takeover would send a will from a backup again, before the broker has checked its record.  The
+ * backlog keeps the log from revealing first that the will has been sent. */
+SCENARIO(a_takeover_waits_until_restored_wills_are_checked)
+{
+    start_cluster(2);
+    struct actor *lamp = lamp_connects(A, "clean");
+    world_run_for(1000);
+    disk_back_up(A);
+    for (int i = 0; i < 12; i++)
+        publishes(lamp, "topic=other payload=x pad=500000 qos=1");
+    stop_broker(A);
+    disk_restore(A, A);
+    disk_set_slow(A, 20, 0);
+    start_broker(A);
+    world_run_for(3);
+    lamp_connects(B, "expiry=3600");
+    world_run_for(15000);
+    expect_text(stored(B, "state"), "online offline online");
 }
 
 SCENARIOS_MAIN

@@ -77,7 +77,7 @@ struct stored_will {
     bool        needs_repair; /* the birth and the will's record are to be published again */
     bool        was_sent_falsely; /* ... because another broker has published this will */
     struct mono outranked_at;
-    uint64_t    rank;     /* the rank of the connection's births; 0 on a broker without peers */
+    uint64_t    rank;     /* the rank of the connection's births; 0 if an older release saved it */
     uint64_t birth_stamp; /* a lower bound of the last birth's Lamport time; 0 before the first */
     uint64_t record_publish_count; /* the number of the record in struct own_publishes */
 };

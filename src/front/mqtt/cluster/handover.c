@@ -287,6 +287,8 @@ mqtt_server_hand_over(struct mqtt_server *mqtt, const struct handover_request *d
         return give_nothing(mqtt, d, reply);
     if (s->is_restored && !server_has_caught_up(mqtt->server))
         return ERR_MORE;
+    if (s->will && s->will->is_restored && mqtt->wills.is_unverified)
+        return ERR_MORE;
     if (!s->conn)
         mqtt_rival_settle(s);
     enum owner_verdict verdict = mqtt_owner_verdict(s, d->user);

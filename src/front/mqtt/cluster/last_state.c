@@ -20,12 +20,9 @@ enum {
     RANK_MS_BITS    = 20, /* a rank is the wall clock in milliseconds, shifted by this many bits */
     RANK_LINE_BYTES = sizeof MQTT_STATE_LINE + 2 * DIGITS_HEX64 + 1,
     BIRTH_BYTES_MAX = 4096,
-    /* A connection to a broker without peers has no rank.  Its will ranks below all connections at
-     * brokers that join later. */
-    RANK_OF_LONE_WILL = 1,
-    RANK_AHEAD_MS     = 100, /* clocks that are synchronised differ by less */
-    REPAIR_MS         = 500,
-    REPAIRS_AT_ONCE   = 2000,
+    RANK_AHEAD_MS   = 100, /* clocks that are synchronised differ by less */
+    REPAIR_MS       = 500,
+    REPAIRS_AT_ONCE = 2000,
     /* The time that another broker gets to show that it has the client's latest connection. */
     HOLD_MS = 5000,
     /* A last state is kept until all brokers have been reachable for this long. */
@@ -112,7 +109,7 @@ mqtt_rank_next(struct mqtt_server *mqtt)
 }
 
 /* Returns a copy of the headers, preceded by the line with the rank.  The line is left out if the
- * rank is 0, as for a birth on a broker without peers, or if the headers have no room for it. */
+ * rank is 0, or if the headers have no room for it. */
 static struct str
 add_rank(struct mqtt_server *mqtt, struct str headers, uint64_t client, uint64_t rank)
 {
@@ -263,8 +260,8 @@ set_repair(struct mqtt_server *mqtt, struct last_state *state, enum repair repai
     state->due_at = mono_after(server_now(mqtt->server), repair == REPAIR_HELD ? HOLD_MS : 0);
     if (repair != REPAIR_NONE)
         activate_state(mqtt, state);
-    /* Without a rank, no other broker can contradict the message, so only a debt needs a row. */
-    if (state->message->rank != 0 || repair != REPAIR_NONE || state->is_saved)
+    /* A broker without peers spares its disk, and saves only a message that it still owes. */
+    if (server_has_others(mqtt->server) || repair != REPAIR_NONE || state->is_saved)
         save_state(mqtt, state);
 }
 
@@ -366,7 +363,8 @@ mqtt_birth_publish(struct conn *c, const struct publish_args *args, const struct
     struct mqtt_server  *mqtt   = mqtt_server_of(c);
     struct mqtt_session *s      = ((struct mqtt_conn *)conn_state(c))->session;
     struct publish_args  ranked = *args;
-    ranked.headers              = add_rank(mqtt, args->headers, s->hash, s->will->rank);
+    uint64_t             rank   = server_has_others(s->server) ? s->will->rank : 0;
+    ranked.headers              = add_rank(mqtt, args->headers, s->hash, rank);
     /* A crash between the first birth and the will's record or row would leave "online" for ever.
      */
     if (s->will->birth_stamp == 0 && !mqtt_will_flush_record(s) &&
@@ -424,11 +422,9 @@ mqtt_last_state_hold_will(struct mqtt_session *s)
 struct publish_args
 mqtt_last_state_will_args(struct mqtt_server *mqtt, uint64_t client, const struct stored_will *will)
 {
-    struct stored_will message = will_message(will);
-    if (message.rank == 0)
-        message.rank = RANK_OF_LONE_WILL;
-    struct publish_args args = args_of(mqtt, client, &message);
-    args.will_of             = client;
+    struct stored_will  message = will_message(will);
+    struct publish_args args    = args_of(mqtt, client, &message);
+    args.will_of                = client;
     return args;
 }
 
@@ -493,6 +489,14 @@ mqtt_last_state_on_will(struct mqtt_server *mqtt, struct str client, const struc
 }
 
 bool
+mqtt_last_state_is_published(const struct mqtt_server *mqtt, uint64_t client, uint64_t rank)
+{
+    const struct last_state *state = find_state(mqtt, client);
+    return state && state->repair == REPAIR_NONE &&
+           mqtt_ranks_are_of_one_connection(rank, state->message->rank);
+}
+
+bool
 mqtt_last_state_is_over(const struct mqtt_server *mqtt, uint64_t client, uint64_t rank)
 {
     const struct last_state   *state = find_state(mqtt, client);
@@ -514,7 +518,10 @@ compare_with_session(struct mqtt_session *s, uint64_t rank)
         if (s->conn) /* otherwise the will follows soon, or the client returns */
             mqtt_birth_repair(s, is_own_will);
     } else if (!s->conn) {
-        mqtt_session_drop_will(s);
+        /* A will without an id dates from a time without peers, when births had no rank.  Only the
+         * will can make the other broker publish the true state after such a birth. */
+        if (s->will_id != 0)
+            mqtt_session_drop_will(s);
     } else {
         will->is_outranked = true;
         will->outranked_at = server_now(s->server);
@@ -699,10 +706,7 @@ repair_states(struct mqtt_server *mqtt, uint32_t *budget)
         } else if (state->repair == REPAIR_NONE) {
             list_remove(at);
         } else if (*budget > 0 && mono_reached(server_now(mqtt->server), state->due_at)) {
-            struct stored_will message = *state->message;
-            if (message.rank == 0) /* births without a rank are not kept */
-                message.rank = RANK_OF_LONE_WILL;
-            bool is_done = publish_again(mqtt, state->client, &message);
+            bool is_done = publish_again(mqtt, state->client, state->message);
             *budget      = is_done ? *budget - 1 : 0;
             if (is_done)
                 on_published(mqtt, state);

@@ -34,7 +34,10 @@
  * While a client is connected, its state is the birth in its session.  Afterwards the broker keeps
  * the last state message in a struct last_state and on its disk, until all brokers have been
  * reachable for a minute.  Beyond mqtt_limits.clients of these, or 32 MiB, it forgets the oldest.
- * A will that the disk has refused waits in the same place, also on a broker without peers. */
+ * A will that the disk has refused waits in the same place.
+ *
+ * A broker without peers ranks its connections too, because it may meet one.  But it leaves the
+ * line out of births, and saves only those last states that it has yet to publish. */
 #ifndef FRONT_MQTT_CLUSTER_LAST_STATE_H
 #define FRONT_MQTT_CLUSTER_LAST_STATE_H
 
@@ -126,6 +129,9 @@ void mqtt_last_state_on_will(struct mqtt_server *mqtt, struct str client,
 void mqtt_last_state_adopt_will_row(struct mqtt_session *s);
 /* Called in each turn.  Updates the rows of the last states whose publishes have been answered. */
 void mqtt_last_states_save_stored(struct mqtt_server *mqtt);
+/* Returns true if the connection with this rank has ended, and this broker has published its last
+ * state. */
+bool mqtt_last_state_is_published(const struct mqtt_server *mqtt, uint64_t client, uint64_t rank);
 /* Returns true if this broker knows that the connection with this rank was followed by another
  * one, or has seen it end and has dealt with its will. */
 bool mqtt_last_state_is_over(const struct mqtt_server *mqtt, uint64_t client, uint64_t rank);

@@ -118,12 +118,12 @@ void
 mqtt_will_replicate(struct mqtt_session *s)
 {
     struct mqtt_server *mqtt = server_mqtt(s->server);
+    if (s->will->rank == 0)
+        s->will->rank = mqtt_rank_next(mqtt);
     if (!server_has_others(s->server))
         return;
     if (s->will_id == 0)
         s->will_id = mqtt_random(mqtt) | 1;
-    if (s->will->rank == 0)
-        s->will->rank = mqtt_rank_next(mqtt);
     if (list_is_empty(&s->will_link))
         list_push_back(&mqtt->wills.due, &s->will_link);
     mqtt_records_schedule(mqtt);
@@ -394,11 +394,15 @@ is_handled_here(const struct mqtt_server *mqtt, const struct record *r)
 }
 
 /* Like read_will(), but also returns false if this process has written the record.  Its session
- * has then dealt with the will, and only the deletion is missing. */
+ * has then dealt with the will, and only the deletion is missing.  The same holds for a will that
+ * an earlier process has left to this one because its disk was full. */
 static bool
 read_unresolved_will(const struct mqtt_server *mqtt, const struct record *r, struct parsed_will *f)
 {
-    return read_will(r, f) && f->nonce != server_nonce(mqtt->server);
+    uint64_t client;
+    read_key(r->key, &client);
+    return read_will(r, f) && f->nonce != server_nonce(mqtt->server) &&
+           !mqtt_last_state_is_published(mqtt, client, read_rank(r));
 }
 
 enum err

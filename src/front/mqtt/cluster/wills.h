@@ -74,7 +74,7 @@ void mqtt_wills_init(struct mqtt_server *mqtt);
 uint64_t mqtt_read_id(struct str text);
 /* Schedules the record of s->will to be written, and chooses its ID and rank if it has none.  Call
  * it when a client connects with a will.  s->will must not be NULL.  In a cluster of one broker the
- * function does nothing; mqtt_wills_tick() makes up for that when a second broker joins. */
+ * function only chooses the rank; mqtt_wills_tick() does the rest when a second broker joins. */
 void mqtt_will_replicate(struct mqtt_session *s);
 /* Publishes the record of s->will at once if it is scheduled, which overwrites mqtt->text and
  * mqtt->payload.  Returns true if the record has been published, now or earlier. */
