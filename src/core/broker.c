@@ -651,7 +651,7 @@ on_last_probe(struct broker *b, const struct fact *f)
 {
     if (!b->disk_works && !b->probing && !b->made_last_probe) {
         b->made_last_probe = true;
-        b->probe_at = b->now;
+        b->probe_at        = b->now;
         on_time(b, f);
     }
     return b->probing ? ERR_BUSY : ERR_OK;
@@ -697,7 +697,7 @@ static on_fact *const on[] = {
     [FACT_SPARE]       = broker_spare,
     [FACT_GROUP]       = broker_group,
     [FACT_COMMIT]      = broker_commit,
-    [FACT_LAST_PROBE] = on_last_probe,
+    [FACT_LAST_PROBE]  = on_last_probe,
     [FACT_STOP]        = on_stop,
 };
 

@@ -52,24 +52,24 @@ enum fact_kind {
     FACT_BYTES,       /* part of a frame came: its sender is alive, and gets on */
     FACT_SENT,        /* frames left a link's data queue: what is still in it */
     FACT_DIAL_FAILED,
-    FACT_SEED,      /* an address from the peers file or --join, resolved */
-    FACT_PERSISTED, /* a commit is done or failed, in the order of ids; seals what waited for it */
-    FACT_PAGE,      /* a read is done or failed */
-    FACT_FORGET,    /* the operator removes a member; out: OK, NOTFOUND, INVALID (self) */
-    FACT_IDLE,      /* nothing was stored for a while: memory is given back */
-    FACT_RETAINED,  /* a step of retention is on disk */
-    FACT_ROOM,      /* free disk fell below the reserve, or is above it again */
-    FACT_OPTIONS,   /* the operator changed what can change */
-    FACT_TAKE,      /* a client connected; out: see struct client_connected */
-    FACT_TAKE_DROP, /* it left, before or after TAKEN */
-    FACT_GIVE,      /* after ASKED */
-    FACT_PLACE,     /* the clients here have all that lies before it: see takeover.h */
-    FACT_SPARE,     /* out: OK; NOTFOUND: no peer is there to keep it */
-    FACT_GROUP,     /* to another broker; out: OK, or NOTFOUND: there is no way to it */
-    FACT_COMMIT,    /* somebody needs deferred messages on disk; out: OK, they are at the store;
-    NOTFOUND, none waits that matches; FULL, the disk has refused them */
+    FACT_SEED,       /* an address from the peers file or --join, resolved */
+    FACT_PERSISTED,  /* a commit is done or failed, in the order of ids; seals what waited for it */
+    FACT_PAGE,       /* a read is done or failed */
+    FACT_FORGET,     /* the operator removes a member; out: OK, NOTFOUND, INVALID (self) */
+    FACT_IDLE,       /* nothing was stored for a while: memory is given back */
+    FACT_RETAINED,   /* a step of retention is on disk */
+    FACT_ROOM,       /* free disk fell below the reserve, or is above it again */
+    FACT_OPTIONS,    /* the operator changed what can change */
+    FACT_TAKE,       /* a client connected; out: see struct client_connected */
+    FACT_TAKE_DROP,  /* it left, before or after TAKEN */
+    FACT_GIVE,       /* after ASKED */
+    FACT_PLACE,      /* the clients here have all that lies before it: see takeover.h */
+    FACT_SPARE,      /* out: OK; NOTFOUND: no peer is there to keep it */
+    FACT_GROUP,      /* to another broker; out: OK, or NOTFOUND: there is no way to it */
+    FACT_COMMIT,     /* somebody needs deferred messages on disk; out: OK, they are at the store;
+     NOTFOUND, none waits that matches; FULL, the disk has refused them */
     FACT_LAST_PROBE, /* before a stop: try a failed disk once more; out: BUSY until that is done */
-    FACT_STOP,      /* say goodbye: seal, AWAY; publishes get REFUSED from now on */
+    FACT_STOP,       /* say goodbye: seal, AWAY; publishes get REFUSED from now on */
 };
 
 struct fact {

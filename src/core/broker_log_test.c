@@ -412,7 +412,7 @@ main(void)
         cmocka_unit_test(test_a_commit_on_request),
         cmocka_unit_test(test_a_failed_commit_is_retried),
         cmocka_unit_test(test_a_stop_probes_once),
-cmocka_unit_test(test_a_stop_commits),
+        cmocka_unit_test(test_a_stop_commits),
         cmocka_unit_test(test_deferral_ends),
         cmocka_unit_test(test_peers_defer_too),
         cmocka_unit_test(test_a_start_after_a_crash),

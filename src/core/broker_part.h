@@ -150,7 +150,7 @@ struct broker {
     uint64_t          probe_ms;
     uint64_t          pings;
     bool              disk_works, probing, saving_members, stopping, said_goodbye;
- bool made_last_probe;
+    bool              made_last_probe;
     bool              has_room;             /* FACT_ROOM; publishes and batches in want both */
     bool              is_full;              /* that is why the disk does not work */
     uint64_t          answered;             /* serial of the last stored publish that was */

@@ -33,7 +33,7 @@ embedded_new(struct server *s)
     e->tend            = (struct loop_timer){.fire = server_on_tend, .ctx = s};
     e->retain          = (struct loop_timer){.fire = server_on_retain, .ctx = s};
     e->erasing.timer   = (struct loop_timer){.fire = server_on_erase, .ctx = s};
-    e->hook = (struct lifecycle_hook){.ctx = s, .is_idle = has_probed_disk};
+    e->hook            = (struct lifecycle_hook){.ctx = s, .is_idle = has_probed_disk};
     server_add_hook(s, &e->hook);
     buf_init(&e->live_answers, 0);
     list_init(&e->order_waits);
