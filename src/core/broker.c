@@ -606,6 +606,9 @@ on_retained(struct broker *b, const struct fact *f)
     for (uint32_t i = 0; i < r->retired_count; i++)
         if (r->retired[i] == b->own.stream && b->commits.own == 0)
             own_burn(&b->own, &b->journal);
+    uint32_t at = 0;
+    for (uint64_t stream; (stream = journal_retire_postponed(&b->journal, &at)) != 0;)
+        sessions_retired(&b->sessions, &b->journal, stream);
     journal_retain(&b->journal, r);
     records_retained(b, r);
     for (uint32_t i = 0; i < r->retired_count; i++)

@@ -1,5 +1,6 @@
 #include "core/broker.h"
 
+#include "core/log/journal.h"
 #include "core/types/vector.h"
 #include "tests/broker_kit.h"
 
@@ -336,6 +337,32 @@ a_waiver_that_was_not_written_is_not_durable(void **state)
     close_desk(&d);
 }
 
+/* A stream that was being fetched when the store retired it would stay in memory and in cursors,
+ * even after the store has forgotten it. */
+static void
+a_stream_that_was_in_use_retires_later(void **state)
+{
+    (void)state;
+    struct desk d;
+    struct list lacking;
+    open_desk_retiring(&d, RETIRE_MS);
+    settle(&d);
+    struct mark           m         = published(&d);
+    const struct journal *j         = broker_journal(d.b);
+    const struct retained unchanged = {.lsn_first = d.lsn + 1};
+    const struct fact     next_step = {.kind = FACT_RETAINED, .retained = &unchanged};
+    list_init(&lacking);
+    list_push_back(&lacking, &journal_find(j, m.stream)->lacking);
+    retires(&d, m.stream);
+    step(&d, &next_step);
+    assert_null(journal_retired(j, m.stream));
+    list_remove(lacking.next);
+    step(&d, &next_step);
+    assert_non_null(journal_retired(j, m.stream));
+    assert_int_equal(broker_vector(d.b)->count, 0);
+    close_desk(&d);
+}
+
 int
 main(void)
 {
@@ -345,6 +372,7 @@ main(void)
         cmocka_unit_test(what_waited_for_a_slow_disk_begins_a_stream),
         cmocka_unit_test(nobody_is_woken_for_it),
         cmocka_unit_test(the_store_may_retire_our_own),
+        cmocka_unit_test(a_stream_that_was_in_use_retires_later),
         cmocka_unit_test(clients_hear_of_it),
         cmocka_unit_test(gaps_that_come_together_are_all_named),
         cmocka_unit_test(gaps_that_were_not_written_are_none),

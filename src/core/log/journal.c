@@ -480,10 +480,11 @@ journal_show(struct journal *j, struct batch *b, bool late)
     }
     if (batch_is_gap(b))
         s->gap = batch_last(b);
-    s->visible       = batch_last(b);
-    s->visible_chain = b->chain;
-    s->visible_stamp = batch_stamp(b);
-    s->came          = j->passed;
+    s->visible            = batch_last(b);
+    s->is_retired_on_disk = false;
+    s->visible_chain      = b->chain;
+    s->visible_stamp      = batch_stamp(b);
+    s->came               = j->passed;
     if (batch_is_gap(b) && b->age_ms <= j->retire_ms)
         s->came.ms -= (int64_t)b->age_ms;
     if (s->owed && s->visible > s->owed_at) { /* what it asked for was held */
@@ -638,6 +639,8 @@ static void
 retire(struct journal *j, uint64_t id)
 {
     struct stream *s = journal_find(j, id);
+    if (s)
+        s->is_retired_on_disk = s->floor == s->visible;
     if (!s || s->live || s->held != s->visible || s->floor != s->visible ||
         j->retired.used - j->retired_told == RETIRED_MAX)
         return;
@@ -649,6 +652,20 @@ retire(struct journal *j, uint64_t id)
     enum err e = vector_set(&j->visible, (struct mark){id, 0});
     CHECK(e == ERR_OK);
     CHECK(vector_set(&j->durable, (struct mark){id, 0}) == ERR_OK);
+}
+
+uint64_t
+journal_retire_postponed(struct journal *j, uint32_t *at)
+{
+    for (const struct stream *s; (s = pool_next(&j->streams, at));) {
+        uint64_t id = s->id;
+        if (!s->is_retired_on_disk)
+            continue;
+        retire(j, id);
+        if (journal_retired(j, id))
+            return id;
+    }
+    return 0;
 }
 
 /* Nothing of it ever came, and what waits for it, if anything, waits anew.  What depends on it

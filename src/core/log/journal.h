@@ -40,6 +40,7 @@ struct stream {
     uint64_t    id;
     uint64_t    held, visible, durable;
     uint64_t    over_at, over_stamp; /* where a peer retired it; 0: none did, or it went on */
+    bool        is_retired_on_disk;  /* see journal_retire_postponed() */
     bool        live;                /* minted by this process: ours alone to append to */
     bool        frozen;
     struct list lacking; /* gossip: some peer has more than we hold */
@@ -161,6 +162,10 @@ stream_is_closed(const struct stream *s)
 
 /* ---- retention ---- */
 
+/* The store may retire a stream while the broker still expects more of it.  If nothing has come,
+ * this retires the next such stream that is no longer in use, and returns its id, or else 0.  *at
+ * is 0 for the first call. */
+uint64_t journal_retire_postponed(struct journal *j, uint32_t *at);
 /* Returns true if messages of the stream are still here, although it has been quiet for so long
  * that other brokers may have removed them and retired it.  That happens after a long time off. */
 bool journal_may_be_retired(const struct journal *j, const struct stream *s);
