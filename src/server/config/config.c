@@ -77,26 +77,6 @@ struct source {
     struct config_problem why;
 };
 
-/* A path below ~ or $HOME, which a shell replaces in `--data ~/x`, but not in `--data=~/x`, nor
- * anybody in a file.  Takes `path`, and returns what is to be freed. */
-static char *
-replace_home(char *(*env)(const char *), char *path)
-{
-    static const char *const front[] = {"~/", "$HOME/", "${HOME}/"};
-    const char              *home    = env("HOME");
-    for (size_t i = 0; home && home[0] == '/' && i < sizeof front / sizeof *front; i++) {
-        size_t n = strlen(front[i]);
-        if (strncmp(path, front[i], n) != 0)
-            continue;
-        size_t bytes = strlen(home) + strlen(path + n) + 2;
-        char  *whole = mem_new(bytes);
-        snprintf(whole, bytes, "%s/%s", home, path + n);
-        mem_free(path);
-        return whole;
-    }
-    return path;
-}
-
 static bool
 is_path(const struct config_row *r)
 {
@@ -119,7 +99,7 @@ clean_value(const struct config *c, const struct config_row *r, const char *text
             *at++ = ',';
     }
     *at = '\0';
-    return is_path(r) ? replace_home(c->env, to) : to;
+    return is_path(r) ? config_replace_home(c->env, to) : to;
 }
 
 /* Remembers the value with its quotes, comment and ~, if a log may have that name. */
@@ -177,7 +157,30 @@ struct reading {
     struct source source; /* for our handler */
     const char   *at;
     int           line, said; /* the one that is read; the first of which something was said */
+    bool          is_in_named_section;
 };
+
+/* Returns whether the line belongs to a section of config_sections.h, which has then taken it. */
+static bool
+take_named_section_line(struct reading *r, struct str line)
+{
+    struct config *c     = r->source.config;
+    const char    *wrong = NULL;
+    if (config_sections_is_header(line)) {
+        wrong                  = config_sections_add_header(&c->sections, line, c->config, r->line);
+        r->is_in_named_section = !wrong;
+    } else if (!r->is_in_named_section || str_starts(line, STR("["))) {
+        r->is_in_named_section = false;
+        return false;
+    } else if (line.n > 0) {
+        wrong = config_sections_add_setting(&c->sections, line, r->line, c->env);
+    }
+    if (wrong && r->said == 0) {
+        say(r->source.problem, "%s", wrong);
+        r->said = r->line;
+    }
+    return true;
+}
 
 /* A line of the file, without what inih would take for more: it goes on with the value above where
  * a line is indented, and takes what is beyond its room for another line. */
@@ -192,7 +195,8 @@ read_line(char *to, int room, void *ctx)
     size_t      n    = whole - (size_t)(line - r->at);
     r->at += whole + (r->at[whole] == '\n');
     r->line++;
-    if (*line == '#' || *line == ';')
+    if (*line == '#' || *line == ';' ||
+        take_named_section_line(r, (struct str){(const uint8_t *)line, n}))
         n = 0;
     if (n + 2 > (size_t)room) {
         say(r->source.problem,
@@ -292,7 +296,9 @@ take_line(struct source *s, const char *section, const char *name, const char *v
         return !wrong;
     }
     if (*section != '\0' && !str_eq_nocase(str_of(section), STR("broker"))) {
-        say(s->problem, "section [%s] is unknown; use [broker], [topic \"FILTER\"] or none",
+        say(s->problem,
+            "section [%s] is unknown; use [broker], [topic \"FILTER\"], or a bridge, hook, jwt or "
+            "listener with its name, such as [hook \"door\"]",
             section);
         return 0;
     }
@@ -640,6 +646,7 @@ config_free(struct config *c)
     c->literal_data = c->literal_cluster = NULL;
     config_topics_free(&c->topics);
     config_users_free(&c->users);
+    config_sections_free(&c->sections);
 }
 
 /* ---- once more ---- */
@@ -711,6 +718,10 @@ swap_sections(struct config *a, struct config *b)
     struct config_users users   = a->users;
     a->users                    = b->users;
     b->users                    = users;
+
+    struct config_sections named = a->sections;
+    a->sections                  = b->sections;
+    b->sections                  = named;
 }
 
 enum err

@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/trace.h"
+#include "server/config/config_sections.h"
 #include "server/config/config_topics.h"
 #include "server/config/config_users.h"
 
@@ -47,12 +48,13 @@ struct config {
     } given; /* not by default */
     /* `data` and `cluster` with the quotes or the comment that were left out of them, or NULL: a
      * folder or a log may have that name. */
-    char                *literal_data, *literal_cluster;
-    struct config_topics topics; /* of the file alone */
-    struct config_users  users;  /* likewise */
-    const char          *version;
-    int                  argc; /* where it is from, to be read again; borrowed */
-    char *const         *argv;
+    char                  *literal_data, *literal_cluster;
+    struct config_topics   topics;   /* of the file alone */
+    struct config_users    users;    /* likewise */
+    struct config_sections sections; /* likewise */
+    const char            *version;
+    int                    argc; /* where it is from, to be read again; borrowed */
+    char *const           *argv;
     char *(*env)(const char *);
 };
 

@@ -171,6 +171,24 @@ config_text_set(char **value, bool append, const char *text)
     return NULL;
 }
 
+char *
+config_replace_home(char *(*env)(const char *), char *path)
+{
+    static const char *const front[] = {"~/", "$HOME/", "${HOME}/"};
+    const char              *home    = env("HOME");
+    for (size_t i = 0; home && home[0] == '/' && i < sizeof front / sizeof *front; i++) {
+        size_t n = strlen(front[i]);
+        if (strncmp(path, front[i], n) != 0)
+            continue;
+        size_t bytes = strlen(home) + strlen(path + n) + 2;
+        char  *whole = mem_new(bytes);
+        snprintf(whole, bytes, "%s/%s", home, path + n);
+        mem_free(path);
+        return whole;
+    }
+    return path;
+}
+
 /* Parses a number in the unit of its kind: bytes for SIZE, milliseconds for TIME. Returns false if
  * the text is not a value of that kind. */
 static bool
@@ -196,10 +214,9 @@ parse_number(enum config_kind kind, const char *text, uint64_t *n)
     return false;
 }
 
-/* Parses a number and checks its bounds. Returns NULL, or an error message that is stored in
- * `why`. */
-static const char *
-set_number(const struct config_row *r, const char *text, uint64_t *n, struct config_problem *why)
+const char *
+config_number_set(const struct config_row *r, const char *text, uint64_t *n,
+                  struct config_problem *why)
 {
     static const char *const form[] = {
         [PORT]  = "a port must be a number",
@@ -252,16 +269,16 @@ config_value_set(struct config *c, const struct config_row *r, bool append, cons
         return wrong ? wrong : config_text_set(value, append && r->kind == LIST, text);
     }
     case PORT:
-        bad = set_number(r, text, &n, why);
+        bad = config_number_set(r, text, &n, why);
         if (!bad)
             *(uint16_t *)value = (uint16_t)n;
         return bad;
     case SIZE:
     case COUNT:
     case TIME:
-        return set_number(r, text, value, why);
+        return config_number_set(r, text, value, why);
     case QUOTA:
-        return strchr(text, '%') ? set_share(text, value) : set_number(r, text, value, why);
+        return strchr(text, '%') ? set_share(text, value) : config_number_set(r, text, value, why);
     case LEVELS:
         return parse_levels(text, value)
                    ? NULL

@@ -42,5 +42,12 @@ const char *config_value_set(struct config *c, const struct config_row *r, bool 
  * bytes, and with `append`, that limit applies to `text` and the old string together. The function
  * then returns a static error message and leaves *value unchanged. */
 const char *config_text_set(char **value, bool append, const char *text);
+/* Parses a number of the row's kind, and checks the row's bounds. Returns NULL, or an error message
+ * that is stored in `why`. */
+const char *config_number_set(const struct config_row *r, const char *text, uint64_t *n,
+                              struct config_problem *why);
+/* Replaces a leading ~ or $HOME with the home folder. A shell does that in `--data ~/x`, but not in
+ * `--data=~/x` or in a file. Takes ownership of `path`; the caller frees the result. */
+char *config_replace_home(char *(*env)(const char *), char *path);
 
 #endif

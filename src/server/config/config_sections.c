@@ -1,0 +1,343 @@
+#include "server/config/config_sections.h"
+
+#include "base/mem.h"
+#include "base/nearest.h"
+#include "base/text.h"
+#include "server/config/config_value.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+enum { OPTIONS_MAX = 64 }; /* of one kind of section */
+
+static const char *const kinds[] = {"bridge", "hook", "jwt", "listener"};
+
+/* ---- collecting the lines ---- */
+
+static char *
+copy_text(struct str text)
+{
+    char *copy = mem_new(text.n + 1);
+    memcpy(copy, text.p, text.n);
+    return copy;
+}
+
+static bool
+is_name(struct str name)
+{
+    for (size_t i = 0; i < name.n; i++)
+        if (!isalnum(name.p[i]) && name.p[i] != '-' && name.p[i] != '_' && name.p[i] != '.')
+            return false;
+    return name.n > 0 && name.n <= SECTION_NAME_BYTES_MAX;
+}
+
+/* Returns the kind that the header names, or NULL.  *rest is the text after that word. */
+static const char *
+find_kind(struct str line, struct str *rest)
+{
+    struct str inside = str_trim(str_cut(line, 1, line.n));
+    size_t     n      = 0;
+    while (n < inside.n && isalpha(inside.p[n]))
+        n++;
+    *rest = str_cut(inside, n, inside.n);
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+        if (str_starts(line, STR("[")) && str_eq_nocase(str_cut(inside, 0, n), str_of(kinds[i])))
+            return kinds[i];
+    return NULL;
+}
+
+bool
+config_sections_is_header(struct str line)
+{
+    struct str rest;
+    return find_kind(line, &rest);
+}
+
+const char *
+config_sections_add_header(struct config_sections *all, struct str line, const char *file,
+                           int number)
+{
+    struct str  rest;
+    const char *kind = find_kind(line, &rest);
+    size_t      end  = str_index(rest, ']');
+    struct str  name = text_clean_value(str_cut(rest, 0, end));
+    struct str  more = str_trim(str_cut(rest, end + 1, rest.n));
+    CHECK(kind);
+    if (end == rest.n || (more.n > 0 && more.p[0] != ';' && more.p[0] != '#'))
+        return "write the header on a line of its own, such as [hook \"door\"]";
+    if (!is_name(name))
+        return "the section needs a name of 1 to 48 letters, digits, '-', '_' or '.', as in "
+               "[hook \"door\"]";
+    if (config_sections_find(all, kind, name))
+        return "an earlier section has the same name: rename or remove one of them";
+    if (all->count == SECTIONS_MAX)
+        return "the file has more than 1024 named sections: remove some";
+    struct config_section *section = mem_new(sizeof *section);
+    section->kind                  = kind;
+    section->file                  = copy_text(str_of(file));
+    section->line                  = number;
+    memcpy(section->name, name.p, name.n);
+    all->at               = mem_resize(all->at, (all->count + 1) * sizeof(struct config_section *));
+    all->at[all->count++] = config_section_hold(section);
+    return NULL;
+}
+
+static struct str
+cut_comment(struct str value)
+{
+    bool   is_quoted = str_starts(value, STR("\"")) || str_starts(value, STR("'"));
+    size_t from      = is_quoted ? 1 + str_index(str_cut(value, 1, value.n), value.p[0]) : 1;
+    if (str_starts(value, STR(";")))
+        return str_cut(value, 0, 0);
+    for (size_t i = from; i < value.n; i++) {
+        if ((value.p[i] != ';' && value.p[i] != '#') || !isblank(value.p[i - 1]))
+            continue;
+        struct str before = str_trim(str_cut(value, 0, i));
+        uint8_t    last   = before.p[before.n - 1];
+        if (value.p[i] == ';' || (last != ',' && last != '>'))
+            return before;
+    }
+    return value;
+}
+
+/* The caller frees the result. */
+static char *
+make_path(const char *config_file, struct str value, char *(*env)(const char *))
+{
+    char       *path  = config_replace_home(env, copy_text(value));
+    const char *slash = strrchr(config_file, '/');
+    if (!slash || *path == '/' || *path == '\0')
+        return path;
+    size_t bytes = strlen(config_file) + strlen(path) + 1;
+    char  *whole = mem_new(bytes);
+    snprintf(whole, bytes, "%.*s/%s", (int)(slash - config_file), config_file, path);
+    mem_free(path);
+    return whole;
+}
+
+const char *
+config_sections_add_setting(struct config_sections *all, struct str line, int number,
+                            char *(*env)(const char *))
+{
+    size_t     equals = str_index(line, '=');
+    struct str name   = text_clean_value(str_cut(line, 0, equals));
+    struct str value  = cut_comment(str_trim(str_cut(line, equals + 1, line.n)));
+    if (equals == line.n || !is_name(name))
+        return "write name = value";
+    if (str_starts(value, STR("\"")) && !str_holds(str_cut(value, 1, value.n), STR("\"")))
+        return "the quote is not closed";
+    value = text_clean_value(value);
+    if (value.n > SECTION_VALUE_BYTES_MAX)
+        return "the value is longer than 4096 bytes";
+    for (size_t i = 0; i < value.n; i++)
+        if (iscntrl(value.p[i]) && value.p[i] != '\t')
+            return "the value contains a control character";
+
+    struct config_section *section = all->at[all->count - 1];
+    struct config_setting  setting = {copy_text(name), copy_text(value),
+                                      make_path(section->file, value, env), number};
+    for (char *at = setting.name; *at != '\0'; at++)
+        *at = (char)(*at == '_' ? '-' : tolower(*at));
+    section->setting = mem_resize(section->setting, (section->setting_count + 1) * sizeof setting);
+    section->setting[section->setting_count++] = setting;
+    return NULL;
+}
+
+void
+config_sections_free(struct config_sections *all)
+{
+    for (uint32_t i = 0; i < all->count; i++)
+        config_section_drop(all->at[i]);
+    mem_free(all->at);
+    *all = (struct config_sections){0};
+}
+
+/* ---- finding and keeping sections ---- */
+
+struct config_section *
+config_sections_next(const struct config_sections *all, const char *kind, uint32_t *at)
+{
+    while (*at < all->count)
+        if (strcmp(all->at[(*at)++]->kind, kind) == 0)
+            return all->at[*at - 1];
+    return NULL;
+}
+
+struct config_section *
+config_sections_find(const struct config_sections *all, const char *kind, struct str name)
+{
+    uint32_t at = 0;
+    for (struct config_section *section; (section = config_sections_next(all, kind, &at));)
+        if (str_eq(str_of(section->name), name))
+            return section;
+    return NULL;
+}
+
+struct config_section *
+config_section_hold(struct config_section *section)
+{
+    section->references++;
+    return section;
+}
+
+void
+config_section_drop(struct config_section *section)
+{
+    if (!section || --section->references > 0)
+        return;
+    for (uint32_t i = 0; i < section->setting_count; i++) {
+        mem_free(section->setting[i].name);
+        mem_free(section->setting[i].value);
+        mem_free(section->setting[i].path);
+    }
+    mem_free(section->setting);
+    mem_free(section->file);
+    mem_free(section);
+}
+
+bool
+config_section_is_same(const struct config_section *a, const struct config_section *b)
+{
+    if (a->setting_count != b->setting_count)
+        return false;
+    for (uint32_t i = 0; i < a->setting_count; i++)
+        if (strcmp(a->setting[i].name, b->setting[i].name) != 0 ||
+            strcmp(a->setting[i].value, b->setting[i].value) != 0)
+            return false;
+    return true;
+}
+
+/* ---- reading a section by a table ---- */
+
+static const struct config_setting *
+find_setting(const struct config_section *section, const char *name)
+{
+    for (uint32_t i = 0; i < section->setting_count; i++)
+        if (strcmp(section->setting[i].name, name) == 0)
+            return &section->setting[i];
+    return NULL;
+}
+
+static enum err
+refuse_line(const struct config_section *section, int line, const char *option, const char *text,
+            struct buf *problem)
+{
+    buf_sayf(problem, "config file '%s', line %d: [%s \"%s\"]%s%s: %s", section->file, line,
+             section->kind, section->name, option ? ", " : "", option ? option : "", text);
+    return ERR_INVALID;
+}
+
+enum err
+config_section_refuse(const struct config_section *section, const char *option, struct buf *problem,
+                      const char *format, ...)
+{
+    const struct config_setting *setting = option ? find_setting(section, option) : NULL;
+    char                         text[1024];
+    va_list                      arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    return refuse_line(section, setting ? setting->line : section->line, option, text, problem);
+}
+
+static enum err
+refuse_unknown(const struct config_section *section, const struct section_option *options,
+               const char *name, struct buf *problem)
+{
+    const char *names[OPTIONS_MAX];
+    unsigned    count = 0;
+    for (; options[count].name; count++) {
+        CHECK(count < OPTIONS_MAX);
+        names[count] = options[count].name;
+    }
+    for (unsigned i = 0; i < CONFIG_ROWS; i++)
+        if (strcmp(row[i].name, name) == 0)
+            return config_section_refuse(section, name, problem,
+                                         "this is an option of the whole broker: move it above "
+                                         "the first section, or below [broker]");
+    const char *near = nearest_name(name, names, count);
+    if (near)
+        return config_section_refuse(section, name, problem, "unknown option; did you mean %s?",
+                                     near);
+    config_section_refuse(section, name, problem, "unknown option; this section takes");
+    for (unsigned i = 0; i < count; i++)
+        buf_sayf(problem, "%s %s", i > 0 ? "," : "", names[i]);
+    return ERR_INVALID;
+}
+
+/* Sets the option's field, or clears it if `text` is NULL.  Returns NULL, or an error message. */
+static const char *
+set_field(const struct section_option *option, const char *text, void *out,
+          struct config_problem *why)
+{
+    static const enum config_kind number_kind[] = {
+        [SECTION_COUNT] = COUNT, [SECTION_SIZE] = SIZE, [SECTION_TIME] = TIME};
+    void *field = (char *)out + option->offset;
+    switch (option->kind) {
+    case SECTION_TEXT:
+    case SECTION_FILE:
+        *(const char **)field = text ? text : "";
+        break;
+    case SECTION_REPEATED: {
+        struct section_values *values = field;
+        if (!text)
+            values->count = 0;
+        else if (values->count == SECTION_VALUES_MAX)
+            return "it may be given at most 64 times";
+        else
+            values->at[values->count++] = text;
+        break;
+    }
+    case SECTION_FLAG:
+        return text_to_flag(str_of(text ? text : "no"), field) ? NULL : "it must be yes or no";
+    case SECTION_COUNT:
+    case SECTION_SIZE:
+    case SECTION_TIME: {
+        struct config_row bounds = {.kind     = number_kind[option->kind],
+                                    .fallback = "",
+                                    .least    = option->least,
+                                    .most     = option->most};
+        *(uint64_t *)field       = 0;
+        return text ? config_number_set(&bounds, text, field, why) : NULL;
+    }
+    }
+    return NULL;
+}
+
+enum err
+config_section_read(const struct config_section *section, const struct section_option *options,
+                    void *out, struct buf *problem)
+{
+    struct config_problem        why;
+    const struct section_option *option;
+    for (option = options; option->name; option++)
+        set_field(option, NULL, out, &why);
+    for (uint32_t i = 0; i < section->setting_count; i++) {
+        const struct config_setting *setting = &section->setting[i];
+        for (option = options; option->name && strcmp(option->name, setting->name) != 0;)
+            option++;
+        if (!option->name)
+            return refuse_unknown(section, options, setting->name, problem);
+        const char *text  = option->kind == SECTION_FILE ? setting->path : setting->value;
+        const char *wrong = NULL;
+        if (option->kind != SECTION_REPEATED && find_setting(section, option->name) != setting)
+            wrong = "it is given twice: remove one of them";
+        else if (option->is_required && *text == '\0')
+            wrong = "it needs a value";
+        else if (option->check)
+            wrong = option->check(str_of(text));
+        if (!wrong)
+            wrong = set_field(option, text, out, &why);
+        if (wrong)
+            return refuse_line(section, setting->line, option->name, wrong, problem);
+    }
+    for (option = options; option->name; option++) {
+        if (find_setting(section, option->name))
+            continue;
+        if (option->is_required)
+            return config_section_refuse(section, NULL, problem, "add the line %s = ...",
+                                         option->name);
+        CHECK(!set_field(option, option->fallback, out, &why));
+    }
+    return ERR_OK;
+}

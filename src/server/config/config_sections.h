@@ -1,0 +1,119 @@
+/* config_sections.h - the named sections of the configuration file, such as [hook "door"].
+ *
+ * Each kind of section belongs to one module of the server.  The configuration reader only collects
+ * the sections and their `name = value` lines.  The module describes its options in a table, and
+ * config_section_read() checks the lines against that table and fills in the module's own struct:
+ *
+ *     static const struct section_option options[] = {
+ *         {"url", SECTION_TEXT, offsetof(struct mine, url), .is_required = true},
+ *         {"timeout", SECTION_TIME, offsetof(struct mine, timeout_ms), .fallback = "15s",
+ *          .least = "100ms", .most = "10m"},
+ *         {0},
+ *     };
+ *
+ * These lines bypass the INI library, which would cut long URLs and hide empty sections.  A comment
+ * begins at a ';' or '#' that follows a blank.  But '#' is also a topic filter, so it begins no
+ * comment at the start of a value, or after "->" or a comma.  Quotes around a value protect both
+ * characters.  The error messages of this module never repeat a value, which may be a secret. */
+#ifndef SERVER_CONFIG_CONFIG_SECTIONS_H
+#define SERVER_CONFIG_CONFIG_SECTIONS_H
+
+#include "base/buf.h"
+
+enum {
+    SECTION_NAME_BYTES_MAX  = 48, /* a name has letters, digits, '-', '_' and '.' */
+    SECTION_VALUE_BYTES_MAX = 4096,
+    SECTION_VALUES_MAX      = 64,  /* lines of one repeated option */
+    SECTIONS_MAX            = 1024 /* of all kinds together */
+};
+
+struct config_setting {
+    char *name;  /* in lower case, with '-' for '_' */
+    char *value; /* without quotes and comment */
+    char *path;  /* the value as a path: below ~, or relative to the configuration file */
+    int   line;
+};
+
+/* A section is immutable once the file has been read, and is reference-counted. */
+struct config_section {
+    const char            *kind; /* "bridge", "hook", "jwt" or "listener" */
+    char                   name[SECTION_NAME_BYTES_MAX + 1];
+    char                  *file;
+    int                    line;
+    struct config_setting *setting;
+    uint32_t               setting_count;
+    uint32_t               references;
+};
+
+struct config_sections {
+    struct config_section **at;
+    uint32_t                count;
+};
+
+/* ---- for the modules ---- */
+
+/* Returns the next section of that kind in the order of the file, or NULL.  Start with *at = 0. */
+struct config_section *config_sections_next(const struct config_sections *all, const char *kind,
+                                            uint32_t *at);
+/* Returns the section of that kind and name, or NULL. */
+struct config_section *config_sections_find(const struct config_sections *all, const char *kind,
+                                            struct str name);
+
+/* SIGHUP replaces all sections.  A module that keeps a section, or texts that it has read from one,
+ * holds a reference.  config_section_hold() returns its argument; dropping NULL does nothing. */
+struct config_section *config_section_hold(struct config_section *section);
+void                   config_section_drop(struct config_section *section);
+/* Returns whether both have the same settings in the same order. */
+bool config_section_is_same(const struct config_section *a, const struct config_section *b);
+
+/* The comment names the type of the field. */
+enum section_value {
+    SECTION_TEXT,     /* const char *, borrowed from the section; "" if it is not given */
+    SECTION_FILE,     /* likewise, for a path */
+    SECTION_REPEATED, /* struct section_values, with one value for each line */
+    SECTION_FLAG,     /* bool */
+    SECTION_COUNT,    /* uint64_t */
+    SECTION_SIZE,     /* uint64_t, in bytes */
+    SECTION_TIME,     /* uint64_t, in milliseconds */
+};
+
+struct section_values {
+    const char *at[SECTION_VALUES_MAX];
+    uint32_t    count;
+};
+
+struct section_option {
+    const char        *name; /* NULL ends the table */
+    enum section_value kind;
+    size_t             offset;       /* of the field in the module's struct */
+    const char        *fallback;     /* the default as a user writes it; NULL: "", false or 0 */
+    const char        *least, *most; /* every number needs both bounds */
+    bool               is_required;
+    /* Optional.  Returns NULL, or a static text that says what is wrong with one value. */
+    const char *(*check)(struct str value);
+};
+
+/* Sets each field of `out` that the table names.  Returns INVALID and appends a message with the
+ * file and line to `problem` if an option is unknown, missing, given twice or has a wrong value. */
+MUST_USE enum err config_section_read(const struct config_section *section,
+                                      const struct section_option *options, void *out,
+                                      struct buf *problem);
+/* Appends a message such as `config file 'F', line 7: [hook "door"], url: TEXT` to `problem`, and
+ * returns INVALID.  `option` may be NULL for a problem of the whole section. */
+enum err config_section_refuse(const struct config_section *section, const char *option,
+                               struct buf *problem, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+
+/* ---- for the configuration reader ---- */
+
+/* Lines come without their leading blanks and their newline.  The functions that add a line return
+ * NULL, or a static error message. */
+bool        config_sections_is_header(struct str line);
+const char *config_sections_add_header(struct config_sections *all, struct str line,
+                                       const char *file, int number);
+/* Adds a setting to the last section.  `env` is getenv, or a test's replacement. */
+const char *config_sections_add_setting(struct config_sections *all, struct str line, int number,
+                                        char *(*env)(const char *));
+void        config_sections_free(struct config_sections *all);
+
+#endif
