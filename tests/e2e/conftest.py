@@ -8,10 +8,15 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import cluster as harness  # noqa: E402
 import described  # noqa: E402
+import isolation  # noqa: E402
 
 # Whoever starts the tests in the background leaves Ctrl-C ignored, and a program that finds it
 # so goes on ignoring it; what is caught here is not ignored in what we start.
 signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def pytest_configure(config):
+    config.addinivalue_line("markers", "loopback_only: runs in a network namespace of its own; see isolation.py")
 
 
 def pytest_report_header(config):
@@ -21,6 +26,8 @@ def pytest_report_header(config):
 def pytest_collection_modifyitems(config, items):
     """`./test` leaves the tests that take long to `./test all`: long.txt names them. E2E_SHORT is 1
     for all others, 0 for them alone."""
+    if os.geteuid() != 0:
+        items[:] = [isolation.in_user_namespace(i) if i.get_closest_marker("loopback_only") else i for i in items]
     short = os.environ.get("E2E_SHORT")
     if not short:
         return
@@ -41,6 +48,18 @@ def description(tmp_path_factory):
     finally:
         c.close()
     return None if answer.status == 404 else described.Description(answer.json())
+
+
+@pytest.fixture(autouse=True)
+def own_network(request):
+    """Without root, a marked test only starts another pytest, in which this fixture then takes effect."""
+    if not request.node.get_closest_marker("loopback_only") or os.geteuid() != 0:
+        yield
+        return
+    with isolation.new_network(), pytest.MonkeyPatch.context() as patch:
+        for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
+            patch.delenv(name)
+        yield
 
 
 @pytest.fixture(autouse=True)
