@@ -355,6 +355,14 @@ embedded_options(struct server *s)
     server_watch(s); /* --accept-empty may end what it waits for */
 }
 
+/* Checks what the configuration reader cannot, before a start and before a reload. */
+static enum err
+check_options(struct server *s, struct buf *problem)
+{
+    enum err e = s->engine->check(s, problem);
+    return e;
+}
+
 static void
 take_options(struct server *s)
 {
@@ -379,7 +387,7 @@ read_options(struct server *s)
     buf_init(&problem, 0);
     enum err e = config_reload(s->config, &was, &later, &problem);
     if (e == ERR_OK &&
-        (s->engine->check(s, &problem) != ERR_OK || server_load_tls(s, &problem) != ERR_OK)) {
+        (check_options(s, &problem) != ERR_OK || server_load_tls(s, &problem) != ERR_OK)) {
         config_restore(s->config, &was);
         e = ERR_INVALID;
     }
@@ -622,6 +630,7 @@ make(struct config *config)
     s->facts.started = server_now(s);
     s->deadline      = (struct loop_timer){.fire = on_broker_deadline, .ctx = s};
     lifecycle_init(s);
+    list_init(&s->connectors);
     s->embedded = embedded_new(s);
     s->peers    = peers_new(s);
     s->mqtt     = mqtt_server_new(s);
@@ -663,7 +672,7 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
     }
     notify_supervisor(NOTICE_OPENING);
     struct server *s = make(config);
-    enum err       e = s->engine->check(s, problem);
+    enum err       e = check_options(s, problem);
     if (e == ERR_OK)
         e = server_load_tls(s, problem);
     if (e == ERR_OK)
@@ -689,7 +698,7 @@ enum err
 server_check(struct config *config, struct buf *problem)
 {
     struct server *s = make(config);
-    enum err       e = s->engine->check(s, problem);
+    enum err       e = check_options(s, problem);
     if (e == ERR_OK)
         e = find_self(s, NULL, problem);
     if (e == ERR_OK)

@@ -44,6 +44,7 @@ struct server {
     struct embedded      *embedded;  /* embedded/ */
     struct jetstream     *jetstream; /* jetstream/; NULL with the other engine */
     struct config        *config;    /* config/; the loop's alone */
+    struct hooks         *hooks;     /* hooks/ */
     struct mqtt_server   *mqtt;      /* front/mqtt/ */
 
     const struct engine *engine;
@@ -53,6 +54,7 @@ struct server {
     struct keys           *keys; /* of publishes */
     struct server_counters counters;
     struct rates           rates;
+    struct list            connectors; /* of struct connector */
     struct server_facts    facts;
     char                   disk_full[200], message_long[160]; /* texts of the facts */
     char                   data_dir[4096];
