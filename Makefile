@@ -4,6 +4,7 @@
 # SAN=1    under AddressSanitizer and UBSan, in build/asan      TSAN=1  ThreadSanitizer, in build/tsan
 # WERROR=1 warnings are errors, as in the project's own CI
 # NATS=0   without the engine jetstream, which is built where libnats-dev is installed
+# LIBCURL=0 without outgoing HTTP (hooks, key sets), which is built where libcurl 7.87 or later is
 # CC, CPPFLAGS, CFLAGS and LDFLAGS are honoured.
 CC      ?= gcc
 SAN     ?=
@@ -13,6 +14,9 @@ BUILD   ?= build$(if $(SAN),/asan)$(if $(TSAN),/tsan)$(if $(COVER),/cover)
 LLHTTP  ?= /usr/share/llhttp
 ifndef NATS
 NATS    := $(shell $(CC) $(CPPFLAGS) -E -include nats/nats.h -x c /dev/null >/dev/null 2>&1 && echo 1 || echo 0)
+endif
+ifndef LIBCURL
+LIBCURL := $(shell $(CC) $(CPPFLAGS) -E -include curl/curl.h -x c /dev/null 2>/dev/null | grep -q CURLOPT_QUICK_EXIT && echo 1 || echo 0)
 endif
 WARN     = -Wall -Wextra -Wshadow -Wconversion -Wswitch-enum -Wmissing-prototypes -Wcast-qual \
            -Wvla $(if $(WERROR),-Werror)
@@ -137,6 +141,13 @@ $(BUILD)/src/server/jetstream/nats_link.o: $(BUILD)/gen/nats-$(NATS).stamp
 $(BUILD)/gen/nats-%.stamp:
 	@mkdir -p $(@D)
 	rm -f $(@D)/nats-*.stamp && touch $@
+
+# The same goes for libcurl.
+$(BUILD)/src/io/http_client.o: ALLFLAGS += -DHAS_LIBCURL=$(LIBCURL)
+$(BUILD)/src/io/http_client.o: $(BUILD)/gen/curl-$(LIBCURL).stamp
+$(BUILD)/gen/curl-%.stamp:
+	@mkdir -p $(@D)
+	rm -f $(@D)/curl-*.stamp && touch $@
 
 # Objects from an earlier Makefile may have had other flags, and so another off_t or time_t.
 $(BUILD)/%.o: %.c Makefile

@@ -1,0 +1,411 @@
+/* http_client.c - drives libcurl's "multi socket" interface from the loop.
+ *
+ * libcurl tells us which sockets to watch and when to wake it.  Each socket gets a poll handle of
+ * libuv, and one timer of the loop serves the whole client. */
+#include "io/http_client.h"
+
+#ifndef HAS_LIBCURL /* normally defined by the Makefile */
+#define HAS_LIBCURL __has_include(<curl/curl.h>)
+#endif
+
+#if !HAS_LIBCURL
+
+const char *
+http_client_load(void)
+{
+    return "outgoing HTTP needs libcurl, and this program was built without it: install the "
+           "package libcurl4-openssl-dev, then run make again";
+}
+
+struct http_client *
+http_client_new(struct loop *loop)
+{
+    (void)loop;
+    CHECK(!"an HTTP client without libcurl");
+    return NULL;
+}
+
+void
+http_client_free(struct http_client *client)
+{
+    CHECK(!client);
+}
+
+void
+http_client_send(struct http_client *client, const struct http_client_request *request)
+{
+    (void)client, (void)request;
+    CHECK(!"an HTTP request without libcurl");
+}
+
+#else
+
+#include "base/mem.h"
+#include "io/loop_private.h"
+
+#include <curl/curl.h>
+#include <dlfcn.h>
+#include <stdio.h>
+
+enum {
+    HEADER_BYTES_MAX     = 64 << 10, /* of one answer, with those of 1xx answers before it */
+    IDLE_CONNECTIONS_MAX = 256,
+    OLDEST_VERSION       = 0x075700, /* 7.87, the first with CURLOPT_QUICK_EXIT */
+};
+
+#define LIBCURL_FUNCTIONS(X)                                                                       \
+    X(global_init)                                                                                 \
+    X(version_info)                                                                                \
+    X(easy_init)                                                                                   \
+    X(easy_setopt)                                                                                 \
+    X(easy_getinfo)                                                                                \
+    X(easy_strerror)                                                                               \
+    X(easy_cleanup)                                                                                \
+    X(slist_append)                                                                                \
+    X(slist_free_all)                                                                              \
+    X(multi_init)                                                                                  \
+    X(multi_setopt)                                                                                \
+    X(multi_assign)                                                                                \
+    X(multi_add_handle)                                                                            \
+    X(multi_remove_handle)                                                                         \
+    X(multi_socket_action)                                                                         \
+    X(multi_info_read)                                                                             \
+    X(multi_cleanup)
+
+static struct {
+#define X(name) __typeof__(&curl_##name) name; /* NOLINT(bugprone-macro-parentheses): a field */
+    LIBCURL_FUNCTIONS(X)
+#undef X
+    bool is_loaded;
+    bool has_ca_folder;
+} curl;
+
+struct http_client {
+    struct loop      *loop;
+    CURLM            *multi;
+    struct loop_timer timer;
+    struct list       transfers, sockets;
+};
+
+struct transfer {
+    struct list        link;
+    CURL              *easy;
+    struct curl_slist *headers;
+    struct buf         body; /* of the answer */
+    size_t             body_bytes_max, header_bytes;
+    uint32_t           timeout_ms;
+    int                status;
+    bool               was_sent, is_too_long;
+    char               error[CURL_ERROR_SIZE];
+    void (*on_answer)(void *ctx, const struct http_client_answer *answer);
+    void *ctx;
+};
+
+struct watched_socket {
+    struct list         link;
+    uv_poll_t           poll;
+    struct http_client *client;
+    curl_socket_t       fd;
+};
+
+const char *
+http_client_load(void)
+{
+    static const char missing[] = "outgoing HTTP needs libcurl.so.4 in version 7.87 or later: "
+                                  "install the package libcurl4";
+    if (curl.is_loaded)
+        return NULL;
+    void *library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
+    if (!library)
+        return missing;
+    bool has_all = true;
+#define X(name)                                                                                    \
+    curl.name = (__typeof__(curl.name))dlsym(library, "curl_" #name);                              \
+    has_all &= curl.name != NULL;
+    LIBCURL_FUNCTIONS(X)
+#undef X
+    if (!has_all || curl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
+        return missing;
+    const curl_version_info_data *version = curl.version_info(CURLVERSION_NOW);
+    if (version->version_num < OLDEST_VERSION)
+        return missing;
+    curl.has_ca_folder = version->capath;
+    curl.is_loaded     = true;
+    return NULL;
+}
+
+/* ---- one request ---- */
+
+/* NOLINTBEGIN(readability-non-const-parameter): libcurl prescribes these types */
+static int
+on_connected(void *ctx, char *far_ip, char *near_ip, int far_port, int near_port)
+{
+    struct transfer *t = ctx;
+    (void)far_ip, (void)near_ip, (void)far_port, (void)near_port;
+    t->was_sent = true;
+    return CURL_PREREQFUNC_OK;
+}
+
+static size_t
+on_header(char *line, size_t size, size_t count, void *ctx)
+{
+    struct transfer *t      = ctx;
+    size_t           bytes  = size * count;
+    long             status = 0;
+    if (bytes > 0 && (line[0] == '\r' || line[0] == '\n'))
+        curl.easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &status);
+    if (status >= 200)
+        t->status = (int)status;
+    t->header_bytes += bytes;
+    t->is_too_long = t->header_bytes > HEADER_BYTES_MAX;
+    return t->is_too_long ? 0 : bytes;
+}
+
+static size_t
+on_body(char *data, size_t size, size_t count, void *ctx)
+{
+    struct transfer *t     = ctx;
+    struct str       piece = {(const uint8_t *)data, size * count};
+    t->is_too_long = piece.n > t->body_bytes_max - t->body.n || buf_add(&t->body, piece) != ERR_OK;
+    return t->is_too_long ? 0 : piece.n;
+}
+/* NOLINTEND(readability-non-const-parameter) */
+
+static struct curl_slist *
+make_header_list(struct str lines)
+{
+    /* Otherwise libcurl waits a second for "100 Continue" before it sends a large body. */
+    struct curl_slist *list = curl.slist_append(NULL, "Expect:");
+    char              *text = mem_new(lines.n + 1), *rest;
+    if (lines.n > 0)
+        memcpy(text, lines.p, lines.n);
+    for (char *line = strtok_r(text, "\n", &rest); line && list; line = strtok_r(NULL, "\n", &rest))
+        list = curl.slist_append(list, line);
+    CHECK(list);
+    mem_free(text);
+    return list;
+}
+
+void
+http_client_send(struct http_client *client, const struct http_client_request *request)
+{
+    CURL            *easy = curl.easy_init();
+    struct transfer *t    = mem_new(sizeof *t);
+    CHECK(easy && request->timeout_ms > 0);
+    t->easy           = easy;
+    t->headers        = make_header_list(request->headers);
+    t->body_bytes_max = request->answer_bytes_max;
+    t->timeout_ms     = request->timeout_ms;
+    t->on_answer      = request->on_answer;
+    t->ctx            = request->ctx;
+    buf_init(&t->body, 0);
+    list_push_back(&client->transfers, &t->link);
+
+    curl.easy_setopt(easy, CURLOPT_PRIVATE, t);
+    curl.easy_setopt(easy, CURLOPT_URL, request->url);
+    CHECK(curl.easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https") == CURLE_OK);
+    curl.easy_setopt(easy, CURLOPT_USERAGENT, "Hearsay");
+    curl.easy_setopt(easy, CURLOPT_HTTPHEADER, t->headers);
+    curl.easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)request->timeout_ms);
+    curl.easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
+    /* Otherwise the end of a request would block the loop until its name lookup has ended. */
+    curl.easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
+    /* With HTTP/2, a connection that has silently died outlives the requests that time out on it.
+     */
+    curl.easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    curl.easy_setopt(easy, CURLOPT_ERRORBUFFER, t->error);
+    curl.easy_setopt(easy, CURLOPT_PREREQFUNCTION, on_connected);
+    curl.easy_setopt(easy, CURLOPT_PREREQDATA, t);
+    curl.easy_setopt(easy, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
+    curl.easy_setopt(easy, CURLOPT_HEADERFUNCTION, on_header);
+    curl.easy_setopt(easy, CURLOPT_HEADERDATA, t);
+    curl.easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
+    curl.easy_setopt(easy, CURLOPT_WRITEDATA, t);
+    if (request->ca_file && *request->ca_file != '\0') {
+        curl.easy_setopt(easy, CURLOPT_CAINFO, request->ca_file);
+        curl.easy_setopt(easy, CURLOPT_CAPATH, NULL);
+    } else if (curl.has_ca_folder) {
+        /* The folder is searched for one certificate, whereas the system's bundle would be parsed
+         * whole, on the loop, for each connection. */
+        curl.easy_setopt(easy, CURLOPT_CAINFO, NULL);
+    }
+    if (request->is_post) {
+        const char *body = request->body.n > 0 ? (const char *)request->body.p : "";
+        curl.easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)request->body.n);
+        CHECK(curl.easy_setopt(easy, CURLOPT_COPYPOSTFIELDS, body) == CURLE_OK);
+    }
+    CHECK(curl.multi_add_handle(client->multi, easy) == CURLM_OK);
+}
+
+static void
+free_transfer(struct http_client *client, struct transfer *t)
+{
+    curl.multi_remove_handle(client->multi, t->easy);
+    curl.easy_cleanup(t->easy);
+    curl.slist_free_all(t->headers);
+    list_remove(&t->link);
+    buf_fini(&t->body);
+    mem_free(t);
+}
+
+static const char *
+describe_failure(struct transfer *t, CURLcode code)
+{
+    if (t->is_too_long && t->header_bytes > HEADER_BYTES_MAX)
+        return "the headers of the answer are longer than 64 KiB";
+    if (t->is_too_long)
+        snprintf(t->error, sizeof t->error, "the answer is longer than %zu bytes",
+                 t->body_bytes_max);
+    else if (code == CURLE_OPERATION_TIMEDOUT)
+        snprintf(t->error, sizeof t->error, "%s within %u ms",
+                 t->status     ? "the answer did not end"
+                 : t->was_sent ? "no answer came"
+                               : "no connection was made",
+                 t->timeout_ms);
+    else if (code == CURLE_UNSUPPORTED_PROTOCOL && t->was_sent)
+        return "the answer is not HTTP";
+    return t->error[0] != '\0' ? t->error : curl.easy_strerror(code);
+}
+
+static void
+finish_transfer(struct http_client *client, CURL *easy, CURLcode code)
+{
+    void      *owner;
+    curl_off_t retry_s = 0;
+    curl.easy_getinfo(easy, CURLINFO_PRIVATE, &owner);
+    curl.easy_getinfo(easy, CURLINFO_RETRY_AFTER, &retry_s);
+    struct transfer          *t      = owner;
+    struct http_client_answer answer = {
+        .status = t->status, .was_sent = t->was_sent, .body = buf_str(&t->body)};
+    if (retry_s > 0)
+        answer.retry_after_ms = (uint64_t)(retry_s < INT32_MAX ? retry_s : INT32_MAX) * 1000;
+    if (code != CURLE_OK)
+        answer.error = describe_failure(t, code);
+    else if (t->status == 0)
+        answer.error = "the answer ended within its headers";
+    t->on_answer(t->ctx, &answer);
+    free_transfer(client, t);
+}
+
+/* ---- sockets and the timer ---- */
+
+static void
+run_libcurl(struct http_client *client, curl_socket_t fd, int events)
+{
+    int count;
+    curl.multi_socket_action(client->multi, fd, events, &count);
+    for (CURLMsg *message; (message = curl.multi_info_read(client->multi, &count));)
+        if (message->msg == CURLMSG_DONE)
+            finish_transfer(client, message->easy_handle, message->data.result);
+}
+
+static void
+on_socket_ready(uv_poll_t *handle, int status, int events)
+{
+    struct watched_socket *w = handle->data;
+    /* After an error, libcurl learns the cause, or a last answer, by using the socket. */
+    bool can_read  = status < 0 || (events & UV_READABLE);
+    bool can_write = status < 0 || (events & UV_WRITABLE);
+    turns_wake(&w->client->loop->turns);
+    if (status < 0) /* libuv has stopped watching, but libcurl may need several calls */
+        uv_poll_start(handle, UV_READABLE | UV_WRITABLE, on_socket_ready);
+    run_libcurl(w->client, w->fd,
+                (can_read ? CURL_CSELECT_IN : 0) | (can_write ? CURL_CSELECT_OUT : 0));
+}
+
+static void
+on_poll_closed(uv_handle_t *handle)
+{
+    mem_free(handle->data);
+}
+
+static void
+stop_watching(struct watched_socket *w)
+{
+    list_remove(&w->link);
+    uv_close((uv_handle_t *)&w->poll, on_poll_closed);
+}
+
+static int
+on_socket_change(CURL *easy, curl_socket_t fd, int what, void *ctx, void *socket_ctx)
+{
+    struct http_client    *client = ctx;
+    struct watched_socket *w      = socket_ctx;
+    (void)easy;
+    if (what == CURL_POLL_REMOVE) {
+        if (w)
+            stop_watching(w);
+        return 0;
+    }
+    if (!w) {
+        w = mem_new(sizeof *w);
+        if (uv_poll_init(&client->loop->uv, &w->poll, fd) != 0) {
+            mem_free(w);
+            return 0; /* the request runs into its time limit */
+        }
+        w->poll.data = w;
+        w->client    = client;
+        w->fd        = fd;
+        list_push_back(&client->sockets, &w->link);
+        curl.multi_assign(client->multi, fd, w);
+    }
+    int events = (what & CURL_POLL_IN ? UV_READABLE : 0) | (what & CURL_POLL_OUT ? UV_WRITABLE : 0);
+    uv_poll_start(&w->poll, events, on_socket_ready);
+    return 0;
+}
+
+static int
+on_timer_change(CURLM *multi, long wait_ms, void *ctx)
+{
+    struct http_client *client = ctx;
+    (void)multi;
+    loop_timer_set(client->loop, &client->timer,
+                   wait_ms < 0 ? MONO_NEVER
+                               : mono_after(loop_now(client->loop), (uint64_t)wait_ms));
+    return 0;
+}
+
+static void
+on_timer(void *ctx)
+{
+    run_libcurl(ctx, CURL_SOCKET_TIMEOUT, 0);
+}
+
+struct http_client *
+http_client_new(struct loop *loop)
+{
+    CHECK(curl.is_loaded);
+    struct http_client *client = mem_new(sizeof *client);
+    client->loop               = loop;
+    client->multi              = curl.multi_init();
+    client->timer              = (struct loop_timer){.fire = on_timer, .ctx = client};
+    CHECK(client->multi);
+    list_init(&client->transfers);
+    list_init(&client->sockets);
+    curl.multi_setopt(client->multi, CURLMOPT_SOCKETFUNCTION, on_socket_change);
+    curl.multi_setopt(client->multi, CURLMOPT_SOCKETDATA, client);
+    curl.multi_setopt(client->multi, CURLMOPT_TIMERFUNCTION, on_timer_change);
+    curl.multi_setopt(client->multi, CURLMOPT_TIMERDATA, client);
+    curl.multi_setopt(client->multi, CURLMOPT_MAXCONNECTS, (long)IDLE_CONNECTIONS_MAX);
+    return client;
+}
+
+void
+http_client_free(struct http_client *client)
+{
+    if (!client)
+        return;
+    LIST_EACH(node, &client->transfers)
+    {
+        free_transfer(client, LIST_OF(node, struct transfer, link));
+    }
+    curl.multi_cleanup(client->multi);
+    LIST_EACH(node, &client->sockets)
+    {
+        stop_watching(LIST_OF(node, struct watched_socket, link));
+    }
+    loop_timer_stop(client->loop, &client->timer);
+    mem_free(client);
+}
+
+#endif
