@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "cli/stop.h"
 
@@ -98,6 +99,25 @@ fill(struct lines *l, enum lines_wait wait)
         l->ended = true;
     else
         return errno == EINTR ? ERR_MORE : ERR_IO;
+    return ERR_OK;
+}
+
+enum err
+lines_peek(struct lines *l, size_t bytes, struct str *text)
+{
+    while (l->in.n < bytes && !l->ended) {
+        enum err e = fill(l, LINES_WAIT);
+        if (e == ERR_IO || (e == ERR_MORE && stop_signal() > 0))
+            return e;
+        if (!l->is_utf16 && text_is_wide(buf_str(&l->in))) {
+            struct buf raw = l->in;
+            l->is_utf16    = true;
+            buf_init(&l->in, 0);
+            decode(l, buf_str(&raw));
+            buf_fini(&raw);
+        }
+    }
+    *text = l->in.n > 0 ? buf_str(&l->in) : STR("");
     return ERR_OK;
 }
 

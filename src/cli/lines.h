@@ -27,5 +27,9 @@ void lines_fini(struct lines *l);
  * NOTFOUND: the end.  MORE: not there yet (ONLY_WHAT_IS_THERE), or a signal came.  IO.
  * LIMIT: one beyond line_max was skipped. */
 MUST_USE enum err lines_next(struct lines *l, enum lines_wait wait, struct str *line);
+/* Reads until at least `bytes` are buffered or the input ends, and shows them in *text without
+ * consuming any.  Call it only before the first line.  If the input turns out to be UTF-16, it
+ * sets `is_utf16` and converts the text.  Returns OK, IO, or MORE after a signal. */
+MUST_USE enum err lines_peek(struct lines *l, size_t bytes, struct str *text);
 
 #endif

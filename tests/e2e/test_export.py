@@ -99,15 +99,37 @@ def test_an_import_that_is_interrupted(broker):
 
 def test_what_is_no_list_of_messages(broker, tmp_path):
     # Broken if each of a million lines of another file has an error, or an option is passed over.
-    broker.publish("t", "x")
     table = tmp_path / "table.csv"
-    export(broker, "--csv", str(table))
+    table.write_text("time,value\n" + "12:00,1\n" * 5000)
     (tmp_path / "packed").write_bytes(gzip.compress(b'{"topic":"t","body":"x"}'))
-    for file, says in ((broker.db, "hearsay restore"), (tmp_path / "packed", "zcat"), (table, "without --csv")):
+    for file, says in ((broker.db, "hearsay restore"), (tmp_path / "packed", "zcat"), (table, "the columns topic and body")):
         done = hearsay("import", "--port", str(broker.port), str(file))
         assert done.returncode == 1 and says in done.stderr and done.stderr.endswith("\n0 published, 0 failed\n")
     done = hearsay("import", "--port", str(broker.port), "--topic", "t", str(table))
     assert done.returncode == 2 and "--topic and --replace belong to --from" in done.stderr
+
+
+def test_a_table_that_a_spreadsheet_has_saved(broker, tmp_path):
+    # Broken if an exported table cannot be imported, or its messages change on the way.
+    for body in ('{"a":"b;c",\n"d":1}', "=1+1", "a;=1", "'quoted'", "-21.5", " 21 °C", "", b"\xfb\xff"):
+        broker.publish("=t", body)
+    table = tmp_path / "table.csv"
+    export(broker, "--csv", str(table))
+    with open(table, newline="", encoding="utf-8") as f:
+        rows = list(csv.reader(f))
+    assert broker.cli("import", str(table)).returncode == 0
+    forms = (("utf-8-sig", ";"), ("utf-16", "\t"))
+    for encoding, separator in forms:
+        with open(table, "w", newline="", encoding=encoding) as f:
+            csv.writer(f, delimiter=separator).writerows([["Messages"], [], *(row[::-1] for row in rows), [""] * 6])
+        assert broker.cli("import", str(table)).stderr == "8 published, 0 failed\n"
+    found = [[m.get(key) for key in ("topic", "type", "body", "body_base64")] for m in broker.read_all()]
+    assert found == found[:8] * (2 + len(forms))
+    assert broker.cli("import", "--skip", "10", str(table)).stderr == "1 published, 0 failed\n"
+    for row, cause in ((b"t;21 \xb0C", "CSV UTF-8"), (b't;"open', "quote"), (b"t;a;b", "more cells"), (b";x", "no topic")):
+        table.write_bytes(b"topic;body\nt;fine\n" + row)
+        done = broker.cli("import", str(table))
+        assert done.returncode == 1 and re.fullmatch(f".*row 3: .*{cause}.*\n0 published, 0 failed\n", done.stderr)
 
 
 def test_a_table_has_no_formula(broker, tmp_path):

@@ -115,6 +115,7 @@ def home_network(shell):
     assert status(HERE, "GET", "/topics/sensors/door?wait=0") == 401
     assert status(HERE, "GET", "/cluster") == 401
     assert status(HERE, "POST", "/topics/tele/plug/STATE", "DVES_USER", "DVES_PASS") == 201
+    assert status(HERE, "POST", "/topics/tasmota/discovery/A4CF12/config", "DVES_USER", "DVES_PASS") == 201
     shell.paste("mosquitto_pub -h broker.lan -u DVES_USER -P DVES_PASS -t tele/plug/LWT -m Online -q 1\n")
     shell.paste("! mosquitto_pub -h broker.lan -u OTHER_USER -P DVES_PASS -t tele/plug/LWT -m Online -q 1\n")
     [command] = re.findall(r"`(hearsay status [^`]*)`", source(PAGE))

@@ -112,23 +112,26 @@ read_role(const struct options *o, const char **role)
     return false;
 }
 
-/* Reads a password from standard input and hashes it.  The input must be a single line, with or
- * without a newline.  At a terminal, the password is not echoed. */
+/* Reads a password from standard input and hashes it.  The input must be a single line, which empty
+ * lines may follow.  At a terminal, the password is not echoed. */
 static bool
 read_password(const char *name, char hash[SECRET_HASH_BYTES])
 {
-    char        text[SECRET_PASSWORD_BYTES_MAX + 3];
+    char        text[2 * SECRET_PASSWORD_BYTES_MAX];
     const char *typed = isatty(STDIN_FILENO) ? credentials_prompt(name) : NULL;
     size_t      n     = typed ? strlen(typed) : 0;
     if (!isatty(STDIN_FILENO))
         n = fread(text, 1, sizeof text, stdin);
     struct str all  = {(const uint8_t *)(typed ? typed : text), n};
+    bool       ok   = n < sizeof text && !text_skip_bom(&all);
     struct str line = str_cut(all, 0, str_index(all, '\n'));
     size_t     end  = line.n > 0 && line.p[line.n - 1] == '\r' ? line.n - 1 : line.n;
-    bool       ok   = line.n + 1 >= n && secret_hash(str_cut(line, 0, end), hash);
+    ok              = ok && text_clean_value(str_cut(all, line.n, all.n)).n == 0 &&
+         secret_hash(str_cut(line, 0, end), hash);
     explicit_bzero(text, sizeof text);
     if (!ok)
-        fprintf(stderr, "hearsay " NAME ": --password-stdin wants a line of 1 to %d bytes\n",
+        fprintf(stderr,
+                "hearsay " NAME ": --password-stdin wants a line of 1 to %d bytes, in UTF-8\n",
                 SECRET_PASSWORD_BYTES_MAX);
     return ok;
 }

@@ -1,5 +1,6 @@
 #include "cli/args/credentials.h"
 
+#include "base/foreign_file.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -42,13 +43,14 @@ read_file(struct credentials *c, const char *path, size_t *n)
 static const char *
 find_line(struct str text, struct str *found)
 {
-    const char *wrong = text_skip_bom(&text);
-    *found            = (struct str){0};
+    const char *advice = foreign_file_advice(foreign_file_kind(text));
+    const char *wrong  = text_skip_bom(&text);
+    *found             = (struct str){0};
     for (struct str line; !wrong && text_next_line(&text, &line);) {
         if (str_trim(line).n == 0)
             continue;
         if (found->n > 0)
-            return "it has more than one line";
+            return advice ? advice : "it has more than one line";
         *found = line;
     }
     if (!wrong && found->n == 0)

@@ -4,6 +4,7 @@
 #include "base/utf8.h"
 #include "cli/args/range_options.h"
 #include "cli/cli.h"
+#include "cli/data/formula.h"
 #include "cli/data/new_file.h"
 #include "cli/print/plain.h"
 #include "cli/print/progress.h"
@@ -24,7 +25,8 @@ static const struct option_row rows[] = {
     {"since", OPTION_TEXT, NULL, "TIME",
      "only messages from this time on: 2h ago, yesterday, 14:30"},
     RANGE_ROWS,
-    {"csv", OPTION_FLAG, NULL, "", "write a table for spreadsheets instead; it cannot be imported"},
+    {"csv", OPTION_FLAG, NULL, "",
+     "write a table for spreadsheets instead, with topic, type and body"},
     {"force", OPTION_FLAG, NULL, "", "replace FILE if it exists"},
     {"quiet", OPTION_FLAG, NULL, "", "write only problems to standard error"},
 };
@@ -104,47 +106,10 @@ append_json(struct sink *s, struct str json)
 static const char *const column[] = {"time", "topic", "id", "type", "body", "body_base64"};
 enum { COLUMNS = sizeof column / sizeof *column };
 
-/* Returns true for a plain number such as "-21.5". */
-static bool
-is_number(struct str text)
-{
-    char number[32], *end;
-    snprintf(number, sizeof number, "%.*s", STR_ARG(text));
-    (void)strtod(number, &end);
-    return strspn(number, "+-.0123456789e") == text.n && end == number + text.n;
-}
-
-/* Returns true if a spreadsheet would run the cell as a formula.  The last four prefixes are
- * full-width characters, which Japanese spreadsheets accept, too. */
-static bool
-is_formula(struct str cell)
-{
-    static const char *const begins[] = {"=", "+", "-", "@", "|", "%", "＝", "＋", "－", "＠"};
-    cell                              = str_trim(cell);
-    for (size_t i = 0; i < sizeof begins / sizeof *begins; i++)
-        if (str_starts(cell, str_of(begins[i])))
-            return !is_number(cell);
-    return false;
-}
-
-/* Returns the length of `text` up to the first character at which a spreadsheet might start a new
- * cell, so that each part can be checked for a formula.  In locales with a decimal comma,
- * spreadsheets split cells at semicolons.  They then treat our quotes after the first cell as
- * ordinary text, so every newline starts a new row, too. */
-static size_t
-cell_bytes(struct str text)
-{
-    size_t n = 0;
-    while (n < text.n && text.p[n] != ';' && text.p[n] != '\t' && text.p[n] != '\r' &&
-           text.p[n] != '\n')
-        n++;
-    return n;
-}
-
 static void
 append_cell(struct sink *s, struct str cell)
 {
-    append_text(s, is_formula(cell) ? STR("'") : STR(""));
+    append_text(s, formula_begins(cell) ? STR("'") : STR(""));
     for (size_t end; cell.n > 0; cell = str_cut(cell, end + 1, cell.n)) {
         end = str_index(cell, '"');
         append_text(s, str_cut(cell, 0, end));
@@ -164,7 +129,7 @@ append_field(struct sink *s, const struct json_value *value)
         text = buf_str(&plain);
         append_text(s, STR("\""));
         for (size_t n; text.n > 0; text = str_cut(text, n + 1, text.n)) {
-            n = cell_bytes(text);
+            n = formula_part_bytes(text);
             append_cell(s, str_cut(text, 0, n));
             append_text(s, str_cut(text, n, n + 1));
         }

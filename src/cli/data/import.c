@@ -43,6 +43,8 @@ static const struct command_line usage = {
     .about = "Publishes the messages in FILE or standard input, in their order: one JSON object\n"
              "on each line, as 'hearsay export' writes them. They get new ids and times. Done\n"
              "twice, it publishes them twice: 'hearsay copy' does not.\n\n"
+             "FILE may also be the table of 'hearsay export --csv', even if a spreadsheet has\n"
+             "saved it. Its messages keep only topic, type and body.\n\n"
              "With --from, it copies the retained messages of another MQTT broker, such as\n"
              "Mosquitto. Topics that have one here keep it, so this may be repeated.",
     .operands_max = 1,

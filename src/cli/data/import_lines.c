@@ -1,5 +1,8 @@
 #include "cli/data/import_lines.h"
 
+#include "base/foreign_file.h"
+#include "base/text.h"
+#include "cli/data/import_table.h"
 #include "cli/lines.h"
 #include "cli/print/progress.h"
 #include "cli/stop.h"
@@ -15,7 +18,11 @@
 
 #define NAME "import"
 
-enum { OBJECT_BYTES_MAX = 32 << 20 }; /* the broker's limit for one line */
+enum {
+    OBJECT_BYTES_MAX = 32 << 20,  /* the broker's limit for one line */
+    HEAD_BYTES       = 64 << 10,  /* the part of a file from which its kind is judged */
+    TABLE_BYTES_MAX  = 500 << 20, /* a table is read into memory; a larger one is refused */
+};
 
 /* ---- progress ---- */
 
@@ -46,22 +53,8 @@ is_message(struct str line)
     return str_trim(line).n > 0 && !str_starts(line, STR("{\"gap\":"));
 }
 
-/* Recognises, by the first line, other files that people may mistake for an export.  Returns advice
- * for the user, or NULL if the file may be an export. */
-static const char *
-wrong_file_hint(struct str line)
-{
-    if (str_starts(line, STR("SQLite format 3")))
-        return "it is a broker.db: 'hearsay restore' puts a backup back";
-    if (str_starts(line, STR("\x1f\x8b")))
-        return "it is compressed: zcat FILE | hearsay import";
-    if (str_starts(line, STR("time,topic,id,")))
-        return "it is a table, which lacks some of each message: export without --csv";
-    return NULL;
-}
-
 static int
-import_all(struct import *i, struct lines *in)
+import_objects(struct import *i, struct lines *in)
 {
     struct str line;
     int        code = EXIT_OK;
@@ -74,11 +67,6 @@ import_all(struct import *i, struct lines *in)
         }
         if (e == ERR_OK || e == ERR_LIMIT)
             i->number++;
-        const char *other = e == ERR_OK && i->number == 1 ? wrong_file_hint(line) : NULL;
-        if (other) {
-            fprintf(stderr, "hearsay " NAME ": %s\n", other);
-            return EXIT_ERROR;
-        }
         if (i->number <= i->skip) {
             i->total -= e == ERR_OK && line.n < i->total ? line.n + 1 : 0;
             continue;
@@ -98,6 +86,94 @@ import_all(struct import *i, struct lines *in)
     if (code == EXIT_OK)
         code = target_flush(&i->to);
     return e == ERR_IO ? EXIT_ERROR : code;
+}
+
+/* ---- tables ---- */
+
+/* Checks all rows before it publishes the first, because one stray quote garbles all later rows. */
+static int
+import_rows(struct import *i, struct import_table *table)
+{
+    struct import_table trial = *table;
+    struct buf          object;
+    const char         *why = NULL;
+    enum err            e   = ERR_OK;
+    buf_init(&object, 0);
+    while (e == ERR_OK && stop_signal() == 0)
+        e = import_table_next(&trial, &object, &why);
+    if (e == ERR_INVALID)
+        fprintf(stderr, "hearsay " NAME ": row %llu: %s\n", (unsigned long long)trial.row, why);
+    int code   = e == ERR_INVALID ? EXIT_ERROR : EXIT_OK;
+    i->to.noun = "row";
+    i->total   = table->rest.n;
+    while (code == EXIT_OK && stop_signal() == 0 &&
+           import_table_next(table, &object, &why) == ERR_OK) {
+        if (table->row > i->skip)
+            code = target_put(&i->to, table->row, buf_str(&object));
+        i->bytes = i->total - table->rest.n;
+        show_progress(i);
+    }
+    buf_fini(&object);
+    return code == EXIT_OK ? target_flush(&i->to) : code;
+}
+
+/* ---- the kind of the input ---- */
+
+static bool
+has_object_line(struct str text)
+{
+    (void)text_skip_bom(&text);
+    for (struct str line; text_next_line(&text, &line);)
+        if (str_starts(str_trim(line), STR("{")) && str_holds(line, STR("\"topic\"")))
+            return true;
+    return false;
+}
+
+/* Recognises other files that people may mistake for an export.  Returns advice for the user, or
+ * NULL if the file may be an export. */
+static const char *
+wrong_file_hint(struct str head)
+{
+    if (str_starts(head, STR("SQLite format 3")))
+        return "it is a broker.db: 'hearsay restore' puts a backup back";
+    if (str_starts(head, STR("\x1f\x8b")))
+        return "it is compressed: zcat FILE | hearsay import";
+    if (str_starts(head, STR("PK\3\4")))
+        return "it is a workbook or a ZIP archive: save the table as \"CSV UTF-8\"";
+    (void)text_skip_bom(&head);
+    if (has_object_line(head) || text_clean_value(head).n == 0)
+        return NULL;
+    const char *advice = foreign_file_advice(foreign_file_kind(head));
+    if (advice || str_starts(text_clean_value(head), STR("{")))
+        return advice;
+    return "it has neither a JSON object on each line, nor a header with the columns topic and "
+           "body; 'hearsay publish --lines' publishes lines of plain text";
+}
+
+static int
+import_input(struct import *i, struct lines *in)
+{
+    struct import_table table;
+    struct str          text = STR("");
+    enum err            e    = ERR_OK;
+    /* A pipe may bring its messages slowly, so the first one has to be enough. */
+    while (e == ERR_OK && !in->ended && text.n < HEAD_BYTES && !has_object_line(text))
+        e = lines_peek(in, text.n + 1, &text);
+    bool is_table = e == ERR_OK && !str_starts(text, STR("{")) && import_table_open(&table, text);
+    if (is_table)
+        e = lines_peek(in, TABLE_BYTES_MAX, &text);
+    if (e == ERR_IO)
+        fprintf(stderr, "hearsay " NAME ": cannot read the file: %s\n", strerror(errno));
+    if (e != ERR_OK)
+        return EXIT_ERROR;
+    if (is_table && in->ended && import_table_open(&table, text))
+        return import_rows(i, &table);
+    const char *wrong =
+        is_table ? "the table is larger than 500 MiB: export without --csv" : wrong_file_hint(text);
+    if (!wrong)
+        return import_objects(i, in);
+    fprintf(stderr, "hearsay " NAME ": %s\n", wrong);
+    return EXIT_ERROR;
 }
 
 /* Opens the input and sets i->total.  On failure, it prints the reason and returns false. */
@@ -132,11 +208,12 @@ import_lines(const struct options *o, struct hearsay *h)
     target_init(&i.to, NAME, h, "line");
     i.to.first = i.skip + 1;
     stop_catch();
-    int code = import_all(&i, &in);
+    int code = import_input(&i, &in);
     progress_clear(&i.progress);
     if ((code != EXIT_OK || stop_signal() > 0) && i.to.first > 1)
-        fprintf(stderr, "hearsay " NAME ": stopped; to continue after line %llu, add --skip %llu\n",
-                (unsigned long long)(i.to.first - 1), (unsigned long long)(i.to.first - 1));
+        fprintf(stderr, "hearsay " NAME ": stopped; to continue after %s %llu, add --skip %llu\n",
+                i.to.noun, (unsigned long long)(i.to.first - 1),
+                (unsigned long long)(i.to.first - 1));
     if (!options_flag(o, "quiet"))
         fprintf(stderr, "%llu published, %llu failed\n", (unsigned long long)i.to.published,
                 (unsigned long long)i.to.failed);

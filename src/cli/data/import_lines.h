@@ -1,6 +1,7 @@
 /* import_lines.h - `hearsay import FILE`: publishes the messages in a file from `hearsay export`.
  *
- * The file has one JSON object on each line.  If an error or a signal stops the import, the command
+ * The file has one JSON object on each line, or is a table (import_table.h), in UTF-8 or UTF-16.
+ * If an error or a signal stops the import, the command
  * prints the value of --skip with which a second run continues, unless that value is 0. */
 #ifndef CLI_DATA_IMPORT_LINES_H
 #define CLI_DATA_IMPORT_LINES_H
@@ -15,7 +16,7 @@
  * Returns the exit code.  A line that the broker refuses permanently, or that is longer than 32
  * MiB, does not stop the import, but makes the result EXIT_ERROR.  The import stops at a read
  * error, at a failed request, and if the broker is stopping or its disk is full.  It publishes
- * nothing if the first line shows that the file is a broker.db, a gzip file or a CSV export.
+ * nothing if the file is of another kind, or is a table with a damaged row.
  *
  * Once the input is open, the function calls stop_catch() (cli/stop.h).  After a SIGINT, SIGTERM or
  * SIGHUP that is caught, it sends the lines that it has collected, and then ends the process with

@@ -27,7 +27,8 @@ static const struct command_line usage = {
     .operands     = "[MESSAGE]",
     .about        = "Publishes MESSAGE, or all of standard input, and exits when it is on disk.\n"
                     "With --acks 0, it exits when the broker has delivered the message. A crash\n"
-                    "of the broker before its next commit may then lose it.\n\n"
+                    "of the broker before its next commit may then lose it. With several\n"
+                    "--topic, each topic gets a message of its own.\n\n"
                     "If the broker fails before it answers, the message is sent again, to the\n"
                     "next broker or to the same one when it is back. It may then be stored\n"
                     "twice, and a line on standard error says so. With --once, the message is\n"
@@ -55,23 +56,42 @@ publish_print_receipt(const struct options *o, const struct hearsay_receipt *r)
         printf("%.*s\n", (int)r->json_bytes, r->json);
 }
 
-void
-publish_use_key(struct hearsay *h, const struct options *o, uint64_t line)
+static bool
+is_repeated_later(const struct option_value *topics, unsigned index)
 {
-    const char *key = options_text(o, "key");
-    char        text[KEY_BYTES];
-    if (!key)
-        return;
-    snprintf(text, sizeof text, line > 0 ? "%s-%llu" : "%s", key, (unsigned long long)line);
-    hearsay_set_key(h, text);
+    for (unsigned i = index + 1; i < topics->count; i++)
+        if (strcmp(topics->text[i], topics->text[index]) == 0)
+            return true;
+    return false;
 }
 
-int
-publish_one(struct hearsay *h, const struct options *o, struct hearsay_publish *p)
+bool
+publish_next_topic(struct hearsay *h, const struct options *o, uint64_t line, unsigned *done,
+                   struct hearsay_publish *p)
+{
+    const struct option_value *topics = options_value(o, "topic");
+    const char                *key    = options_text(o, "key");
+    char                       text[KEY_BYTES], suffix[24] = "";
+    if (*done >= topics->count) /* without --topic, the prompt has set the topic */
+        return (*done)++ == 0;
+    while (is_repeated_later(topics, *done))
+        ++*done;
+    p->topic = topics->text[(*done)++];
+    if (!key)
+        return true;
+    if (*done < topics->count) /* a key belongs to one message */
+        snprintf(suffix, sizeof suffix, "-topic%u", *done);
+    snprintf(text, sizeof text, line > 0 ? "%s%s-%llu" : "%s%s", key, suffix,
+             (unsigned long long)line);
+    hearsay_set_key(h, text);
+    return true;
+}
+
+static int
+publish_to_topic(struct hearsay *h, const struct options *o, struct hearsay_publish *p)
 {
     struct hearsay_receipt r;
-    publish_use_key(h, o, 0);
-    enum hearsay_status status = hearsay_publish(h, p, &r);
+    enum hearsay_status    status = hearsay_publish(h, p, &r);
     if (status == HEARSAY_OK || status == HEARSAY_FEWER)
         publish_print_receipt(o, &r);
     int code = status == HEARSAY_OK ? EXIT_OK : cli_fail(o->command, h, status);
@@ -87,6 +107,19 @@ publish_one(struct hearsay *h, const struct options *o, struct hearsay_publish *
         fprintf(stderr, "%s%s\n", r.stored ? r.id : "delivered, not stored",
                 r.stored && p->acks && r.copies == 0 ? " (not on disk yet)" : "");
     return cli_finish(o->command);
+}
+
+int
+publish_one(struct hearsay *h, const struct options *o, struct hearsay_publish *p)
+{
+    int code = EXIT_OK;
+    for (unsigned done = 0; publish_next_topic(h, o, 0, &done, p);) {
+        int result = publish_to_topic(h, o, p);
+        if (result != EXIT_OK && options_value(o, "topic")->count > 1)
+            cli_sayf(o, "that error concerns the topic '%s'\n", p->topic);
+        code = code == EXIT_OK ? result : code;
+    }
+    return code;
 }
 
 static int
@@ -136,9 +169,6 @@ is_whole(const struct options *o, bool lines, bool asks)
             cli_sayf(o, "--%s needs --lines\n", of_lines[i]);
             return false;
         }
-    if (options_value(o, "topic")->flags > 1 && !options_flag(o, "quiet"))
-        cli_sayf(o, "--topic is given more than once; publishing to '%s' only\n",
-                 options_text(o, "topic"));
     return true;
 }
 

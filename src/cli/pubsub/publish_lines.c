@@ -152,14 +152,15 @@ take_answers(struct stream *s, int down_to)
 static void
 send_line(struct stream *s, struct hearsay_publish *p, uint64_t number, struct str line)
 {
-    take_answers(s, WINDOW - 1);
-    p->body                                                            = line.p;
-    p->body_bytes                                                      = line.n;
-    s->line[(s->first + (unsigned)hearsay_outstanding(s->h)) % WINDOW] = number;
-    publish_use_key(s->h, s->o, number);
-    enum hearsay_status status = hearsay_publish_begin(s->h, p);
-    if (status != HEARSAY_OK)
-        line_failed(s, number, status);
+    p->body       = line.p;
+    p->body_bytes = line.n;
+    for (unsigned done = 0; publish_next_topic(s->h, s->o, number, &done, p);) {
+        take_answers(s, WINDOW - 1);
+        s->line[(s->first + (unsigned)hearsay_outstanding(s->h)) % WINDOW] = number;
+        enum hearsay_status status = hearsay_publish_begin(s->h, p);
+        if (status != HEARSAY_OK)
+            line_failed(s, number, status);
+    }
 }
 
 /* ---- what is in lines and is not meant to be ---- */

@@ -20,7 +20,7 @@
 
 /* Besides these, its options have the members of a publish, and `quiet`. */
 #define PUBLISH_ROWS                                                                               \
-    {"topic", OPTION_TEXT, NULL, "TOPIC", "where to publish, such as stocks or news/rome"},        \
+    {"topic", OPTION_LIST, NULL, "TOPIC", "where to publish, such as news/rome; may be repeated"}, \
         {"lines", OPTION_FLAG, NULL, "", "publish each line of standard input as a message"},      \
         {"crlf", OPTION_FLAG, NULL, "", "with --lines: lines end in CR LF; remove the CR"},        \
         {"bom", OPTION_FLAG, NULL, "",                                                             \
@@ -40,8 +40,10 @@ int publish_run(const struct options *o);
 /* `p` is complete but for the body.  The exit code. */
 int publish_lines(struct hearsay *h, const struct options *o, struct hearsay_publish *p);
 
-/* For the next publish: the option --key, with the number of the line unless that is 0. */
-void publish_use_key(struct hearsay *h, const struct options *o, uint64_t line);
+/* Prepares `p` and the key of `h` for the next --topic, or returns false after the last one.  *done
+ * begins at 0.  `line` is the number of the line with --lines, and otherwise 0. */
+bool publish_next_topic(struct hearsay *h, const struct options *o, uint64_t line, unsigned *done,
+                        struct hearsay_publish *p);
 
 /* Publishes what is complete, and says what came of it.  The exit code. */
 int  publish_one(struct hearsay *h, const struct options *o, struct hearsay_publish *p);

@@ -114,7 +114,7 @@ read_member(struct publish_members *m, const struct options *o, enum publish_mem
     case PUBLISH_TIMEOUT:
         p->acks_timeout_ms = options_ms(o, option);
         break;
-    case PUBLISH_KEY: /* set for each message by publish_use_key() */
+    case PUBLISH_KEY: /* set for each message by publish_next_topic() */
     case PUBLISH_MEMBER_COUNT:
         break;
     }

@@ -107,6 +107,14 @@ connect_refusal(const struct conn *c, const struct mqtt_connect *k)
     return 0;
 }
 
+/* A Mosquitto bridge has its will below $SYS/, where no client may publish.  The broker ignores
+ * such a will, because the bridge could otherwise not connect with its default settings. */
+static bool
+is_will_ignored(const struct mqtt_connect *k)
+{
+    return str_starts(k->will.topic, STR("$SYS/"));
+}
+
 /* Checks the login and the right to publish the will, unless *reason already holds a refusal.  Sets
  * *reason if the client is refused.  Returns BUSY if the login has to wait, and otherwise OK. */
 static enum err
@@ -120,7 +128,7 @@ log_in(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, uint8_
         *reason = MQTT_SERVER_UNAVAILABLE;
     else if (*reason == 0 && e == ERR_OK &&
              ((conn_is_stranger(c) && conn_is_anonymous(c)) ||
-              (k->has_will && !conn_may_publish(c, k->will.topic))))
+              (k->has_will && !is_will_ignored(k) && !conn_may_publish(c, k->will.topic))))
         *reason = MQTT_NOT_AUTHORIZED;
     if (e == ERR_BUSY && k->client.n > 0)
         mqtt_takeover_on_login_wait(c, m);
@@ -185,14 +193,6 @@ write_will_headers(struct mqtt_server *mqtt, const struct mqtt_will *w)
     const struct mqtt_meta meta = {.qos = w->qos, .retain = w->retain, .properties = w->properties};
     buf_reset(&mqtt->text);
     return headers_write(&mqtt->text, &meta);
-}
-
-/* A Mosquitto bridge has its will below $SYS/, where no client may publish.  The broker ignores
- * such a will, because the bridge could otherwise not connect with its default settings. */
-static bool
-is_will_ignored(const struct mqtt_connect *k)
-{
-    return str_starts(k->will.topic, STR("$SYS/"));
 }
 
 /* Refuses the CONNECT and returns true if the broker could never publish its will. */

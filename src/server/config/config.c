@@ -1,6 +1,7 @@
 #include "server/config/config.h"
 
 #include "base/check.h"
+#include "base/foreign_file.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/nearest.h"
@@ -360,7 +361,8 @@ load_file(struct config *c, const struct sources *all, struct buf *problem)
         return true;
     buf_init(&wrong, 0);
     buf_init(&text, FILE_BYTES_MAX + 2);
-    why = read_file(c->config, &text);
+    why                = read_file(c->config, &text);
+    const char *advice = why ? NULL : foreign_file_advice(foreign_file_kind(buf_str(&text)));
     if (why)
         say(problem, "config file '%s': %s", c->config, why);
     else
@@ -373,7 +375,9 @@ load_file(struct config *c, const struct sources *all, struct buf *problem)
             line = r.said;
     }
     config_topics_settle(&c->topics);
-    if (line != 0) {
+    if (line != 0 && advice) {
+        say(problem, "config file '%s': %s", c->config, advice);
+    } else if (line != 0) {
         bool     is_said = r.said == line;
         enum err e       = buf_add(&wrong, (struct str){(const uint8_t *)"", 1});
         CHECK(e == ERR_OK);

@@ -1,5 +1,6 @@
 #include "server/config/peers_file.h"
 
+#include "base/foreign_file.h"
 #include "base/host.h"
 #include "base/text.h"
 
@@ -54,7 +55,9 @@ peer_place_parse(struct str text, struct peer_place *place, const char **why)
     while (colon > 0 && text.p[colon - 1] != ':')
         colon--;
     struct str host = str_cut(text, 0, colon > 0 ? colon - 1 : 0);
-    if (colon == 0)
+    if (colon > 0 && str_index(text, ';') < text.n)
+        *why = "separate several addresses with commas, not with semicolons";
+    else if (colon == 0)
         *why = "the colon between host and port is missing";
     else if (str_holds(text, STR("://")))
         *why = host_problem(text);
@@ -250,7 +253,7 @@ peers_parse(struct str text, const char *file, struct peer_places *places, struc
     bool          at_top = true; /* nothing but titles so far */
     struct header h      = {0};
     struct fault  fault  = {.number = 1, .why = text_skip_bom(&text)};
-    struct str    line;
+    struct str    line, whole = text;
     places->count = 0;
     if (fault.why)
         return say(problem, file, &fault);
@@ -277,5 +280,9 @@ peers_parse(struct str text, const char *file, struct peer_places *places, struc
         if (fault.number != 0 && !at_top)
             break;
     }
-    return fault.number == 0 ? ERR_OK : say(problem, file, &fault);
+    if (fault.number == 0)
+        return ERR_OK;
+    const char *advice = foreign_file_advice(foreign_file_kind(whole));
+    return say(problem, file,
+               advice ? &(struct fault){.number = fault.number, .why = advice} : &fault);
 }

@@ -1,0 +1,163 @@
+#include "cli/data/import_table.h"
+
+#include "base/text.h"
+#include "cli/data/formula.h"
+#include "codec/json_write.h"
+
+enum { TITLE_ROWS_MAX = 20 };
+
+static const char *const column_name[IMPORT_COLUMNS] = {"topic", "type", "body", "body_base64"};
+
+struct cell {
+    struct str text; /* without the outer quotes; inner ones are still doubled if `is_quoted` */
+    bool       is_quoted, is_damaged, ends_row;
+};
+
+static bool
+ends_cell(uint8_t byte, uint8_t separator)
+{
+    return byte == separator || byte == '\r' || byte == '\n';
+}
+
+/* Removes the first cell, and the separator or line ending after it, from *rest. */
+static struct cell
+next_cell(struct str *rest, uint8_t separator)
+{
+    const struct str s     = *rest;
+    size_t           begin = 0;
+    while (begin < s.n && s.p[begin] == ' ')
+        begin++;
+    struct cell c     = {.is_quoted = begin < s.n && s.p[begin] == '"'};
+    size_t      close = c.is_quoted ? begin + 1 : 0;
+    while (c.is_quoted && close < s.n &&
+           (s.p[close] != '"' || (close + 1 < s.n && s.p[close + 1] == '"')))
+        close += s.p[close] == '"' ? 2 : 1;
+    size_t end = close;
+    while (end < s.n && !ends_cell(s.p[end], separator))
+        end++;
+    c.text       = c.is_quoted ? str_cut(s, begin + 1, close) : str_cut(s, 0, end);
+    c.is_damaged = c.is_quoted && str_trim(str_cut(s, close, end)).n != 1;
+    c.ends_row   = end == s.n || s.p[end] != separator;
+    *rest        = str_cut(s, end + (str_starts(str_cut(s, end, s.n), STR("\r\n")) ? 2 : 1), s.n);
+    return c;
+}
+
+static bool
+read_header(struct import_table *t, struct str line)
+{
+    for (struct cell c = {0}; !c.ends_row;) {
+        c = next_cell(&line, t->separator);
+        t->width++;
+        for (int i = 0; i < IMPORT_COLUMNS; i++)
+            if (t->position[i] == 0 &&
+                str_eq_nocase(text_clean_value(c.text), str_of(column_name[i])))
+                t->position[i] = t->width;
+    }
+    return t->position[COLUMN_TOPIC] > 0 &&
+           t->position[COLUMN_BODY] + t->position[COLUMN_BASE64] > 0;
+}
+
+bool
+import_table_open(struct import_table *t, struct str text)
+{
+    struct str line;
+    (void)text_skip_bom(&text);
+    for (uint64_t row = 1; row <= TITLE_ROWS_MAX && text_next_line(&text, &line); row++)
+        for (const char *separator = ",;\t"; *separator != '\0'; separator++) {
+            *t = (struct import_table){.rest = text, .row = row, .separator = (uint8_t)*separator};
+            if (read_header(t, line))
+                return true;
+        }
+    return false;
+}
+
+/* The export puts an apostrophe before each part of a cell that a spreadsheet would run as a
+ * formula.  Returns true if the byte at `index` is such an apostrophe. */
+static bool
+is_formula_guard(struct str text, size_t index)
+{
+    if (text.p[index] != '\'' || (index > 0 && !memchr(";\t\r\n", text.p[index - 1], 4)))
+        return false;
+    struct str rest = str_cut(text, index + 1, text.n);
+    return formula_begins(str_cut(rest, 0, formula_part_bytes(rest)));
+}
+
+static void
+unescape_cell(const struct cell *c, struct buf *out)
+{
+    buf_reset(out);
+    for (size_t i = 0; i < c->text.n; i++) {
+        if (!is_formula_guard(c->text, i))
+            CHECK(buf_add(out, str_cut(c->text, i, i + 1)) == ERR_OK);
+        i += c->is_quoted && c->text.p[i] == '"';
+    }
+}
+
+/* Returns false if a cell is not UTF-8. */
+static bool
+write_message(const struct cell cell[IMPORT_COLUMNS], struct buf *object)
+{
+    struct json_writer w;
+    struct buf         text;
+    buf_init(&text, 0);
+    buf_reset(object);
+    json_write_begin(&w, object);
+    json_write_open(&w, '{');
+    for (int i = 0; i < IMPORT_COLUMNS; i++) {
+        if (cell[i].text.n == 0 && (i != COLUMN_BODY || cell[COLUMN_BASE64].text.n > 0))
+            continue;
+        unescape_cell(&cell[i], &text);
+        json_write_key(&w, str_of(column_name[i]));
+        json_write_text(&w, text.n > 0 ? buf_str(&text) : STR(""));
+    }
+    json_write_close(&w, '}');
+    buf_fini(&text);
+    return json_write_end(&w) == ERR_OK;
+}
+
+/* Reads one row into `cell`.  Returns NULL, or what is wrong with the row. */
+static const char *
+read_row(struct import_table *t, struct cell cell[IMPORT_COLUMNS], bool *is_empty)
+{
+    struct cell c = {0};
+    *is_empty     = true;
+    t->row++;
+    for (size_t position = 1; !c.ends_row; position++) {
+        c             = next_cell(&t->rest, t->separator);
+        bool is_blank = str_trim(c.text).n == 0;
+        if (c.is_damaged)
+            return "a cell begins with a quote but does not end with one; is the file complete?";
+        if (position > t->width && !is_blank)
+            return "it has more cells than the header; put quotes around a cell that contains the "
+                   "separator";
+        *is_empty &= is_blank;
+        for (int i = 0; i < IMPORT_COLUMNS; i++)
+            if (t->position[i] == position && (i == COLUMN_BODY || i == COLUMN_TOPIC || !is_blank))
+                cell[i] = c;
+    }
+    if (!*is_empty && cell[COLUMN_TOPIC].text.n == 0)
+        return "it has no topic; remove the row. If your spreadsheet shows each message in a "
+               "single "
+               "cell, open the export again and choose the comma as separator";
+    return NULL;
+}
+
+enum err
+import_table_next(struct import_table *t, struct buf *object, const char **why)
+{
+    while (t->rest.n > 0) {
+        struct cell cell[IMPORT_COLUMNS] = {0};
+        bool        is_empty;
+        if ((*why = read_row(t, cell, &is_empty)))
+            return ERR_INVALID;
+        bool is_header = str_eq(cell[COLUMN_TOPIC].text, STR("topic")) &&
+                         str_eq(cell[COLUMN_BASE64].text, STR("body_base64"));
+        if (is_empty || is_header) /* exports that were joined have several headers */
+            continue;
+        if (write_message(cell, object))
+            return ERR_OK;
+        *why = "it is not UTF-8; save the table as \"CSV UTF-8\"";
+        return ERR_INVALID;
+    }
+    return ERR_NOTFOUND;
+}
