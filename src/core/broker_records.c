@@ -171,3 +171,12 @@ broker_may_restrict(const struct broker *b, struct mono now)
 {
     return all_reachable_can(b, now, CAN_RECORDS | CAN_USERS);
 }
+
+bool
+broker_may_deny(const struct broker *b)
+{
+    for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++)
+        if (!member_can(b, (uint8_t)slot, CAN_DENY))
+            return false;
+    return true;
+}

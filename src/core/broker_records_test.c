@@ -44,6 +44,12 @@ none_are_written_beside_an_older_release(void **state)
     assert_true(broker_may_restrict(d.b, d.now));
     for (int slot = 0; slot < MEMBERS_MAX; slot++)
         assert_true(broker_knows_records(d.b, (uint8_t)slot));
+    close_link(&d, 0);
+    close_link(&d, 1);
+    assert_false(broker_may_deny(d.b)); /* a member that is away would ignore a deny rule, too */
+    link_of_release(&d, 0, 3000, 11, CAN_DENY);
+    link_of_release(&d, 1, 3002, 12, CAN_DENY);
+    assert_true(broker_may_deny(d.b));
     close_desk(&d);
 }
 

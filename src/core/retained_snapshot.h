@@ -18,6 +18,7 @@ struct retained_query {
     struct str            filter, from;
     const struct filters *readable; /* NULL: all topics are */
     size_t                bytes_max;
+    const struct filters *denied; /* deny rules (topics/deny.h), or NULL */
 };
 
 /* A zeroed struct is empty. */

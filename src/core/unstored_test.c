@@ -438,6 +438,8 @@ a_snapshot_has_the_wanted_deferred_messages(void **state)
     assert_string_equal(take_snapshot(f, (struct retained_query){.filter = STR("#")}), "aB>");
     assert_string_equal(
         take_snapshot(f, (struct retained_query){.filter = STR("#"), .readable = filters}), "c");
+    assert_string_equal(
+        take_snapshot(f, (struct retained_query){.filter = STR("c"), .denied = filters}), "");
     publish_states(f, SNAPSHOT_SEARCHED_MAX, "x");
     assert_string_equal(list_states(f), "!");
     blob_drop(filters);

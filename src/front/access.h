@@ -111,6 +111,18 @@ bool conn_may_read_all(const struct conn *c, struct str filter);
 
 /* ---- administration of users ---- */
 
+/* Asks whether a user may publish to a topic, or read the topics of a filter. */
+struct right_question {
+    struct str user, client; /* `client` is the MQTT client id, and may be empty */
+    struct str topic;        /* a valid topic or filter */
+    bool       is_publish;
+};
+enum right_extent { EXTENT_NONE, EXTENT_SOME, EXTENT_ALL };
+
+/* Returns how many of the topics are allowed, and appends to `reason` which rule decides that. */
+enum right_extent server_explain_right(const struct server *s, const struct right_question *q,
+                                       struct buf *reason);
+
 /* Appends one JSON object for each user to `out`, sorted by name and separated by commas.  The
  * caller writes the brackets. */
 void server_list_users(const struct server *s, struct buf *out);
@@ -152,7 +164,8 @@ struct user_change {
  *   NOTFOUND  The user to change or remove does not exist.
  *   STALE     The user to add exists already.
  *   REFUSED   A reachable broker runs an older release that does not support users.  That broker
- *             would ignore the change, and go on serving every client without a login.
+ *             would ignore the change, and go on serving every client without a login.  If *why
+ *             is set, a member does not know the kind of rules that the user would have.
  *   LIMIT     The cluster has too many users.
  *
  * Other errors are those of server_publish(). */

@@ -9,6 +9,7 @@ const [name, role, login, password] = ["name", "role", "login", "password"].map(
 let edited, allUsers, onSaved; // `edited` is undefined for a new user
 
 const filtersIn = id => find(id).value.split("\n").filter(line => line.trim() !== "");
+const deniedIn = id => role.value === "admin" ? [] : filtersIn(id);
 const isAnonymous = () => name.value === "anonymous";
 
 function paint() {
@@ -30,8 +31,9 @@ async function save() {
   const user = name.value, kind = isAnonymous() ? "keep" : login.value;
   const {secret, hash} = kind === "generate" ? generateSecret() : kind === "password" ? await hashPassword(password.value) : {};
   // Only changed members are sent, so that this form does not undo what another administrator has changed meanwhile.
-  const changes = Object.entries({role: role.value, publish: filtersIn("user-publish"), subscribe: filtersIn("user-subscribe")})
-    .filter(([member, value]) => JSON.stringify(value) !== JSON.stringify(edited?.[member]));
+  const changes = Object.entries({role: role.value, publish: filtersIn("user-publish"), subscribe: filtersIn("user-subscribe"),
+    deny_publish: deniedIn("user-deny-publish"), deny_subscribe: deniedIn("user-deny-subscribe")})
+    .filter(([member, value]) => JSON.stringify(value) !== JSON.stringify(edited?.[member] ?? []));
   const tell = words => find("users-said").replaceChildren(words,
     ...kind === "generate" ? [" Copy the secret now, because it is not shown again: ", make("code", "secret", secret)] : []);
   try {
@@ -71,6 +73,8 @@ export function editUser(user, users, afterSaving) {
   role.value = user?.role ?? "";
   find("user-publish").value = user?.publish.join("\n") ?? "";
   find("user-subscribe").value = user?.subscribe.join("\n") ?? "";
+  find("user-deny-publish").value = user?.deny_publish?.join("\n") ?? "";
+  find("user-deny-subscribe").value = user?.deny_subscribe?.join("\n") ?? "";
   const [keep, , typed] = login.options;
   keep.textContent = user ? "Leave it as it is" : "Only with a client certificate";
   typed.disabled = !canHashPasswords;

@@ -45,12 +45,13 @@ function removal(user) {
 
 /** The rights are those of the user's filters and role together. */
 function cellsOf(user) {
-  const rights = (filters, ...more) => {
-    const lines = user.role === "admin" ? ["everything"] : [...filters, ...more];
+  const rights = (filters, denied = [], ...more) => {
+    const lines = user.role === "admin" ? ["everything"] : [...filters, ...more, ...denied.map(filter => `never ${filter}`)];
     return make("span", "topics", ...breakable(lines.join("\n") || "nothing"));
   };
   const monitored = user.role === "monitor" ? ["$SYS/#", "cluster, clients, metrics"] : [];
-  return [user.name, user.role || "–", rights(user.publish), rights(user.subscribe, ...monitored), LOGINS[user.secret] ?? "–",
+  return [user.name, user.role || "–", rights(user.publish, user.deny_publish), rights(user.subscribe, user.deny_subscribe, ...monitored),
+    LOGINS[user.secret] ?? "–",
     make("span", "actions", button("Change", () => editUser(user, listed, show), `Change ${user.name}`), removal(user))];
 }
 

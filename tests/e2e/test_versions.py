@@ -408,6 +408,26 @@ def test_users_beside_an_earlier_broker(cluster, commit):
     assert bodies(old) == []
 
 
+def test_deny_rules_beside_an_earlier_broker(cluster):
+    # Broken if a broker that ignores deny rules gets a user who has them, from a peer or from the command.
+    def add(broker, *rules):
+        return hearsay("user", "add", "guest", "--subscribe", "#", *rules, "--data", broker.data)
+
+    old, new = group(cluster, build(next(commit for commit in PROGRAMS if commit not in WITHOUT_USERS)), BIN)
+    assert "has neither deny rules" in add(old, "--deny-subscribe", "a").stderr
+    assert "knows neither deny rules" in add(new, "--deny-subscribe", "a").stderr
+    assert "knows neither deny rules" in add(new, *(f"--publish={i}" for i in range(33))).stderr
+    assert old.stop() == 0
+    assert "knows neither deny rules" in add(new, "--deny-subscribe", "a").stderr
+    new.restart()  # it now knows nothing about the other's release
+    assert add(new, "--deny-subscribe", "a").returncode == 0
+    old.start(ready=False)
+    wait_for(lambda: "this cluster has deny rules" in old.stderr(), 20, "the refusal")
+    assert hearsay("user", "set", "guest", "--deny-subscribe", "", "--data", new.data).returncode == 0
+    old.restart()
+    wait_for(lambda: [user["subscribe"] for user in old.http("GET", "/users").json()["users"]] == [["#"]], 20, "the user")
+
+
 def test_commands_say_that_an_earlier_broker_has_no_ranges(cluster, earlier):
     # Broken if a broker that ignores `last` and `until` makes a command print the wrong messages.
     broker, = group(cluster, earlier)

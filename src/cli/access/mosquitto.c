@@ -203,7 +203,7 @@ add_filter(struct mosquitto *m, const struct line *l, struct mosquitto_user *u, 
         refuse_line(m, l, "'%s' has more than %d topics to %s: join some with + or #",
                     u->change.name, USER_FILTERS_MAX, list == USER_PUBLISH ? "write" : "read");
     else
-        f->at[f->count++] = filter;
+        user_filters_add(f, filter);
 }
 
 /* Removes the access word (read, write or readwrite) from the front of `rest`, and sets `may`
@@ -234,7 +234,7 @@ static void
 parse_topic_line(struct mosquitto *m, const struct line *l, struct str rest,
                  struct mosquitto_user *u, bool pattern)
 {
-    bool may[USER_LISTS];
+    bool may[USER_LISTS] = {0};
     if (!parse_access(m, l, &rest, may))
         return;
     const char *wrong = filter_problem(rest, pattern);
@@ -311,6 +311,7 @@ mosquitto_read_acls(struct mosquitto *m, const char *file, struct str text)
     if (has_pattern_for_anonymous(&patterns) && !find_user(m, STR(USER_ANONYMOUS)))
         (void)add_user(m, STR(USER_ANONYMOUS));
     apply_patterns(m, &l, &patterns);
+    user_change_fini(&patterns.change);
 }
 
 /* ---- setup and cleanup ---- */
@@ -327,6 +328,8 @@ mosquitto_init(struct mosquitto *m)
 void
 mosquitto_fini(struct mosquitto *m)
 {
+    for (struct mosquitto_user *u = m->first; u; u = u->next)
+        user_change_fini(&u->change);
     map_fini(&m->by_name);
     arena_fini(&m->arena);
 }

@@ -134,10 +134,10 @@ what_cannot_be_kept_is_refused(void **state)
 
 /* Broken when a user has more topics than a broker takes, and the import ends half-way. */
 static void
-a_user_has_32_topics_of_each_kind(void **state)
+a_user_has_1000_topics_of_each_kind(void **state)
 {
-    char   text[2048] = "topic read a\n";
-    size_t n          = strlen(text);
+    char   text[20480] = "topic read a\n";
+    size_t n           = strlen(text);
     (void)state;
     for (int i = 1; i < USER_FILTERS_MAX; i++)
         n += (size_t)snprintf(text + n, sizeof text - n, "topic read a/%d\n", i);
@@ -156,7 +156,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(users_come_with_their_topics, begin, end),
         cmocka_unit_test_setup_teardown(what_cannot_be_kept_is_refused, NULL, end),
-        cmocka_unit_test_setup_teardown(a_user_has_32_topics_of_each_kind, begin, end),
+        cmocka_unit_test_setup_teardown(a_user_has_1000_topics_of_each_kind, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

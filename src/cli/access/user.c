@@ -21,6 +21,10 @@ static const struct option_row rows[] = {
      "topics to which the user may publish; repeatable; '' for none"},
     {"subscribe", OPTION_SET, NULL, "FILTER",
      "topics that the user may read; repeatable; '' for none"},
+    {"deny-publish", OPTION_SET, NULL, "FILTER",
+     "exceptions to --publish; repeatable; '' for none"},
+    {"deny-subscribe", OPTION_SET, NULL, "FILTER",
+     "exceptions to --subscribe; repeatable; '' for none"},
     {"role", OPTION_TEXT, NULL, "ROLE",
      "admin: may do everything; monitor: may also see status and metrics; none"},
     {"password-stdin", OPTION_FLAG, NULL, "",
@@ -29,11 +33,12 @@ static const struct option_row rows[] = {
     {"yes", OPTION_FLAG, NULL, "", "remove anonymous: do not ask first; only as a flag"},
     {"allow-anonymous", OPTION_FLAG, NULL, "",
      "import: as Mosquitto's allow_anonymous true; only as a flag"},
-    {"json", OPTION_FLAG, NULL, "", "list: print the broker's JSON answer unchanged"},
+    {"client-id", OPTION_TEXT, NULL, "ID", "check: the MQTT client id, for filters with %c"},
+    {"json", OPTION_FLAG, NULL, "", "list, check: print the broker's JSON answer unchanged"},
 };
 static const struct command_line usage = {
     .name     = NAME,
-    .operands = "add|set|remove NAME | list | import PASSWORDS [ACLS]",
+    .operands = "add|set|remove NAME | list | check NAME ACTION TOPIC | import PASSWORDS [ACLS]",
     .about =
         "Says who may publish and subscribe, and to what. A change counts at all brokers of the\n"
         "cluster.\n\n"
@@ -41,6 +46,7 @@ static const struct command_line usage = {
         "  set NAME       replace what is given, and leave the rest\n"
         "  remove NAME    end the user's access\n"
         "  list           show all users\n"
+        "  check          say which rule lets NAME publish or subscribe to TOPIC, or forbids it\n"
         "  import         take over Mosquitto's password_file and acl_file\n\n"
         "The user 'anonymous' stands for callers without a login. Until it exists, they may do\n"
         "everything. In filters, + matches one level and # the rest; %u stands for the user's\n"
@@ -48,10 +54,11 @@ static const struct command_line usage = {
         "filter can read the history of any client id.\n\n"
         "Mosquitto refuses clients without a login by default, so import adds 'anonymous' without\n"
         "rights, unless you give --allow-anonymous.",
-    .operands_max = 3,
+    .operands_max = 4,
     .examples     = "  hearsay user add lamp --publish 'lamps/%u/#' --subscribe 'lamps/%u/set'\n"
                     "  hearsay user add ada --role admin --password-stdin\n"
-                    "  hearsay user add anonymous\n",
+                    "  hearsay user add anonymous\n"
+                    "  hearsay user check lamp publish lamps/lamp/state\n",
     CLI_ROWS(rows),
 };
 
@@ -82,7 +89,7 @@ user_warn_of_client_ids(const struct user_change *change)
     return false;
 }
 
-/* Reads the option `name` (--publish or --subscribe) into a filter list.  Prints an error and
+/* Reads the option `name` (such as --publish) into a filter list.  Prints an error and
  * returns false if a filter is not UTF-8. */
 static bool
 read_filters(const struct options *o, const char *name, struct user_filters *f)
@@ -95,7 +102,7 @@ read_filters(const struct options *o, const char *name, struct user_filters *f)
             return false;
         }
         if (v->text[i][0] != '\0')
-            f->at[f->count++] = v->text[i];
+            user_filters_add(f, v->text[i]);
     }
     return true;
 }
@@ -183,28 +190,42 @@ report_change(const struct options *o, const struct user_change *user, bool add,
 }
 
 static int
-add_or_set_user(const struct options *o, const char *name, bool add)
+send_change(const struct options *o, const struct user_change *user, bool add, const char *secret)
 {
-    struct user_change user                      = {.name = name};
-    char               secret[SECRET_TEXT_BYTES] = "", hash[SECRET_HASH_BYTES] = "";
-    if (!read_filters(o, "publish", &user.may[USER_PUBLISH]) ||
-        !read_filters(o, "subscribe", &user.may[USER_SUBSCRIBE]) || !read_role(o, &user.role) ||
-        choose_secret(o, &user, add, secret, hash) != EXIT_OK)
-        return EXIT_USAGE;
-    if (!add && !user.hash && !user.role && !user.may[USER_PUBLISH].is_given &&
-        !user.may[USER_SUBSCRIBE].is_given) {
-        fprintf(stderr, "hearsay " NAME ": say what to set: --publish, --subscribe, --role, "
-                        "--password-stdin or --new-secret\n");
-        return EXIT_USAGE;
-    }
     struct hearsay *h = user_open(o);
     if (!h)
         return EXIT_USAGE;
-    enum hearsay_status status = user_send(h, &user, add);
-    int code = status == HEARSAY_OK ? report_change(o, &user, add, secret) : user_fail(h, status);
+    enum hearsay_status status = user_send(h, user, add);
+    int code = status == HEARSAY_OK ? report_change(o, user, add, secret) : user_fail(h, status);
     if (status == HEARSAY_OK && add)
         user_fetch_warnings(o, h);
     hearsay_close(h);
+    return code;
+}
+
+static int
+add_or_set_user(const struct options *o, const char *name, bool add)
+{
+    static const char *const option[USER_LISTS] = {"publish", "subscribe", "deny-publish",
+                                                   "deny-subscribe"};
+
+    struct user_change user                      = {.name = name};
+    char               secret[SECRET_TEXT_BYTES] = "", hash[SECRET_HASH_BYTES] = "";
+    bool               is_valid = true, has_filters = false;
+    for (int list = 0; is_valid && list < USER_LISTS; list++) {
+        is_valid = read_filters(o, option[list], &user.may[list]);
+        has_filters |= user.may[list].is_given;
+    }
+    is_valid = is_valid && read_role(o, &user.role) &&
+               choose_secret(o, &user, add, secret, hash) == EXIT_OK;
+    if (is_valid && !add && !user.hash && !user.role && !has_filters) {
+        fprintf(stderr,
+                "hearsay " NAME ": say what to set: --publish, --subscribe, --deny-publish, "
+                "--deny-subscribe, --role, --password-stdin or --new-secret\n");
+        is_valid = false;
+    }
+    int code = is_valid ? send_change(o, &user, add, secret) : EXIT_USAGE;
+    user_change_fini(&user);
     return code;
 }
 
@@ -268,6 +289,8 @@ static const struct table_column column[] = {
     {.key = "secret", .title = "SECRET"},
     {.key = "publish", .title = "PUBLISH", .texts = true},
     {.key = "subscribe", .title = "SUBSCRIBE", .texts = true},
+    {.key = "deny_publish", .title = "DENY PUBLISH", .texts = true},
+    {.key = "deny_subscribe", .title = "DENY SUBSCRIBE", .texts = true},
 };
 
 static int
@@ -280,7 +303,10 @@ print_users(const struct options *o, struct str answer, bool as_json)
         fprintf(stderr, "hearsay " NAME ": the answer is not from a Hearsay broker\n");
         return EXIT_ERROR;
     }
-    table_print(view_items(view_get(&all, "users")), column, sizeof column / sizeof *column);
+    unsigned count = sizeof column / sizeof *column;
+    if (!str_holds(answer, STR("],\"deny_"))) /* no user needs the last two columns */
+        count -= 2;
+    table_print(view_items(view_get(&all, "users")), column, count);
     int code = cli_finish(NAME);
     user_print_warnings(o, &all);
     return code;
@@ -309,7 +335,8 @@ list_users(const struct options *o)
 static bool
 check_no_change_options(const struct options *o, const char *what)
 {
-    static const char *const only[] = {"publish", "subscribe", "role", "password-stdin",
+    static const char *const only[] = {"publish",        "subscribe", "deny-publish",
+                                       "deny-subscribe", "role",      "password-stdin",
                                        "new-secret"};
     for (size_t i = 0; i < sizeof only / sizeof *only; i++)
         if (options_value(o, only[i])->flags > 0) {
@@ -325,7 +352,7 @@ check_no_change_options(const struct options *o, const char *what)
 static const char *
 suggest_subcommand(const char *word)
 {
-    static const char *const own[]     = {"add", "set", "remove", "list", "import"};
+    static const char *const own[]     = {"add", "set", "remove", "list", "check", "import"};
     static const char *const same[][2] = {
         {"create", "add"}, {"new", "add"},   {"change", "set"},    {"passwd", "set"},
         {"grant", "set"},  {"rm", "remove"}, {"delete", "remove"}, {"del", "remove"},
@@ -362,7 +389,8 @@ cli_user(int argc, char **argv)
     bool        is_one = o.operand_count == 2 && name[0] != '\0';
     if (strcmp(what, "add") == 0 || strcmp(what, "set") == 0)
         return is_one ? add_or_set_user(&o, name, what[0] == 'a') : print_usage_error(NULL);
-    if (strcmp(what, "remove") != 0 && strcmp(what, "list") != 0 && strcmp(what, "import") != 0)
+    if (strcmp(what, "remove") != 0 && strcmp(what, "list") != 0 && strcmp(what, "check") != 0 &&
+        strcmp(what, "import") != 0)
         return print_usage_error(what[0] != '\0' ? what : NULL);
     if (!check_no_change_options(&o, what))
         return EXIT_USAGE;
@@ -370,7 +398,9 @@ cli_user(int argc, char **argv)
         return remove_user(&o, name);
     if (what[0] == 'l' && o.operand_count == 1)
         return list_users(&o);
-    if (what[0] == 'i' && name)
+    if (what[0] == 'c')
+        return user_check(&o);
+    if (what[0] == 'i' && name && o.operand_count <= 3)
         return user_import(&o, name, o.operand_count > 2 ? o.operand[2] : NULL,
                            is_given_as_flag(&o, "allow-anonymous"));
     return print_usage_error(NULL);

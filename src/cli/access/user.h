@@ -17,15 +17,16 @@
 #define USER_COMMAND "user"
 #define USER_ANONYMOUS "anonymous" /* the user whose rights apply to clients without a login */
 
-enum { USER_NAME_BYTES_MAX = 64, USER_FILTERS_MAX = 32 };
+enum { USER_NAME_BYTES_MAX = 64, USER_FILTERS_MAX = 1000 };
 
-/* Each user has two lists of topic filters: one for publishing, and one for subscribing. */
-enum user_list { USER_PUBLISH, USER_SUBSCRIBE, USER_LISTS };
+/* Each user has lists of topic filters that allow publishing and subscribing, and that deny them.
+ */
+enum user_list { USER_PUBLISH, USER_SUBSCRIBE, USER_DENY_PUBLISH, USER_DENY_SUBSCRIBE, USER_LISTS };
 
 struct user_filters {
-    const char *at[USER_FILTERS_MAX];
-    unsigned    count;
-    bool        is_given; /* if false, the broker keeps the user's current list */
+    const char **at;
+    unsigned     count;
+    bool         is_given; /* if false, the broker keeps the user's current list */
 };
 /* A new user, or the changes to an existing one.  All strings are borrowed. */
 struct user_change {
@@ -35,6 +36,13 @@ struct user_change {
     const char         *name, *hash, *role;
     struct user_filters may[USER_LISTS]; /* indexed by enum user_list */
 };
+
+/* Appends a filter, which is borrowed, to the list.  user_change_fini() frees the lists. */
+void user_filters_add(struct user_filters *f, const char *filter);
+void user_change_fini(struct user_change *change);
+
+/* Runs `hearsay user check NAME publish|subscribe TOPIC`, and returns the exit code. */
+int user_check(const struct options *o);
 
 /* Returns a handle for the broker that the options name; the caller closes it with
  * hearsay_close().  It may prompt for a password.  On failure, it prints the reason and returns

@@ -2,6 +2,7 @@
 #include "cli/access/user.h"
 
 #include "base/check.h"
+#include "base/mem.h"
 #include "cli/local_admin.h"
 #include "codec/json_write.h"
 
@@ -115,6 +116,20 @@ user_open(const struct options *o)
 
 /* ---- requests and their results ---- */
 
+void
+user_filters_add(struct user_filters *f, const char *filter)
+{
+    f->at             = mem_resize(f->at, (f->count + 1) * sizeof *f->at);
+    f->at[f->count++] = filter;
+}
+
+void
+user_change_fini(struct user_change *change)
+{
+    for (int list = 0; list < USER_LISTS; list++)
+        mem_free(change->may[list].at);
+}
+
 static void
 write_filters(struct json_writer *w, struct str key, const struct user_filters *f)
 {
@@ -147,6 +162,8 @@ write_change(struct buf *out, const struct user_change *change, bool add)
     }
     write_filters(&w, STR("publish"), &change->may[USER_PUBLISH]);
     write_filters(&w, STR("subscribe"), &change->may[USER_SUBSCRIBE]);
+    write_filters(&w, STR("deny_publish"), &change->may[USER_DENY_PUBLISH]);
+    write_filters(&w, STR("deny_subscribe"), &change->may[USER_DENY_SUBSCRIBE]);
     json_write_close(&w, '}');
     return json_write_end(&w);
 }
@@ -157,6 +174,13 @@ user_send(struct hearsay *h, const struct user_change *change, bool add)
     struct buf  path, json;
     const char *answer;
     size_t      n;
+    /* An older broker would ignore the deny rules and apply the rest.  It refuses this request. */
+    if (change->may[USER_DENY_PUBLISH].count + change->may[USER_DENY_SUBSCRIBE].count > 0) {
+        const struct hearsay_pair any = {"publish", "any"};
+        enum hearsay_status known = hearsay_get(h, "/users/" USER_ANONYMOUS, &any, 1, &answer, &n);
+        if (known != HEARSAY_OK)
+            return known;
+    }
     buf_init(&path, 0);
     buf_init(&json, 0);
     CHECK(buf_addf(&path, "/users/%s", change->name) == ERR_OK);
@@ -180,6 +204,8 @@ user_fail(const struct hearsay *h, enum hearsay_status status)
         more = "; 'hearsay user list' shows whether anything has changed";
     else if (strstr(hearsay_text(h), "no such path"))
         more = "; the broker is of a release that has no users: upgrade it";
+    else if (hearsay_http_status(h) == 405)
+        more = "; the broker is of a release that has neither deny rules nor 'check': upgrade it";
     else if (status == HEARSAY_UNREACHABLE && strcmp(hearsay_broker(h), LOCAL_HOST) == 0)
         more = "; start the broker of that folder. If it runs in a container, run this command "
                "there, or name its address with --host";

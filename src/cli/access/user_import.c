@@ -71,9 +71,10 @@ read_users(struct mosquitto *m, const char *passwords, const char *acls)
 static struct user_change
 change_for_new_user(const struct mosquitto_user *u, bool has_acls)
 {
-    struct user_change all = u->change;
-    for (int list = 0; list < USER_LISTS && !has_acls; list++)
-        all.may[list] = (struct user_filters){.at = {"#"}, .count = 1, .is_given = true};
+    static const char *everything[] = {"#"};
+    struct user_change all          = u->change;
+    for (int list = USER_PUBLISH; list <= USER_SUBSCRIBE && !has_acls; list++)
+        all.may[list] = (struct user_filters){.at = everything, .count = 1, .is_given = true};
     return all;
 }
 

@@ -341,8 +341,8 @@ take_option(struct options *o, const struct command_line *c, int argc, char **ar
         text = argv[++*at];
     if (!is_list || v->flags == 0)
         v->count = 0;
-    if (v->count == OPTION_VALUES_MAX)
-        return say_wrong(c, "--%s may be given at most %d times", r->name, OPTION_VALUES_MAX);
+    if (v->count == (r->kind == OPTION_SET ? OPTION_SET_MAX : OPTION_VALUES_MAX))
+        return say_wrong(c, "--%s may be given at most %u times", r->name, v->count);
     v->text[v->count++] = text;
     v->flags++;
     return -1;

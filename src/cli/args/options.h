@@ -41,10 +41,11 @@ struct option_foreign {
 };
 
 enum { OPTION_ROWS_MAX = 40, OPTION_VALUES_MAX = 32, OPERANDS_MAX = 64, OPTION_ROOM_BYTES = 4096 };
+#define OPTION_SET_MAX 1000 /* the limit of an OPTION_SET, in place of OPTION_VALUES_MAX */
 enum { OPTION_SOURCE_BYTES = 64 };
 
 struct option_value {
-    const char *text[OPTION_VALUES_MAX];
+    const char *text[OPTION_SET_MAX];
     unsigned    count;
     unsigned    flags; /* how often it was given as one */
 };

@@ -1,11 +1,13 @@
-/* http_users.c - the requests behind `hearsay user`: GET /users, POST and DELETE /users/{name}.
+/* http_users.c - the requests behind `hearsay user`: GET /users, and all of /users/{name}.
  *
  * A change to a user is published as one or more records (front/access.h), and the request is
  * answered when all of them are stored. */
 #include "front/http/http.h"
 
+#include "base/utf8.h"
 #include "codec/http_url.h"
 #include "codec/json.h"
+#include "core/topics/filter.h"
 #include "front/access.h"
 #include "front/render.h"
 
@@ -29,6 +31,50 @@ http_users(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     return ERR_OK;
 }
 
+/* Returns NULL, or what is wrong with the request.  The strings in *q may point into `room`. */
+static const char *
+read_question(const struct http_ask *ask, uint8_t room[HTTP_HEAD_BYTES_MAX],
+              struct right_question *q)
+{
+    struct str query = ask->request->query, topic, filter, client;
+    q->is_publish    = http_query_find(query, STR("publish"), &topic);
+    if (q->is_publish == http_query_find(query, STR("subscribe"), &filter))
+        return "give either ?publish=TOPIC or ?subscribe=FILTER";
+    if (!http_query_find(query, STR("client_id"), &client))
+        client = STR("");
+    if (http_url_decode(ask->param, room, &q->user) != ERR_OK ||
+        http_url_decode(client, room + ask->param.n, &q->client) != ERR_OK ||
+        http_url_decode(q->is_publish ? topic : filter, room + ask->param.n + client.n,
+                        &q->topic) != ERR_OK)
+        return "a % must be followed by two hex digits";
+    if (!utf8_is_valid(q->client))
+        return "client_id must be UTF-8";
+    return q->is_publish ? client_topic_problem(q->topic) : client_filter_problem(q->topic);
+}
+
+enum err
+http_user_check(struct conn *c, struct http_conn *h, const struct http_ask *ask)
+{
+    static const char *const extent_name[] = {"none", "some", "all"};
+    uint8_t                  room[HTTP_HEAD_BYTES_MAX];
+    struct right_question    question;
+    struct buf               reason, *out = &h->text;
+    const char              *problem = read_question(ask, room, &question);
+    if (problem) {
+        http_reply_problem(c, h, 400, "bad_parameter", problem);
+        return ERR_OK;
+    }
+    buf_init(&reason, 0);
+    buf_reset(out);
+    enum right_extent extent = server_explain_right(conn_server(c), &question, &reason);
+    buf_sayf(out, "{\"allowed\":\"%s\",\"reason\":", extent_name[extent]);
+    render_text(out, buf_str(&reason));
+    render(out, STR("}\n"));
+    buf_fini(&reason);
+    http_reply(c, h, &(struct http_said){.status = 200, .type = HTTP_JSON, .body = buf_str(out)});
+    return ERR_OK;
+}
+
 static void
 reply_refusal(struct conn *c, struct http_conn *h, enum err e, const char *why)
 {
@@ -40,9 +86,11 @@ reply_refusal(struct conn *c, struct http_conn *h, enum err e, const char *why)
         http_reply_problem(c, h, 409, "exists",
                            "there is a user of this name: change it with 'hearsay user set'");
     else if (e == ERR_REFUSED)
-        http_reply_problem(c, h, 409, "older_broker",
-                           "a broker of an older release is reachable, and would serve everybody: "
-                           "'hearsay status' names it; upgrade it first");
+        http_reply_problem(
+            c, h, 409, "older_broker",
+            why ? why
+                : "a broker of an older release is reachable, and would serve everybody: "
+                  "'hearsay status' names it; upgrade it first");
     else if (e == ERR_LIMIT)
         http_reply_problem(c, h, 507, "too_many", "there are 100,000 users: remove some first");
     else {

@@ -1,4 +1,4 @@
-/* access.c - logs connections in, and answers the questions of front/access.h about their rights.
+/* access.c - logs connections in; rights.c decides what they may then do.
  *
  * A connection holds a reference to its user, and that user's topic filters with %u and %c already
  * replaced. A connection whose `user` is NULL is an anonymous caller of an open broker, and may do
@@ -16,7 +16,6 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/trace.h"
-#include "core/topics/filter_cover.h"
 #include "io/file.h"
 #include "server/access/access_private.h"
 
@@ -44,6 +43,12 @@ bool
 access_has_users(const struct server *s)
 {
     return s->access->users.by_id.count > 0;
+}
+
+bool
+access_has_extended_rules(const struct server *s)
+{
+    return s->access->users.extended_count > 0;
 }
 
 bool
@@ -102,7 +107,7 @@ set_user(struct conn *c, struct user *u, struct str client)
 {
     if (c->user == u && client.n == 0)
         return;
-    struct filters *may[USER_LISTS] = {NULL, NULL};
+    struct filters *may[USER_LISTS] = {0};
     if (u) {
         user_keep(u);
         for (int i = 0; i < USER_LISTS; i++)
@@ -392,101 +397,6 @@ void
 access_set_anonymous(struct conn *c)
 {
     set_user(c, find_anonymous(c->server->access), STR(""));
-}
-
-/* ---- rights ---- */
-
-static bool
-has_all_rights(const struct conn *c)
-{
-    return !c->user || c->user->role == ROLE_ADMIN;
-}
-
-bool
-conn_has_right(const struct conn *c, enum right right)
-{
-    return has_all_rights(c) || (right == RIGHT_MONITOR && c->user->role == ROLE_MONITOR);
-}
-
-/* A user with the role "monitor" may also read the broker's own topics under $SYS/. */
-static bool
-is_for_monitors(const struct conn *c, struct str topic)
-{
-    return c->user->role == ROLE_MONITOR && str_starts(topic, STR("$SYS/"));
-}
-
-static bool
-is_topic_allowed(const struct conn *c, enum user_list list, struct str topic)
-{
-    return has_all_rights(c) || (c->may[list] && filters_match(c->may[list], topic)) ||
-           (list == MAY_SUBSCRIBE && is_for_monitors(c, topic));
-}
-
-bool
-conn_may_publish(const struct conn *c, struct str topic)
-{
-    return is_topic_allowed(c, MAY_PUBLISH, topic);
-}
-
-bool
-conn_may_publish_some(const struct conn *c, struct str filter)
-{
-    const struct filters *f = c->may[MAY_PUBLISH];
-    for (uint32_t i = 0; f && i < f->count; i++)
-        if (filter_overlaps(f->at[i], filter))
-            return true;
-    return has_all_rights(c);
-}
-
-void
-conn_set_clearing(struct conn *c, bool is_clearing)
-{
-    c->is_clearing = is_clearing;
-}
-
-bool
-conn_may_read(const struct conn *c, struct str topic)
-{
-    return is_topic_allowed(c, MAY_SUBSCRIBE, topic);
-}
-
-bool
-conn_may_subscribe(const struct conn *c, struct str filter)
-{
-    const struct filters *f = c->may[MAY_SUBSCRIBE];
-    if (has_all_rights(c) || is_for_monitors(c, filter))
-        return true;
-    for (uint32_t i = 0; f && i < f->count; i++)
-        if (filter_overlaps(f->at[i], filter))
-            return true;
-    return false;
-}
-
-bool
-conn_may_read_all(const struct conn *c, struct str filter)
-{
-    const struct filters *f = c->may[MAY_SUBSCRIBE];
-    if (has_all_rights(c) || is_for_monitors(c, filter))
-        return true;
-    for (uint32_t i = 0; f && i < f->count; i++)
-        if (filter_covers(f->at[i], filter))
-            return true;
-    return false;
-}
-
-bool
-server_may_publish_as(const struct server *s, const struct login *who, struct str topic)
-{
-    struct str   name = who->user.n > 0 ? who->user : STR(USER_ANONYMOUS);
-    struct user *u    = users_find(&s->access->users, name);
-    if (gate_state(s) == GATE_WAITING)
-        return false;
-    if (!u || u->role == ROLE_ADMIN)
-        return u || server_is_open(s);
-    struct filters *f          = user_filters(u, MAY_PUBLISH, who->client);
-    bool            is_allowed = f && filters_match(f, topic);
-    blob_drop(f);
-    return is_allowed;
 }
 
 /* ---- start and stop ---- */

@@ -32,8 +32,7 @@ void access_free(struct access *a);
 struct user_update *access_read_updates(struct server *s, const struct commit *c);
 /* Applies the updates to the users in memory, and frees the list. Call it on the loop's thread. If
  * the list is NULL, the function does nothing. Otherwise it also lets the gate (gate.h) decide
- * again. If the updates give this broker its first user, it closes the links to brokers whose
- * release does not support users.
+ * again. It closes the links to brokers whose release cannot enforce the users' rights.
  *
  * The connections of a changed or removed user are not touched in this call, and may use their old
  * rights until a timer has checked them. That check begins within 50 ms, or follows a check that is
@@ -43,6 +42,8 @@ void access_apply_updates(struct server *s, struct user_update *updates);
 
 /* Returns whether the broker knows at least one user. The local administrator does not count. */
 bool access_has_users(const struct server *s);
+/* Returns whether a user has rules that only brokers with CAN_DENY know. */
+bool access_has_extended_rules(const struct server *s);
 /* Returns the id of the user who has logged in on the connection. This is the random ID in the keys
  * of the user's records (users.h). It is the same on all brokers, and survives restarts and changes
  * of the user. A user who is removed and added again gets a new id. Returns 0 for an anonymous

@@ -28,13 +28,20 @@ append_text(struct buf *out, struct str s)
     CHECK(buf_add(out, s) == ERR_OK);
 }
 
+/* Lists and first records leave such a member out, since few users have deny rules. */
+static bool
+is_empty_deny_list(const struct user *u, int member)
+{
+    return member >= USER_DENY_PUBLISH && !u->may[member - USER_PUBLISH];
+}
+
 static void
 render_list_entry(const struct user *u, struct buf *out)
 {
     struct str hash = str_of(u->hash);
     append_text(out, STR("{"));
     for (int m = 0; m < USER_MEMBERS; m++)
-        if (m != USER_HASH) {
+        if (m != USER_HASH && !is_empty_deny_list(u, m)) {
             user_render(u, (enum user_member)m, out);
             append_text(out, STR(","));
         }
@@ -88,14 +95,14 @@ publish_member(struct conn *c, const struct user *u, int member, uint64_t ref)
     buf_sayf(&line, RECORD_LINE "%s", key);
     append_text(&body, STR("{"));
     for (int m = 0; m < USER_MEMBERS; m++)
-        if (m == member || member == USER_MEMBERS) {
+        if (m == member || (member == USER_MEMBERS && !is_empty_deny_list(u, m))) {
             append_text(&body, body.n > 1 ? STR(",") : STR(""));
-            user_render(u, (enum user_member)m, &body);
+            user_render_stored(u, (enum user_member)m, &body);
         }
     append_text(&body, STR("}"));
     if (member < USER_MEMBERS) {
         append_text(&line, STR("/"));
-        append_text(&line, user_member_name((enum user_member)member));
+        append_text(&line, user_member_word((enum user_member)member));
     }
     append_text(&line, STR("\n"));
     const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
@@ -137,19 +144,44 @@ is_member_equal(const struct user *a, const struct user *b, enum user_member m)
     return same;
 }
 
-/* Publishes a record for each member that differs. If none differs, the last member is published
- * anyway, because the reply to the administrator waits for a record. */
+/* Publishes a record for each member that differs. If none differs, one member is published anyway,
+ * because the reply to the administrator waits for a record.
+ *
+ * A crash may keep only the first of these records. The user must then not have a right that
+ * neither `old` nor `new` has. So new deny rules come before the filters that they restrict, and
+ * filters are emptied before their deny rules are replaced.
+ *
+ * When the last extended rule goes, the filters are stored again in the form that older brokers
+ * understand (user_render_stored()). */
 static enum err
 publish_changes(struct conn *c, const struct user *old, const struct user *new, uint64_t ref,
                 uint32_t *answers)
 {
-    uint32_t before = *answers;
-    enum err e      = ERR_OK;
-    for (int m = USER_HASH; m < USER_MEMBERS && e == ERR_OK; m++) {
-        bool is_last = m == USER_MEMBERS - 1 && *answers == before;
-        if (!is_last && is_member_equal(old, new, (enum user_member)m))
+    const struct user empty = {.id = old->id};
+    bool is_plain_again     = user_has_extended_rules(old) && !user_has_extended_rules(new);
+    bool differs[USER_MEMBERS];
+    for (int m = 0; m < USER_MEMBERS; m++)
+        differs[m] = !is_member_equal(old, new, (enum user_member)m);
+    const struct {
+        const struct user *user;
+        int                member;
+        bool               is_needed;
+    } steps[] = {
+        {new, USER_HASH, differs[USER_HASH]},
+        {new, USER_ROLE, new->role < old->role || (old->is_demoted && new->role == old->role)},
+        {&empty, USER_PUBLISH, differs[USER_PUBLISH] && differs[USER_DENY_PUBLISH]},
+        {&empty, USER_SUBSCRIBE, differs[USER_SUBSCRIBE] && differs[USER_DENY_SUBSCRIBE]},
+        {new, USER_DENY_PUBLISH, differs[USER_DENY_PUBLISH]},
+        {new, USER_DENY_SUBSCRIBE, differs[USER_DENY_SUBSCRIBE]},
+        {new, USER_ROLE, new->role > old->role},
+        {new, USER_PUBLISH, differs[USER_PUBLISH] || is_plain_again},
+        {new, USER_SUBSCRIBE, differs[USER_SUBSCRIBE] || is_plain_again || user_is_same(old, new)},
+    };
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < sizeof steps / sizeof *steps && e == ERR_OK; i++) {
+        if (!steps[i].is_needed)
             continue;
-        e = publish_member(c, new, m, ref);
+        e = publish_member(c, steps[i].user, steps[i].member, ref);
         *answers += e == ERR_OK;
     }
     return e;
@@ -224,7 +256,15 @@ change_user(struct conn *c, const struct user_change *change, struct user *old, 
     memcpy(new->name, change->name.p, change->name.n);
     if (!*why && new->hash[0] != '\0' && secret_kind_of(str_of(new->hash)) == SECRET_NONE)
         *why = "\"hash\" is no hash of a secret: 'hearsay user' makes it";
-    if (!*why && change->add) {
+    if (!*why)
+        *why = user_role_problem(new);
+    if (!*why && user_has_extended_rules(new) && !access_has_extended_rules(c->server) &&
+        !broker_may_deny(server_broker(c->server))) {
+        *why =
+            "a member of the cluster runs an older release, which knows neither deny rules nor "
+            "lists of more than 32 filters: upgrade it first, or remove it with 'hearsay forget'";
+        e = ERR_REFUSED;
+    } else if (!*why && change->add) {
         e = publish_member(c, new, USER_MEMBERS, ref);
         *answers += e == ERR_OK;
     } else if (!*why) {

@@ -165,8 +165,7 @@ access_apply_updates(struct server *s, struct user_update *updates)
 {
     if (!updates)
         return;
-    struct access *a         = s->access;
-    bool           had_users = access_has_users(s);
+    struct access *a = s->access;
     for (struct user_update *n = updates; n; n = n->next) {
         if (n->is_ended)
             gate_on_user_ended(&a->gate, n->id);
@@ -177,7 +176,7 @@ access_apply_updates(struct server *s, struct user_update *updates)
         access_recheck_conns(a);
     }
     user_updates_free(updates);
-    if (!had_users && access_has_users(s))
+    if (access_has_users(s))
         peer_users_came(s);
     gate_review(s);
 }

@@ -62,21 +62,59 @@ user_is_same(const struct user *a, const struct user *b)
 {
     if (!a || !b)
         return a == b;
-    return a->role == b->role && a->is_damaged == b->is_damaged && strcmp(a->name, b->name) == 0 &&
-           strcmp(a->hash, b->hash) == 0 &&
-           have_same_filters(a->may[MAY_PUBLISH], b->may[MAY_PUBLISH]) &&
-           have_same_filters(a->may[MAY_SUBSCRIBE], b->may[MAY_SUBSCRIBE]);
+    for (int i = 0; i < USER_LISTS; i++)
+        if (!have_same_filters(a->may[i], b->may[i]))
+            return false;
+    return a->role == b->role && a->is_damaged == b->is_damaged && a->is_demoted == b->is_demoted &&
+           strcmp(a->name, b->name) == 0 && strcmp(a->hash, b->hash) == 0;
+}
+
+bool
+user_has_extended_rules(const struct user *u)
+{
+    for (int i = 0; i < USER_LISTS; i++)
+        if (u->may[i] && (i >= DENY_PUBLISH || u->may[i]->count > USER_FILTERS_OLD_MAX))
+            return true;
+    return false;
+}
+
+bool
+user_has_client_id_rule(const struct user *u)
+{
+    for (int list = 0; list < USER_LISTS; list++)
+        for (uint32_t i = 0; u->may[list] && i < u->may[list]->count; i++)
+            if (str_holds(u->may[list]->at[i], STR("%c")))
+                return true;
+    return false;
+}
+
+const char *
+user_role_problem(const struct user *u)
+{
+    if (u->role != ROLE_ADMIN || (!u->may[DENY_PUBLISH] && !u->may[DENY_SUBSCRIBE]))
+        return NULL;
+    return "an administrator may do everything, and so cannot have deny rules: remove the rules or "
+           "the role";
 }
 
 /* ---- conversion from and to JSON ---- */
 
 static const char *const role_name[ROLE_COUNT] = {"", "monitor", "admin"};
-static const char *const member_name[]         = {"name", "hash", "role", "publish", "subscribe"};
+static const char *const member_name[] = {"name",      "hash",         "role",          "publish",
+                                          "subscribe", "deny_publish", "deny_subscribe"};
 
 struct str
 user_member_name(enum user_member m)
 {
     return str_of(member_name[m]);
+}
+
+struct str
+user_member_word(enum user_member m)
+{
+    return m == USER_DENY_PUBLISH     ? STR("deny-publish")
+           : m == USER_DENY_SUBSCRIBE ? STR("deny-subscribe")
+                                      : user_member_name(m);
 }
 
 const char *
@@ -121,25 +159,56 @@ parse_role(struct user *u, const struct json_value *v)
 static const char *
 parse_filters(struct user *u, enum user_list list, const struct json_value *v)
 {
-    struct str        filter[USER_FILTERS_MAX], rest;
-    uint8_t           room[USER_FILTERS_MAX * TOPIC_BYTES_MAX], *at = room;
+    struct str        filter[USER_FILTERS_MAX];
     struct json_value item;
-    uint32_t          n = 0;
+    const char       *problem = NULL;
+    uint32_t          n       = 0;
     if (v->kind != JSON_KIND_ARRAY)
         return "the filters of a user are a list, such as [\"sensors/#\"]";
-    for (rest = json_items(v); json_items_next(&rest, &item); n++) {
+    if (v->raw.n > USER_LIST_BYTES_MAX)
+        return "a list of filters has at most 128 KiB: combine filters with + and #";
+    uint8_t *room = mem_new(v->raw.n), *at = room;
+    for (struct str rest = json_items(v); !problem && json_items_next(&rest, &item); n++) {
         if (n == USER_FILTERS_MAX)
-            return "a user has at most 32 filters to publish and 32 to subscribe";
-        if (item.raw.n > (size_t)(room + sizeof room - at) || !json_text(&item, at, &filter[n]))
-            return "a filter must be a text of at most 512 bytes";
-        const char *problem = client_filter_problem(filter[n]);
-        if (problem)
-            return problem;
+            problem = "a list has at most 1000 filters: combine filters with + and #";
+        else if (!json_text(&item, at, &filter[n]))
+            problem = "a filter must be a text of at most 512 bytes";
+        else
+            problem = client_filter_problem(filter[n]);
         at += item.raw.n;
     }
-    blob_drop(u->may[list]);
-    u->may[list] = n > 0 ? filters_new(filter, n) : NULL;
-    return NULL;
+    if (!problem) {
+        blob_drop(u->may[list]);
+        u->may[list] = n > 0 ? filters_new(filter, n) : NULL;
+    }
+    mem_free(room);
+    return problem;
+}
+
+static const char *
+parse_lists(struct user *u, const struct json_members *m)
+{
+    static const struct {
+        const char    *member;
+        enum user_list list;
+    } lists[] = {
+        {"publish", MAY_PUBLISH},       {"subscribe", MAY_SUBSCRIBE},
+        {"allow_publish", MAY_PUBLISH}, {"allow_subscribe", MAY_SUBSCRIBE},
+        {"deny_publish", DENY_PUBLISH}, {"deny_subscribe", DENY_SUBSCRIBE},
+    };
+    const char *why = NULL;
+    /* To ignore a misspelt deny rule would grant what it was meant to deny. */
+    for (uint32_t i = 0; i < m->count; i++) {
+        struct str key = m->at[i].key;
+        if (str_eq_nocase(str_cut(key, 0, 4), STR("deny")) && !str_eq(key, STR("deny_publish")) &&
+            !str_eq(key, STR("deny_subscribe")))
+            return "write deny rules as \"deny_publish\" and \"deny_subscribe\"";
+    }
+    for (size_t i = 0; !why && i < sizeof lists / sizeof *lists; i++) {
+        const struct json_value *v = json_given(m, str_of(lists[i].member));
+        why                        = v ? parse_filters(u, lists[i].list, v) : NULL;
+    }
+    return why;
 }
 
 const char *
@@ -158,11 +227,7 @@ user_apply_json(struct user *u, struct str object)
         return "the hash of a secret is a text of at most 199 bytes";
     if ((v = json_given(&m, STR("role"))) && (why = parse_role(u, v)))
         return why;
-    if ((v = json_given(&m, STR("publish"))) && (why = parse_filters(u, MAY_PUBLISH, v)))
-        return why;
-    if ((v = json_given(&m, STR("subscribe"))) && (why = parse_filters(u, MAY_SUBSCRIBE, v)))
-        return why;
-    return NULL;
+    return parse_lists(u, &m);
 }
 
 static void
@@ -192,7 +257,18 @@ user_render(const struct user *u, enum user_member m, struct buf *out)
     if (m < USER_PUBLISH)
         CHECK(json_add_text(out, str_of(text[m])) == ERR_OK);
     else
-        render_filters(u->may[m == USER_SUBSCRIBE], out);
+        render_filters(u->may[m - USER_PUBLISH], out);
+}
+
+void
+user_render_stored(const struct user *u, enum user_member m, struct buf *out)
+{
+    if ((m != USER_PUBLISH && m != USER_SUBSCRIBE) || !user_has_extended_rules(u)) {
+        user_render(u, m, out);
+        return;
+    }
+    buf_sayf(out, "\"%s\":[],\"allow_%s\":", member_name[m], member_name[m]);
+    render_filters(u->may[m - USER_PUBLISH], out);
 }
 
 /* ---- filters with %u and %c ---- */
@@ -233,32 +309,52 @@ expand_placeholders(struct str filter, struct str user, struct str client, struc
     return out->n <= TOPIC_BYTES_MAX && !client_filter_problem(buf_str(out));
 }
 
+/* Writes the filter to `out`, with "#" in place of the first level that has a placeholder and of
+ * all levels after it. */
+static void
+widen_filter(struct str filter, struct buf *out)
+{
+    bool has_more;
+    buf_reset(out);
+    for (struct str level; !has_placeholder(level = filter_level(&filter, &has_more));)
+        buf_sayf(out, "%.*s/", STR_ARG(level));
+    append_text(out, STR("#"));
+}
+
 struct filters *
 user_filters(const struct user *u, enum user_list list, struct str client)
 {
-    const struct filters *f = u->may[list];
-    struct str            filter[USER_FILTERS_MAX];
-    struct buf            text[USER_FILTERS_MAX];
-    struct filters       *found = NULL;
-    uint32_t              n = 0, named = 0;
-    for (uint32_t i = 0; f && i < f->count; i++) {
-        filter[n] = f->at[i];
-        if (has_placeholder(f->at[i])) {
-            buf_init(&text[named], 0);
-            bool is_usable = expand_placeholders(f->at[i], str_of(u->name), client, &text[named]);
-            filter[n]      = buf_str(&text[named++]);
-            if (!is_usable)
-                continue;
-        }
-        n++;
+    struct filters *f = u->may[list];
+    struct str      filter[USER_FILTERS_MAX];
+    uint32_t        n = 0, named = 0;
+    if (!f)
+        return NULL;
+    for (uint32_t i = 0; i < f->count; i++)
+        named += has_placeholder(f->at[i]);
+    if (named == 0) {
+        blob_keep(f);
+        return f;
     }
-    if (named == 0 && f)
-        blob_keep(found = u->may[list]);
-    else if (n > 0)
-        found = filters_new(filter, n);
-    while (named > 0)
-        buf_fini(&text[--named]);
-    return found;
+    struct buf *texts = mem_new(named * sizeof *texts), *text = texts;
+    for (uint32_t i = 0; i < f->count; i++) {
+        if (!has_placeholder(f->at[i])) {
+            filter[n++] = f->at[i];
+            continue;
+        }
+        buf_init(text, 0);
+        if (expand_placeholders(f->at[i], str_of(u->name), client, text)) {
+            filter[n++] = buf_str(text);
+        } else if (list >= DENY_PUBLISH) {
+            widen_filter(f->at[i], text);
+            filter[n++] = buf_str(text);
+        }
+        text++;
+    }
+    f = n > 0 ? filters_new(filter, n) : NULL;
+    while (text > texts)
+        buf_fini(--text);
+    mem_free(texts);
+    return f;
 }
 
 /* ---- building users from records ---- */
@@ -312,6 +408,10 @@ user_reader_end(struct user_reader *r)
     r->user        = NULL;
     if (u && u->is_damaged)
         disable_damaged(u);
+    if (u && user_role_problem(u)) { /* two sides of a partition have set role and rules */
+        u->role       = ROLE_NONE;
+        u->is_demoted = true;
+    }
     if (u && u->name[0] != '\0')
         r->found(r->ctx, u);
     else
@@ -334,8 +434,9 @@ user_reader_add(struct user_reader *r, const struct record *record)
         r->user->mark    = record->mark;
     }
     /* If a later release wrote the record, the members that this release understands still
-     * count. */
-    (void)user_apply_json(r->user, record->body);
+     * count, unless a deny rule may be among the others. */
+    if (user_apply_json(r->user, record->body) && str_holds(record->body, STR("\"deny")))
+        r->user->is_damaged = true;
 }
 
 /* The damage may have hit the key, so one wrong byte in its prefix is allowed. */
@@ -470,10 +571,12 @@ users_put(struct users *all, uint64_t id, struct user *u)
         if (has_hash(old))
             map_remove(&all->by_hash, hash64(str_of(old->hash)), old);
         all->nameless_count -= old->is_nameless;
+        all->extended_count -= user_has_extended_rules(old);
         user_drop(old);
     }
     if (u) {
         all->nameless_count += u->is_nameless;
+        all->extended_count += user_has_extended_rules(u);
         map_add(&all->by_id, id, u);
         map_add(&all->by_name, hash64(str_of(u->name)), u);
         if (has_hash(u))

@@ -4,7 +4,7 @@
  * user is added.
  *
  *     user/ID          the "first record": the whole user as it was added, as a JSON object
- *     user/ID/role     a later change of the role; likewise /hash, /publish and /subscribe
+ *     user/ID/role     a later change of the role; likewise /hash, and each list of rules
  *
  * The name never changes. Every other field has a record of its own, so that changes on both sides
  * of a network partition survive: if one side changes the role and the other side the secret, both
@@ -24,16 +24,19 @@
 #define USER_ANONYMOUS "anonymous"
 
 enum {
-    USERS_MAX           = 100000,
-    USER_NAME_BYTES_MAX = 64,
-    USER_HASH_BYTES_MAX = 199,
-    USER_FILTERS_MAX    = 32, /* in each of a user's two lists */
+    USERS_MAX            = 100000,
+    USER_NAME_BYTES_MAX  = 64,
+    USER_HASH_BYTES_MAX  = 199,
+    USER_FILTERS_MAX     = 1000,      /* in each of a user's lists */
+    USER_FILTERS_OLD_MAX = 32,        /* the same for a broker without CAN_DENY */
+    USER_LIST_BYTES_MAX  = 128 << 10, /* one list as JSON, so that a whole user fits into a batch */
 };
 
 /* A user with ROLE_NONE has only the rights that the filters give. ROLE_MONITOR may also see the
  * status and the metrics, and read the topics below $SYS/. ROLE_ADMIN may do everything. */
 enum user_role { ROLE_NONE, ROLE_MONITOR, ROLE_ADMIN, ROLE_COUNT };
-enum user_list { MAY_PUBLISH, MAY_SUBSCRIBE, USER_LISTS };
+/* A deny rule beats every filter that allows a topic, and also ROLE_MONITOR. */
+enum user_list { MAY_PUBLISH, MAY_SUBSCRIBE, DENY_PUBLISH, DENY_SUBSCRIBE, USER_LISTS };
 
 /* A user is reference-counted, and must not be changed once it is in a table or a connection. The
  * count is not atomic, so only one thread at a time may use a user. */
@@ -43,12 +46,14 @@ struct user {
     struct mark    mark;
     enum user_role role;
     char           name[USER_NAME_BYTES_MAX + 1], hash[USER_HASH_BYTES_MAX + 1];
-    /* topic filters, by enum user_list; each is a blob, or NULL for no rights */
+    /* topic filters, by enum user_list; each is a blob, or NULL if the list is empty */
     struct filters *may[USER_LISTS];
     /* a record was unreadable, so the user has no secret and no rights */
     bool is_damaged;
     /* the real name was lost with that record, and `name` holds the substitute "damaged-ID" */
     bool is_nameless;
+    /* the records make the user an administrator with deny rules, so the role is ignored */
+    bool is_demoted;
 };
 
 /* Returns a user without name, secret or rights. The caller owns the only reference. */
@@ -63,23 +68,46 @@ void user_drop(struct user *u);
  * order. `id`, `lamport` and `mark` are not compared. Either may be NULL, and NULL equals only
  * NULL. */
 bool user_is_same(const struct user *a, const struct user *b);
+/* Returns true if the user has rules that only brokers with CAN_DENY know. */
+bool user_has_extended_rules(const struct user *u);
+/* Returns true if one of the user's rules has the placeholder %c. */
+bool user_has_client_id_rule(const struct user *u);
+/* Returns a static error message if the user is an administrator with deny rules, or else NULL.
+ * Such rules would protect nothing, since an administrator can remove them. */
+const char *user_role_problem(const struct user *u);
 
 /* Sets the members of `u` (enum user_member) that the JSON object contains, and copies their texts.
  * A list of filters replaces the old list. Members that are missing or null stay unchanged, and
- * unknown ones are ignored. Returns NULL on success, or else a static error message for people.
- * After an error, `u` may be partly changed, and may even hold the invalid name. */
+ * unknown ones are ignored, unless their name begins with "deny". Returns NULL on success, or else
+ * a static error message for people. After an error, `u` may be partly changed, and may even hold
+ * the invalid name. */
 const char *user_apply_json(struct user *u, struct str object);
 /* Returns NULL if `name` is a valid user name, or else a static error message for people. A valid
  * name is 1 to USER_NAME_BYTES_MAX bytes of UTF-8, without ':' and ASCII control characters. */
 const char *user_name_problem(struct str name);
 
 /* The members of a user's JSON object, in records and in replies to administrators. */
-enum user_member { USER_NAME, USER_HASH, USER_ROLE, USER_PUBLISH, USER_SUBSCRIBE, USER_MEMBERS };
+enum user_member {
+    USER_NAME,
+    USER_HASH,
+    USER_ROLE,
+    USER_PUBLISH,
+    USER_SUBSCRIBE,
+    USER_DENY_PUBLISH,
+    USER_DENY_SUBSCRIBE,
+    USER_MEMBERS
+};
 /* Returns the member's name in JSON, such as "role". The text is static. */
 struct str user_member_name(enum user_member m);
+/* The same with '-' for '_', for the configuration file and for the keys of records. */
+struct str user_member_word(enum user_member m);
 /* Appends one member as JSON, for example "role":"admin", without a comma or braces. `out` must
  * have no limit. */
 void user_render(const struct user *u, enum user_member m, struct buf *out);
+/* The same for a record. A broker without CAN_DENY would apply a user's filters without their
+ * exceptions. So for a user with extended rules, "publish" and "subscribe" are empty, and the
+ * filters are in "allow_publish" and "allow_subscribe", which such a broker ignores. */
+void user_render_stored(const struct user *u, enum user_member m, struct buf *out);
 
 /* Returns the filters of one of the user's lists, with %u replaced by the user's name and %c by
  * `client`, the MQTT client id, which is empty for other protocols. The role is not considered. The
@@ -88,7 +116,8 @@ void user_render(const struct user *u, enum user_member m, struct buf *out);
  * A filter is left out if the user name or client id that it needs is not exactly one literal topic
  * level. For example, a filter with %c gives no rights to a client whose id is empty or "#". A
  * filter is also left out if the replacement would put '$' at its start, or if the result is not a
- * valid filter. */
+ * valid filter. A deny rule is never left out: in these cases, it denies everything from the level
+ * of its first placeholder on. */
 struct filters *user_filters(const struct user *u, enum user_list list, struct str client);
 
 /* ---- building users from records ---- */
@@ -112,7 +141,8 @@ struct user_reader {
     void *ctx;
 };
 /* Adds the next record. Deleted records and records of other kinds are ignored. If
- * user_apply_json() rejects the body, the members that it has set until then still count. */
+ * user_apply_json() rejects the body, the members that it has set until then still count. If
+ * that body has deny rules, the user counts as damaged. */
 void user_reader_add(struct user_reader *r, const struct record *record);
 /* Adds a record whose bytes, including `key`, cannot be trusted. The user that it belongs to loses
  * the secret and all rights. Returns false, and does nothing, if the key does not begin with
@@ -129,6 +159,7 @@ struct users {
     struct map by_id, by_name, by_hash;
     bool       has_anonymous;
     uint32_t   nameless_count; /* users with `is_nameless` */
+    uint32_t   extended_count; /* users for which user_has_extended_rules() holds */
 };
 
 /* Initialises an empty table. */

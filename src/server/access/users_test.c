@@ -21,7 +21,7 @@ expect_json(const struct user *u, const char *text)
 {
     struct buf out;
     buf_init(&out, 0);
-    for (int m = 0; m < USER_MEMBERS; m++) {
+    for (int m = 0; m <= USER_SUBSCRIBE; m++) {
         buf_sayf(&out, "%s", m > 0 ? "," : "{");
         user_render(u, (enum user_member)m, &out);
     }
@@ -67,11 +67,9 @@ nonsense_is_refused(void **state)
         "{\"publish\":[1]}",
         "{\"publish\":[\"a#\"]}",
         "{\"subscribe\":[\"$hearsay/#\"]}",
-        "{\"subscribe\":[\"1\",\"2\",\"3\",\"4\",\"5\",\"6\",\"7\",\"8\",\"9\",\"10\",\"11\","
-        "\"12\","
-        "\"13\",\"14\",\"15\",\"16\",\"17\",\"18\",\"19\",\"20\",\"21\",\"22\",\"23\",\"24\","
-        "\"25\","
-        "\"26\",\"27\",\"28\",\"29\",\"30\",\"31\",\"32\",\"33\"]}",
+        "{\"deny_publish\":[\"a#\"]}",
+        "{\"deny\":[\"a\"]}",
+        "{\"denyPublish\":[\"a\"]}",
     };
     (void)state;
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
@@ -214,6 +212,62 @@ who_has_no_secret_is_not_found_by_one(void **state)
     users_fini(&all);
 }
 
+/* Broken if a client escapes a deny rule by choosing an id that is no topic level. */
+static void
+a_deny_rule_widens_when_its_name_is_unusable(void **state)
+{
+    static const char *const cases[][2] = {
+        {"c1", "a/x-c1/key"}, {"", "a/#"}, {"c/1", "a/#"}, {"+", "a/#"}};
+    struct user *u = user_of(1, "{\"deny_publish\":[\"a/x-%c/key\"]}");
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct filters *f = user_filters(u, DENY_PUBLISH, str_of(cases[i][0]));
+        assert_true(filters_have(f, str_of(cases[i][1])));
+        blob_drop(f);
+    }
+    user_drop(u);
+}
+
+/* Broken if a deny rule is lost to a record that cannot be understood, or to a role that the other
+ * side of a partition has given. */
+static void
+doubtful_records_grant_nothing(void **state)
+{
+    struct users        all;
+    struct user_reader  r        = {.found = put, .ctx = &all};
+    const struct record record[] = {
+        record_of_user("user/0000000000000001", "{\"name\":\"x\",\"publish\":[\"#\"]}", 1),
+        record_of_user("user/0000000000000001/deny-publish", "{\"deny_publish\":[{}]}", 2),
+        record_of_user("user/0000000000000002", "{\"name\":\"y\",\"deny_publish\":[\"a\"]}", 3),
+        record_of_user("user/0000000000000002/role", "{\"role\":\"admin\"}", 4),
+    };
+    (void)state;
+    users_init(&all);
+    for (size_t i = 0; i < sizeof record / sizeof *record; i++)
+        user_reader_add(&r, &record[i]);
+    user_reader_end(&r);
+    assert_null(users_find_id(&all, 1)->may[MAY_PUBLISH]);
+    assert_int_equal(users_find_id(&all, 2)->role, ROLE_NONE);
+    assert_int_equal(all.extended_count, 1);
+    users_put(&all, 2, NULL);
+    assert_int_equal(all.extended_count, 0);
+    users_fini(&all);
+}
+
+/* Broken if an older broker that gets the record all the same allows the denied topics. */
+static void
+older_brokers_see_no_filters_beside_deny_rules(void **state)
+{
+    struct user *u = user_of(1, "{\"publish\":[\"#\"],\"deny_publish\":[\"a\"]}");
+    struct buf   out;
+    (void)state;
+    buf_init(&out, 0);
+    user_render_stored(u, USER_PUBLISH, &out);
+    assert_true(str_eq(buf_str(&out), STR("\"publish\":[],\"allow_publish\":[\"#\"]")));
+    buf_fini(&out);
+    user_drop(u);
+}
+
 int
 main(void)
 {
@@ -222,6 +276,9 @@ main(void)
         cmocka_unit_test(nonsense_is_refused),
         cmocka_unit_test(names_stand_for_one_level),
         cmocka_unit_test(records_make_users),
+        cmocka_unit_test(a_deny_rule_widens_when_its_name_is_unusable),
+        cmocka_unit_test(doubtful_records_grant_nothing),
+        cmocka_unit_test(older_brokers_see_no_filters_beside_deny_rules),
         cmocka_unit_test(of_two_with_one_name_the_newer_counts),
         cmocka_unit_test(who_has_no_secret_is_not_found_by_one),
     };

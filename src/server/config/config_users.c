@@ -64,7 +64,7 @@ set_member(struct user *user, enum user_member member, struct str value)
     const char *wrong =
         json_write_end(&w) == ERR_OK ? user_apply_json(user, buf_str(&object)) : "it is not UTF-8";
     buf_fini(&object);
-    return wrong;
+    return wrong ? wrong : user_role_problem(user);
 }
 
 const char *
@@ -73,31 +73,22 @@ config_users_add_line(struct config_users *u, struct str name, struct str value)
     if (u->count == 0)
         return "write [user \"NAME\"] before it";
     for (int member = USER_HASH; member < USER_MEMBERS; member++) {
-        if (!str_eq_nocase(name, user_member_name((enum user_member)member)))
+        if (!str_eq_nocase(name, user_member_word((enum user_member)member)))
             continue;
         if (member == USER_HASH && secret_kind_of(text_clean_value(value)) == SECRET_NONE)
             return "write sha256: and the SHA-256 of a random secret in hex, or what "
                    "mosquitto_passwd writes behind the name";
         return set_member(u->at[u->count - 1], (enum user_member)member, text_clean_value(value));
     }
-    return "the settings of a user are hash, role, publish and subscribe";
-}
-
-static bool
-has_client_id_rule(const struct user *user)
-{
-    for (int list = 0; list < USER_LISTS; list++)
-        for (uint32_t i = 0; user->may[list] && i < user->may[list]->count; i++)
-            if (str_holds(user->may[list]->at[i], STR("%c")))
-                return true;
-    return false;
+    return "the settings of a user are hash, role, publish, subscribe, deny-publish and "
+           "deny-subscribe";
 }
 
 void
 config_users_warn(const struct config_users *u)
 {
     for (uint32_t i = 0; i < u->count; i++) {
-        if (!has_client_id_rule(u->at[i]))
+        if (!user_has_client_id_rule(u->at[i]))
             continue;
         tracef(TRACE_WARN,
                "[user \"%s\"] has a filter with %%c: a client chooses its own id, so the user can "

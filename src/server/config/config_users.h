@@ -43,6 +43,7 @@ const char *config_users_begin_section(struct config_users *u, struct str line);
  *     hash                 the hash of the user's secret; replaces an earlier one
  *     role                 "admin", "monitor", or empty for none; replaces an earlier one
  *     publish, subscribe   adds one filter to that list, which holds up to USER_FILTERS_MAX
+ *     deny-publish, deny-subscribe   likewise
  *
  * Returns NULL on success. Returns an error message for people if the name is unknown, the value is
  * invalid, or `u` has no user yet. A header that was refused adds no user, so its lines go to the

@@ -62,7 +62,7 @@ struct conn {
     struct vector        after;          /* what its live messages follow (embedded/order.c) */
     uint64_t             will_key;       /* hash of its MQTT client id, until its first publish */
     struct user         *user;           /* with a reference; NULL: nobody, who may do everything */
-    struct filters      *may[2];         /* enum user_list; see server/access/users.h */
+    struct filters      *may[4];         /* enum user_list; see server/access/users.h */
     uint64_t             login_hash;     /* by which it became that user; 0: none */
     struct list          login_wait;     /* in access.waits */
     struct mono          login_at;       /* not before */

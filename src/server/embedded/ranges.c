@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "core/log/journal.h"
 #include "core/topics/deletions.h"
+#include "core/topics/deny.h"
 #include "core/topics/filter.h"
 #include "core/topics/filters.h"
 #include "core/types/page.h"
@@ -14,7 +15,7 @@
 #include "front/access.h"
 #include "front/deletions.h"
 #include "io/clock.h"
-#include "server/access/users.h"
+#include "server/access/rights.h"
 #include "server/embedded/store_jobs.h"
 #include "store/store_walk.h"
 
@@ -39,6 +40,7 @@ enum phase {
 struct wanted_topics {
     struct filters *asked;
     struct filters *readable; /* NULL: the client may read all that it asks for */
+    struct filters *denied;   /* the client's deny rules, or NULL */
     struct str      literal[FILTERS_MAX];
 };
 
@@ -69,7 +71,8 @@ static bool
 is_wanted(const void *ctx, struct str topic)
 {
     const struct wanted_topics *t = ctx;
-    return filters_match(t->asked, topic) && (!t->readable || filters_match(t->readable, topic));
+    return filters_match(t->asked, topic) && (!t->readable || filters_match(t->readable, topic)) &&
+           !deny_matches(t->denied, topic);
 }
 
 static bool
@@ -229,6 +232,7 @@ end_job(struct range_job *job, struct conn *c)
         conn_count_unsent(c);
     blob_drop(job->topics->asked);
     blob_drop(job->topics->readable);
+    blob_drop(job->topics->denied);
     blob_drop(job->topics);
     vector_fini(&job->walk.read.have);
     vector_fini(&job->upto);
@@ -290,12 +294,8 @@ choose_topics(struct range_job *job, const struct conn *c)
         else
             may_read_all = false;
     }
-    if (!may_read_all && c->may[MAY_SUBSCRIBE]) {
-        t->readable = c->may[MAY_SUBSCRIBE];
-        blob_keep(t->readable);
-    } else if (!may_read_all) {
-        t->readable = filters_new(t->asked->at, 0);
-    }
+    if (!may_read_all)
+        rights_share_reading(c, &t->readable, &t->denied);
     read->want        = is_wanted;
     read->want_ctx    = t;
     read->literal     = t->asked->wild_count == 0 ? t->literal : NULL;

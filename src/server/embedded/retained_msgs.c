@@ -9,11 +9,12 @@
 #include "base/blob.h"
 #include "base/check.h"
 #include "base/mem.h"
+#include "core/topics/deny.h"
 #include "core/topics/filter.h"
 #include "core/topics/filters.h"
 #include "core/types/page.h"
 #include "front/access.h"
-#include "server/access/users.h"
+#include "server/access/rights.h"
 #include "server/embedded/retained_merge.h"
 
 static bool
@@ -48,6 +49,11 @@ want_topic(const void *ctx, struct str topic, struct buf *from)
     const struct retained_msg_job *job    = ctx;
     struct str                     filter = buf_str(&job->filter);
     enum names_next                then   = filter_next(&filter, topic, from);
+    if (then == NAMES_WANTED && deny_matches(job->denied, topic)) {
+        buf_reset(from);
+        buf_sayf(from, "%.*s ", STR_ARG(topic)); /* the lowest name after this one */
+        return NAMES_FROM;
+    }
     if (then != NAMES_WANTED || is_readable(job, topic))
         return then;
     return skip_to_readable(job->readable, topic, from);
@@ -77,7 +83,7 @@ submit_job(struct server *s, const struct retained_msg_job *job)
     s->embedded->standing_waiting++;
     s->counters.reads++;
     const struct retained_query query = {buf_str(&job->filter), buf_str(&job->from), job->readable,
-                                         job->bytes_max};
+                                         job->bytes_max, job->denied};
     if (job->is_early)
         j->retained_msgs.snapshot = retained_snapshot_take(server_broker(s), &query);
     bool needs_commit = !job->is_early || j->retained_msgs.snapshot.needs_commit;
@@ -127,6 +133,7 @@ on_retained_msgs_done(struct server *s, struct read_job *j)
     }
     page_drop(j->page);
     blob_drop(of->readable);
+    blob_drop(of->denied);
     buf_fini(&of->filter);
     buf_fini(&of->from);
     buf_fini(&of->next);
@@ -142,13 +149,8 @@ embedded_standing(struct conn *c, struct str filter, struct str from, size_t byt
         return ERR_BUSY;
     struct retained_msg_job job = {
         .conn = pool_handle(c), .ref = ref, .bytes_max = bytes, .is_early = is_early};
-    if (!c->is_clearing && !conn_may_read_all(c, filter)) {
-        job.readable = c->may[MAY_SUBSCRIBE];
-        if (job.readable)
-            blob_keep(job.readable);
-        else
-            job.readable = filters_new(&filter, 0);
-    }
+    if (!c->is_clearing && !conn_may_read_all(c, filter))
+        rights_share_reading(c, &job.readable, &job.denied);
     buf_init(&job.filter, 0);
     buf_init(&job.from, 0);
     buf_init(&job.next, 0);

@@ -135,6 +135,7 @@ struct retained_msg_job {
     /* The filters that the client may read, with one reference. NULL: the client may read all
      * topics that `filter` matches. */
     struct filters          *readable;
+    struct filters          *denied; /* the client's deny rules, with one reference, or NULL */
     bool                     is_early;
     struct retained_snapshot snapshot; /* empty unless the reader is early */
 };

@@ -56,6 +56,7 @@ struct peer {
     struct mono     told;    /* core, that some came */
     bool            greeted; /* its HELLO came */
     bool            obeys;   /* ... and said that it knows users */
+    bool            denies;  /* ... and deny rules */
     struct parts    parts;
     uint32_t        heads_told; /* of the HEADS that comes next: to core, in turns before */
     /* what goes */
@@ -152,13 +153,21 @@ refuse_older(struct conn *c)
     const struct frame frame = {
         .kind   = FRAME_REFUSE,
         .refuse = {.reason = REFUSE_VERSION,
-                   .text   = STR("this cluster has users, which your release does not know: "
-                                   "upgrade it")}};
+                   .text   = p->obeys
+                                 ? STR("this cluster has deny rules or long lists of rules, which "
+                                         "your release does not know: upgrade it")
+                                 : STR("this cluster has users, which your release does not know: "
+                                         "upgrade it")}};
     struct endpoint from;
-    if (!p->greeted || p->obeys || !access_has_users(c->server))
+    if (!p->greeted || !access_has_users(c->server) ||
+        (p->obeys && (p->denies || !access_has_extended_rules(c->server))))
         return false;
     sock_remote(c->sock, &from);
-    complain(c->server, &from, "its release knows no users, and would serve everybody: upgrade it");
+    complain(
+        c->server, &from,
+        p->obeys
+            ? "its release knows neither deny rules nor lists of more than 32 rules: upgrade it"
+            : "its release knows no users, and would serve everybody: upgrade it");
     CHECK(wire_encode(conn_out(c), &frame) == ERR_OK);
     conn_finish(c);
     return true;
@@ -180,6 +189,7 @@ take_frame(struct peer *p, struct wire_scratch *s, struct frame *frame)
         p->greeted      = true;
         p->queue.slices = frame->hello.capabilities & CAN_PART;
         p->obeys        = frame->hello.capabilities & CAN_USERS;
+        p->denies       = frame->hello.capabilities & CAN_DENY;
     }
     if (frame->kind == FRAME_PART && p->greeted) {
         const struct frame_part part = frame->part;

@@ -128,9 +128,9 @@ void peer_dials_failed(struct server *s);
  * Call it when the socket has sent data frames.  `bytes_waiting` is unused, and a connection that
  * is not an established link is ignored. */
 void peer_bulk_sent(struct conn *c, size_t bytes_waiting);
-/* Sends a REFUSE frame to each linked broker whose release does not support users, and closes the
+/* Sends a REFUSE frame to each linked broker that cannot enforce the users' rules, and closes the
  * link as peer_close() does.  Core gets no fact during the call, so the call is safe while effects
- * are being carried out.  Call the function once this broker has its first user; without users it
+ * are being carried out.  Call the function whenever the users have changed; without users it
  * does nothing.  A link whose HELLO has not arrived yet is checked when the HELLO arrives. */
 void peer_users_came(struct server *s);
 /* Drops the cached frame and its reference to the batch.  The cache remains usable, and keeps its

@@ -43,6 +43,13 @@ static const struct api_field topics_query[] = {
     {0},
 };
 
+static const struct api_field right_query[] = {
+    {"publish?", "string", "a topic; give either this or subscribe"},
+    {"subscribe?", "string", "a topic or a filter"},
+    {"client_id?", "string", "the MQTT client id, for rules that use it"},
+    {0},
+};
+
 static const struct api_field series_query[] = {
     {"field?", "string", "a path into a JSON body, such as ENERGY.Power or values[0]"},
     {"since?", "string", "a duration ago, a date or a time; 24h before the end by default"},
@@ -445,6 +452,13 @@ const struct api_operation api_operations[] = {
         .route   = "GET /users",
         .id      = "listUsers",
         .answers = JSON_ANSWER("the users", "UserList"),
+    },
+    {
+        .route     = "GET /users/{name}",
+        .id        = "checkRight",
+        .path_help = "the user's name",
+        .query     = right_query,
+        .answers   = JSON_ANSWER("the decision", "Right"),
     },
     {
         .route     = "POST /users/{name}",

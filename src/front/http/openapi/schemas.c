@@ -402,7 +402,15 @@ static const struct api_field user[] = {
     {"role", "'admin'|'monitor'|''", ""},
     {"publish", "string[]", "the filters to which the user may publish"},
     {"subscribe", "string[]", "the filters to which the user may subscribe"},
+    {"deny_publish?", "string[]", "filters to which the user may never publish"},
+    {"deny_subscribe?", "string[]", "filters whose topics the user may never read"},
     {"secret", "'none'|'generated'|'password'", "the kind of the user's secret"},
+    {0},
+};
+
+static const struct api_field right[] = {
+    {"allowed", "'all'|'some'|'none'", "how many of the topics are allowed"},
+    {"reason", "string", "the rule that decides"},
     {0},
 };
 
@@ -419,6 +427,8 @@ static const struct api_field user_change[] = {
     {"role?", "'admin'|'monitor'|''", ""},
     {"publish?", "string[]", "the filters to which the user may publish"},
     {"subscribe?", "string[]", "the filters to which the user may subscribe"},
+    {"deny_publish?", "string[]", "filters to which the user may never publish"},
+    {"deny_subscribe?", "string[]", "filters whose topics the user may never read"},
     {0},
 };
 
@@ -475,6 +485,7 @@ const struct api_schema api_schemas[] = {
     {"Session", session},
     {"SessionList", session_list},
     {"User", user},
+    {"Right", right},
     {"UserList", user_list},
     {"UserChange", user_change},
     {"Changed", changed},

@@ -1,0 +1,219 @@
+#include "server/access/rights.h"
+
+#include "base/blob.h"
+#include "core/topics/deny.h"
+#include "core/topics/filter.h"
+#include "core/topics/filter_cover.h"
+#include "server/access/access_private.h"
+
+/* The rules of one user for either publishing or reading, with %u and %c replaced. */
+struct rules {
+    bool            allows_all, allows_sys;
+    struct filters *allowed, *denied;
+};
+
+static enum user_list
+deny_list_of(enum user_list list)
+{
+    return list == MAY_PUBLISH ? DENY_PUBLISH : DENY_SUBSCRIBE;
+}
+
+/* A `u` of NULL stands for a caller of an open broker. */
+static struct rules
+rules_of_role(const struct user *u, enum user_list list)
+{
+    return (struct rules){.allows_all = !u || u->role == ROLE_ADMIN,
+                          .allows_sys = u && u->role == ROLE_MONITOR && list == MAY_SUBSCRIBE};
+}
+
+/* The result borrows the connection's filters. */
+static struct rules
+rules_of_conn(const struct conn *c, enum user_list list)
+{
+    struct rules r = rules_of_role(c->user, list);
+    r.allowed      = c->may[list];
+    r.denied       = c->may[deny_list_of(list)];
+    return r;
+}
+
+/* The caller frees the result with drop_rules(). */
+static struct rules
+make_rules(const struct user *u, enum user_list list, struct str client)
+{
+    struct rules r = rules_of_role(u, list);
+    r.allowed      = user_filters(u, list, client);
+    r.denied       = user_filters(u, deny_list_of(list), client);
+    return r;
+}
+
+static void
+drop_rules(struct rules r)
+{
+    blob_drop(r.allowed);
+    blob_drop(r.denied);
+}
+
+static bool
+is_allowed_by_role(struct rules r, struct str filter)
+{
+    return r.allows_all || (r.allows_sys && str_starts(filter, STR("$SYS/")));
+}
+
+static const struct str *
+find_allowing(struct rules r, struct str filter, bool (*fits)(struct str rule, struct str filter))
+{
+    for (uint32_t i = 0; r.allowed && i < r.allowed->count; i++)
+        if (fits(r.allowed->at[i], filter))
+            return &r.allowed->at[i];
+    return NULL;
+}
+
+static bool
+allows_topic(struct rules r, struct str topic)
+{
+    return (is_allowed_by_role(r, topic) || (r.allowed && filters_match(r.allowed, topic))) &&
+           !(r.denied && deny_matches(r.denied, topic));
+}
+
+static bool
+allows_some(struct rules r, struct str filter)
+{
+    return (is_allowed_by_role(r, filter) || find_allowing(r, filter, filter_overlaps)) &&
+           !deny_find_covering(r.denied, filter);
+}
+
+static bool
+allows_every(struct rules r, struct str filter)
+{
+    return (is_allowed_by_role(r, filter) || find_allowing(r, filter, filter_covers)) &&
+           !deny_find_overlapping(r.denied, filter);
+}
+
+/* ---- the rights of a connection ---- */
+
+bool
+conn_has_right(const struct conn *c, enum right right)
+{
+    return !c->user || c->user->role == ROLE_ADMIN ||
+           (right == RIGHT_MONITOR && c->user->role == ROLE_MONITOR);
+}
+
+bool
+conn_may_publish(const struct conn *c, struct str topic)
+{
+    return !c->user || allows_topic(rules_of_conn(c, MAY_PUBLISH), topic);
+}
+
+bool
+conn_may_publish_some(const struct conn *c, struct str filter)
+{
+    return allows_some(rules_of_conn(c, MAY_PUBLISH), filter);
+}
+
+void
+conn_set_clearing(struct conn *c, bool is_clearing)
+{
+    c->is_clearing = is_clearing;
+}
+
+bool
+conn_may_read(const struct conn *c, struct str topic)
+{
+    return !c->user || allows_topic(rules_of_conn(c, MAY_SUBSCRIBE), topic);
+}
+
+bool
+conn_may_subscribe(const struct conn *c, struct str filter)
+{
+    return allows_some(rules_of_conn(c, MAY_SUBSCRIBE), filter);
+}
+
+bool
+conn_may_read_all(const struct conn *c, struct str filter)
+{
+    return allows_every(rules_of_conn(c, MAY_SUBSCRIBE), filter);
+}
+
+void
+rights_share_reading(const struct conn *c, struct filters **allowed, struct filters **denied)
+{
+    const struct rules r   = rules_of_conn(c, MAY_SUBSCRIBE);
+    const struct str   sys = STR("$SYS/+/#");
+    if (!r.allowed)
+        *allowed = filters_new(&sys, r.allows_sys ? 1 : 0);
+    else if (r.allows_sys)
+        *allowed = filters_changed(r.allowed, &(struct filter_change){.add = &sys, .add_count = 1});
+    else
+        blob_keep(*allowed = r.allowed);
+    *denied = r.denied;
+    if (r.denied)
+        blob_keep(r.denied);
+}
+
+/* ---- the rights of a user who need not be connected ---- */
+
+bool
+server_may_publish_as(const struct server *s, const struct login *who, struct str topic)
+{
+    struct str   name = who->user.n > 0 ? who->user : STR(USER_ANONYMOUS);
+    struct user *u    = users_find(&s->access->users, name);
+    if (gate_state(s) == GATE_WAITING)
+        return false;
+    if (!u)
+        return server_is_open(s);
+    struct rules r          = make_rules(u, MAY_PUBLISH, who->client);
+    bool         is_allowed = allows_topic(r, topic);
+    drop_rules(r);
+    return is_allowed;
+}
+
+static enum right_extent
+explain_rules(struct rules r, const struct right_question *q, struct buf *reason)
+{
+    const char       *action   = q->is_publish ? "publish" : "subscribe";
+    const struct str *denying  = deny_find_covering(r.denied, q->topic);
+    const struct str *covering = find_allowing(r, q->topic, filter_covers);
+    const struct str *allowing = covering ? covering : find_allowing(r, q->topic, filter_overlaps);
+    if (denying) {
+        buf_sayf(reason, "the rule deny-%s '%.*s' forbids it", action, STR_ARG(*denying));
+        return EXTENT_NONE;
+    }
+    if (is_allowed_by_role(r, q->topic)) {
+        buf_sayf(reason, "the role %s allows it", r.allows_all ? "admin" : "monitor");
+    } else if (allowing) {
+        buf_sayf(reason, "the rule %s '%.*s' allows %s", action, STR_ARG(*allowing),
+                 covering ? "it" : "some of these topics");
+    } else {
+        buf_sayf(reason, "no %s rule matches", action);
+        if (q->topic.p[0] == '$')
+            buf_sayf(reason,
+                     "; a rule that begins with # or + matches no topic that begins with $");
+        return EXTENT_NONE;
+    }
+    if ((denying = deny_find_overlapping(r.denied, q->topic)))
+        buf_sayf(reason, ", except for what the rule deny-%s '%.*s' forbids", action,
+                 STR_ARG(*denying));
+    return allows_every(r, q->topic) ? EXTENT_ALL : EXTENT_SOME;
+}
+
+enum right_extent
+server_explain_right(const struct server *s, const struct right_question *q, struct buf *reason)
+{
+    const struct user *u = users_find(&s->access->users, q->user);
+    if (!u && server_is_open(s)) {
+        buf_sayf(reason,
+                 "there is no such user, but the broker is open, so everybody may do everything");
+        return EXTENT_ALL;
+    }
+    if (!u || u->is_damaged) {
+        buf_sayf(reason, "%s", u ? "a record of the user is damaged" : "there is no such user");
+        return EXTENT_NONE;
+    }
+    struct rules      r = make_rules(u, q->is_publish ? MAY_PUBLISH : MAY_SUBSCRIBE, q->client);
+    enum right_extent extent = explain_rules(r, q, reason);
+    drop_rules(r);
+    if (extent != EXTENT_ALL && q->client.n == 0 && user_has_client_id_rule(u))
+        buf_sayf(reason,
+                 "; the user has rules with %%c, so the answer may differ with a client id");
+    return extent;
+}

@@ -1,0 +1,20 @@
+/* rights.h - decides what a user may do with a topic or a filter.
+ *
+ * An administrator may do everything, and so may every caller of an open broker.  For other users,
+ * a matching deny rule (core/topics/deny.h) refuses.  Otherwise a matching filter allows, and so
+ * does the role "monitor" for reading below $SYS/.  The order of the rules never matters.
+ *
+ * Most of the questions are declared in front/access.h. */
+#ifndef SERVER_ACCESS_RIGHTS_H
+#define SERVER_ACCESS_RIGHTS_H
+
+#include "server/access/users.h"
+
+struct conn;
+
+/* Hands the rules for reading to a job on another thread.  The connection may read a topic that
+ * *allowed matches and *denied does not deny.  The caller owns a reference to each; *denied may be
+ * NULL.  Call it only if conn_may_read_all() has failed. */
+void rights_share_reading(const struct conn *c, struct filters **allowed, struct filters **denied);
+
+#endif
