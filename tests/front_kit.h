@@ -24,6 +24,7 @@
 #include "front/take.h"
 #include "front/users.h"
 #include "front/range.h"
+#include "front/refusal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -942,6 +943,42 @@ server_group_leave(struct conn *c, uint64_t group)
     (void)c;
     (void)group;
     return true;
+}
+
+void
+conn_report_refusal(struct conn *c, const struct refusal *r, const char *format, ...)
+{
+    (void)c;
+    (void)r;
+    (void)format;
+}
+
+void
+conn_set_end_code(struct conn *c, const char *code)
+{
+    (void)c;
+    (void)code;
+}
+
+const char *
+conn_end_code(const struct conn *c)
+{
+    (void)c;
+    return "closed";
+}
+
+void
+conn_address(struct conn *c, char text[ADDRESS_TEXT_BYTES])
+{
+    (void)c;
+    text[0] = '\0';
+}
+
+struct trace_about
+conn_about(const struct conn *c, uint64_t request)
+{
+    (void)c;
+    return trace_about((struct trace_about){0, request});
 }
 
 #endif

@@ -2,10 +2,13 @@
 
 #include "base/utf8.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 enum { LINE_BYTES = 1024, ABOUT_BYTES = 80 };
 
@@ -21,6 +24,9 @@ static atomic_int highest[TRACE_MODULES] = {TRACE_INFO, TRACE_INFO, TRACE_INFO, 
                                             TRACE_INFO, TRACE_INFO, TRACE_INFO, TRACE_INFO};
 static atomic_int format_is              = TRACE_TEXT;
 static struct wall (*wall_clock)(void);
+static atomic_bool shows_time, has_file;
+/* The number never changes once it is set, because another thread may be about to write to it. */
+static int file_fd = -1;
 
 static _Thread_local struct trace_about about;
 
@@ -48,13 +54,25 @@ about_text(const char *conn, const char *request, const char *end, char to[ABOUT
     return to;
 }
 
+/* A line is written in one call, so that the lines of two threads do not mix.  Standard error gets
+ * it without its first `skipped_bytes`. */
+static void
+write_whole(const char *whole, size_t bytes, size_t skipped_bytes)
+{
+    if (has_file)
+        (void)!write(file_fd, whole, bytes); /* if the disk is full, standard error still has it */
+    fwrite(whole + skipped_bytes, 1, bytes - skipped_bytes, stderr);
+}
+
 static void
 to_stderr_text(enum trace_level level, const char *line)
 {
-    char whole[LINE_BYTES + ABOUT_BYTES + 32], of[ABOUT_BYTES];
-    int  n = snprintf(whole, sizeof whole, "hearsay: %s: %s%s\n", level_name[level], line,
-                      about_text(" (conn ", ", request ", ")", of));
-    fwrite(whole, 1, (size_t)n, stderr); /* at once: lines of two threads do not mix */
+    char whole[LINE_BYTES + ABOUT_BYTES + 64], of[ABOUT_BYTES], time[WALL_TEXT_BYTES] = "";
+    if (wall_clock)
+        wall_text(wall_clock(), time);
+    int n = snprintf(whole, sizeof whole, "%s hearsay: %s: %s%s\n", time, level_name[level], line,
+                     about_text(" (conn ", ", request ", ")", of));
+    write_whole(whole, (size_t)n, shows_time ? 0 : strlen(time) + 1);
 }
 
 static void
@@ -72,7 +90,7 @@ to_stderr_json(enum trace_level level, enum trace_module module, const char *lin
         whole[n++] = *line;
     }
     memcpy(whole + n, "\"}\n", 3);
-    fwrite(whole, 1, (size_t)n + 3, stderr);
+    write_whole(whole, (size_t)n + 3, 0);
 }
 
 static trace_sink *sink     = NULL; /* standard error */
@@ -104,6 +122,31 @@ trace_set_format(enum trace_format format, struct wall (*now)(void))
     if (!wall_clock) /* once, before other threads run */
         wall_clock = now;
     atomic_store_explicit(&format_is, (int)format, memory_order_relaxed);
+}
+
+void
+trace_show_time(bool is_shown)
+{
+    shows_time = is_shown;
+}
+
+int
+trace_open_file(const char *path)
+{
+    bool is_wanted = path[0] != '\0';
+    if (!is_wanted && !has_file)
+        return 0;
+    /* O_NONBLOCK keeps a named pipe without a reader from stopping the broker. */
+    const int flags = O_WRONLY | O_APPEND | O_CLOEXEC | O_NONBLOCK | O_NOCTTY;
+    int       fd    = is_wanted ? open(path, flags | O_CREAT, 0640) : open("/dev/null", flags);
+    int       error = fd < 0 || (file_fd >= 0 && dup3(fd, file_fd, O_CLOEXEC) < 0) ? errno : 0;
+    if (file_fd < 0)
+        file_fd = fd;
+    else if (fd >= 0)
+        close(fd);
+    if (error == 0)
+        has_file = is_wanted;
+    return error;
 }
 
 /* Of two bytes "\xc2\x80" to "\xc2\x9f" a terminal may make control characters too. */

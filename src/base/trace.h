@@ -41,6 +41,12 @@ void trace_set_levels(const struct trace_levels *levels);
 /* Of standard error: text, or a JSON object with time (by `now`), level, module and text in
  * each line, and conn and request where it is about these. */
 void trace_set_format(enum trace_format format, struct wall (*now)(void));
+/* The next two functions need the clock that trace_set_format() has set.  This one says whether
+ * text lines on standard error begin with their time. */
+void trace_show_time(bool is_shown);
+/* Also appends each line, with its time, to this file instead of the previous one; "" means none.
+ * Returns 0, or an errno, in which case the previous file stays.  Only one thread may call it. */
+int trace_open_file(const char *path);
 
 /* Whose doing the lines of this thread are from now on: they end with it, or have members of
  * these names.  0: nobody's.  What it was before comes back, to be set again. */

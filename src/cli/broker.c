@@ -57,12 +57,16 @@ serve(struct config *config, struct buf *problem)
     struct endpoint at;
     char            text[ENDPOINT_TEXT_BYTES];
     struct endpoint self = server_await_name(config);
-    if (open_server(&s, config, &self, problem) != ERR_OK)
-        return complain(problem, EXIT_ERROR);
+    if (open_server(&s, config, &self, problem) != ERR_OK) {
+        if (config->log_file[0] == '\0')
+            return complain(problem, EXIT_ERROR);
+        tracef(TRACE_ERROR, "%.*s", STR_ARG(buf_str(problem))); /* the file gets the reason, too */
+        return EXIT_ERROR;
+    }
     warn_of_strangers();
     server_listening(s, &at);
     endpoint_text(&at, text);
-    if (config->trace_format == TRACE_JSON)
+    if (config->trace_format == TRACE_JSON || config->log_time || config->log_file[0] != '\0')
         tracef(TRACE_INFO, "listening on %s (data in %s)", text, server_data_dir(s));
     else
         fprintf(stderr, "hearsay: listening on %s (data in %s)\n", text, server_data_dir(s));

@@ -300,8 +300,9 @@ const struct journal *broker_journal(const struct broker *b);
 const struct gossip  *broker_gossip(const struct broker *b);
 /* Its HELLO says that it knows records, or it was never linked with this broker. */
 bool broker_knows_records(const struct broker *b, uint8_t slot);
-bool broker_knows_shares(const struct broker *b, uint8_t slot); /* the same of CAN_SHARE */
-bool broker_takes_long(const struct broker *b, uint8_t slot);   /* the same of long messages */
+bool broker_knows_shares(const struct broker *b, uint8_t slot);    /* the same of CAN_SHARE */
+bool broker_knows_inquiries(const struct broker *b, uint8_t slot); /* ... of CAN_INQUIRY */
+bool broker_takes_long(const struct broker *b, uint8_t slot);      /* the same of long messages */
 /* May records be written?  Not while a member is reachable that would show them to its clients. */
 bool broker_may_record(const struct broker *b, struct mono now);
 bool broker_may_restrict(const struct broker *b, struct mono now); /* the same of users */

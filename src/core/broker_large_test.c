@@ -26,6 +26,8 @@ member_takes_long(const struct desk *d, uint16_t port)
     /* The members of these tests have both capabilities or neither. */
     assert_int_equal(broker_knows_shares(d->b, (uint8_t)slot),
                      broker_takes_long(d->b, (uint8_t)slot));
+    assert_int_equal(broker_knows_inquiries(d->b, (uint8_t)slot),
+                     broker_takes_long(d->b, (uint8_t)slot));
     return broker_takes_long(d->b, (uint8_t)slot);
 }
 

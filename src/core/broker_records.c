@@ -115,6 +115,12 @@ broker_knows_shares(const struct broker *b, uint8_t slot)
 }
 
 bool
+broker_knows_inquiries(const struct broker *b, uint8_t slot)
+{
+    return member_can(b, slot, CAN_INQUIRY);
+}
+
+bool
 broker_knows_deletions(const struct broker *b, uint8_t slot)
 {
     return member_can(b, slot, CAN_ERASE);

@@ -97,6 +97,8 @@ struct front {
     void (*options)(struct conn *c);
     /* Its user was changed or removed: what it may have begun ends.  May be NULL. */
     void (*ousted)(struct conn *c);
+    /* Returns the client id for the log, or an empty text.  May be NULL. */
+    struct str (*client_id)(const struct conn *c);
     /* Is a request of a user still unanswered?  See front/stranger.h.  May be NULL. */
     bool (*owes_answer)(const struct conn *c);
     /* Instead of answer(), for a conn that is closing.  May be NULL. */

@@ -2,8 +2,8 @@
  *
  * MQTT sessions outlive their connections, so the callbacks of a conn (struct front) are not enough
  * for them.  The broker therefore has one struct mqtt_server, which holds all sessions.  Through
- * the functions here, the server restores the sessions at startup, reports events from the disk and
- * from other brokers, and lists the sessions for HTTP.  The struct is opaque outside front/mqtt/.
+ * the functions here, the server restores the sessions at startup, and reports events from the disk
+ * and from other brokers.  The struct is opaque outside front/mqtt/.
  *
  * Sessions are stored in two ways.  "Local state" is key-value rows on this broker's disk alone
  * (front/mqtt/persist/save.h).  "Records" are key-value rows that are replicated to all brokers
@@ -45,6 +45,8 @@ struct mqtt_limits {
     int copies;
 
     bool skips_missed_qos0; /* mqtt-queue-qos0 = no; see mqtt/absence.h */
+    bool logs_connections;  /* log-connections */
+    bool publishes_events;  /* client-events */
 };
 
 /* Figures for the metrics.  The first three are current numbers, and the others count from the
@@ -234,28 +236,5 @@ void mqtt_server_tick(struct mqtt_server *mqtt);
 
 /* Returns the current counters. */
 struct mqtt_counts mqtt_server_counts(const struct mqtt_server *mqtt);
-
-/* ---- sessions as JSON objects ---- */
-
-/* `reader` is the conn that asks.  An object lists up to 10 of the session's filters, and only
- * those that are not shared and to which `reader` may subscribe.  These functions do not check
- * whether `reader` may see sessions at all. */
-
-struct conn;
-
-/* Appends one page of this broker's sessions to `out`, in no particular order, separated by commas
- * and without enclosing brackets.  `at` is 0 for the first page, and the result of the previous
- * call for later pages.  Returns 0 if there are no more sessions.
- *
- * A page has at most `limit` sessions, and `limit` must be at least 1.  It ends earlier once it
- * exceeds 256 KiB or has scanned 16384 slots of the hash table of sessions, and the last page may
- * be empty.  A session may be missed or listed twice if others begin or end between two calls. */
-size_t mqtt_server_list_sessions(const struct mqtt_server *mqtt, const struct conn *reader,
-                                 size_t at, uint32_t limit, struct buf *out);
-
-/* Appends the session with this client id to `out`.  Returns false, and appends nothing, if this
- * broker has none. */
-bool mqtt_server_show_session(const struct mqtt_server *mqtt, const struct conn *reader,
-                              struct str client, struct buf *out);
 
 #endif

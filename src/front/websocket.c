@@ -132,6 +132,12 @@ websocket_receive(struct websocket *w, struct str in, struct buf *payload, struc
 }
 
 bool
+websocket_was_closed(const struct websocket *w)
+{
+    return wslay_event_get_close_received(w->frames);
+}
+
+bool
 websocket_find_next(const struct websocket *w, size_t *rest_bytes)
 {
     if (w->is_in_message || w->taken_bytes > w->frames_bytes)

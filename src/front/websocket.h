@@ -34,6 +34,9 @@ void websocket_free(struct websocket *w);
 MUST_USE enum err websocket_receive(struct websocket *w, struct str in, struct buf *payload,
                                     struct buf *out);
 
+/* Returns true if the client has sent a close frame. */
+bool websocket_was_closed(const struct websocket *w);
+
 /* Finds where the client's next WebSocket message begins, so that websocket_unwrap_frames() can
  * start there.  Returns true, and sets *rest_bytes to the number of input bytes that must still go
  * through websocket_receive() before that position.  The number is 0 if the next byte begins a

@@ -60,10 +60,9 @@ struct loop {
     struct buf  spare[SPARES_MAX]; /* empty, with large memory: for who writes next */
     uint32_t    spares;
     char        read_bytes[READ_BYTES];
-    struct buf  text;            /* what TLS makes of them */
-    struct mono tls_told_again;  /* that a connection with TLS failed: not before */
-    struct mono cert_told_again; /* ... because of the client's certificate, */
-    struct mono key_told_again;  /* ... or a broker's key */
+    struct buf  text;           /* what TLS makes of them */
+    struct mono tls_told_again; /* that a connection with TLS failed: not before */
+    struct mono key_told_again; /* ... because of a broker's key */
 };
 
 /* By sock.c, at a turn's end: send what was written, then destroy; as far as the turn goes. */

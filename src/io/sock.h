@@ -47,6 +47,9 @@ struct sock_events {
     void (*doubted)(void *ctx);
     /* After sock_probe(): the other side is there. */
     void (*present)(void *ctx);
+    /* TLS has failed, and the sock closes.  `certificate_remedy` is NULL unless the client's
+     * certificate was refused.  Returns true if the failure is logged.  May be NULL. */
+    bool (*tls_failed)(void *ctx, const char *problem, const char *certificate_remedy);
     /* The end of it: OK when we closed it; TIMEOUT, REFUSED: a dial failed; IO.  The
      * sock is destroyed when this returns. */
     void (*closed)(void *ctx, enum err why);
@@ -124,6 +127,8 @@ void sock_probe(struct sock *s);
 struct tls_keys;
 void sock_begin_tls(struct sock *s, const struct tls_keys *keys, struct str first);
 bool sock_has_tls(const struct sock *s);
+/* Returns true if the handshake has succeeded, or has failed with a reason. */
+bool sock_is_tls_settled(const struct sock *s);
 /* As tls_client_name(). */
 MUST_USE bool sock_client_name(const struct sock *s, uint32_t i, struct buf *name);
 /* As tls_client_until_s() and tls_client_is_checked(); a sock without TLS has no certificate. */

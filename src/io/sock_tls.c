@@ -10,7 +10,7 @@ enum {
     ENCRYPT_BYTES_MAX = 64 << 10,
     REFUSAL_MS        = 1000,
     LOG_EVERY_MS      = 60000,
-    CERT_LOG_EVERY_MS = 1000
+
 };
 
 void
@@ -20,7 +20,7 @@ sock_send_tls_output(struct sock *s)
         sock_begin_flight(s);
 }
 
-/* Allows one log line every `ms`, because refused devices and brokers keep retrying.  If it returns
+/* Allows one log line every `ms`, because refused brokers keep retrying.  If it returns
  * true, `from` holds the remote address. */
 static bool
 may_log(const struct sock *s, struct mono *again, uint64_t ms, char from[ENDPOINT_TEXT_BYTES])
@@ -35,20 +35,15 @@ may_log(const struct sock *s, struct mono *again, uint64_t ms, char from[ENDPOIN
     return true;
 }
 
-/* Port scanners cause many failed handshakes, so those are logged at most once a minute, except at
- * the debug level. */
+/* The sock's owner explains the failures of clients.  Others are logged at most once a minute,
+ * except at the debug level. */
 static void
 log_tls_failure(const struct sock *s)
 {
     struct loop *l = s->loop;
     char         from[ENDPOINT_TEXT_BYTES];
-    if (tls_refuses_client(s->tls)) {
-        if (may_log(s, &l->cert_told_again, CERT_LOG_EVERY_MS, from))
-            tracef(TRACE_WARN, "refused the certificate of the client at %s: %s; %s", from,
-                   tls_problem(s->tls), tls_client_remedy(s->tls));
-        return;
-    }
-    if (tls_refuses_broker(s->tls)) {
+    const char  *remedy = tls_refuses_client(s->tls) ? tls_client_remedy(s->tls) : NULL;
+    if (!remedy && tls_refuses_broker(s->tls)) {
         if (may_log(s, &l->key_told_again, LOG_EVERY_MS, from))
             tracef(TRACE_WARN,
                    "refused the key of the broker at %s: it is not that of this cluster; set the "
@@ -56,6 +51,8 @@ log_tls_failure(const struct sock *s)
                    from);
         return;
     }
+    if (s->events->tls_failed && s->events->tls_failed(s->ctx, tls_problem(s->tls), remedy))
+        return;
     bool is_due = mono_reached(loop_now(l), l->tls_told_again);
     tracef(is_due ? TRACE_INFO : TRACE_DEBUG, "a connection with TLS is closed: %s",
            tls_problem(s->tls));
@@ -142,6 +139,13 @@ bool
 sock_has_tls(const struct sock *s)
 {
     return s->tls != NULL;
+}
+
+bool
+sock_is_tls_settled(const struct sock *s)
+{
+    sock_wait_for_tls(s);
+    return s->tls_ended || tls_is_ready(s->tls);
 }
 
 bool

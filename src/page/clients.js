@@ -1,46 +1,118 @@
-// MQTT clients of the broker that answers: those that are connected, and those that will come back.
+// The MQTT clients of all brokers. Administrators also see the last refusals, and can disconnect a client.
 
-import {ask} from "./broker.js";
-import {duration, find, make, many} from "./words.js";
+import {ask, askJson, inPath} from "./broker.js";
+import {age, button, count, dayAndTime, duration, fillTable, find, make, many, visible} from "./words.js";
 
-const PART = 100;
-const body = find("sessions").tBodies[0], note = find("clients-note"), more = find("clients-more");
+const PART = 100, REFUSALS = 50, TYPING_MS = 250, NAME_MAX = 200;
 const VERSION = {3: "MQTT 3.1", 4: "MQTT 3.1.1", 5: "MQTT 5"};
-let next;
+const KIND = {
+  connection: "Connection refused", login: "Login refused", publish: "Message dropped", subscription: "Subscription refused",
+  request: "Request refused", delivery: "Message not delivered", closed: "Connection closed", lost: "Connection lost",
+};
 
-function rowOf(s) {
-  const state = s.moved ? "at another broker now" : s.connected ? `connected, ${VERSION[s.version]}${s.websocket ? " in a browser" : ""}` : `away for ${duration(s.away)}`;
+const search = find("client-id"), note = find("clients-note"), more = find("clients-more"), said = find("clients-said");
+let sessions = [], next = null, isAdmin = false, typing;
+let serial = 0; // of the newest load, which alone may change the view
+
+const twoLines = (first, second) => make("div", "", make("div", "", first), make("div", "note", second));
+const nameOf = s => visible(s.client.length > NAME_MAX ? `${s.client.slice(0, NAME_MAX)}…` : s.client);
+
+async function kick(s, endsSession) {
+  if (endsSession && !confirm(`End the session of “${nameOf(s)}”?\n\nThe client loses its subscriptions and the messages that wait for it.`)) return;
+  try {
+    await ask(`sessions/${inPath(s.client)}?end=${Number(endsSession)}`, {method: "DELETE", once: true});
+    await show();
+    said.textContent = endsSession ? `The session of “${nameOf(s)}” has ended.` : `“${nameOf(s)}” was disconnected. It may connect again.`;
+  } catch (problem) {
+    said.textContent = problem.message;
+  }
+}
+
+function actionsOf(s) {
+  const actions = make("span", "actions");
+  if (isAdmin && s.connected) actions.append(button("Disconnect", () => kick(s, false), `Disconnect ${nameOf(s)}`));
+  if (isAdmin && s.expiry !== 0) actions.append(button("End session", () => kick(s, true), `End session of ${nameOf(s)}`));
+  return actions;
+}
+
+function stateOf(s) {
+  const reason = s.left_reason?.replaceAll("_", " ") ?? "";
+  if (!s.connected) return twoLines(s.ended ? `left ${duration(s.away)} ago` : `away for ${duration(s.away)}`, reason);
+  const since = s.connected_at ? ` for ${age(s.connected_at)}` : "";
+  return twoLines(make("span", "online", `connected${since}`), reason && `before: ${reason}`);
+}
+
+function cellsOfSession(s) {
   const rest = s.filters - s.first_filters.length;
   const topics = s.first_filters.join("\n") + (rest > 0 ? `${s.first_filters.length > 0 ? "\nand " : ""}${many(rest, "filter")}` : "");
-  const follows = make("td", "topics", topics || "nothing");
-  follows.style.whiteSpace = "pre-line";
-  const row = make("tr", s.connected ? "" : "away");
-  row.append(make("td", "", s.client), make("td", "", state), make("td", "", s.user || "–"), follows, make("td", "", String(s.in_flight)));
-  return row;
+  const backlog = typeof s.backlog === "number" ? `${s.backlog_at_most ? "up to " : ""}${count(s.backlog)}` : "–";
+  return [
+    twoLines(nameOf(s), `user ${s.user || "anonymous"}`),
+    stateOf(s),
+    twoLines(s.address ?? "–", s.version ? `${VERSION[s.version]}${s.websocket ? " over WebSocket" : ""}` : ""),
+    s.broker ?? "–",
+    make("span", "topics", topics || "nothing"),
+    twoLines(backlog, s.in_flight > 0 ? `${count(s.in_flight)} in flight` : ""),
+    actionsOf(s),
+  ];
 }
 
-async function load(query, isFirst) {
+const cellsOfRefusal = r => [
+  twoLines(r.client ?? "no client id", r.user ? `user ${r.user}` : ""),
+  twoLines(dayAndTime(Date.parse(r.time)), r.count > 1 ? many(r.count, "time") : ""),
+  twoLines(r.address, `to ${r.broker}`),
+  twoLines(`${KIND[r.kind] ?? r.kind}${r.subject ? `: ${r.subject}` : ""}`, r.detail),
+];
+
+const query = () => `all=1&search=${encodeURIComponent(search.value.trim())}`;
+
+/** Adds the sessions from `from` on to `listed`. A search may get empty parts, so it reads on until it has enough. */
+async function loadSessions(listed, from) {
+  const own = ++serial, wanted = listed.length + PART, isSearch = search.value.trim() !== "";
+  const asked = `sessions?${query()}&ended=${Number(isSearch)}&limit=${PART}`;
   try {
-    const part = await (await ask(`sessions?${query}`)).json();
-    if (isFirst) body.replaceChildren();
-    body.append(...part.sessions.sort((a, b) => b.connected - a.connected || a.client.localeCompare(b.client, "en", {numeric: true})).map(rowOf));
-    next = part.next;
-    find("clients-count").textContent = part.total > 0 ? many(part.total, "client") : "";
-    note.textContent = body.rows.length > 0 ? "" : query.startsWith("client=") ? "This broker has no client of that name. It may be at another one." : `No MQTT client yet. Connect one to ${location.host}: every port of a broker speaks MQTT.`;
+    let part;
+    do {
+      part = await askJson(`${asked}&from=${from}`);
+      if (own !== serial) return;
+      listed = [...listed, ...part.sessions.sort((a, b) => b.connected - a.connected || a.client.localeCompare(b.client, "en", {numeric: true}))];
+      from = part.next;
+    } while (from !== null && listed.length < wanted);
+    const total = from === null ? listed.length : part.total;
+    find("clients-count").textContent = isSearch || total === 0 ? "" : many(total, "client");
+    find("clients-missing").textContent = (part.missing ?? []).map(m => `The clients of ${m.broker} are left out: ${m.detail}.`).join("\n");
+    note.textContent = listed.length > 0 ? "" : isSearch ? "No client matches." : `No MQTT client yet. Connect one to ${location.host}: every port of a broker speaks MQTT.`;
   } catch (problem) {
+    if (own !== serial) return;
     note.textContent = problem.message;
-    next = null;
+    from = null;
   }
+  [sessions, next] = [listed, from];
+  fillTable(find("sessions"), sessions.map(cellsOfSession), sessions);
   more.hidden = next === null;
-  find("sessions").tHead.hidden = body.rows.length === 0;
 }
 
-const all = () => load(`limit=${PART}`, true);
+export async function show() {
+  const own = ++serial;
+  clearTimeout(typing);
+  const answer = await askJson(`refusals?${query()}&limit=${REFUSALS}`, {quiet: true}).catch(() => null);
+  if (own !== serial) return;
+  const refusals = answer?.refusals ?? [];
+  isAdmin = answer !== null;
+  said.textContent = "";
+  find("refused").hidden = !isAdmin;
+  fillTable(find("refusals"), refusals.map(cellsOfRefusal), refusals);
+  find("refusals-note").textContent = refusals.length === REFUSALS ? `These are the newest ${REFUSALS}. Search to find older ones.` :
+    refusals.length > 0 ? "" : search.value.trim() ? "No refusal matches." : "No client has been refused since the brokers started.";
+  await loadSessions([], 0);
+}
+
 find("find-client").addEventListener("submit", event => {
   event.preventDefault();
-  const client = find("client-id").value;
-  client ? load(`client=${encodeURIComponent(client)}`, true) : all();
+  show();
 });
-more.addEventListener("click", () => load(`limit=${PART}&from=${next}`, false));
-
-export const show = all;
+search.addEventListener("input", () => {
+  clearTimeout(typing);
+  typing = setTimeout(show, TYPING_MS);
+});
+more.addEventListener("click", () => loadSessions(sessions, next));

@@ -300,6 +300,20 @@ trace_as(const struct config *c)
 {
     trace_set_levels(&c->trace);
     trace_set_format(c->trace_format, wall_now);
+    trace_show_time(c->log_time);
+}
+
+#define LOG_FILE_REMEDY "create its folder, and let the broker's user write there"
+
+static void
+reopen_log_file(const struct config *c)
+{
+    int error = trace_open_file(c->log_file);
+    if (error != 0)
+        tracef(
+            TRACE_ERROR,
+            "log-file '%s' cannot be opened (%s), so the log stays where it was; " LOG_FILE_REMEDY,
+            c->log_file, strerror(error));
 }
 
 static struct broker_options
@@ -345,6 +359,8 @@ take_facts(struct server *s)
     if (c->mqtt_acks != 1 && s->engine == &engine_embedded) /* NATS has copies before it answers */
         s->facts.mqtt.copies = c->mqtt_acks;
     s->facts.mqtt.skips_missed_qos0 = !c->mqtt_queue_qos0;
+    s->facts.mqtt.logs_connections  = c->log_connections;
+    s->facts.mqtt.publishes_events  = c->client_events;
 }
 
 void
@@ -391,6 +407,7 @@ read_options(struct server *s)
         config_restore(s->config, &was);
         e = ERR_INVALID;
     }
+    reopen_log_file(s->config); /* a mistake in the options must not stop the log's rotation */
     if (e != ERR_OK) {
         tracef(TRACE_ERROR, "%.*s; the options stay as they are", STR_ARG(buf_str(&problem)));
     } else {
@@ -662,6 +679,12 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
         config->threads == CONFIG_AUTO ? threads_default_count() : (uint32_t)config->threads;
     tune_allocator(threads);
     trace_as(config);
+    int log_error = trace_open_file(config->log_file);
+    if (log_error != 0) {
+        buf_sayf(problem, "log-file '%s' cannot be opened (%s); " LOG_FILE_REMEDY, config->log_file,
+                 strerror(log_error));
+        return ERR_IO;
+    }
     uint64_t files = loop_raise_file_limit();
     if (files < FILES_MIN) {
         buf_sayf(problem,

@@ -9,6 +9,7 @@
 #include "core/types/vector.h"
 #include "core/unstored.h"
 #include "front/access.h"
+#include "front/inquiry.h"
 #include "front/take.h"
 #include "io/clock.h"
 #include "server/embedded/embedded.h"
@@ -251,6 +252,18 @@ uint64_t
 embedded_lsn(const struct server *s)
 {
     return broker_journal(s->embedded->broker)->lsn + 1;
+}
+
+bool
+server_topic_at(const struct server *s, uint64_t lsn, struct str *topic)
+{
+    const struct tail_item *item =
+        server_broker(s) ? tail_at(&broker_journal(server_broker(s))->tail, lsn) : NULL;
+    if (!item)
+        return false;
+    const struct msg *m = batch_is_gap(item->batch) ? NULL : &item->batch->msg[lsn - item->lsn];
+    *topic              = m && !(m->flags & MSG_DIGEST_ONLY) ? m->topic : STR("");
+    return true;
 }
 
 uint64_t

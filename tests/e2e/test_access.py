@@ -466,7 +466,7 @@ def test_refusals_do_not_fill_the_disk(broker):
     told = lines() - before
     assert told <= 10 * (time.monotonic() - begin) + 102
     wait_for(lambda: broker.http("GET", "/topics", headers=basic(f"late{time.monotonic()}", "x")) and lines() > before + told)
-    assert sum(map(int, re.findall(r"; (\d+) more since the last line", broker.stderr()))) >= 300 - told
+    wait_for(lambda: sum(map(int, re.findall(r"(\d+) more refusals", broker.stderr()))) >= 300 - told, what="the sum")
 
 
 def test_a_password_is_checked_once_for_all_who_have_it(broker):

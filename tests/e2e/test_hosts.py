@@ -37,7 +37,7 @@ def test_a_name_that_is_not_listed_is_refused(cluster):
         # HTTP/1.0 has no Host, and no browser speaks it.
         raw.send(b"GET /cluster HTTP/1.0\r\n\r\n")
         assert raw.answer()[0] == 200
-    assert "evil" not in broker.stderr()
+    assert "does not answer to the name 'evil.example'" in broker.stderr() and "addressed this broker as" not in broker.stderr()
 
 
 def test_a_page_behind_a_proxy_is_of_the_listed_host(cluster):

@@ -41,6 +41,8 @@ ASKED = {
     "GET /cluster": ("/cluster", "", None, 200),
     "DELETE /cluster/{member}": ("/cluster/127.0.0.1:1", "", None, 404),
     "GET /sessions": ("/sessions", "", None, 200),
+    "DELETE /sessions/{id}": ("/sessions/nobody", "", None, 404),
+    "GET /refusals": ("/refusals?search=nobody-at-all", "", None, 200),
     "GET /sizes": ("/sizes", "", None, 200),
     "GET /users": ("/users", "", None, 200),
     "POST /users/{name}": ("/users/nobody", "", "{}", 404),

@@ -466,10 +466,22 @@ def test_order_within_a_topic(a, b):
         assert [m["id"] for m in broker.read_all("talk")] == [r["id"] for r in receipts]
 
 
+def test_clients_of_other_brokers(a, b):
+    # Broken if the clients of another broker seem not to exist, or a broker cannot disconnect its own.
+    wait_for(lambda: len(b.cluster()["members"]) == 2, what="a heartbeat")
+    with mqtt.Wire(a) as w:
+        w.connect(b"unwanted")
+        assert "unwanted" in a.cli("clients").stdout
+        for words in [], ["kick", "unwanted"]:
+            assert "ask that broker itself" in b.cli("clients", *words).stderr
+        assert a.cli("clients", "end", "unwanted").returncode == 0
+        assert w.read() is None
+
+
 def test_lasting_mqtt_sessions_and_shares(a):
     with mqtt.Wire(a) as w:
         assert w.connect(b"keeper", clean=False) == (0, 3)
-    assert "client 'keeper' is refused: MQTT sessions cannot outlive" in a.stderr()
+    assert "client 'keeper': MQTT sessions cannot outlive" in a.stderr()
     with mqtt.Wire(a) as w:
         w.send(mqtt.packet(0x10, mqtt.text(b"MQTT") + b"\5\2\0\0" + b"\5\x11\0\0\0\x3c" + mqtt.text(b"keeper")))
         _, connack = w.read()

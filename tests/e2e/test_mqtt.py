@@ -207,8 +207,8 @@ def test_a_refused_topic_does_not_end_the_connection(broker):
         for _ in "12":  # nothing else tells its owner, who is to be told once
             old.send(packet(0x32, text(b"$SYS/x") + b"\0\1"))
             assert old.read() == (0x40, b"\0\1")
-        assert broker.stderr().count("a message of client 'old' to 'xxx") == 1
-        assert "'$SYS/x'" not in broker.stderr()
+        assert broker.stderr().count("client 'old', topic 'xxx") == 1
+        assert broker.stderr().count("client 'old', topic '$SYS/x'") == 1
         new.connect(b"new", version=5)
         new.send(packet(0x32, text(long) + b"\0\1\0"))
         assert new.read() == (0x40, b"\0\1\x90")

@@ -154,7 +154,7 @@ def test_wrong_aliases(broker, topic, alias, reason):
     with Wire(broker) as w:
         w.send(connect(b"me"), packet(0x30, text(topic) + b"\x03\x23" + struct.pack("!H", alias) + b"x"))
         assert [w.read()[0], w.read()] == [0x20, (0xE0, bytes([reason]))]
-        assert "client 'me' is disconnected: its topic alias is " in broker.stderr()
+        assert "client 'me': its topic alias is " in broker.stderr()
 
 
 def test_topics_with_a_dollar(broker):

@@ -93,7 +93,7 @@ def test_a_will_has_the_limits_of_other_messages(limited):
                 first, body = w.read()
                 assert (first, body[1], w.read()) == (0x20, reason, None)
                 assert reason == 5 or why.encode() in body
-                assert "client 'me' is refused: " + why in broker.stderr()
+                assert "client 'me': " + why.replace("1026", "1025") in broker.stderr()  # the second size is a repeat
         accepted.send(packet(0xC0))
         assert accepted.read() == (0xD0, b"")
     wait_for(lambda: broker.poll("#")[0], 5, "the will")

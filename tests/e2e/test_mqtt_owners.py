@@ -144,7 +144,7 @@ def test_a_stored_session_is_its_owners_alone(pair):
     here, there = pair
     leave_session(here, "stored", "lamp")
     assert_refuses_strangers(there, "stored")
-    assert "client 'stored' of user 'other': that client id belongs to a session of user 'lamp'. Give" in there.stderr()
+    assert "client 'stored': that client id belongs to a session of user 'lamp'. Give" in there.stderr()
     assert_whole(there, "stored", "lamp")
     assert_refuses_strangers(here, "stored")
 
@@ -266,7 +266,7 @@ def test_refused_clients_do_not_fill_the_log(cluster):
     broker, = make_brokers(cluster, 1)
     with Device(broker, "busy", "lamp"):
         assert {visit(broker, "busy", "other") for _ in range(200)} == {REFUSED}
-    assert 10 <= broker.stderr().count("refused MQTT client") < 100
+    assert 1 <= broker.stderr().count("that client id belongs to") < 10
 
 
 def test_a_session_of_an_older_file_goes_to_the_first_user(cluster):

@@ -349,6 +349,7 @@ def remove_group(scene):
 
 @row("HTTP GET /cluster", MONITOR, path="/cluster", sign='"members"')
 @row("HTTP GET /sessions", MONITOR, path="/sessions", sign='"sessions"')
+@row("HTTP GET /refusals", ADMIN, path="/refusals", sign='"refusals"')
 @row("HTTP GET /metrics", MONITOR, path="/metrics", sign="hearsay_")
 @row("HTTP GET /rates", MONITOR, path="/rates", sign='"intervals"')
 @row("HTTP GET /sizes", ADMIN, path="/sizes", sign='"sizes"')
@@ -372,6 +373,13 @@ def forget_member(scene):
     client = scene.http()
     yield
     return b"no such member" in client.call("DELETE", "/cluster/127.0.0.1:1")[1]
+
+
+@row("HTTP DELETE /sessions/{id}", ADMIN)
+def kick_client(scene):
+    client = scene.http()
+    yield
+    return b"no broker has a session" in client.call("DELETE", "/sessions/nobody")[1]
 
 
 @row("HTTP POST /users/{name}", ADMIN)

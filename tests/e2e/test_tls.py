@@ -478,7 +478,7 @@ def test_certificates_of_clients(cluster, tmp_path):
         wait_for(lambda: time.monotonic() > told + 1)  # a line in each second
         assert publish("a", *sign(folder, "lamp", days=days)) == "000"
         [line] = wait_for(lambda why=why: [line for line in one.stderr().splitlines() if why in line], what=why)
-        assert "refused the certificate of the client at 127.0.0.1:" in line and "; sign a new one" in line
+        assert "refused the connection from 127.0.0.1:" in line and "; sign a new one" in line
         told = time.monotonic()
     lamp = sign(keys, "lamp")
     for name, code in (("lamp", 0), ("mail@example.org", 4)):

@@ -79,11 +79,12 @@ def test_whose_request_it_was(cluster):
                      and "peer" not in line["text"]][-2:]
     assert [line for line in told if line[1] in (first, second)] == [
         ("http", first, 1, "GET /healthz"),
-        ("json", second, 1, "refused"),
+        ("json", second, 1, "refused"), ("server", second, 1, "refused a request from 127.0.0.1"),
         ("http", first, 2, "GET /one"), ("http", first, 2, "answered 404 not_found"),
-        ("json", second, 3, "refused"),
+        ("json", second, 3, "refused"), ("server", second, 3, "refused a request from 127.0.0.1"),
         ("http", first, 3, "POST /topics/x"),
         ("http", first, 4, "GET /topics/%23%23"), ("http", first, 4, "answered 400 bad_filter"),
+        ("server", first, 4, "refused a request from 127.0.0.1"),
     ]
 
 

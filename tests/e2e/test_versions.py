@@ -119,6 +119,13 @@ def test_both_in_one_cluster(cluster, earlier, old_first):
     assert b.poll("x", cursor=cursor)[0] == []
 
 
+def test_the_clients_of_an_earlier_broker(cluster):
+    # Broken if a list that lacks the clients of a broker looks complete.
+    new, old = group(cluster, BIN, build("6bad1acc"))
+    wait_for(lambda: f":{old.port} are left out: that broker runs an older release" in new.cli("clients").stderr)
+    assert "upgrade that broker" in old.cli("clients").stderr
+
+
 def test_qos_0_beside_a_broker_that_does_not_defer(cluster):
     # Broken if the earlier broker gets a flag that it does not know, or a message that our disk lacks.
     new, old = group(cluster, BIN, build("6bad1acc"))

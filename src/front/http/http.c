@@ -57,6 +57,7 @@ request_number(struct conn *c, struct http_conn *h, const struct http_request *r
         return h->requests;
     h->counted                = true;
     struct trace_about before = conn_about(c, ++h->requests);
+    http_set_summary(h, r->method_text, r->path);
     tracef(TRACE_DEBUG, "%.*s %.*s", STR_ARG(r->method_text), STR_ARG(r->path));
     trace_about(before);
     return h->requests;

@@ -113,6 +113,11 @@ struct http_conn {
     struct http_clearing *clearing; /* a DELETE of retained messages, or NULL (http_removal.h) */
 
     bool is_reading_range; /* the server reads a range or a series (http_range.h) */
+
+    /* The start of "METHOD PATH" of the request with the number `summary_of`, for the log.  The
+     * query is left out, because it may hold a secret. */
+    uint32_t summary_of;
+    uint8_t  summary_bytes, summary[123];
 };
 
 /* OK: answered, or an answer will come by http_reply().  BUSY: again later. */
@@ -171,6 +176,8 @@ void http_reply_stream_head(struct conn *c, struct http_conn *h, struct str type
 void http_stream_end(struct conn *c, struct http_conn *h);
 /* Write one answer.  Does not end a solo call. */
 void http_write(struct conn *c, const struct http_reply_as *as, const struct http_said *said);
+/* Sets h->summary for the newest request to the two texts, with a space between them. */
+void http_set_summary(struct http_conn *h, struct str first, struct str second);
 /* Append the text of a problem, of which a line is traced; mark.stream 0: no id. */
 void http_problem_text(struct conn *c, const struct http_reply_as *as, struct buf *out,
                        const struct http_problem *p, struct mark m);

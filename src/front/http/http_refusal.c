@@ -40,6 +40,7 @@ http_check_head(struct conn *c, const struct http_request *r, struct http_reply_
     if (!foreign || hosts_is_same_origin(facts->host, facts->allowed_hosts, r->host, origin) ||
         http_is_member_page(c, origin, &as->origin))
         return str_eq(r->path, STR("/peer")) || http_is_host_allowed(s, r->host, problem, why);
+    http_set_summary(conn_state(c), STR("Origin:"), origin);
     *problem = (struct http_problem){403, "foreign_origin", foreign};
     return false;
 }

@@ -5,6 +5,7 @@
 #include "codec/cursor.h"
 #include "core/types/vector.h"
 #include "front/http/page_draft.h"
+#include "front/refusal.h"
 #include "front/render.h"
 
 #include <string.h>
@@ -152,11 +153,40 @@ http_write_stream_head(struct conn *c, const struct http_reply_as *as, struct st
 }
 
 void
+http_set_summary(struct http_conn *h, struct str first, struct str second)
+{
+    uint8_t *end = h->summary;
+    str_copy(&end, str_cut(first, 0, sizeof h->summary - 1));
+    *end++ = ' ';
+    str_copy(&end, str_cut(second, 0, (size_t)(h->summary + sizeof h->summary - end)));
+    h->summary_bytes = (uint8_t)(end - h->summary);
+    h->summary_of    = h->requests;
+}
+
+/* Working clients get some problems all the time, such as "no message yet", or "not ready" from a
+ * health check.  Those are not reported.  conn_login() reports a wrong login itself. */
+static void
+report_problem(struct conn *c, uint32_t request, const struct http_problem *p)
+{
+    const struct http_conn *h = conn_state(c);
+    struct refusal          r = {.kind = REFUSAL_REQUEST, .code = p->code};
+    if (h->summary_of == request)
+        r.topic = (struct str){h->summary, h->summary_bytes};
+    struct str path = str_cut(r.topic, str_index(r.topic, ' ') + 1, r.topic.n);
+    bool       is_routine =
+        p->status == 404 || p->status == 409 || p->status == 412 ||
+        (p->status == 503 && (str_eq(path, STR("/readyz")) || str_eq(path, STR("/"))));
+    if (!is_routine && strcmp(p->code, "login_refused") != 0)
+        conn_report_refusal(c, &r, "%s", p->detail);
+}
+
+void
 http_problem_text(struct conn *c, const struct http_reply_as *as, struct buf *out,
                   const struct http_problem *p, struct mark m)
 {
     struct trace_about before = conn_about(c, as->request);
     tracef(TRACE_DEBUG, "answered %u %s: %s", p->status, p->code, p->detail);
+    report_problem(c, as->request, p);
     trace_about(before);
     render(out, STR("{\"type\":\"about:blank\",\"title\":"));
     render_text(out, str_of(http_status_text(p->status)));

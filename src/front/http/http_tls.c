@@ -5,10 +5,15 @@
  * points to the mistake. */
 #include "front/http/http.h"
 
+#include "front/refusal.h"
+
 static enum err
 front_bytes(struct conn *c, struct str s)
 {
     (void)s;
+    conn_report_refusal(c, &(struct refusal){.kind = REFUSAL_CONNECTION, .code = "tls_unavailable"},
+                        "it speaks TLS, but the broker has no certificate; switch TLS off in the "
+                        "client, or set tls-cert");
     conn_write(c, STR("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\n"
                       "Connection: close\r\n\r\n"
                       "This port speaks HTTP without TLS: write http://, or give the broker a "

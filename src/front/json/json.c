@@ -116,12 +116,15 @@ where_from(struct json_conn *j, const struct json_request *r, struct subscribe_a
     return why;
 }
 
+/* Sets *filter to the first filter that the client may not use, if there is one. */
 static const char *
-missing_right(const struct conn *c, const struct json_request *r)
+missing_right(const struct conn *c, const struct json_request *r, struct str *filter)
 {
     for (uint32_t i = 0; i < r->topic_count; i++)
-        if (!conn_may_subscribe(c, r->topic[i]))
+        if (!conn_may_subscribe(c, r->topic[i])) {
+            *filter = r->topic[i];
             return "the right \"subscribe\" for this topic is missing: " JSON_ASK_FOR_IT;
+        }
     return NULL;
 }
 
@@ -133,7 +136,8 @@ subscribe(struct conn *c, struct json_conn *j, const struct json_request *r)
                                   .stamp        = r->options.stamp,
                                   .is_early     = r->is_early};
     struct sub           *sub;
-    const char           *why = missing_right(c, r);
+    struct refusal        refusal = {.kind = REFUSAL_SUBSCRIPTION, .code = "request_refused"};
+    const char           *why     = missing_right(c, r, &refusal.topic);
 
     if (!why)
         why = where_from(j, r, &args);
@@ -142,7 +146,7 @@ subscribe(struct conn *c, struct json_conn *j, const struct json_request *r)
         why = e == ERR_UNAVAILABLE ? json_engine_failure(c, e)
                                    : server_limit_text(c, LIMIT_SUBSCRIPTIONS);
     if (why) {
-        json_reply_error(c, j, why, r->ref);
+        json_refuse(c, j, &refusal, why, r->ref);
         return;
     }
     if (!j->sub)
@@ -303,7 +307,10 @@ log_in(struct conn *c, struct json_conn *j, const struct json_request *r)
         return e;
     if (e != ERR_OK) {
         const char *why = "login refused: there is no such user, or the secret is another one";
-        json_reply_error(c, j, e == ERR_UNAVAILABLE ? ACCESS_NEWCOMER_TEXT : why, r->ref);
+        if (e == ERR_UNAVAILABLE)
+            json_reply_error(c, j, ACCESS_NEWCOMER_TEXT, r->ref);
+        else /* conn_login() has reported it */
+            json_refuse(c, j, NULL, why, r->ref);
         return ERR_OK;
     }
     conn_deadline(c, MONO_NEVER);
@@ -515,6 +522,7 @@ static void
 front_ousted(struct conn *c)
 {
     const char *why = "this user was changed: connect and log in again";
+    conn_report_closing(c, "user_changed", why);
     render_error(conn_out(c), str_of(why), (struct mark){0}, STR("")); /* what is due never comes */
     conn_finish(c);
 }
@@ -586,6 +594,8 @@ front_open(struct conn *c)
                                          : MONO_NEVER);
     if (!conn_lacks_tls(c))
         return;
+    conn_report_refusal(c, &(struct refusal){.kind = REFUSAL_CONNECTION, .code = "tls_required"},
+                        "this port requires TLS; switch it on in the client");
     conn_write(c,
                STR("{\"type\":\"error\",\"code\":\"tls_required\",\"error\":\"this broker refuses "
                    "clients without TLS\"}\n"));

@@ -24,6 +24,7 @@
 #include "front/front.h"
 #include "front/json/json_request.h"
 #include "front/background_work.h"
+#include "front/refusal.h"
 
 enum { JSON_KEEP_BYTES = 64 << 10 }; /* an empty buffer keeps at most this much memory */
 
@@ -167,9 +168,13 @@ void json_reply(struct conn *c, struct json_conn *j, struct str line);
  * j->cursor, so neither `why` nor `ref` may point into that buffer. */
 void json_reply_error(struct conn *c, struct json_conn *j, const char *why, struct str ref);
 
-/* Logs at debug level that a request was refused because of `why`.  `request` is the request's
+/* Like json_reply_error(), but reports the refusal as `r`, or not at all if `r` is NULL. */
+void json_refuse(struct conn *c, struct json_conn *j, const struct refusal *r, const char *why,
+                 struct str ref);
+
+/* Reports to the log that a request was refused because of `why`.  `request` is the request's
  * number on this connection, from 1. */
-void json_trace_refusal(const struct conn *c, uint32_t request, const char *why);
+void json_trace_refusal(struct conn *c, uint32_t request, const char *why);
 
 /* ---- json.c ---- */
 

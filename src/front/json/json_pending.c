@@ -54,12 +54,22 @@ json_pending_flush(struct conn *c, struct json_conn *j)
     }
 }
 
-void
-json_trace_refusal(const struct conn *c, uint32_t request, const char *why)
+static const struct refusal bad_request = {.kind = REFUSAL_REQUEST, .code = "request_refused"};
+
+static void
+report_refusal(struct conn *c, uint32_t request, const struct refusal *r, const char *why)
 {
     struct trace_about before = conn_about(c, request);
     tracef(TRACE_DEBUG, "refused: %s", why);
+    if (r)
+        conn_report_refusal(c, r, "%s", why);
     trace_about(before);
+}
+
+void
+json_trace_refusal(struct conn *c, uint32_t request, const char *why)
+{
+    report_refusal(c, request, &bad_request, why);
 }
 
 void
@@ -74,7 +84,14 @@ json_reply(struct conn *c, struct json_conn *j, struct str line)
 void
 json_reply_error(struct conn *c, struct json_conn *j, const char *why, struct str ref)
 {
-    json_trace_refusal(c, j->requests + 1, why);
+    json_refuse(c, j, &bad_request, why, ref);
+}
+
+void
+json_refuse(struct conn *c, struct json_conn *j, const struct refusal *r, const char *why,
+            struct str ref)
+{
+    report_refusal(c, j->requests + 1, r, why);
     buf_reset(&j->cursor);
     render_error(&j->cursor, str_of(why), (struct mark){0}, ref);
     json_reply(c, j, buf_str(&j->cursor));

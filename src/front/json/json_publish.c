@@ -93,10 +93,12 @@ memory_of(struct json_conn *j, struct str message)
 }
 
 static enum err
-refuse_publish(struct conn *c, struct json_conn *j, const char *why, struct str ref)
+refuse_publish(struct conn *c, struct json_conn *j, const char *why, const struct json_request *r)
 {
+    const struct refusal refusal = {
+        .kind = REFUSAL_PUBLISH, .code = "request_refused", .topic = r->topic[0]};
     j->after = AFTER_NONE;
-    json_reply_error(c, j, why, ref);
+    json_refuse(c, j, &refusal, why, r->ref);
     return ERR_OK;
 }
 
@@ -118,14 +120,14 @@ json_publish(struct conn *c, struct json_conn *j, const struct json_request *r)
         item.causal = j->after == AFTER_COVERED ? CAUSAL_YES : CAUSAL_NO;
     }
     if (why)
-        return refuse_publish(c, j, why, r->ref);
+        return refuse_publish(c, j, why, r);
 
     buf_reset(&j->cursor);
     if (r->headers.n > 0)
         render(&j->cursor, r->headers);
     publish_options_write(o, &j->cursor);
     if (j->cursor.n > HEADERS_BYTES_MAX)
-        return refuse_publish(c, j, JSON_HEADERS_TOO_LONG, r->ref);
+        return refuse_publish(c, j, JSON_HEADERS_TOO_LONG, r);
     struct outcome      first;
     struct publish_args args = {.topic   = r->topic[0],
                                 .headers = buf_str(&j->cursor),
@@ -137,7 +139,7 @@ json_publish(struct conn *c, struct json_conn *j, const struct json_request *r)
     if (e == ERR_BUSY || (e == ERR_STALE && json_pending_count(j) > 0))
         return ERR_BUSY; /* a duplicate is answered at once, so it waits for earlier answers */
     if (e != ERR_OK && e != ERR_STALE)
-        return refuse_publish(c, j, json_engine_failure(c, e), r->ref);
+        return refuse_publish(c, j, json_engine_failure(c, e), r);
     j->after = AFTER_NONE;
     json_pending_add(j, item, r->ref);
     if (o->copies != 1)

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "front/mqtt/cluster/takeover.h"
+#include "front/mqtt/explain.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -29,7 +30,6 @@ refuse_connect(struct conn *c, uint8_t version, uint8_t reason, const char *why)
     mqtt_server_of(c)->counts.refused++;
     if (version == 0)
         return;
-    tracef(TRACE_DEBUG, "mqtt: CONNECT is refused: %s (0x%02x)", mqtt_reason_text(reason), reason);
     mqtt_begin(&w, conn_out(c), version, MQTT_CONNACK, 0);
     mqtt_put_u8(&w, 0);
     mqtt_put_u8(&w, version == MQTT_5 ? reason : mqtt_return_code(reason));
@@ -81,14 +81,16 @@ property_number(struct str properties, enum mqtt_property_id id, uint32_t otherw
     return mqtt_property_find(properties, id, &p) ? p.number : otherwise;
 }
 
-/* Refuses the CONNECT.  The text is left out if it would make CONNACK exceed the client's Maximum
- * Packet Size. */
+/* Refuses the CONNECT, and reports it.  `why` may be NULL (explain.h).  The client does not get the
+ * text if it would make CONNACK exceed its Maximum Packet Size. */
 static void
 refuse_with_text(struct conn *c, const struct mqtt_connect *k, uint8_t reason, const char *why)
 {
     enum { CONNACK_BYTES = 16 }; /* length without the text */
-    bool fits = strlen(why) + CONNACK_BYTES <=
-                property_number(k->properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
+    bool fits = why && strlen(why) + CONNACK_BYTES <=
+                           property_number(k->properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
+    mqtt_explain_connect(c, k, reason, why);
+    conn_set_end_code(c, "refused");
     refuse_connect(c, k->version, reason, fits ? why : NULL);
 }
 
@@ -162,11 +164,9 @@ refuse_for_engine(struct conn *c, const struct mqtt_connect *k)
     const struct engine_facts *f   = &server_facts(conn_server(c))->engine;
     const char                *why = session_expiry(c, k) > 0 ? f->lacks[FEATURE_SESSIONS] : NULL;
     uint8_t                    reason = why ? MQTT_NOT_ACCEPTED : MQTT_SERVER_UNAVAILABLE;
-    if (why)
-        tracef(TRACE_INFO, "mqtt: client '%.*s' is refused: %s", STR_ARG(k->client), why);
-    else if (f->unavailable && server_readiness(conn_server(c)).kind == READINESS_ENGINE)
+    if (!why && f->unavailable && server_readiness(conn_server(c)).kind == READINESS_ENGINE)
         why = f->unavailable;
-    else
+    if (!why)
         return false;
     refuse_with_text(c, k, reason, why);
     return true;
@@ -180,7 +180,6 @@ refuse_for_disk(struct conn *c, const struct mqtt_connect *k)
                       "wait for it; use another broker, or try again later";
     if (!mqtt_save_is_full(mqtt_server_of(c)) || (!k->has_will && session_expiry(c, k) == 0))
         return false;
-    tracef(TRACE_INFO, "mqtt: client '%.*s' is refused: %s", STR_ARG(k->client), why);
     refuse_with_text(c, k, MQTT_SERVER_UNAVAILABLE, why);
     return true;
 }
@@ -221,7 +220,6 @@ refuse_for_will(struct conn *c, const struct mqtt_connect *k)
     } else {
         return false;
     }
-    tracef(TRACE_INFO, "mqtt: client '%.*s' is refused: %s", STR_ARG(k->client), why);
     refuse_with_text(c, k, reason, why);
     return true;
 }
@@ -236,10 +234,13 @@ copy_will(struct conn *c, const struct mqtt_connect *k)
     if (!k->has_will)
         return NULL;
     if (is_will_ignored(k)) {
-        tracef(TRACE_INFO,
-               "mqtt: the will of client '%.*s' is ignored, because clients cannot publish below "
-               "$SYS/",
-               STR_ARG(k->client));
+        const struct refusal r = {.kind   = REFUSAL_PUBLISH,
+                                  .code   = "will_ignored",
+                                  .client = k->client,
+                                  .topic  = w->topic};
+        conn_report_refusal(c, &r,
+                            "its will is ignored, because clients cannot publish below $SYS/; "
+                            "choose another topic if the will matters");
         return NULL;
     }
     CHECK(write_will_headers(mqtt, w) == ERR_OK);
@@ -261,7 +262,6 @@ close_old_connection(struct mqtt_session *s, bool is_clean)
     struct conn      *old   = s->conn;
     struct mqtt_conn *m     = conn_state(old);
     bool              sends = s->will && (is_clean || s->will->delay_s == 0);
-    tracef(TRACE_DEBUG, "mqtt: client '%.*s' connected again", STR_ARG(s->client));
     if (!sends)
         mqtt_last_state_keep_birth(s);
     mqtt_session_detach(old, m, sends);
@@ -303,6 +303,7 @@ resume_or_end_session(struct conn *c, struct mqtt_conn *m, struct str client, bo
     *has_ended               = false;
     *s                       = mqtt_session_find(mqtt, client);
     if (*s && (*s)->conn) {
+        mqtt_visit_report_takeover(*s, c);
         close_old_connection(*s, is_clean);
         *s = mqtt_session_find(mqtt, client);
     }
@@ -354,8 +355,10 @@ close_outdated_connection(struct conn *c, const struct mqtt_connect *k)
     if (!s || !s->conn || conn_is_hung_up(c))
         return;
     mqtt_rival_settle(s);
-    if (s->rival == RIVAL_NEWER)
+    if (s->rival == RIVAL_NEWER) {
+        mqtt_visit_report_takeover(s, c);
         close_old_connection(s, k->clean);
+    }
 }
 
 /* Brings the client's session to this broker, if the caller may have it.  The results are those of
@@ -374,7 +377,7 @@ find_session(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, 
         refuse_with_text(c, k, MQTT_NOT_AUTHORIZED,
                          "this client id belongs to a session of another user; choose another id");
     else /* the client has connected elsewhere meanwhile; it may retry here */
-        mqtt_refuse_connect(c, k->version, MQTT_SERVER_BUSY);
+        refuse_with_text(c, k, MQTT_SERVER_BUSY, NULL);
     return ERR_REFUSED;
 }
 
@@ -410,6 +413,8 @@ refuse_for_sessions(struct conn *c, const struct mqtt_connect *k)
     enum { WARN_EVERY_MS = 60000 };
     struct mqtt_server *mqtt = mqtt_server_of(c);
     struct mono         now  = server_now(mqtt->server);
+    mqtt_explain_connect(c, k, MQTT_QUOTA_EXCEEDED,
+                         "this broker has reached its limit of sessions; raise mqtt-clients");
     refuse_with_text(c, k, MQTT_QUOTA_EXCEEDED,
                      "this broker has reached its limit of sessions, mqtt-clients");
     if (!mono_reached(now, mqtt->full_warning_at))
@@ -435,7 +440,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     if (log_in(c, m, k, &reason) == ERR_BUSY)
         return ERR_BUSY;
     if (reason != 0)
-        mqtt_refuse_connect(c, k->version, reason);
+        refuse_with_text(c, k, reason, NULL);
     if (reason != 0 || refuse_for_engine(c, k) || refuse_for_disk(c, k) || refuse_for_will(c, k))
         return ERR_REFUSED;
     if (client.n == 0)
@@ -450,7 +455,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     /* Until this broker has caught up, the session may exist without its knowledge.  A new session
      * in its place would miss messages. */
     if (!s && !k->clean && !server_readiness(mqtt->server).has_caught_up) {
-        mqtt_refuse_connect(c, k->version, MQTT_SERVER_UNAVAILABLE);
+        refuse_with_text(c, k, MQTT_SERVER_UNAVAILABLE, NULL);
         return ERR_REFUSED;
     }
     bool is_present = s;
@@ -477,7 +482,10 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     m->last_input_at      = server_now(mqtt->server);
     conn_deadline(c, m->keep_alive_ms > 0 ? mono_after(m->last_input_at, m->keep_alive_ms)
                                           : MONO_NEVER);
+    mqtt_visit_begin(s, k->client.n == 0);
     if (!accept_connect(c, m, is_present, k->client.n == 0)) {
+        mqtt_explain_connect(c, k, MQTT_PACKET_TOO_LARGE,
+                             "its Maximum Packet Size is too small even for CONNACK; raise it");
         mqtt_session_detach(c, m, false);
         return ERR_REFUSED;
     }

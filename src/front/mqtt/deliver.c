@@ -162,6 +162,12 @@ write_publish(struct conn *c, struct mqtt_conn *m, const struct sending *s)
         return true;
     }
     mqtt->counts.too_long++;
+    conn_report_refusal(
+        c,
+        &(struct refusal){.kind = REFUSAL_DELIVERY, .code = "too_large", .topic = s->entry->topic},
+        "the message exceeds the client's Maximum Packet Size of %u bytes; raise that in the "
+        "client",
+        m->bytes_max);
     if (is_new)
         forget_last_alias(m);
     return false;
@@ -688,9 +694,9 @@ mqtt_on_ack(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         /* An inherited flight may come from a copy of the session that lags behind the client. */
         if (flight->is_inherited || (p->type == MQTT_PUBCOMP && m->has_extra_pubrel))
             return ERR_OK;
-        return mqtt_fail_with_text(
-            c, m, MQTT_PROTOCOL_ERROR,
-            "its acknowledgement is of the wrong kind for the message with this packet id");
+        return mqtt_fail_with_text(c, m, MQTT_PROTOCOL_ERROR,
+                                   "its acknowledgement is of the wrong kind for the message with "
+                                   "this packet id; update the client's MQTT library");
     }
     if (p->type == MQTT_PUBREC && p->reason < MQTT_UNSPECIFIED) {
         on_pubrec(c, m, flight, p->id);

@@ -269,8 +269,9 @@ begin_read(struct conn *c, struct mqtt_conn *m)
                         str_of(subscriptions_find(&s->subscriptions, filter[0])->history), &args);
     mem_free(filter);
     if (e == ERR_LIMIT)
-        tracef(TRACE_INFO, "mqtt: client '%.*s' gets no history: %s", STR_ARG(s->client),
-               server_limit_text(c, LIMIT_SUBSCRIPTIONS));
+        conn_report_refusal(
+            c, &(struct refusal){.kind = REFUSAL_SUBSCRIPTION, .code = "quota_exceeded"},
+            "it gets no history: %s", server_limit_text(c, LIMIT_SUBSCRIPTIONS));
     if (e != ERR_OK)
         end_read(c, s);
 }

@@ -28,8 +28,8 @@ mqtt_last_parse(struct str from)
 static void
 fail_search(struct conn *c, struct mqtt_conn *m, uint8_t reason, const char *why)
 {
-    tracef(TRACE_INFO, "mqtt: client '%.*s' cannot get the last messages now: %s",
-           STR_ARG(m->session->client), why);
+    conn_report_refusal(c, &(struct refusal){.kind = REFUSAL_CLOSED, .code = "history_unavailable"},
+                        "it cannot get the last messages now: %s; try again later", why);
     m->fail_reason = reason;
     conn_again(c);
 }

@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "front/mqtt/explain.h"
 #include "front/mqtt/preparse.h"
 #include "front/mqtt/cluster/takeover.h"
 #include "front/websocket.h"
@@ -34,7 +35,7 @@ enum {
 enum err
 mqtt_fail(struct conn *c, struct mqtt_conn *m, uint8_t reason)
 {
-    return mqtt_fail_with_text(c, m, reason, mqtt_reason_text(reason));
+    return mqtt_fail_with_text(c, m, reason, NULL);
 }
 
 enum err
@@ -42,8 +43,7 @@ mqtt_fail_with_text(struct conn *c, struct mqtt_conn *m, uint8_t reason, const c
 {
     if (!m->session)
         return ERR_PROTO;
-    tracef(TRACE_INFO, "mqtt: client '%.*s' is disconnected: %s (0x%02x)",
-           STR_ARG(m->session->client), why, reason);
+    mqtt_explain_closing(c, reason, why);
     mqtt_session_detach(c, m, true);
     mqtt_put_disconnect(conn_out(c), m->version, reason);
     return ERR_PROTO;
@@ -59,6 +59,11 @@ handle_disconnect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet 
             return mqtt_fail(c, m, MQTT_PROTOCOL_ERROR);
         m->session->expiry_s = expiry.number;
     }
+    if (p->reason >= MQTT_UNSPECIFIED)
+        conn_report_refusal(c, &(struct refusal){.kind = REFUSAL_LOST, .code = "client_error"},
+                            "it sent DISCONNECT with the error 0x%02x (%s); see the client's log",
+                            p->reason, mqtt_reason_text(p->reason));
+    conn_set_end_code(c, "disconnected");
     if (p->reason == MQTT_SUCCESS)
         mqtt_last_state_keep_birth(m->session);
     mqtt_session_detach(c, m, p->reason != MQTT_SUCCESS);
@@ -143,8 +148,9 @@ handle_packet(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
 }
 
 static enum err
-refuse_packet(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
+refuse_packet(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, size_t bytes_max)
 {
+    mqtt_explain_packet(c, p, bytes_max);
     if (!m->session && p->type == MQTT_CONNECT)
         mqtt_refuse_connect(c, p->connect.version, p->reason);
     return mqtt_fail(c, m, p->reason);
@@ -211,7 +217,7 @@ handle_packets(struct conn *c, struct mqtt_conn *m, struct str in, size_t *taken
         if (e == ERR_MORE)
             return e;
         if (e != ERR_OK)
-            return refuse_packet(c, m, &p);
+            return refuse_packet(c, m, &p, bytes_max);
         m->is_connect_last = !m->session && used == rest.n;
         bool is_large      = p.type == MQTT_PUBLISH && p.publish.payload.n > BATCH_BODY_BYTES_MAX &&
                         in.p == buf_str(&m->in).p;
@@ -388,6 +394,16 @@ front_deadline(struct conn *c)
         conn_deadline(c, end);
         return;
     }
+    if (m->session)
+        conn_report_refusal(c,
+                            &(struct refusal){.kind = REFUSAL_CLOSED, .code = "keep_alive_timeout"},
+                            "it was silent for longer than its keep alive of %u s allows; check "
+                            "its power and its network, or raise its keep alive",
+                            m->session->visit.keep_alive_s);
+    else
+        conn_report_closing(
+            c, "connect_timeout",
+            "its CONNECT did not arrive in time; check its network, or raise mqtt-connect-time");
     enum err e = mqtt_fail(c, m, MQTT_KEEP_ALIVE_TIMEOUT);
     (void)e; /* the conn closes in any case */
     conn_finish(c);
@@ -412,6 +428,8 @@ front_user_changed(struct conn *c)
     struct mqtt_conn *m = conn_state(c);
     if (!m->session)
         return;
+    conn_report_closing(c, "user_changed",
+                        "its user was changed or removed; the client has to log in again");
     enum err e = mqtt_fail(c, m, MQTT_NOT_AUTHORIZED);
     (void)e; /* the conn closes in any case */
     conn_finish(c);
@@ -438,7 +456,21 @@ front_missed(struct conn *c, uint64_t ref, const struct outcome *o)
 static void
 front_gone(struct conn *c)
 {
-    mqtt_session_detach(c, conn_state(c), true);
+    struct mqtt_conn *m = conn_state(c);
+    if (m->session)
+        mqtt_visit_report_loss(m->session);
+    else if (m->version == 0 && m->in.n > 0 && server_stop_phase(conn_server(c)) == STOP_NONE)
+        conn_report_refusal(c, &(struct refusal){.kind = REFUSAL_LOST, .code = "connection_lost"},
+                            "it ended before its CONNECT was complete and answered; check the "
+                            "client's network and timeout");
+    mqtt_session_detach(c, m, true);
+}
+
+static struct str
+front_client_id(const struct conn *c)
+{
+    const struct mqtt_conn *m = conn_state(c);
+    return m && m->session ? m->session->client : STR("");
 }
 
 static void
@@ -493,7 +525,8 @@ front_may_share(struct conn *c, struct encoded_output *output)
     .kept = front_kept, .end = front_end, .resume = front_resume,                                  \
     .answer = mqtt_on_publish_outcome, .ready = front_ready, .deadline = front_deadline,           \
     .standing = mqtt_retained_on_page, .minds_expiry = true, .missed = front_missed,               \
-    .gone = front_gone, .ousted = front_user_changed, .close = front_close
+    .gone = front_gone, .ousted = front_user_changed, .client_id = front_client_id,                \
+    .close = front_close
 
 const struct front front_mqtt = {
     .name      = "mqtt",

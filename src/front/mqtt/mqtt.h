@@ -34,6 +34,7 @@
 #include "front/mqtt/absence.h"
 #include "front/mqtt/copies.h"
 #include "front/mqtt/deliver.h"
+#include "front/mqtt/events.h"
 #include "front/mqtt/flight.h"
 #include "front/mqtt/headers.h"
 #include "front/mqtt/persist/save.h"
@@ -53,6 +54,7 @@
 #include "front/mqtt/cluster/qos2_dedup.h"
 #include "front/mqtt/cluster/wills.h"
 #include "front/mqtt/subscriptions.h"
+#include "front/mqtt/visits.h"
 #include "front/take.h"
 
 enum {
@@ -262,6 +264,9 @@ struct mqtt_session {
 
     /* The user to whom the session belongs. */
     struct mqtt_owner owner;
+
+    /* The current or last connection, as operators see it. */
+    struct mqtt_visit visit;
 };
 
 /* ---- a connection ---- */
@@ -409,10 +414,6 @@ struct mqtt_conn {
      * packet has to wait. */
     bool is_bridge, is_paused;
 
-    /* The broker has refused a publish of this conn.  Later refusals are logged only at debug
-     * level. */
-    bool has_refused;
-
     /* A publish has failed, and the conn is about to be closed so that the client resends it.  No
      * later publish may be stored, or it would overtake that one. */
     bool ignores_publishes;
@@ -470,7 +471,7 @@ struct mqtt_server {
     struct buf        text, payload, own_properties;
     struct mqtt_match match;
 
-    /* The state of the modules in persist/, cluster/ and share/, and of sys.h and owner.h. */
+    /* The state of the modules in persist/, cluster/ and share/, and of others in this folder. */
     struct mqtt_saver       saver;
     struct mqtt_records     records;
     struct mqtt_checkpoint  checkpoint;
@@ -481,7 +482,8 @@ struct mqtt_server {
     struct mqtt_dedup       dedup;
     struct mqtt_restart     restart;
     struct mqtt_sys         sys;
-    struct mqtt_denials     denials;
+    struct mqtt_events      events;
+    struct ended_visits    *ended_visits;
     struct mqtt_copies      copies;
 };
 
@@ -517,7 +519,7 @@ mqtt_flights_max(const struct conn *c)
  * caller passes the result on to the server, or calls conn_finish(). */
 MUST_USE enum err mqtt_fail(struct conn *c, struct mqtt_conn *m, uint8_t reason);
 
-/* Like mqtt_fail(), but logs `why` instead of the name of the reason code. */
+/* Like mqtt_fail(), but logs `why` as the cause and remedy (explain.h). */
 MUST_USE enum err mqtt_fail_with_text(struct conn *c, struct mqtt_conn *m, uint8_t reason,
                                       const char *why);
 

@@ -7,15 +7,7 @@
 #include "core/types/types_record.h"
 #include "front/mqtt/mqtt.h"
 
-#include <stdio.h>
 #include <string.h>
-
-enum {
-    LOG_EVERY_MS = 1000,
-    LOG_AT_ONCE  = 10,
-    /* A longer client id is truncated in the log, so that the remedy always fits into the line. */
-    LOG_CLIENT_BYTES = 100,
-};
 
 /* ---- the rule ---- */
 
@@ -181,22 +173,13 @@ mqtt_owner_judge_takeover(const struct conn *c, const struct mqtt_session *own, 
 void
 mqtt_owner_log_denial(struct conn *c, struct str client, const struct mqtt_owner *owner)
 {
-    struct mqtt_denials *d        = &mqtt_server_of(c)->denials;
-    struct mono          now      = server_now(conn_server(c));
-    struct mono          from     = mono_reached(now, d->logged_until) ? now : d->logged_until;
-    char                 more[48] = "";
-    if (mono_since(from, now) >= LOG_AT_ONCE * LOG_EVERY_MS) {
-        d->unlogged++;
-        return;
-    }
-    if (d->unlogged > 0)
-        snprintf(more, sizeof more, " (%u more since the last line)", d->unlogged);
-    *d                     = (struct mqtt_denials){.logged_until = mono_after(from, LOG_EVERY_MS)};
-    const struct str shown = str_cut(client, 0, LOG_CLIENT_BYTES), caller = conn_caller_name(c);
-    const struct str name = mqtt_owner_name(owner);
-    tracef(TRACE_WARN,
-           "refused MQTT client '%.*s' of user '%.*s': that client id belongs to a session of user "
-           "'%.*s'. Give the client another id, or end the session by connecting once with that id "
-           "and a clean start, as its owner or as an administrator%s",
-           STR_ARG(shown), STR_ARG(caller), STR_ARG(name), more);
+    const struct refusal r = {.kind       = REFUSAL_CONNECTION,
+                              .code       = "client_id_of_other_user",
+                              .client     = client,
+                              .user       = conn_caller_name(c),
+                              .is_warning = true};
+    conn_report_refusal(c, &r,
+                        "that client id belongs to a session of user '%.*s'. Give the client "
+                        "another id, or end the session with 'hearsay clients end ID'",
+                        STR_ARG(mqtt_owner_name(owner)));
 }

@@ -34,14 +34,6 @@ struct mqtt_owner {
     uint8_t name[OWNER_BYTES_MAX];
 };
 
-/* Limits the rate of log lines about refused clients, as a leaky bucket.  Each line moves
- * `logged_until` one second further into the future, and no line is written while that time is ten
- * seconds or more ahead. */
-struct mqtt_denials {
-    struct mono logged_until;
-    uint32_t    unlogged; /* refusals since the last line */
-};
-
 enum owner_verdict {
     OWNER_RESUME,  /* CONNECT proceeds as the client asked */
     OWNER_REPLACE, /* CONNECT ends the session, as with Clean Start */
@@ -84,8 +76,7 @@ void mqtt_owner_claim(struct mqtt_session *s, const struct conn *c);
 enum owner_verdict mqtt_owner_judge_takeover(const struct conn *c, const struct mqtt_session *own,
                                              struct taken *taken, struct mqtt_owner *owner);
 
-/* Logs a refused CONNECT together with the remedy.  After a burst of ten lines, it logs at most one
- * line a second. */
+/* Reports a CONNECT that is refused because the session belongs to `owner` (front/refusal.h). */
 void mqtt_owner_log_denial(struct conn *c, struct str client, const struct mqtt_owner *owner);
 
 #endif

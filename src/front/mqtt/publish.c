@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "core/types/types_record.h"
+#include "front/mqtt/explain.h"
 
 #include <string.h>
 
@@ -171,6 +172,8 @@ mqtt_on_publish_outcome(struct conn *c, uint64_t ref, const struct outcome *o)
 {
     struct mqtt_conn *m = conn_state(c);
     CHECK(ref >= m->ack_first && ref < m->ack_next);
+    if (o->err != ERR_OK)
+        mqtt_explain_unstored(c, STR(""), o->err);
     if (!m->session)
         mqtt_server_on_late_answer(mqtt_server_of(c), ref, o->err);
     struct queued_ack *a = &m->acks[ref % m->ack_cap];
@@ -247,19 +250,6 @@ find_topic(struct mqtt_conn *m, const struct mqtt_packet *p, struct str *topic)
     return 0;
 }
 
-/* Only a conn's first refusal is logged at the normal level, because some clients repeat a
- * forbidden publish all day. */
-static void
-log_refusal(struct mqtt_conn *m, struct str topic, uint8_t reason)
-{
-    tracef(m->has_refused ? TRACE_DEBUG : TRACE_INFO,
-           "mqtt: a message of client '%.*s' to '%.*s' is dropped: %s (0x%02x)%s",
-           STR_ARG(m->session->client), STR_ARG(str_cut(topic, 0, TOPIC_BYTES_MAX)),
-           mqtt_reason_text(reason), reason,
-           m->has_refused ? "" : "; --trace debug shows the next ones of this connection");
-    m->has_refused = true;
-}
-
 /* Checks the message and passes it to the server.  Returns OK, BUSY or an error.  After an error,
  * *ack has the reason code, and says whether the fault is the broker's. */
 static enum err
@@ -284,7 +274,7 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
         reason = MQTT_QUOTA_EXCEEDED;
     if (reason != 0) {
         mqtt_server_of(c)->counts.refused_messages++;
-        log_refusal(m, topic, reason);
+        mqtt_explain_publish(c, reason, topic, p->publish.payload.n);
         ack->reason = m->version == MQTT_5 ? reason : MQTT_SUCCESS;
         return ERR_REFUSED;
     }
@@ -292,6 +282,7 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
      * then resends the refused message, so no later one may be stored before it. */
     if (ack->wait == ACK_WAITS_FOR_COPIES &&
         (!mqtt_copies_are_possible(c) || (m->copies_wait && m->queued_failure_count > 0))) {
+        mqtt_explain_publish(c, MQTT_NOT_ACCEPTED, topic, p->publish.payload.n);
         fail_ack(m, ack, MQTT_NOT_ACCEPTED);
         return ERR_UNAVAILABLE;
     }
@@ -309,6 +300,7 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
                           : server_publish(c, &args, m->ack_next);
     if (e == ERR_OK || e == ERR_BUSY)
         return e;
+    mqtt_explain_unstored(c, topic, e);
     if (e == ERR_LIMIT)
         ack->reason = m->version == MQTT_5 ? MQTT_QUOTA_EXCEEDED : MQTT_SUCCESS;
     else
@@ -346,10 +338,12 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     struct str                  topic;
     uint8_t                     wrong = find_topic(m, p, &topic);
     if (wrong != 0)
-        return mqtt_fail_with_text(c, m, wrong,
-                                   wrong == MQTT_PROTOCOL_ERROR
-                                       ? "its topic alias is unknown on this connection"
-                                       : "its topic alias is 0 or above the maximum");
+        return mqtt_fail_with_text(
+            c, m, wrong,
+            wrong == MQTT_PROTOCOL_ERROR
+                ? "its topic alias is unknown on this connection; the client has to send the topic "
+                  "again after it reconnects"
+                : "its topic alias is 0 or above the maximum; use aliases from 1 to 32");
     /* A refusal would send the client to another broker before its earlier messages are there.  So
      * a stopping broker ignores the packet, and the client resends it after the conn has closed. */
     if (server_stop_phase(conn_server(c)) != STOP_NONE || m->ignores_publishes)

@@ -40,6 +40,8 @@ mqtt_server_new(struct server *s)
     mqtt_replicas_init(mqtt);
     mqtt_dedup_init(mqtt);
     mqtt_copies_init(mqtt);
+    mqtt_events_init(mqtt);
+    mqtt->ended_visits = mem_new(sizeof *mqtt->ended_visits);
     buf_init(&mqtt->text, 0);
     buf_init(&mqtt->own_properties, 0);
     buf_init(&mqtt->payload, 0);
@@ -84,6 +86,8 @@ mqtt_server_free(struct mqtt_server *mqtt)
     mqtt_last_states_fini(mqtt);
     mqtt_checkpoint_fini(mqtt);
     mqtt_dedup_fini(mqtt);
+    mqtt_events_fini(mqtt);
+    mem_free(mqtt->ended_visits);
     buf_fini(&mqtt->text);
     buf_fini(&mqtt->own_properties);
     buf_fini(&mqtt->payload);
@@ -247,6 +251,7 @@ end_session(struct mqtt_session *s)
     mqtt_records_end_session(s);
     mqtt_save_drop_session(s);
     mqtt_replica_end(s);
+    mqtt_visit_keep(s);
     free_session(s);
 }
 
@@ -333,6 +338,7 @@ mqtt_session_detach(struct conn *c, struct mqtt_conn *m, bool sends_will)
     struct mono          now = server_now(conn_server(c));
     if (!s)
         return;
+    mqtt_visit_end(s);
     mqtt_session_update_seen(s);
     mqtt_rival_on_disconnect(s);
     mqtt_position_pin(s); /* while the subscription can still tell the position */

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "core/topics/filter.h"
 #include "core/types/vector.h"
+#include "front/mqtt/explain.h"
 #include "front/mqtt/last.h"
 #include "front/mqtt/mqtt.h"
 
@@ -173,7 +174,7 @@ find_from(struct str properties)
  * refusing the filter.  A shared subscription cannot have history, because its members have one
  * position in common. */
 static uint8_t
-parse_history(const struct mqtt_session *s, struct str from, bool is_shared)
+parse_history(const struct mqtt_session *s, struct str filter, struct str from, bool is_shared)
 {
     struct buf *history = &server_mqtt(s->server)->text;
     buf_reset(history);
@@ -188,8 +189,10 @@ parse_history(const struct mqtt_session *s, struct str from, bool is_shared)
                       : "it must be 'earliest', a time such as 10m, or a cursor";
     if (!why)
         return 0;
-    tracef(TRACE_INFO, "mqtt: client '%.*s' is refused history from '%.*s': %s", STR_ARG(s->client),
-           STR_ARG(from), why);
+    conn_report_refusal(
+        s->conn,
+        &(struct refusal){.kind = REFUSAL_SUBSCRIPTION, .code = "bad_history", .topic = filter},
+        "it cannot get history from '%.*s': %s", STR_ARG(str_cut(from, 0, 40)), why);
     return MQTT_NOT_ACCEPTED;
 }
 
@@ -232,9 +235,11 @@ apply_filters(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p,
         struct subscriptions *all    = is_shared ? &m->session->shared : &m->session->subscriptions;
         bool                  is_new = !subscriptions_find(all, f.text);
         if (refusal == 0)
-            refusal = parse_history(m->session, from, is_shared);
+            refusal = parse_history(m->session, f.text, from, is_shared);
         if (refusal == 0 && is_new)
             refusal = add_filter(c, m, a, f.text, is_shared);
+        if (refusal != 0 && refusal != MQTT_NOT_ACCEPTED) /* parse_history() reports its own */
+            mqtt_explain_filter(c, f.text, refusal, NULL);
         struct subscription *subscription = refusal == 0 ? subscriptions_find(all, f.text) : NULL;
         if (subscription)
             apply_options(m, subscription, &f, id.number);
@@ -304,9 +309,9 @@ mqtt_subscribe(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     m->cache.is_known        = false;
     apply_filters(c, m, p, a);
     if (add_to_server(c, m, a) != ERR_OK) {
-        tracef(TRACE_WARN, "mqtt: client '%.*s' is refused %u filters: %s",
-               STR_ARG(m->session->client), a->count, server_limit_text(c, LIMIT_SUBSCRIPTIONS));
         for (uint32_t i = 0; i < a->count; i++) {
+            mqtt_explain_filter(c, a->text[i], MQTT_QUOTA_EXCEEDED,
+                                server_limit_text(c, LIMIT_SUBSCRIPTIONS));
             mqtt_server_of(c)->counts.filters--;
             subscriptions_remove(&m->session->subscriptions, a->text[i]);
             mqtt_save_drop_subscription(m->session, a->text[i]);
@@ -456,8 +461,7 @@ mqtt_resubscribe_step(struct conn *c, struct mqtt_conn *m)
         e = server_subscribe(c, &first, 0, &m->sub);
     j->next += n;
     if (e != ERR_OK) { /* the session keeps its position */
-        tracef(TRACE_WARN, "mqtt: client '%.*s' cannot go on: %s", STR_ARG(s->client),
-               server_limit_text(c, LIMIT_SUBSCRIPTIONS));
+        mqtt_explain_closing(c, MQTT_QUOTA_EXCEEDED, server_limit_text(c, LIMIT_SUBSCRIPTIONS));
         m->fail_reason = MQTT_QUOTA_EXCEEDED;
     }
     if (e != ERR_OK || j->next < j->count) {

@@ -51,6 +51,10 @@ receive_frames(struct conn *c, struct str s)
         m->web_framed = conn_out(c)->n;
     }
     buf_fini(&answers);
+    if (end != ERR_OK && !websocket_was_closed(m->web))
+        conn_report_closing(
+            c, "bad_websocket_frame",
+            "it sent a text frame or a malformed frame; send MQTT in binary WebSocket frames");
     return e != ERR_OK ? e : end;
 }
 

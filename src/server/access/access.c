@@ -12,10 +12,10 @@
 #include "server/access/access.h"
 
 #include "base/blob.h"
-#include "base/digits.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/trace.h"
+#include "front/refusal.h"
 #include "io/file.h"
 #include "server/access/access_private.h"
 
@@ -134,53 +134,23 @@ access_drop_user(struct conn *c)
     }
 }
 
-/* Returns whether the name has the form of a secret from secret_make(). Some devices send their
- * secret as the user name, and it must not appear in the log. */
-static bool
-is_like_secret(struct str name)
-{
-    size_t n = 0;
-    while (n < name.n && digits_hex_value(name.p[n]) >= 0)
-        n++;
-    return n == name.n && n == SECRET_TEXT_BYTES - 1;
-}
-
-/* Limits the rate of log lines, so that a caller without a login cannot fill the disk. */
-static bool
-may_log_refusal(struct access *a, struct mono now)
-{
-    struct mono from = mono_reached(now, a->refusals_logged_until) ? now : a->refusals_logged_until;
-    if (mono_since(from, now) >= REFUSAL_LOG_BURST * REFUSAL_LOG_MS) {
-        a->refusals_unlogged++;
-        return false;
-    }
-    a->refusals_logged_until = mono_after(from, REFUSAL_LOG_MS);
-    return true;
-}
-
+/* Only the log says whether the user exists; the client must not learn that. */
 static enum err
 refuse_login(struct conn *c, const struct login *l, uint64_t who)
 {
-    struct access  *a     = c->server->access;
-    struct mono     now   = server_now(a->server);
-    uint32_t        count = failures_add(&a->failures, who, now);
-    struct endpoint from;
-    char            text[ENDPOINT_TEXT_BYTES], more[48] = "";
-    if (!may_log_refusal(a, now))
-        return ERR_REFUSED;
-    if (a->refusals_unlogged > 0)
-        snprintf(more, sizeof more, "; %u more since the last line", a->refusals_unlogged);
-    a->refusals_unlogged = 0;
-    sock_remote(c->sock, &from);
-    endpoint_text(&from, text);
-    bool        is_secret = is_like_secret(l->user);
-    const char *quote     = l->user.n > 0 && !is_secret ? "'" : "";
-    struct str  name      = is_secret       ? STR("a secret in the place of a user name")
-                            : l->user.n > 0 ? l->user
-                                            : STR("a token");
-    tracef(TRACE_WARN,
-           "refused the login of %s%.*s%s from %s: no such user, or a wrong secret (%u in a row%s)",
-           quote, STR_ARG(name), quote, text, count, more);
+    struct access       *a = c->server->access;
+    const struct refusal r = {.kind       = REFUSAL_LOGIN,
+                              .code       = "login_refused",
+                              .client     = l->client,
+                              .user       = l->user,
+                              .is_warning = true};
+    const char *why = "there is no such user; correct the login in the client, or add the user "
+                      "with 'hearsay user add'";
+    if (users_find(&a->users, l->user))
+        why = "the password is wrong or missing; correct it in the client, or set a new one with "
+              "'hearsay user set'";
+    conn_report_refusal(c, &r, "%s (%u in a row)", why,
+                        failures_add(&a->failures, who, server_now(a->server)));
     return ERR_REFUSED;
 }
 

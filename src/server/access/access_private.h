@@ -26,9 +26,6 @@ enum {
     LOGINS_ITERATIONS_MAX = 20 * SECRET_ITERATIONS,
     LOGINS_WAKE_MAX       = 4096, /* waiting logins that are resumed in one turn of the loop */
     LOGINS_RETRY_MS       = 250,  /* interval at which waiting logins are examined */
-    /* in the long run, one refused login is logged per this interval */
-    REFUSAL_LOG_MS    = 100,
-    REFUSAL_LOG_BURST = 100, /* refused logins that may be logged in one burst */
     /* delay between a change of users and the check of all connections */
     USERS_SWEEP_MS    = 50,
     USERS_SWEEP_CONNS = 4096, /* connections that are checked in one turn of the loop */
@@ -58,12 +55,7 @@ struct access {
     /* users whose read failed and must be repeated; only the store's thread uses this list */
     struct user_update *unread;
     struct failures     failures;
-    /* The rate limit for logging refused logins. Each logged line adds REFUSAL_LOG_MS to this
-     * value, starting from the current time if the value is in the past. Refusals are not logged
-     * while the value is REFUSAL_LOG_BURST * REFUSAL_LOG_MS or more ahead of the clock. */
-    struct mono    refusals_logged_until;
-    uint32_t       refusals_unlogged; /* refused logins since the last logged one */
-    struct worker *hasher;            /* the hashing thread; NULL until the first slow hash */
+    struct worker      *hasher; /* the hashing thread; NULL until the first slow hash */
     /* the cache of checked passwords; NULL until the first slow hash */
     struct verdict_set *verdicts;
     /* hash iterations that are queued for the hashing thread */

@@ -1,6 +1,7 @@
 #include "server/conn/certificates.h"
 
 #include "base/trace.h"
+#include "front/refusal.h"
 #include "io/clock.h"
 #include "server/server_private.h"
 
@@ -45,14 +46,9 @@ static void
 end_connection(struct conn *c)
 {
     struct trace_about before = conn_about(c, 0);
-    struct endpoint    from;
-    char               text[ENDPOINT_TEXT_BYTES];
-    sock_remote(c->sock, &from);
-    endpoint_text(&from, text);
-    tracef(TRACE_INFO,
-           "ended the connection of the client at %s: its certificate has expired, was revoked, "
-           "or can no longer be verified",
-           text);
+    conn_report_closing(
+        c, "bad_certificate",
+        "its certificate has expired, was revoked, or can no longer be verified; sign a new one");
     if (c->front && c->front->ousted)
         c->front->ousted(c);
     conn_finish(c);

@@ -5,6 +5,7 @@
 #include "base/trace.h"
 #include "core/types/vector.h"
 #include "front/access.h"
+#include "front/refusal.h"
 #include "server/access/access.h"
 #include "server/dispatch/dispatch.h"
 #include "server/peers/peers.h"
@@ -25,19 +26,21 @@ static void          on_drained(void *ctx);
 static void          on_bulk_sent(void *ctx, size_t bytes_waiting);
 static void          on_doubted(void *ctx);
 static void          on_present(void *ctx);
+static bool          on_tls_failed(void *ctx, const char *problem, const char *certificate_remedy);
 static void          on_closed(void *ctx, enum err why);
 
 static const struct sock_events conn_events = {
-    .opened    = on_opened,
-    .bytes     = on_bytes,
-    .parser    = choose_parser,
-    .ended     = on_ended,
-    .leaving   = on_leaving,
-    .drained   = on_drained,
-    .bulk_sent = on_bulk_sent,
-    .doubted   = on_doubted,
-    .present   = on_present,
-    .closed    = on_closed,
+    .opened     = on_opened,
+    .bytes      = on_bytes,
+    .parser     = choose_parser,
+    .ended      = on_ended,
+    .leaving    = on_leaving,
+    .drained    = on_drained,
+    .bulk_sent  = on_bulk_sent,
+    .doubted    = on_doubted,
+    .present    = on_present,
+    .tls_failed = on_tls_failed,
+    .closed     = on_closed,
 };
 
 static struct conn *
@@ -121,6 +124,33 @@ front_name(const struct conn *c)
 }
 
 static void
+report_refused(struct conn *c, const char *code, const char *text)
+{
+    conn_report_refusal(c, &(struct refusal){.kind = REFUSAL_CONNECTION, .code = code}, "%s", text);
+}
+
+#define TLS_REMEDY                                                                                 \
+    "check that the client trusts the broker's certificate, uses a name that is in it, and has "   \
+    "the right time"
+
+static bool
+on_tls_failed(void *ctx, const char *problem, const char *certificate_remedy)
+{
+    struct conn   *c = ctx;
+    struct refusal r = {.kind       = c->front ? REFUSAL_CLOSED : REFUSAL_CONNECTION,
+                        .code       = certificate_remedy ? "bad_certificate" : "tls_failed",
+                        .is_warning = certificate_remedy != NULL};
+    if (!c->touched || c->front == &front_peer) /* the other side is no client */
+        return false;
+    if (certificate_remedy)
+        conn_report_refusal(c, &r, "its certificate is not accepted: %s; %s", problem,
+                            certificate_remedy);
+    else
+        conn_report_refusal(c, &r, "TLS failed: %s; " TLS_REMEDY, problem);
+    return true;
+}
+
+static void
 on_closed(void *ctx, enum err why)
 {
     struct conn       *c      = ctx;
@@ -128,6 +158,9 @@ on_closed(void *ctx, enum err why)
     struct trace_about before = conn_about(c, 0);
     tracef(TRACE_DEBUG, "%s: closed%s%s", front_name(c), why == ERR_OK ? "" : ": ",
            why == ERR_OK ? "" : err_text(why));
+    if (c->shakes && !life_is_ending(s->life) && !sock_is_tls_settled(c->sock))
+        conn_report_refusal(c, &(struct refusal){.kind = REFUSAL_LOST, .code = "tls_failed"},
+                            "it did not finish the TLS handshake; " TLS_REMEDY);
     if (c->front && c->front->gone)
         c->front->gone(c);
     LIST_EACH(at, &c->subs)
@@ -265,6 +298,9 @@ begin_front(struct conn *c, const struct front *front)
     tell_opened(c);
     if (!front) {
         c->server->counters.conns_unknown_protocol++;
+        report_refused(c, "unknown_protocol",
+                       "its first bytes are not an MQTT CONNECT, HTTP, JSON or TLS; check the "
+                       "protocol and the port in the client");
         conn_close(c);
     } else if (front->open) {
         front->open(c);
@@ -332,9 +368,13 @@ begin_tls(struct conn *c, struct str s)
     touch(c);
     if (c->server->conns.handshakes >= c->server->conns.handshakes_max) {
         c->server->counters.conns_over_limit++;
+        report_refused(
+            c, "too_many_connections",
+            "too many TLS handshakes are under way; try again later, or use another broker");
         conn_close(c); /* each takes 40 KiB, and nothing can be said before its end */
         return true;
     }
+    sock_remote(c->sock, &c->last_remote); /* a client that distrusts us often resets */
     c->shakes = true;
     c->server->conns.handshakes++;
     c->server->counters.conns_tls++;

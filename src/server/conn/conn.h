@@ -72,6 +72,9 @@ struct conn {
     bool                 is_clearing; /* see conn_set_clearing() */
     bool    is_early; /* it was opened before the broker caught up, and has not been admitted yet */
     uint8_t key_wait; /* an enum key_wait */
+
+    struct endpoint last_remote; /* see conn_address() */
+    const char     *end_code;    /* see conn_end_code() */
 };
 
 /* For listener_config. */

@@ -14,8 +14,8 @@
 #include "base/blob.h"
 #include "base/mem.h"
 #include "base/size.h"
-#include "base/trace.h"
 #include "front/pieces.h"
+#include "front/refusal.h"
 #include "server/server_private.h"
 
 enum {
@@ -89,11 +89,10 @@ close_stalled_reader(struct server *s)
     struct large_source *l = SOURCE(s->conns.longs.next);
     if (used <= most + LARGE_BYTES_MAX && mono_since(server_now(s), l->progress_at) < STALLED_MS)
         return;
-    struct trace_about before = conn_about(l->conn, 0);
-    tracef(TRACE_WARN,
-           "a client that does not read a large message is closed, since others wait for "
-           "the memory that it takes");
-    trace_about(before);
+    conn_report_refusal(
+        l->conn, &(struct refusal){.kind = REFUSAL_CLOSED, .code = "too_slow", .is_warning = true},
+        "it does not read a large message, and others wait for the memory that it takes; check the "
+        "client and its network");
     conn_close(l->conn);
     list_remove(&l->in_server); /* so that the next call picks another client */
 }

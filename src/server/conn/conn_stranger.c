@@ -8,6 +8,7 @@
 
 #include "base/trace.h"
 #include "front/access.h"
+#include "front/refusal.h"
 #include "server/access/access.h"
 
 enum {
@@ -32,8 +33,14 @@ owes_answer(const struct conn *c)
 static void
 end_stranger(struct conn *c)
 {
-    tracef(TRACE_DEBUG, "%s: the client did not log in within %d s", c->front->name,
-           CLIENT_HEAD_MS / 1000);
+    /* An HTTP client may just be idle, and each of its refused requests was reported. */
+    if (c->front == &front_http)
+        tracef(TRACE_DEBUG, "%s: the client did not log in within %d s", c->front->name,
+               CLIENT_HEAD_MS / 1000);
+    else
+        conn_report_closing(
+            c, "login_required",
+            "the client has not logged in within 10 s; give it the name and password of a user");
     conn_finish(c);
 }
 

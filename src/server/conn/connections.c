@@ -1,5 +1,6 @@
 #include "server/conn/connections.h"
 
+#include "server/conn/refusal_log.h"
 #include "server/server_private.h"
 
 void
@@ -15,6 +16,7 @@ connections_init(struct server *s)
     list_init(&all->parked);
     list_init(&all->longs);
     input_init(s);
+    all->refusals = refusal_log_new();
     delivery_init(&all->out, s->facts.cluster);
     buf_init(&all->refusal, 0);
 }
@@ -24,6 +26,7 @@ connections_fini(struct connections *all)
 {
     delivery_clear(&all->out);
     tls_keys_free(all->tls);
+    refusal_log_free(all->refusals);
     pool_fini(&all->pool);
     pool_fini(&all->subs);
     pool_fini(&all->waits);

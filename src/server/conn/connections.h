@@ -89,6 +89,9 @@ struct connections {
     size_t unsent;
     size_t held; /* output that fronts are building or keep back: see conn_hold() */
 
+    struct refusal_log *refusals;
+    struct loop_timer   refusals_timer; /* runs while the log owes a sum */
+
     struct hosts_logged hosts_told; /* unknown names in Host headers that were logged already */
 
     struct tls_keys *tls; /* certificate and cluster key; NULL if neither is configured */

@@ -11,7 +11,7 @@
  * requests are never affected. */
 #include "server/server_private.h"
 
-#include "base/trace.h"
+#include "front/refusal.h"
 
 enum {
     INPUT_BYTES_MAX   = 128 << 20,
@@ -81,8 +81,10 @@ on_second_of_turn(void *ctx)
     }
     end_turn(s);
     if (s->conns.input > INPUT_BYTES_MAX) {
-        tracef(TRACE_WARN, "a client that sends a large request too slowly is closed, since others "
-                           "wait for the memory that it takes");
+        conn_report_refusal(
+            c, &(struct refusal){.kind = REFUSAL_CLOSED, .code = "too_slow", .is_warning = true},
+            "it sends a large request too slowly, and others wait for the memory that it takes; "
+            "check the client and its network");
         conn_close(c);
     }
     resume_next_conn(s);

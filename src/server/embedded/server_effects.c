@@ -5,6 +5,7 @@
 #include "server/dispatch/dispatch.h"
 #include "server/embedded/embedded.h"
 #include "server/keys.h"
+#include "server/peers/inquiries.h"
 #include "server/peers/peers.h"
 #include "server/peers/server_take.h"
 
@@ -190,6 +191,8 @@ carry_out(struct server *s, const struct effect *e)
             mqtt_server_on_share_frame(s->mqtt, &e->group.route.from, e->group.text);
         else if (str_starts(e->group.text, STR(DELETING_FRAME)))
             deleting_on_frame(s, &e->group.route.from, e->group.text);
+        else if (str_starts(e->group.text, STR(INQUIRY_FRAME)))
+            inquiries_on_frame(s->peers->inquiries, &e->group.route.from, e->group.text);
         else
             dispatch_on_frame(s, e);
         return;

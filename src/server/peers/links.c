@@ -751,6 +751,18 @@ peer_bulk_sent(struct conn *c, size_t bytes_waiting)
     tell_sent(c);
 }
 
+size_t
+peer_longest_queue_bytes(const struct server *s)
+{
+    size_t longest = 0;
+    for (uint32_t i = 0; i < LINKS_MAX; i++) {
+        const struct peer *p = s->peers->link[i] ? s->peers->link[i]->state : NULL;
+        if (p && p->queue.bytes > longest)
+            longest = p->queue.bytes;
+    }
+    return longest;
+}
+
 const struct front front_peer = {
     .name     = "peer",
     .open     = peer_open,

@@ -1,6 +1,7 @@
 #include "server/peers/peers.h"
 
 #include "base/mem.h"
+#include "server/peers/inquiries.h"
 
 struct peers *
 peers_new(struct server *s)
@@ -10,6 +11,7 @@ peers_new(struct server *s)
     wire_scratch_init(&all->scratch);
     buf_init(&all->cache.bytes, 0);
     buf_init(&all->asked, 0);
+    all->inquiries = inquiries_new(s);
     return all;
 }
 
@@ -20,5 +22,6 @@ peers_free(struct peers *all)
     buf_fini(&all->cache.bytes);
     wire_scratch_fini(&all->scratch);
     buf_fini(&all->asked);
+    inquiries_free(all->inquiries);
     mem_free(all);
 }

@@ -45,6 +45,8 @@ struct peers {
     /* Other brokers' requests for MQTT sessions, which wait for server_answer_asked(). */
     struct buf asked;
 
+    struct inquiries *inquiries;
+
     struct addr dial_failed[LINKS_MAX]; /* failed dials that wait for peer_dials_failed() */
     uint32_t    dial_failed_count;
     /* With cluster-key-optional, a ring of the addresses at which the handshake with the cluster
@@ -128,6 +130,8 @@ void peer_dials_failed(struct server *s);
  * Call it when the socket has sent data frames.  `bytes_waiting` is unused, and a connection that
  * is not an established link is ignored. */
 void peer_bulk_sent(struct conn *c, size_t bytes_waiting);
+/* Returns the bytes of data frames that wait for the link that has the most of them. */
+size_t peer_longest_queue_bytes(const struct server *s);
 /* Sends a REFUSE frame to each linked broker that cannot enforce the users' rules, and closes the
  * link as peer_close() does.  Core gets no fact during the call, so the call is safe while effects
  * are being carried out.  Call the function whenever the users have changed; without users it

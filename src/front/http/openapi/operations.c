@@ -155,6 +155,16 @@ static const struct api_field sessions_query[] = {
     {"limit?", "1..1000", "the most sessions; 100 by default"},
     {"from?", "integer", "the member next of the previous answer"},
     {"client?", "string", "show only the session with this client id"},
+    {"search?", "string", "any part of a client id, user, address or reason for leaving"},
+    {"all?", "0..1", "1 asks all brokers"},
+    {"ended?", "0..1", "1 also lists recent clients whose sessions have ended"},
+    {0},
+};
+
+static const struct api_field refusals_query[] = {
+    {"limit?", "1..1000", "the most refusals; 1000 by default"},
+    {"search?", "string", "any part of a client id, user, address, subject or code"},
+    {"all?", "0..1", "1 asks all brokers"},
     {0},
 };
 
@@ -436,6 +446,19 @@ const struct api_operation api_operations[] = {
         .id      = "listSessions",
         .query   = sessions_query,
         .answers = JSON_ANSWER("a part of the sessions", "SessionList"),
+    },
+    {
+        .route     = "DELETE /sessions/{id}",
+        .id        = "kickClient",
+        .path_help = "the client id",
+        .query     = API_FIELDS({"end?", "0..1", "1 also ends the session"}),
+        .answers   = JSON_ANSWER("the client is no longer connected", "Kicked"),
+    },
+    {
+        .route   = "GET /refusals",
+        .id      = "listRefusals",
+        .query   = refusals_query,
+        .answers = JSON_ANSWER("the refusals, the newest first", "RefusalList"),
     },
     {
         .route   = "GET /rates",

@@ -377,10 +377,18 @@ static const struct api_field rates[] = {
 static const struct api_field session[] = {
     {"client", "string", "the client id"},
     {"connected", "boolean", ""},
-    {"user?", "string", "while connected"},
-    {"websocket?", "boolean", "while connected"},
-    {"version?", "integer", "while connected: the protocol version"},
-    {"keep_alive?", "integer", "while connected: the interval in seconds"},
+    {"broker", "string", "the broker that has the session, as host:port"},
+    {"user", "string", ""},
+    {"address?", "string", "of the current or last connection"},
+    {"websocket?", "boolean", ""},
+    {"version?", "integer", "3 for MQTT 3.1, 4 for 3.1.1, and 5 for 5.0"},
+    {"keep_alive?", "integer", "the interval in seconds"},
+    {"connected_at?", "time", ""},
+    {"left_at?", "time", "when the client last left this broker"},
+    {"left_reason?", "string", "why it left, such as keep_alive_timeout"},
+    {"ended?", "boolean", "the session is over"},
+    {"backlog", "integer|null", "matching messages that were not sent yet; null if unknown"},
+    {"backlog_at_most?", "boolean", "backlog is only an upper bound"},
     {"moved?", "boolean", "another broker now serves the client"},
     {"away?", "integer", "the seconds since the client left"},
     {"expiry", "integer|null", "the session expiry interval in seconds; null means never"},
@@ -393,7 +401,43 @@ static const struct api_field session[] = {
 static const struct api_field session_list[] = {
     {"sessions", "Session[]", ""},
     {"next", "integer|null", "if there may be more sessions: pass it as from"},
-    {"total", "integer", ""},
+    {"total", "integer", "all sessions of the brokers that have answered, even moved ones"},
+    {"missing?", "MissingBroker[]", "with all=1"},
+    {0},
+};
+
+static const struct api_field missing_broker[] = {
+    {"broker", "string", "host:port"},
+    {"detail", "string", "why its answer is missing"},
+    {0},
+};
+
+static const struct api_field kicked[] = {
+    {"broker", "string", "the broker that had the session"},
+    {"disconnected", "boolean", "false if the client was not connected"},
+    {"missing", "MissingBroker[]", ""},
+    {0},
+};
+
+static const struct api_field refusal[] = {
+    {"time", "time", "of the last repeat"},
+    {"first_time", "time", ""},
+    {"count", "integer", "how often it has happened"},
+    {"kind", "'connection'|'login'|'publish'|'subscription'|'request'|'delivery'|'closed'|'lost'",
+     ""},
+    {"code", "string", "the cause, for programs"},
+    {"client?", "string", "the client id"},
+    {"user?", "string", ""},
+    {"address", "string", ""},
+    {"subject?", "string", "the topic, filter, request or web page"},
+    {"detail", "string", "the cause and the remedy"},
+    {"broker", "string", "host:port"},
+    {0},
+};
+
+static const struct api_field refusal_list[] = {
+    {"refusals", "Refusal[]", ""},
+    {"missing?", "MissingBroker[]", "with all=1"},
     {0},
 };
 
@@ -484,6 +528,10 @@ const struct api_schema api_schemas[] = {
     {"Rates", rates},
     {"Session", session},
     {"SessionList", session_list},
+    {"MissingBroker", missing_broker},
+    {"Kicked", kicked},
+    {"Refusal", refusal},
+    {"RefusalList", refusal_list},
     {"User", user},
     {"Right", right},
     {"UserList", user_list},

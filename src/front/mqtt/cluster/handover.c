@@ -174,7 +174,7 @@ close_old_conn(struct mqtt_session *s, const struct handover_request *d)
     struct conn      *old   = s->conn;
     struct mqtt_conn *m     = conn_state(old);
     bool              sends = s->will && !d->is_late && (d->is_clean || s->will->delay_s == 0);
-    tracef(TRACE_DEBUG, "mqtt: client '%.*s' connected to another broker", STR_ARG(s->client));
+    mqtt_visit_report_takeover(s, NULL);
     if (s->rival == RIVAL_ENDED) /* the client is elsewhere, so the end of the session counts */
         s->connected_in_partition = false;
     if (!sends && !d->is_late)

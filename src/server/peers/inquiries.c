@@ -1,0 +1,285 @@
+#include "server/peers/inquiries.h"
+
+#include "base/mem.h"
+#include "core/log/batch.h"
+#include "core/members/roster.h"
+#include "front/inquiry.h"
+#include "front/render.h"
+#include "front/take.h"
+#include "server/peers/peers.h"
+
+#include <stdio.h>
+
+enum {
+    OPEN_MAX            = 16, /* inquiries of this broker that wait for answers */
+    QUESTIONS_BYTES_MAX = 256 << 10,
+    /* Questions are dropped while a link has this much to send, so that answers cannot pile up. */
+    LINK_BACKLOG_BYTES_MAX = 32 << 20,
+};
+enum frame_type { TYPE_QUESTION = 1, TYPE_ANSWER };
+
+static const char no_answer[]   = "that broker has not answered within 3 s; try again";
+static const char unreachable[] = "that broker cannot be reached; see 'hearsay status'";
+
+struct open_inquiry {
+    uint64_t               serial, conn; /* `conn` is a handle of the pool */
+    inquiry_done          *done;
+    struct buf             question;
+    struct mono            until;
+    uint32_t               count, awaited_count; /* awaited brokers have the problem `no_answer` */
+    struct addr            addr[MEMBERS_MAX];
+    struct inquired_broker broker[MEMBERS_MAX];
+};
+
+/* In inquiries.questions, each of these is followed by the rest of its frame. */
+struct question_head {
+    struct addr from;
+    uint64_t    serial;
+    size_t      bytes;
+};
+
+struct inquiries {
+    struct server       *server;
+    struct open_inquiry *open[OPEN_MAX];
+    uint64_t             asked_count;
+    struct buf           questions; /* of other brokers */
+    struct loop_timer    timer;
+};
+
+/* Sends a frame with these numbers and then `rest`.  Returns false if there is no route. */
+static bool
+send_frame(struct server *s, const struct addr *to, const uint64_t *number, size_t count,
+           struct str rest)
+{
+    struct buf text;
+    buf_init(&text, 0);
+    render(&text, STR(INQUIRY_FRAME));
+    for (size_t i = 0; i < count; i++)
+        inquiry_put_number(&text, number[i]);
+    render(&text, rest);
+    const struct fact fact = {.kind  = FACT_GROUP,
+                              .group = {.route = {.to = *to}, .text = buf_str(&text)}};
+    enum err          e    = server_step(s, &fact).err;
+    buf_fini(&text);
+    return e == ERR_OK;
+}
+
+/* ---- answering ---- */
+
+static void
+answer_here(struct server *s, const struct conn *reader, const struct inquiry *q, uint64_t rank,
+            struct inquiry_answer *a)
+{
+    if (q->kind == INQUIRY_SESSIONS)
+        mqtt_answer_sessions(s, reader, q, rank, a);
+    else if (q->kind == INQUIRY_REFUSALS)
+        refusals_answer(s, reader, q, a);
+    else
+        mqtt_answer_kick(s, q, a);
+}
+
+static void
+answer_next_question(struct inquiries *all)
+{
+    struct question_head  head;
+    struct inquiry        q;
+    struct inquiry_answer a    = {0};
+    uint64_t              rank = 0;
+    memcpy(&head, buf_str(&all->questions).p, sizeof head);
+    struct str text = str_cut(buf_str(&all->questions), sizeof head, sizeof head + head.bytes);
+    buf_init(&a.rows, 0);
+    if (inquiry_get_number(&text, &rank) && inquiry_get(&text, &q) &&
+        peer_longest_queue_bytes(all->server) < LINK_BACKLOG_BYTES_MAX) {
+        answer_here(all->server, NULL, &q, rank, &a);
+        const uint64_t number[] = {TYPE_ANSWER, head.serial, a.result, a.next};
+        send_frame(all->server, &head.from, number, sizeof number / sizeof *number,
+                   buf_str(&a.rows));
+    }
+    buf_fini(&a.rows);
+    buf_consume(&all->questions, sizeof head + head.bytes);
+}
+
+/* ---- asking ---- */
+
+static void
+free_inquiry(struct open_inquiry *o)
+{
+    for (uint32_t i = 0; i < o->count; i++)
+        buf_fini(&o->broker[i].answer.rows);
+    buf_fini(&o->question);
+    mem_free(o);
+}
+
+static void
+finish_inquiry(struct server *s, struct open_inquiry *o)
+{
+    struct conn   *c    = pool_find(&s->conns.pool, o->conn);
+    struct str     text = buf_str(&o->question);
+    struct inquiry q;
+    CHECK(inquiry_get(&text, &q));
+    if (c && !conn_is_closing(c))
+        o->done(c, &q, o->broker, o->count);
+    free_inquiry(o);
+}
+
+/* Answers one question in each turn, so that clients are served in between. */
+static void
+on_timer(void *ctx)
+{
+    struct inquiries *all = ctx;
+    struct mono       now = server_now(all->server), next = MONO_NEVER;
+    if (all->questions.n > 0)
+        answer_next_question(all);
+    for (uint32_t i = 0; i < OPEN_MAX; i++) {
+        struct open_inquiry *o = all->open[i];
+        if (o && (o->awaited_count == 0 || mono_reached(now, o->until))) {
+            all->open[i] = NULL;
+            finish_inquiry(all->server, o);
+        } else if (o) {
+            next = mono_min(next, o->until);
+        }
+    }
+    server_timer(all->server, &all->timer, all->questions.n > 0 ? mono_after(now, 1) : next);
+}
+
+/* Returns the member's problem, which is `no_answer` if the question is on its way. */
+static const char *
+ask_member(struct server *s, const struct open_inquiry *o, const struct cluster_member *m,
+           uint32_t rank)
+{
+    const struct broker *core = server_broker(s);
+    if (!core)
+        return "brokers with the engine jetstream cannot ask each other; ask that broker itself";
+    if (!m->reachable && !m->linked)
+        return unreachable;
+    if (!broker_knows_inquiries(core, (uint8_t)roster_find(broker_roster(core), &m->addr)))
+        return "that broker runs an older release; upgrade it";
+    const uint64_t number[] = {TYPE_QUESTION, o->serial, rank};
+    return send_frame(s, &m->addr, number, sizeof number / sizeof *number, buf_str(&o->question))
+               ? no_answer
+               : unreachable;
+}
+
+static uint32_t
+rank_of(const struct cluster_view *view, uint32_t index)
+{
+    uint32_t rank = 0;
+    for (uint32_t i = 0; i < view->member_count; i++) {
+        int order = addr_cmp(&view->member[i].addr, &view->member[index].addr);
+        rank += order < 0 || (order == 0 && i < index);
+    }
+    return rank;
+}
+
+static void
+name_broker(struct inquired_broker *b, const struct cluster_member *m)
+{
+    if (m->host.n > 0 && str_index(m->host, ':') == m->host.n)
+        snprintf(b->name, sizeof b->name, "%.*s:%u", STR_ARG(m->host), m->addr.port);
+    else
+        addr_text(&m->addr, b->name);
+}
+
+enum err
+server_inquire(struct conn *c, const struct inquiry *q, inquiry_done *done)
+{
+    struct server      *s        = c->server;
+    struct inquiries   *all      = s->peers->inquiries;
+    bool                asks_all = q->flags & INQUIRY_ALL;
+    uint32_t            slot     = 0;
+    struct cluster_view view;
+    while (asks_all && all->open[slot])
+        if (++slot == OPEN_MAX)
+            return ERR_LIMIT;
+    struct open_inquiry *o = mem_new(sizeof *o);
+    /* With the nonce, an answer to an earlier process matches no inquiry. */
+    o->serial = server_nonce(s) + ++all->asked_count;
+    o->conn   = pool_handle(c);
+    o->done   = done;
+    o->until  = mono_after(server_now(s), INQUIRY_MS);
+    buf_init(&o->question, 0);
+    inquiry_put(&o->question, q);
+    server_cluster(s, &view);
+    for (uint32_t i = 0; i < view.member_count; i++) {
+        const struct cluster_member *m = &view.member[i];
+        if (!asks_all && !m->self)
+            continue;
+        uint32_t                rank = asks_all ? rank_of(&view, i) : 0;
+        struct inquired_broker *b    = &o->broker[rank];
+        o->addr[rank]                = m->addr;
+        name_broker(b, m);
+        buf_init(&b->answer.rows, 0);
+        if (m->self)
+            answer_here(s, c, q, rank, &b->answer);
+        else
+            b->problem = ask_member(s, o, m, rank);
+        o->count++;
+        o->awaited_count += b->problem == no_answer;
+    }
+    if (o->awaited_count == 0) {
+        finish_inquiry(s, o);
+        return ERR_OK;
+    }
+    all->open[slot] = o;
+    server_timer(s, &all->timer, server_now(s));
+    return ERR_OK;
+}
+
+/* ---- frames ---- */
+
+static void
+keep_answer(struct open_inquiry *o, const struct addr *from, struct str text)
+{
+    uint64_t result = 0, next = 0;
+    if (!inquiry_get_number(&text, &result) || !inquiry_get_number(&text, &next) ||
+        !inquiry_rows_are_valid(text))
+        return;
+    for (uint32_t i = 0; i < o->count; i++) {
+        struct inquired_broker *b = &o->broker[i];
+        if (b->problem != no_answer || addr_cmp(&o->addr[i], from) != 0)
+            continue;
+        b->problem       = NULL;
+        b->answer.result = result;
+        b->answer.next   = next;
+        render(&b->answer.rows, text);
+        o->awaited_count--;
+    }
+}
+
+void
+inquiries_on_frame(struct inquiries *all, const struct addr *from, struct str text)
+{
+    uint64_t type = 0, serial = 0;
+    text = str_cut(text, STR(INQUIRY_FRAME).n, text.n);
+    if (!inquiry_get_number(&text, &type) || !inquiry_get_number(&text, &serial))
+        return;
+    if (type == TYPE_QUESTION && all->questions.n + text.n <= QUESTIONS_BYTES_MAX) {
+        const struct question_head head = {*from, serial, text.n};
+        render(&all->questions, (struct str){(const uint8_t *)&head, sizeof head});
+        render(&all->questions, text);
+    }
+    for (uint32_t i = 0; type == TYPE_ANSWER && i < OPEN_MAX; i++)
+        if (all->open[i] && all->open[i]->serial == serial)
+            keep_answer(all->open[i], from, text);
+    server_timer(all->server, &all->timer, server_now(all->server));
+}
+
+struct inquiries *
+inquiries_new(struct server *s)
+{
+    struct inquiries *all = mem_new(sizeof *all);
+    all->server           = s;
+    all->timer            = (struct loop_timer){.fire = on_timer, .ctx = all};
+    buf_init(&all->questions, 0);
+    return all;
+}
+
+void
+inquiries_free(struct inquiries *all)
+{
+    for (uint32_t i = 0; i < OPEN_MAX; i++)
+        if (all->open[i])
+            free_inquiry(all->open[i]);
+    buf_fini(&all->questions);
+    mem_free(all);
+}
