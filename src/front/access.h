@@ -16,6 +16,7 @@
 #include "base/str.h"
 
 struct conn;
+struct http_headers;
 struct server;
 
 /* The credentials of a client.  If `user` and `secret` are both empty, the client has sent none.  A
@@ -63,7 +64,13 @@ bool conn_has_login_text(const struct conn *c, struct str text);
  * in. */
 struct str conn_user(const struct conn *c);
 
-/* Returns true if the client connects from a loopback address. */
+/* Sets the client's address from the X-Forwarded-For of one request, if a trusted proxy sent it. */
+void conn_follow_forwarded(struct conn *c, const struct http_headers *headers);
+
+/* Returns false if the connection came through a [listener] section, which serves only clients. */
+bool conn_is_at_main_port(const struct conn *c);
+
+/* Returns true if the client connects to the main port from a loopback address. */
 bool conn_is_local(const struct conn *c);
 
 /* Returns true if the client has not logged in as a named user. */

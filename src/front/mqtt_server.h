@@ -38,6 +38,8 @@ struct mqtt_limits {
     /* Expiry of a persistent session before MQTT 5.0, where the client cannot choose it. */
     uint32_t session_s;
 
+    uint16_t keep_alive_s_max; /* 0: no limit */
+
     uint64_t sync_interval_ms; /* the longest wait of housekeeping for a commit that it can join */
 
     /* The brokers that must have a message before it is acknowledged: a number above 1,

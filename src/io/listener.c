@@ -45,6 +45,10 @@ static void
 take(struct listener *ln, int fd)
 {
     struct loop *l = ln->config.loop;
+    if (unix_socket_is_abstract(ln->path) && !unix_socket_has_same_user(fd, ln->fd)) {
+        close(fd);
+        return;
+    }
     ln->counts.accepted++;
     if (l->socks.used >= ln->config.socks_max) {
         ln->counts.over_limit++;
@@ -112,7 +116,7 @@ on_readable(uv_poll_t *handle, int status, int events)
     (void)events;
     (void)status;
     turns_wake(&l->turns);
-    for (int i = 0; i < ACCEPTS_TURN && !budget_is_spent(&share, ACCEPT_US); i++) {
+    for (int i = 0; i < ACCEPTS_TURN && ln->fd >= 0 && !budget_is_spent(&share, ACCEPT_US); i++) {
         int fd = accept4(ln->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
             take(ln, fd);
@@ -174,7 +178,8 @@ explain(const struct listener_config *config, int error, struct buf *problem)
     char text[ENDPOINT_TEXT_BYTES];
     if (config->path) {
         buf_sayf(problem, "cannot make the socket '%s': %s", config->path,
-                 error == EADDRINUSE ? "another file has that name" : strerror(error));
+                 error == EADDRINUSE ? "another file has that name, or a program listens there"
+                                     : strerror(error));
         return ERR_IO;
     }
     endpoint_text(&config->at, text);
@@ -193,8 +198,8 @@ enum err
 listener_open(struct listener **out, const struct listener_config *config, struct buf *problem)
 {
     const char *path = config->path ? config->path : "";
-    int         fd =
-        config->path ? unix_socket_listen(path, BACKLOG) : open_socket(&config->at, config->all);
+    int         fd   = config->path ? unix_socket_listen(path, config->mode, BACKLOG)
+                                    : open_socket(&config->at, config->all);
     if (fd < 0)
         return explain(config, errno, problem);
     struct listener *ln = mem_new(sizeof *ln + strlen(path) + 1);
@@ -225,9 +230,10 @@ listener_close(struct listener *ln)
 {
     loop_timer_stop(ln->config.loop, &ln->pause);
     uv_poll_stop(&ln->poll);
-    if (ln->path[0] != '\0')
+    if (ln->path[0] != '\0' && !unix_socket_is_abstract(ln->path))
         (void)unlink(ln->path);
     close(ln->fd);
+    ln->fd = -1;
     uv_close((uv_handle_t *)&ln->poll, on_poll_closed);
 }
 

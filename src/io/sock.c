@@ -724,13 +724,19 @@ sock_remote(const struct sock *s, struct endpoint *e)
 {
     struct sockaddr_storage sa    = {0};
     int                     bytes = sizeof sa;
-    *e                            = (struct endpoint){0};
-    if (uv_tcp_getpeername(&s->tcp, (struct sockaddr *)&sa, &bytes) != 0)
+    *e                            = s->proxied;
+    if (e->family != 0 || uv_tcp_getpeername(&s->tcp, (struct sockaddr *)&sa, &bytes) != 0)
         return;
     if (sa.ss_family == AF_UNIX)
         *e = (struct endpoint){.family = 4, .ip = {127, 0, 0, 1}};
     else
         endpoint_from_sockaddr(&sa, e);
+}
+
+void
+sock_set_remote(struct sock *s, const struct endpoint *client)
+{
+    s->proxied = *client;
 }
 
 void

@@ -158,6 +158,8 @@ bool sock_is_closing(const struct sock *s);
 void sock_set_peer(struct sock *s, uint32_t timeout_ms);
 /* The other side of a Unix socket is on this machine: it counts as 127.0.0.1, port 0. */
 void sock_remote(const struct sock *s, struct endpoint *e);
+/* Makes sock_remote() give the address of a client behind a proxy.  Family 0 undoes that. */
+void sock_set_remote(struct sock *s, const struct endpoint *client);
 
 /* ---- listeners ---- */
 
@@ -166,9 +168,10 @@ struct listener_config {
     struct endpoint at;        /* port 0: any free one */
     bool            all;       /* every address of the machine; only at.port counts */
     const char     *path;      /* if set, a Unix socket there (unix_socket.h) instead of `at` */
+    unsigned        mode;      /* of its file; an abstract socket admits its own user and root */
     uint32_t        socks_max; /* beyond it a connection gets `refusal` and is closed */
     struct str      refusal;   /* borrowed; may be empty */
-    /* Takes the connection by sock_set_ctx(), or closes it. */
+    /* Takes the connection by sock_set_ctx(), or closes it.  It may close the listener. */
     void (*accepted)(void *ctx, struct sock *s);
     void *ctx;
 };

@@ -101,6 +101,8 @@ struct sock {
     uint32_t     read_bytes;          /* size of the last read, as an estimate of the next */
     uint32_t     missed;              /* events that the poller reported during `task` */
     bool         is_send_deferred;    /* sock_pump() is due when `task` returns */
+
+    struct endpoint proxied; /* from sock_set_remote() */
 };
 
 /* Stops all input and output, apart from a task in progress, and wakes the loop.  Pending output is

@@ -37,6 +37,8 @@ make_address(const char *path, struct sockaddr_un *address, int *folder)
             return -1;
         bytes = (size_t)snprintf(address->sun_path, room, "/proc/self/fd/%d%s", *folder, slash);
     }
+    if (unix_socket_is_abstract(path))
+        address->sun_path[0] = '\0';
     if (bytes < room)
         return 0;
     errno = ENAMETOOLONG;
@@ -63,19 +65,22 @@ open_socket(const char *path, enum socket_end end)
 }
 
 int
-unix_socket_listen(const char *path, int backlog)
+unix_socket_listen(const char *path, unsigned mode, int backlog)
 {
     struct stat stale;
-    if (lstat(path, &stale) == 0 && S_ISSOCK(stale.st_mode))
+    bool        has_file = !unix_socket_is_abstract(path);
+    if (has_file && lstat(path, &stale) == 0 && S_ISSOCK(stale.st_mode) &&
+        !unix_socket_is_served(path))
         (void)unlink(path); /* if this fails, bind() reports it */
     int fd = open_socket(path, END_LISTENING);
     if (fd < 0)
         return -1;
     /* Nobody can connect before listen(), so the mode that the umask gave the file does no harm. */
-    if (chmod(path, S_IRUSR | S_IWUSR) == 0 && listen(fd, backlog) == 0)
+    if ((!has_file || chmod(path, mode) == 0) && listen(fd, backlog) == 0)
         return fd;
     int error = errno;
-    (void)unlink(path);
+    if (has_file)
+        (void)unlink(path);
     close(fd);
     errno = error;
     return -1;
@@ -85,4 +90,29 @@ int
 unix_socket_connect(const char *path)
 {
     return open_socket(path, END_CONNECTING);
+}
+
+bool
+unix_socket_is_served(const char *path)
+{
+    int fd = unix_socket_connect(path);
+    close_keeping_errno(fd);
+    return fd >= 0 || errno == EAGAIN;
+}
+
+bool
+unix_socket_is_abstract(const char *path)
+{
+    return path[0] == '@' && !strchr(path, '/');
+}
+
+/* The kernel gives a listening socket the credentials of its own process. */
+bool
+unix_socket_has_same_user(int fd, int listening_fd)
+{
+    struct ucred theirs, ours;
+    socklen_t    bytes = sizeof theirs;
+    return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &theirs, &bytes) == 0 &&
+           getsockopt(listening_fd, SOL_SOCKET, SO_PEERCRED, &ours, &bytes) == 0 &&
+           (theirs.uid == ours.uid || theirs.uid == 0);
 }

@@ -359,6 +359,7 @@ take_facts(struct server *s)
     if (c->mqtt_acks != 1 && s->engine == &engine_embedded) /* NATS has copies before it answers */
         s->facts.mqtt.copies = c->mqtt_acks;
     s->facts.mqtt.skips_missed_qos0 = !c->mqtt_queue_qos0;
+    s->facts.mqtt.keep_alive_s_max  = (uint16_t)((c->mqtt_max_keep_alive + 999) / 1000);
     s->facts.mqtt.logs_connections  = c->log_connections;
     s->facts.mqtt.publishes_events  = c->client_events;
 }
@@ -376,6 +377,8 @@ static enum err
 check_options(struct server *s, struct buf *problem)
 {
     enum err e = s->engine->check(s, problem);
+    if (e == ERR_OK)
+        e = server_check_policies(s->config, problem);
     return e;
 }
 
@@ -390,7 +393,8 @@ take_options(struct server *s)
         if (c->front && c->front->options)
             c->front->options(c);
     s->engine->options(s);
-    gate_review(s);
+    server_reload_policies(s);
+    access_on_options(s);
 }
 
 /* What can change while we run does; with any fault in it nothing does. */

@@ -58,8 +58,9 @@ def a_broker_at_an_address(cluster):
     tls = os.path.join(cluster.folder, "tls")
     works("tls", "init", "--host", ADDRESS, "--dir", tls)
     broker = LocalBroker(cluster, "--tls-cert", f"{tls}/{ADDRESS}.crt", "--tls-key", f"{tls}/{ADDRESS}.key",
-                         "--tls-required", "yes", "--allowed-hosts", "broker.invalid").start()
+                         "--tls-required", "yes", "--allowed-hosts", "broker.invalid")
     with listen_at_localhost() as other:
+        broker.start()
         administer(broker, "ada")
         administer(broker, "bob", "--host", "localhost")
         administer(broker, "eve", "--host", ADDRESS, "--cafile", f"{tls}/ca.crt")
@@ -80,8 +81,9 @@ def the_socket_gives_no_right_by_itself(cluster):
 
 def a_long_path_and_restarts(cluster):
     # Broken if a path beyond sun_path has no socket, a stale socket stays in the way, or a second broker takes it away.
-    broker = LocalBroker(cluster, data="long" * 50 + "/" + "path" * 50).start()
+    broker = LocalBroker(cluster, data="long" * 50 + "/" + "path" * 50)
     with listen_at_localhost() as other:
+        broker.start()
         administer(broker, "ada")
         broker.kill()
         assert stat.S_ISSOCK(os.lstat(broker.socket).st_mode)
@@ -123,9 +125,9 @@ def a_folder_that_cannot_hold_the_socket(cluster):
     # Broken if the broker does not start without its socket, says nothing of it, or cannot be administered.
     broker = LocalBroker(cluster)
     os.makedirs(broker.socket)
-    broker.start()
-    assert f"cannot make the socket '{broker.socket}'" in broker.stderr()
     with listen_at_localhost() as other:
+        broker.start()
+        assert f"cannot make the socket '{broker.socket}'" in broker.stderr()
         administer(broker, "ada")
         assert not has_visitor(other)
     assert broker.stop() == 0

@@ -139,6 +139,8 @@ struct http_route {
 /* The call that a request names, and what stands for {x}; a HEAD is a GET whose body is not sent.
  * NULL: none. */
 const struct http_route *http_route_find(const struct http_request *r, struct str *param);
+/* Returns true if the request asks for a WebSocket with a subprotocol of MQTT. */
+bool http_asks_for_mqtt(const struct http_request *r);
 /* Answer what names no call: OPTIONS, a preflight, 405 or 404. */
 void http_route_none(struct conn *c, struct http_conn *h, const struct http_ask *ask);
 

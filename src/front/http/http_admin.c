@@ -347,6 +347,11 @@ http_peer(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         http_reply_problem_with(c, h, &problem, &upgrade);
         return ERR_OK;
     }
+    if (!conn_is_at_main_port(c)) {
+        http_reply_problem(c, h, 403, "forbidden",
+                           "this listener serves only clients: give other brokers the main port");
+        return ERR_OK;
+    }
     enum err e = server_become_peer(c, ask->rest);
     if (e == ERR_OK)
         return ERR_STALE;

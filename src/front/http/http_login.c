@@ -113,7 +113,7 @@ static enum err
 admit_feature(const struct conn *c, const struct http_request *r, struct http_problem *problem)
 {
     const struct http_problem lacking = http_call_feature_problem(conn_server(c), r);
-    if (lacking.status == 0)
+    if (lacking.status == 0 || http_asks_for_mqtt(r))
         return ERR_OK;
     *problem = lacking;
     return ERR_DENIED;

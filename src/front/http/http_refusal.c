@@ -15,7 +15,11 @@ static bool
 may_be_plain(const struct conn *c, const struct http_request *r)
 {
     struct str path = r->path;
-    return !conn_lacks_tls(c) || str_eq(path, STR("/peer")) || str_eq(path, STR("/healthz")) ||
+    if (!conn_lacks_tls(c))
+        return true;
+    if (http_asks_for_mqtt(r))
+        return false;
+    return str_eq(path, STR("/peer")) || str_eq(path, STR("/healthz")) ||
            ((str_eq(path, STR("/readyz")) || (str_eq(path, STR("/")) && !http_wants_page(r))) &&
             !http_asks_upgrade(r, STR("websocket"))) ||
            (conn_is_local(c) && (str_eq(path, STR("/users")) || str_starts(path, STR("/users/"))));
@@ -30,6 +34,7 @@ http_check_head(struct conn *c, const struct http_request *r, struct http_reply_
     const struct server_facts *facts   = server_facts(s);
     const char                *foreign = NULL;
     struct str                 origin;
+    conn_follow_forwarded(c, &r->headers);
     if (!may_be_plain(c, r)) {
         *problem = (struct http_problem){400, "tls_required",
                                          "this broker refuses clients without TLS: write https://"};
@@ -39,7 +44,8 @@ http_check_head(struct conn *c, const struct http_request *r, struct http_reply_
         foreign = http_origin_problem(facts, origin, &as->origin);
     if (!foreign || hosts_is_same_origin(facts->host, facts->allowed_hosts, r->host, origin) ||
         http_is_member_page(c, origin, &as->origin))
-        return str_eq(r->path, STR("/peer")) || http_is_host_allowed(s, r->host, problem, why);
+        return (str_eq(r->path, STR("/peer")) && !http_asks_for_mqtt(r)) ||
+               http_is_host_allowed(s, r->host, problem, why);
     http_set_summary(conn_state(c), STR("Origin:"), origin);
     *problem = (struct http_problem){403, "foreign_origin", foreign};
     return false;

@@ -29,14 +29,25 @@ path_fits(const char *pattern, struct str path, struct str *param)
     return fixed == p.n ? str_eq(path, p) : str_starts(path, str_cut(p, 0, fixed));
 }
 
+static const struct http_route *
+find_route(enum http_method method, struct str path, struct str *param)
+{
+    for (size_t i = 0; i < ROUTES; i++)
+        if (route[i].method == method && path_fits(route[i].path, path, param))
+            return &route[i];
+    return NULL;
+}
+
+/* MQTT clients use any path for their WebSocket.  Some proxies add "Upgrade: websocket" to every
+ * request, so at the path of another route, the subprotocol has to say that MQTT is meant. */
 const struct http_route *
 http_route_find(const struct http_request *r, struct str *param)
 {
-    enum http_method method = r->method == METHOD_HEAD ? METHOD_GET : r->method;
-    for (size_t i = 0; i < ROUTES; i++)
-        if (route[i].method == method && path_fits(route[i].path, r->path, param))
-            return &route[i];
-    return NULL;
+    const struct http_route *found =
+        find_route(r->method == METHOD_HEAD ? METHOD_GET : r->method, r->path, param);
+    bool is_mqtt = r->method == METHOD_GET &&
+                   (found ? http_asks_for_mqtt(r) : http_asks_upgrade(r, STR("websocket")));
+    return is_mqtt ? find_route(METHOD_GET, STR("/mqtt"), param) : found;
 }
 
 /* ---- requests without a route ---- */

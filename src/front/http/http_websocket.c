@@ -1,6 +1,6 @@
 /* http_websocket.c - the opening handshake for MQTT over WebSocket (RFC 6455, section 4.2).
  *
- * A client sends GET /mqtt or GET / with "Upgrade: websocket".  After the answer 101, the
+ * A client sends a GET of any path with "Upgrade: websocket".  After the answer 101, the
  * connection switches to the MQTT front.  That frees the HTTP state, which the handler reports by
  * returning STALE. */
 #include "front/http/http.h"
@@ -28,6 +28,15 @@ pick_protocol(const struct http_headers *h, struct str *picked, bool *offers)
         }
     }
     return false;
+}
+
+bool
+http_asks_for_mqtt(const struct http_request *r)
+{
+    struct str picked;
+    bool       offers;
+    return r->method == METHOD_GET && http_asks_upgrade(r, STR("websocket")) &&
+           pick_protocol(&r->headers, &picked, &offers);
 }
 
 static void

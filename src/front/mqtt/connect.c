@@ -46,10 +46,20 @@ mqtt_refuse_connect(struct conn *c, uint8_t version, uint8_t reason)
     refuse_connect(c, version, reason, NULL);
 }
 
+/* Returns the Keep Alive that applies.  Clients before MQTT 5.0 cannot be told of another value
+ * than their own, and would be disconnected again and again. */
+static uint16_t
+choose_keep_alive_s(const struct conn *c, const struct mqtt_connect *k)
+{
+    uint16_t most = k->version == MQTT_5 ? mqtt_limits_of(c)->keep_alive_s_max : 0;
+    return most > 0 && (k->keep_alive_s == 0 || k->keep_alive_s > most) ? most : k->keep_alive_s;
+}
+
 /* Writes a successful CONNACK.  Returns false, and writes nothing, if the packet would exceed the
  * client's Maximum Packet Size (MQTT-3.1.2-24). */
 static bool
-accept_connect(struct conn *c, const struct mqtt_conn *m, bool is_present, bool has_assigned_id)
+accept_connect(struct conn *c, const struct mqtt_conn *m, const struct mqtt_connect *k,
+               bool is_present)
 {
     struct mqtt_writer w;
     size_t             before = conn_out(c)->n;
@@ -62,7 +72,9 @@ accept_connect(struct conn *c, const struct mqtt_conn *m, bool is_present, bool 
     mqtt_put_number(&w, MQTT_TOPIC_ALIAS_MAXIMUM, MQTT_ALIASES_MAX);
     if (server_facts(conn_server(c))->engine.lacks[FEATURE_SHARES])
         mqtt_put_number(&w, MQTT_SHARED_AVAILABLE, 0);
-    if (has_assigned_id)
+    if (choose_keep_alive_s(c, k) != k->keep_alive_s)
+        mqtt_put_number(&w, MQTT_SERVER_KEEP_ALIVE, choose_keep_alive_s(c, k));
+    if (k->client.n == 0)
         mqtt_put_string(&w, MQTT_ASSIGNED_CLIENT_ID, m->session->client);
     mqtt_properties_end(&w);
     mqtt_end(&w);
@@ -382,7 +394,7 @@ find_session(struct conn *c, struct mqtt_conn *m, const struct mqtt_connect *k, 
 }
 
 static void
-apply_connect_options(struct mqtt_conn *m, const struct mqtt_connect *k)
+apply_connect_options(struct mqtt_conn *m, const struct mqtt_connect *k, uint16_t keep_alive_s)
 {
     const uint32_t ms_per_s = 1000, grace_ms = 1000;
     uint32_t       aliases = property_number(k->properties, MQTT_TOPIC_ALIAS_MAXIMUM, 0);
@@ -393,7 +405,7 @@ apply_connect_options(struct mqtt_conn *m, const struct mqtt_connect *k)
     mqtt_read_wanted_properties(m, k->properties);
     /* The limit is one and a half times the Keep Alive (MQTT-3.1.2-22), plus a grace period,
      * because some clients ping at the last moment. */
-    m->keep_alive_ms = k->keep_alive_s > 0 ? k->keep_alive_s * ms_per_s * 3 / 2 + grace_ms : 0;
+    m->keep_alive_ms = keep_alive_s > 0 ? keep_alive_s * ms_per_s * 3 / 2 + grace_ms : 0;
     m->version       = k->version;
     m->is_bridge     = k->is_bridge;
 }
@@ -467,7 +479,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     mqtt_last_state_keep_birth(s);
     mqtt_session_drop_will(s);
     mqtt_owner_claim(s, c);
-    apply_connect_options(m, k);
+    apply_connect_options(m, k, choose_keep_alive_s(c, k));
     s->will         = mqtt_takeover_is_abandoned(c, m) ? NULL : copy_will(c, k);
     s->expiry_s     = session_expiry(c, k);
     s->has_older_id = is_present;
@@ -483,7 +495,7 @@ mqtt_connect(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
     conn_deadline(c, m->keep_alive_ms > 0 ? mono_after(m->last_input_at, m->keep_alive_ms)
                                           : MONO_NEVER);
     mqtt_visit_begin(s, k->client.n == 0);
-    if (!accept_connect(c, m, is_present, k->client.n == 0)) {
+    if (!accept_connect(c, m, k, is_present)) {
         mqtt_explain_connect(c, k, MQTT_PACKET_TOO_LARGE,
                              "its Maximum Packet Size is too small even for CONNACK; raise it");
         mqtt_session_detach(c, m, false);

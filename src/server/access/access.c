@@ -26,17 +26,20 @@
 
 /* Returns the user for a caller without a login, or NULL if such a caller may do everything. */
 static struct user *
-find_anonymous(const struct access *a)
+find_anonymous(const struct conn *c)
 {
+    const struct access *a = c->server->access;
     switch (gate_state(a->server)) {
     case GATE_OPEN:
-        return NULL;
+        return c->policy->allows_anonymous ? NULL : a->nobody;
     case GATE_WAITING:
         return a->undecided;
     case GATE_CLOSED:
         break;
     }
-    return a->users.has_anonymous ? users_find(&a->users, STR(USER_ANONYMOUS)) : a->nobody;
+    return a->users.has_anonymous && c->policy->allows_anonymous
+               ? users_find(&a->users, STR(USER_ANONYMOUS))
+               : a->nobody;
 }
 
 bool
@@ -67,11 +70,18 @@ access_recheck_conns(struct access *a)
                        mono_after(server_now(a->server), USERS_SWEEP_MS));
 }
 
+void
+access_on_options(struct server *s)
+{
+    access_recheck_conns(s->access);
+    gate_review(s);
+}
+
 static bool
 is_outdated(const struct access *a, const struct conn *c)
 {
-    if (!c->user || c->user == a->nobody || c->user == a->undecided)
-        return c->user != find_anonymous(a);
+    if (conn_is_anonymous(c))
+        return c->user != find_anonymous(c);
     return c->user != a->local && users_find(&a->users, str_of(c->user->name)) != c->user;
 }
 
@@ -200,7 +210,7 @@ find_by_certificate(const struct conn *c, struct str claimed)
 {
     struct user *u = NULL;
     struct buf   name;
-    if (!server_trusts_client(c))
+    if (!server_trusts_client(c) || !c->policy->has_certificate_login)
         return NULL;
     buf_init(&name, 0);
     for (uint32_t i = 0; !u && sock_client_name(c->sock, i, &name); i++) {
@@ -209,7 +219,7 @@ find_by_certificate(const struct conn *c, struct str claimed)
         buf_reset(&name);
     }
     buf_fini(&name);
-    return u;
+    return u && strcmp(u->name, USER_ANONYMOUS) != 0 ? u : NULL;
 }
 
 /* A fast hash is enough here. A different text with the same hash would only keep the user that
@@ -305,13 +315,13 @@ check_login(struct conn *c, const struct login *l)
     else if (l->user.n == 0 && l->secret.n > 0)
         u = find_by_secret(a, l->secret);
     bool is_unknown = !u && (is_named || (l->user.n == 0 && l->secret.n > 0));
-    if (u || (is_unknown && gate != GATE_OPEN)) {
+    if (u || (is_unknown && (gate != GATE_OPEN || !c->policy->allows_anonymous))) {
         sock_remote(c->sock, &from);
         enum err e    = log_in(c, l, u, failures_key(from.ip, from.family == 6, l->user));
         c->login_hash = e == ERR_OK ? hash_credentials(l->text) : 0;
         return e;
     }
-    set_user(c, find_anonymous(a), l->client);
+    set_user(c, find_anonymous(c), l->client);
     return ERR_OK;
 }
 
@@ -337,14 +347,6 @@ conn_user(const struct conn *c)
 }
 
 bool
-conn_is_local(const struct conn *c)
-{
-    struct endpoint from;
-    sock_remote(c->sock, &from);
-    return endpoint_is_loopback(&from);
-}
-
-bool
 conn_is_anonymous(const struct conn *c)
 {
     return !c->user || c->user == c->server->access->nobody ||
@@ -366,7 +368,7 @@ conn_is_stranger(const struct conn *c)
 void
 access_set_anonymous(struct conn *c)
 {
-    set_user(c, find_anonymous(c->server->access), STR(""));
+    set_user(c, find_anonymous(c), STR(""));
 }
 
 /* ---- start and stop ---- */

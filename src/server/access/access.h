@@ -40,6 +40,9 @@ struct user_update *access_read_updates(struct server *s, const struct commit *c
  * for each affected connection, and the front closes the connection or logs it out. */
 void access_apply_updates(struct server *s, struct user_update *updates);
 
+/* Applies the options that SIGHUP has reloaded, also to the clients that are connected. */
+void access_on_options(struct server *s);
+
 /* Returns whether the broker knows at least one user. The local administrator does not count. */
 bool access_has_users(const struct server *s);
 /* Returns whether a user has rules that only brokers with CAN_DENY know. */

@@ -35,8 +35,9 @@ gate_state(const struct server *s)
     const struct access *a = s->access;
     if (server_broker(s) && broker_is_newcomer(server_broker(s)))
         return GATE_WAITING;
-    bool is_closed = a->users.has_anonymous || s->config->require_login || a->gate.closed.is_set ||
-                     a->is_incomplete || a->users.nameless_count > 0;
+    bool is_closed = a->users.has_anonymous || s->config->require_login ||
+                     !s->config->allow_anonymous || a->gate.closed.is_set || a->is_incomplete ||
+                     a->users.nameless_count > 0;
     return is_closed ? GATE_CLOSED : GATE_OPEN;
 }
 

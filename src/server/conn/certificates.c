@@ -112,12 +112,6 @@ server_load_tls(struct server *s, struct buf *problem)
                  "tls-crl needs the authority that signed the list: name it with tls-client-ca");
         return ERR_INVALID;
     }
-    if (c->tls_cert[0] == '\0' && c->tls_required) {
-        buf_sayf(problem,
-                 "tls-required needs a certificate: name it with tls-cert, or make one with "
-                 "'hearsay tls init'");
-        return ERR_INVALID;
-    }
     if (c->cluster_key[0] == '\0' && c->cluster_key_optional) {
         buf_sayf(
             problem,

@@ -50,6 +50,7 @@ make(struct server *s)
     if (!c)
         return NULL;
     c->server   = s;
+    c->policy   = &s->conns.policy[0];
     c->number   = ++s->conns.made;
     c->deadline = (struct loop_timer){.fire = on_deadline, .ctx = c};
     list_init(&c->again);
@@ -79,15 +80,23 @@ unmake(struct conn *c)
     s->conns.handshakes -= c->shakes;
     list_remove(&c->login_wait);
     access_drop_user(c);
+    conn_free_proxy_header(c);
     s->counters.conns_open--;
     vector_fini(&c->after);
     pool_give(&s->conns.pool, c);
 }
 
-void
-conn_on_accepted(void *server, struct sock *sock)
+static void
+await_first_byte(struct conn *c)
 {
-    struct server *s = server;
+    conn_deadline(
+        c, mono_after(server_now(c->server), conn_is_stranger(c) ? CLIENT_HEAD_MS : CONN_IDLE_MS));
+}
+
+void
+conn_on_accepted(void *policy, struct sock *sock)
+{
+    struct server *s = ((const struct listener_policy *)policy)->server;
     struct conn   *c = life_is_ending(s->life) ? NULL : make(s);
     if (!c) {
         sock_close(sock);
@@ -96,9 +105,12 @@ conn_on_accepted(void *server, struct sock *sock)
     c->sock = sock;
     sock_set_ctx(sock, &conn_events, c);
     c->is_early = !server_has_caught_up(s);
+    c->policy   = policy;
     access_set_anonymous(c);
-    conn_deadline(c,
-                  mono_after(server_now(s), conn_is_stranger(c) ? CLIENT_HEAD_MS : CONN_IDLE_MS));
+    if (c->policy->expects_proxy_header)
+        conn_expect_proxy_header(c);
+    else
+        await_first_byte(c);
 }
 
 struct conn *
@@ -108,6 +120,8 @@ conn_dial(struct server *s, const struct endpoint *to, const struct front *front
     struct conn *c = make(s);
     if (!c)
         return NULL;
+    if (front == &front_peer)
+        localhost_on_dial(s, to);
     c->front = front;
     c->sock  = sock_dial(s->loop, to, timeout_ms, &conn_events, c);
     if (!c->sock) {
@@ -387,12 +401,14 @@ on_bytes(void *ctx, struct str s)
 {
     struct conn       *c      = ctx;
     struct trace_about before = conn_about(c, 0);
-    if (begin_tls(c, s)) {
+    if (c->proxy_header && conn_take_proxy_header(c, &s))
+        await_first_byte(c);
+    if (c->proxy_header || s.n == 0 || begin_tls(c, s)) {
         trace_about(before);
         return;
     }
     end_handshake(c); /* what comes is text */
-    if (c->front || recognize(c, &s)) {
+    if (c->front || (conn_admit_first_bytes(c, s) && recognize(c, &s))) {
         feed_first(c);
         if (!conn_is_closing(c))
             feed(c, s);
@@ -676,7 +692,7 @@ conn_unpause(struct conn *c)
 bool
 conn_lacks_tls(const struct conn *c)
 {
-    return c->server->config->tls_required && !sock_has_tls(c->sock);
+    return c->policy->requires_tls && !sock_has_tls(c->sock);
 }
 
 void

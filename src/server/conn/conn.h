@@ -73,12 +73,16 @@ struct conn {
     bool    is_early; /* it was opened before the broker caught up, and has not been admitted yet */
     uint8_t key_wait; /* an enum key_wait */
 
+    const struct listener_policy *policy;
+    struct buf     *proxy_header; /* what has arrived of it; NULL if none is expected any more */
+    struct endpoint sender;       /* the address before X-Forwarded-For; family 0 until needed */
+
     struct endpoint last_remote; /* see conn_address() */
     const char     *end_code;    /* see conn_end_code() */
 };
 
-/* For listener_config. */
-void conn_on_accepted(void *server, struct sock *sock);
+/* For listener_config, whose ctx is a struct listener_policy. */
+void conn_on_accepted(void *policy, struct sock *sock);
 /* A conn that dials; `front` gets its bytes.  NULL: no more sockets. */
 struct conn *conn_dial(struct server *s, const struct endpoint *to, const struct front *front,
                        uint32_t timeout_ms);
@@ -95,5 +99,16 @@ void conn_watch_login(struct conn *c);
 void conn_count_unsent(struct conn *c);
 /* Output left or may have left: is there room for what stalled? */
 void conn_recheck(struct conn *c);
+
+/* ---- conn_admit.c ---- */
+
+/* Makes a new connection wait for a PROXY header, or closes it if its sender is not trusted. */
+void conn_expect_proxy_header(struct conn *c);
+/* Removes the expected header from the front of *in.  Returns false if the header is incomplete, or
+ * is invalid and the connection was closed. */
+bool conn_take_proxy_header(struct conn *c, struct str *in);
+void conn_free_proxy_header(struct conn *c);
+/* Checks a connection that has no front yet, after TLS.  Returns false if it was closed. */
+bool conn_admit_first_bytes(struct conn *c, struct str in);
 
 #endif

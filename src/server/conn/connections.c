@@ -24,6 +24,8 @@ connections_init(struct server *s)
 void
 connections_fini(struct connections *all)
 {
+    for (uint32_t i = 0; i < all->policy_count; i++)
+        config_section_drop(all->policy[i].section);
     delivery_clear(&all->out);
     tls_keys_free(all->tls);
     refusal_log_free(all->refusals);

@@ -11,6 +11,8 @@
 #include "server/conn/conn.h"
 #include "server/conn/deliver.h"
 #include "server/conn/certificates.h"
+#include "server/conn/listener_policy.h"
+#include "server/conn/localhost.h"
 
 struct config;
 
@@ -23,9 +25,10 @@ enum {
     FILES_MIN      = 64, /* with fewer descriptors, a broker could hardly serve anybody */
     /* The lifetime of a parked subscription.  The oldest one is dropped earlier if a new
      * subscription finds no room. */
-    PARK_MS       = 10000,
-    LISTEN_MAX    = 16,             /* the most items in --listen */
-    LISTENERS_MAX = LISTEN_MAX + 3, /* plus the main port, localhost, and the Unix socket */
+    PARK_MS    = 10000,
+    LISTEN_MAX = 16, /* the most items in --listen, and the most [listener] sections */
+    LISTENERS_MAX =
+        2 * LISTEN_MAX + 2, /* plus the main port and the local administrator's socket */
 };
 
 /* One subscription of a connection. */
@@ -63,6 +66,11 @@ struct connections {
     uint32_t               listener_count;
     struct listener_counts listened; /* total counters of the listeners that were closed */
     struct buf             refusal;  /* the answer to a client when all connections are taken */
+    struct borrowed_port   borrowed[LISTENERS_MAX];
+    uint32_t               borrowed_count;
+    /* The main policy, and then those of the sections, each of which holds its section. */
+    struct listener_policy policy[1 + LISTEN_MAX];
+    uint32_t               policy_count;
 
     struct pool pool;  /* of struct conn, for clients and for links to other brokers */
     struct pool subs;  /* of struct sub */
@@ -108,13 +116,12 @@ void connections_fini(struct connections *all);
 
 /* ---- listeners ---- */
 
-/* Opens the main port and those of --listen, and blocks while it looks up host names.  The main
- * port is opened at the address of --bind.  Without --bind, it is opened at the address of --host
- * if this machine has that address, and otherwise at all addresses.
+/* Opens the main port, those of --listen, and the [listener] sections, and blocks while it looks up
+ * host names.  The main port is opened at the address of --bind.  Without --bind, it is opened at
+ * the address of --host if this machine has that address, and otherwise at all addresses.
  *
- * A host name resolves to a single address, which clients that connect to localhost would miss.  So
- * if there is no --bind and --host is a name for this machine, the function also opens the main
- * port at 127.0.0.1.  If that fails, it only logs the failure.
+ * Without --bind, ports that have no address of their own are also opened at 127.0.0.1
+ * (localhost.h).
  *
  * `files` is the number of descriptors that the process may have open.  The ports refuse new
  * connections when the open ones, including links, reach a limit: `files` minus FILES_RESERVED, or
@@ -128,10 +135,18 @@ MUST_USE enum err server_listen(struct server *s, uint64_t files, struct buf *pr
  * connections even when the ports have reached their limit.  The embedded engine calls this after
  * server_listen(), once it has locked the data folder. */
 void server_listen_local(struct server *s);
-/* Checks the option --listen without opening anything.  It blocks while it looks up host names.
- * Returns INVALID for a bad item, or LIMIT for more than LISTEN_MAX items, and then appends one
- * line to `problem`. */
+/* Checks the addresses of the listeners without opening anything.  It blocks while it looks up host
+ * names. Returns INVALID for a bad item, or LIMIT for more than LISTEN_MAX items, and then appends
+ * one line to `problem`. */
 MUST_USE enum err server_check_listen(const struct config *c, struct buf *problem);
+/* Checks the policies of all listeners, but not their addresses.  Returns INVALID and appends one
+ * line to `problem` if a policy is wrong. */
+MUST_USE enum err server_check_policies(const struct config *c, struct buf *problem);
+/* Applies the checked policies to the open listeners after SIGHUP, and warns of changes that need a
+ * restart. */
+void server_reload_policies(struct server *s);
+/* Closes one listener, and keeps its counters. */
+void server_close_listener(struct server *s, struct listener *listener);
 /* Closes all listeners, if any are open, and removes the Unix socket's file.  Existing connections
  * stay open. */
 void server_close_listeners(struct server *s);

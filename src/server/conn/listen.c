@@ -1,7 +1,7 @@
 /* listen.c - opens the listening sockets, and prepares the reply for when the server is full.
  *
- * A broker listens at its main port, at the same port of localhost if --host is a name, at each
- * item of --listen, and at a Unix socket for the local administrator. */
+ * A broker listens at its main port, at each item of --listen, at the address of each [listener]
+ * section, and at a Unix socket for the local administrator. */
 #include "server/server_private.h"
 
 #include "base/check.h"
@@ -15,6 +15,7 @@
 #define LOCAL_SOCKET "local-admin.sock"
 
 enum { LOCAL_CONNS_MAX = 8 }; /* extra connections for the Unix socket, beyond CONNS_MAX */
+enum { RECLAIMS_MAX = 2 };    /* a third broker that starts may borrow a port that was returned */
 
 /* Writes the reply for a client that connects while all connections are taken. The reply is HTTP,
  * which most clients speak. Other clients see bytes that they do not understand, and then the end
@@ -45,92 +46,211 @@ is_name(struct str host)
     return endpoint_parse(host, 0, &number) != ERR_OK;
 }
 
-static enum err
-open_listener(struct server *s, const struct listener_config *l, struct buf *problem)
+/* ---- addresses ---- */
+
+/* The listeners to open, beginning with the main one. */
+struct listener_plan {
+    struct planned_listener {
+        struct listener_config config;
+        bool                   follows_main; /* it has no address of its own */
+    } at[LISTENERS_MAX];
+    uint32_t count;
+};
+
+/* Adds a copy of the main listener to the plan. */
+static struct planned_listener *
+plan_listener(struct listener_plan *plan)
 {
-    enum err e = listener_open(&s->conns.listener[s->conns.listener_count], l, problem);
-    if (e == ERR_OK)
-        s->conns.listener_count++;
-    return e;
+    plan->at[plan->count] = (struct planned_listener){.config = plan->at[0].config};
+    return &plan->at[plan->count++];
 }
 
-/* Also listens at 127.0.0.1 if --host is a name, because the name resolves to a single address, and
- * people on the same machine or in the same container connect to localhost. If another program has
- * the port there, the broker runs without this listener. */
-static void
-open_localhost(struct server *s, const struct listener_config *main)
-{
-    struct listener_config l        = *main;
-    const struct endpoint  loopback = {.family = 4, .ip = {127, 0, 0, 1}};
-    struct endpoint        at;
-    struct buf             problem;
-    listener_at(s->conns.listener[0], &at);
-    if (l.all || s->config->bind[0] != '\0' || !is_name(s->facts.host) ||
-        (at.family == 4 && memcmp(at.ip, loopback.ip, sizeof loopback.ip) == 0))
-        return;
-    l.at      = loopback;
-    l.at.port = at.port;
-    buf_init(&problem, 0);
-    if (open_listener(s, &l, &problem) != ERR_OK)
-        tracef(TRACE_INFO, "this broker is not reachable as localhost: %.*s",
-               STR_ARG(buf_str(&problem)));
-    buf_fini(&problem);
-}
+#define ADDRESS_ADVICE                                                                             \
+    "write a port, or an address of this machine and a port, such as 10.0.0.1:1883"
 
-/* ---- --listen ---- */
-
-/* Parses one item of --listen into `l`, which starts as a copy of the main listener. "1883" changes
- * only the port; "10.0.0.1:1883" listens at that address alone. */
-static enum err
-parse_listen_item(struct str item, struct listener_config *l, struct buf *problem)
+/* "1883" changes only the port, "*:1883" listens at all addresses, and "10.0.0.1:1883" at that one
+ * alone.  Returns NULL, or a static text that says what is wrong. */
+static const char *
+parse_address(struct str text, struct planned_listener *l)
 {
     struct peer_place address = {0};
-    const char       *why;
+    const char       *why     = NULL;
     uint64_t          port;
-    bool              is_port = str_to_u64(item, &port);
-    if (is_port && port >= 1 && port <= UINT16_MAX) {
-        l->at.port = (uint16_t)port;
-        return ERR_OK;
+    bool              is_everywhere = str_starts(text, STR("*:"));
+    if (str_to_u64(str_cut(text, is_everywhere ? 2 : 0, text.n), &port)) {
+        l->config.at.port = (uint16_t)port;
+        l->config.all |= is_everywhere;
+        l->follows_main = !is_everywhere;
+        return port >= 1 && port <= UINT16_MAX ? NULL : "the port is out of range (1 to 65535)";
     }
-    l->all = false;
-    if (is_port)
-        why = "the port is out of range (1 to 65535)";
-    else if (peer_place_parse(item, &address, &why) == ERR_OK &&
-             resolve_now(address.host, address.port, &l->at, &why) == ERR_OK)
-        return ERR_OK;
-    buf_sayf(problem,
-             "--listen '%.*s': %s; write a port, or an address of this machine and a port, such as "
-             "10.0.0.1:1883",
-             STR_ARG(item), why);
-    return ERR_INVALID;
+    l->config.all = false;
+    bool is_found = peer_place_parse(text, &address, &why) == ERR_OK &&
+                    resolve_now(address.host, address.port, &l->config.at, &why) == ERR_OK;
+    return is_found ? NULL : why;
 }
 
-/* Opens a listener for each item of `option`. If `s` is NULL, only checks the items. */
+/* Adds the items of --listen and the sections to the plan.  `policies` has the main policy first.
+ */
 static enum err
-open_extra_listeners(struct server *s, const char *option, const struct listener_config *main,
-                     struct buf *problem)
+plan_extra_listeners(const struct config *c, struct listener_policy *policies,
+                     uint32_t policy_count, struct listener_plan *plan, struct buf *problem)
 {
-    struct str rest = str_of(option);
-    enum err   e    = ERR_OK;
-    for (int count = 0; e == ERR_OK && rest.n > 0; count++) {
-        size_t                 end = str_index(rest, ',');
-        struct listener_config l   = *main;
-        if (count == LISTEN_MAX) {
+    const char *why;
+    for (struct str rest = str_of(c->listen), item; str_next_item(&rest, &item);) {
+        if (plan->count > LISTEN_MAX) {
             buf_sayf(problem, "--listen: there are more than %d ports; leave some out", LISTEN_MAX);
             return ERR_LIMIT;
         }
-        e    = parse_listen_item(str_trim(str_cut(rest, 0, end)), &l, problem);
-        rest = str_cut(rest, end + 1, rest.n);
-        if (e == ERR_OK && s)
-            e = open_listener(s, &l, problem);
+        if ((why = parse_address(item, plan_listener(plan)))) {
+            buf_sayf(problem, "--listen '%.*s': %s; " ADDRESS_ADVICE, STR_ARG(item), why);
+            return ERR_INVALID;
+        }
     }
-    return e;
+    for (struct listener_policy *p = policies + 1; p < policies + policy_count; p++) {
+        struct planned_listener *l = plan_listener(plan);
+        l->config.ctx              = p;
+        l->config.path             = p->socket_path;
+        l->config.mode             = p->socket_mode;
+        if (!p->socket_path && (why = parse_address(str_of(p->address), l)))
+            return config_section_refuse(p->section, "address", problem, "%s; " ADDRESS_ADVICE,
+                                         why);
+        for (const struct planned_listener *other = plan->at; l->follows_main && other < l; other++)
+            if (other->follows_main && other->config.at.port == l->config.at.port)
+                return config_section_refuse(p->section, "address", problem,
+                                             "the option port or listen, or another section, has "
+                                             "this port already; name it only once");
+    }
+    return ERR_OK;
 }
+
+/* ---- policies ---- */
+
+static enum err
+read_policies(const struct config *c, struct listener_policy out[1 + LISTEN_MAX], uint32_t *count,
+              struct buf *problem)
+{
+    struct config_section *section = NULL;
+    uint32_t               at      = 0;
+    *count                         = 0;
+    do {
+        if (*count > LISTEN_MAX)
+            return config_section_refuse(section, NULL, problem,
+                                         "there are more than %d listeners; leave some out",
+                                         LISTEN_MAX);
+        if (listener_policy_read(c, section, &out[(*count)++], problem) != ERR_OK)
+            return ERR_INVALID;
+    } while ((section = config_sections_next(&c->sections, "listener", &at)));
+    return ERR_OK;
+}
+
+enum err
+server_check_policies(const struct config *c, struct buf *problem)
+{
+    struct listener_policy policies[1 + LISTEN_MAX];
+    uint32_t               count;
+    return read_policies(c, policies, &count, problem);
+}
+
+static void
+adopt_policy(struct server *s, struct listener_policy *p)
+{
+    p->server = s;
+    if (p->section)
+        config_section_hold(p->section);
+}
+
+/* Finds the new policy for an open listener, or returns NULL.  The address decides and not the
+ * name, so that a public port never gets the settings that are meant for a private one. */
+static const struct listener_policy *
+find_successor(const struct listener_policy *open, const struct listener_policy *policies,
+               uint32_t count)
+{
+    if (!open->section)
+        return &policies[0];
+    for (uint32_t i = 1; i < count; i++) {
+        if (strcmp(policies[i].address, open->address) == 0)
+            return &policies[i];
+    }
+    return NULL;
+}
+
+void
+server_reload_policies(struct server *s)
+{
+    struct listener_policy policies[1 + LISTEN_MAX];
+    struct buf             problem;
+    uint32_t               count;
+    buf_init(&problem, 0);
+    CHECK(read_policies(s->config, policies, &count, &problem) == ERR_OK);
+    buf_fini(&problem);
+    bool needs_restart = count != s->conns.policy_count;
+    for (uint32_t i = 0; i < s->conns.policy_count; i++) {
+        struct listener_policy       *open = &s->conns.policy[i];
+        const struct listener_policy *next = find_successor(open, policies, count);
+        needs_restart |= !next || next->socket_mode != open->socket_mode;
+        if (!next)
+            continue;
+        unsigned socket_mode = open->socket_mode;
+        config_section_drop(open->section);
+        *open             = *next;
+        open->socket_mode = socket_mode;
+        adopt_policy(s, open);
+    }
+    if (needs_restart)
+        tracef(TRACE_WARN,
+               "restart the broker to change the addresses or socket modes of its listeners");
+}
+
+/* ---- opening and closing ---- */
 
 enum err
 server_check_listen(const struct config *c, struct buf *problem)
 {
-    return open_extra_listeners(NULL, c->listen, &(struct listener_config){0}, problem);
+    struct listener_policy policies[1 + LISTEN_MAX];
+    struct listener_plan plan = {.at = {{{.at.port = c->port}, .follows_main = true}}, .count = 1};
+    uint32_t             count;
+    enum err             e = read_policies(c, policies, &count, problem);
+    return e == ERR_OK ? plan_extra_listeners(c, policies, count, &plan, problem) : e;
+}
+
+static enum err
+open_listener(struct server *s, const struct listener_config *l, struct buf *problem)
+{
+    const struct listener_policy *policy = l->ctx;
+    struct listener             **slot   = &s->conns.listener[s->conns.listener_count];
+    size_t                        before = problem->n;
+    enum err                      e      = listener_open(slot, l, problem);
+    for (int i = 0; e == ERR_BUSY && i < RECLAIMS_MAX; i++) {
+        problem->n = before;
+        localhost_reclaim(&l->at);
+        e = listener_open(slot, l, problem);
+    }
+    if (e == ERR_OK)
+        s->conns.listener_count++;
+    else if (policy->section)
+        buf_sayf(problem, " (here: the address of [listener \"%s\"])", policy->section->name);
+    return e;
+}
+
+/* Ports are borrowed last, since another listener of this broker may name localhost.  A broker
+ * whose
+ * --host is a name keeps its main port there for good: its peers file may call it localhost. */
+static enum err
+open_listeners(struct server *s, const struct listener_config *main, struct buf *problem)
+{
+    struct connections  *all  = &s->conns;
+    struct listener_plan plan = {.at = {{*main, .follows_main = true}}, .count = 1};
+    enum err             e    = read_policies(s->config, all->policy, &all->policy_count, problem);
+    for (uint32_t i = 0; i < all->policy_count; i++)
+        adopt_policy(s, &all->policy[i]);
+    if (e == ERR_OK)
+        e = plan_extra_listeners(s->config, all->policy, all->policy_count, &plan, problem);
+    for (uint32_t i = 0; e == ERR_OK && i < plan.count; i++)
+        e = open_listener(s, &plan.at[i].config, problem);
+    for (uint32_t i = 0; e == ERR_OK && i < plan.count; i++)
+        if (plan.at[i].follows_main && s->config->bind[0] == '\0')
+            localhost_borrow(s, &plan.at[i].config, i == 0 && is_name(s->facts.host));
+    return e;
 }
 
 enum err
@@ -147,7 +267,7 @@ server_listen(struct server *s, uint64_t files, struct buf *problem)
         .all       = c->bind[0] == '\0' && !endpoint_is_local(&self),
         .socks_max = room < CONNS_MAX ? (uint32_t)room : CONNS_MAX,
         .accepted  = conn_on_accepted,
-        .ctx       = s,
+        .ctx       = &s->conns.policy[0],
     };
     if (c->bind[0] != '\0' && resolve_now(str_of(c->bind), c->port, &l.at, &why) != ERR_OK) {
         buf_sayf(problem, "--bind '%s' is no address (%s); give one of this machine", c->bind, why);
@@ -157,11 +277,8 @@ server_listen(struct server *s, uint64_t files, struct buf *problem)
     if (s->conns.handshakes_max > HANDSHAKES_MAX)
         s->conns.handshakes_max = HANDSHAKES_MAX;
     write_refusal(&s->conns.refusal, l.socks_max);
-    l.refusal  = buf_str(&s->conns.refusal);
-    enum err e = open_listener(s, &l, problem);
-    if (e == ERR_OK)
-        open_localhost(s, &l);
-    return e == ERR_OK ? open_extra_listeners(s, c->listen, &l, problem) : e;
+    l.refusal = buf_str(&s->conns.refusal);
+    return open_listeners(s, &l, problem);
 }
 
 /* Only the owner of the data folder can connect to this socket, and still needs the secret in
@@ -176,10 +293,11 @@ server_listen_local(struct server *s)
     struct listener_config l = {
         .loop      = s->loop,
         .path      = path,
+        .mode      = 0600,
         .socks_max = CONNS_MAX + LOCAL_CONNS_MAX,
         .refusal   = buf_str(&s->conns.refusal),
         .accepted  = conn_on_accepted,
-        .ctx       = s,
+        .ctx       = &s->conns.policy[0],
     };
     buf_init(&problem, 0);
     if (open_listener(s, &l, &problem) != ERR_OK)
@@ -191,23 +309,38 @@ server_listen_local(struct server *s)
     buf_fini(&problem);
 }
 
+static void
+add_counts(struct listener_counts *sum, const struct listener *listener)
+{
+    struct listener_counts one = listener_counts(listener);
+    sum->accepted += one.accepted;
+    sum->over_limit += one.over_limit;
+    sum->out_of_files += one.out_of_files;
+}
+
 struct listener_counts
 server_listened(const struct server *s)
 {
     struct listener_counts sum = s->conns.listened;
-    for (uint32_t i = 0; i < s->conns.listener_count; i++) {
-        struct listener_counts one = listener_counts(s->conns.listener[i]);
-        sum.accepted += one.accepted;
-        sum.over_limit += one.over_limit;
-        sum.out_of_files += one.out_of_files;
-    }
+    for (uint32_t i = 0; i < s->conns.listener_count; i++)
+        add_counts(&sum, s->conns.listener[i]);
+    for (uint32_t i = 0; i < s->conns.borrowed_count; i++)
+        if (s->conns.borrowed[i].listener)
+            add_counts(&sum, s->conns.borrowed[i].listener);
     return sum;
+}
+
+void
+server_close_listener(struct server *s, struct listener *listener)
+{
+    add_counts(&s->conns.listened, listener);
+    listener_close(listener);
 }
 
 void
 server_close_listeners(struct server *s)
 {
-    s->conns.listened = server_listened(s);
+    localhost_close(s);
     while (s->conns.listener_count > 0)
-        listener_close(s->conns.listener[--s->conns.listener_count]);
+        server_close_listener(s, s->conns.listener[--s->conns.listener_count]);
 }
