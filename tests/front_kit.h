@@ -792,6 +792,12 @@ conn_user(const struct conn *c)
 }
 
 struct str
+conn_sender(const struct conn *c)
+{
+    return conn_user(c);
+}
+
+struct str
 conn_caller_name(const struct conn *c)
 {
     return str_of(c->user ? c->user : CALLER_ANONYMOUS);

@@ -49,7 +49,7 @@ struct request_call {
 };
 MUST_USE enum err request_call(struct buf *out, struct request_to to, const struct request_call *c);
 
-enum { LOGIN_BYTES_MAX = 2048 };
+enum { LOGIN_BYTES_MAX = 6000 };
 /* What stands in Authorization, zero-terminated, into `out`: of a user, or of a token where `user`
  * is NULL.  INVALID: *why is a static sentence. */
 MUST_USE enum err request_login(struct buf *out, const char *user, const char *password,

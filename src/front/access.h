@@ -20,7 +20,8 @@ struct http_headers;
 struct server;
 
 /* The credentials of a client.  If `user` and `secret` are both empty, the client has sent none.  A
- * secret without a user is a generated token, which identifies its user. */
+ * secret without a user is a generated token, which identifies its user.  A JSON Web Token does so,
+ * too, whatever `user` says. */
 struct login {
     struct str user, secret;
     struct str client; /* the MQTT client id; empty for other protocols */
@@ -29,6 +30,8 @@ struct login {
     struct str text;
     /* The request only reads the state of the broker, and must not wait for unreachable peers. */
     bool is_for_monitoring;
+    /* If not NULL, a refusal may set *why to a static text that the client is allowed to see. */
+    const char **why;
 };
 
 /* Checks the credentials, and gives the connection the rights of their user.  A login without
@@ -80,9 +83,9 @@ bool conn_is_anonymous(const struct conn *c);
  * still have to log in (stranger.h). */
 bool conn_is_stranger(const struct conn *c);
 
-/* Returns true if the user who->user, with the client id who->client, may publish to `topic` now.
- * This is for messages whose sender may be disconnected: wills and delayed messages.  An empty user
- * means "anonymous", and the secret is not checked. */
+/* Returns true if the sender who->user (users.h), with the client id who->client, may publish to
+ * `topic` now. This is for messages whose sender may be disconnected: wills and delayed messages.
+ * An empty user means "anonymous", and the secret is not checked. */
 bool server_may_publish_as(const struct server *s, const struct login *who, struct str topic);
 
 /* The size limit for a request from a stranger. */

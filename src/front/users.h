@@ -26,6 +26,26 @@ struct server;
  * removed, the connection keeps the name until then. */
 struct str conn_caller_name(const struct conn *c);
 
+/* A "sender" is stored with a will or a delayed message, so that server_may_publish_as() can check
+ * the rights later.  It is conn_user().  For the user of a token, the separator and more text
+ * follow. */
+enum { SENDER_SEPARATOR = '\t', SENDER_BYTES_MAX = 260 };
+
+/* The result is borrowed like that of conn_caller_name(). */
+struct str conn_sender(const struct conn *c);
+
+static inline struct str
+sender_name(struct str sender)
+{
+    return str_cut(sender, 0, str_index(sender, SENDER_SEPARATOR));
+}
+
+static inline bool
+sender_is_of_token(struct str sender)
+{
+    return sender_name(sender).n < sender.n;
+}
+
 enum user_status {
     USER_STATUS_UNKNOWN, /* missing, but perhaps not removed */
     USER_STATUS_REMOVED,
@@ -35,7 +55,7 @@ enum user_status {
 
 /* Returns whether a user with this name exists, and whether that user is an administrator.
  * CALLER_LOCAL_ADMIN is always an administrator.  CALLER_ANONYMOUS is looked up like any other
- * name, so it is missing unless that user has been added. */
+ * name, so it is missing unless that user has been added.  A token's user is always ordinary. */
 enum user_status server_user_status(const struct server *s, struct str name);
 
 /* Returns the name of the user with this id, which comes from access_user_id()

@@ -15,6 +15,7 @@
 #include "server/access/access.h"
 #include "server/dispatch/delays.h"
 #include "server/dispatch/dispatch.h"
+#include "server/jwt/issuer.h"
 #include "server/peers/peers.h"
 #include "server/server_notify.h"
 #include "server/peers/server_take.h"
@@ -379,6 +380,8 @@ check_options(struct server *s, struct buf *problem)
     enum err e = s->engine->check(s, problem);
     if (e == ERR_OK)
         e = server_check_policies(s->config, problem);
+    if (e == ERR_OK)
+        e = issuers_check(&s->config->sections, problem);
     return e;
 }
 
@@ -713,6 +716,7 @@ server_open(struct server **out, struct config *config, const struct endpoint *s
         server_free(s);
         return e;
     }
+    access_load_issuers(s);
     threads_open(s->loop, threads, config->threads_always);
     life_enter(&s->life, LIFE_SERVING);
     loop_set_turn(s->loop, on_turn, s);

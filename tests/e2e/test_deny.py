@@ -14,7 +14,7 @@ DENIED, ALLOWED = "house/camera/door", "house/lamp"  # the denied topic is the o
 @pytest.fixture(scope="module")
 def broker(tmp_path_factory):
     cluster = Cluster(tmp_path_factory.mktemp("deny"))
-    one = start_closed(cluster)
+    one = start_closed(cluster, "--accept-empty", "yes")
     for topic in (DENIED, ALLOWED):
         ask(one, "POST", "/topics/" + topic, "1", Hearsay_Retain="1")
         ask(one, "POST", "/topics/" + topic, "2", Hearsay_Delay="1h")
@@ -130,7 +130,7 @@ def test_rules_that_cannot_be_kept_are_refused(broker, change):
 
 
 def test_a_thousand_rules_survive_a_restart(cluster):
-    broker = start_closed(cluster)
+    broker = start_closed(cluster, "--accept-empty", "yes")
     login = add_user(broker, "many")
     rules = [f"--{rule}=%u/{i}/{end}" for i in range(1000) for rule, end in (("publish", "#"), ("deny-publish", "+/key"))]
     assert user(broker, "set", "many", *rules).returncode == 0

@@ -45,6 +45,7 @@ ASKED = {
     "GET /refusals": ("/refusals?search=nobody-at-all", "", None, 200),
     "GET /sizes": ("/sizes", "", None, 200),
     "GET /users": ("/users", "", None, 200),
+    "GET /users/{name}": ("/users/nobody?publish=a", "", None, 200),
     "POST /users/{name}": ("/users/nobody", "", "{}", 404),
     "DELETE /users/{name}": ("/users/nobody", "", None, 404),
     "GET /healthz": ("/healthz", "", None, 200),

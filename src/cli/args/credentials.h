@@ -39,7 +39,7 @@
             "log in with the line of FILE: name:password, or a generated secret"                   \
     }
 
-enum { CREDENTIALS_BYTES = 4096 };
+enum { CREDENTIALS_BYTES = 8192 };
 
 /* A login.  Its strings point into the struct itself, so do not copy it.  There is nothing to
  * free. */

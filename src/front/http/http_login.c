@@ -13,7 +13,8 @@
 
 #include <string.h>
 
-enum { LOGIN_TEXT_MAX = 2048 };
+/* Only a JSON Web Token, which has dots, may be longer than SECRET_BYTES_MAX. */
+enum { LOGIN_TEXT_MAX = HTTP_HEAD_BYTES_MAX, SECRET_BYTES_MAX = 2048 };
 
 static struct http_problem
 bad_header(void)
@@ -70,7 +71,7 @@ read_token(struct str value, uint8_t room[LOGIN_TEXT_MAX], struct login *l)
  * An open broker serves such a request as one without a login: gateways and client libraries send
  * credentials that are meant for somebody else, such as Negotiate or AWS4-HMAC-SHA256. */
 static enum err
-log_in(struct conn *c, const struct http_request *r, enum http_need need)
+log_in(struct conn *c, const struct http_request *r, enum http_need need, const char **why)
 {
     uint8_t      room[LOGIN_TEXT_MAX];
     struct login l         = {0};
@@ -80,11 +81,14 @@ log_in(struct conn *c, const struct http_request *r, enum http_need need)
         return ERR_OK;
     bool is_readable =
         !is_there || (in_header ? read_header(l.text, room, &l) : read_token(l.text, room, &l));
+    is_readable &= l.secret.n <= SECRET_BYTES_MAX || str_holds(l.secret, STR("."));
+    size_t used = l.text.n < sizeof room ? l.text.n : sizeof room;
     if (!is_readable)
         l = (struct login){0};
+    l.why               = why;
     l.is_for_monitoring = need == HTTP_NEEDS_MONITOR;
     enum err e          = conn_login(c, &l);
-    explicit_bzero(room, sizeof room);
+    explicit_bzero(room, used);
     return e == ERR_OK && !is_readable && !server_is_open(conn_server(c)) ? ERR_INVALID : e;
 }
 
@@ -125,12 +129,12 @@ http_admit(struct conn *c, const struct http_request *r, enum http_need need,
 {
     if (need == HTTP_NEEDS_NOTHING)
         return admit_feature(c, r, problem);
-    enum err e = log_in(c, r, need);
+    const char *why = "there is no such user, or the secret is another one";
+    enum err    e   = log_in(c, r, need, &why);
     if (e == ERR_INVALID)
         *problem = bad_header();
     if (e == ERR_REFUSED)
-        *problem = (struct http_problem){401, "login_refused",
-                                         "there is no such user, or the secret is another one"};
+        *problem = (struct http_problem){401, "login_refused", why};
     if (e == ERR_UNAVAILABLE)
         *problem = (struct http_problem){503, "not_ready", ACCESS_NEWCOMER_TEXT};
     if (e != ERR_OK)

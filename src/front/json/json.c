@@ -301,12 +301,12 @@ read_object(struct json_conn *j, struct str object, struct json_request *r, cons
 static enum err
 log_in(struct conn *c, struct json_conn *j, const struct json_request *r)
 {
-    const struct login l = {.user = r->user, .secret = r->secret};
-    enum err           e = conn_login(c, &l);
+    const char        *why = "login refused: there is no such user, or the secret is another one";
+    const struct login l   = {.user = r->user, .secret = r->secret, .why = &why};
+    enum err           e   = conn_login(c, &l);
     if (e == ERR_BUSY)
         return e;
     if (e != ERR_OK) {
-        const char *why = "login refused: there is no such user, or the secret is another one";
         if (e == ERR_UNAVAILABLE)
             json_reply_error(c, j, ACCESS_NEWCOMER_TEXT, r->ref);
         else /* conn_login() has reported it */
@@ -521,7 +521,7 @@ front_deadline(struct conn *c)
 static void
 front_ousted(struct conn *c)
 {
-    const char *why = "this user was changed: connect and log in again";
+    const char *why = "this user was changed, or its token has expired: connect and log in again";
     conn_report_closing(c, "user_changed", why);
     render_error(conn_out(c), str_of(why), (struct mark){0}, STR("")); /* what is due never comes */
     conn_finish(c);

@@ -1,5 +1,6 @@
 /* Tests a worker's connection against a fake server: the answer to `take`, and its order among the
  * other answers. */
+#include "front/refusal.h"
 #include "tests/unit.h"
 
 #include "front/access.h"
@@ -51,6 +52,8 @@ ALWAYS(struct parsed *, conn_parsed, NULL, UNUSED const struct conn *c)
 ALWAYS(struct server *, conn_server, NULL, UNUSED const struct conn *c)
 ALWAYS(void *, conn_state, c->state, const struct conn *c)
 NOTHING(conn_again, UNUSED struct conn *c)
+NOTHING(conn_report_refusal, UNUSED struct conn *c, UNUSED const struct refusal *r,
+        UNUSED const char *format, ...)
 NOTHING(conn_finish, UNUSED struct conn *c)
 NOTHING(conn_hold, UNUSED struct conn *c, UNUSED size_t bytes)
 NOTHING(conn_send_blank, UNUSED struct conn *c)

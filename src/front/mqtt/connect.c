@@ -260,7 +260,7 @@ copy_will(struct conn *c, const struct mqtt_connect *k)
         &(struct stored_will){.topic   = w->topic,
                               .headers = buf_str(&mqtt->text),
                               .body    = w->payload,
-                              .user    = conn_user(c),
+                              .user    = conn_sender(c),
                               .delay_s = property_number(w->properties, MQTT_WILL_DELAY, 0)});
 }
 
@@ -287,7 +287,7 @@ close_old_connection(struct mqtt_session *s, bool is_clean)
 static enum err
 send_will_first(struct conn *c, struct mqtt_conn *m, struct mqtt_session *s)
 {
-    if (!str_eq(s->will->user, conn_user(c)) || !mqtt_session_may_send_will(s)) {
+    if (!str_eq(s->will->user, conn_sender(c)) || !mqtt_session_may_send_will(s)) {
         if (mqtt_session_send_will(s))
             return ERR_OK;
         conn_again(c);

@@ -16,7 +16,7 @@ mqtt_owner_of(struct str name)
 {
     struct mqtt_owner owner = {0};
     uint8_t          *to    = owner.name;
-    owner.bytes             = (uint8_t)str_copy(&to, str_cut(name, 0, OWNER_BYTES_MAX)).n;
+    owner.bytes = (uint8_t)str_copy(&to, str_cut(sender_name(name), 0, OWNER_BYTES_MAX)).n;
     return owner;
 }
 
@@ -73,7 +73,7 @@ owner_of_record(const struct record *r)
 {
     struct json_members      m;
     const char              *why;
-    uint8_t                  room[6 * OWNER_BYTES_MAX]; /* each byte may be written as an escape */
+    uint8_t                  room[6 * SENDER_BYTES_MAX]; /* each byte may be written as an escape */
     struct str               name = {0};
     const struct json_value *user =
         json_parse(r->body, &m, &why) == ERR_OK ? json_member(&m, STR("user")) : NULL;

@@ -46,7 +46,7 @@ mqtt_owner_name(const struct mqtt_owner *owner)
     return (struct str){owner->name, owner->bytes};
 }
 
-/* Returns the owner with this name, truncated to OWNER_BYTES_MAX. */
+/* Returns the owner with this name or sender (front/users.h), truncated to OWNER_BYTES_MAX. */
 struct mqtt_owner mqtt_owner_of(struct str name);
 
 /* Returns the conn's user as the table above needs it: a hash of the name, and whether the user is

@@ -18,6 +18,7 @@
 #include "front/refusal.h"
 #include "io/file.h"
 #include "server/access/access_private.h"
+#include "server/jwt/jwt.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -70,9 +71,30 @@ access_recheck_conns(struct access *a)
                        mono_after(server_now(a->server), USERS_SWEEP_MS));
 }
 
+static void
+on_keys_changed(void *access)
+{
+    access_recheck_conns(access);
+}
+
+static bool
+has_jwt_section(const struct config *config)
+{
+    uint32_t at = 0;
+    return config_sections_next(&config->sections, "jwt", &at) != NULL;
+}
+
+void
+access_load_issuers(struct server *s)
+{
+    s->access->accepts_tokens = has_jwt_section(s->config);
+    issuers_load(&s->access->issuers, &s->config->sections);
+}
+
 void
 access_on_options(struct server *s)
 {
+    access_load_issuers(s);
     access_recheck_conns(s->access);
     gate_review(s);
 }
@@ -80,6 +102,8 @@ access_on_options(struct server *s)
 static bool
 is_outdated(const struct access *a, const struct conn *c)
 {
+    if (c->token)
+        return token_is_outdated(a->server, c->token);
     if (conn_is_anonymous(c))
         return c->user != find_anonymous(c);
     return c->user != a->local && users_find(&a->users, str_of(c->user->name)) != c->user;
@@ -137,7 +161,9 @@ void
 access_drop_user(struct conn *c)
 {
     user_drop(c->user);
-    c->user = NULL;
+    token_free(c->server, c->token);
+    c->user  = NULL;
+    c->token = NULL;
     for (int i = 0; i < USER_LISTS; i++) {
         blob_drop(c->may[i]);
         c->may[i] = NULL;
@@ -298,6 +324,19 @@ conn_decide(struct conn *c)
 }
 
 static enum err
+log_in_with_token(struct conn *c, const struct login *l)
+{
+    struct token_login *token;
+    enum err            e = token_check(c, l, &token);
+    if (e != ERR_OK)
+        return e;
+    set_user(c, token->user, l->client);
+    c->token      = token;
+    c->login_hash = hash_credentials(l->text);
+    return ERR_OK;
+}
+
+static enum err
 check_login(struct conn *c, const struct login *l)
 {
     struct access  *a         = c->server->access;
@@ -306,6 +345,8 @@ check_login(struct conn *c, const struct login *l)
     struct user    *u         = NULL;
     struct endpoint from;
     enum gate_state gate = gate_state(c->server);
+    if (a->accepts_tokens && jwt_is_token(l->secret))
+        return log_in_with_token(c, l);
     if (l->secret.n == 0 && (u = find_by_certificate(c, l->user))) {
         set_user(c, u, l->client);
         return ERR_OK;
@@ -408,6 +449,14 @@ access_new(struct server *s)
     a->nobody        = user_new(0);
     a->undecided     = user_new(0);
     a->sweep         = (struct loop_timer){.fire = on_sweep, .ctx = a};
+
+    a->issuers = (struct issuers){
+        .loop            = s->loop,
+        .data_dir        = s->data_dir,
+        .on_keys_changed = on_keys_changed,
+        .ctx             = a,
+    };
+    a->accepts_tokens = has_jwt_section(s->config);
     buf_init(&a->gate.open_warning, 0);
     users_init(&a->users);
     logins_init(a);
@@ -418,6 +467,7 @@ void
 access_stop(struct access *a)
 {
     logins_fini(a);
+    issuers_close(&a->issuers);
 }
 
 void

@@ -40,6 +40,8 @@ struct user_update *access_read_updates(struct server *s, const struct commit *c
  * for each affected connection, and the front closes the connection or logs it out. */
 void access_apply_updates(struct server *s, struct user_update *updates);
 
+/* Begins to accept the tokens of the [jwt] sections. Call it once the engine is open. */
+void access_load_issuers(struct server *s);
 /* Applies the options that SIGHUP has reloaded, also to the clients that are connected. */
 void access_on_options(struct server *s);
 
@@ -50,7 +52,8 @@ bool access_has_extended_rules(const struct server *s);
 /* Returns the id of the user who has logged in on the connection. This is the random ID in the keys
  * of the user's records (users.h). It is the same on all brokers, and survives restarts and changes
  * of the user. A user who is removed and added again gets a new id. Returns 0 for an anonymous
- * caller, for the local administrator, and after access_drop_user(). */
+ * caller, for the local administrator, and after access_drop_user(). The id of a token's user is
+ * hash64() of its name. */
 uint64_t access_user_id(const struct conn *c);
 /* Replaces the connection's user with that of a client without a login. The client then has all
  * rights if the gate (gate.h) is open, and none while the gate waits. If the gate is closed, it has

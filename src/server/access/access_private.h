@@ -11,6 +11,7 @@
 #include "io/secret.h"
 #include "server/access/failures.h"
 #include "server/access/gate.h"
+#include "server/access/tokens.h"
 #include "server/server_private.h"
 #include "server/access/users.h"
 
@@ -44,6 +45,10 @@ struct verdict_set {
 struct access {
     struct server *server;
     struct users   users;
+    struct issuers issuers;
+    /* there is a section [jwt]; unlike `issuers`, this is also true during the start and the stop
+     */
+    bool accepts_tokens;
     /* the local administrator, whose secret is in the file local-admin */
     struct user *local;
     /* a user without rights, for anonymous callers of a closed broker */

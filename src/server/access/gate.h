@@ -9,7 +9,7 @@
  * broker.db, which can be damaged, lost, or replaced by an old backup.  None of these faults may
  * open the broker, so each of the following also keeps it closed:
  *
- *  - the option require-login, or allow-anonymous = no;
+ *  - the option require-login, allow-anonymous = no, or a section [jwt];
  *  - the marker file "closed" in the data folder.  A user gets a new random id each time it is
  *    added (users.h), and the broker writes the id of "anonymous" into this file.  It deletes the
  *    file only when it sees the record that removes the user with that id;

@@ -153,18 +153,24 @@ rights_share_reading(const struct conn *c, struct filters **allowed, struct filt
 /* ---- the rights of a user who need not be connected ---- */
 
 bool
+rights_allow_publish(const struct user *u, struct str client, struct str topic)
+{
+    struct rules r          = make_rules(u, MAY_PUBLISH, client);
+    bool         is_allowed = allows_topic(r, topic);
+    drop_rules(r);
+    return is_allowed;
+}
+
+bool
 server_may_publish_as(const struct server *s, const struct login *who, struct str topic)
 {
     struct str   name = who->user.n > 0 ? who->user : STR(USER_ANONYMOUS);
     struct user *u    = users_find(&s->access->users, name);
     if (gate_state(s) == GATE_WAITING)
         return false;
-    if (!u)
-        return server_is_open(s);
-    struct rules r          = make_rules(u, MAY_PUBLISH, who->client);
-    bool         is_allowed = allows_topic(r, topic);
-    drop_rules(r);
-    return is_allowed;
+    if (sender_is_of_token(name))
+        return token_sender_may_publish(s, who, topic);
+    return u ? rights_allow_publish(u, who->client, topic) : server_is_open(s);
 }
 
 static enum right_extent

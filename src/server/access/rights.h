@@ -12,6 +12,9 @@
 
 struct conn;
 
+/* Returns true if the user, with this MQTT client id, may publish to the topic. */
+bool rights_allow_publish(const struct user *u, struct str client, struct str topic);
+
 /* Hands the rules for reading to a job on another thread.  The connection may read a topic that
  * *allowed matches and *denied does not deny.  The caller owns a reference to each; *denied may be
  * NULL.  Call it only if conn_may_read_all() has failed. */

@@ -11,6 +11,12 @@ conn_caller_name(const struct conn *c)
     return conn_is_anonymous(c) ? STR(CALLER_ANONYMOUS) : conn_user(c);
 }
 
+struct str
+conn_sender(const struct conn *c)
+{
+    return c->token ? str_of(c->token->sender) : conn_user(c);
+}
+
 enum user_status
 server_user_status(const struct server *s, struct str name)
 {
@@ -19,6 +25,8 @@ server_user_status(const struct server *s, struct str name)
                                : users_find(&s->access->users, name);
     if (u)
         return u->role == ROLE_ADMIN ? USER_STATUS_ADMIN : USER_STATUS_ORDINARY;
+    if (str_index(name, ':') < name.n) /* only the token's issuer knows whether it still exists */
+        return USER_STATUS_ORDINARY;
     return server_knows_users(s) ? USER_STATUS_REMOVED : USER_STATUS_UNKNOWN;
 }
 

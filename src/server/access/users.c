@@ -326,6 +326,7 @@ user_filters(const struct user *u, enum user_list list, struct str client)
 {
     struct filters *f = u->may[list];
     struct str      filter[USER_FILTERS_MAX];
+    struct str      name = u->subject.n > 0 ? u->subject : str_of(u->name);
     uint32_t        n = 0, named = 0;
     if (!f)
         return NULL;
@@ -342,7 +343,7 @@ user_filters(const struct user *u, enum user_list list, struct str client)
             continue;
         }
         buf_init(text, 0);
-        if (expand_placeholders(f->at[i], str_of(u->name), client, text)) {
+        if (expand_placeholders(f->at[i], name, client, text)) {
             filter[n++] = buf_str(text);
         } else if (list >= DENY_PUBLISH) {
             widen_filter(f->at[i], text);

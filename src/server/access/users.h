@@ -46,6 +46,8 @@ struct user {
     struct mark    mark;
     enum user_role role;
     char           name[USER_NAME_BYTES_MAX + 1], hash[USER_HASH_BYTES_MAX + 1];
+    /* only for the user of a token (tokens.h): the borrowed text that replaces %u */
+    struct str subject;
     /* topic filters, by enum user_list; each is a blob, or NULL if the list is empty */
     struct filters *may[USER_LISTS];
     /* a record was unreadable, so the user has no secret and no rights */

@@ -73,6 +73,7 @@ struct conn {
     bool    is_early; /* it was opened before the broker caught up, and has not been admitted yet */
     uint8_t key_wait; /* an enum key_wait */
 
+    struct token_login           *token; /* NULL unless `user` comes from a token */
     const struct listener_policy *policy;
     struct buf     *proxy_header; /* what has arrived of it; NULL if none is expected any more */
     struct endpoint sender;       /* the address before X-Forwarded-For; family 0 until needed */

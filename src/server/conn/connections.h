@@ -25,10 +25,9 @@ enum {
     FILES_MIN      = 64, /* with fewer descriptors, a broker could hardly serve anybody */
     /* The lifetime of a parked subscription.  The oldest one is dropped earlier if a new
      * subscription finds no room. */
-    PARK_MS    = 10000,
-    LISTEN_MAX = 16, /* the most items in --listen, and the most [listener] sections */
-    LISTENERS_MAX =
-        2 * LISTEN_MAX + 2, /* plus the main port and the local administrator's socket */
+    PARK_MS       = 10000,
+    LISTEN_MAX    = 16, /* the most items in --listen, and the most [listener] sections */
+    LISTENERS_MAX = 2 * LISTEN_MAX + 2, /* plus the main port and local-admin.sock */
 };
 
 /* One subscription of a connection. */

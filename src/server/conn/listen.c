@@ -227,7 +227,7 @@ open_listener(struct server *s, const struct listener_config *l, struct buf *pro
     }
     if (e == ERR_OK)
         s->conns.listener_count++;
-    else if (policy->section)
+    else if (policy && policy->section)
         buf_sayf(problem, " (here: the address of [listener \"%s\"])", policy->section->name);
     return e;
 }

@@ -22,6 +22,7 @@
 
 #include "base/check.h"
 #include "base/digits.h"
+#include "base/hash.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "core/topics/deletions.h"
@@ -39,9 +40,10 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The first header line of a waiting message names its sender: a user's id, or CALLER_LOCAL_ADMIN.
- * Any other value, or no such line, stands for a caller without a login.  The line is not
- * published; an earlier release may publish it, but shows it to no client. */
+/* The first header line of a waiting message names its sender: a user's id, CALLER_LOCAL_ADMIN, or
+ * the sender of a token (front/users.h).  Any other value, or no such line, stands for a caller
+ * without a login.  The line is not published; an earlier release may publish it, but shows it to
+ * no client. */
 #define USER_LINE "delayed-by: "
 
 enum {
@@ -55,7 +57,7 @@ enum {
     /* A later cancellation might not reach the coordinator before it publishes the message. */
     CANCEL_AHEAD_MS = 1000,
     KEY_BYTES       = sizeof DELAY_RECORDS + 16,
-    USER_LINE_BYTES = sizeof USER_LINE "\n" + DIGITS_U64_MAX,
+    USER_LINE_BYTES = sizeof USER_LINE "\n" + SENDER_BYTES_MAX,
     ID_LINE_BYTES   = sizeof "meta-delayed-id: \n" + MARK_TEXT_BYTES,
 };
 
@@ -209,6 +211,8 @@ sender_id(struct str sender)
     uint64_t id;
     if (str_eq(sender, STR(CALLER_LOCAL_ADMIN)))
         return UINT64_MAX;
+    if (sender_is_of_token(sender))
+        return hash64(sender_name(sender));
     return str_to_u64(sender, &id) ? id : 0;
 }
 
@@ -325,7 +329,9 @@ static void
 write_sender(const struct conn *c, struct str headers, char line[USER_LINE_BYTES])
 {
     struct str name = conn_caller_name(c);
-    if (access_user_id(c) != 0)
+    if (sender_is_of_token(conn_sender(c)))
+        snprintf(line, USER_LINE_BYTES, USER_LINE "%.*s\n", STR_ARG(conn_sender(c)));
+    else if (access_user_id(c) != 0)
         snprintf(line, USER_LINE_BYTES, USER_LINE "%llu\n", (unsigned long long)access_user_id(c));
     else if (str_eq(name, STR(CALLER_LOCAL_ADMIN)) || str_starts(headers, STR(USER_LINE)))
         snprintf(line, USER_LINE_BYTES, USER_LINE "%.*s\n", STR_ARG(name));
@@ -448,7 +454,7 @@ delete_record(struct delays *all, struct delay *d)
 static const char *
 sender_problem(const struct server *s, struct str sender, struct str topic)
 {
-    struct login who = {0};
+    struct login who = {.user = sender_is_of_token(sender) ? sender : STR("")};
     uint64_t     id;
     if (str_eq(sender, STR(CALLER_LOCAL_ADMIN)))
         return NULL;

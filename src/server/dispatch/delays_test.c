@@ -68,6 +68,12 @@ conn_has_right(const struct conn *c, enum right right)
     return false;
 }
 
+struct str
+conn_sender(UNUSED const struct conn *c)
+{
+    return STR("");
+}
+
 uint64_t
 access_user_id(UNUSED const struct conn *c)
 {
