@@ -36,7 +36,7 @@ static const struct command_line usage = {
 static const struct table_column column[] = {
     {.key = "client", .title = "CLIENT"},
     {.key = "state", .title = "STATE"},
-    {.key = "user", .title = "USER", .texts = true},
+    {.key = "user", .title = "USER"},
     {.key = "address", .title = "ADDRESS"},
     {.key = "mqtt", .title = "MQTT"},
     {.key = "broker", .title = "BROKER"},
@@ -156,6 +156,8 @@ add_cell(struct buf *table, const struct view *session, const char *key, const c
     char       cut[CELL_BYTES];
     buf_init(&text, 0);
     view_show(view_get(session, key), &text);
+    if (text.n == 0 && strcmp(key, "user") == 0) /* a client of an open broker */
+        buf_sayf(&text, "anonymous");
     printable_copy(buf_str(&text), cut, sizeof cut);
     buf_fini(&text);
     buf_sayf(table, ",\"%s\":\"%s", key, prefix);

@@ -10,7 +10,6 @@ enum {
     ENCRYPT_BYTES_MAX = 64 << 10,
     REFUSAL_MS        = 1000,
     LOG_EVERY_MS      = 60000,
-
 };
 
 void

@@ -4,6 +4,7 @@ import {ask, askJson, inPath} from "./broker.js";
 import {age, button, count, dayAndTime, duration, fillTable, find, make, many, visible} from "./words.js";
 
 const PART = 100, REFUSALS = 50, TYPING_MS = 250, NAME_MAX = 200;
+const wait = 3; // seconds for which the broker waits for the others
 const VERSION = {3: "MQTT 3.1", 4: "MQTT 3.1.1", 5: "MQTT 5"};
 const KIND = {
   connection: "Connection refused", login: "Login refused", publish: "Message dropped", subscription: "Subscription refused",
@@ -20,7 +21,7 @@ const nameOf = s => visible(s.client.length > NAME_MAX ? `${s.client.slice(0, NA
 async function kick(s, endsSession) {
   if (endsSession && !confirm(`End the session of “${nameOf(s)}”?\n\nThe client loses its subscriptions and the messages that wait for it.`)) return;
   try {
-    await ask(`sessions/${inPath(s.client)}?end=${Number(endsSession)}`, {method: "DELETE", once: true});
+    await ask(`sessions/${inPath(s.client)}?end=${Number(endsSession)}`, {method: "DELETE", once: true, wait});
     await show();
     said.textContent = endsSession ? `The session of “${nameOf(s)}” has ended.` : `“${nameOf(s)}” was disconnected. It may connect again.`;
   } catch (problem) {
@@ -73,7 +74,7 @@ async function loadSessions(listed, from) {
   try {
     let part;
     do {
-      part = await askJson(`${asked}&from=${from}`);
+      part = await askJson(`${asked}&from=${from}`, {wait});
       if (own !== serial) return;
       listed = [...listed, ...part.sessions.sort((a, b) => b.connected - a.connected || a.client.localeCompare(b.client, "en", {numeric: true}))];
       from = part.next;
@@ -95,7 +96,7 @@ async function loadSessions(listed, from) {
 export async function show() {
   const own = ++serial;
   clearTimeout(typing);
-  const answer = await askJson(`refusals?${query()}&limit=${REFUSALS}`, {quiet: true}).catch(() => null);
+  const answer = await askJson(`refusals?${query()}&limit=${REFUSALS}`, {quiet: true, wait}).catch(() => null);
   if (own !== serial) return;
   const refusals = answer?.refusals ?? [];
   isAdmin = answer !== null;

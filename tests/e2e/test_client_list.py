@@ -35,7 +35,7 @@ def test_find_kick_and_end_from_another_broker(pair):
         address = "127.0.0.1:%d" % device.socket.getsockname()[1]
         [found] = listed(here, address)
         assert (found["client"], found["keep_alive"], found["broker"]) == (ODD, 60, f"127.0.0.1:{there.port}")
-        assert re.search(rf"\n{re.escape(ODD)} +connected +- +{address} +3.1.1 ", here.cli("clients", "B?C").stdout)
+        assert re.search(rf"\n{re.escape(ODD)} +connected +anonymous +{address} +3.1.1 ", here.cli("clients", "B?C").stdout)
         assert "is disconnected from" in here.cli("clients", "kick", ODD).stderr
         assert device.read() is None
     assert "is not connected" in here.cli("clients", "kick", ODD).stderr
@@ -61,6 +61,8 @@ def test_long_ids_come_in_several_parts(pair):
         wire.connect(name.encode())
     assert [s["client"] for s in listed(here, "long")] == names
     assert len(here.cli("clients", "long").stdout) < 2000
+    events = wait_for(lambda: [m for m in there.read_all("$SYS/clients/%2B") if "/long" in m["topic"]])
+    assert all(len(m["body"]) < 1000 for m in events)
     for wire in wires:
         wire.close()
 

@@ -173,6 +173,45 @@ SCENARIO(events_tell_when_a_client_was_offline)
                 "on disconnected on keep_alive_timeout on taken_over on broker_stopped");
 }
 
+/* Events would be lost or reordered while the log applies back-pressure. */
+SCENARIO(events_wait_for_a_busy_log)
+{
+    open_cluster(1, false);
+    machine_set_option(A, "client-events", "yes");
+    start_cluster(1);
+    struct actor *camera = connects(A, "client=camera");
+    publishes(camera, "topic=t payload=first qos=1");
+    disk_set_slow(A, 20000, 0);
+    for (int i = 0; i < 400; i++)
+        sends(camera, "PUBLISH topic=t payload=x pad=50000 qos=1");
+    world_run_for(10000);
+    /* Small messages take the room that was too little for a large one. */
+    struct actor *sensor = connects(A, "client=sensor");
+    for (int i = 0; i < 1500; i++)
+        sends(sensor, "PUBLISH topic=t payload=x pad=40 qos=1");
+    world_run_for(1000);
+    disconnects(connects(A, "client=lamp"));
+    disk_set_slow(A, 0, 0);
+    world_run_for(30000);
+    expect_text(query(A, "select json_extract(cast(body as text), '$.online') from log where topic "
+                         "= '$SYS/clients/lamp' order by lsn"),
+                "1 0");
+}
+
+/* A full table would forget a client that has just left, instead of the oldest one. */
+SCENARIO(the_oldest_ended_client_is_forgotten)
+{
+    start_cluster(1);
+    disconnects(connects(A, "client=lamp"));
+    for (int i = 1; i < 1000; i++)
+        disconnects(connects(A, "client=%d", i));
+    disconnects(connects(A, "client=lamp"));
+    disconnects(connects(A, "client=last"));
+    expect_text(lamp_member(A, "ended"), "true");
+    expect_text(member_of(expect_http(200, A, "GET /sessions?ended=1&client=1", ""), "sessions"),
+                "[]");
+}
+
 /* A monitor would see the filters of another broker's clients without the right to use them. */
 SCENARIO(filters_from_other_brokers_obey_the_rights)
 {

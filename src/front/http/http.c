@@ -10,6 +10,7 @@
 #include "front/http/http_refusal.h"
 #include "front/http/http_removal.h"
 #include "front/access.h"
+#include "front/refusal.h"
 #include "front/render.h"
 #include "front/stranger.h"
 
@@ -571,6 +572,14 @@ front_answer(struct conn *c, uint64_t ref, const struct outcome *o)
         http_publish_answer(c, h, ref, o);
 }
 
+static void
+end_ousted_request(struct conn *c)
+{
+    conn_report_closing(c, "user_changed",
+                        "its user was changed or removed; the client has to repeat its request");
+    conn_finish(c);
+}
+
 /* Each request has its own login, so only the running one has to end.  A request that is about to
  * be answered keeps its rights, and its answer ends the connection. */
 static void
@@ -580,7 +589,7 @@ front_ousted(struct conn *c)
     if ((h->group && !conn_has_ended(c)) || (h->poll && h->poll->kind == HTTP_POLL_ONCE))
         http_poll_deadline(c, h);
     else if (h->group || h->poll || h->lines || h->topics || h->clearing || h->is_reading_range)
-        conn_finish(c);
+        end_ousted_request(c);
     if (h->busy)
         h->as.keep_alive = false;
     else

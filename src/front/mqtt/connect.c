@@ -106,6 +106,17 @@ refuse_with_text(struct conn *c, const struct mqtt_connect *k, uint8_t reason, c
     refuse_connect(c, k->version, reason, fits ? why : NULL);
 }
 
+/* Section 1.5.4 allows the broker to refuse these.  The decoder has checked that the id is UTF-8.
+ */
+static bool
+has_control_character(struct str id)
+{
+    for (size_t i = 0; i < id.n; i++)
+        if (id.p[i] < 0x20 || id.p[i] == 0x7f || (id.p[i] == 0xc2 && id.p[i + 1] < 0xa0))
+            return true;
+    return false;
+}
+
 static uint8_t
 connect_refusal(const struct conn *c, const struct mqtt_connect *k)
 {
@@ -118,7 +129,7 @@ connect_refusal(const struct conn *c, const struct mqtt_connect *k)
         return MQTT_BAD_AUTH_METHOD;
     if (k->client.n == 0 && (k->version == MQTT_3_1 || (k->version == MQTT_3_1_1 && !k->clean)))
         return MQTT_CLIENT_ID_INVALID;
-    return 0;
+    return has_control_character(k->client) ? MQTT_CLIENT_ID_INVALID : 0;
 }
 
 /* A Mosquitto bridge has its will below $SYS/, where no client may publish.  The broker ignores

@@ -1,14 +1,16 @@
 #include "front/mqtt/events.h"
 
+#include "base/printable.h"
 #include "base/utf8.h"
 #include "front/mqtt/mqtt.h"
 #include "front/render.h"
 
 enum {
-    QUEUE_BYTES_MAX = 4 << 20,
-    RETRY_MS        = 20,
-    WARN_EVERY_MS   = 60000,
-    TOPIC_CUT_BYTES = 400, /* the hash of the client id replaces the rest of a longer topic */
+    QUEUE_BYTES_MAX  = 4 << 20,
+    RETRY_MS         = 20,
+    WARN_EVERY_MS    = 60000,
+    TOPIC_CUT_BYTES  = 400, /* the hash of the client id replaces the rest of a longer topic */
+    CLIENT_CUT_BYTES = 400, /* in the body, since a client needs no right to cause an event */
 };
 
 static void
@@ -71,12 +73,14 @@ write_topic(struct buf *out, const struct mqtt_session *s)
 static void
 write_body(struct buf *out, const struct mqtt_session *s, const char *left_code)
 {
+    char client[CLIENT_CUT_BYTES];
+    printable_copy(s->client, client, sizeof client);
     if (left_code)
         buf_sayf(out, "{\"event\":\"disconnected\",\"online\":0,\"reason\":\"%s\"", left_code);
     else
         render(out, STR("{\"event\":\"connected\",\"online\":1"));
     render(out, STR(",\"client\":"));
-    render_text(out, s->client);
+    render_text(out, str_of(client));
     render(out, STR(",\"user\":"));
     render_text(out, mqtt_owner_name(&s->owner));
     buf_sayf(out, ",\"address\":\"%s\"}", s->visit.address);

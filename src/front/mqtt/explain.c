@@ -4,6 +4,8 @@
 #include "front/mqtt/mqtt.h"
 
 #define UPDATE_LIBRARY "update the client's MQTT library"
+#define SEE_RULE(verb)                                                                             \
+    "'hearsay user check NAME " verb " TOPIC' says why, and 'hearsay user set' changes the rights"
 
 struct explanation {
     uint8_t     reason;
@@ -79,8 +81,7 @@ mqtt_explain_connect(struct conn *c, const struct mqtt_connect *k, uint8_t reaso
                  "user add')";
     } else if (lacks_right) {
         r.topic = k->will.topic;
-        why = "the user may not publish to the topic of the will; change the will, or grant the "
-              "right with 'hearsay user set NAME --publish FILTER'";
+        why     = "the user may not publish to the topic of the will; " SEE_RULE("publish");
     }
     report_reason(c, r, reason, why);
 }
@@ -128,8 +129,7 @@ mqtt_explain_publish(struct conn *c, uint8_t reason, struct str topic, size_t pa
     } else if (mqtt_topic_refusal(topic) != 0) {
         why = "the topics below $SYS/ and $hearsay/ belong to the broker; choose another topic";
     } else if (reason == MQTT_NOT_AUTHORIZED) {
-        why = "the user may not publish to this topic; grant the right with 'hearsay user set NAME "
-              "--publish FILTER'";
+        why = "the user may not publish to this topic; " SEE_RULE("publish");
     } else if (reason == MQTT_QUOTA_EXCEEDED) {
         r.code = "too_large";
         why    = payload_bytes > facts->message_bytes ? facts->message_long
@@ -165,8 +165,7 @@ mqtt_explain_filter(struct conn *c, struct str filter, uint8_t reason, const cha
     else if (reason == MQTT_NOT_AUTHORIZED && str_holds(filter, STR("$hearsay/")))
         why = "the topics below $hearsay/ belong to the broker; choose another filter";
     else if (reason == MQTT_NOT_AUTHORIZED)
-        why = "the user may not read these topics; grant the right with 'hearsay user set NAME "
-              "--subscribe FILTER'";
+        why = "the user may not read these topics; " SEE_RULE("subscribe");
     else if (reason == MQTT_QUOTA_EXCEEDED && !why)
         why = "the client has reached the limit mqtt-filters, or the broker has no room for the "
               "subscription; use fewer filters, and see 'hearsay status'";

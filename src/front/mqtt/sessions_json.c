@@ -123,9 +123,10 @@ add_backlog(struct listing *l, const struct mqtt_session *s)
         return;
     }
     uint64_t end = server_lsn(s->server), unseen = end > first ? end - first : 0;
-    while (unseen > 0 && unseen <= l->messages_left &&
+    uint64_t cost = 1 + s->subscriptions.wild_count / 8; /* each may need a lookup of its own */
+    while (unseen > 0 && unseen * cost <= l->messages_left &&
            server_topic_at(s->server, first + unseen - 1, &topic)) {
-        l->messages_left--;
+        l->messages_left -= cost;
         unseen--;
         if (topic.n == 0)
             continue;

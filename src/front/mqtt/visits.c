@@ -6,8 +6,7 @@
 #define TAKEN_OVER "taken_over"
 #define SHARED_ID "shared_client_id"
 
-/* One takeover is usually a device that has restarted.  A second one this soon shows two devices.
- */
+/* One takeover usually means a restarted device.  A second one this soon suggests two devices. */
 enum { SHARED_ID_MS = 120000 };
 
 uint32_t
@@ -25,15 +24,14 @@ mqtt_visit_keep(const struct mqtt_session *s)
     struct ended_visits *ended = server_mqtt(s->server)->ended_visits;
     if (s->visit.version == 0 || s->visit.has_assigned_id || s->client.n > ENDED_CLIENT_BYTES_MAX)
         return;
-    /* A free slot goes first, so that one client that keeps reconnecting displaces no others. */
-    uint32_t i = mqtt_visit_find_ended(ended, 0);
-    if (i == ENDED_VISITS_KEPT) {
-        i           = ended->next;
-        ended->next = (i + 1) % ENDED_VISITS_KEPT;
-    }
-    ended->hash[i] = s->hash;
-    ended->at[i]   = (struct ended_visit){
-          .visit = s->visit, .owner = s->owner, .client_bytes = (uint8_t)s->client.n};
+    uint32_t i = 0;
+    for (uint32_t k = 1; k < ENDED_VISITS_KEPT && ended->serial[i] > 0; k++)
+        if (ended->serial[k] < ended->serial[i])
+            i = k;
+    ended->serial[i] = ++ended->last_serial;
+    ended->hash[i]   = s->hash;
+    ended->at[i]     = (struct ended_visit){
+            .visit = s->visit, .owner = s->owner, .client_bytes = (uint8_t)s->client.n};
     memcpy(ended->at[i].client, s->client.p, s->client.n);
 }
 
@@ -54,8 +52,9 @@ mqtt_visit_begin(struct mqtt_session *s, bool has_assigned_id)
     uint32_t                i     = mqtt_visit_find_ended(ended, s->hash);
     char                    client[PRINTABLE_QUOTED_BYTES], user[PRINTABLE_QUOTED_BYTES];
     if (i < ENDED_VISITS_KEPT) {
-        *v             = ended->at[i].visit;
-        ended->hash[i] = 0;
+        *v               = ended->at[i].visit;
+        ended->hash[i]   = 0;
+        ended->serial[i] = 0;
     }
     conn_address(s->conn, v->address);
     v->connected_at = server_wall(s->server);
@@ -114,12 +113,12 @@ mqtt_visit_report_takeover(const struct mqtt_session *s, struct conn *newer)
     char other[ADDRESS_TEXT_BYTES] = "another broker";
     if (newer)
         conn_address(newer, other);
-    if (conn_is_closing(s->conn) || conn_has_ended(s->conn))
+    if (conn_is_closing(s->conn) || conn_is_hung_up(s->conn))
         mqtt_visit_report_loss(s);
     else if (was_just_taken_over(s))
         conn_report_refusal(s->conn, &(struct refusal){.kind = REFUSAL_CLOSED, .code = SHARED_ID},
-                            "two devices share this client id and keep disconnecting each other; "
-                            "the other one is at %s. Give each its own id",
+                            "two devices share this client id and keep disconnecting each other, "
+                            "unless one keeps restarting; the other is at %s. Give each its own id",
                             other);
     else
         conn_report_refusal(s->conn, &(struct refusal){.kind = REFUSAL_CLOSED, .code = TAKEN_OVER},

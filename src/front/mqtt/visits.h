@@ -2,7 +2,7 @@
  *
  * A "visit" describes a client's current or last connection to this broker, for operators.  It is
  * part of the session, but is neither saved nor handed over.  Most devices have a session that ends
- * with its connection, just when an operator wants to know what happened.  So a ring keeps the
+ * with its connection, just when an operator wants to know what happened.  So a table keeps the
  * visits of the last ended sessions, and a returning client gets its visit back. */
 #ifndef FRONT_MQTT_VISITS_H
 #define FRONT_MQTT_VISITS_H
@@ -30,8 +30,10 @@ struct ended_visit {
 };
 
 struct ended_visits {
-    uint32_t           next;                    /* the index that is overwritten next */
-    uint64_t           hash[ENDED_VISITS_KEPT]; /* of the client id; 0 if the slot is free */
+    /* Both arrays are 0 for a free slot.  They are apart from `at`, for a quick search. */
+    uint64_t           hash[ENDED_VISITS_KEPT];   /* of the client id */
+    uint64_t           serial[ENDED_VISITS_KEPT]; /* the lowest is overwritten next */
+    uint64_t           last_serial;
     struct ended_visit at[ENDED_VISITS_KEPT];
 };
 
@@ -42,8 +44,7 @@ uint32_t mqtt_visit_find_ended(const struct ended_visits *ended, uint64_t hash);
  * client-events.  Call them while the session is attached to its conn. */
 void mqtt_visit_begin(struct mqtt_session *s, bool has_assigned_id);
 void mqtt_visit_end(struct mqtt_session *s);
-/* Keeps the visit of a session that is about to be freed.  Assigned and very long ids are left out.
- */
+/* Keeps the visit of a session that ends, unless its client id is assigned or very long. */
 void mqtt_visit_keep(const struct mqtt_session *s);
 
 /* Reports that the session's conn has ended without DISCONNECT, unless its end has a code. */
