@@ -17,6 +17,7 @@
 #include "core/types/types_local_state.h"
 #include "core/types/types_record.h"
 #include "core/types/vector.h"
+#include "front/cluster_id.h"
 #include "front/access.h"
 #include "front/deletions.h"
 #include "front/front.h"
@@ -446,6 +447,20 @@ server_broker_counts(const struct server *s)
     for (uint32_t i = 0; i < lab.brokers; i++)
         n.linked += !lab.broker[i]->is_dead;
     return n;
+}
+
+uint64_t
+server_cluster_id(struct server *s)
+{
+    (void)s;
+    return 1;
+}
+
+bool
+server_is_own_cluster(const struct server *s, uint64_t id)
+{
+    (void)s;
+    return id == 1;
 }
 
 bool

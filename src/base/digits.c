@@ -70,3 +70,16 @@ digits_hex_value(uint8_t c)
     c |= 0x20;
     return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
+
+bool
+digits_read_hex64(const uint8_t *from, uint64_t *value)
+{
+    *value = 0;
+    for (int i = 0; i < DIGITS_HEX64; i++) {
+        int digit = digits_hex_value(from[i]);
+        if (digit < 0)
+            return false;
+        *value = *value << 4 | (uint64_t)digit;
+    }
+    return true;
+}

@@ -2,6 +2,7 @@
 #ifndef BASE_DIGITS_H
 #define BASE_DIGITS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -15,5 +16,7 @@ void digits_fixed(char *to, unsigned width, uint64_t value);
 int digits_hex_value(uint8_t c);
 /* 16 lower-case hex digits. */
 void digits_hex64(char *to, uint64_t value);
+/* Reads 16 hex digits.  Returns false if one of the 16 bytes is something else. */
+bool digits_read_hex64(const uint8_t *from, uint64_t *value);
 
 #endif

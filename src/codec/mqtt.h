@@ -1,4 +1,4 @@
-/* mqtt.h - decodes and encodes the packets of MQTT 5.0, 3.1.1 and 3.1, from the broker's side.
+/* mqtt.h - decodes and encodes the packets of MQTT 5.0, 3.1.1 and 3.1.
  *
  * The codec has no state and does no I/O.  mqtt_get() decodes one packet from the start of a
  * stream, and checks everything that the packet alone can show: the fixed header, lengths, UTF-8,
@@ -123,7 +123,8 @@ struct mqtt_packet {
     union {
         struct mqtt_connect connect;
         struct mqtt_publish publish;
-        struct str          filters; /* SUBSCRIBE, UNSUBSCRIBE: see mqtt_filter_next() */
+        struct str          filters;     /* SUBSCRIBE, UNSUBSCRIBE: see mqtt_filter_next() */
+        bool                has_session; /* CONNACK: Session Present */
     };
 };
 
@@ -143,6 +144,13 @@ struct mqtt_packet {
  * CONNACK. */
 MUST_USE enum err mqtt_get(struct str in, uint8_t version, size_t bytes_max, struct mqtt_packet *p,
                            size_t *used);
+
+/* Like mqtt_get(), for a packet that a broker sends to a bridge.  `version` is MQTT_3_1_1 or
+ * MQTT_5. p->reason is a reason code of MQTT 5.0 with either version; for a SUBACK or UNSUBACK, it
+ * is that of the first filter.  A broker without MQTT 5.0 refuses that version with a CONNACK of
+ * its own, which is accepted, too.  The caller checks the order of the packets. */
+MUST_USE enum err mqtt_get_from_broker(struct str in, uint8_t version, size_t bytes_max,
+                                       struct mqtt_packet *p, size_t *used);
 
 /* A topic filter, with its subscription options if the packet is a SUBSCRIBE. */
 struct mqtt_filter {

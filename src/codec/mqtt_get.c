@@ -1,4 +1,4 @@
-/* mqtt_get.c - decodes the packets that MQTT clients send; see mqtt.h.
+/* mqtt_get.c - decodes the packets that MQTT clients and brokers send; see mqtt.h.
  *
  * A struct reader consumes one packet, and remembers the first error.  After an error, every read
  * returns an empty string or 0.  So the functions here need no check after each field, and
@@ -554,17 +554,10 @@ refuse_packet(struct mqtt_packet *p, uint8_t reason)
     return ERR_PROTO;
 }
 
-enum err
-mqtt_get(struct str in, uint8_t version, size_t bytes_max, struct mqtt_packet *p, size_t *used)
+/* Reads the Remaining Length, and points the reader at the body.  The results are mqtt_get()'s. */
+static inline enum err
+find_body(struct str in, size_t bytes_max, struct mqtt_packet *p, size_t *used, struct reader *r)
 {
-    *used = 0;
-    *p    = (struct mqtt_packet){0};
-    if (in.n == 0)
-        return ERR_MORE;
-    p->type       = (enum mqtt_type)(in.p[0] >> 4);
-    uint8_t flags = in.p[0] & 0x0F, problem = header_problem(p->type, flags, version);
-    if (problem != 0)
-        return refuse_packet(p, problem);
     uint32_t body  = 0;
     size_t   bytes = 0;
     enum err e     = varint_get(str_cut(in, 1, in.n), &body, &bytes);
@@ -578,7 +571,96 @@ mqtt_get(struct str in, uint8_t version, size_t bytes_max, struct mqtt_packet *p
     *used = whole;
     if (in.n < whole)
         return ERR_MORE;
-    struct reader r = {str_cut(in, 1 + bytes, whole), 0};
+    r->in = str_cut(in, 1 + bytes, whole);
+    return ERR_OK;
+}
+
+enum err
+mqtt_get(struct str in, uint8_t version, size_t bytes_max, struct mqtt_packet *p, size_t *used)
+{
+    *used = 0;
+    *p    = (struct mqtt_packet){0};
+    if (in.n == 0)
+        return ERR_MORE;
+    p->type       = (enum mqtt_type)(in.p[0] >> 4);
+    uint8_t flags = in.p[0] & 0x0F, problem = header_problem(p->type, flags, version);
+    if (problem != 0)
+        return refuse_packet(p, problem);
+    struct reader r = {0};
+    enum err      e = find_body(in, bytes_max, p, used, &r);
+    if (e != ERR_OK)
+        return e;
     read_body(&r, p, flags, version);
+    return r.error == 0 ? ERR_OK : refuse_packet(p, r.error);
+}
+
+/* ---- the packets of brokers ---- */
+
+/* A bridge passes none of these properties on, so it is enough that they are well-formed. */
+static struct str
+read_any_properties(struct reader *r)
+{
+    struct str           all = read_bytes(r, read_varint(r));
+    struct reader        in  = {all, 0};
+    struct mqtt_property p;
+    while (in.in.n > 0)
+        read_property(&in, &p);
+    if (in.error != 0)
+        set_error(r, in.error);
+    return all;
+}
+
+static void
+read_connack(struct reader *r, struct mqtt_packet *p)
+{
+    static const uint8_t reason_of[] = {MQTT_SUCCESS,           MQTT_UNSUPPORTED_VERSION,
+                                        MQTT_CLIENT_ID_INVALID, MQTT_SERVER_UNAVAILABLE,
+                                        MQTT_BAD_LOGIN,         MQTT_NOT_AUTHORIZED};
+    uint32_t             flags = read_number(r, 1), code = read_number(r, 1);
+    p->has_session = flags == 1;
+    p->reason      = code < sizeof reason_of ? reason_of[code] : (uint8_t)code;
+    if (flags > 1)
+        set_error(r, MQTT_MALFORMED);
+}
+
+static void
+read_broker_body(struct reader *r, struct mqtt_packet *p, uint8_t version)
+{
+    bool is_for_filters = p->type == MQTT_SUBACK || p->type == MQTT_UNSUBACK;
+    if (p->type == MQTT_CONNACK)
+        read_connack(r, p);
+    else if (is_for_filters)
+        read_id(r, p);
+    else if (r->in.n > 0) /* DISCONNECT */
+        p->reason = (uint8_t)read_number(r, 1);
+    if (version == MQTT_5 && r->in.n > 0)
+        p->properties = read_any_properties(r);
+    if (p->type == MQTT_SUBACK || (is_for_filters && version == MQTT_5)) {
+        p->reason = (uint8_t)read_number(r, 1);
+        read_bytes(r, r->in.n);
+    }
+}
+
+enum err
+mqtt_get_from_broker(struct str in, uint8_t version, size_t bytes_max, struct mqtt_packet *p,
+                     size_t *used)
+{
+    const uint32_t of_both = IN(PUBLISH) | IN(PUBACK) | IN(PUBREC) | IN(PUBREL) | IN(PUBCOMP);
+    const uint32_t of_brokers =
+        IN(CONNACK) | IN(SUBACK) | IN(UNSUBACK) | IN(PINGRESP) | IN(DISCONNECT);
+    if (in.n == 0 || of_both & 1u << (in.p[0] >> 4))
+        return mqtt_get(in, version, bytes_max, p, used);
+    *used = 0;
+    *p    = (struct mqtt_packet){.type = (enum mqtt_type)(in.p[0] >> 4)};
+    if (!(of_brokers & 1u << p->type) || in.p[0] & 0x0F)
+        return refuse_packet(p, MQTT_PROTOCOL_ERROR);
+    struct reader r = {0};
+    enum err      e = find_body(in, bytes_max, p, used, &r);
+    if (e != ERR_OK)
+        return e;
+    if (p->type != MQTT_PINGRESP)
+        read_broker_body(&r, p, version);
+    if (r.in.n > 0)
+        set_error(&r, MQTT_MALFORMED);
     return r.error == 0 ? ERR_OK : refuse_packet(p, r.error);
 }

@@ -16,6 +16,7 @@ struct websocket {
     bool                    is_in_message; /* the last frame of a message has not begun yet */
     /* The number of bytes passed to wslay, and the total size of all frames that have begun. */
     uint64_t taken_bytes, frames_bytes;
+    uint64_t (*random)(void); /* only for a client */
 };
 
 enum { SHORT_MAX = 125, MASK_BYTES = 4 };
@@ -92,21 +93,50 @@ on_payload(wslay_event_context_ptr frames, const struct wslay_event_on_frame_rec
         CHECK(buf_add(w->payload, (struct str){chunk->data, chunk->data_length}) == ERR_OK);
 }
 
+static int
+supply_mask(wslay_event_context_ptr frames, uint8_t *to, size_t n, void *websocket)
+{
+    (void)frames;
+    be_put(to, ((struct websocket *)websocket)->random(), n);
+    return 0;
+}
+
+static const struct wslay_event_callbacks callbacks = {
+    .recv_callback                = supply_input,
+    .send_callback                = collect_output,
+    .genmask_callback             = supply_mask,
+    .on_frame_recv_start_callback = on_frame,
+    .on_frame_recv_chunk_callback = on_payload,
+};
+
 /* ---- the interface ---- */
 
 struct websocket *
 websocket_new(void)
 {
-    static const struct wslay_event_callbacks callbacks = {
-        .recv_callback                = supply_input,
-        .send_callback                = collect_output,
-        .on_frame_recv_start_callback = on_frame,
-        .on_frame_recv_chunk_callback = on_payload,
-    };
     struct websocket *w = mem_new(sizeof *w);
     CHECK(wslay_event_context_server_init(&w->frames, &callbacks, w) == 0);
     wslay_event_config_set_no_buffering(w->frames, 1);
     return w;
+}
+
+struct websocket *
+websocket_new_client(uint64_t (*random)(void))
+{
+    struct websocket *w = mem_new(sizeof *w);
+    w->random           = random;
+    CHECK(wslay_event_context_client_init(&w->frames, &callbacks, w) == 0);
+    wslay_event_config_set_no_buffering(w->frames, 1);
+    return w;
+}
+
+void
+websocket_send(struct websocket *w, struct str payload, struct buf *out)
+{
+    const struct wslay_event_msg message = {WSLAY_BINARY_FRAME, payload.p, payload.n};
+    w->out                               = out;
+    if (wslay_event_queue_msg(w->frames, &message) == 0)
+        wslay_event_send(w->frames);
 }
 
 void
@@ -156,11 +186,11 @@ supply_frame_input(uint8_t *to, size_t n, int flags, void *in)
 size_t
 websocket_unwrap_frames(struct str in, struct buf *payload)
 {
-    static const struct wslay_frame_callbacks callbacks = {.recv_callback = supply_frame_input};
+    static const struct wslay_frame_callbacks input = {.recv_callback = supply_frame_input};
     wslay_frame_context_ptr                   frames;
     struct wslay_frame_iocb                   frame;
     size_t                                    used = 0, whole = payload->n;
-    CHECK(wslay_frame_context_init(&frames, &callbacks, &in) == 0);
+    CHECK(wslay_frame_context_init(&frames, &input, &in) == 0);
     while (wslay_frame_recv(frames, &frame) >= 0 && frame.opcode == WSLAY_BINARY_FRAME &&
            frame.fin && frame.mask && frame.rsv == 0) {
         CHECK(buf_add(payload, (struct str){frame.data, frame.data_length}) == ERR_OK);

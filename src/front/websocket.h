@@ -1,4 +1,4 @@
-/* websocket.h - the server side of a WebSocket (RFC 6455), as a byte stream in each direction.
+/* websocket.h - a WebSocket (RFC 6455), as a byte stream in each direction.
  *
  * Browsers can speak MQTT only inside a WebSocket.  MQTT packets carry their own lengths and need
  * not be aligned with frames (MQTT-6.0.0-2), so this module ignores frame boundaries.  It unwraps
@@ -20,6 +20,13 @@ struct websocket;
 /* Returns the state for one connection whose opening handshake is complete.  It never returns NULL,
  * and the caller frees the state with websocket_free(). */
 struct websocket *websocket_new(void);
+
+/* The same for the client's side, which a bridge has.  A client masks its frames with numbers from
+ * random(), so it writes them with websocket_send(). */
+struct websocket *websocket_new_client(uint64_t (*random)(void));
+
+/* Appends `payload` to `out` as one binary frame, unless the WebSocket has been closed. */
+void websocket_send(struct websocket *w, struct str payload, struct buf *out);
 
 /* Frees the state, without writing a close frame.  `w` may be NULL. */
 void websocket_free(struct websocket *w);

@@ -280,6 +280,57 @@ tls_keys_load(struct tls_keys **out, const struct tls_files *files, struct buf *
     return e;
 }
 
+static enum err
+load_client_files(SSL_CTX *ctx, const char *ca, const char *cert, const char *key,
+                  struct buf *problem)
+{
+    if (ca[0] == '\0') {
+        SSL_CTX_set_default_verify_paths(ctx);
+    } else if (SSL_CTX_load_verify_file(ctx, ca) != 1) {
+        if (find_file("ca-file", ca, problem) == ERR_OK)
+            buf_sayf(problem, "ca-file: '%s' holds no certificate in PEM format", ca);
+        return ERR_INVALID;
+    }
+    if (cert[0] == '\0')
+        return ERR_OK;
+    if (SSL_CTX_use_certificate_chain_file(ctx, cert) != 1) {
+        if (find_file("cert-file", cert, problem) == ERR_OK)
+            buf_sayf(problem, "cert-file: '%s' holds no certificate in PEM format", cert);
+        return ERR_INVALID;
+    }
+    if (SSL_CTX_use_PrivateKey_file(ctx, key, SSL_FILETYPE_PEM) != 1 ||
+        SSL_CTX_check_private_key(ctx) != 1) {
+        if (find_file("key-file", key, problem) == ERR_OK)
+            buf_sayf(problem,
+                     "key-file: '%s' has to hold the private key of '%s', in PEM format and "
+                     "without a passphrase",
+                     key, cert);
+        return ERR_INVALID;
+    }
+    warn_if_open(key);
+    return ERR_OK;
+}
+
+enum err
+tls_keys_load_client(struct tls_keys **out, const char *ca, const char *cert, const char *key,
+                     struct buf *problem)
+{
+    struct tls_keys *k = mem_new(sizeof *k);
+    k->ctx             = SSL_CTX_new(TLS_client_method());
+    CHECK(k->ctx);
+    SSL_CTX_set_min_proto_version(k->ctx, TLS1_2_VERSION);
+    SSL_CTX_set_options(k->ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
+    SSL_CTX_set_verify(k->ctx, SSL_VERIFY_PEER, NULL);
+    SSL_CTX_set_default_passwd_cb(k->ctx, no_passphrase);
+    enum err e = load_client_files(k->ctx, ca, cert, key[0] != '\0' ? key : cert, problem);
+    ERR_clear_error();
+    if (e == ERR_OK)
+        *out = k;
+    else
+        tls_keys_free(k);
+    return e;
+}
+
 void
 tls_keys_free(struct tls_keys *k)
 {
@@ -336,6 +387,23 @@ tls_new_link(const struct tls_keys *k)
 {
     struct tls *t = new_connection(k->link);
     SSL_set_connect_state(t->ssl);
+    return t;
+}
+
+struct tls *
+tls_new_client(const struct tls_keys *k, const char *host, const char *alpn)
+{
+    struct tls *t                        = new_connection(k->ctx);
+    uint8_t     protocols[1 + UINT8_MAX] = {(uint8_t)strlen(alpn)};
+    SSL_set_connect_state(t->ssl);
+    /* An IP address must not be sent as the server's name (RFC 6066, section 3). */
+    if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(t->ssl), host) != 1) {
+        CHECK(SSL_set1_host(t->ssl, host) == 1);
+        CHECK(SSL_set_tlsext_host_name(t->ssl, (char *)(uintptr_t)host) == 1);
+    }
+    memcpy(protocols + 1, alpn, protocols[0]);
+    if (protocols[0] > 0)
+        CHECK(SSL_set_alpn_protos(t->ssl, protocols, 1u + protocols[0]) == 0);
     return t;
 }
 
@@ -450,7 +518,7 @@ tls_client_remedy(const struct tls *t)
 static enum err
 record_failure(struct tls *t)
 {
-    const char *why = tls_refuses_client(t)
+    const char *why = SSL_get_verify_result(t->ssl) != X509_V_OK
                           ? X509_verify_cert_error_string(SSL_get_verify_result(t->ssl))
                           : ERR_reason_error_string(ERR_peek_last_error());
     t->problem      = why ? why : "the connection broke";

@@ -17,6 +17,7 @@
 #include "server/dispatch/dispatch.h"
 #include "server/jwt/issuer.h"
 #include "server/peers/peers.h"
+#include "server/sections/sections.h"
 #include "server/server_notify.h"
 #include "server/peers/server_take.h"
 
@@ -607,6 +608,7 @@ recover(struct server *s, struct buf *problem)
     s->peers->has_displaced_peer = has_displaced_peer(s, recovered);
     dispatch_open(s, bc.nonce);
     delays_open(s);
+    sections_open(s);
     access_open(s);
     recall_sessions(s);
     return deleting_open(s, problem);
@@ -757,6 +759,7 @@ server_free(struct server *s)
     s->engine->free(s);
     embedded_free(s->embedded);
     mqtt_server_free(s->mqtt);
+    sections_close(s);
     access_free(s->access);
     peers_free(s->peers);
     connections_fini(&s->conns);

@@ -39,7 +39,7 @@ publish(struct server *s, struct conn *c, const struct publish_args *args, struc
     fact.publish.stamp        = args->stamp;
     fact.publish.keep         = args->keep;
     fact.publish.memory       = args->memory;
-    fact.publish.is_deferred  = args->is_deferred && args->key.n == 0;
+    fact.publish.is_deferred  = args->is_deferred && (args->key.n == 0 || args->is_bridged);
     fact.publish.after        = c ? order_after(c) : NULL;
     fact.publish.after_serial = c ? c->serial : 0;
     s->embedded->asking       = asker;
@@ -56,12 +56,16 @@ use_key(struct conn *c, struct publish_args *args, struct key *key)
     struct buf    *headers = &s->keys->headers;
     if (c->key_wait == KEY_WAIT_RUNNING)
         return ERR_BUSY;
+    if (args->is_bridged)
+        user = STR("\n"); /* no user has this name */
     *key         = key_of(user, args->key, args->topic, args->body);
     enum err e   = keys_find(s->keys, key, server_wall(s), &row);
     *args->first = (struct outcome){.mark        = row.mark,
                                     .lamport     = row.lamport,
                                     .is_large    = args->body.n > BATCH_BODY_BYTES_MAX,
                                     .is_repeated = true};
+    if (e == ERR_BUSY && args->is_bridged && args->is_deferred)
+        return ERR_STALE; /* the commit of the first message may be seconds away */
     if (e != ERR_NOTFOUND)
         return e == ERR_OK ? ERR_STALE : e;
     if (args->headers.n + KEY_LINE_BYTES > HEADERS_BYTES_MAX)

@@ -41,6 +41,8 @@ struct server {
     struct access        *access;    /* access/ */
     struct peers         *peers;     /* peers/ */
     struct dispatch_state dispatch;  /* dispatch/ */
+    struct sections      *sections;  /* sections/; NULL with the engine jetstream */
+    struct bridges       *bridges;   /* bridge/ */
     struct embedded      *embedded;  /* embedded/ */
     struct jetstream     *jetstream; /* jetstream/; NULL with the other engine */
     struct config        *config;    /* config/; the loop's alone */

@@ -27,6 +27,7 @@
 #include "front/mqtt/last.h"
 #include "front/mqtt/mqtt.h"
 #include "front/mqtt/share/workers.h"
+#include "front/mqtt/trail.h"
 
 #include <string.h>
 
@@ -83,6 +84,7 @@ mqtt_read_wanted_properties(struct mqtt_conn *m, struct str properties)
         while (str_next_item(&p.text, &word)) {
             m->wants_id |= str_eq(word, STR("id"));
             m->wants_time |= str_eq(word, STR("time"));
+            m->has_trails |= str_eq(word, STR("bridge"));
         }
     }
 }
@@ -115,6 +117,8 @@ write_own_properties(struct buf *to, const struct mqtt_conn *m, const struct sen
         wall_text(s->entry->wall, time);
         mqtt_put_user(&writer, STR("hearsay-time"), str_of(time));
     }
+    if (m->has_trails)
+        trail_extend(to, m->session->server, s->entry, s->meta->properties);
     return buf_str(to);
 }
 
@@ -136,7 +140,7 @@ write_publish(struct conn *c, struct mqtt_conn *m, const struct sending *s)
           .is_large = entry_is_large(s->entry),
     };
     if (m->version == MQTT_5) {
-        sent.properties = s->meta->properties;
+        sent.properties = m->has_trails ? STR("") : s->meta->properties;
         sent.more       = write_own_properties(&mqtt->own_properties, m, s, alias);
     }
     /* Send the payload from shared memory, except with QoS 2, where the packet is held back until
@@ -569,7 +573,7 @@ check_cache_eligibility(const struct mqtt_conn *m)
     struct cache_eligibility    a     = {.lsn = m->session->qos0_from_lsn, .is_known = true};
     bool as_published                 = table->count > 0 && table->at[0]->retain_as_published;
     a.format = m->version == MQTT_5 ? OUTPUT_MQTT_5 + as_published : OUTPUT_MQTT_3 + as_published;
-    if (table->count > CACHED_FILTERS_MAX || m->wants_id || m->wants_time)
+    if (table->count > CACHED_FILTERS_MAX || m->wants_id || m->wants_time || m->has_trails)
         return a;
     for (uint32_t i = 0; i < table->count; i++) {
         const struct subscription *subscription = table->at[i];

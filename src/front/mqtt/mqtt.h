@@ -437,6 +437,9 @@ struct mqtt_conn {
     /* The client wants each message's id or time as a user property. */
     bool wants_id, wants_time;
 
+    /* The client is a Hearsay bridge, so messages have a trail in both directions (trail.h). */
+    bool has_trails;
+
     struct id_release release;
     struct id_pause   pause;
 

@@ -15,6 +15,7 @@
 #include "core/topics/filter.h"
 #include "core/types/types_record.h"
 #include "front/mqtt/explain.h"
+#include "front/mqtt/trail.h"
 
 #include <string.h>
 
@@ -80,11 +81,16 @@ mqtt_queue_ack(struct mqtt_conn *m, struct queued_ack ack)
 
 /* Notes that the broker has failed to store the message.  Before MQTT 5.0, an acknowledgement
  * cannot report that, so the conn is closed instead, and the client resends the message.  The same
- * is done for a barrier (see queue_barrier()), which has no packet. */
+ * is done for a barrier (see queue_barrier()), which has no packet, and for a Hearsay bridge,
+ * whose later messages must not overtake this one. */
 static void
 fail_ack(struct mqtt_conn *m, struct queued_ack *a, uint8_t reason)
 {
     bool closes = a->type == MQTT_WILL ? a->wait != ACK_WAITS_NOT : m->version < MQTT_5;
+    if (m->has_trails && a->type != MQTT_WILL) {
+        closes = true;
+        reason = MQTT_SERVER_BUSY;
+    }
     m->queued_failure_count += !a->has_failed;
     a->has_failed = true;
     a->reason     = reason;
@@ -251,7 +257,8 @@ find_topic(struct mqtt_conn *m, const struct mqtt_packet *p, struct str *topic)
 }
 
 /* Checks the message and passes it to the server.  Returns OK, BUSY or an error.  After an error,
- * *ack has the reason code, and says whether the fault is the broker's. */
+ * *ack has the reason code, and says whether the fault is the broker's.  STALE means that a
+ * bridge has brought a message that this cluster has had before. */
 static enum err
 store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, struct str topic,
               struct queued_ack *ack)
@@ -268,6 +275,14 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
     uint8_t reason = mqtt_topic_refusal(topic);
     if (reason == 0 && !conn_may_publish(c, topic))
         reason = MQTT_NOT_AUTHORIZED;
+    struct trail_verdict trail = {0};
+    if (p->properties.n > 0)
+        trail = trail_judge(conn_server(c), p->properties, topic, p->publish.payload);
+    /* A bridge into its own cluster, or into a copy of it, would lose every message unnoticed. */
+    if (reason == 0 && trail.is_from_here && m->has_trails)
+        reason = MQTT_NOT_ACCEPTED;
+    if (reason == 0 && trail.is_loop)
+        return ERR_STALE;
     buf_reset(text);
     if (reason == 0 && (p->publish.payload.n > server_facts(conn_server(c))->message_bytes ||
                         headers_write(text, &meta) != ERR_OK))
@@ -292,13 +307,17 @@ store_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p, 
                                 .memory      = m->large_in,
                                 .is_deferred = p->publish.qos == 0};
     args.may_be_repeat       = records_id && p->publish.dup && server_has_others(conn_server(c));
-    bool is_birth            = m->session->will && str_eq(topic, m->session->will->topic);
+    bool           is_birth  = m->session->will && str_eq(topic, m->session->will->topic);
+    struct outcome first;
+    args.key        = m->has_trails ? str_of(trail.key) : STR("");
+    args.is_bridged = m->has_trails;
+    args.first      = &first;
     /* Brokers compare the births and wills on their disks (cluster/last_state.h). */
     args.keep = is_birth && server_has_others(conn_server(c)) &&
                 (p->publish.retain || server_stores(conn_server(c), topic));
     enum err e = is_birth ? mqtt_birth_publish(c, &args, &meta, m->ack_next)
                           : server_publish(c, &args, m->ack_next);
-    if (e == ERR_OK || e == ERR_BUSY)
+    if (e == ERR_OK || e == ERR_BUSY || e == ERR_STALE)
         return e;
     mqtt_explain_unstored(c, topic, e);
     if (e == ERR_LIMIT)
@@ -372,6 +391,8 @@ mqtt_publish(struct conn *c, struct mqtt_conn *m, const struct mqtt_packet *p)
         mqtt_dedup_keep_digest(m->session, p->id, topic, p->publish.payload);
     ack.wait   = wants_copies ? ACK_WAITS_FOR_COPIES : ACK_WAITS_NOT;
     enum err e = store_publish(c, m, p, topic, &ack);
+    if (e == ERR_STALE && wants_copies && queue_barrier(c, m) == ERR_BUSY)
+        return ERR_BUSY;
     if (e == ERR_BUSY)
         return e;
     m->incoming_in_flight += p->publish.qos > 0;

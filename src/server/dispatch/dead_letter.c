@@ -1,6 +1,6 @@
-/* dead_letter.c - publishes a message that a work group has given up on.
+/* dead_letter.c - publishes a message that a work group or a bridge has given up on.
  *
- * The dead letter goes to the topic $dead/GROUP/TOPIC. Its headers tell an operator the original
+ * The dead letter goes to the topic $dead/NAME/TOPIC. Its headers tell an operator the original
  * topic and id, the reason, and the number of attempts. */
 #include "core/topics/filter.h"
 #include "core/types/types_expiry.h"
@@ -42,7 +42,7 @@ copy_headers(struct buf *to, struct str headers)
 }
 
 enum err
-dispatch_publish_dead_letter(struct server *s, const struct group *g, const struct entry *e,
+dispatch_publish_dead_letter(struct server *s, struct str name, const struct entry *e,
                              const char *reason, uint32_t attempt)
 {
     struct buf topic, headers;
@@ -50,10 +50,10 @@ dispatch_publish_dead_letter(struct server *s, const struct group *g, const stru
     buf_init(&topic, 0);
     buf_init(&headers, 0);
     mark_text(e->mark, id);
-    buf_sayf(&topic, "$dead/%.*s/%.*s", STR_ARG(group_name(g)), STR_ARG(e->topic));
+    buf_sayf(&topic, "$dead/%.*s/%.*s", STR_ARG(name), STR_ARG(e->topic));
     if (topic_problem(buf_str(&topic))) { /* too long or too deep */
         buf_reset(&topic);
-        buf_sayf(&topic, "$dead/%.*s", STR_ARG(group_name(g)));
+        buf_sayf(&topic, "$dead/%.*s", STR_ARG(name));
     }
     copy_headers(&headers, e->headers);
     size_t own = headers.n;

@@ -1,5 +1,4 @@
 /* Tests the headers of dead letters, without a server. */
-#include "core/groups/groups_part.h"
 #include "server/dispatch/dispatch.h"
 
 #include "tests/unit.h"
@@ -22,10 +21,9 @@ server_publish_own(struct server *s, const struct publish_args *args)
 static void
 expect_headers(const char *of_message, const char *of_dead_letter)
 {
-    static const struct group g = {.name = "g"};
     const struct entry e = {.mark = {7, 1}, .topic = STR("t"), .headers = str_of(of_message)};
     expected             = of_dead_letter;
-    assert_int_equal(dispatch_publish_dead_letter(NULL, &g, &e, "why", 3), ERR_OK);
+    assert_int_equal(dispatch_publish_dead_letter(NULL, STR("g"), &e, "why", 3), ERR_OK);
 }
 
 /* Broken if a broker that knows only the dead letter refused the publisher's retry, because the

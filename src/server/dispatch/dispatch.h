@@ -57,7 +57,7 @@ void dispatch_on_record(struct server *s, const struct record *r);
 /* Handles a frame about work groups that another broker has sent. `e` is an EFFECT_GROUP. The call
  * passes no fact to core, so it is safe within an effect; dispatch_turn() sends any reply. */
 void dispatch_on_frame(struct server *s, const struct effect *e);
-/* Publishes the message `e` as a dead letter to $dead/GROUP/TOPIC, or to $dead/GROUP if that topic
+/* Publishes the message `e` as a dead letter to $dead/NAME/TOPIC, or to $dead/NAME if that topic
  * would be too long or too deep. `e` must be a message with its topic and body, not a gap.
  *
  * The dead letter has the original headers, except for retain, expiry and those that identify the
@@ -70,8 +70,8 @@ void dispatch_on_frame(struct server *s, const struct effect *e);
  * caller settles it as done after OK, and gives it back after FULL, so that another broker can try.
  * After other errors it leaves the message open, and the group tries again when the lease next
  * expires. */
-enum err dispatch_publish_dead_letter(struct server *s, const struct group *g,
-                                      const struct entry *e, const char *reason, uint32_t attempt);
+enum err dispatch_publish_dead_letter(struct server *s, struct str name, const struct entry *e,
+                                      const char *reason, uint32_t attempt);
 /* Stops granting messages to a worker whose client has closed its sending side and may be gone.
  * Messages that are granted already are still delivered. If the connection's front has a `doubted`
  * callback, this function also calls sock_probe() to find out whether the client is still there.

@@ -175,7 +175,7 @@ move_to_dead_letters(struct server *s, const struct reader *r, const struct gran
         settle_message(s, r, w->mark, GROUP_GONE);
         return;
     }
-    enum err err = dispatch_publish_dead_letter(s, g, e, r->reason, w->attempt);
+    enum err err = dispatch_publish_dead_letter(s, group_name(g), e, r->reason, w->attempt);
     if (err == ERR_OK || err == ERR_FULL) /* FULL: a broker with disk space can do it */
         settle_message(s, r, w->mark, err == ERR_OK ? GROUP_DONE : GROUP_BACK);
 }

@@ -20,6 +20,7 @@
 #include "server/dispatch/delays.h"
 #include "server/dispatch/dispatch.h"
 #include "server/peers/peers.h"
+#include "server/sections/sections.h"
 
 #include <string.h>
 
@@ -259,7 +260,8 @@ is_watched_record(const struct msg *m)
         return key.n == MQTT_SESSION_KEY_BYTES;
     return kind == RECORD_PUT &&
            (str_starts(key, STR(MQTT_WILLS)) || str_starts(key, STR(MQTT_SHARES)) ||
-            str_starts(key, STR(GROUP_RECORDS)) || str_starts(key, STR(DELAY_RECORDS)));
+            str_starts(key, STR(GROUP_RECORDS)) || str_starts(key, STR(DELAY_RECORDS)) ||
+            str_starts(key, STR(SECTION_RECORDS)));
 }
 
 void
@@ -285,6 +287,8 @@ dispatch_record(struct server *s, const struct record *r, struct str headers)
         dispatch_on_record(s, r);
     else if (str_starts(r->key, STR(DELAY_RECORDS)) && !server_drop_if_deleted(s, r))
         delays_on_record(s, r);
+    else if (str_starts(r->key, STR(SECTION_RECORDS)))
+        sections_on_record(s, r);
 }
 
 void

@@ -1,0 +1,37 @@
+/* trail.h - the user properties that a message gets when it crosses a bridge.
+ *
+ *     bridge-id     5f0c6a1b2d3e4f50-7           its id in the first cluster
+ *     bridge-time   2026-01-02T03:04:05.678Z     when that cluster accepted it
+ *     bridge-via    9a01c3e7,41d6...,c07b...     a hash of the body, and the clusters that it left
+ *
+ * The id lets the receiver store a repeated message once, and the list of clusters ends loops.
+ *
+ * Some programs copy all properties of a request into their response.  The response would then seem
+ * to return to a cluster that it has never seen, and would be dropped.  So a trail counts only for
+ * the body whose hash it has. */
+#ifndef FRONT_MQTT_TRAIL_H
+#define FRONT_MQTT_TRAIL_H
+
+#include "base/buf.h"
+#include "base/digits.h"
+#include "core/types/types.h"
+
+struct server;
+
+enum { TRAIL_BRIDGES_MAX = 8 };
+
+/* Appends the encoded `properties` of a message that leaves this cluster, with its trail begun or
+ * extended.  `out` must have no limit. */
+void trail_extend(struct buf *out, struct server *s, const struct entry *e, struct str properties);
+
+/* What the trail says about a message that arrives. */
+struct trail_verdict {
+    bool is_loop;      /* it has been here, or has crossed TRAIL_BRIDGES_MAX bridges */
+    bool is_from_here; /* the last cluster that it left is this one */
+    /* An idempotency key from its id, topic and body; empty if it has no id. */
+    char key[2 * DIGITS_HEX64 + 1];
+};
+struct trail_verdict trail_judge(const struct server *s, struct str properties, struct str topic,
+                                 struct str body);
+
+#endif

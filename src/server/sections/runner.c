@@ -1,0 +1,212 @@
+#include "server/sections/runner.h"
+
+#include "base/digits.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "core/log/batch.h"
+#include "front/take.h"
+#include "server/sections/sections.h"
+#include "server/server_private.h"
+
+#include <stdio.h>
+
+enum {
+    ELECTION_MS = 500,
+    /* Brokers that get a section at the same moment hear of each other within this time. */
+    CANDIDACY_MS = 500,
+    LOST_MS      = 5000, /* a younger record may be ahead of the news of its process */
+    LABEL_BYTES  = 128,
+};
+
+struct runner {
+    struct list     link;
+    struct server  *server;
+    runner_changed *on_change;
+    void           *ctx;
+    struct mono     may_run_at; /* MONO_NEVER until the candidacy has been announced */
+    bool            is_here;
+    char            label[LABEL_BYTES], origin[HOST_BYTES_MAX + sizeof ":65535"];
+};
+
+/* The cluster, with the lines of each reachable member's record. */
+struct ballot {
+    struct cluster_view view;
+    struct str          lines[MEMBERS_MAX];
+};
+
+enum candidacy { LACKS_SECTION, HAS_SECTION, RUNS_SECTION };
+
+#define RUNNER_OF(node) LIST_OF(node, struct runner, link)
+
+/* Returns the record's lines of sections, and sets *nonce to its process. */
+static struct str
+read_record(const struct section_record *r, uint64_t *nonce)
+{
+    *nonce = 0;
+    if (r->body.n <= DIGITS_HEX64 || !digits_read_hex64(buf_str(&r->body).p, nonce))
+        return STR("");
+    return str_cut(buf_str(&r->body), DIGITS_HEX64 + 1, r->body.n);
+}
+
+/* Returns the index of the reachable member with this nonce, or -1. */
+static int
+find_process(const struct cluster_view *view, uint64_t nonce)
+{
+    for (uint32_t i = 0; i < view->member_count; i++) {
+        const struct cluster_member *m = &view->member[i];
+        if (m->nonce == nonce && (m->self || ((m->reachable || m->linked) && !m->away)))
+            return (int)i;
+    }
+    return -1;
+}
+
+static void
+fill_ballot(struct server *s, struct ballot *ballot)
+{
+    memset(ballot->lines, 0, sizeof ballot->lines);
+    server_cluster(s, &ballot->view);
+    LIST_EACH(node, &s->sections->records[SECTION_BROKER])
+    {
+        uint64_t   nonce;
+        struct str lines = read_record(LIST_OF(node, struct section_record, link), &nonce);
+        int        index = find_process(&ballot->view, nonce);
+        if (index >= 0)
+            ballot->lines[index] = lines;
+    }
+}
+
+static enum candidacy
+find_candidacy(struct str lines, struct str label)
+{
+    for (struct str line; text_next_line(&lines, &line);)
+        if (line.n > 0 && str_eq(str_cut(line, 1, line.n), label))
+            return line.p[0] == '+' ? RUNS_SECTION : HAS_SECTION;
+    return LACKS_SECTION;
+}
+
+/* Returns the member that should run the section, or NULL. */
+static const struct cluster_member *
+choose_member(const struct ballot *ballot, struct str label)
+{
+    const struct cluster_member *best      = NULL;
+    unsigned                     best_rank = 0;
+    for (uint32_t i = 0; i < ballot->view.member_count; i++) {
+        const struct cluster_member *m         = &ballot->view.member[i];
+        enum candidacy               candidacy = find_candidacy(ballot->lines[i], label);
+        unsigned                     rank      = 2u * m->able + (candidacy == RUNS_SECTION);
+        if (candidacy == LACKS_SECTION)
+            continue;
+        if (!best || rank > best_rank ||
+            (rank == best_rank && addr_cmp(&m->addr, &best->addr) < 0)) {
+            best      = m;
+            best_rank = rank;
+        }
+    }
+    return best;
+}
+
+static void
+announce_sections(struct server *s)
+{
+    struct buf body;
+    buf_init(&body, 0);
+    LIST_EACH(node, &s->sections->runners)
+    {
+        struct runner *r = RUNNER_OF(node);
+        if (server_stop_phase(s) >= STOP_HAND_OVER && !r->is_here)
+            continue;
+        if (body.n == 0)
+            buf_sayf(&body, "%016llx\n", (unsigned long long)server_nonce(s));
+        buf_sayf(&body, "%c%s\n", r->is_here ? '+' : '-', r->label);
+        r->may_run_at = mono_min(
+            r->may_run_at, mono_after(server_now(s), server_has_others(s) ? CANDIDACY_MS : 0));
+    }
+    sections_put(s, SECTION_BROKER, hash64(server_origin(s)), body.n > 0 ? buf_str(&body) : STR(""),
+                 true);
+    buf_fini(&body);
+}
+
+/* The coordinator deletes the records of processes that are gone.  A broker that was only cut off
+ * writes its record again.  Returns true if any record remains. */
+static bool
+clear_lost_brokers(struct server *s, const struct ballot *ballot)
+{
+    bool has_records = false;
+    LIST_EACH(node, &s->sections->records[SECTION_BROKER])
+    {
+        const struct section_record *r = LIST_OF(node, struct section_record, link);
+        uint64_t                     nonce;
+        struct str                   lines = read_record(r, &nonce), line;
+        has_records |= lines.n > 0;
+        if (lines.n == 0 || find_process(&ballot->view, nonce) >= 0 || !server_leads(s) ||
+            mono_since(server_now(s), r->stored_at) < LOST_MS)
+            continue;
+        while (s->sections->on_orphan && text_next_line(&lines, &line))
+            if (!choose_member(ballot, str_cut(line, 1, line.n)))
+                s->sections->on_orphan(s, str_cut(line, 1, line.n));
+        sections_put(s, SECTION_BROKER, r->id, STR(""), true);
+    }
+    return has_records;
+}
+
+void
+runners_elect(struct server *s)
+{
+    struct ballot   ballot;
+    enum stop_phase phase = server_stop_phase(s);
+    if (!server_has_caught_up(s))
+        return;
+    announce_sections(s);
+    LIST_EACH(node, &s->sections->runners)
+    {
+        struct runner *r = RUNNER_OF(node);
+        fill_ballot(s, &ballot); /* a callback may have invalidated the last one */
+        const struct cluster_member *m       = choose_member(&ballot, str_of(r->label));
+        bool                         may_run = r->is_here
+                                                   ? phase < STOP_HAND_OVER
+                                                   : phase == STOP_NONE && mono_reached(server_now(s), r->may_run_at);
+        r->origin[0]                         = '\0';
+        if (m)
+            snprintf(r->origin, sizeof r->origin, "%.*s:%u", STR_ARG(m->host), m->addr.port);
+        if (r->is_here != (m && m->self && may_run)) {
+            r->is_here = !r->is_here;
+            r->on_change(r->ctx, r->is_here);
+        }
+    }
+    announce_sections(s);
+    fill_ballot(s, &ballot);
+    if (phase == STOP_NONE && clear_lost_brokers(s, &ballot))
+        server_timer(s, &s->sections->election, mono_after(server_now(s), ELECTION_MS));
+}
+
+struct runner *
+runner_new(struct server *s, const char *kind, const char *name, runner_changed *on_change,
+           void *ctx)
+{
+    struct runner *r = mem_new(sizeof *r);
+    *r = (struct runner){.server = s, .on_change = on_change, .ctx = ctx, .may_run_at = MONO_NEVER};
+    CHECK(snprintf(r->label, sizeof r->label, "%s %s", kind, name) < LABEL_BYTES);
+    list_push_back(&s->sections->runners, &r->link);
+    server_timer(s, &s->sections->election, server_now(s));
+    return r;
+}
+
+/* The next election announces the change; one is always scheduled while there is a runner. */
+void
+runner_free(struct runner *r)
+{
+    list_remove(&r->link);
+    mem_free(r);
+}
+
+bool
+runner_is_here(const struct runner *r)
+{
+    return r->is_here;
+}
+
+struct str
+runner_origin(const struct runner *r)
+{
+    return str_of(r->origin);
+}

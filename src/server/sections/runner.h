@@ -1,0 +1,42 @@
+/* runner.h - chooses the broker that runs a bridge or hook.
+ *
+ * Several brokers may have the same section in their files, but only one should run it.  The
+ * coordinator cannot decide that alone, because it may lack the section.  So each broker lists its
+ * sections in a record, and marks those that it runs:
+ *
+ *     5f0c6a1b2d3e4f50        the nonce of its process
+ *     +bridge cloud           it runs this one
+ *     -hook door              it could run this one
+ *
+ * Every broker then applies the same rule to the reachable brokers that list a section: one that is
+ * ready and has a working disk comes first, then one that runs the section already, then the lowest
+ * address.  A section therefore stays where it is when another broker returns.
+ *
+ * This is no lock.  Each side of a network cut runs the section, and two brokers may run it for a
+ * moment while their views differ. */
+#ifndef SERVER_SECTIONS_RUNNER_H
+#define SERVER_SECTIONS_RUNNER_H
+
+#include "base/str.h"
+
+struct runner;
+struct server;
+
+/* May call any function of the server, except runner_new() and runner_free(). */
+typedef void runner_changed(void *ctx, bool runs_here);
+
+/* Makes this broker a candidate for the section [KIND "NAME"].  The texts are copied, and have at
+ * most 120 bytes together.  on_change() is never called before the broker has caught up, nor inside
+ * this call.  A broker that stops gives its sections up in STOP_HAND_OVER. */
+struct runner *runner_new(struct server *s, const char *kind, const char *name,
+                          runner_changed *on_change, void *ctx);
+/* Withdraws the candidacy, without a callback.  Call it before sections_close(). */
+void runner_free(struct runner *r);
+bool runner_is_here(const struct runner *r);
+/* Returns "host:port" of the broker that runs the section, or an empty text. */
+struct str runner_origin(const struct runner *r);
+
+/* Applies the rule to all sections, and schedules the next call. */
+void runners_elect(struct server *s);
+
+#endif

@@ -1,0 +1,68 @@
+/* sections.h - the replicated state of bridges and hooks.
+ *
+ * A bridge or hook is a section of one broker's configuration file, but the whole cluster has to
+ * know who runs it and how far it has come.  That state is a few records, which every broker keeps
+ * in memory:
+ *
+ *     section/broker/HASH    the sections that a broker has, and those that it runs (runner.h)
+ *     section/bridge/HASH    the position of a bridge (server/bridge/position.h)
+ *     section/cluster/ID     a random id of this cluster (front/cluster_id.h)
+ *
+ * A write takes effect in memory at once.  The module publishes it when the log can take it, in the
+ * order of the writes, and again if the commit fails.  All of this needs the embedded engine. */
+#ifndef SERVER_SECTIONS_SECTIONS_H
+#define SERVER_SECTIONS_SECTIONS_H
+
+#include "base/buf.h"
+#include "core/types/types_record.h"
+#include "front/lifecycle.h"
+#include "io/loop.h"
+
+#define SECTION_RECORDS "section/"
+
+enum section_record_kind { SECTION_BROKER, SECTION_BRIDGE, SECTION_CLUSTER, SECTION_RECORD_KINDS };
+
+struct section_record {
+    struct list link;        /* in sections.records */
+    struct list unpublished; /* in sections.unpublished */
+    uint64_t    id;
+    struct buf  body; /* empty: the record is deleted */
+    /* The place of `body` among the writes of all brokers. */
+    uint64_t    lamport, stream;
+    uint64_t    number; /* among the server's own publishes, until that is answered; or 0 */
+    struct mono stored_at;
+    bool        is_urgent;
+    enum section_record_kind kind;
+};
+
+struct sections {
+    struct list           records[SECTION_RECORD_KINDS], unpublished;
+    struct list           runners;
+    struct loop_timer     retry, election;
+    struct lifecycle_hook hook;
+    /* Counts the SECTION_BROKER records from other brokers.  Whatever another broker has said about
+     * a section that runs here, such a record follows it. */
+    uint64_t foreign_count;
+    /* Called at the coordinator for a section whose broker has failed, if no other can run it.
+     * `label` is "KIND NAME".  May be NULL. */
+    void (*on_orphan)(struct server *s, struct str label);
+};
+
+/* Reads the records from the store.  Call it before the store's thread starts. */
+void sections_open(struct server *s);
+/* Call it after the loop has ended.  Does nothing without sections_open(). */
+void sections_close(struct server *s);
+/* Takes a record below SECTION_RECORDS that has reached the disk. */
+void sections_on_record(struct server *s, const struct record *r);
+
+/* Returns the record's body, which is valid until the next call of the server, or an empty text. */
+struct str sections_get(const struct server *s, enum section_record_kind kind, uint64_t id);
+/* Sets the record, unless it has this body already.  A record that is not urgent joins the next
+ * commit instead of causing one.  The call itself publishes nothing, so it is safe anywhere. */
+void sections_put(struct server *s, enum section_record_kind kind, uint64_t id, struct str body,
+                  bool is_urgent);
+/* Publishes the records that were set, without waiting for the next turn.  Returns false if the log
+ * is busy. */
+bool sections_flush(struct server *s);
+
+#endif
