@@ -64,6 +64,11 @@ bench-history: $(BUILD)/hearsay $(BUILD)/bench/history
 	bench/ranges --build $(BUILD)
 .PHONY: bench-history
 
+#   make bench-hooks           the requests a second of a hook, and the memory of its backlog
+bench-hooks: $(BUILD)/hearsay
+	bench/hooks --build $(BUILD) $(BENCH)
+.PHONY: bench-hooks
+
 #   make bench-groups          the memory that a long backlog and a stuck message take
 bench-groups: $(BUILD)/hearsay $(BUILD)/src/core/groups/groups_busy_test
 	bench/groups --build $(BUILD)
@@ -96,6 +101,7 @@ bench-check bench-check-record: $(BUILD)/bench/paths
 #: make bench-house         what the devices of a house cost a small disk
 #: make bench-delete        how fast a topic is deleted, and what that costs publishers
 #: make bench-history       how fast ranges and series are read, and what that costs publishers
+#: make bench-hooks         how fast a hook posts, and what its backlog costs
 #: make bench-groups        the memory that work groups take
 
 #: make bench-jetstream     brokers on NATS JetStream, beside clients of its own

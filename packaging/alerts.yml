@@ -47,6 +47,19 @@ groups:
     expr: hearsay_streams_frozen > 0
     labels: {severity: critical}
     annotations: {summary: "one broker.db ran as two brokers, says {{ $labels.instance }}"}
+  - alert: HearsayBridgeOrHookDown
+    expr: hearsay_connector_down == 1
+    for: 5m
+    labels: {severity: warning}
+    annotations: {summary: "the {{ $labels.kind }} {{ $labels.name }} is down or paused: hearsay status at {{ $labels.instance }} says why"}
+  - alert: HearsayBridgeOrHookLags
+    expr: max without (instance) (hearsay_connector_oldest_seconds) > 900
+    labels: {severity: warning}
+    annotations: {summary: "a message has waited {{ $value | humanizeDuration }} for the {{ $labels.kind }} {{ $labels.name }}"}
+  - alert: HearsayBridgeOrHookSkipsMessages
+    expr: increase(hearsay_connector_dead_total[5m]) > 0 or increase(hearsay_connector_removed_total[5m]) > 0
+    labels: {severity: warning}
+    annotations: {summary: "messages of the {{ $labels.kind }} {{ $labels.name }} became dead letters, or were removed unsent"}
   - alert: HearsaySessionsAlmostFull
     expr: hearsay_mqtt_sessions > 0.9 * hearsay_mqtt_sessions_limit
     labels: {severity: warning}

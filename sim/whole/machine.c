@@ -22,6 +22,7 @@ static struct broker_life {
     struct {
         char *name, *value;
     } option[OPTIONS_MAX];
+    char    *sections;
     uint64_t started_ms;
     uint32_t start_count;
     bool     is_stopping, is_listening;
@@ -53,6 +54,16 @@ machine_set_option(uint32_t broker, const char *name, const char *value)
             set_option(&lives[i], name, value);
 }
 
+void
+machine_set_sections(uint32_t broker, const char *text)
+{
+    for (uint32_t i = 0; i < WORLD_BROKERS_MAX; i++)
+        if (broker == i || broker == ALL_BROKERS) {
+            free(lives[i].sections);
+            lives[i].sections = strdup(text);
+        }
+}
+
 static void
 write_config_file(const struct machine *m)
 {
@@ -62,6 +73,8 @@ write_config_file(const struct machine *m)
     for (uint32_t i = 0; i < OPTIONS_MAX; i++)
         if (life->option[i].value)
             buf_sayf(&text, "%s = %s\n", life->option[i].name, life->option[i].value);
+    if (life->sections)
+        buf_sayf(&text, "%s", life->sections);
     fs_put(m->fs, CONFIG_FILE, buf_str(&text));
     fs_put(m->fs, KEY_FILE, STR(CLUSTER_KEY));
     buf_fini(&text);

@@ -21,8 +21,10 @@ $(BUILD)/libcalls.a: $(WHOLE_CALLS)
 $(WHOLE)/renamed/symbols: $(BUILD)/libcalls.a
 	@mkdir -p $(@D)
 	$(NM) -g --defined-only $< | awk '$$2 == "T" { print $$3, "simulated_" $$3 }' > $@
+# os/calls/http_client.c replaces a whole file of the product.
 $(WHOLE_RENAMED): $(WHOLE)/renamed/%: $(BUILD)/% $(WHOLE)/renamed/symbols
 	$(OBJCOPY) --redefine-syms=$(WHOLE)/renamed/symbols $< $@
+	$(if $(filter libio.a,$*),ar ds $@ http_client.o)
 
 $(BUILD)/whole-simulator: $(WHOLE)/main.o $(WHOLE_LINK)
 	$(CC) $(LDFLAGS) -o $@.new $< $(WHOLE_LIBS) && mv -f $@.new $@

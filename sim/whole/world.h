@@ -142,6 +142,8 @@ enum machine_state {
 /* Sets `name = value` in the configuration file of one broker or of ALL_BROKERS; NULL removes the
  * option.  The broker reads the file when it starts, and at machine_reload(). */
 void machine_set_option(uint32_t broker, const char *name, const char *value);
+/* Likewise sets the text that follows the options in the file, such as [hook "NAME"] sections. */
+void machine_set_sections(uint32_t broker, const char *text);
 /* The broker must be down.  If it fails to start or ends by itself without a fault of its disk,
  * that violates the rule "broker-exits". */
 void machine_start(uint32_t broker);

@@ -196,6 +196,40 @@ put_head(const struct view *all)
               "large        messages of more than 1 MiB do not reach %.*s until it is upgraded\n");
 }
 
+static const struct table_column connector_column[] = {
+    {.key = "kind", .title = "KIND"},
+    {.key = "name", .title = "NAME"},
+    {.key = "target", .title = "TARGET"},
+    {.key = "state", .title = "STATE", .bad = "down"},
+    {.key = "broker", .title = "RUNS AT"},
+    {.key = "backlog", .title = "BACKLOG", .right = true},
+    {.key = "oldest_ms", .title = "OLDEST", .ago = true, .never = "-"},
+    {.key = "sent", .title = "SENT", .right = true},
+    {.key = "dead", .title = "DEAD", .right = true},
+};
+
+/* Prints the table of bridges and hooks, and below it the last error of each. */
+static void
+put_connectors(const struct view *all)
+{
+    struct json_value item;
+    struct view       one;
+    struct str        rest = view_items(view_get(all, "connectors"));
+    if (!view_get(all, "connectors"))
+        return;
+    table_print(rest, connector_column, sizeof connector_column / sizeof *connector_column);
+    while (view_next(&rest, &item) && view_open(&one, item.raw)) {
+        const struct json_value *error = view_get(&one, "last_error");
+        if (!error || error->kind != JSON_KIND_STRING)
+            continue;
+        put("last error   %.*s", view_get(&one, "kind"));
+        put(" %.*s", view_get(&one, "name"));
+        put(" at %.*s", view_get(&one, "last_error_time"));
+        put(": %.*s\n", error);
+    }
+    putchar('\n');
+}
+
 /* How many there are.  A broker that knows no `limit` has sent them all. */
 static uint64_t
 topics_total(const struct view *all, uint64_t sent)
@@ -237,6 +271,7 @@ show(struct hearsay *h, bool json, bool clear)
     putchar('\n');
     table_print(view_items(view_get(&all, "members")), column, sizeof column / sizeof *column);
     putchar('\n');
+    put_connectors(&all);
     if (open_engine(&all, &engine)) {
         table_print(view_items(view_get(&engine, "streams")), stream_column,
                     sizeof stream_column / sizeof *stream_column);

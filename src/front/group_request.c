@@ -8,6 +8,7 @@
 #include "core/types/types_text.h"
 #include "front/access.h"
 #include "front/front.h"
+#include "front/hook_group.h"
 #include "front/render.h"
 
 #include <stdio.h>
@@ -70,6 +71,15 @@ refuse_forbidden(struct group_refusal *w)
 }
 
 static bool
+refuse_hook_group(struct group_refusal *w)
+{
+    return set_refusal(
+        w, 409, "hook_group",
+        "this group belongs to a hook: change its section in the configuration file. "
+        "Once no broker has the section, an administrator can remove the group");
+}
+
+static bool
 is_given(const struct group_request *request, enum group_parameter p)
 {
     return request->given[p].p != NULL;
@@ -91,13 +101,26 @@ read_number(const struct group_request *request, enum group_parameter p, uint64_
 
 /* ---- finding and showing a group ---- */
 
+static bool
+may_touch_hook_group(const struct conn *c, const struct group *g, enum group_purpose purpose)
+{
+    return purpose == GROUP_TO_SHOW ||
+           (purpose == GROUP_TO_REMOVE && conn_has_right(c, RIGHT_ADMIN) &&
+            !server_has_hook_of(conn_server(c), g));
+}
+
 struct group *
-group_request_find(const struct conn *c, struct str name, struct group_refusal *refusal)
+group_request_find(const struct conn *c, struct str name, enum group_purpose purpose,
+                   struct group_refusal *refusal)
 {
     const struct groups *all = server_groups(conn_server(c));
     struct group        *g   = groups_find(all, name);
     if (g && !conn_may_read_all(c, group_filter(g))) {
         refuse_forbidden(refusal);
+        return NULL;
+    }
+    if (g && group_belongs_to_hook(g) && !may_touch_hook_group(c, g, purpose)) {
+        refuse_hook_group(refusal);
         return NULL;
     }
     if (g)
@@ -136,6 +159,8 @@ group_request_render_group(const struct group *g, struct buf *out)
     render_number_member(out, "in_flight", o->in_flight);
     render_number_member(out, "per_worker", o->per_worker);
     render_number_member(out, "ordered_by", o->ordered_by);
+    if (group_belongs_to_hook(g))
+        render(out, STR(",\"hook\":true"));
     if (!s->known)
         return;
     render_number_member(out, "backlog", s->backlog);
@@ -280,6 +305,8 @@ read_definition(const struct conn *c, const struct group_request *request, const
     if (!group_name_is_valid(request->name))
         return set_refusal(w, 400, "bad_group",
                            "the name of a group has 1 to 64 letters, digits, '-', '_' and '.'");
+    if (g && group_belongs_to_hook(g))
+        return conn_may_read_all(c, group_filter(g)) ? refuse_hook_group(w) : refuse_forbidden(w);
     if (!server_may_group(s))
         return set_refusal(w, 409, "older_broker", GROUP_OLDER_BROKER);
     if (!read_filter(c, request, g, made, w) || !read_options(request, &made->options, w) ||

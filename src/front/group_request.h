@@ -54,10 +54,14 @@ struct group_refusal {
     char        why[512]; /* a sentence for users */
 };
 
+/* Clients may see the group of a hook, but not work for it. An administrator may remove it once the
+ * hook is gone (hook_group.h). */
+enum group_purpose { GROUP_TO_SHOW, GROUP_TO_WORK, GROUP_TO_REMOVE };
+
 /* Returns the group with this name.  Use the pointer only in the current turn of the loop; keep its
  * group_id() for later.  Returns NULL and fills *refusal if there is no such group (status 404), or
- * if the client may not read all of its topics (403). */
-struct group *group_request_find(const struct conn *c, struct str name,
+ * if the client may not read all of its topics (403).  A hook's group may give 409. */
+struct group *group_request_find(const struct conn *c, struct str name, enum group_purpose purpose,
                                  struct group_refusal *refusal);
 
 /* Appends the group's name, its options and, if the dispatcher has reported them, its counters to

@@ -248,6 +248,15 @@ free_transfer(struct http_client *client, struct transfer *t)
     mem_free(t);
 }
 
+static void
+describe_connect_failure(struct transfer *t)
+{
+    long number = 0;
+    curl.easy_getinfo(t->easy, CURLINFO_OS_ERRNO, &number);
+    snprintf(t->error, sizeof t->error, "could not connect%s%s", number != 0 ? ": " : "",
+             number != 0 ? strerror((int)number) : "");
+}
+
 static const char *
 describe_failure(struct transfer *t, CURLcode code)
 {
@@ -264,6 +273,8 @@ describe_failure(struct transfer *t, CURLcode code)
                  t->timeout_ms);
     else if (code == CURLE_UNSUPPORTED_PROTOCOL && t->was_sent)
         return "the answer is not HTTP";
+    else if (code == CURLE_COULDNT_CONNECT) /* libcurl's text has a duration, but not the cause */
+        describe_connect_failure(t);
     return t->error[0] != '\0' ? t->error : curl.easy_strerror(code);
 }
 

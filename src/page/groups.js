@@ -40,7 +40,7 @@ async function paintGroup(name, groups, signal) {
     fillTable(find("dead-list"), []);
   }
   shown = find("group-name").textContent = name;
-  find("group-facts").textContent = [group.topic, `lease of ${duration(group.lease_ms / 1000)}`, many(group.attempts, "attempt"),
+  find("group-facts").textContent = [group.topic, group.hook ? "belongs to a hook" : `lease of ${duration(group.lease_ms / 1000)}`, many(group.attempts, "attempt"),
     group.ordered_by > 0 && `ordered by ${many(group.ordered_by, "level")}`].filter(Boolean).join(" · ");
   fillTable(find("worker-list"), workers.map(worker => [worker.worker, worker.broker, count(worker.messages), clock(worker.since)]));
   find("workers-note").textContent = group.more_workers ? `And ${count(group.more_workers)} more.` : workers.length === 0 ? "No worker has a message of this group." : "";

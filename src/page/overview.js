@@ -2,6 +2,7 @@
 
 import {askJson, events, isHome, knows, nameOf} from "./broker.js";
 import {Chart} from "./chart.js";
+import {isFailing, showConnectors} from "./connectors.js";
 import {Picture} from "./picture.js";
 import * as tail from "./tail.js";
 import * as topics from "./topics.js";
@@ -42,6 +43,8 @@ function judge(c) {
     return ["bad", `${count(gone.length)} of ${many(c.members.length, "broker")} out of reach${time}`];
   }
   if (!c.ready) return ["warn", c.missing > 0 ? `${name} is fetching ${many(c.missing, "message")}` : `${name} is looking for the other brokers`];
+  const failing = c.connectors?.find(isFailing);
+  if (failing) return ["warn", `The ${failing.kind} “${failing.name}” is ${failing.state}`];
   const stopped = c.members.filter(m => m.away);
   if (stopped.length > 0) return ["warn", `${many(stopped.length, "broker")} stopped`];
   const alone = c.members.length === 1;
@@ -73,10 +76,11 @@ async function look() {
     document.body.classList.toggle("alone", c.members.length === 1);
     find("cluster-line").textContent = c.members.length === 1 ? `one broker, ${nameOf(c.self)}` : "";
     picture.show(c);
+    showConnectors(c.connectors ?? []);
     if (find("cluster").offsetParent) await paintRates();
   } catch (problem) {
     if (problem.status === 401) warn("");
-    if (problem.status === 401 || problem.status === 403) find("cluster").hidden = true;
+    if (problem.status === 401 || problem.status === 403) find("cluster").hidden = find("connectors").hidden = true;
     say("warn", problem.status === 401 ? "Sign in to see the cluster" : problem.status === 403 ? "You may not see the cluster" : problem.message);
   }
 }

@@ -25,5 +25,7 @@ server_next_connector(const struct server *s, const struct connector **at,
     *at     = LIST_OF(next, struct connector, link);
     *report = (struct connector_report){0};
     (*at)->report((*at)->ctx, report);
+    if (!report->last_error)
+        report->last_error = "";
     return true;
 }

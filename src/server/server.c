@@ -11,6 +11,7 @@
 #include "io/notify.h"
 #include "server/access/gate.h"
 #include "server/embedded/embedded.h"
+#include "server/hooks/hooks.h"
 #include "server/keys.h"
 #include "server/access/access.h"
 #include "server/dispatch/delays.h"
@@ -279,6 +280,8 @@ on_turn(void *ctx)
             s->engine->turn(s);
             lifecycle_check_caught_up(s);
         }
+        if (s->hooks)
+            hooks_turn(s);
         mqtt_server_turn(s->mqtt);
         server_answer_asked(s);
         deliver(s);
@@ -383,6 +386,8 @@ check_options(struct server *s, struct buf *problem)
         e = server_check_policies(s->config, problem);
     if (e == ERR_OK)
         e = issuers_check(&s->config->sections, problem);
+    if (e == ERR_OK)
+        e = hooks_check(s, problem);
     return e;
 }
 
@@ -399,6 +404,7 @@ take_options(struct server *s)
     s->engine->options(s);
     server_reload_policies(s);
     access_on_options(s);
+    hooks_configure(s);
 }
 
 /* What can change while we run does; with any fault in it nothing does. */
@@ -454,6 +460,7 @@ server_run(struct server *s)
     s->engine->turn(s); /* in which a broker without peers finds that it has caught up */
     lifecycle_check_caught_up(s);
     gate_review(s);
+    hooks_configure(s);
     server_notify_ready(s);
     loop_run(s->loop);
 }
@@ -746,6 +753,7 @@ void
 server_free(struct server *s)
 {
     uint32_t at = 0;
+    hooks_close(s);
     s->engine->stop_threads(s);
     access_stop(s->access);
     loop_set_turn(s->loop, NULL, NULL);

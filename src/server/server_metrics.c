@@ -8,8 +8,12 @@
 #include "core/log/journal.h"
 #include "core/members/roster.h"
 #include "core/unstored.h"
+#include "front/connectors.h"
 #include "front/render.h"
 #include "server/embedded/embedded.h"
+
+#define HEAD(name, type, help)                                                                     \
+    render(out, STR("# HELP hearsay_" #name " " help "\n# TYPE hearsay_" #name " " #type "\n"))
 
 static void
 render_seconds(struct buf *out, uint64_t us)
@@ -31,6 +35,39 @@ render_histogram(struct buf *out, const char *name, const struct durations *h)
     buf_sayf(out, "%s_count %llu\n", name, sum);
 }
 
+static void
+render_connector_metrics(const struct server *s, struct buf *out)
+{
+    struct connector_report r;
+#define METRIC(metric, type, value, help)                                                          \
+    HEAD(metric, type, help);                                                                      \
+    for (const struct connector *at = NULL; server_next_connector(s, &at, &r);)                    \
+        buf_sayf(out, "hearsay_" #metric "{kind=\"%s\",name=\"%s\"} %llu\n", r.kind, r.name,       \
+                 (unsigned long long)(value));
+#include "server/connector_metrics.def"
+#undef METRIC
+}
+
+/* The text may come from the far side, so the label keeps only characters that need no escape. */
+static void
+render_connector_errors(const struct server *s, struct buf *out)
+{
+    struct connector_report r;
+    HEAD(connector_last_error_timestamp_seconds, gauge, "when the error in the label happened");
+    for (const struct connector *at = NULL; server_next_connector(s, &at, &r);) {
+        if (*r.last_error == '\0')
+            continue;
+        buf_sayf(out,
+                 "hearsay_connector_last_error_timestamp_seconds{kind=\"%s\",name=\"%s\",error=\"",
+                 r.kind, r.name);
+        for (const uint8_t *c = (const uint8_t *)r.last_error; *c != '\0'; c++) {
+            bool is_plain = *c >= ' ' && *c <= '~' && *c != '"' && *c != '\\';
+            render(out, is_plain ? (struct str){c, 1} : STR("?"));
+        }
+        buf_sayf(out, "\"} %lld\n", (long long)(r.last_error_time.ms / 1000));
+    }
+}
+
 void
 server_render_metrics(const struct server *s, struct buf *out)
 {
@@ -40,8 +77,6 @@ server_render_metrics(const struct server *s, struct buf *out)
     struct mqtt_counts         mqtt  = mqtt_server_counts(s->mqtt);
     struct mono                now   = server_now(s);
 
-#define HEAD(name, type, help)                                                                     \
-    render(out, STR("# HELP hearsay_" #name " " help "\n# TYPE hearsay_" #name " " #type "\n"))
 #define METRIC(name, type, value, help)                                                            \
     HEAD(name, type, help);                                                                        \
     render(out, STR("hearsay_" #name " "));                                                        \
@@ -63,7 +98,10 @@ server_render_metrics(const struct server *s, struct buf *out)
 #undef SECONDS
 #undef EMBEDDED
 #undef METRIC
-#undef HEAD
+    if (!list_is_empty(&s->connectors)) {
+        render_connector_metrics(s, out);
+        render_connector_errors(s, out);
+    }
     if (s->engine->render_metrics)
         s->engine->render_metrics(s, out);
 }

@@ -7,6 +7,7 @@ threads and processes that they start are inside. Fixtures of a wider scope stay
 
 import contextlib
 import ctypes
+import errno
 import fcntl
 import os
 import socket
@@ -33,7 +34,9 @@ def new_network():
                 fcntl.ioctl(s, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
             yield
         finally:
-            assert libc.setns(outside.fileno(), CLONE_NEWNET) == 0, os.strerror(ctypes.get_errno())
+            # The root of a user namespace may not return. It then stays in the new namespace.
+            if libc.setns(outside.fileno(), CLONE_NEWNET) != 0:
+                assert ctypes.get_errno() == errno.EPERM, os.strerror(ctypes.get_errno())
 
 
 def in_user_namespace(item):
@@ -41,8 +44,8 @@ def in_user_namespace(item):
 
     def run(tmp_path):
         done = subprocess.run(
-            ["unshare", "-Urn", "sh", "-c", 'PATH=$PATH:/sbin ip link set lo up && exec "$@"', "sh", sys.executable,
-             "-m", "pytest", "-q", "-p", "no:cacheprovider", f"--basetemp={tmp_path}/t", f"{item.path}::{item.name}"],
+            ["unshare", "-Ur", sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider",
+             f"--basetemp={tmp_path}/t", f"{item.path}::{item.name}"],
             capture_output=True, text=True, timeout=600)
         if done.returncode != 0 and "unshare:" in done.stderr:
             cannot(done.stderr.strip())

@@ -26,6 +26,9 @@ OFF = {
     "HearsayDamagedBatches": ("hearsay_batches_damaged_total", "0+1x20"),
     "HearsayEarlierMessageMissing": ("hearsay_waived_total", "0+1x20"),
     "HearsayCopyOfABroker": ("hearsay_streams_frozen", "1x20"),
+    "HearsayBridgeOrHookDown": ("hearsay_connector_down", "1x20"),
+    "HearsayBridgeOrHookLags": ("hearsay_connector_oldest_seconds", "1000x20"),
+    "HearsayBridgeOrHookSkipsMessages": ("hearsay_connector_dead_total", "0+1x20"),
     "HearsaySessionsAlmostFull": ("hearsay_mqtt_sessions", "95x20"),
     "HearsayManyRestarts": ("hearsay_streams", "1024x20"),
     "HearsayLongReader": ("hearsay_wal_bytes", "300000000x20"),
@@ -40,6 +43,8 @@ WELL = {
     "hearsay_lack": "1000-50x20", "hearsay_commits_failed_total": "3x20", "hearsay_batches_damaged_total": "3x20",
     "hearsay_late_total": "3x20", "hearsay_waived_total": "3x20", "hearsay_streams_frozen": "0x20",
     "hearsay_mqtt_sessions": "80x20", "hearsay_mqtt_sessions_limit": "100x20", "hearsay_streams": "40x20",
+    "hearsay_connector_down": "0x20", "hearsay_connector_oldest_seconds": "5x20",
+    "hearsay_connector_dead_total": "3x20", "hearsay_connector_removed_total": "3x20",
     "hearsay_wal_bytes": "9000000x20", "hearsay_tls_expires_timestamp_seconds": "0x20",
     'hearsay_publish_seconds_bucket{le="0.25"}': "0+100x20", 'hearsay_publish_seconds_bucket{le="1"}': "0+100x20",
     'hearsay_publish_seconds_bucket{le="+Inf"}': "0+100x20",
@@ -81,8 +86,11 @@ def test_how_long_it_takes(broker):
     assert count == broker.metric("commit_groups_total") and 0 < seconds < 30
 
 
-def test_what_is_watched_exists(broker):
+@pytest.mark.loopback_only
+def test_what_is_watched_exists(cluster, tmp_path):
     # Broken if an alarm or a panel waits for a metric that no broker has, or the manual names other alarms.
+    (tmp_path / "hook.conf").write_text('[hook "h"]\ntopic = t\nurl = http://127.0.0.1:8099/\n')
+    [broker] = cluster.make(1, args=["--config", "hook.conf"])
     there = set(re.findall(r"^# TYPE (\w+)", broker.http("GET", "/metrics").body.decode(), re.M))
     exprs = [rule["expr"] for rule in rules()] + [t["expr"] for p in panels() for t in p["targets"]]
     asked = {re.sub("_bucket$", "", name) for expr in exprs for name in re.findall(r"\bhearsay_\w+", expr)}

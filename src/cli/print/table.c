@@ -42,12 +42,12 @@ print_cell(struct str text, const char *colour, size_t columns, bool right, bool
 
 /* "now" is what a broker says of whom it hears each second. */
 static void
-show_ago(const struct json_value *value, struct buf *cell)
+show_ago(const struct json_value *value, const char *never, struct buf *cell)
 {
     enum { NOW_MS = 3000, MINUTE = 60, HOUR = 60 * MINUTE, DAY = 24 * HOUR };
     uint64_t ms;
     if (!value || !json_u64(value, &ms)) {
-        buf_sayf(cell, value ? "never" : "-");
+        buf_sayf(cell, "%s", value ? never : "-");
         return;
     }
     unsigned long long s = ms / 1000;
@@ -87,7 +87,8 @@ show_cell(const struct view *row, const struct table_column *column, struct buf 
         column->others && view_get(row, "self") && json_bool(view_get(row, "self"), &self) && self;
     buf_reset(cell);
     if (column->ago)
-        show_ago(none ? NULL : view_get(row, column->key), cell);
+        show_ago(none ? NULL : view_get(row, column->key), column->never ? column->never : "never",
+                 cell);
     else if (column->texts)
         show_texts(view_get(row, column->key), cell);
     else

@@ -11,6 +11,7 @@ struct table_column {
     bool        others; /* says nothing in a row whose member "self" is true: "-" */
     bool        texts;  /* a list of them, or one; an empty one is "-" */
     bool        ago;    /* milliseconds since something happened; null: it never did */
+    const char *never;  /* with `ago`: the text for null, instead of "never" */
     const char *bad;    /* what a cell says where something is wrong; NULL: nothing is */
 };
 

@@ -180,7 +180,7 @@ http_group(struct conn *c, struct http_conn *h, const struct http_ask *ask)
     if (!server_group_is_known(c, STR("")))
         return retry_later(h);
     struct group_refusal refusal;
-    const struct group  *g = group_request_find(c, ask->param, &refusal);
+    const struct group  *g = group_request_find(c, ask->param, GROUP_TO_SHOW, &refusal);
     if (!g)
         return reply_refusal(c, h, &refusal);
     struct buf *out = &begin_group_call(h)->body;
@@ -249,7 +249,7 @@ http_group_remove(struct conn *c, struct http_conn *h, const struct http_ask *as
     if (!server_group_is_known(c, STR("")))
         return retry_later(h);
     struct group_refusal refusal;
-    const struct group  *g = group_request_find(c, ask->param, &refusal);
+    const struct group  *g = group_request_find(c, ask->param, GROUP_TO_REMOVE, &refusal);
     if (!g)
         return reply_refusal(c, h, &refusal);
     if (!server_may_group(conn_server(c))) {
@@ -388,7 +388,7 @@ http_group_call(struct conn *c, struct http_conn *h, const struct http_ask *ask)
         return retry_later(h);
     if (end == ask->param.n)
         return define_group(c, h, &a);
-    struct group *g = group_request_find(c, a.name, &refusal);
+    struct group *g = group_request_find(c, a.name, GROUP_TO_WORK, &refusal);
     if (!g)
         return reply_refusal(c, h, &refusal);
     if (str_eq(verb, STR("take")))

@@ -210,7 +210,7 @@ show_group(struct conn *c, struct json_conn *j, const struct group_request *requ
     struct group_refusal refusal;
     if (json_pending_count(j) > 0)
         return ERR_BUSY;
-    const struct group *g = group_request_find(c, request->name, &refusal);
+    const struct group *g = group_request_find(c, request->name, GROUP_TO_SHOW, &refusal);
     if (!g)
         return send_refusal(c, j, &refusal, ref);
     struct json_take *t = begin_take(c, j, ref);
@@ -420,7 +420,7 @@ json_group_call(struct conn *c, struct json_conn *j, const struct json_request *
     if (str_eq(r->group_call, STR("group")))
         return is_definition(&request) ? define_group(c, j, &request, r->ref)
                                        : show_group(c, j, &request, r->ref);
-    struct group *g = group_request_find(c, request.name, &refusal);
+    struct group *g = group_request_find(c, request.name, GROUP_TO_WORK, &refusal);
     if (!g)
         return send_refusal(c, j, &refusal, r->ref);
     if (str_eq(r->group_call, STR("take")))

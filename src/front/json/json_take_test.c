@@ -98,7 +98,8 @@ const char *const group_parameter_name[GROUP_PARAMETERS] = {
 static max_align_t some_group;
 
 ALWAYS(struct group *, group_request_find, (struct group *)(void *)&some_group,
-       UNUSED const struct conn *c, UNUSED struct str name, UNUSED struct group_refusal *wrong)
+       UNUSED const struct conn *c, UNUSED struct str name, UNUSED enum group_purpose purpose,
+       UNUSED struct group_refusal *wrong)
 ALWAYS(bool, server_group_is_known, true, UNUSED struct conn *c, UNUSED struct str name)
 ALWAYS(enum err, group_request_define, ERR_NOTFOUND, UNUSED struct conn *c,
        UNUSED const struct group_request *ask, UNUSED bool *is_new,

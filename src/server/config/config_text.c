@@ -83,6 +83,11 @@ config_example(struct buf *out)
                           "#[topic \"ticks/#\"]\n"
                           "#store = no\n"
                           "\n"
+                          "# Posts messages to an HTTP endpoint: docs/HOOKS.md.\n"
+                          "#[hook \"door\"]\n"
+                          "#topic = door/#\n"
+                          "#url = https://example.org/hooks/door\n"
+                          "\n"
                           "# With engine = jetstream, users come from this file: docs/ENGINES.md.\n"
                           "#[user \"lamp\"]\n"
                           "#publish = lamps/#\n")));

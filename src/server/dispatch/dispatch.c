@@ -80,6 +80,11 @@ on_tick(void *ctx)
 void
 dispatch_clear_caches(struct server *s)
 {
+    LIST_EACH(at, &s->dispatch.groups->own_workers)
+    {
+        const struct own_worker *w = LIST_OF(at, struct own_worker, link);
+        w->on_deletion(w->ctx);
+    }
     LIST_EACH(at, &s->dispatch.groups->all)
     {
         recent_clear(&LIST_OF(at, struct reader, in)->recent);
@@ -137,6 +142,7 @@ dispatch_open(struct server *s, uint64_t nonce)
     pool_init(&h->readers, sizeof(struct reader), READERS_MAX);
     list_init(&h->all);
     list_init(&h->awake);
+    list_init(&h->own_workers);
     workers_open(s);
     leftovers_init(&h->leftovers, s);
     if (store_promises_each(server_store(s), STR(GROUP_RECORDS), on_record_loaded, &own) != ERR_OK)
@@ -402,6 +408,8 @@ run_actions(struct server *s)
             send_frame(s, &one);
         else if (one.kind == GROUP_ENDED)
             pending_take_on_group_ended(s, &one);
+        else if (one.worker & OWN_WORKER_BIT)
+            own_worker_on_grant(s, &one);
         else
             grant_add(s, &next, &one);
         buf_fini(&one.text);

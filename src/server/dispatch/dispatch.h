@@ -42,6 +42,9 @@ bool dispatch_position(const struct server *s, struct group *g, struct vector *s
 /* Publishes the records that the group has waiting to be written, without waiting for the disk. If
  * a publish is refused, that record and the remaining ones wait for a later turn. */
 void dispatch_write_records(struct server *s, struct group *g);
+/* Like server_define_group(), for a group of the broker's own. Returns the result of
+ * server_publish_own(). */
+enum err dispatch_define_group(struct server *s, const struct group_definition *definition);
 /* Returns whether dispatch_turn() has work to do. */
 bool dispatch_has_work(const struct server *s);
 /* Marks that the reader of a work group has new entries, which dispatch_turn() then pulls. Call it

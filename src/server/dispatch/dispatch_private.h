@@ -17,6 +17,7 @@
 #include "server/dispatch/recent.h"
 #include "server/dispatch/dispatch.h"
 #include "server/dispatch/leftovers.h"
+#include "server/dispatch/own_worker.h"
 #include "server/dispatch/stall.h"
 #include "server/dispatch/workers.h"
 
@@ -62,7 +63,8 @@ struct dispatch {
     /* dispatch_turn() skipped its last turn, so that core could first seal the workers' settlements
      * and start to write them to disk. It never skips two turns in a row. */
     bool                  has_yielded;
-    uint64_t              take_serial; /* serial of the newest pending take */
+    uint64_t              take_serial; /* serial of the newest pending take or own worker */
+    struct list           own_workers;
     struct worker_queries worker_queries;
     struct leftovers      leftovers;
     size_t                recent_bytes; /* bytes in the `recent` caches of all readers */
@@ -124,6 +126,8 @@ void grant_read(struct server *s, struct reader *r);
 /* Gives back to the group all messages that the reader has not found yet, so that other workers can
  * get them. It does not end the reader. */
 void grant_give_back(struct server *s, struct reader *r);
+/* Does the same for all readers of a worker. */
+void grant_give_back_unread(struct server *s, uint64_t worker);
 /* Handles a GROUP_ENDED action: the group has ended, so the worker's pending take ends too. If
  * granted messages are still being fetched for the take, it ends after their delivery. */
 void pending_take_on_group_ended(const struct server *s, const struct group_action *act);

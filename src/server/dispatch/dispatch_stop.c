@@ -18,6 +18,8 @@ lease_limit_ms(const void *ctx, uint64_t worker)
 {
     const struct server *s = ctx;
     const struct conn   *c = pool_find(&s->conns.pool, worker);
+    if (worker & OWN_WORKER_BIT) /* it ends with this process */
+        return 0;
     if (!c || !c->works)
         return UINT64_MAX;
     /* An MQTT worker can acknowledge a job only on the connection that brought it. */

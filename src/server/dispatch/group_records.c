@@ -129,21 +129,29 @@ write_owner(struct server *s, struct str group, uint64_t user)
     return e;
 }
 
+/* `c` gets the answer, unless it is NULL. */
 static enum err
-write_definition(struct conn *c, const struct group_definition *made, uint64_t ref)
+write_definition(struct server *s, struct conn *c, const struct group_definition *made,
+                 uint64_t ref)
 {
     struct buf headers, body;
     buf_init(&headers, 0);
     buf_init(&body, 0);
-    groups_define(server_groups(c->server), made, &headers, &body);
+    groups_define(server_groups(s), made, &headers, &body);
     const struct publish_args args = {.topic   = STR(RECORD_TOPIC),
                                       .headers = buf_str(&headers),
                                       .body    = buf_str(&body),
                                       .keep    = true};
-    enum err                  e    = server_publish(c, &args, ref);
+    enum err                  e = c ? server_publish(c, &args, ref) : server_publish_own(s, &args);
     buf_fini(&headers);
     buf_fini(&body);
     return e;
+}
+
+enum err
+dispatch_define_group(struct server *s, const struct group_definition *definition)
+{
+    return write_definition(s, NULL, definition, 0);
 }
 
 /* The owner is written first, so that a crash cannot leave a group that counts against no user's
@@ -158,7 +166,7 @@ server_define_group(struct conn *c, const struct group_definition *made, uint64_
     if (e == ERR_BUSY)
         server_wait_busy(c);
     if (e == ERR_OK)
-        e = write_definition(c, made, ref);
+        e = write_definition(s, c, made, ref);
     if (e == ERR_OK && is_new)
         groups_reserve(server_groups(s), made->name, user, server_now(s));
     if (e == ERR_OK && made->ends && groups_owner(server_groups(s), made->name) != 0)

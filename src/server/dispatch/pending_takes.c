@@ -15,6 +15,7 @@
 #include "core/log/journal.h"
 #include "core/types/types_expiry.h"
 #include "core/types/vector.h"
+#include "front/hook_group.h"
 #include "server/core_access.h"
 
 enum {
@@ -126,6 +127,8 @@ grant_give_back(struct server *s, struct reader *r)
     for (uint32_t i = 0; i < r->count; i++) {
         if (!r->wanted[i].is_found && has_lease(g, r, &r->wanted[i]))
             settle_message(s, r, r->wanted[i].mark, GROUP_BACK);
+        if (!r->wanted[i].is_found)
+            own_worker_on_fetched(s, r->worker, r->wanted[i].mark, NULL);
         r->wanted[i].is_found = true;
     }
     if (take && r->left > 0)
@@ -144,6 +147,7 @@ deliver_message(struct server *s, struct reader *r, struct granted_msg *w, const
     if (!is_leased || group_is_done(g, w->mark) || entry_is_gone(e, s->wall)) {
         if (is_leased) /* if the message is done, this only ends the lease */
             settle_message(s, r, w->mark, GROUP_GONE);
+        own_worker_on_fetched(s, r->worker, w->mark, NULL);
         if (take && take->left == 1 && !take->has_delivered) { /* wait for another message */
             take->left = 0;
             group_wait(g, r->worker, take->want);
@@ -152,6 +156,8 @@ deliver_message(struct server *s, struct reader *r, struct granted_msg *w, const
                 dispatch_suspend_worker(take->conn);
             return;
         }
+    } else if (r->worker & OWN_WORKER_BIT) {
+        own_worker_on_fetched(s, r->worker, w->mark, e);
     } else if (!take || take->is_full) {
         settle_message(s, r, w->mark, GROUP_BACK);
     } else {
@@ -239,6 +245,21 @@ subscribe_to_grant(struct server *s, struct reader *r)
     return has_begun;
 }
 
+/* A hook's group can get another filter while messages of the old one are open. The session passes
+ * over those, and the hook would wait for them without end. */
+static void
+drop_passed_messages(struct server *s, struct reader *r)
+{
+    struct vector passed;
+    uint64_t      stamp;
+    vector_init(&passed);
+    if (broker_cursor(server_broker(s), r->session, &passed, &stamp))
+        for (struct granted_msg *w = r->wanted; w < r->wanted + r->count; w++)
+            if (!w->is_found && vector_has(&passed, w->mark))
+                deliver_message(s, r, w, &(struct entry){.mark = w->mark, .gap_to = w->mark.seq});
+    vector_fini(&passed);
+}
+
 /* If a dead letter cannot be published, it is tried again when the message's lease next expires. */
 void
 grant_read(struct server *s, struct reader *r)
@@ -261,6 +282,8 @@ grant_read(struct server *s, struct reader *r)
             move_to_dead_letters(s, r, w, &e);
         }
     }
+    if (r->left > 0 && group_belongs_to_hook(groups_by_id(server_groups(s), r->group)))
+        drop_passed_messages(s, r);
     if (is_take_full(s, r))
         grant_give_back(s, r);
     if (r->left == 0)
@@ -414,9 +437,8 @@ server_group_leave(struct conn *c, uint64_t group)
     return true;
 }
 
-/* Gives back the messages that are still being fetched for a worker whose connection has closed. */
-static void
-give_back_unread(struct server *s, uint64_t worker)
+void
+grant_give_back_unread(struct server *s, uint64_t worker)
 {
     LIST_EACH(at, &s->dispatch.groups->all)
     {
@@ -443,7 +465,7 @@ dispatch_on_conn_closed(struct conn *c)
         mem_free(take);
     }
     if (reads)
-        give_back_unread(s, pool_handle(c));
+        grant_give_back_unread(s, pool_handle(c));
     if (c->works)
         groups_worker_left(server_groups(s), pool_handle(c), server_now(s));
     c->works = false;

@@ -15,6 +15,7 @@
 #include "core/log/batch.h"
 #include "core/members/roster.h"
 #include "front/access.h"
+#include "front/hook_group.h"
 #include "front/take.h"
 #include "io/resolve.h"
 #include "server/core_access.h"
@@ -133,7 +134,7 @@ bool
 server_has_group(const struct server *s, struct str name, struct str filter)
 {
     const struct group *g = groups_find(server_groups(s), name);
-    return g && str_eq(group_filter(g), filter);
+    return g && !group_belongs_to_hook(g) && str_eq(group_filter(g), filter);
 }
 
 void
@@ -141,7 +142,7 @@ server_group_work(struct conn *c, struct str group, struct str worker, uint32_t 
                   group_given *given)
 {
     struct group *g = groups_find(server_groups(c->server), group);
-    if (!g || server_group_awaits(c, g))
+    if (!g || group_belongs_to_hook(g) || server_group_awaits(c, g))
         return;
     server_group_wait(c, g, want, true, given);
     dispatch_set_streaming(c);

@@ -210,3 +210,14 @@ runner_origin(const struct runner *r)
 {
     return str_of(r->origin);
 }
+
+bool
+runner_has_other_candidate(struct server *s, const char *kind, struct str name)
+{
+    struct ballot ballot;
+    char          label[LABEL_BYTES];
+    snprintf(label, sizeof label, "%s %.*s", kind, STR_ARG(name));
+    fill_ballot(s, &ballot);
+    ballot.lines[ballot.view.self - ballot.view.member] = STR("");
+    return choose_member(&ballot, str_of(label));
+}

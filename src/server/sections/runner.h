@@ -35,6 +35,8 @@ void runner_free(struct runner *r);
 bool runner_is_here(const struct runner *r);
 /* Returns "host:port" of the broker that runs the section, or an empty text. */
 struct str runner_origin(const struct runner *r);
+/* Returns whether another reachable broker has announced the section. */
+bool runner_has_other_candidate(struct server *s, const char *kind, struct str name);
 
 /* Applies the rule to all sections, and schedules the next call. */
 void runners_elect(struct server *s);

@@ -234,6 +234,7 @@ static const struct api_field group[] = {
     {"in_flight", "integer", "the most messages that all workers together have"},
     {"per_worker", "integer", "the same for one connection; 0 means no limit"},
     {"ordered_by", "integer", "how many levels of a topic form the ordering key"},
+    {"hook?", "boolean", "present if the group belongs to a hook, so that clients cannot use it"},
     {"backlog?", "integer", "unfinished messages; the counts are absent while unknown"},
     {"leased?", "integer", "messages that workers have"},
     {"wanted?", "integer", "messages for which workers are waiting"},
@@ -311,6 +312,24 @@ static const struct api_field mqtt_counts[] = {
     {0},
 };
 
+static const struct api_field connector[] = {
+    {"kind", "'bridge'|'hook'", ""},
+    {"name", "string", "the name of its section"},
+    {"target", "string", "the scheme, host and port of the far side"},
+    {"state", "'starting'|'standby'|'up'|'down'|'paused'", "standby: another broker runs it"},
+    {"broker", "string|null", "the broker that runs it"},
+    {"backlog", "integer", "messages that the far side has not acknowledged yet"},
+    {"oldest_ms", "integer|null", "the age of the oldest of them"},
+    {"sent", "integer", "messages that the far side has acknowledged"},
+    {"received", "integer", "messages that a bridge has brought in"},
+    {"dead", "integer", "messages that became dead letters"},
+    {"removed", "integer", "messages that were removed before they could be sent"},
+    {"failures", "integer", "requests or connections that failed"},
+    {"last_error", "string|null", "it stays after a recovery"},
+    {"last_error_time", "time|null", ""},
+    {0},
+};
+
 static const struct api_field engine_stream[] = {
     {"name", "string", ""},
     {"leader?", "string", "present while the stream is up"},
@@ -348,6 +367,7 @@ static const struct api_field cluster[] = {
     {"lack", "integer", "messages that peers have and this broker lacks"},
     {"retained", "integer", "how many topics have a retained message"},
     {"mqtt", "MqttCounts", ""},
+    {"connectors?", "Connector[]", "the bridges and hooks of this broker, if it has any"},
     {"warning?", "string", "present if the broker is open and listens beyond loopback"},
     {"engine?", "Engine", "present with JetStream"},
     {0},
@@ -520,6 +540,7 @@ const struct api_schema api_schemas[] = {
     {"Member", member},
     {"Head", head},
     {"MqttCounts", mqtt_counts},
+    {"Connector", connector},
     {"EngineStream", engine_stream},
     {"Engine", engine},
     {"Cluster", cluster},

@@ -1,0 +1,242 @@
+#include "server/hooks/hook_options.h"
+
+#include "base/mem.h"
+#include "base/text.h"
+#include "base/when.h"
+#include "codec/base64.h"
+#include "core/topics/filter.h"
+#include "io/file.h"
+
+#include <ctype.h>
+
+enum { KEY_BYTES_MIN = 16, FILE_BYTES_MAX = 16 << 10, CA_FILE_BYTES_MAX = 4 << 20 };
+
+#define KEY_PREFIX "whsec_"
+#define KEY_REMEDY "make one with: echo whsec_$(head -c 32 /dev/urandom | base64)"
+
+/* ---- single values ---- */
+
+static bool
+parse_start_time(struct str text, struct wall now, struct wall *since)
+{
+    uint64_t ago_ms;
+    if (!text_to_ms(text, &ago_ms))
+        return when_has_zone(text) && when_parse(text, now, since);
+    since->ms = ago_ms < (uint64_t)now.ms ? now.ms - (int64_t)ago_ms : 0;
+    return true;
+}
+
+static const char *
+check_start(struct str text)
+{
+    struct wall since = {0};
+    if (str_eq(text, STR("latest")) || str_eq(text, STR("earliest")) ||
+        parse_start_time(text, since, &since))
+        return NULL;
+    return "it must be latest, earliest, or a time such as 10m or 2026-01-02T15:04:05Z";
+}
+
+bool
+hook_options_starts_at_latest(const struct hook_options *o, struct wall now, struct wall *since)
+{
+    bool is_time   = parse_start_time(str_of(o->start), now, since);
+    bool is_latest = is_time ? since->ms > now.ms : strcmp(o->start, "latest") == 0;
+    if (!is_time || is_latest || since->ms < 0)
+        since->ms = 0;
+    return is_latest;
+}
+
+static const char *
+check_statuses(struct str list)
+{
+    uint64_t status;
+    for (struct str item; str_next_item(&list, &item);)
+        if (!str_to_u64(item, &status) || status < 300 || status > 599)
+            return "it must list HTTP statuses from 300 to 599, such as 400, 422";
+    return NULL;
+}
+
+bool
+hook_options_is_rejection(const struct hook_options *o, int status)
+{
+    uint64_t listed;
+    for (struct str list = str_of(o->reject_status), item; str_next_item(&list, &item);)
+        if (str_to_u64(item, &listed) && listed == (uint64_t)status)
+            return true;
+    return false;
+}
+
+static bool
+starts_nocase(struct str text, const char *prefix)
+{
+    return str_eq_nocase(str_cut(text, 0, strlen(prefix)), str_of(prefix));
+}
+
+static const char *
+check_header(struct str line)
+{
+    static const char *const reserved[] = {
+        "content-length:", "content-encoding:", "transfer-encoding:", "expect:",
+        "upgrade:",        "webhook-id:",       "webhook-timestamp:", "webhook-signature:",
+        "hearsay-id:",     "hearsay-topic:",    "hearsay-time:"};
+    size_t colon    = str_index(line, ':');
+    bool   is_valid = colon > 0 && str_trim(str_cut(line, colon + 1, line.n)).n > 0;
+    for (size_t i = 0; i < line.n; i++) {
+        uint8_t c = line.p[i];
+        is_valid &=
+            i < colon ? isalnum(c) || c == '-' || c == '_' || c == '.' : !iscntrl(c) || c == '\t';
+    }
+    if (!is_valid)
+        return "write a header as Name: value";
+    for (size_t i = 0; i < sizeof reserved / sizeof *reserved; i++)
+        if (starts_nocase(line, reserved[i]))
+            return "the broker controls this header itself: remove the line";
+    return NULL;
+}
+
+static const char *
+add_header(struct hook_options *o, struct str line)
+{
+    o->has_content_type |= starts_nocase(line, "content-type:");
+    buf_sayf(&o->headers, "%.*s\n", STR_ARG(line));
+    return check_header(line);
+}
+
+static const char *
+add_key(struct hook_options *o, struct str line)
+{
+    struct str decoded;
+    if (o->key_count == HOOK_KEYS_MAX)
+        return "the file may have up to 4 secrets: remove the oldest";
+    if (str_starts(line, STR(KEY_PREFIX)))
+        line = str_cut(line, sizeof KEY_PREFIX - 1, line.n);
+    struct hook_key *key = &o->key[o->key_count++];
+    if (line.n / 4 * 3 > sizeof key->bytes || base64_decode(line, key->bytes, &decoded) != ERR_OK ||
+        decoded.n < KEY_BYTES_MIN)
+        return "a secret is whsec_ and 16 to 192 bytes in base64; " KEY_REMEDY;
+    key->length = decoded.n;
+    return NULL;
+}
+
+/* ---- files ---- */
+
+/* The messages leave out the path, since people also write the secret itself in its place. */
+static enum err
+read_file(const struct hook_options *o, const char *option, const char *path, struct buf *text,
+          struct buf *problem)
+{
+    const char *why = "it is too large";
+    if (file_read(path, text, &why) == ERR_OK)
+        return ERR_OK;
+    return config_section_refuse(o->section, option, problem,
+                                 "the file cannot be read (%s); a relative path starts at the "
+                                 "folder of the config file",
+                                 why);
+}
+
+/* Calls add() for each line that is neither empty nor a comment. */
+static enum err
+read_lines(struct hook_options *o, const char *option, const char *path,
+           const char *(*add)(struct hook_options *, struct str), struct buf *problem)
+{
+    struct buf text;
+    unsigned   number = 0, added = 0;
+    if (*path == '\0')
+        return ERR_OK;
+    buf_init(&text, FILE_BYTES_MAX);
+    enum err    e     = read_file(o, option, path, &text, problem);
+    struct str  rest  = e == ERR_OK ? buf_str(&text) : STR(""), line;
+    const char *wrong = text_skip_bom(&rest);
+    while (!wrong && text_next_line(&rest, &line)) {
+        number++;
+        line = text_clean_value(line);
+        if (line.n > 0 && line.p[0] != '#') {
+            wrong = add(o, line);
+            added++;
+        }
+    }
+    if (wrong)
+        e = config_section_refuse(o->section, option, problem, "line %u of '%s': %s",
+                                  number > 0 ? number : 1, path, wrong);
+    else if (e == ERR_OK && added == 0)
+        e = config_section_refuse(o->section, option, problem,
+                                  "'%s' is empty: fill it, or remove this option", path);
+    buf_fini(&text);
+    return e;
+}
+
+static enum err
+check_ca_file(const struct hook_options *o, struct buf *problem)
+{
+    struct buf text;
+    if (*o->ca_file == '\0')
+        return ERR_OK;
+    buf_init(&text, CA_FILE_BYTES_MAX);
+    enum err e = read_file(o, "ca-file", o->ca_file, &text, problem);
+    if (e == ERR_OK && !str_holds(buf_str(&text), STR("CERTIFICATE-----")))
+        e = config_section_refuse(o->section, "ca-file", problem,
+                                  "'%s' has no certificate: give a file in the PEM format",
+                                  o->ca_file);
+    buf_fini(&text);
+    return e;
+}
+
+/* ---- the section ---- */
+
+#define AT(field) .offset = offsetof(struct hook_options, field)
+static const struct section_option options[] = {
+    {"topic", SECTION_TEXT, AT(topic), .is_required = true, .check = client_filter_problem},
+    {"url", SECTION_TEXT, AT(url), .is_required = true, .check = hook_url_problem},
+    {"secret-file", SECTION_FILE, AT(secret_file)},
+    {"header", SECTION_REPEATED, AT(header), .check = check_header},
+    {"header-file", SECTION_FILE, AT(header_file)},
+    {"ca-file", SECTION_FILE, AT(ca_file)},
+    {"start", SECTION_TEXT, AT(start), .fallback = "latest", .check = check_start},
+    {"parallel", SECTION_COUNT, AT(parallel), .fallback = "1", .least = "1", .most = "256"},
+    {"ordered-by", SECTION_COUNT, AT(ordered_by), .least = "0", .most = "32"},
+    {"batch", SECTION_COUNT, AT(batch), .least = "0", .most = "1000"},
+    {"timeout", SECTION_TIME, AT(timeout_ms), .fallback = "15s", .least = "100ms", .most = "10m"},
+    {"attempts", SECTION_COUNT, AT(attempts), .fallback = "10", .least = "1", .most = "100"},
+    {"retry", SECTION_TIME, AT(retry_ms), .fallback = "1s", .least = "10ms", .most = "1h"},
+    {"reject-status", SECTION_TEXT, AT(reject_status), .fallback = "400, 413, 415, 422",
+     .check = check_statuses},
+    {0},
+};
+
+struct hook_options *
+hook_options_read(struct config_section *section, struct buf *problem)
+{
+    struct hook_options *o = mem_new(sizeof *o);
+    o->section             = config_section_hold(section);
+    buf_init(&o->headers, 0);
+    enum err e = config_section_read(section, options, o, problem);
+    if (e == ERR_OK && o->batch > 0 && strchr(o->url, '{'))
+        e = config_section_refuse(section, "batch", problem,
+                                  "a batch mixes topics, so its url cannot have placeholders: "
+                                  "remove them, or remove this line");
+    if (e == ERR_OK)
+        e = read_lines(o, "secret-file", o->secret_file, add_key, problem);
+    if (e == ERR_OK)
+        e = read_lines(o, "header-file", o->header_file, add_header, problem);
+    if (e == ERR_OK)
+        e = check_ca_file(o, problem);
+    if (e != ERR_OK) {
+        hook_options_free(o);
+        return NULL;
+    }
+    for (uint32_t i = 0; i < o->header.count; i++)
+        add_header(o, str_of(o->header.at[i]));
+    hook_url_target(str_of(o->url), o->target);
+    return o;
+}
+
+void
+hook_options_free(struct hook_options *o)
+{
+    if (!o)
+        return;
+    config_section_drop(o->section);
+    buf_fini(&o->headers);
+    explicit_bzero(o->key, sizeof o->key);
+    mem_free(o);
+}

@@ -1,0 +1,135 @@
+#include "server/hooks/hook_post.h"
+
+#include "base/hash.h"
+#include "base/utf8.h"
+#include "codec/base64.h"
+#include "codec/http_url.h"
+#include "core/types/types_text.h"
+#include "front/render.h"
+
+#include <openssl/core_names.h>
+#include <openssl/evp.h>
+#include <stdio.h>
+
+enum { ID_BYTES = MARK_TEXT_BYTES + 20, TYPE_BYTES_MAX = 255 };
+
+static void
+add_signature(struct buf *out, const struct hook_key *key, struct str prefix, struct str body)
+{
+    char         name[]   = "SHA256";
+    OSSL_PARAM   params[] = {OSSL_PARAM_utf8_string(OSSL_MAC_PARAM_DIGEST, name, sizeof name - 1),
+                             OSSL_PARAM_END};
+    EVP_MAC     *hmac     = EVP_MAC_fetch(NULL, "HMAC", NULL);
+    EVP_MAC_CTX *state    = hmac ? EVP_MAC_CTX_new(hmac) : NULL;
+    uint8_t      digest[32];
+    size_t       bytes;
+    CHECK(state && EVP_MAC_init(state, key->bytes, key->length, params) &&
+          EVP_MAC_update(state, prefix.p, prefix.n) && EVP_MAC_update(state, body.p, body.n) &&
+          EVP_MAC_final(state, digest, &bytes, sizeof digest));
+    EVP_MAC_CTX_free(state);
+    EVP_MAC_free(hmac);
+    render(out, STR(" v1,"));
+    CHECK(base64_encode(out, (struct str){digest, sizeof digest}) == ERR_OK);
+}
+
+void
+hook_post_sign(struct hook_post *post, const struct hook_options *o, const char *id,
+               struct wall now)
+{
+    char      prefix[ID_BYTES + 24];
+    long long seconds = now.ms / 1000;
+    buf_sayf(&post->headers, "webhook-id: %s\nwebhook-timestamp: %lld\n", id, seconds);
+    if (o->key_count == 0)
+        return;
+    snprintf(prefix, sizeof prefix, "%s.%lld.", id, seconds);
+    render(&post->headers, STR("webhook-signature:"));
+    for (uint32_t i = 0; i < o->key_count; i++)
+        add_signature(&post->headers, &o->key[i], str_of(prefix), buf_str(&post->body));
+    render(&post->headers, STR("\n"));
+}
+
+/* Returns the value of a stored header, or an empty text unless it is short and printable ASCII. */
+static struct str
+find_safe_header(struct str headers, struct str wanted)
+{
+    for (struct str name, value; render_next_header(&headers, &name, &value);) {
+        if (!str_eq(name, wanted) || value.n > TYPE_BYTES_MAX)
+            continue;
+        size_t safe = 0;
+        while (safe < value.n && value.p[safe] >= ' ' && value.p[safe] <= '~')
+            safe++;
+        if (safe == value.n)
+            return str_trim(value);
+    }
+    return STR("");
+}
+
+static void
+write_single(struct hook_post *post, const struct hook_options *o, const struct entry *e,
+             char id[ID_BYTES])
+{
+    char       time[WALL_TEXT_BYTES];
+    struct str type     = find_safe_header(e->headers, STR("content-type"));
+    struct str encoding = find_safe_header(e->headers, STR("content-encoding"));
+    if (type.n == 0)
+        type = utf8_is_valid(e->body) ? STR("text/plain; charset=utf-8")
+                                      : STR("application/octet-stream");
+    if (!o->has_content_type)
+        buf_sayf(&post->headers, "Content-Type: %.*s\n", STR_ARG(type));
+    if (encoding.n > 0)
+        buf_sayf(&post->headers, "Content-Encoding: %.*s\n", STR_ARG(encoding));
+    mark_text(e->mark, id);
+    wall_text(e->wall, time);
+    buf_sayf(&post->headers, "Hearsay-Id: %s\nHearsay-Time: %s\nHearsay-Topic: ", id, time);
+    CHECK(http_path_encode(&post->headers, e->topic) == ERR_OK);
+    render(&post->headers, STR("\n"));
+    render(&post->body, e->body);
+}
+
+/* A receiver drops a request whose id it has seen.  So a batch has the id of an earlier one only if
+ * it has exactly the same messages. */
+static void
+write_batch(struct hook_post *post, const struct hook_options *o, struct entry *const *messages,
+            uint32_t count, char id[ID_BYTES])
+{
+    struct buf ids;
+    buf_init(&ids, 0);
+    if (!o->has_content_type)
+        render(&post->headers, STR("Content-Type: application/x-ndjson\n"));
+    for (uint32_t i = 0; i < count; i++) {
+        render_mark(&ids, messages[i]->mark);
+        render_message(&post->body, messages[i], STR(""));
+        render(&post->body, STR("\n"));
+    }
+    size_t length = mark_text(messages[0]->mark, id);
+    snprintf(id + length, ID_BYTES - length, "_%016llx", (unsigned long long)hash64(buf_str(&ids)));
+    buf_fini(&ids);
+}
+
+bool
+hook_post_make(struct hook_post *post, const struct hook_options *o, struct entry *const *messages,
+               uint32_t count, struct wall now)
+{
+    char id[ID_BYTES];
+    CHECK(count > 0 && count <= hook_options_batch_size(o));
+    buf_init(&post->url, 0);
+    buf_init(&post->headers, 0);
+    buf_init(&post->body, 0);
+    if (!hook_url_expand(str_of(o->url), messages[0]->topic, &post->url))
+        return false;
+    render(&post->headers, buf_str(&o->headers));
+    if (o->batch > 0)
+        write_batch(post, o, messages, count, id);
+    else
+        write_single(post, o, messages[0], id);
+    hook_post_sign(post, o, id, now);
+    return true;
+}
+
+void
+hook_post_fini(struct hook_post *post)
+{
+    buf_fini(&post->url);
+    buf_fini(&post->headers);
+    buf_fini(&post->body);
+}

@@ -1,0 +1,29 @@
+/* hook_post.h - turns messages into the URL, headers and body of a hook's request.
+ *
+ * The signature follows Standard Webhooks: `webhook-signature` is "v1," and the base64 of
+ * HMAC-SHA256 over "ID.TIMESTAMP.BODY", once for each secret. */
+#ifndef SERVER_HOOKS_HOOK_POST_H
+#define SERVER_HOOKS_HOOK_POST_H
+
+#include "core/types/types.h"
+#include "server/hooks/hook_options.h"
+
+struct hook_post {
+    struct buf url;     /* with a terminating zero */
+    struct buf headers; /* each followed by '\n' */
+    struct buf body;
+};
+
+/* Initialises *post with the request for the messages, of which there is exactly one unless the
+ * hook has the option `batch`.  Returns false if the topic does not fit into the URL.  The caller
+ * calls hook_post_fini() in either case. */
+bool hook_post_make(struct hook_post *post, const struct hook_options *o,
+                    struct entry *const *messages, uint32_t count, struct wall now);
+void hook_post_fini(struct hook_post *post);
+
+/* Appends the headers webhook-id, webhook-timestamp and, if there is a secret, webhook-signature.
+ */
+void hook_post_sign(struct hook_post *post, const struct hook_options *o, const char *id,
+                    struct wall now);
+
+#endif

@@ -1,0 +1,109 @@
+/* hook_queue.h - decides which messages a hook sends next, and what a failure means.
+ *
+ * An endpoint that answers 500 may be broken, or may only choke on this one message.  In the first
+ * case no message may use up its attempts, and in the second case the message must not block the
+ * others for ever.  So a failed message is at first only a suspect, and the queue keeps it.  Its
+ * failures count as attempts once the endpoint has accepted a later request:
+ *
+ *     m1 500, m2 200, m1 500    the second failure of m1 counts, and so do its later ones
+ *     m1 500, m2 500, m3 500    nothing counts; after HOOK_FAILURES_MAX the endpoint is "failing"
+ *
+ * While the endpoint is not up, the queue releases one request at a time as a probe, at growing
+ * intervals.  A batch that fails is halved until the bad message is alone.
+ *
+ * A job is one message that the hook has leased.  The queue does no I/O and reads no clock. */
+#ifndef SERVER_HOOKS_HOOK_QUEUE_H
+#define SERVER_HOOKS_HOOK_QUEUE_H
+
+#include "server/dispatch/own_worker.h"
+
+enum {
+    HOOK_FAILURES_MAX = 5,
+    /* The queue holds this many leases besides those for two rounds of requests, so that it can
+     * look past messages that fail. */
+    HOOK_LOOKAHEAD          = 64,
+    HOOK_PROBE_MS_MAX       = 30000,
+    HOOK_RETRY_AFTER_MS_MAX = 3600000,
+};
+
+/* Any state can follow any other, except that only hook_queue_configure() ends ENDPOINT_GONE. */
+enum endpoint_state {
+    ENDPOINT_UP,
+    ENDPOINT_FAILING,     /* the messages may be to blame, so they take turns as probes */
+    ENDPOINT_UNAVAILABLE, /* no message is to blame, so the oldest one is the probe */
+    ENDPOINT_GONE,        /* nothing is sent */
+};
+
+enum hook_result {
+    HOOK_ACCEPTED,    /* 2xx */
+    HOOK_REJECTED,    /* a status that blames the message */
+    HOOK_FAILED,      /* a status that may have either cause */
+    HOOK_UNANSWERED,  /* the request was sent, and then the connection ended or the time ran out */
+    HOOK_UNAVAILABLE, /* no connection, 429, or Retry-After */
+    HOOK_GONE,        /* 410 */
+};
+
+enum hook_verdict { VERDICT_DONE, VERDICT_FAILED_ATTEMPT, VERDICT_KEEP };
+
+struct hook_job {
+    struct list      link;
+    struct own_lease lease;
+    bool             is_busy; /* it is part of a request */
+    uint32_t         batch_max;
+    /* The serials of its first and latest request that failed for an unknown cause; 0: none. */
+    uint64_t    first_failure, last_failure;
+    struct mono retry_at;
+
+    /* For hook_cache.h. */
+    struct wall   published;  /* 0 until the first fetch */
+    struct entry *message;    /* a copy, or NULL */
+    struct list   fetch_link; /* in a list while the message is being fetched */
+    bool          leads_request, has_ended;
+};
+
+struct hook_queue {
+    uint32_t    parallel, batch;
+    uint64_t    retry_ms;
+    struct list jobs; /* in the order of their leases */
+    uint32_t    count;
+    struct mono wake_at; /* hook_queue_pick() finds nothing before this time */
+
+    enum endpoint_state state;
+    /* Requests are numbered from 1.  These are the latest one, the latest that was accepted, and
+     * the latest that had been sent when the endpoint was last found to be down. */
+    uint64_t    serial, accepted_serial, down_serial;
+    uint32_t    failures; /* since the last success, without those of messages known to be bad */
+    uint64_t    probe_ms;
+    struct mono down_at, quiet_until; /* the latter comes from Retry-After */
+};
+
+void hook_queue_init(struct hook_queue *q);
+/* Sets the options, and assumes that the endpoint is up.  The jobs stay. */
+void hook_queue_configure(struct hook_queue *q, uint32_t parallel, uint32_t batch,
+                          uint64_t retry_ms);
+
+/* Returns how many leases the queue wants to hold. */
+uint32_t hook_queue_capacity(const struct hook_queue *q);
+void     hook_queue_add(struct hook_queue *q, struct own_lease lease);
+/* Frees the job. */
+void hook_queue_remove(struct hook_queue *q, struct hook_job *job);
+/* Lets a busy job wait again at its old place. */
+void hook_queue_release(struct hook_queue *q, struct hook_job *job);
+
+/* Picks up to `most` jobs for one further request, marks them as busy, and returns their number.
+ * Returns 0 and sets `wake_at` if no request is due. */
+uint32_t hook_queue_pick(struct hook_queue *q, struct mono now, uint32_t open_requests,
+                         struct hook_job **jobs, uint32_t most);
+
+struct hook_outcome {
+    uint64_t         serial; /* the value of q->serial right after hook_queue_pick() */
+    enum hook_result result;
+    uint64_t         retry_after_ms;
+};
+/* Takes note of the outcome of a request.  The caller then releases its jobs after VERDICT_KEEP,
+ * and otherwise settles and removes them. */
+enum hook_verdict hook_queue_judge(struct hook_queue *q, struct mono now,
+                                   struct hook_outcome outcome, struct hook_job *const *jobs,
+                                   uint32_t count);
+
+#endif

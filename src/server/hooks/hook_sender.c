@@ -1,0 +1,487 @@
+#include "server/hooks/hook_sender.h"
+
+#include "base/mem.h"
+#include "core/types/types_expiry.h"
+#include "core/types/types_text.h"
+#include "front/hook_group.h"
+#include "io/clock.h"
+#include "io/http_client.h"
+#include "server/hooks/hook_cache.h"
+#include "server/hooks/hook_post.h"
+#include "server/server_private.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    BATCH_BYTES_MAX  = 512 << 10, /* of a batch's messages; a larger message is sent alone */
+    ANSWER_BYTES_MAX = 256 << 10,
+    WARNING_MS       = 60000, /* the least time between two warnings of one kind */
+    ERROR_BYTES      = 400,
+    /* Each settlement costs a commit, and an exchange with the coordinator.  So while further
+     * requests are open, accepted messages are settled together. */
+    UNSETTLED_MAX = HOOK_LOOKAHEAD / 2,
+    UNSETTLED_MS  = 50,
+};
+
+struct request {
+    struct list         link;
+    struct hook_sender *sender;
+    uint64_t            serial;
+    uint32_t            count;
+    struct hook_job    *job[];
+};
+
+struct hook_sender {
+    struct server             *server;
+    const struct hook_options *options;
+    struct own_worker          worker;
+    struct hook_queue          queue;
+    struct hook_cache          cache;
+    struct http_client        *client;
+    struct loop_timer          timer;
+    struct list                fetching, sent; /* of requests */
+    uint32_t                   request_count;
+
+    struct own_lease unsettled[UNSETTLED_MAX]; /* of accepted messages */
+    uint32_t         unsettled_count;
+    struct mono      settle_at;
+
+    uint64_t    accepted, dead, failures;
+    char        last_error[ERROR_BYTES];
+    struct wall last_error_time;
+    bool        has_warned; /* of a failure, and no request has succeeded since */
+    int         warned_status;
+    struct mono failure_warning_at, dead_warning_at, answer_warning_at; /* the next allowed ones */
+};
+
+#define REQUEST_OF(node) LIST_OF(node, struct request, link)
+
+/* ---- telling the operator ---- */
+
+static bool
+may_warn(const struct hook_sender *h, struct mono *allowed_at)
+{
+    if (!mono_reached(server_now(h->server), *allowed_at))
+        return false;
+    *allowed_at = mono_after(server_now(h->server), WARNING_MS);
+    return true;
+}
+
+static const char *
+advise_on_status(int status)
+{
+    if (status < 400)
+        return "; a hook follows no redirect, so set url to the final address";
+    if (status == 401 || status == 403)
+        return "; check the hook's secret and headers";
+    if (status == 404 || status == 405)
+        return "; check the path of the hook's url";
+    return "";
+}
+
+/* An outage gets one line, however long it lasts, unless the status changes.  The answer's body is
+ * never shown, because an endpoint may echo the request's secrets. */
+static void
+note_failure(struct hook_sender *h, const struct request *r,
+             const struct http_client_answer *answer, enum hook_result result)
+{
+    const char *name = h->options->section->name, *target = h->options->target;
+    char        id[MARK_TEXT_BYTES];
+    h->failures++;
+    h->last_error_time = wall_now();
+    if (answer->status != 0)
+        snprintf(h->last_error, sizeof h->last_error, "the endpoint answered %d%s", answer->status,
+                 advise_on_status(answer->status));
+    else
+        snprintf(h->last_error, sizeof h->last_error, "%s", answer->error);
+
+    mark_text(r->job[0]->lease.mark, id);
+    bool is_known = h->has_warned && h->warned_status == answer->status;
+    if (result == HOOK_GONE && h->queue.state != ENDPOINT_GONE)
+        tracef(TRACE_WARN,
+               "hook %s: paused, because %s answered 410 Gone. Messages wait in the log; correct "
+               "the url or the endpoint, and send SIGHUP",
+               name, target);
+    else if (!is_known && may_warn(h, &h->failure_warning_at))
+        tracef(TRACE_WARN, "hook %s: could not post message %s to %s: %s", name, id, target,
+               h->last_error);
+    else
+        return;
+    h->has_warned    = true;
+    h->warned_status = answer->status;
+}
+
+static void
+note_success(struct hook_sender *h, const struct http_client_answer *answer)
+{
+    const char *name = h->options->section->name, *target = h->options->target;
+    if (answer->error && may_warn(h, &h->answer_warning_at))
+        tracef(TRACE_WARN, "hook %s: %s accepted a request, but %s. Let it send a short answer",
+               name, target, answer->error);
+    if (h->has_warned && h->queue.state == ENDPOINT_UP) {
+        tracef(TRACE_INFO, "hook %s: %s accepts messages again", name, target);
+        h->has_warned = false;
+    }
+}
+
+void
+hook_report_waiting_message(struct connector_report *report, struct wall published)
+{
+    int64_t age_ms = wall_now().ms - published.ms;
+    if (published.ms != 0 && age_ms > (int64_t)report->oldest_ms)
+        report->oldest_ms = (uint64_t)age_ms;
+}
+
+void
+hook_sender_report(const struct hook_sender *h, struct connector_report *report)
+{
+    if (h->queue.state == ENDPOINT_GONE ||
+        !mono_reached(server_now(h->server), h->queue.quiet_until))
+        report->state = CONNECTOR_PAUSED;
+    else
+        report->state = h->queue.state == ENDPOINT_UP ? CONNECTOR_UP : CONNECTOR_DOWN;
+    report->sent            = h->accepted;
+    report->dead            = h->dead;
+    report->failures        = h->failures;
+    report->last_error      = h->last_error;
+    report->last_error_time = h->last_error_time;
+    if (h->queue.count > 0) {
+        const struct hook_job *first = LIST_OF(h->queue.jobs.next, struct hook_job, link);
+        hook_report_waiting_message(report, first->published);
+    }
+}
+
+/* ---- the end of a request ---- */
+
+static void
+settle_job(struct hook_sender *h, struct hook_job *job, struct group_ending how)
+{
+    const char *name = h->options->section->name;
+    if (how.end == GROUP_FAILED && job->lease.attempt >= h->options->attempts) {
+        h->dead++;
+        if (may_warn(h, &h->dead_warning_at))
+            tracef(TRACE_WARN,
+                   "hook %s: a message goes to $dead/" HOOK_GROUP_PREFIX "%s/, because %s", name,
+                   name, how.reason);
+    }
+    own_worker_settle(&h->worker, job->lease, how);
+    hook_cache_drop(&h->cache, job);
+    hook_queue_remove(&h->queue, job);
+}
+
+static void
+settle_accepted(struct hook_sender *h)
+{
+    for (uint32_t i = 0; i < h->unsettled_count; i++)
+        own_worker_settle(&h->worker, h->unsettled[i], (struct group_ending){.end = GROUP_DONE});
+    h->unsettled_count = 0;
+    h->settle_at       = MONO_NEVER;
+}
+
+/* In an ordered hook, the next message of the key is waiting for the settlement. */
+static void
+accept_jobs(struct hook_sender *h, const struct request *r)
+{
+    h->accepted += r->count;
+    for (uint32_t i = 0; i < r->count; i++) {
+        h->settle_at = mono_min(h->settle_at, mono_after(server_now(h->server), UNSETTLED_MS));
+        h->unsettled[h->unsettled_count++] = r->job[i]->lease;
+        hook_queue_remove(&h->queue, r->job[i]);
+        if (h->unsettled_count == UNSETTLED_MAX || r->count > 1 || h->options->ordered_by > 0)
+            settle_accepted(h);
+    }
+}
+
+static void
+free_request(struct request *r)
+{
+    list_remove(&r->link);
+    r->sender->request_count--;
+    mem_free(r);
+}
+
+static enum hook_result
+classify_answer(const struct hook_options *o, const struct http_client_answer *answer)
+{
+    if (answer->status == 0)
+        return answer->was_sent ? HOOK_UNANSWERED : HOOK_UNAVAILABLE;
+    if (answer->status / 100 == 2)
+        return HOOK_ACCEPTED;
+    if (hook_options_is_rejection(o, answer->status))
+        return HOOK_REJECTED;
+    if (answer->status == 410)
+        return HOOK_GONE;
+    return answer->status == 429 || answer->retry_after_ms > 0 ? HOOK_UNAVAILABLE : HOOK_FAILED;
+}
+
+/* The group keeps the pointer to a dead letter's reason, so each reason is a literal. */
+static const char *
+find_reason(int status)
+{
+    static const char *const reasons[] = {
+        "the endpoint answered 400", "the endpoint answered 401", "the endpoint answered 403",
+        "the endpoint answered 404", "the endpoint answered 409", "the endpoint answered 413",
+        "the endpoint answered 415", "the endpoint answered 422", "the endpoint answered 500",
+        "the endpoint answered 502", "the endpoint answered 503", "the endpoint answered 504",
+    };
+    for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++)
+        if (strtol(strrchr(reasons[i], ' '), NULL, 10) == status)
+            return reasons[i];
+    return status == 0 ? "the endpoint did not answer" : "the endpoint did not answer with 2xx";
+}
+
+static void
+on_answer(void *ctx, const struct http_client_answer *answer)
+{
+    struct request     *r       = ctx;
+    struct hook_sender *h       = r->sender;
+    struct hook_outcome outcome = {r->serial, classify_answer(h->options, answer),
+                                   answer->retry_after_ms};
+    if (outcome.result != HOOK_ACCEPTED)
+        note_failure(h, r, answer, outcome.result);
+    switch (hook_queue_judge(&h->queue, server_now(h->server), outcome, r->job, r->count)) {
+    case VERDICT_DONE:
+        note_success(h, answer);
+        accept_jobs(h, r);
+        break;
+    case VERDICT_FAILED_ATTEMPT: /* never a batch */
+        settle_job(h, r->job[0],
+                   (struct group_ending){GROUP_FAILED, UINT64_MAX, find_reason(answer->status)});
+        break;
+    case VERDICT_KEEP:
+        for (uint32_t i = 0; i < r->count; i++)
+            hook_queue_release(&h->queue, r->job[i]);
+        break;
+    }
+    if (h->queue.state != ENDPOINT_UP)
+        hook_cache_drop_all(&h->cache);
+    free_request(r);
+}
+
+/* ---- fetching and sending ---- */
+
+static void
+on_lease(void *ctx, struct own_lease lease)
+{
+    struct hook_sender *h = ctx;
+    hook_queue_add(&h->queue, lease);
+}
+
+static void
+on_fetched(void *ctx, struct mark mark, const struct entry *e)
+{
+    struct hook_sender *h = ctx;
+    hook_cache_on_fetched(&h->cache, mark, e);
+}
+
+static void
+on_deletion(void *ctx)
+{
+    struct hook_sender *h = ctx;
+    hook_cache_drop_all(&h->cache);
+}
+
+/* Returns NULL if no further request is due. */
+static struct request *
+begin_request(struct hook_sender *h)
+{
+    struct hook_job *jobs[HOOK_BATCH_MAX];
+    uint32_t         fitting = (uint32_t)(1 + BATCH_BYTES_MAX / h->cache.average_bytes);
+    uint32_t         count =
+        hook_queue_pick(&h->queue, server_now(h->server), h->request_count, jobs, fitting);
+    if (count == 0)
+        return NULL;
+    struct request *r = mem_new(sizeof *r + count * sizeof(struct hook_job *));
+    r->sender         = h;
+    r->serial         = h->queue.serial;
+    r->count          = count;
+    memcpy(r->job, jobs, count * sizeof(struct hook_job *));
+    list_push_back(&h->fetching, &r->link);
+    h->request_count++;
+    hook_cache_fetch(&h->cache, jobs, count);
+    return r;
+}
+
+/* A hook for $dead/# would otherwise make ever new dead letters of its own ones. */
+static bool
+is_own_dead_letter(const struct hook_sender *h, struct str topic)
+{
+    const struct str prefix = STR("$dead/" HOOK_GROUP_PREFIX);
+    struct str       rest   = str_cut(topic, prefix.n, topic.n);
+    return str_starts(topic, prefix) &&
+           str_eq(str_cut(rest, 0, str_index(rest, '/')), str_of(h->options->section->name));
+}
+
+/* Reduces a fetched request to at most `most` messages.  The request ends before the first message
+ * that is not in the cache or does not fit, so that no later one overtakes that message. */
+static void
+trim_request(struct hook_sender *h, struct request *r, uint32_t most)
+{
+    uint32_t kept  = 0;
+    size_t   bytes = 0;
+    for (uint32_t i = 0; i < r->count; i++) {
+        struct hook_job    *job = r->job[i];
+        const struct entry *e   = job->message;
+        if (job->has_ended) {
+            hook_queue_remove(&h->queue, job);
+        } else if (!e || kept == most ||
+                   (kept > 0 && bytes + hook_cache_size_of(e) > BATCH_BYTES_MAX)) {
+            most = kept;
+            hook_queue_release(&h->queue, job);
+        } else if (entry_is_expired(e, server_wall(h->server)) ||
+                   !own_worker_is_open(&h->worker, job->lease)) {
+            settle_job(h, job, (struct group_ending){.end = GROUP_GONE});
+        } else if (is_own_dead_letter(h, e->topic)) {
+            settle_job(h, job, (struct group_ending){.end = GROUP_DONE});
+        } else {
+            r->job[kept++] = job;
+            bytes += hook_cache_size_of(e);
+        }
+    }
+    r->count = kept;
+}
+
+static void
+send_request(struct hook_sender *h, struct request *r)
+{
+    struct hook_post post;
+    struct entry    *messages[HOOK_BATCH_MAX];
+    CHECK(r->count > 0);
+    for (uint32_t i = 0; i < r->count; i++)
+        messages[i] = r->job[i]->message;
+    if (hook_post_make(&post, h->options, messages, r->count, wall_now())) {
+        const struct http_client_request request = {
+            .url              = (const char *)buf_str(&post.url).p,
+            .is_post          = true,
+            .headers          = buf_str(&post.headers),
+            .body             = buf_str(&post.body),
+            .ca_file          = h->options->ca_file,
+            .timeout_ms       = (uint32_t)h->options->timeout_ms,
+            .answer_bytes_max = ANSWER_BYTES_MAX,
+            .on_answer        = on_answer,
+            .ctx              = r,
+        };
+        for (uint32_t i = 0; i < r->count; i++)
+            hook_cache_drop(&h->cache, r->job[i]);
+        list_remove(&r->link);
+        list_push_back(&h->sent, &r->link);
+        http_client_send(h->client, &request);
+    } else { /* never a batch, whose URL has no placeholders */
+        settle_job(
+            h, r->job[0],
+            (struct group_ending){GROUP_FAILED, 0, "its topic does not fit into the URL's path"});
+        free_request(r);
+    }
+    hook_post_fini(&post);
+}
+
+static void
+send_if_fetched(struct hook_sender *h, struct request *r, enum hook_duty duty)
+{
+    for (uint32_t i = 0; i < r->count; i++)
+        if (!list_is_empty(&r->job[i]->fetch_link))
+            return;
+    /* The endpoint may have gone down, or the options may have changed, during the fetch. */
+    trim_request(h, r, duty == DUTY_SEND && r->serial > h->queue.down_serial ? h->queue.batch : 0);
+    if (r->count > 0)
+        send_request(h, r);
+    else
+        free_request(r);
+}
+
+void
+hook_sender_turn(struct hook_sender *h, enum hook_duty duty)
+{
+    struct hook_queue *q = &h->queue;
+    if (duty == DUTY_GIVE_UP && !list_is_empty(&h->cache.fetching))
+        own_worker_cancel_fetches(&h->worker);
+    LIST_EACH(node, &h->fetching)
+    {
+        send_if_fetched(h, REQUEST_OF(node), duty);
+    }
+    for (struct request *r; duty == DUTY_SEND && (r = begin_request(h));)
+        send_if_fetched(h, r, duty);
+    if (duty == DUTY_GIVE_UP)
+        LIST_EACH(node, &q->jobs)
+        {
+            struct hook_job *job = LIST_OF(node, struct hook_job, link);
+            if (!job->is_busy)
+                settle_job(h, job, (struct group_ending){.end = GROUP_BACK});
+        }
+    if (duty != DUTY_SEND || h->request_count == 0 ||
+        mono_reached(server_now(h->server), h->settle_at))
+        settle_accepted(h);
+    uint32_t capacity = duty == DUTY_SEND ? hook_queue_capacity(q) : 0;
+    uint32_t held     = q->count + h->unsettled_count;
+    own_worker_ask(&h->worker, capacity > held ? capacity - held : 0);
+    loop_timer_set(h->server->loop, &h->timer,
+                   duty == DUTY_SEND ? mono_min(q->wake_at, h->settle_at) : MONO_NEVER);
+}
+
+/* ---- beginning and end ---- */
+
+static void
+on_timer(void *loop)
+{
+    loop_touch(loop);
+}
+
+struct hook_sender *
+hook_sender_new(struct server *s, uint64_t group, const struct hook_options *options)
+{
+    struct hook_sender *h = mem_new(sizeof *h);
+    h->server             = s;
+    h->client             = http_client_new(s->loop);
+    h->timer              = (struct loop_timer){.fire = on_timer, .ctx = s->loop};
+    h->worker             = (struct own_worker){.group       = group,
+                                                .on_lease    = on_lease,
+                                                .on_fetched  = on_fetched,
+                                                .on_deletion = on_deletion,
+                                                .ctx         = h};
+    own_worker_add(s, &h->worker);
+    hook_queue_init(&h->queue);
+    hook_cache_init(&h->cache, &h->queue, &h->worker);
+    list_init(&h->fetching);
+    list_init(&h->sent);
+    hook_sender_configure(h, options);
+    return h;
+}
+
+/* The operator has perhaps just tried a repair, and should hear at once if the hook still fails. */
+void
+hook_sender_configure(struct hook_sender *h, const struct hook_options *options)
+{
+    h->options            = options;
+    h->warned_status      = -1;
+    h->failure_warning_at = (struct mono){0};
+    hook_cache_drop_all(&h->cache); /* the topic may have changed */
+    hook_queue_configure(&h->queue, (uint32_t)options->parallel, hook_options_batch_size(options),
+                         options->retry_ms);
+}
+
+static void
+free_requests(struct list *requests)
+{
+    LIST_EACH(node, requests)
+    {
+        free_request(REQUEST_OF(node));
+    }
+}
+
+void
+hook_sender_free(struct hook_sender *h)
+{
+    http_client_free(h->client);
+    settle_accepted(h);
+    own_worker_remove(&h->worker);
+    loop_timer_stop(h->server->loop, &h->timer);
+    free_requests(&h->fetching);
+    free_requests(&h->sent);
+    hook_cache_drop_all(&h->cache);
+    LIST_EACH(node, &h->queue.jobs)
+    {
+        hook_queue_remove(&h->queue, LIST_OF(node, struct hook_job, link));
+    }
+    mem_free(h);
+}

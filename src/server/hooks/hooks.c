@@ -1,0 +1,359 @@
+#include "server/hooks/hooks.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "core/types/vector.h"
+#include "front/hook_group.h"
+#include "io/http_client.h"
+#include "server/dispatch/dispatch.h"
+#include "server/hooks/hook_queue.h"
+#include "server/hooks/hook_sender.h"
+#include "server/sections/runner.h"
+
+#include <stdio.h>
+
+#define KIND "hook"
+
+enum {
+    HOOKS_MAX      = 64,
+    WINDOW_SUM_MAX = 2000, /* parallel times batch, over all hooks */
+    DEFINE_MS      = 1000, /* a definition that has not taken effect is repeated after this time */
+    WARNING_MS     = 60000,
+};
+_Static_assert(2 * WINDOW_SUM_MAX + HOOKS_MAX * HOOK_LOOKAHEAD < GROUP_LEASES_MAX,
+               "hooks that are all down must leave some leases to clients");
+
+struct hooks {
+    struct list all;
+};
+
+struct hook {
+    struct list          link;
+    struct server       *server;
+    struct hook_options *options;
+    struct hook_sender  *sender;
+    struct runner       *runner;
+    struct connector     connector;
+    char                 group_name[GROUP_NAME_BYTES_MAX + 1];
+    enum hook_duty       duty;
+
+    /* While the group is being created or changed. */
+    struct loop_timer define_timer;
+    bool              has_start; /* the next two stay fixed, however long the creation takes */
+    struct vector     start;
+    struct wall       since;
+
+    const char *obstacle; /* why the hook cannot work whatever its endpoint does, or NULL */
+    struct wall obstacle_time;
+    /* Messages that were lost while this broker ran the hook, how many of them the log has
+     * reported, and the group's own count when it was last read. */
+    uint64_t    removed, removed_logged, removed_in_group;
+    struct mono removed_warning_at;
+};
+
+#define HOOK_OF(node) LIST_OF(node, struct hook, link)
+
+static struct group *
+find_group(const struct hook *h)
+{
+    return groups_find(server_groups(h->server), str_of(h->group_name));
+}
+
+/* ---- the group ---- */
+
+/* The sender limits its own leases, so `in_flight` only has to be large enough. */
+static struct group_options
+make_group_options(const struct hook_options *o)
+{
+    return (struct group_options){.lease_ms   = HOOK_LEASE_MS,
+                                  .retry_ms   = o->retry_ms,
+                                  .attempts   = o->attempts,
+                                  .in_flight  = GROUP_OPEN_MAX / 2,
+                                  .ordered_by = o->ordered_by};
+}
+
+static bool
+matches_section(const struct hook *h, const struct group *g)
+{
+    struct group_options wanted = make_group_options(h->options);
+    return memcmp(&wanted, group_options_of(g), sizeof wanted) == 0 &&
+           str_eq(group_filter(g), str_of(h->options->topic));
+}
+
+static void
+fix_start(struct hook *h)
+{
+    vector_reset(&h->start);
+    if (hook_options_starts_at_latest(h->options, server_wall(h->server), &h->since))
+        CHECK(vector_copy(&h->start, server_visible_vector(h->server)) == ERR_OK);
+}
+
+static void
+define_group(struct hook *h, bool is_new)
+{
+    const struct group_definition definition = {.name    = str_of(h->group_name),
+                                                .filter  = str_of(h->options->topic),
+                                                .options = make_group_options(h->options),
+                                                .start   = is_new ? &h->start : NULL,
+                                                .since   = h->since};
+    if (dispatch_define_group(h->server, &definition) != ERR_BUSY)
+        loop_timer_set(h->server->loop, &h->define_timer,
+                       mono_after(server_now(h->server), DEFINE_MS));
+}
+
+static const char *
+find_obstacle(const struct server *s, const struct group *g)
+{
+    if (g && !group_belongs_to_hook(g))
+        return "a client's work group has the name that it needs, hook.NAME: remove that group, or "
+               "rename the hook";
+    if (!g && groups_count(server_groups(s)) >= GROUPS_MAX)
+        return "it needs a work group, and there are 1000 already: remove some";
+    if (!server_may_group(s))
+        return GROUP_OLDER_BROKER;
+    if (!broker_disk_works(server_broker(s)))
+        return "the disk is full or fails, so its progress cannot be stored: free some space";
+    return NULL;
+}
+
+/* The group's count is a sum over the reachable brokers, so it can also fall. */
+static void
+count_removed(struct hook *h, const struct group *g)
+{
+    struct mono now   = server_now(h->server);
+    uint64_t    count = group_status(g)->removed;
+    if (count > h->removed_in_group && runner_is_here(h->runner))
+        h->removed += count - h->removed_in_group;
+    h->removed_in_group = count;
+    if (h->removed == h->removed_logged || !mono_reached(now, h->removed_warning_at))
+        return;
+    tracef(TRACE_WARN,
+           "hook %s: %llu messages expired or were removed before they could be posted. If "
+           "retention removed them, keep messages for longer",
+           h->options->section->name, (unsigned long long)(h->removed - h->removed_logged));
+    h->removed_logged     = h->removed;
+    h->removed_warning_at = mono_after(now, WARNING_MS);
+}
+
+/* Creates or changes the group if necessary, and returns what the sender should do meanwhile. */
+static enum hook_duty
+prepare_group(struct hook *h)
+{
+    struct server      *s         = h->server;
+    const struct group *g         = find_group(h);
+    bool                runs_here = runner_is_here(h->runner);
+    /* A broker that still fetches old messages does not know which one is the latest. */
+    if (server_stop_phase(s) != STOP_NONE || !server_has_caught_up(s) ||
+        (!g && !broker_has_caught_up(server_broker(s))))
+        return DUTY_GIVE_UP;
+
+    bool is_missing = !g || !group_belongs_to_hook(g);
+    if (is_missing && !h->has_start)
+        fix_start(h);
+    h->has_start = is_missing;
+
+    const char *obstacle = find_obstacle(s, g);
+    if (obstacle && obstacle != h->obstacle) {
+        tracef(TRACE_WARN, "hook %s: paused here, because %s", h->options->section->name, obstacle);
+        h->obstacle_time = server_wall(s);
+    }
+    h->obstacle = obstacle;
+    if (obstacle)
+        return DUTY_GIVE_UP;
+
+    if (g && matches_section(h, g)) {
+        loop_timer_stop(s->loop, &h->define_timer);
+        count_removed(h, g);
+        return runs_here ? DUTY_SEND : DUTY_GIVE_UP;
+    }
+    if ((!g || runs_here) && h->define_timer.slot == 0)
+        define_group(h, !g);
+    return g && runs_here ? DUTY_WAIT : DUTY_GIVE_UP;
+}
+
+void
+hooks_turn(struct server *s)
+{
+    LIST_EACH(node, &s->hooks->all)
+    {
+        struct hook *h = HOOK_OF(node);
+        h->duty        = prepare_group(h);
+        hook_sender_turn(h->sender, h->duty);
+    }
+}
+
+bool
+server_has_hook_of(struct server *s, const struct group *g)
+{
+    struct str name = str_cut(group_name(g), sizeof HOOK_GROUP_PREFIX - 1, SIZE_MAX);
+    return config_sections_find(&s->config->sections, KIND, name) ||
+           runner_has_other_candidate(s, KIND, name);
+}
+
+static void
+report_hook(void *ctx, struct connector_report *report)
+{
+    const struct hook  *h = ctx;
+    const struct group *g = find_group(h);
+    report->kind          = KIND;
+    report->name          = h->options->section->name;
+    report->target        = h->options->target;
+    report->broker        = runner_origin(h->runner);
+    report->removed       = h->removed;
+    hook_sender_report(h->sender, report);
+    if (g && group_belongs_to_hook(g)) {
+        report->backlog = group_status(g)->backlog;
+        hook_report_waiting_message(report, (struct wall){group_status(g)->oldest_ms});
+    }
+    if (!runner_is_here(h->runner)) {
+        bool is_elsewhere =
+            report->broker.n > 0 && !str_eq(report->broker, server_origin(h->server));
+        report->state = is_elsewhere ? CONNECTOR_STANDBY : CONNECTOR_STARTING;
+    } else if (h->obstacle) {
+        report->state           = CONNECTOR_PAUSED;
+        report->last_error      = h->obstacle;
+        report->last_error_time = h->obstacle_time;
+    } else if (h->duty != DUTY_SEND) {
+        report->state = CONNECTOR_STARTING;
+    }
+}
+
+/* ---- adding, changing and removing hooks ---- */
+
+static void
+on_define_timer(void *loop)
+{
+    loop_touch(loop);
+}
+
+static void
+on_runner_changed(void *ctx, bool runs_here)
+{
+    struct hook *h = ctx;
+    tracef(TRACE_INFO, "hook %s: this broker %s it", h->options->section->name,
+           runs_here ? "runs" : "no longer runs");
+    if (runs_here) /* what the sender knows of the endpoint is out of date */
+        hook_sender_configure(h->sender, h->options);
+    loop_again(h->server->loop);
+}
+
+static void
+add_hook(struct server *s, struct hook_options *options)
+{
+    struct hook *h = mem_new(sizeof *h);
+    snprintf(h->group_name, sizeof h->group_name, HOOK_GROUP_PREFIX "%s", options->section->name);
+    h->server       = s;
+    h->options      = options;
+    h->duty         = DUTY_GIVE_UP;
+    h->sender       = hook_sender_new(s, hash64(str_of(h->group_name)), options);
+    h->runner       = runner_new(s, KIND, options->section->name, on_runner_changed, h);
+    h->connector    = (struct connector){.report = report_hook, .ctx = h};
+    h->define_timer = (struct loop_timer){.fire = on_define_timer, .ctx = s->loop};
+    vector_init(&h->start);
+    server_add_connector(s, &h->connector);
+    list_push_back(&s->hooks->all, &h->link);
+}
+
+static void
+free_hook(struct hook *h)
+{
+    list_remove(&h->link);
+    server_remove_connector(&h->connector);
+    loop_timer_stop(h->server->loop, &h->define_timer);
+    runner_free(h->runner);
+    hook_sender_free(h->sender);
+    hook_options_free(h->options);
+    vector_fini(&h->start);
+    mem_free(h);
+}
+
+static void
+apply_section(struct server *s, struct config_section *section)
+{
+    struct buf problem;
+    buf_init(&problem, 0);
+    struct hook_options *options = hook_options_read(section, &problem);
+    if (!options) /* a file has changed since hooks_check() */
+        tracef(TRACE_ERROR, "%.*s; the options stay as they are", STR_ARG(buf_str(&problem)));
+    buf_fini(&problem);
+    if (!options)
+        return;
+    LIST_EACH(node, &s->hooks->all)
+    {
+        struct hook *h = HOOK_OF(node);
+        if (strcmp(h->options->section->name, section->name) != 0)
+            continue;
+        hook_sender_configure(h->sender, options);
+        hook_options_free(h->options);
+        h->options = options;
+        return;
+    }
+    add_hook(s, options);
+}
+
+void
+hooks_configure(struct server *s)
+{
+    const struct config_sections *sections = &s->config->sections;
+    uint32_t                      at       = 0;
+    struct config_section        *section  = config_sections_next(sections, KIND, &at);
+    if (!s->hooks && !section)
+        return;
+    if (!s->hooks) {
+        s->hooks = mem_new(sizeof *s->hooks);
+        list_init(&s->hooks->all);
+    }
+    for (; section; section = config_sections_next(sections, KIND, &at))
+        apply_section(s, section);
+    LIST_EACH(node, &s->hooks->all)
+    {
+        const char *name = HOOK_OF(node)->options->section->name;
+        if (config_sections_find(sections, KIND, str_of(name)))
+            continue;
+        tracef(TRACE_INFO, "hook %s: removed; the group %s keeps its position", name,
+               HOOK_OF(node)->group_name);
+        free_hook(HOOK_OF(node));
+    }
+    hooks_turn(s); /* a new hook starts before the next publish */
+}
+
+enum err
+hooks_check(const struct server *s, struct buf *problem)
+{
+    struct config_section *section;
+    uint32_t               at = 0, count = 0;
+    uint64_t               window_sum = 0;
+    while ((section = config_sections_next(&s->config->sections, KIND, &at))) {
+        struct hook_options *o = hook_options_read(section, problem);
+        const char          *wrong;
+        if (!o)
+            return ERR_INVALID;
+        window_sum += o->parallel * hook_options_batch_size(o);
+        hook_options_free(o);
+        if (s->engine != &engine_embedded)
+            wrong = "a hook needs a work group, and engine = jetstream has none: remove the "
+                    "section, or use the embedded engine";
+        else if (++count > HOOKS_MAX)
+            wrong = "a broker can have 64 hooks: remove some, or move them to another broker";
+        else if (window_sum > WINDOW_SUM_MAX)
+            wrong = "parallel times batch, added up over all hooks, is more than 2000: lower them";
+        else
+            wrong = http_client_load();
+        if (wrong)
+            return config_section_refuse(section, NULL, problem, "%s", wrong);
+    }
+    return ERR_OK;
+}
+
+void
+hooks_close(struct server *s)
+{
+    if (!s->hooks)
+        return;
+    LIST_EACH(node, &s->hooks->all)
+    {
+        free_hook(HOOK_OF(node));
+    }
+    mem_free(s->hooks);
+    s->hooks = NULL;
+}

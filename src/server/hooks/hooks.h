@@ -1,0 +1,29 @@
+/* hooks.h - posts the messages of some topics to HTTP endpoints, one for each [hook "NAME"].
+ *
+ * A hook is a work group (front/hook_group.h) whose only worker makes HTTP requests
+ * (hook_sender.h). So the log is its queue, and its position, attempts and dead letters are
+ * replicated like those of any group.  Of the brokers that have the section, sections/runner.h
+ * chooses one to run the worker.
+ *
+ * Any broker with the section creates the group if it is missing, so that the hook misses no
+ * message while a runner is being chosen.  Only the runner changes the group; otherwise brokers
+ * with different files would overwrite each other's options without end.  Removing the section
+ * leaves the group, and with it the position. */
+#ifndef SERVER_HOOKS_HOOKS_H
+#define SERVER_HOOKS_HOOKS_H
+
+#include "base/buf.h"
+
+struct server;
+
+/* Checks the sections of the server's configuration and their files, and changes no hook. */
+MUST_USE enum err hooks_check(const struct server *s, struct buf *problem);
+/* Adds, changes and removes hooks to match the configuration, which has passed hooks_check(). */
+void hooks_configure(struct server *s);
+/* Call it in each turn of the loop, after dispatch_turn().  It needs s->hooks, which is NULL until
+ * the first hook is added. */
+void hooks_turn(struct server *s);
+/* Frees all hooks.  Call it while the loop and the work groups still exist. */
+void hooks_close(struct server *s);
+
+#endif
